@@ -37,7 +37,7 @@ class Case(NamedTuple):
 
 
 def probe(port: int, pipe: Pipe) -> None:
-    """Receives a level, and answers with the longest GET since the last one, and the failed GETs."""
+    """Receives a level, and answers with the longest GET since the last one, and the failures."""
     with Connection(port, TIMEOUT_SECONDS) as connection:
         connection.ask("SELECT", 1)
         longest, failed = 0.0, 0

@@ -88,6 +88,8 @@ class Exchange {
   virtual Step answered(std::vector<ReplyTree::Taken> replies) = 0;
   // What stands behind a reply, before that is answered().
   virtual void take(const Receipt&, const Marks&) {}
+  // After take(): the response without its body, if a string that comes next is that body.
+  virtual std::optional<HttpResponse> response_head() const { return std::nullopt; }
   // The reply of INFO, KV.STATUS or KV.READY, for which answered() then gets a nil.
   virtual void take_report(StatusReply&&) {}
   // Bytes that it keeps from step to step.

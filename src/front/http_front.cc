@@ -296,21 +296,46 @@ void HttpFront::take(ReplyTree::Taken reply) {
   step(pending, pending.exchange->begin());
 }
 
+// Returns false if the exchange needs the whole value.
+bool HttpFront::put_slice(std::size_t total_bytes, ByteView slice) {
+  auto& first = pending_.front();
+  if (!first.is_sliced) {
+    auto head = first.exchange->response_head();
+    if (!head) {
+      return false;
+    }
+    first.is_sliced = true;
+    first.response = std::move(*head);
+    first.framing.sliced_bytes = total_bytes;
+    put_response(first);
+  }
+  if (first.response.status == 200 && !first.framing.head) {
+    out_.append(slice);
+  }
+  return true;
+}
+
+void HttpFront::put_response(Pending& pending) {
+  if (!pending.origin.empty()) {
+    auto& response = pending.response;
+    response.add_field("Access-Control-Allow-Origin", pending.origin);
+    response.add_field("Access-Control-Expose-Headers",
+                       "ETag, Kvorum-Version, Kvorum-Receipt, Kvorum-Session, Kvorum-Context, "
+                       "Retry-After");
+    response.add_field("Vary", "Origin");
+  }
+  if (options_.date) {
+    pending.framing.date = options_.date();
+  }
+  append_response(pending.response, pending.framing, out_);
+}
+
 void HttpFront::flush() {
   while (!pending_.empty() && pending_.front().done) {
     auto& first = pending_.front();
-    if (!first.origin.empty()) {
-      auto& response = first.response;
-      response.add_field("Access-Control-Allow-Origin", first.origin);
-      response.add_field("Access-Control-Expose-Headers",
-                         "ETag, Kvorum-Version, Kvorum-Receipt, Kvorum-Session, Kvorum-Context, "
-                         "Retry-After");
-      response.add_field("Vary", "Origin");
+    if (!first.is_sliced) {
+      put_response(first);
     }
-    if (options_.date) {
-      first.framing.date = options_.date();
-    }
-    append_response(first.response, first.framing, out_);
     request_bytes_ -= first.request_bytes;
     pending_.pop_front();
   }

@@ -51,6 +51,17 @@ class HttpFront final : public Front {
     void status(ByteView text) override { (tree_.status(text), look()); }
     void integer(std::int64_t value) override { (tree_.integer(value), look()); }
     void bulk(ByteView bytes) override { (tree_.bulk(bytes), look()); }
+    std::size_t bulk_slice(ByteView bytes, std::size_t done, std::size_t most) override {
+      const auto slice = bytes.substr(done, most);
+      if (!tree_.is_at_first() || !front_.put_slice(bytes.size(), slice)) {
+        return ReplyWriter::bulk_slice(bytes, done, most);
+      }
+      if (done + slice.size() == bytes.size()) {
+        bulk({});
+      }
+      return done + slice.size();
+    }
+    void receipt_ahead(const Receipt& receipt) override { front_.take(receipt, {}); }
     void nil() override { (tree_.nil(), look()); }
     void put_error(const Error& error) override { (tree_.error(error), look()); }
     void array(std::size_t count) override { (tree_.array(count), look()); }
@@ -83,6 +94,7 @@ class HttpFront final : public Front {
     bool logs_in = false;    // the first of them is an AUTH, or a RESET
     bool selects = false;    // the next one is a SELECT
     bool done = false;
+    bool is_sliced = false;       // its response is written while the value arrives
     std::vector<Words> commands;  // of the step under way
     std::size_t sent = 0;         // of them
     std::vector<ReplyTree::Taken> answers;
@@ -110,6 +122,8 @@ class HttpFront final : public Front {
   void take(const Receipt& receipt, const Marks& marks);
   void take_report(StatusReply&& reply);
   void take(ReplyTree::Taken reply);
+  bool put_slice(std::size_t total_bytes, ByteView slice);
+  void put_response(Pending& pending);
   void flush();
   bool tell_to_go_on();
   bool waits() const;

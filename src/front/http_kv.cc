@@ -104,6 +104,16 @@ class KvExchange final : public Exchange {
     marks_ = marks;
   }
 
+  std::optional<HttpResponse> response_head() const override {
+    if (!receipt_) {
+      return std::nullopt;
+    }
+    Reply empty{Reply::Type::kBulk, 0, {}, {}};
+    auto response = respond(empty);
+    describe(response);
+    return response;
+  }
+
  private:
   // With conflict=merge, a value is the result of many writes, so only its context identifies it.
   Bytes entity_tag() const {

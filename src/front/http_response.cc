@@ -109,7 +109,7 @@ void append_response(const HttpResponse& response, const Framing& framing, Bytes
   }
   if (has_body) {
     out.append("Content-Type: ").append(response.type).append("\r\nContent-Length: ");
-    number(response.body.size());
+    number(response.body.size() + framing.sliced_bytes);
     out.append("\r\n");
   }
   // What somebody stored is no script, and nothing that another page may load (the Fetch standard).

@@ -25,6 +25,7 @@ struct Framing {
   bool head = false;  // the answer to HEAD: all but the body
   bool close = false;
   bool http10 = false;
+  std::size_t sliced_bytes = 0;  // of a body that the caller appends
   ByteView date = {};  // now, as the field Date has it (RFC 9110, 5.6.7); empty: no such field
 };
 

@@ -40,7 +40,10 @@ MemcachedFront::MemcachedFront(MemcachedOptions options, Bytes& out)
     : options_(std::move(options)),
       out_(out),
       parser_(options_.limits),
-      replies_([this](const Reply& reply) { on_reply(reply); }) {}
+      replies_([this](const Reply& reply) { on_reply(reply); },
+               [this](const Reply& reply, std::size_t offset, ByteView slice) {
+                 put_value(owed_.front(), reply, offset, slice);
+               }) {}
 
 Duration MemcachedFront::patience() const {
   return parser_.within_request() ? kPatience : Duration::max();
@@ -286,6 +289,25 @@ void MemcachedFront::on_reply(const Reply& reply) {
   }
 }
 
+void MemcachedFront::put_value(const Owed& owed, const Reply& reply, std::size_t offset,
+                               ByteView slice) {
+  if (get_failed_) {
+    return;
+  }
+  if (offset == 0) {
+    fmt::format_to(std::back_inserter(out_), "VALUE {} {} {}", owed.text, reply.tag,
+                   reply.text.size());
+    if (owed.unique) {
+      fmt::format_to(std::back_inserter(out_), " {}", reply.version);
+    }
+    out_ += kEnd;
+  }
+  out_ += slice;
+  if (offset + slice.size() == reply.text.size()) {
+    out_ += kEnd;
+  }
+}
+
 // An error is the end of the whole answer: clients expect no END behind it.
 void MemcachedFront::on_value(const Owed& owed, const Reply& reply) {
   const bool answers = owed.kind == Owed::Kind::kGet;
@@ -293,15 +315,8 @@ void MemcachedFront::on_value(const Owed& owed, const Reply& reply) {
     get_failed_ = true;
     out_ += other_reply(reply);
     out_ += kEnd;
-  } else if (!get_failed_ && answers && reply.kind == Kind::kBulk) {
-    fmt::format_to(std::back_inserter(out_), "VALUE {} {} {}", owed.text, reply.tag,
-                   reply.text.size());
-    if (owed.unique) {
-      fmt::format_to(std::back_inserter(out_), " {}", reply.version);
-    }
-    out_ += kEnd;
-    out_ += reply.text;
-    out_ += kEnd;
+  } else if (answers && reply.kind == Kind::kBulk) {
+    put_value(owed, reply, 0, reply.text);
   }
   if (answers && owed.last && !std::exchange(get_failed_, false)) {
     out_ += "END\r\n";

@@ -121,6 +121,7 @@ class MemcachedFront final : public Front {
   void add_lifetime(std::int64_t seconds, ByteView for_ever);
 
   void on_reply(const Reply& reply);
+  void put_value(const Owed& owed, const Reply& reply, std::size_t offset, ByteView slice);
   void on_value(const Owed& owed, const Reply& reply);
   Bytes line_for(const Owed& owed, const Reply& reply) const;
   void on_change(const Reply& reply);

@@ -29,6 +29,8 @@ class ReplyTree final : public ReplyWriter {
 
   // Replies that are whole, elements not counted.
   std::uint64_t replies() const { return replies_; }
+  // Whether the next value is the first element of the outermost array.
+  bool is_at_first() const { return open_.size() == 1 && open_.front().reply.elements.empty(); }
   bool is_whole() const { return whole_; }
   // Of the reply that is not taken yet.
   std::size_t memory_bytes() const { return memory_bytes_; }

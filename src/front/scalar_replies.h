@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "model/level.h"
+#include "model/receipt.h"
 #include "model/reply.h"
 
 namespace kvorum::front {
@@ -24,12 +26,29 @@ class ScalarReplies final : public ReplyWriter {
     bool merges = false;        // Receipt::merges
   };
 
-  explicit ScalarReplies(std::function<void(const Reply&)> on_reply)
-      : on_reply_(std::move(on_reply)) {}
+  // Gets a long value with its receipt, and the part of it from an offset. The reply is then a nil.
+  using OnSlice = std::function<void(const Reply&, std::size_t offset, ByteView slice)>;
+
+  explicit ScalarReplies(std::function<void(const Reply&)> on_reply, OnSlice on_slice = nullptr)
+      : on_reply_(std::move(on_reply)), on_slice_(std::move(on_slice)) {}
 
   void status(ByteView text) override { take({Kind::kStatus, text}); }
   void integer(std::int64_t value) override { take({Kind::kInteger, {}, value}); }
   void bulk(ByteView bytes) override { take({Kind::kBulk, bytes}); }
+  std::size_t bulk_slice(ByteView bytes, std::size_t done, std::size_t most) override {
+    if (!on_slice_ || !ahead_ || !is_first_) {
+      return ReplyWriter::bulk_slice(bytes, done, most);
+    }
+    const auto slice = bytes.substr(done, most);
+    on_slice_({Kind::kBulk, bytes, 0, ahead_->version, ahead_->tag}, done, slice);
+    if (done + slice.size() == bytes.size()) {
+      nil();
+    }
+    return done + slice.size();
+  }
+  void receipt_ahead(const Receipt& receipt) override {
+    ahead_ = {Kind::kBulk, {}, 0, receipt.version.packed, receipt.tag};
+  }
   void nil() override { take({Kind::kNil, {}}); }
   void put_error(const Error& error) override { take({Kind::kError, to_string(error)}); }
   void array(std::size_t count) override { open(count); }
@@ -82,10 +101,13 @@ class ScalarReplies final : public ReplyWriter {
 
   void tell(const Reply& reply) {
     ++replies_;
+    ahead_.reset();
     on_reply_(reply);
   }
 
   std::function<void(const Reply&)> on_reply_;
+  OnSlice on_slice_;
+  std::optional<Reply> ahead_;  // from receipt_ahead()
   std::uint64_t replies_ = 0;
   std::uint64_t inside_ = 0;      // values that the open array still lacks
   Reply first_{Kind::kMany, {}};  // of its elements

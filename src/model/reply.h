@@ -77,6 +77,8 @@ class ReplyWriter {
   virtual void map(std::size_t pairs) = 0;    // RESP3 map; an array of 2 * pairs in RESP2
   // What the request got, behind its answer: a map, unless the writer takes it as it is.
   virtual void receipt(const Receipt& receipt, const Marks& marks);
+  // The same receipt, before an answer that comes in slices. For protocols that put it first.
+  virtual void receipt_ahead(const Receipt&) {}
   // The reply of INFO, KV.STATUS or KV.READY: its text, unless the writer takes it as it is.
   virtual void report(StatusReply&& reply);
   virtual void nil_array() { nil(); }  // in place of an array; RESP2 tells it from nil()

@@ -263,8 +263,7 @@ void ClientSession::read() {
 
 void ClientSession::read_socket() {
   using Kind = Received::Kind;
-  transport_->set_narrow(must_stay_narrow() ||
-                         (account_->is_under_pressure() && memory_.reserved_bytes == 0));
+  transport_->set_narrow(!admit_wide_input());
   const auto received = transport_->receive(port_.read_buffer());
   readable_ = received.more;
   switch (received.kind) {
@@ -272,6 +271,7 @@ void ClientSession::read_socket() {
       readable_ = readable_ || hung_up_;  // no further event announces the end
       port_.figures().bytes_in += received.bytes.size();
       memory_.transferred_bytes += received.bytes.size();
+      memory_.has_long_input |= received.bytes.size() >= kNarrowBytes / 2;
       if (ignores_input()) {
         return;
       }
@@ -330,9 +330,7 @@ void ClientSession::flush() {
   adapt_window();
   if (!writing_) {
     const auto unsent = out_.unsent();
-    // An I/O thread gets a copy of what it is to send.
-    transport_->set_narrow(out_.shared_bytes() > 0 || account_->is_under_pressure() ||
-                           must_stay_narrow());
+    transport_->set_narrow(!admit_wide_output());
     const auto sent = out_.send(*transport_);
     port_.figures().bytes_out += unsent - out_.unsent();
     memory_.transferred_bytes += unsent - out_.unsent();

@@ -117,7 +117,9 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void discard();
 
   std::size_t fixed_bytes() const;
-  bool must_stay_narrow();
+  bool has_authenticated();
+  bool admit_wide_input();
+  bool admit_wide_output();
   bool is_restricted();
   bool is_queue_full() const;
   bool reserve_input();
@@ -136,7 +138,9 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
     node::Charge fixed;
     node::Charge input;
     node::Charge output;
-    std::size_t reserved_bytes = 0;        // for the whole of the incomplete request
+    node::Charge window = {};        // for what the transport may read ahead; on the shared account
+    bool has_long_input = false;     // since the last check_memory()
+    std::size_t reserved_bytes = 0;  // for the whole of the incomplete request
     Instant waits_since = Instant::max();  // for that reservation
     std::uint64_t transferred_bytes = 0;   // in both directions, since the last check_memory()
   };

@@ -6,6 +6,7 @@
 
 #include "net/client_port.h"
 #include "net/client_session.h"
+#include "net/io_batch.h"
 
 namespace kvorum::net {
 
@@ -57,15 +58,31 @@ void ClientSession::evict() {
   port_.mark_dirty(*this);
 }
 
-// A wide transport fills its buffers without being admitted, so they have to fit between the soft
-// limit and the limit. Only some of a large number of connections fill them at the same moment.
-bool ClientSession::must_stay_narrow() {
-  constexpr std::size_t kWideBytes = std::size_t{512} << 10;
-  constexpr std::size_t kMaxFilledAtOnce = 64;
-  has_authenticated_ = has_authenticated_ || port_.node().is_authenticated(id_);
-  const auto& memory = account_->memory();
-  return !has_authenticated_ || memory.limit() - memory.soft_limit() <
-                                    std::min(memory.accounts(), kMaxFilledAtOnce) * kWideBytes;
+bool ClientSession::has_authenticated() {
+  return has_authenticated_ = has_authenticated_ || port_.node().is_authenticated(id_);
+}
+
+// A transport that reads ahead fills its window unasked, so a wide window is charged, unless the
+// reservation for a large request covers it.
+bool ClientSession::admit_wide_input() {
+  if (!has_authenticated() || (memory_.reserved_bytes == 0 && !account_->fits(kReadBytes))) {
+    return false;
+  }
+  if (!transport_->reads_ahead() || memory_.window.bytes() > 0 ||
+      memory_.reserved_bytes >= kReadBytes) {
+    return true;
+  }
+  auto& memory = account_->memory();
+  if (!memory_.has_long_input || memory.used() + kReadBytes > memory.limit() / 4) {
+    return false;
+  }
+  memory_.window = {memory.shared(), node::MemoryKind::kConnections, kReadBytes};
+  return true;
+}
+
+// An I/O thread gets a copy of what it is to send.
+bool ClientSession::admit_wide_output() {
+  return out_.shared_bytes() == 0 && has_authenticated() && account_->fits(kOutputWindowBytes);
 }
 
 bool ClientSession::is_restricted() {
@@ -99,6 +116,10 @@ bool ClientSession::reserve_input() {
 
 // Notes whether the client is stalled, and refuses a request that has waited too long for memory.
 void ClientSession::check_memory(Instant now) {
+  if (!std::exchange(memory_.has_long_input, false)) {
+    transport_->shrink_window();
+    memory_.window = {};
+  }
   const bool has_moved = std::exchange(memory_.transferred_bytes, 0) > 0;
   const bool owes_input = hungry_ && front_->within_request() && !port_.paused();
   // A client that is stuck in a long pipeline gets the error of check_deadlock() first.

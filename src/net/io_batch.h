@@ -31,6 +31,7 @@ struct IoOrders {
     kOpen,            // the next one of `opened`
     kSend,            // the next `size` of `bytes`
     kConsumed,        // acknowledges `size` bytes of input
+    kWithheld,        // takes back such an acknowledgement
     kAcknowledgeAll,  // from now on, acknowledge output at once
     kEnd,
     kClose,

@@ -33,6 +33,8 @@ class IoChannel::Remote final : public Transport {
   void close() override;
   bool in_handshake() const override { return in_handshake_; }
   Memory memory() const override;
+  bool reads_ahead() const override { return true; }
+  void shrink_window() override;
 
  private:
   using Kind = Received::Kind;
@@ -106,6 +108,13 @@ Received IoChannel::Remote::receive(std::span<char> buffer) {
     consumed_ = withheld;
   }
   return received;
+}
+
+void IoChannel::Remote::shrink_window() {
+  if (consumed_ < kWithheldInputBytes) {
+    channel_.order(IoOrders::Kind::kWithheld, socket_, kWithheldInputBytes - consumed_);
+    consumed_ = kWithheldInputBytes;
+  }
 }
 
 // As on a socket, the end of the input and a failure are returned again and again.

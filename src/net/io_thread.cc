@@ -60,6 +60,9 @@ void IoThread::execute(const IoOrders::Order& order, ByteView bytes) {
     case IoOrders::Kind::kConsumed:
       connection.unconsumed -= order.size;
       return read(connection);
+    case IoOrders::Kind::kWithheld:
+      connection.unconsumed += order.size;
+      return;
     case IoOrders::Kind::kAcknowledgeAll:
       connection.acknowledges_all = true;
       return acknowledge(connection);

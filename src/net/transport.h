@@ -57,6 +57,10 @@ class Transport {
   };
   // Of its own buffers.
   virtual Memory memory() const { return {}; }
+  // Whether it reads ahead of receive(), up to kReadBytes unless it is narrow.
+  virtual bool reads_ahead() const { return false; }
+  // Limits that to kNarrowBytes at once, until a receive() that is not narrow.
+  virtual void shrink_window() {}
   // Trades throughput for memory, in the calls that follow.
   void set_narrow(bool narrow) { is_narrow_ = narrow; }
 

@@ -51,7 +51,7 @@ kvorum_library(node
           ordered/scan_scheduler.cc ordered/series.cc ordered/transfer_queue.cc
           ordered/watches.cc ordered/write.cc ordered/write_replies.cc
           cluster/limit_settings.cc ordered/progress.cc ordered/script_timer.cc
-          cluster/client_memory_setting.cc cluster/settings.cc cluster/value_limit.cc
+          cluster/settings.cc cluster/value_limit.cc
           cluster/last_backup.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
@@ -63,7 +63,7 @@ kvorum_library(node
           session/command_gate.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
           session/sessions.cc session/transaction.cc session/walk.cc
-          stats/config_command.cc stats/info.cc stats/latency.cc stats/module.cc stats/readiness.cc
+          stats/config_command.cc stats/node_settings.cc stats/info.cc stats/latency.cc stats/module.cc stats/readiness.cc
           stats/level_stats.cc stats/slow_log.cc stats/statistics.cc stats/status.cc
           backup/backup.cc backup/checker.cc backup/cut.cc backup/format.cc
           backup/leaderless_copy.cc backup/module.cc backup/replica_pages.cc backup/restorer.cc
@@ -85,7 +85,7 @@ kvorum_library(node
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
           stats/rate_history.cc stats/topology.cc
-  DEPS base model access raft dynamo rdb kv store
+  DEPS base model access raft dynamo rdb kv script store
   BATCHES ordered+query+resources+blocking+eviction
           dispatch+session+commands+auth+policy+leaderless+pubsub tests
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc

@@ -9,6 +9,7 @@
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/auth/users_change.h"
+#include "node/cluster/limit_settings.h"
 #include "node/observer.h"
 #include "node/ordered/partition.h"
 
@@ -70,6 +71,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.is_out_of_memory = [this](PartitionId id, std::uint64_t bytes) {
     return eviction_.limit.is_exhausted_at(id, bytes);
   };
+  define_command_limits(cluster_.settings, options_, cluster_.version);
   memory_.add(partitions_);
   cluster_.keyspaces.on_create([this](const Keyspace& keyspace) {
     const auto each = keyspace.leaderless() ? dynamo::Table().key_bytes() : kv::Rows().key_bytes();

@@ -14,7 +14,6 @@
 #include "node/auth/module.h"
 #include "node/backup/module.h"
 #include "node/blocking/module.h"
-#include "node/cluster/limit_settings.h"
 #include "node/cluster/module.h"
 #include "node/commands/arguments.h"
 #include "node/disk.h"
@@ -119,7 +118,6 @@ class Replica final : public Node {
   MemoryBudget memory_;
   Partitions partitions_;
   ClusterModule cluster_;
-  LimitSettings limit_settings_{options_, cluster_.settings, cluster_.version};
   AuthModule auth_;
   PolicyCommands policies_{handlers_, cluster_, auth_.users};
   OrderedModule ordered_;

@@ -15,7 +15,7 @@ from redis_test import COUNT, SEED, TOGETHER, Comparison, Typed
 NUMBER = 40
 COUNTERS = ("django", "limits", "pipeline", "rails", "express", "flexible")
 LIBRARY = """#!lua name=counting
-redis.register_function('add', function(keys, args) return redis.call('INCRBY', keys[1], args[1]) end)
+redis.register_function('add', function(k, args) return redis.call('INCRBY', k[1], args[1]) end)
 redis.register_function{function_name='peek', flags={'no-writes'},
                         callback=function(keys) return redis.call('GET', keys[1]) end}"""
 MORE_TEMPLATES = {

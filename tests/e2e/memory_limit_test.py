@@ -1,7 +1,9 @@
 """Commands that would exceed the memory limit, and the memory of a node with a budget."""
 
+import http.client
 import os
 import re
+import socket
 import unittest
 
 from harness import ClusterTest, RespError, wait_for
@@ -45,6 +47,37 @@ class CommandLimitTest(ClusterTest):
             self.assertEqual(self.cluster.ask(one, "DBSIZE"), 2)
             self.assertTrue(self.cluster.ask(one, "GET", "k") == value)
             self.assertLess(peak_megabytes(self.cluster, one), 250)
+
+
+class LongBitmapTest(ClusterTest):
+    extra = ("--memcached",)
+    SIZE = 100 << 20
+
+    def test_http_and_memcached_get_it_in_slices(self):
+        self.cluster.ask(1, "SETBIT", "bits", 8 * self.SIZE - 1, 1)
+        self.cluster.ask(1, "SET", "small", "v")
+        before = peak_megabytes(self.cluster, 1)
+        value = bytes(self.SIZE - 1) + b"\1"
+        web = http.client.HTTPConnection("127.0.0.1", self.cluster.port(1) + 2000, timeout=30)
+        self.addCleanup(web.close)
+
+        def fetch(method, key, headers=None):
+            web.request(method, f"/v1/kv/{key}", headers=headers or {})
+            response = web.getresponse()
+            return response, response.read()
+
+        response, body = fetch("GET", "bits")
+        self.assertTrue(body == value)
+        self.assertEqual(fetch("HEAD", "bits")[0].headers["Content-Length"], str(self.SIZE))
+        unchanged, _ = fetch("GET", "bits", {"If-None-Match": response.headers["ETag"]})
+        self.assertEqual(unchanged.status, 304)
+        self.assertEqual(fetch("GET", "small")[1], b"v")
+        with socket.create_connection(("127.0.0.1", self.cluster.port(1) + 3000), 30) as cache:
+            cache.sendall(b"gets bits none\r\nget small\r\nquit\r\n")
+            version = response.headers["Kvorum-Version"].encode()
+            self.assertTrue(cache.makefile("rb").read() == b"VALUE bits 0 %d %s\r\n%s\r\nEND\r\n" % (
+                self.SIZE, version, value) + b"VALUE small 0 1\r\nv\r\nEND\r\n")
+        self.assertLess(peak_megabytes(self.cluster, 1) - before, 150, "one copy at a time")
 
 
 class SmallNodeTest(ClusterTest):

@@ -290,14 +290,20 @@ Result<ClusterConfig> new_config(const StartOptions& options) {
   return assign_sentinel_ports(options.sentinel_port, config.nodes).map([&] { return config; });
 }
 
+template <class Wanted, class Actual>
+Result<void> check_same(const char* flag, const std::optional<Wanted>& wanted, const Actual& is,
+                        const std::string& path) {
+  if (!wanted || *wanted == is) {
+    return {};
+  }
+  return fail(ErrorCode::kConfig, "{} {} differs from the existing cluster ({}; see {})", flag,
+              *wanted, is, path);
+}
+
 Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& config,
                              const std::string& path) {
-  const auto differs = [&](const char* flag, const auto& wanted, const auto& is) -> Result<void> {
-    if (!wanted || *wanted == is) {
-      return {};
-    }
-    return fail(ErrorCode::kConfig, "{} {} differs from the existing cluster ({}; see {})", flag,
-                *wanted, is, path);
+  const auto differs = [&](const char* flag, const auto& wanted, const auto& is) {
+    return check_same(flag, wanted, is, path);
   };
   const auto same = differs("--nodes", options.nodes, config.nodes.size());
   const auto same_port = differs("--base-port", options.base_port,

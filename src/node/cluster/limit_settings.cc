@@ -1,6 +1,9 @@
 #include "node/cluster/limit_settings.h"
 
 #include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
 
 #include "base/ascii.h"
@@ -40,63 +43,30 @@ Result<std::uint64_t> parse_trim_batch(ByteView text) {
 
 Duration time_limit_of(std::uint64_t ms) { return std::chrono::milliseconds(ms); }
 
-}  // namespace
-
-LimitSettings::LimitSettings(Options& options, ClusterSettings& settings,
-                             const VersionGate& version)
-    : options_(options), settings_(settings), version_(version) {
-  define_time_limits();
-  define_memory_limits();
-  define_trim_batch();
+std::optional<std::uint64_t> parse_percentage(ByteView text) {
+  return text.ends_with('%') ? parse_number<std::uint64_t>(text.substr(0, text.size() - 1))
+                             : std::nullopt;
 }
 
-void LimitSettings::define_time_limits() {
-  define({"script_timeout_ms", parse_time_limit,
-          [this, startup = options_.script_timeout](std::optional<std::uint64_t> ms) {
-            options_.script_timeout = ms ? time_limit_of(*ms) : startup;
-          },
-          [this] {
-            return static_cast<std::uint64_t>(
-                options_.script_timeout.value_or(options_.default_script_timeout()) / 1ms);
-          }});
-  define({"script_total_timeout_ms", parse_time_limit,
-          [this, startup = options_.script_total_timeout](std::optional<std::uint64_t> ms) {
-            options_.script_total_timeout = ms ? time_limit_of(*ms) : startup;
-          },
-          [this] { return static_cast<std::uint64_t>(options_.script_total_timeout / 1ms); }});
+Result<Bytes> normalize_client_limit(ByteView text) {
+  if (same_word(text, "DEFAULT")) {
+    return Bytes(kStartupLimit);
+  }
+  if (const auto percent = parse_percentage(text)) {
+    if (*percent > 100) {
+      return fail(ErrorCode::kGeneric, "percentage argument must be less or equal to 100");
+    }
+    return std::to_string(*percent) + (*percent == 0 ? "" : "%");
+  }
+  return parse_memory_value(text).map([](std::uint64_t bytes) { return std::to_string(bytes); });
 }
 
-void LimitSettings::define_memory_limits() {
-  define({"script_memory_bytes", std::bind_front(parse_memory_limit, kMinScriptMemoryBytes),
-          [this, startup = options_.kv.script_memory_bytes](std::optional<std::uint64_t> bytes) {
-            options_.kv.script_memory_bytes = bytes ? bytes : startup;
-          },
-          [this] { return kv::script_memory_limit(options_.kv); }});
-  define({"command_memory_bytes",
-          std::bind_front(parse_memory_limit, kv::kMinCommandValues * options_.kv.max_value_bytes),
-          [this, startup = options_.kv.command_memory_bytes](std::optional<std::uint64_t> bytes) {
-            options_.kv.command_memory_bytes = bytes.value_or(startup);
-            if (options_.on_command_memory) {
-              options_.on_command_memory(options_.kv.command_memory_bytes);
-            }
-          },
-          [this] { return options_.kv.command_memory_bytes; }});
-}
-
-void LimitSettings::define_trim_batch() {
-  define({"stream-node-max-entries", parse_trim_batch,
-          [this](std::optional<std::uint64_t> entries) {
-            options_.kv.trim_batch_entries = static_cast<std::int64_t>(entries.value_or(0));
-          },
-          [this] {
-            const auto entries = options_.kv.trim_batch_entries;
-            return static_cast<std::uint64_t>(entries > 0 ? entries : kTrimBatchEntries);
-          }});
-}
-
-void LimitSettings::define(const Limit& limit) {
-  const auto normalize = [this, parse = limit.parse](ByteView text) -> Result<Bytes> {
-    if (!version_.allows(kProgressSince)) {  // an older leader would ignore it
+// A number of milliseconds, bytes or entries. `set` gets nothing for `default`.
+template <class Parse, class Set, class Get>
+Settings::Definition numeric_limit(ByteView name, const VersionGate& version, Parse parse, Set set,
+                                   Get get) {
+  const auto normalize = [&version, parse](ByteView text) -> Result<Bytes> {
+    if (!version.allows(kProgressSince)) {  // an older leader would ignore it
       return fail(ErrorCode::kRefused, "this setting is available once all nodes run this version");
     }
     if (same_word(text, "DEFAULT")) {
@@ -104,9 +74,67 @@ void LimitSettings::define(const Limit& limit) {
     }
     return parse(text).map([](std::uint64_t value) { return std::to_string(value); });
   };
-  settings_.define({limit.name, kStartupLimit, normalize,
-                    [set = limit.set](ByteView text) { set(parse_number<std::uint64_t>(text)); },
-                    [get = limit.get] { return std::to_string(get()); }});
+  return {name,
+          Settings::Scope::kCluster,
+          Bytes(kStartupLimit),
+          normalize,
+          [set](ByteView text) { set(parse_number<std::uint64_t>(text)); },
+          [get] { return std::to_string(get()); }};
+}
+
+}  // namespace
+
+void define_command_limits(Settings& settings, Options& options, const VersionGate& version) {
+  using Number = std::optional<std::uint64_t>;
+  settings.define(numeric_limit(
+      "script_timeout_ms", version, parse_time_limit,
+      [&options, startup = options.script_timeout](Number ms) {
+        options.script_timeout = ms ? time_limit_of(*ms) : startup;
+      },
+      [&options] {
+        return options.script_timeout.value_or(options.default_script_timeout()) / 1ms;
+      }));
+  settings.define(numeric_limit(
+      "script_total_timeout_ms", version, parse_time_limit,
+      [&options, startup = options.script_total_timeout](Number ms) {
+        options.script_total_timeout = ms ? time_limit_of(*ms) : startup;
+      },
+      [&options] { return options.script_total_timeout / 1ms; }));
+  auto& limits = options.kv;
+  settings.define(numeric_limit(
+      "script_memory_bytes", version, std::bind_front(parse_memory_limit, kMinScriptMemoryBytes),
+      [&limits, startup = limits.script_memory_bytes](Number bytes) {
+        limits.script_memory_bytes = bytes ? bytes : startup;
+      },
+      [&limits] { return kv::script_memory_limit(limits); }));
+  settings.define(numeric_limit(
+      "command_memory_bytes", version,
+      std::bind_front(parse_memory_limit, kv::kMinCommandValues * limits.max_value_bytes),
+      [&options, startup = limits.command_memory_bytes](Number bytes) {
+        options.kv.command_memory_bytes = bytes.value_or(startup);
+        if (options.on_command_memory) {
+          options.on_command_memory(options.kv.command_memory_bytes);
+        }
+      },
+      [&limits] { return limits.command_memory_bytes; }));
+  settings.define(numeric_limit(
+      "stream-node-max-entries", version, parse_trim_batch,
+      [&limits](Number entries) {
+        limits.trim_batch_entries = static_cast<std::int64_t>(entries.value_or(0));
+      },
+      [&limits] {
+        return limits.trim_batch_entries > 0 ? limits.trim_batch_entries : kTrimBatchEntries;
+      }));
+}
+
+void define_client_limit(Settings& settings, ClientMemory& memory, std::size_t memory_budget) {
+  const auto startup = memory.limit() == SIZE_MAX ? 0 : memory.limit();
+  settings.define({"maxmemory-clients", Settings::Scope::kCluster, std::to_string(startup),
+                   normalize_client_limit, [&memory, memory_budget, startup](ByteView text) {
+                     const auto share = memory_budget * parse_percentage(text).value_or(0) / 100;
+                     memory.set_limit(share > 0 ? share
+                                                : parse_memory_value(text).value_or(startup));
+                   }});
 }
 
 }  // namespace kvorum::node

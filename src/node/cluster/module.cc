@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "base/ascii.h"
+#include "node/cluster/limit_settings.h"
 #include "node/cluster/peer_request.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
@@ -22,8 +23,8 @@ ClusterModule::ClusterModule(const Deps& deps)
       changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},
       settings(changes, version),
       value_limit(deps.runtime.options(), settings),
-      client_memory(deps.sessions.memory(), settings, deps.runtime.options().memory_budget),
       keyspaces(membership, metadata, health, version, changes) {
+  define_client_limit(settings, deps.sessions.memory(), deps.runtime.options().memory_budget);
   auto& handlers = deps.handlers;
   keyspaces.bind(handlers);
   handlers.on_request(

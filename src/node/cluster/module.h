@@ -2,7 +2,6 @@
 #pragma once
 
 #include "node/cluster/bootstrap.h"
-#include "node/cluster/client_memory_setting.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/faults.h"
 #include "node/cluster/keyspaces.h"
@@ -45,9 +44,8 @@ struct ClusterModule {
   QueryRouter query_router;
   Faults faults;
   MetadataChange::Deps changes;
-  ClusterSettings settings;
+  Settings settings;
   ValueLimit value_limit;
-  ClientMemorySetting client_memory;
   Keyspaces keyspaces;
 };
 

@@ -26,12 +26,12 @@ struct StoredSettings {
 
   Bytes raw;
   std::uint64_t version = 0;
-  ClusterSettings::Values values;
+  Settings::Values values;
 };
 
 class SettingsChange final : public MetadataChange {
  public:
-  SettingsChange(const Deps& deps, ClusterSettings::Values values, std::function<void()> on_stored)
+  SettingsChange(const Deps& deps, Settings::Values values, std::function<void()> on_stored)
       : MetadataChange(deps, kSettingsRowKey, {}),
         values_(std::move(values)),
         on_stored_(std::move(on_stored)) {}
@@ -61,7 +61,7 @@ class SettingsChange final : public MetadataChange {
   }
 
  private:
-  ClusterSettings::Values values_;
+  Settings::Values values_;
   std::function<void()> on_stored_;
 };
 
@@ -72,18 +72,22 @@ Result<std::uint64_t> parse_memory_value(ByteView text) {
   return bytes ? bytes : fail(ErrorCode::kGeneric, "argument must be a memory value");
 }
 
-const ClusterSettings::Definition* ClusterSettings::find(ByteView name) const {
+const Settings::Definition* Settings::find(ByteView name) const {
   const auto found = std::find_if(definitions_.begin(), definitions_.end(),
                                   [name](const auto& one) { return same_word(one.name, name); });
   return found == definitions_.end() ? nullptr : &*found;
 }
 
-ByteView ClusterSettings::value_of(const Definition& definition) const {
-  const auto found = values_.find(definition.name);
-  return found == values_.end() ? definition.default_value : ByteView(found->second);
+Bytes Settings::current_value(const Definition& definition) const {
+  return definition.current ? definition.current() : Bytes(stored_value(definition));
 }
 
-bool ClusterSettings::refresh() {
+ByteView Settings::stored_value(const Definition& definition) const {
+  const auto found = values_.find(definition.name);
+  return found == values_.end() ? definition.default_value : found->second;
+}
+
+bool Settings::refresh() {
   StoredSettings stored(changes_.meta.machine());
   if (stored.version == version_ && stored.values == values_) {
     return false;
@@ -91,17 +95,18 @@ bool ClusterSettings::refresh() {
   version_ = stored.version;
   values_ = std::move(stored.values);
   for (const auto& definition : definitions_) {
-    definition.apply(value_of(definition));
+    if (definition.scope == Scope::kCluster) {
+      definition.apply(stored_value(definition));
+    }
   }
   return true;
 }
 
-std::uint64_t ClusterSettings::version_in(const kv::Machine& group0) {
+std::uint64_t Settings::version_in(const kv::Machine& group0) {
   return StoredSettings(group0).version;
 }
 
-Result<RequestPtr> ClusterSettings::make_change(Values values,
-                                                std::function<void()> on_stored) const {
+Result<RequestPtr> Settings::make_change(Values values, std::function<void()> on_stored) const {
   if (!can_change()) {
     return fail(ErrorCode::kRefused, "this setting is available once all nodes run this version");
   }

@@ -1,4 +1,5 @@
-// Settings that CONFIG SET changes durably for the whole cluster. They share one key of group 0.
+// The table of all that CONFIG reports and changes. The cluster-wide values share one key of group
+// 0.
 #pragma once
 
 #include <cstdint>
@@ -14,28 +15,35 @@ namespace kvorum::node {
 // Parses a size with the units and the error message of Redis: k is 1000 bytes, and kb 1024.
 Result<std::uint64_t> parse_memory_value(ByteView text);
 
-class ClusterSettings {
+class Settings {
  public:
+  enum class Scope : std::uint8_t {
+    kFixed,    // it has only `current`
+    kNode,     // until the node restarts
+    kCluster,  // durable
+  };
   struct Definition {
     ByteView name;  // lower case
-    ByteView default_value;
+    Scope scope = Scope::kCluster;
+    Bytes default_value = {};  // of a cluster-wide setting
     // Validates a client's value, and returns the form to store.
-    std::function<Result<Bytes>(ByteView)> normalize;
-    // Receives the value whenever the stored settings have changed.
-    std::function<void(ByteView)> apply;
-    // Returns the value in effect, for CONFIG GET, if that may differ from the stored one.
+    std::function<Result<Bytes>(ByteView)> normalize = nullptr;
+    // Receives that form. For a cluster-wide setting: whenever any of them has changed.
+    std::function<void(ByteView)> apply = nullptr;
+    // Returns the value in effect, unless that is always the stored one.
     std::function<Bytes()> current = nullptr;
   };
   using Values = std::map<Bytes, Bytes, std::less<>>;
 
-  ClusterSettings(const MetadataChange::Deps& changes, const VersionGate& gate)
+  Settings(const MetadataChange::Deps& changes, const VersionGate& gate)
       : changes_(changes), gate_(gate) {}
 
   void define(Definition definition) { definitions_.push_back(std::move(definition)); }
   const std::vector<Definition>& definitions() const { return definitions_; }
   // Ignores case. Null if there is no such setting.
   const Definition* find(ByteView name) const;
-  ByteView value_of(const Definition& definition) const;
+  ByteView stored_value(const Definition& definition) const;
+  Bytes current_value(const Definition& definition) const;
 
   bool can_change() const { return gate_.allows(kSettingsSince); }
   // Adopts what group 0 has applied. Returns whether that differs.

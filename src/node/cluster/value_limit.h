@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <string>
 
 #include "node/cluster/settings.h"
 #include "node/options.h"
@@ -12,7 +11,7 @@ namespace kvorum::node {
 
 class ValueLimit {
  public:
-  ValueLimit(const Options& options, ClusterSettings& settings);
+  ValueLimit(const Options& options, Settings& settings);
   ValueLimit(const ValueLimit&) = delete;
 
   std::size_t bytes() const { return bytes_; }
@@ -20,7 +19,6 @@ class ValueLimit {
 
  private:
   const Options& options_;
-  std::string configured_;
   std::size_t bytes_;
 };
 

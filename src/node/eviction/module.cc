@@ -17,17 +17,18 @@ EvictionModule::EvictionModule(const Deps& deps)
   const auto normalize_size = [](ByteView text) {
     return parse_memory_value(text).map([](std::uint64_t bytes) { return std::to_string(bytes); });
   };
-  deps.cluster.settings.define({"maxmemory", "0", normalize_size, [this](ByteView text) {
-                                  limit.set_bytes(KVORUM_MUTANT(kIgnoreMaxmemory)
-                                                      ? 0
-                                                      : parse_memory_value(text).value_or(0));
-                                  limit.refresh();
-                                }});
+  deps.cluster.settings.define(
+      {"maxmemory", Settings::Scope::kCluster, "0", normalize_size, [this](ByteView text) {
+         limit.set_bytes(KVORUM_MUTANT(kIgnoreMaxmemory) ? 0
+                                                         : parse_memory_value(text).value_or(0));
+         limit.refresh();
+       }});
   const auto normalize_policy = [](ByteView text) {
     return parse_eviction_policy(text).map([](const auto& policy) { return Bytes(policy.name); });
   };
   deps.cluster.settings.define(
-      {"maxmemory-policy", EvictionPolicy().name, normalize_policy, [this](ByteView text) {
+      {"maxmemory-policy", Settings::Scope::kCluster, Bytes(EvictionPolicy().name),
+       normalize_policy, [this](ByteView text) {
          limit.set_policy(parse_eviction_policy(text).value_or(EvictionPolicy()));
          access.configure(limit.policy());
          limit.refresh();

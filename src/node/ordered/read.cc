@@ -254,6 +254,10 @@ bool OrderedRead::stream_task(Session& session, bool is_paced) {
   }
   auto& reply = deps_.sessions.reply(session);
   if (!task_->is_streaming() && terms_.with_receipt) {
+    Receipt receipt;
+    describe(session, task_->result.found, task_->index, receipt);
+    receipt.node = deps_.runtime.self();
+    reply.receipt_ahead(receipt);
     reply.array(2);
   }
   auto& unsent = task_->unsent;
@@ -508,30 +512,35 @@ inline Path OrderedRead::path(const Session& session) const {
   return std::any_of(ids.begin(), ids.end(), is_leased) ? Path::kLease : Path::kReadIndex;
 }
 
-void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Index index) {
-  auto& target = target_;
-  const bool looks_inside = op == Op::kDump || op == Op::kDigest;
-  const auto unused = looks_inside ? std::make_unique<Receipt>() : nullptr;
-  auto& receipt = looks_inside ? *unused : session.receipt;
+inline void OrderedRead::describe(const Session& session, const kv::RowRead& found, Index index,
+                                  Receipt& receipt) const {
   begin_receipt(receipt);
   receipt.path = path(session);
-  if (receipt.path == Path::kLocal && !looks_inside) {
-    target.note_local_read();
-  }
   if (receipt.path == Path::kLocal && bound_of(terms_.met) > Duration()) {
     receipt.age_ms = std::chrono::ceil<std::chrono::milliseconds>(
-                         deps_.runtime.now().mono - target.read_index().confirmed_as_of())
+                         deps_.runtime.now().mono - target_.read_index().confirmed_as_of())
                          .count();
   }
   receipt.index = index;
   receipt.version = found.version;
   receipt.tag = found.tag;
+  receipt.term = target_.machine().applied_term();
+  receipt.replicas = 1;
+  receipt.durable = deps_.runtime.options().durable;
+}
+
+void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Index index) {
+  auto& target = target_;
+  const bool looks_inside = op == Op::kDump || op == Op::kDigest;
+  const auto unused = looks_inside ? std::make_unique<Receipt>() : nullptr;
+  auto& receipt = looks_inside ? *unused : session.receipt;
+  describe(session, found, index, receipt);
+  if (receipt.path == Path::kLocal && !looks_inside) {
+    target.note_local_read();
+  }
   if (op == Op::kOnceReply) {  // it stands for a write up to this index
     session.writes.add_committed(terms_.partition, index, target.raft().config().voters.size());
   }
-  receipt.term = target.machine().applied_term();
-  receipt.replicas = 1;
-  receipt.durable = deps_.runtime.options().durable;
   // A prefix read may be older than what the session saw before it: it takes no place from that.
   if (terms_.met.kind != LevelKind::kPrefix) {
     session.seen_partition = terms_.partition;

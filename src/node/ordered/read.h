@@ -154,6 +154,8 @@ class OrderedRead : public DataRequest {
   void prefetch_pipeline(const Session& session) const;
   void reply_get(Session& session, const kv::KeyRef& key);
   // Fills in the receipt, and records what the session has seen.
+  void describe(const Session& session, const kv::RowRead& found, Index index,
+                Receipt& receipt) const;
   void finish(Session& session, Op op, const kv::RowRead& found, Index index);
 
   Partition& target_;  // the request is replaced before its keyspace is dropped

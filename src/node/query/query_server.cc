@@ -95,9 +95,8 @@ bool QueryServer::has_metadata(const Query& query) {
                      : key == kScriptCatalogName
                          ? static_cast<std::uint64_t>(
                                deps_.partitions.machine().scripts().catalog_state().revision)
-                     : key == kSettingsRowKey
-                         ? ClusterSettings::version_in(deps_.partitions.machine())
-                         : deps_.metadata.keyspaces().version;
+                     : key == kSettingsRowKey ? Settings::version_in(deps_.partitions.machine())
+                                              : deps_.metadata.keyspaces().version;
   if (static_cast<std::uint64_t>(command.number) <= known) {
     return true;
   }

@@ -7,6 +7,7 @@
 #include "node/commands/commands.h"
 #include "node/commands/database_rights.h"
 #include "node/session/session.h"
+#include "node/stats/node_settings.h"
 
 namespace kvorum::node {
 namespace {
@@ -58,11 +59,13 @@ StatsModule::StatsModule(const Deps& deps)
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
               deps.leaderless.fencing, deps.members.command, deps.sessions}),
-      config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings,
-             {deps.dispatch.busy.threshold_ms(), deps.pubsub.tracking.max_keys(),
-              deps.runtime.options()}),
+      config(deps.cluster.settings),
       script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
                       deps.dispatch.feed) {
+  define_node_settings(deps.cluster.settings,
+                       {deps.runtime.options(), deps.cluster.metadata, deps.sessions,
+                        deps.statistics.slow_log().settings, deps.dispatch.busy.threshold_ms(),
+                        deps.pubsub.tracking.max_keys()});
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   saves.bind(handlers);
