@@ -23,4 +23,5 @@ if(NOT KVORUM_UNIT_ONLY)
   add_subdirectory(bench)
 endif()
 
+include(cmake/profile.cmake)
 include(cmake/package.cmake)

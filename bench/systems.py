@@ -6,6 +6,7 @@ import contextlib
 import http.client
 import json
 import os
+import pathlib
 import re
 import select
 import shutil
@@ -62,7 +63,9 @@ class Ours:
     @staticmethod
     def version():
         words = subprocess.run([BINARY, "--version"], capture_output=True, text=True, check=True)
-        return words.stdout.split()[-1]
+        folders = pathlib.Path(BINARY).resolve().parents
+        build = next((one.name for one in folders if (one / "CMakeCache.txt").exists()), "unknown")
+        return f"{words.stdout.split()[-1]} ({build} build)"
 
     def ready(self) -> None:
         """Waits until every replica of the leaderless keyspaces counts for reads."""

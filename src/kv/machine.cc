@@ -12,6 +12,7 @@
 #include "kv/evaluation/effects.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
+#include "kv/number.h"
 #include "kv/opcodes.h"
 #include "kv/state.h"
 #include "kv/storage/string_value.h"
@@ -144,7 +145,17 @@ void Machine::State::prefetch(std::span<const Command> commands) {
 
 // Guesses that a hash's field follows the key, and that a member is the last argument.
 void Machine::State::prefetch_elements(std::span<const Command> commands) const {
-  boost::container::static_vector<Chunks::Prefetch, Table::kPrefetchKeys> searches;
+  boost::container::static_vector<Chunks::Prefetch, 2 * Table::kPrefetchKeys> searches;
+  const auto run_searches = [&searches] {
+    for (bool more = true; std::exchange(more, false);) {
+      for (auto& search : searches) {
+        more = search.step() || more;
+      }
+    }
+    searches.clear();
+  };
+  boost::container::static_vector<std::pair<const Large*, const Command*>, Table::kPrefetchKeys>
+      scored;
   for (std::size_t i = 0; i < commands.size(); ++i) {
     const auto& args = commands[i].args;
     auto* const link =
@@ -156,13 +167,29 @@ void Machine::State::prefetch_elements(std::span<const Command> commands) const 
     const auto name = is_map(large->type()) ? args[1] : args.back();
     if (name.size() <= Table::kShortValueBytes) {
       searches.push_back(large->prefetch(name));
+      if (has_scores(large->type()) && large->cold() == 0) {
+        scored.emplace_back(large, &commands[i]);
+      }
     }
   }
-  for (bool more = true; std::exchange(more, false);) {
-    for (auto& search : searches) {
-      more = search.step() || more;
+  run_searches();
+  // A member of a sorted set leaves the place of its old score, and takes that of the new one.
+  for (const auto& [set, command] : scored) {
+    const auto& args = command->args;
+    const auto member = set->find(args.back());
+    const auto call = static_cast<Call>(command->number);
+    const auto number = args.size() == 3 && (call == Call::zadd || call == Call::zincrby)
+                            ? parse_double(args[1])
+                            : std::nullopt;
+    if (member) {
+      searches.push_back(set->prefetch(member->score));
+    }
+    if (number) {
+      searches.push_back(
+          set->prefetch(*number + (call == Call::zincrby && member ? member->score : 0)));
     }
   }
+  run_searches();
 }
 
 // False: nothing of it was applied.

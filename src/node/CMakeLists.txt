@@ -38,7 +38,7 @@ kvorum_library(node
           leaderless/merge_script.cc leaderless/node_scripts.cc
           leaderless/operation.cc leaderless/replica_record.cc leaderless/session_tokens.cc
           ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
-          ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc
+          ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc ordered/log_retention.cc
           ordered/cold_fetcher.cc
           ordered/digest_tally.cc ordered/integrity.cc ordered/integrity_message.cc
           ordered/evaluator.cc ordered/long_replies.cc ordered/script_kill.cc ordered/worker.cc

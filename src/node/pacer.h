@@ -8,12 +8,13 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "raft/raft.h"
 
 namespace kvorum::node {
 
 // Each receiver has its own rate. A peer receives at least kCatchUpFactor times the bytes that are
 // appended to the logs meanwhile, so pacing never keeps it from catching up.
-class Pacer {
+class Pacer final : public raft::CatchUpPace {
  public:
   static constexpr NodeId kBackup{};  // as a receiver; it has nothing to catch up with
   static constexpr std::size_t kSmallChunkBytes = std::size_t{32} << 10;
@@ -32,7 +33,10 @@ class Pacer {
   // When the receiver's next chunk may be read, and how large it may be.
   Instant ready_at(NodeId receiver) const;
   std::size_t chunk_bytes(NodeId receiver, std::size_t limit) const;
-  void on_chunk(NodeId receiver, std::size_t bytes, Instant now);
+  std::size_t allowance(NodeId receiver, std::size_t limit, Instant now) const override {
+    return now < ready_at(receiver) ? 0 : chunk_bytes(receiver, limit);
+  }
+  void on_chunk(NodeId receiver, std::size_t bytes, Instant now) override;
 
  private:
   struct Receiver {

@@ -4,12 +4,6 @@
 #include "raft/core.h"
 
 namespace kvorum::raft {
-namespace {
-
-constexpr std::int64_t kCatchUpFactor = 3;
-constexpr Duration kCatchUpPeriod = 16ms;  // for Options::catch_up_bytes
-
-}  // namespace
 
 bool Raft::Core::propose(EntryType type, SharedBytes payload, NodeId notify, Now now) {
   now_ = now;
@@ -39,9 +33,6 @@ Index Raft::Core::append_own(EntryType type, SharedBytes payload) {
   if (type == EntryType::kConfig) {
     end_lease();
     note_config(entry);
-  }
-  for (auto& [id, peer] : peers_) {
-    peer.catch_up_credit += kCatchUpFactor * static_cast<std::int64_t>(entry.byte_size());
   }
   log_.append(std::move(entry));
   return index;
@@ -166,31 +157,22 @@ Index Raft::Core::agree_at_most(Index index, Term term, Index floor) const {
 // ---- The leader.
 
 // A follower that lacks committed entries receives a limited amount in each iteration, so that its
-// return does not stall the leader. While entries commit without it, it receives only a multiple of
-// what is appended and a small fixed rate. If they do not, it may be needed, and gets all it can
-// take.
+// return does not stall the leader. While entries commit without it, Options::pace applies too. If
+// they do not, it may be needed, and gets all it can take.
 void Raft::Core::replicate(Peer& peer) {
-  std::size_t budget = SIZE_MAX;
-  auto& credit = peer.catch_up_credit;
-  const auto fixed = static_cast<std::int64_t>(options_.catch_up_bytes);
-  const auto waited =
-      std::min(now_.mono - std::exchange(peer.credited_at, now_.mono), kCatchUpPeriod);
-  if (peer.next > log_.commit() || now_.mono >= committing_until_) {
-    credit = fixed;
-  } else {
-    // At most one full message is saved up, as while it was down.
-    credit = std::min(credit + fixed * waited / kCatchUpPeriod,
-                      fixed + static_cast<std::int64_t>(options_.append_bytes +
-                                                        kCatchUpFactor * log_.uncommitted_bytes()));
-  }
-  if (peer.next <= log_.commit()) {
-    budget = std::min(static_cast<std::size_t>(std::max<std::int64_t>(credit, 0)),
-                      options_.catch_up_bytes + 2 * log_.uncommitted_bytes());
+  const bool lags = peer.next <= log_.commit();
+  const bool is_paced = lags && options_.pace != nullptr && now_.mono < committing_until_ &&
+                        log_.term_at(peer.next.prev()).has_value();
+  auto budget = lags ? options_.catch_up_bytes + 2 * log_.uncommitted_bytes() : SIZE_MAX;
+  if (is_paced) {
+    budget = options_.pace->allowance(peer.node, budget, now_.mono);
   }
   while (budget > 0 && has_entries_for(peer)) {
     const auto limit = std::min(budget, options_.append_bytes);
     const auto sent = send_entries(peer, limit);
-    credit -= static_cast<std::int64_t>(sent);
+    if (is_paced) {
+      options_.pace->on_chunk(peer.node, sent, now_.mono);
+    }
     budget -= std::min(budget, std::max(limit, sent));
   }
 }

@@ -122,9 +122,20 @@ TEST(Flow, AFollowerThatReturnsReceivesALimitedAmountPerIteration) {
   EXPECT_EQ(most, 2U);
 }
 
+struct SlowPace final : CatchUpPace {
+  std::size_t allowance(NodeId, std::size_t limit, Instant now) const override {
+    return now >= ready_at ? std::min<std::size_t>(limit, 2000) : 0;
+  }
+  void on_chunk(NodeId, std::size_t, Instant now) override { ready_at = now + 16ms; }
+
+  Instant ready_at = Instant::min();
+};
+
 TEST(Flow, AFollowerThatReturnsIsPacedOnlyWhileOthersCommit) {
   for (const bool is_needed : {false, true}) {
     ClusterSetup setup;
+    SlowPace pace;
+    setup.options.pace = &pace;
     setup.options.catch_up_bytes = setup.options.append_bytes = 2000;
     Cluster cluster(setup);
     cluster.elect(1);

@@ -88,12 +88,10 @@ struct Peer {
   Instant retry_at = Instant::max();     // when what was sent counts as lost
   Duration retry_wait{};                 // doubles from try to try; zero: at its beginning
 
-  std::uint64_t read_round = 0;      // highest heartbeat round it answered
-  std::int64_t catch_up_credit = 0;  // bytes; see Raft::Core::replicate()
-  Instant credited_at;
-  Index commit_told;           // the commit index it knows of once all that was sent arrives
-  Index notify;                // it waits for this one's commit: tell it at once
-  bool wants_commits = false;  // as of its last reply
+  std::uint64_t read_round = 0;  // highest heartbeat round it answered
+  Index commit_told;             // the commit index it knows of once all that was sent arrives
+  Index notify;                  // it waits for this one's commit: tell it at once
+  bool wants_commits = false;    // as of its last reply
 
   // Its log ended below what it had acknowledged. Until match is here again, nothing that it says
   // counts.

@@ -25,6 +25,15 @@ namespace kvorum::raft {
 
 struct SnapshotWrite;
 
+// Limits what a follower receives of committed entries while the others commit without it.
+class CatchUpPace {
+ public:
+  virtual ~CatchUpPace() = default;
+  // How many bytes, of at most `limit`, it may receive now.
+  virtual std::size_t allowance(NodeId follower, std::size_t limit, Instant now) const = 0;
+  virtual void on_chunk(NodeId follower, std::size_t bytes, Instant now) = 0;
+};
+
 struct Options {
   NodeId self;
   std::uint64_t seed = 1;             // of the election jitter
@@ -36,6 +45,7 @@ struct Options {
       std::size_t{1} << 20;  // one kAppend carries no more than this, but at least one entry
   // Of committed entries, per follower and drain(); the rest follows within a millisecond.
   std::size_t catch_up_bytes = std::size_t{64} << 10;
+  CatchUpPace* pace = nullptr;  // of entries in memory; null: none. The caller paces disk reads
   std::size_t inflight_bytes = std::size_t{16} << 20;  // per follower, sent and not acknowledged
   std::size_t inflight_messages = 64;                  // per follower
   std::size_t window_bytes = std::size_t{64} << 20;  // applied entries kept in memory for followers

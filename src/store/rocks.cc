@@ -131,21 +131,23 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
       return raised;
     }
   }
-  take_new_ingestions();
+  for (const auto& [partition, number] : ingester_.take_finished()) {
+    builder_.on_ingested(partition, number);
+  }
   builder_.begin(extents_, families_, mark_);
   builder_.apply(batches);
   builder_.finish();
   if (builder_.empty()) {
     prepare_ingest(prepared);
     const auto done = sync ? sync_log() : Result<void>();
-    return done && rotation_wanted_ ? make_room_in_memory(sync) : done;
+    return done && ingester_.wants_rotation() ? make_room_in_memory(sync) : done;
   }
   if (auto room = check_room(bytes_of(builder_.batch())); !room) {
     return room;
   }
   removed_ |= builder_.removes_rows();
   if (const auto& changed = builder_.changed_data(); !changed.empty()) {
-    await_ingest(changed);
+    ingester_.await(changed);
     unflushed_.insert(changed.begin(), changed.end());
   }
   prepare_ingest(prepared);
@@ -214,7 +216,7 @@ Result<void> RocksStore::commit(bool sync) {
 // begins one by itself, and slows writes down. Either way the present write-ahead log ends, so it
 // is synced first.
 Result<void> RocksStore::make_room_in_memory(bool synced) {
-  if (since_rotate_ < options_.rotate_bytes && !rotation_wanted_) {
+  if (since_rotate_ < options_.rotate_bytes && !ingester_.wants_rotation()) {
     return {};
   }
   const bool flushing = is_flushing();
@@ -274,7 +276,7 @@ Result<void> RocksStore::rotate() {
   since_rotate_ = 0;
   removed_ = false;
   unflushed_.clear();
-  rotation_wanted_ = false;
+  ingester_.on_rotated();
   {
     const std::lock_guard lock(mutex_);
     index_.end_file(ended.file, ended.bytes);

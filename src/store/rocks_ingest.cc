@@ -1,5 +1,5 @@
-// Large checkpoints bypass the write-ahead log: each is sorted into a table file, which RocksDB
-// then adds to the database in one atomic step.
+#include "store/rocks_ingest.h"
+
 #include <rocksdb/sst_file_writer.h>
 
 #include <algorithm>
@@ -116,12 +116,11 @@ Result<void> RocksStore::raise_to_ingest_format() {
   return raised;
 }
 
-// RocksDB cannot ingest a table whose keys overlap those of a memtable.
 void RocksStore::prepare_ingest(const std::vector<PartitionId>& partitions) {
   for (const auto partition : partitions) {
     ingesters_.insert(partition);
     if (unflushed_.contains(partition)) {
-      rotation_wanted_ = true;
+      ingester_.want_rotation();
     }
   }
 }
@@ -147,54 +146,53 @@ Result<void> RocksStore::check_ingestions() {
   return {};
 }
 
-void RocksStore::take_new_ingestions() {
-  const std::lock_guard lock(ingest_mutex_);
-  for (const auto& [partition, number] : std::exchange(new_ingestions_, {})) {
-    builder_.on_ingested(partition, number);
-  }
-}
-
-// Called before a write that changes these partitions' data.
-void RocksStore::await_ingest(const std::set<PartitionId>& partitions) {
-  std::unique_lock lock(ingest_mutex_);
-  ingested_.wait(lock, [&] { return !ingesting_ || !partitions.contains(*ingesting_); });
-}
-
 Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
-  const auto path = at(keys::kCheckpointFile);
-  // After a crash, the name may be a second link to a live table, which must not be overwritten.
-  if (file_system_->FileExists(path, {}, nullptr).ok()) {
-    if (const auto removed = env_->DeleteFile(path); !removed.ok()) {
-      return failed(removed, "removing " + path);
-    }
-  }
   const auto last = get(kData, keys::ingestion_key(Contents(checkpoint.batch).record.partition));
   if (!last) {
     return tl::unexpected(last.error());
   }
-  const auto number = *last ? big_endian<std::uint64_t>(**last) + 1 : 1;
-  auto status = write_table(checkpoint, path, number);
+  return ingester_.ingest(
+      checkpoint, {*db_, families_[kData], *last ? big_endian<std::uint64_t>(**last) + 1 : 1});
+}
+
+std::map<PartitionId, std::uint64_t> Ingester::take_finished() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(finished_, {});
+}
+
+void Ingester::await(const std::set<PartitionId>& partitions) {
+  std::unique_lock lock(mutex_);
+  ingested_.wait(lock, [&] { return !ingesting_ || !partitions.contains(*ingesting_); });
+}
+
+Result<bool> Ingester::ingest(const Checkpoint& checkpoint, const Target& target) {
+  // After a crash, the name may be a second link to a live table, which must not be overwritten.
+  if (env_.FileExists(path_).ok()) {
+    if (const auto removed = env_.DeleteFile(path_); !removed.ok()) {
+      return failed(removed, "removing " + path_);
+    }
+  }
+  auto status = write_table(checkpoint, target);
   if (status.ok()) {
-    status = add_table(checkpoint, path, number);
+    status = add_table(checkpoint, target);
   }
   if (status.IsInvalidArgument()) {
     await_flush(checkpoint);
-    status = add_table(checkpoint, path, number);
+    status = add_table(checkpoint, target);
   }
   if (status.ok()) {
     return true;
   }
-  env_->DeleteFile(path).PermitUncheckedError();
+  env_.DeleteFile(path_).PermitUncheckedError();
   const bool lacks_space = status.IsNoSpace() || FullDiskFileSystem::is_stopped_merge(status);
   if (status.IsAborted() || status.IsInvalidArgument() || lacks_space) {
     return false;
   }
   return tl::unexpected(
-      Error{ErrorCode::kIo, fmt::format("writing {}: {}", path, status.ToString())});
+      Error{ErrorCode::kIo, fmt::format("writing {}: {}", path_, status.ToString())});
 }
 
-rocksdb::Status RocksStore::write_table(const Checkpoint& checkpoint, const std::string& path,
-                                        std::uint64_t number) {
+rocksdb::Status Ingester::write_table(const Checkpoint& checkpoint, const Target& target) {
   const Contents contents(checkpoint.batch);
   const auto partition = contents.record.partition;
   const auto pause = [&] {
@@ -202,15 +200,15 @@ rocksdb::Status RocksStore::write_table(const Checkpoint& checkpoint, const std:
       pacer_.pause(TablePacer::Work::kCheckpoint);
     }
   };
-  rocksdb::SstFileWriter table(PacedFileSystem::for_table({}), db_->GetOptions(families_[kData]),
-                               families_[kData], false);
-  disk_->begin_merge(path);  // so that it stops where it would take the log's reserve
-  auto status = table.Open(path);
+  rocksdb::SstFileWriter table(PacedFileSystem::for_table({}), target.db.GetOptions(target.family),
+                               target.family, false);
+  disk_.begin_merge(path_);  // so that it stops where it would take the log's reserve
+  auto status = table.Open(path_);
   if (status.ok()) {
     status = table.Put(keys::ingested_record_key(partition), contents.record.value);
   }
   if (status.ok()) {
-    status = table.Put(keys::ingestion_key(partition), keys::encode_ingestion(number));
+    status = table.Put(keys::ingestion_key(partition), keys::encode_ingestion(target.number));
   }
   if (status.ok() && contents.dropped) {
     const auto begin = keys::row_prefix(partition, *contents.dropped);
@@ -240,10 +238,9 @@ rocksdb::Status RocksStore::write_table(const Checkpoint& checkpoint, const std:
 }
 
 // InvalidArgument: a memtable still has records of the partition.
-rocksdb::Status RocksStore::add_table(const Checkpoint& checkpoint, const std::string& path,
-                                      std::uint64_t number) {
+rocksdb::Status Ingester::add_table(const Checkpoint& checkpoint, const Target& target) {
   {
-    const std::lock_guard lock(ingest_mutex_);
+    const std::lock_guard lock(mutex_);
     if (checkpoint.withdrawn) {
       return rocksdb::Status::Aborted();
     }
@@ -253,11 +250,11 @@ rocksdb::Status RocksStore::add_table(const Checkpoint& checkpoint, const std::s
   options.move_files = true;
   options.allow_blocking_flush = false;
   options.write_global_seqno = false;
-  auto status = db_->IngestExternalFile(families_[kData], {path}, options);
+  auto status = target.db.IngestExternalFile(target.family, {path_}, options);
   {
-    const std::lock_guard lock(ingest_mutex_);
+    const std::lock_guard lock(mutex_);
     if (status.ok() && !checkpoint.withdrawn) {
-      new_ingestions_[*ingesting_] = number;
+      finished_[*ingesting_] = target.number;
     }
     ingesting_.reset();
   }
@@ -265,9 +262,9 @@ rocksdb::Status RocksStore::add_table(const Checkpoint& checkpoint, const std::s
   return status;
 }
 
-void RocksStore::await_flush(const Checkpoint& checkpoint) const {
+void Ingester::await_flush(const Checkpoint& checkpoint) const {
   const auto deadline = std::chrono::steady_clock::now() + kMaxFlushWait;
-  while ((rotation_wanted_ || is_flushing()) && !checkpoint.withdrawn &&
+  while ((rotation_wanted_ || is_flushing_()) && !checkpoint.withdrawn &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kFlushPoll);
   }

@@ -137,8 +137,8 @@ Result<void> RocksStore::check_room(std::size_t bytes) {
 
 // Between two looks at the file system it trusts the last one less what was written since.
 Space RocksStore::space() {
-  if (rotation_wanted_ && !failed_ && !is_flushing()) {  // no further write may come
-    static_cast<void>(make_room_in_memory(false));       // an error stays, and is the next write's
+  if (ingester_.wants_rotation() && !failed_ && !is_flushing()) {  // no further write may come
+    static_cast<void>(make_room_in_memory(false));  // an error stays, and is the next write's
   }
   const auto needed = [this] {
     return needed_room_ + (low_ ? needed_room_ / kMorePart : 0) + since_room_;

@@ -15,7 +15,6 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -29,6 +28,7 @@
 #include "store/read_ahead.h"
 #include "store/rocks_batch.h"
 #include "store/rocks_full_disk.h"
+#include "store/rocks_ingest.h"
 #include "store/rocks_keys.h"
 #include "store/rocks_paced_files.h"
 #include "store/rocks_table_verifier.h"
@@ -215,13 +215,6 @@ class RocksStore final : public Store {
 
   Result<void> raise_to_ingest_format();
   void prepare_ingest(const std::vector<PartitionId>& partitions);
-  void await_ingest(const std::set<PartitionId>& partitions);
-  rocksdb::Status write_table(const Checkpoint& checkpoint, const std::string& path,
-                              std::uint64_t number);
-  rocksdb::Status add_table(const Checkpoint& checkpoint, const std::string& path,
-                            std::uint64_t number);
-  void take_new_ingestions();
-  void await_flush(const Checkpoint& checkpoint) const;
 
   using LogFile = std::shared_ptr<rocksdb::FSRandomAccessFile>;
   struct Stored {
@@ -290,12 +283,8 @@ class RocksStore final : public Store {
   std::size_t quiet_since_ = 0;  // written since the last rotation when it last was low
   std::size_t quiet_looks_ = 0;  // since somebody wrote, while it is low
 
-  std::atomic<bool> rotation_wanted_ = false;  // by an ingestion
-  std::mutex ingest_mutex_;
-  std::condition_variable ingested_;
-  std::optional<PartitionId> ingesting_;  // whose table RocksDB is adding; under that mutex
-  std::map<PartitionId, std::uint64_t>
-      new_ingestions_;  // not yet known to the writing thread; likewise
+  Ingester ingester_{*env_, *disk_, pacer_, at(keys::kCheckpointFile),
+                     [this] { return is_flushing(); }};
 
   mutable std::shared_mutex reading_logs_;  // a deleted file shrinks, so nobody may be reading it
 

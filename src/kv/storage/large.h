@@ -54,6 +54,8 @@ class Large {
   Chunks::Prefetch prefetch(ByteView name) const {
     return {has_scores(type_) ? names_ : order_, order_of(name)};
   }
+  // Of the chunk of a sorted set that has the score.
+  Chunks::Prefetch prefetch(double score) const { return {order_, order_of(score)}; }
   // Calls visit(element) for about `count` of them, but not of a list, from a cursor on; answers
   // the next one, 0 at the end. Of a sorted set elements have their scores.
   template <class Visit>

@@ -31,20 +31,17 @@ class Sampler {
 
   explicit Sampler(const Deps& deps);
 
-  // One of these two precedes the queuing of each data request.
-  void on_get_or_set(const Session& session, const Command& command, Request& request) {
+  // Precedes the queuing of each data request.
+  void on_command(const Session& session, const Command& command, Request& request) {
+    if (command.op != Op::kGet && (command.op != Op::kSet || command.flags != 0)) {
+      note_uses(session, command);
+    }
     if (is_write(command.op) && deps_.runtime.now().mono < reads_expire_at(session)) [[unlikely]] {
       check_rewrites(session, command);
     }
     if (rate_.is_due()) [[unlikely]] {
       sample(session, command, request);
     }
-  }
-  void on_command(const Session& session, const Command& command, Request& request) {
-    if (command.op != Op::kGet && (command.op != Op::kSet || command.flags != 0)) {
-      note_uses(session, command);
-    }
-    on_get_or_set(session, command, request);
   }
 
   // About once a second.

@@ -54,7 +54,17 @@ Brief::Brief(const CommandSpec& command, Args args)
   }
 }
 
-void Brief::keep_all(Args args) {
+ArgumentBlocks::Kept ArgumentBlocks::allocate(std::size_t size) {
+  if (open_ == nullptr || used_ + size > kBlockBytes) {
+    open_ = new Block;
+    open_->bytes = std::make_unique_for_overwrite<char[]>(std::max(size, kBlockBytes));
+    used_ = 0;
+  }
+  const auto offset = std::exchange(used_, used_ + size);
+  return {open_, static_cast<std::uint16_t>(offset), static_cast<std::uint16_t>(size)};
+}
+
+void Brief::keep_all(Args args, ArgumentBlocks& blocks) {
   constexpr std::size_t kMaxWords = 32;  // including the note on further ones
   if (arguments <= 1 && bytes <= first.size()) {
     return;  // `first` has it all
@@ -64,14 +74,13 @@ void Brief::keep_all(Args args) {
   for (const auto word : kept) {
     size += sizeof(std::uint32_t) + std::min(word.size(), kShownWord);
   }
-  Bytes packed(size, '\0');
-  char* next = packed.data();
+  all = blocks.allocate(size);
+  char* next = all.data();
   for (const auto word : kept) {
     const auto length = static_cast<std::uint32_t>(word.size());
     std::memcpy(next, &length, sizeof length);
     next += sizeof length + word.copy(next + sizeof length, kShownWord);
   }
-  all = share(std::move(packed));
 }
 
 std::vector<Bytes> Brief::words() const {
@@ -81,8 +90,8 @@ std::vector<Bytes> Brief::words() const {
                         ? fmt::format("{}... ({} more bytes)", start, size - start.size())
                         : Bytes(start));
   };
-  if (all != nullptr) {
-    for (Reader reader(*all); !reader.done();) {
+  if (all.size > 0) {
+    for (Reader reader(ByteView(all.data(), all.size)); !reader.done();) {
       const std::size_t size = reader.fixed<std::uint32_t>();
       add(reader.take(std::min(size, kShownWord)), size);
     }

@@ -38,7 +38,7 @@ Result<void> wrap(ByteView wrapper, ByteView word, Wrappers& around) {
 }  // namespace
 
 Result<void> unwrap(std::span<const ByteView>& args, Wrappers& around) {
-  while (args.size() > 1) {
+  while (args.size() > 1 && args[0].size() > 2 && args[0][2] == '.') {  // all begin with KV.
     if (same_word(args[0], "KV.RECEIPT")) {
       around.receipt = true;
       args = args.subspan(1);

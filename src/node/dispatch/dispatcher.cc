@@ -149,15 +149,13 @@ Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, 
   pending.brief = Brief(spec, args);
   note_command(session, &spec, args, pending);
   deps_.feed.publish(session, args);
-  if (!deps_.pubsub.prepares(session, command) && !deps_.eviction.access.is_on()) {
-    pending.request = deps_.router.route_plain(session, command);
-  }
-  if (pending.request == nullptr) {
+  auto request = deps_.pubsub.prepares(session, command)
+                     ? nullptr
+                     : deps_.router.route_plain(session, command);
+  if (request == nullptr) {
     return admit_data_command(session, command, Wrappers(), pending);
   }
-  deps_.eviction.limit.on_dispatched(command, *pending.request);
-  deps_.sampler.on_get_or_set(session, command, *pending.request);
-  enqueue(session, pending, command);
+  submit(session, command, std::move(request), pending);
   return {};
 }
 
@@ -180,8 +178,8 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
   }
   pending.brief = Brief(*parsed->spec, args);
   if (parsed->handler == Handler::kData) {  // other commands may carry passwords
-    pending.brief.keep_all(args);
-    pending.charge.add(pending.brief.all != nullptr ? pending.brief.all->size() : 0);
+    pending.brief.keep_all(args, argument_blocks_);
+    pending.charge.add(pending.brief.all.size);
   }
   note_command(session, parsed->spec, args, pending);
   if (session.client.monitors && !CommandFeed::is_allowed_in_monitor(*parsed->spec)) {
@@ -243,26 +241,34 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
     }
   }
   deps_.builder.complete(session, command);
-  if (const auto partition = (*request)->partition; partition && deps_.eviction.access.is_on()) {
-    deps_.eviction.access.on_command(session, *partition, *pending.brief.spec, command);
-  }
-  deps_.eviction.limit.on_dispatched(command, **request);
-  deps_.router.attach_script(session, command, **request);
   pending.is_once = is_once(command.op);
-  if (pending.is_once) {
-    deps_.once_refusals.name_known_refusal(command, **request);
-  }
-  pending.request = std::move(*request);
   pending.setting = command.op == Op::kWatch;
   session.settings += pending.setting ? 1 : 0;
-  deps_.sampler.on_command(session, command, *pending.request);
-  if (is_transaction(command.op) && pending.request->kind == Request::Kind::kOrderedWrite) {
-    deps_.transactions.move_if_long(command, *pending.request);
-  } else if (pending.is_once && pending.request->kind == Request::Kind::kOrderedWrite) {
-    deps_.once.move_if_long(command, *pending.request);
+  submit(session, command, std::move(*request), pending);
+  return {};
+}
+
+inline void Dispatcher::submit(Session& session, Command& command, RequestPtr routed,
+                               Pending& pending) {
+  pending.request = std::move(routed);
+  auto& request = *pending.request;
+  if (deps_.eviction.access.is_on() && request.partition) {
+    deps_.eviction.access.on_command(session, *request.partition, *pending.brief.spec, command);
+  }
+  deps_.eviction.limit.on_dispatched(command, request);
+  deps_.router.attach_script(session, command, request);
+  if (pending.is_once) {
+    deps_.once_refusals.name_known_refusal(command, request);
+  }
+  deps_.sampler.on_command(session, command, request);
+  if (request.kind == Request::Kind::kOrderedWrite) {
+    if (is_transaction(command.op)) {
+      deps_.transactions.move_if_long(command, request);
+    } else if (pending.is_once) {
+      deps_.once.move_if_long(command, request);
+    }
   }
   enqueue(session, pending, command);
-  return {};
 }
 
 void Dispatcher::admit_node_command(Session& session, Handler handler, Args args,

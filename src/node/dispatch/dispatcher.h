@@ -80,12 +80,15 @@ class Dispatcher {
   Result<void> admit_command(Session& session, Args args, Pending& pending);
   Result<void> admit_data_command(Session& session, Command& command, Wrappers&& around,
                                   Pending& pending);
+  // Where both paths end.
+  void submit(Session& session, Command& command, RequestPtr routed, Pending& pending);
   void admit_node_command(Session& session, Handler handler, Args args, Pending& pending);
   // Moves from `pending`.
   void enqueue(Session& session, Pending& pending, const Command& command);
 
   Deps deps_;
   PortHandler sentinel_port_;
+  ArgumentBlocks argument_blocks_;
 };
 
 }  // namespace kvorum::node

@@ -58,6 +58,13 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
   return partition.value_or(keyspace.first_partition);
 }
 
+bool is_plain_call(const Command& command) {
+  constexpr auto kSpecial =
+      cmd::kBlocking | cmd::kRunsScript | cmd::kUndeclaredKeys | cmd::kAllPartitions;
+  return cmd::is_call(command.op) && !command.args.empty() &&
+         (cmd::spec_of(command).flags & kSpecial) == 0;
+}
+
 }  // namespace
 
 bool covers_everything(Op op) {
@@ -66,6 +73,15 @@ bool covers_everything(Op op) {
 
 Result<RequestPtr> Router::route(const Session& session, const Command& command,
                                  Wrappers&& around) const {
+  if (is_plain_call(command) && !around.level && !around.context && !around.receipt) {
+    const auto* keyspace = deps_.keyspaces.of(session);
+    // Then neither the partition nor the level depends on the keys.
+    if (keyspace != nullptr && keyspace->partitions == 1 && keyspace->prefixes.empty()) {
+      if (auto request = route_plain(session, command)) {
+        return request;
+      }
+    }
+  }
   if (command.op == Op::kKillScript) {
     return std::make_unique<ScriptKill>(deps_.script_kills);
   }

@@ -45,8 +45,8 @@ class Router {
   explicit Router(const Deps& deps) : deps_(deps) {}
 
   Result<RequestPtr> route(const Session& session, const Command& command, Wrappers&& around) const;
-  // A shortcut for a GET or SET without prefixes in an ordered keyspace. Returns null in other
-  // keyspaces, and if route() would refuse the command.
+  // A shortcut for a command without prefixes whose first argument decides its partition and
+  // level. Returns null in leaderless keyspaces, and if route() would refuse the command.
   RequestPtr route_plain(const Session& session, const Command& command) const;
   // For a command that names no keys itself: a write or a linearizable read in the slot's
   // partition, or without a slot in the first. The keyspace must not be leaderless.

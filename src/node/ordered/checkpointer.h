@@ -1,20 +1,38 @@
-// Decides when changed keys are written to disk, and truncates the log at those checkpoints.
+// Decides when changed keys are written to disk.
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <optional>
 
 #include "model/entry.h"
 #include "node/ordered/applied_state.h"
 #include "node/ordered/checkpoint_writer.h"
+#include "node/ordered/log_retention.h"
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
-#include "raft/raft.h"
 #include "store/store.h"
 
 namespace kvorum::node {
+
+// A partition whose checkpoint is due by its size, or requested by the timer or a caller.
+struct DueCheckpoint {
+  bool is_requested;
+  bool is_evicting;  // values are evicted only between checkpoints
+  bool has_changes;
+  bool is_crowded;  // too many other checkpoints wait for the disk
+};
+enum class CheckpointStep : std::uint8_t { kAwaitEviction, kSkip, kPostpone, kBegin };
+
+constexpr CheckpointStep next_checkpoint_step(DueCheckpoint due) {
+  if (due.is_evicting && !due.is_requested) {
+    return CheckpointStep::kAwaitEviction;
+  }
+  if (!due.has_changes) {
+    return CheckpointStep::kSkip;
+  }
+  return due.is_crowded ? CheckpointStep::kPostpone : CheckpointStep::kBegin;
+}
 
 class Checkpointer {
  public:
@@ -26,12 +44,10 @@ class Checkpointer {
         state_(state),
         on_timer_(std::move(on_timer)),
         timer_(runtime.timers(), on_timer_) {}
-  // Finds where the stored log can be truncated. Otherwise a log that grows little between restarts
-  // would never be.
   Result<void> open(const store::Store& store);
 
   void on_applied(const Entry& entry) {
-    log_bytes_ += entry.byte_size();
+    retention_.on_applied(entry);
     replay_.set(replay_.bytes() + entry.byte_size());
   }
   // Makes one attempt now, without waiting for the interval.
@@ -50,13 +66,7 @@ class Checkpointer {
   // leader sends them again.
   bool is_overrun() const;
   void on_state_replaced();
-  // Truncates at the newest durable checkpoint that leaves log_keep_bytes for lagging followers,
-  // or at the newest one while the disk is short of space.
-  std::optional<raft::Compacted> compact(store::Batch& batch);
-  // A follower is catching up from the disk. Until shortly after that, more of the log is kept.
-  void on_transfer() { transfer_until_ = runtime_.now().mono + 2s; }
-  // Drops applied entries from memory while all partitions together hold too many.
-  void trim_log_cache(raft::Raft& raft);
+  LogRetention& retention() { return retention_; }
 
   bool is_writing() const { return writer_.has_value(); }
   // The index of the newest checkpoint, even if that is still in progress.
@@ -64,13 +74,6 @@ class Checkpointer {
   Index durable_applied() const { return durable_applied_; }
 
  private:
-  // A place where the log may be truncated.
-  struct Mark {
-    Index applied;
-    Term term;
-    std::uint64_t log_bytes;  // up to there
-  };
-
   void begin(store::Batch unwritten, Now now);
   std::size_t dirty_weight() const;
   bool has_much_to_write() const;
@@ -85,14 +88,10 @@ class Checkpointer {
   Timer timer_;
   std::optional<CheckpointWriter> writer_;
   Instant began_at_;
-  // Values are evicted only between checkpoints, so a full memory budget keeps them apart.
   Instant evict_until_ = Instant::min();
-  std::deque<Mark> marks_;
-  Instant transfer_until_ = Instant::min();
-  std::uint64_t log_bytes_ = 0;  // of the applied entries, including those found at the start
+  LogRetention retention_{runtime_, disk_, memory_, state_};
   SharedTotal::Part replay_{memory_.replay()};
   SharedTotal::Part writing_{memory_.writing()};
-  SharedTotal::Part log_cache_{memory_.log_cache()};
 };
 
 }  // namespace kvorum::node

@@ -54,11 +54,12 @@ void LogWriter::collect(raft::Output& effects, Output& out, store::Batch& batch,
   for (auto& request : effects.snapshot_reads) {
     out.transfers.emplace_back(SnapshotJob{state_.id, request});
   }
+  auto& retention = checkpointer_.retention();
   if (!effects.loads.empty() || !effects.snapshot_reads.empty()) {
-    checkpointer_.on_transfer();
+    retention.on_transfer();
   }
-  checkpointer_.trim_log_cache(group_.raft());
-  flight.compacted = checkpointer_.compact(batch);
+  retention.trim_log_cache(group_.raft());
+  flight.compacted = retention.compact(checkpointer_.durable_applied(), batch);
   if (flight.raft_ticket != 0 || flight.compacted) {
     flights_.push_back(std::move(flight));
     needs_ticket_ = true;

@@ -79,9 +79,9 @@ TEST_F(CheckpointerTest, TruncatesLogOnlyAtDurableCheckpoint) {
   options.log_keep_bytes = 0;
   checkpointer.require();
   ASSERT_TRUE(checkpoint());
-  EXPECT_FALSE(checkpointer.compact(batch));
+  EXPECT_FALSE(checkpointer.retention().compact(checkpointer.durable_applied(), batch));
   EXPECT_EQ(checkpointer.on_written(), Index(1));
-  EXPECT_TRUE(checkpointer.compact(batch));
+  EXPECT_TRUE(checkpointer.retention().compact(checkpointer.durable_applied(), batch));
 }
 
 TEST_F(CheckpointerTest, SmallBudgetStartsCheckpointsEarlier) {
@@ -304,6 +304,17 @@ TEST_F(PartitionTest, ReadDoesNotJoinRoundInFlight) {
   EXPECT_GT(second, first);
   run();
   EXPECT_EQ(reads.confirmed(), second);
+}
+
+TEST(CheckpointStep, FollowsEvictionChangesAndOtherCheckpointsInThisOrder) {
+  using enum CheckpointStep;
+  const std::pair<DueCheckpoint, CheckpointStep> cases[] = {
+      {{false, false, true, false}, kBegin}, {{false, true, true, false}, kAwaitEviction},
+      {{true, true, true, false}, kBegin},   {{false, true, false, true}, kAwaitEviction},
+      {{true, false, false, true}, kSkip},   {{true, true, true, true}, kPostpone}};
+  for (const auto& [due, step] : cases) {
+    EXPECT_EQ(next_checkpoint_step(due), step);
+  }
 }
 
 }  // namespace
