@@ -3,6 +3,7 @@ if(GTest_FOUND)
   target_link_libraries(complexity_cases_test PRIVATE kvorum_model GTest::gtest GTest::gtest_main)
   add_test(NAME bench/complexity_cases COMMAND complexity_cases_test)
   add_dependencies(unit_tests complexity_cases_test)
+  add_test(NAME bench/readme_figures COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/readme_figures.py)
 endif()
 
 find_package(benchmark QUIET)

@@ -10,7 +10,7 @@ usage: peers.py [--valkey] [--tail] [--memory] [--keys N ...] [--rounds N] [--js
   --keys    the numbers of keys for --memory (1000000 10000000)
   --rounds  runs of each workload (5; at most 3 for the tail latency)
   --json    write every result to this file
-  --write   update the measured sections of docs/reference/benchmarks.md, and their plots
+  --write   update the measured sections of docs/reference/benchmarks.md, their plots, and the README
 
 A peer that is not installed is left out, and it is said how to install it. KVORUM_BIN is the
 program, and VALKEY_SERVER is valkey-server if that is not on the PATH.
@@ -30,6 +30,7 @@ import time
 
 import page_tables
 import plot
+import readme_figures
 import recovery
 import tail
 import valkey_loads
@@ -422,6 +423,7 @@ def write_page(run, told):
     for part in run.parts:
         text = replaced(text, part, lines_of_page(run, told, part))
     write_text(PAGE, text)
+    readme_figures.write()
     if run.points:
         write_text(os.path.join(IMAGES, "levels.svg"), plot.svg(run.points))
     if run.tail:

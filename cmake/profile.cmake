@@ -8,7 +8,8 @@ if(KVORUM_PROFILE STREQUAL "generate")
 elseif(KVORUM_PROFILE STREQUAL "use")
   # Threads race for the counters. What the training did not run is optimised as usual.
   set(profile_flags -fprofile-use -fprofile-correction -fprofile-partial-training -flto=auto)
-  target_link_options(kvorum PRIVATE -flto=auto -w)
+  # With mold, GCC 12 fails to partition a program of which only a part is optimised at link time.
+  target_link_options(kvorum PRIVATE -flto=auto -w -fuse-ld=bfd)
 endif()
 if(profile_flags)
   foreach(folder base model raft dynamo wire front store script kv node net)

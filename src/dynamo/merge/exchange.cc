@@ -158,7 +158,7 @@ RecordKind::Taken Records::take(Partition& partition, ByteView key, ByteView byt
                        : ours.print == received.print)) {
     return {std::move(received.correction)};
   }
-  return {Bytes(update_for(partition, ours, &received.theirs))};
+  return {Bytes(update_for(partition, ours, &received.theirs, true))};
 }
 
 void Records::fetch(Partition& partition, NodeId from, ByteView key) {
@@ -177,11 +177,11 @@ ByteView Records::whole(const Partition& partition, ByteView key) {
 }
 
 ByteView Records::update_for(const Partition& partition, const Table::Item& item,
-                             const Context* theirs) {
+                             const Context* theirs, bool may_cut) {
   update_.clear();
   if (item.large != nullptr && theirs != nullptr &&
       item.large->patch_for(*theirs, partition.stable.cut(), update_,
-                            self_.has_version8 ? kPatchBytes : SIZE_MAX)) {
+                            may_cut && self_.has_version8 ? kPatchBytes : SIZE_MAX)) {
     return update_;
   }
   self_.stats.large_records_sent += item.large != nullptr ? 1 : 0;
@@ -196,7 +196,7 @@ ByteView Records::answer(const Partition& partition, const Table::Item& item,
   Patch known;
   for (const auto& [key, row] : request.rows) {
     if (key == item.key && decode(row, known)) {
-      return update_for(partition, item, &known.context);
+      return update_for(partition, item, &known.context, request.type == MessageType::kPrints);
     }
   }
   return update_for(partition, item, nullptr);

@@ -69,8 +69,9 @@ class Records final : public RecordKind {
   }
 
   // What a replica with that context needs: a patch if possible, or else the whole record. Valid
-  // until the next call.
-  ByteView update_for(const Partition& partition, const Table::Item& item, const Context* theirs);
+  // until the next call. Only a repair may cut a long patch: nobody waits for its acknowledgement.
+  ByteView update_for(const Partition& partition, const Table::Item& item, const Context* theirs,
+                      bool may_cut = false);
 
   Views& views() { return views_; }
   // Does one slice of the work on a record's view. The record may be cold or gone.

@@ -187,6 +187,7 @@ void Worker::begin_command() { command_ = {ScriptTimer(runtime_.now().mono)}; }
 // Older work is running meanwhile, so the event loop does not sleep, and no wake-up is needed.
 void Worker::hold_memory(std::size_t bytes) {
   while (!script_memory_.admit(bytes) && !script_interruption()) {
+    command_.waited_for_memory = true;
     Fiber::suspend();
   }
 }
@@ -198,7 +199,11 @@ std::optional<Error> Worker::script_interruption() const {
   if (command_.killed) {
     return Error{ErrorCode::kGeneric, "Script killed by user with SCRIPT KILL; nothing was done"};
   }
-  return command_.timer.check(runtime_.options(), runtime_.now().mono);
+  auto late = command_.timer.check(runtime_.options(), runtime_.now().mono);
+  if (late && command_.waited_for_memory) {
+    late->detail += "; it waited for memory that other scripts were using";
+  }
+  return late;
 }
 
 bool Worker::is_batch_over() const {

@@ -87,6 +87,7 @@ class Worker final : public kv::Supervisor {
     ScriptTimer timer;
     const Command* script = nullptr;
     bool killed = false;
+    bool waited_for_memory = false;
     std::size_t log_lines = 0;
   };
 

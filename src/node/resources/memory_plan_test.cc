@@ -48,7 +48,7 @@ TEST(WorkMemory, WorkWaitsInOrderAndTheOldestAlwaysProceeds) {
   WorkMemory::Item third(memory);
   EXPECT_TRUE(first.admit(60));
   EXPECT_FALSE(second.admit(60));
-  EXPECT_FALSE(third.admit(1)) << "it fits, but came later";
+  EXPECT_FALSE(third.admit(20)) << "it fits, but came later";
   EXPECT_TRUE(first.admit(500));
   EXPECT_EQ(memory.used(), 500U);
 
@@ -56,10 +56,26 @@ TEST(WorkMemory, WorkWaitsInOrderAndTheOldestAlwaysProceeds) {
   EXPECT_EQ(woken, 1);
   memory.set_reserved(90);
   EXPECT_TRUE(second.admit(60));
-  EXPECT_FALSE(third.admit(1));
+  EXPECT_FALSE(third.admit(20));
   memory.set_reserved(0);
+  EXPECT_TRUE(third.admit(20));
+  EXPECT_EQ(memory.used(), 80U);
+}
+
+TEST(WorkMemory, SmallWorkPassesLargeWorkWithinItsOwnLimit) {
+  WorkMemory memory(800);
+  WorkMemory::Item oldest(memory);
+  WorkMemory::Item large(memory);
+  WorkMemory::Item first(memory);
+  WorkMemory::Item second(memory);
+  WorkMemory::Item third(memory);
+  ASSERT_TRUE(oldest.admit(5000));
+  EXPECT_FALSE(large.admit(101));
+  EXPECT_TRUE(first.admit(100));
+  EXPECT_TRUE(second.admit(100));
+  EXPECT_FALSE(third.admit(1));
+  first.release();
   EXPECT_TRUE(third.admit(1));
-  EXPECT_EQ(memory.used(), 61U);
 }
 
 }  // namespace

@@ -11,12 +11,21 @@ bool WorkMemory::Item::admit(std::size_t bytes) {
   }
   const auto next =
       std::ranges::find_if(queue, [this](const Item* one) { return one == this || one->waits_; });
-  waits_ =
-      queue.front() != this && (*next != this || memory_.used() - bytes_ + bytes > memory_.limit_);
+  const bool fits = *next == this && memory_.used() - bytes_ + bytes <= memory_.limit_;
+  waits_ = queue.front() != this && !fits && !fits_among_small(bytes);
   if (!waits_) {
     force(bytes);
   }
   return !waits_;
+}
+
+bool WorkMemory::Item::fits_among_small(std::size_t bytes) const {
+  const auto small = memory_.limit_ / 8;
+  auto total = bytes;
+  for (const Item* item : memory_.queue_) {
+    total += item != this && !item->waits_ && item->bytes_ <= small ? item->bytes_ : 0;
+  }
+  return bytes <= small && total <= 2 * small;
 }
 
 void WorkMemory::Item::force(std::size_t bytes) {

@@ -1,6 +1,7 @@
 // The memory of work in progress, across all keyspaces. Cold reads and scripts wait for it in the
-// order of their arrival, and the oldest always proceeds. What frees memory, such as a checkpoint,
-// is counted and never waits.
+// order of their arrival, and the oldest always proceeds. Small items pass the queue, up to a
+// quarter of the limit together. What frees memory, such as a checkpoint, is counted and never
+// waits.
 #pragma once
 
 #include <cstddef>
@@ -33,6 +34,7 @@ class WorkMemory {
     }
 
    private:
+    bool fits_among_small(std::size_t bytes) const;
     void leave();
 
     WorkMemory& memory_;

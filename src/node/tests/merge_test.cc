@@ -44,6 +44,23 @@ TEST_F(MergeKeyspace, ServesAPipelineInOrderAtEveryLevel) {
   }
 }
 
+TEST_F(MergeKeyspace, AReadRepairsALongGapOfALargeKeyAtOnce) {
+  create();
+  const auto add_members = [&](int first, int end) {
+    for (int i = first; i < end; ++i) {
+      ASSERT_EQ(at(1).ask("SADD s " + std::to_string(i) + std::string(4000, 'm')), "1");
+    }
+  };
+  add_members(0, 100);
+  converge();
+  cluster.isolate(3);
+  add_members(100, 300);
+  cluster.heal();
+  cluster.isolate(2);
+  ASSERT_TRUE(cluster.run_until([&] { return at(1).ask("KV.AT quorum EXISTS other") == "0"; }));
+  EXPECT_EQ(at(1).ask("KV.AT quorum SCARD s"), "300");
+}
+
 TEST_F(MergeKeyspace, NodesWithoutAReplicaForwardReadsWritesAndErrors) {
   create("leaderless n=1");
   for (std::uint32_t node = 1; node <= 3; ++node) {
