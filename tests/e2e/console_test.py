@@ -434,7 +434,8 @@ class Console(unittest.TestCase):
         self.expect(".graph:last-child .legend", "p50 –", "p99 –")
         self.assertRegex(self.find(".graph:last-child path").get_attribute("d"), r"^M\d+ \d+")
         self.expect("#resource-list [data-node='2'] .usage",
-                    r"Process memory.*iB of", "Data in memory", r"Disk.*iB of")
+                    r"Process memory.*iB of", "Data in memory.*iB of", "keys.*iB of",
+                    "Clients.*iB of", "Work in progress.*iB of", r"Disk.*iB of")
         self.expect("#resource-list .meter:first-child .usage", r"maxmemory.* of 64\sMiB")
         self.shoot("load")
 

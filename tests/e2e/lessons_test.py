@@ -64,6 +64,11 @@ def without_merging(scenario):
     scenario["conflict"] = "lww"
 
 
+def with_leader(scenario):
+    scenario["level"] = "linearizable"
+    del scenario["conflict"]
+
+
 def read_other_key(scenario):
     for request in scenario["clients"][0]["requests"]:
         if request["type"] == "get":
@@ -111,6 +116,7 @@ REMOVALS = (
     ("deleted-key-stays-deleted", "tombstones", "undelete", "NO   never client 0 read k = v"),
     ("counter", "one order of writes", without_leader, "NO   invariant kept"),
     ("counter-in-partition", "merging", without_merging, "NO   invariant kept"),
+    ("rate-limiter", "local writes", with_leader, "NO   invariant broken"),
     ("lock", "one order of writes", level("quorum"), "the keyspace refuses KV.CAS"),
     ("shopping-cart", "quorum reads", level("eventual"), "NO   invariant kept"),
     ("bank-transfer", "sessions", level("prefix"), "NO   invariant kept"),

@@ -20,7 +20,7 @@ namespace {
 constexpr std::uint64_t kGrowthBytesPerMs = std::uint64_t{2} << 20;
 constexpr std::uint64_t kShortestSleepMs = 10;
 constexpr std::uint64_t kLongestSleepMs = 2000;
-// The threshold is this far below the share, or an eighth of the share if that is more.
+// The threshold is this far below the share, or a quarter of the share if that is more.
 constexpr std::uint64_t kTrimMarginBytes = std::uint64_t{96} << 20;
 
 std::uint64_t resident_set_bytes() {
@@ -58,7 +58,7 @@ MemoryTrimmer::MemoryTrimmer(std::uint64_t share) {
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);
   thread_ =
-      std::jthread(trim_until, share - std::min(share / 2, std::max(share / 8, kTrimMarginBytes)));
+      std::jthread(trim_until, share - std::min(share / 2, std::max(share / 4, kTrimMarginBytes)));
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
