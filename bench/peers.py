@@ -10,7 +10,7 @@ usage: peers.py [--valkey] [--tail] [--memory] [--keys N ...] [--rounds N] [--js
   --keys    the numbers of keys for --memory (1000000 10000000)
   --rounds  runs of each workload (5; at most 3 for the tail latency)
   --json    write every result to this file
-  --write   update the measured sections of docs/reference/benchmarks.md, their plots, and the README
+  --write   update the sections and plots of docs/reference/benchmarks.md, and the README
 
 A peer that is not installed is left out, and it is said how to install it. KVORUM_BIN is the
 program, and VALKEY_SERVER is valkey-server if that is not on the PATH.

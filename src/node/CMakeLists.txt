@@ -38,7 +38,8 @@ kvorum_library(node
           leaderless/merge_script.cc leaderless/node_scripts.cc
           leaderless/operation.cc leaderless/replica_record.cc leaderless/session_tokens.cc
           ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
-          ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc ordered/log_retention.cc
+          ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc
+          ordered/log_retention.cc
           ordered/cold_fetcher.cc
           ordered/digest_tally.cc ordered/integrity.cc ordered/integrity_message.cc
           ordered/evaluator.cc ordered/long_replies.cc ordered/script_kill.cc ordered/worker.cc
@@ -63,7 +64,8 @@ kvorum_library(node
           session/command_gate.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
           session/sessions.cc session/transaction.cc session/walk.cc
-          stats/config_command.cc stats/node_settings.cc stats/info.cc stats/latency.cc stats/module.cc stats/readiness.cc
+          stats/config_command.cc stats/node_settings.cc stats/info.cc stats/latency.cc
+          stats/module.cc stats/readiness.cc
           stats/level_stats.cc stats/slow_log.cc stats/statistics.cc stats/status.cc
           backup/backup.cc backup/checker.cc backup/cut.cc backup/format.cc
           backup/leaderless_copy.cc backup/module.cc backup/replica_pages.cc backup/restorer.cc

@@ -63,9 +63,13 @@ void MergeLoad::check_histories() {
 }
 
 void MergeLoad::await_collection() {
-  if (!keys_.empty() && options_.hint_life_ms <= kLongestAwaitedHintMs) {
-    caller_.run_for(kCollectionTime);
+  if (keys_.empty()) {
+    return;
   }
+  // A write that its client has given up may still be waiting for its session's writes.
+  const Duration timeout = std::chrono::milliseconds(options_.request_timeout_ms);
+  const bool collects = options_.hint_life_ms <= kLongestAwaitedHintMs;
+  caller_.run_for(std::max<Duration>(timeout, collects ? kCollectionTime : Duration()));
 }
 
 // The reads also bring cold records into memory, where MergeReplicas sees them.

@@ -124,13 +124,21 @@ std::map<std::string, std::uint64_t> run_seeds(std::uint64_t seeds, ByteView set
 TEST(MergeLoadTest, ReachesDeltasCollectionAndMembershipChanges) {
   SKIP_UNLESS_LONG_RUN();
   auto counts = run_seeds(12, "load=merge");
-  for (const char* name :
-       {"merge writes acknowledged", "merge quorum reads", "merge session reads",
-        "merge type errors", "merge deltas held", "merge keys folded",
-        "merge records with expired entries", "merge replicas forgotten", "members added"}) {
+  for (const char* name : {"merge writes acknowledged", "merge quorum reads", "merge session reads",
+                           "merge type errors", "merge deltas held", "merge keys folded",
+                           "merge replicas forgotten", "members added"}) {
     EXPECT_GT(counts[name], 0U) << name;
   }
   EXPECT_EQ(counts["leaderless requests"], 0U);
+}
+
+// It takes a write on one side of a cut, after a TTL has ended on the other.
+TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
+  SKIP_UNLESS_LONG_RUN();
+  auto counts = run_seeds(12,
+                          "load=merge faults_end_ms=8000 merge_operations=2000 merge_clients=10 "
+                          "merge_round_ms=150 cut_ms=300");
+  EXPECT_GT(counts["merge records with expired entries"], 0U);
 }
 
 TEST(MergeLoadTest, ARestoredBackupIsChecked) {

@@ -75,8 +75,9 @@ class LongBitmapTest(ClusterTest):
         with socket.create_connection(("127.0.0.1", self.cluster.port(1) + 3000), 30) as cache:
             cache.sendall(b"gets bits none\r\nget small\r\nquit\r\n")
             version = response.headers["Kvorum-Version"].encode()
-            self.assertTrue(cache.makefile("rb").read() == b"VALUE bits 0 %d %s\r\n%s\r\nEND\r\n" % (
-                self.SIZE, version, value) + b"VALUE small 0 1\r\nv\r\nEND\r\n")
+            expected = b"VALUE bits 0 %d %s\r\n%s\r\nEND\r\n" % (self.SIZE, version, value)
+            with cache.makefile("rb") as replies:
+                self.assertTrue(replies.read() == expected + b"VALUE small 0 1\r\nv\r\nEND\r\n")
         self.assertLess(peak_megabytes(self.cluster, 1) - before, 150, "one copy at a time")
 
 

@@ -24,6 +24,13 @@ void bind_slow_log(Handlers& handlers, SlowLog& log, const Metadata& metadata) {
   }
 }
 
+void define_settings(const StatsModule::Deps& deps) {
+  define_node_settings(deps.cluster.settings,
+                       {deps.runtime.options(), deps.cluster.metadata, deps.sessions,
+                        deps.statistics.slow_log().settings, deps.dispatch.busy.threshold_ms(),
+                        deps.pubsub.tracking.max_keys()});
+}
+
 }  // namespace
 
 StatsModule::StatsModule(const Deps& deps)
@@ -62,10 +69,7 @@ StatsModule::StatsModule(const Deps& deps)
       config(deps.cluster.settings),
       script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
                       deps.dispatch.feed) {
-  define_node_settings(deps.cluster.settings,
-                       {deps.runtime.options(), deps.cluster.metadata, deps.sessions,
-                        deps.statistics.slow_log().settings, deps.dispatch.busy.threshold_ms(),
-                        deps.pubsub.tracking.max_keys()});
+  define_settings(deps);
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   saves.bind(handlers);
