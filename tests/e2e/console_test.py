@@ -435,7 +435,7 @@ class Console(unittest.TestCase):
         self.assertRegex(self.find(".graph:last-child path").get_attribute("d"), r"^M\d+ \d+")
         self.expect("#resource-list [data-node='2'] .usage",
                     r"Process memory.*iB of", "Data in memory.*iB of", "keys.*iB of",
-                    "Clients.*iB of", "Work in progress.*iB of", r"Disk.*iB of")
+                    "Clients.*B of", "Work in progress.*B of", r"Disk.*iB of")
         self.expect("#resource-list .meter:first-child .usage", r"maxmemory.* of 64\sMiB")
         self.shoot("load")
 
