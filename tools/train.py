@@ -12,7 +12,7 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "e2e"))
 
-from harness import Connection, free_base_port, wait_for
+from harness import Connection, free_base_port, wait_for  # noqa: E402
 
 KEY = "key:__rand_int__"
 LIMITER = ("local n = redis.call('INCR', KEYS[1]) "

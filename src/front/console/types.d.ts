@@ -139,6 +139,7 @@ interface KeyspacePolicy {
   r?: number;
   durability?: string;
   conflict?: string;
+  conditions?: string;
 }
 
 interface PrefixPolicy {
