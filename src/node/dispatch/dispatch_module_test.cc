@@ -90,6 +90,62 @@ TEST_F(CommandBuilderTest, ShortcutLeavesOtherRequestsToParser) {
   EXPECT_FALSE(is_plain({"GET", "k"}));
 }
 
+struct AdmissionBatchTest : DispatchFixture {
+  AdmissionBatchTest() { session.login.may_do_all = true; }
+  bool accepts(const std::vector<ByteView>& args) { return dispatch.batch.accepts(session, args); }
+
+  const std::vector<ByteView> hset{"HSET", "h", "f", "v"};
+};
+
+TEST_F(AdmissionBatchTest, BuildsSameCommandsAsParser) {
+  int batched = 0;
+  for (const auto& spec : cmd::command_table()) {
+    std::vector<ByteView> args(static_cast<std::size_t>(std::abs(spec.arity)), "1");
+    args[0] = spec.name;
+    const auto first = dispatch.builder.parse_checked(session, args);
+    Terms terms;
+    if (!first || !dispatch.router.choose_for_any_keys(session, first->command, terms)) {
+      continue;
+    }
+    dispatch.batch.begin(session, *first, terms);
+    std::fill(args.begin() + 1, args.end(), "other");
+    if (accepts(args)) {
+      ++batched;
+      EXPECT_EQ(encoded(dispatch.batch.parse(args).command),
+                encoded(dispatch.builder.parse_checked(session, args).value().command))
+          << spec.name;
+    }
+  }
+  EXPECT_GT(batched, 50);
+}
+
+TEST_F(AdmissionBatchTest, LeavesOtherAndInvalidCommandsToParser) {
+  send(hset);
+  EXPECT_TRUE(accepts({"hSet", "other", "f", "v", "g", "w"}));
+  EXPECT_FALSE(accepts({"HSETNX", "h", "f", "v"}));
+  EXPECT_FALSE(accepts({"HSET", "h"}));
+  EXPECT_FALSE(accepts({"HSET", Bytes(Limits{}.key_bytes + 1, 'k'), "f", "v"}));
+}
+
+TEST_F(AdmissionBatchTest, EndsWithIterationAndWithAnotherCommand) {
+  send(hset);
+  Output output;
+  runtime.drain(output);
+  EXPECT_FALSE(accepts(hset));
+  send(hset);
+  EXPECT_TRUE(accepts(hset));
+  send({"SELECT", "four"});
+  EXPECT_FALSE(accepts(hset));
+}
+
+TEST_F(AdmissionBatchTest, DoesNotBeginIfLevelOrPartitionCanDiffer) {
+  send({"KV.AT", "prefix", "HGET", "h", "f"});
+  EXPECT_FALSE(accepts({"HGET", "h", "f"}));
+  session.keyspace = keyspace("four").id;
+  send(hset);
+  EXPECT_FALSE(accepts(hset));
+}
+
 using DispatcherTest = DispatchFixture;
 
 TEST_F(DispatcherTest, RoutesCommandBehindSelectToNewKeyspace) {

@@ -59,6 +59,7 @@ void Dispatcher::readmit(Session& session, Pending&& pending) {
     if (session.settings > 0) {  // behind the next one; its arguments need no copying
       return session.queue.push_back(std::move(pending));
     }
+    deps_.batch.end();  // the metadata may have changed in this iteration
     return dispatch(session, deferred->args(), pending.arrived);
   }
   if (session.settings == 0) {  // else it comes here again, and MULTI may not have been parsed yet
@@ -102,6 +103,16 @@ void Dispatcher::note_command(Session& session, const CommandSpec* spec, Args ar
   session.client.last_active = pending.arrived;
 }
 
+inline void Dispatcher::note_parsed(Session& session, const Parsed& parsed, Args args,
+                                    Pending& pending) {
+  pending.brief = Brief(*parsed.spec, args);
+  if (parsed.handler == Handler::kData) {  // other commands may carry passwords
+    pending.brief.keep_all(args, argument_blocks_);
+    pending.charge.add(pending.brief.all.size);
+  }
+  note_command(session, parsed.spec, args, pending);
+}
+
 Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pending& pending) {
   if (deps_.pause.is_on() || deps_.busy.is_on() || deps_.eviction.limit.is_reached() ||
       deps_.coordinator.throttles()) {
@@ -140,7 +151,11 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
     if (const auto* spec = deps_.builder.parse_plain(session, args, command)) {
       return admit_plain(session, *spec, args, command, pending);
     }
+    if (deps_.batch.accepts(session, args)) {
+      return admit_to_batch(session, args, pending);
+    }
   }
+  deps_.batch.end();
   return admit_command(session, args, pending);
 }
 
@@ -155,6 +170,31 @@ Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, 
   if (request == nullptr) {
     return admit_data_command(session, command, Wrappers(), pending);
   }
+  submit(session, command, std::move(request), pending);
+  return {};
+}
+
+Result<void> Dispatcher::admit_to_batch(Session& session, Args args, Pending& pending) {
+  auto parsed = deps_.batch.parse(args);
+  if (!session.login.may_do_all) {  // the permissions may depend on the keys
+    if (auto allowed = deps_.authorizer.authorize(session, parsed, args); !allowed) {
+      return allowed;
+    }
+  }
+  note_parsed(session, parsed, args, pending);
+  deps_.feed.publish(session, args);
+  return admit_call(session, parsed.command, deps_.batch.terms(), pending);
+}
+
+Result<void> Dispatcher::admit_call(Session& session, Command& command, const Terms& terms,
+                                    Pending& pending) {
+  auto request = deps_.pubsub.prepares(session, command)
+                     ? nullptr
+                     : deps_.router.route_with(terms, session, command);
+  if (request == nullptr) {
+    return admit_data_command(session, command, Wrappers(), pending);
+  }
+  deps_.builder.complete(session, command);
   submit(session, command, std::move(request), pending);
   return {};
 }
@@ -176,12 +216,7 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
   if (!parsed) {
     return tl::unexpected(std::move(parsed.error()));
   }
-  pending.brief = Brief(*parsed->spec, args);
-  if (parsed->handler == Handler::kData) {  // other commands may carry passwords
-    pending.brief.keep_all(args, argument_blocks_);
-    pending.charge.add(pending.brief.all.size);
-  }
-  note_command(session, parsed->spec, args, pending);
+  note_parsed(session, *parsed, args, pending);
   if (session.client.monitors && !CommandFeed::is_allowed_in_monitor(*parsed->spec)) {
     return fail(ErrorCode::kGeneric, "a connection in MONITOR mode cannot use data; send RESET");
   }
@@ -222,6 +257,10 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
     }
     admit_node_command(session, handler, args, pending);
     return {};
+  } else if (Terms terms; args.size() == whole &&
+                          deps_.router.choose_for_any_keys(session, parsed->command, terms)) {
+    deps_.batch.begin(session, *parsed, terms);
+    return admit_call(session, parsed->command, terms, pending);
   }
   return admit_data_command(session, parsed->command, std::move(around), pending);
 }

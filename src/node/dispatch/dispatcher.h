@@ -11,6 +11,7 @@
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/commands/prefixes.h"
+#include "node/dispatch/admission_batch.h"
 #include "node/dispatch/busy_scripts.h"
 #include "node/dispatch/client_pause.h"
 #include "node/dispatch/command_builder.h"
@@ -51,6 +52,7 @@ class Dispatcher {
     const BusyScripts& busy;
     CommandFeed& feed;
     Sampler& sampler;
+    AdmissionBatch& batch;
   };
 
   // Null leaves the request to the command table.
@@ -71,16 +73,20 @@ class Dispatcher {
   Result<RequestPtr> hold(const Session& session, Args args);
   void refuse_request(Session& session, Args args, Error error, bool is_exec, Pending& pending);
   void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);
+  void note_parsed(Session& session, const Parsed& parsed, Args args, Pending& pending);
   // Enqueues the request unless it returns an error, which also aborts an open transaction.
   // `controls`: the command controls the open transaction and is not a part of it.
   Result<void> admit(Session& session, Args args, bool controls, Pending& pending);
   // The short path, for a command from CommandBuilder::parse_plain().
   Result<void> admit_plain(Session& session, const CommandSpec& spec, Args args, Command& command,
                            Pending& pending);
+  Result<void> admit_to_batch(Session& session, Args args, Pending& pending);
+  // For a call whose level and partition do not depend on its keys.
+  Result<void> admit_call(Session& session, Command& command, const Terms& terms, Pending& pending);
   Result<void> admit_command(Session& session, Args args, Pending& pending);
   Result<void> admit_data_command(Session& session, Command& command, Wrappers&& around,
                                   Pending& pending);
-  // Where both paths end.
+  // Where all paths end.
   void submit(Session& session, Command& command, RequestPtr routed, Pending& pending);
   void admit_node_command(Session& session, Handler handler, Args args, Pending& pending);
   // Moves from `pending`.

@@ -23,10 +23,11 @@ DispatchModule::DispatchModule(const Deps& deps)
       pause(deps.runtime, deps.partitions),
       busy(deps.partitions),
       feed(deps.runtime, deps.sessions, deps.cluster.metadata),
+      batch(deps.runtime, deps.cluster.version, deps.cluster.value_limit),
       dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,
                   deps.auth.authorizer, deps.leaderless.coordinator, router, builder, transactions,
                   once, once_refusals, deps.cluster.keyspaces, deps.eviction, pause, busy, feed,
-                  deps.sampler}),
+                  deps.sampler, batch}),
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
                             deps.partitions, deps.leaderless.tokens, levels}),
       replica_waits(

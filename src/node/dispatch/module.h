@@ -60,6 +60,7 @@ struct DispatchModule {
   ClientPause pause;
   BusyScripts busy;
   CommandFeed feed;
+  AdmissionBatch batch;
   Dispatcher dispatcher;
   ConsistencyCommands consistency_commands;
   ReplicaWaits replica_waits;

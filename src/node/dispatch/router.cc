@@ -73,15 +73,6 @@ bool covers_everything(Op op) {
 
 Result<RequestPtr> Router::route(const Session& session, const Command& command,
                                  Wrappers&& around) const {
-  if (is_plain_call(command) && !around.level && !around.context && !around.receipt) {
-    const auto* keyspace = deps_.keyspaces.of(session);
-    // Then neither the partition nor the level depends on the keys.
-    if (keyspace != nullptr && keyspace->partitions == 1 && keyspace->prefixes.empty()) {
-      if (auto request = route_plain(session, command)) {
-        return request;
-      }
-    }
-  }
   if (command.op == Op::kKillScript) {
     return std::make_unique<ScriptKill>(deps_.script_kills);
   }
@@ -128,15 +119,35 @@ RequestPtr Router::route_plain(const Session& session, const Command& command) c
   if (keyspace == nullptr || keyspace->leaderless()) {
     return nullptr;
   }
-  const bool write = is_write(command.op);
-  const auto partition = keyspace->partitions == 1
-                             ? keyspace->first_partition
-                             : keyspace->partition_of(slot_of(command.args[0]));
   Terms terms;
-  terms.partition = partition;
-  if (!deps_.levels.choose_plain(session, *keyspace, command.args[0], write, terms) ||
-      deps_.quarantine.contains(kMetaPartition) || deps_.quarantine.contains(partition) ||
-      (write && (!deps_.disk.accepts(command) || !deps_.key_limit.accepts(*keyspace, command)))) {
+  terms.partition = keyspace->partitions == 1 ? keyspace->first_partition
+                                              : keyspace->partition_of(slot_of(command.args[0]));
+  return deps_.levels.choose_plain(session, *keyspace, command.args[0], is_write(command.op), terms)
+             ? make_plain(*keyspace, command, terms)
+             : nullptr;
+}
+
+bool Router::choose_for_any_keys(const Session& session, const Command& command,
+                                 Terms& terms) const {
+  const auto* keyspace = is_plain_call(command) ? deps_.keyspaces.of(session) : nullptr;
+  if (keyspace == nullptr || keyspace->leaderless() || keyspace->partitions > 1 ||
+      !keyspace->prefixes.empty()) {
+    return false;
+  }
+  terms.partition = keyspace->first_partition;
+  return deps_.levels.choose_plain(session, *keyspace, {}, is_write(command.op), terms);
+}
+
+RequestPtr Router::route_with(const Terms& terms, const Session& session,
+                              const Command& command) const {
+  return make_plain(*deps_.keyspaces.of(session), command, terms);
+}
+
+inline RequestPtr Router::make_plain(const Keyspace& keyspace, const Command& command,
+                                     const Terms& terms) const {
+  const bool write = is_write(command.op);
+  if (deps_.quarantine.contains(kMetaPartition) || deps_.quarantine.contains(terms.partition) ||
+      (write && (!deps_.disk.accepts(command) || !deps_.key_limit.accepts(keyspace, command)))) {
     return nullptr;
   }
   if (write) {

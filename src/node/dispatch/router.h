@@ -48,6 +48,10 @@ class Router {
   // A shortcut for a command without prefixes whose first argument decides its partition and
   // level. Returns null in leaderless keyspaces, and if route() would refuse the command.
   RequestPtr route_plain(const Session& session, const Command& command) const;
+  // Chooses the level and partition of a call without prefixes. False if they depend on its keys.
+  bool choose_for_any_keys(const Session& session, const Command& command, Terms& terms) const;
+  // With terms from choose_for_any_keys(). Returns null if route() would refuse the command.
+  RequestPtr route_with(const Terms& terms, const Session& session, const Command& command) const;
   // For a command that names no keys itself: a write or a linearizable read in the slot's
   // partition, or without a slot in the first. The keyspace must not be leaderless.
   Result<RequestPtr> route_to(std::optional<Slot> slot, const Session& session,
@@ -60,6 +64,7 @@ class Router {
 
  private:
   BlockPool& pool() const { return deps_.ordered_writes.sessions.pool(); }
+  RequestPtr make_plain(const Keyspace& keyspace, const Command& command, const Terms& terms) const;
   Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command,
                                    Terms& terms) const;
   Result<RequestPtr> route_leaderless(const Keyspace& keyspace, const Command& command,

@@ -1,0 +1,87 @@
+// Consecutive commands of one name that a connection sends in one event-loop iteration. The first
+// takes the general path, and the others reuse its row, flags, limits, level and partition.
+// Policies and keyspaces change only when an iteration ends, and each command that can change the
+// connection takes the general path, which ends the batch.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+#include "base/ascii.h"
+#include "node/cluster/value_limit.h"
+#include "node/cluster/version_gate.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+
+class AdmissionBatch {
+ public:
+  AdmissionBatch(const Runtime& runtime, const VersionGate& version, const ValueLimit& value_limit)
+      : runtime_(runtime), version_(version), value_limit_(value_limit) {}
+
+  // Does nothing if the arguments can affect more than `Command::args`. That includes all commands
+  // during an upgrade, when some options are not available yet.
+  void begin(const Session& session, const Parsed& first, const Terms& terms) {
+    const auto& spec = *first.spec;
+    const bool is_collection = spec.group == Group::kHash || spec.group == Group::kList ||
+                               spec.group == Group::kSet || spec.group == Group::kZset ||
+                               spec.group == Group::kStream;
+    if (is_collection && spec.decode == Decode::kPlain && spec.subcommand_rank == UINT8_MAX &&
+        !spec.has(cmd::kStrictSubcommands) && version_.allows(kNewestVersion)) {
+      iteration_ = runtime_.iteration();
+      conn_ = session.id;
+      spec_ = &spec;
+      flags_ = first.command.flags;
+      memory_limit_kb_ = first.command.memory_limit_kb;
+      raised_value_limit_ = first.command.value_limit;
+      terms_ = terms;
+    }
+  }
+  void end() { iteration_ = 0; }
+
+  // False also for arguments that the parser might refuse.
+  bool accepts(const Session& session, Args args) const {
+    if (iteration_ != runtime_.iteration() || conn_ != session.id ||
+        !same_word(args[0], spec_->name) || !spec_->accepts(args.size())) {
+      return false;
+    }
+    const auto limit = std::min(Limits{}.key_bytes, value_limit_.bytes());
+    return std::ranges::all_of(args, [limit](ByteView arg) { return arg.size() <= limit; });
+  }
+  // For arguments that it accepts: what CommandBuilder would build.
+  Parsed parse(Args args) const {
+    Parsed parsed;
+    parsed.spec = spec_;
+    auto& command = parsed.command;
+    command.op = spec_->op;
+    command.flags = flags_;
+    command.number = spec_->preset_number;
+    command.memory_limit_kb = memory_limit_kb_;
+    command.value_limit = raised_value_limit_;
+    for (const auto arg : args.subspan(1)) {
+      command.args.push_back(arg);
+    }
+    return parsed;
+  }
+  const Terms& terms() const { return terms_; }
+
+ private:
+  const Runtime& runtime_;
+  const VersionGate& version_;
+  const ValueLimit& value_limit_;
+  std::uint64_t iteration_ = 0;  // 0: there is no batch
+  ConnId conn_;
+  const CommandSpec* spec_ = nullptr;
+  std::uint32_t flags_ = 0;
+  std::uint32_t memory_limit_kb_ = 0;
+  std::uint32_t raised_value_limit_ = 0;
+  Terms terms_;
+};
+
+}  // namespace kvorum::node
