@@ -2,13 +2,15 @@
 """Three nodes of ours beside Redis and Valkey with two replicas, three of etcd and three of
 ZooKeeper, on this machine, in turn, round by round; prints a table of ratios against our aims.
 
-usage: peers.py [--valkey] [--tail] [--memory] [--keys N ...] [--rounds N] [--json FILE] [--write]
+usage: peers.py [--valkey] [--tail] [--memory] [--others] [--keys N ...] [--rounds N]
+                [--json FILE] [--write]
   --valkey  rates, and the leader's CPU time per request, beside Valkey
   --tail    tail latency beside Valkey
   --memory  memory per key, fill time and restart time beside Redis
-            Without any of these three, it runs all of them and the other comparisons.
+  --others  the comparisons with etcd and ZooKeeper, and among the levels
+            Without any of these four, it runs all of them.
   --keys    the numbers of keys for --memory (1000000 10000000)
-  --rounds  runs of each workload (5; at most 3 for the tail latency)
+  --rounds  runs of each workload (5; at most 3 for --tail and --memory)
   --json    write every result to this file
   --write   update the sections and plots of docs/reference/benchmarks.md, and the README
 
@@ -46,7 +48,7 @@ PARTS = {"peers": (Redis, Etcd, ZooKeeper), "memory": (Redis,), "valkey": (Valke
          "tail": (Valkey,)}
 MANY = 1_000_000  # keys; above this, leaderless keyspaces and append-only files are not measured
 CLIENTS = (1, 4, 16, 64, 128)  # steps of the plot
-LEVEL_ROUNDS, RESTARTS, TAIL_ROUNDS = 2, 3, 3
+LEVEL_ROUNDS, RESTARTS, LONG_ROUNDS = 3, 3, 3
 BUSY = 0.5  # load average
 SETTLED = 6  # seconds
 WARM_UP = 3  # seconds; ZooKeeper's Java compiles what runs often
@@ -129,7 +131,7 @@ class Run:
 
     def measure_tail(self):
         self.say("tail latency")
-        self.tail = tail.measure(tail.Settings(rounds=min(self.rounds, TAIL_ROUNDS)), ["steady"])
+        self.tail = tail.measure(tail.Settings(rounds=min(self.rounds, LONG_ROUNDS)), ["steady"])
 
     def measure_valkey(self):
         """On fresh systems, at our leader."""
@@ -250,43 +252,41 @@ class Run:
     def measure_memory(self):
         for keys in self.key_counts:
             self.say(f"{keys:,} keys: memory, fill time and restarts")
-            redis_bytes, redis_fill = {}, {}
-            with self.up(Redis) as systems:
-                for name, system in systems.items():
-                    grown, seconds = self.growth(system, keys)
-                    redis_bytes[name], redis_fill[name] = [grown[1]], [seconds]
-            work = f"memory of a key (16 + 64 bytes), {keys:,} keys, "
-            with self.up(Ours) as systems:
-                grown, seconds = self.growth(systems[Ours.name], keys, "main")
-                restarts = self.restarts(systems[Ours.name])
-            for what, size in (("leader", grown["leader"]), ("largest node", max(grown.values()))):
-                self.beside(f"{work}ordered keyspace, {what}", "bytes",
-                            {Ours.name: [size], **redis_bytes}, 1.0)
-            if keys <= MANY:
-                with self.up(Ours) as systems:
-                    grown, _ = self.growth(systems[Ours.name], keys, "fast")
-                self.beside(f"{work}leaderless keyspace, largest node", "bytes",
-                            {Ours.name: [max(grown.values())], **redis_bytes}, 1.0)
-            self.beside(f"fill with {keys:,} keys", "s", {Ours.name: [seconds], **redis_fill})
-            self.measure_restarts(keys, restarts)
+            rounds = [list(self.memory_round(keys)) for _ in range(min(self.rounds, LONG_ROUNDS))]
+            for results in zip(*rounds, strict=True):
+                work, unit, aim, taken = results[0]
+                self.beside(work, unit,
+                            {name: [one[-1][name] for one in results] for name in taken}, aim)
 
-    def measure_restarts(self, keys, ours):
-        """Adds rows that compare our restart times with those of a single Redis server."""
+    def memory_round(self, keys):
+        """On new servers. Yields each row's workload, unit, aim, and results by system."""
+        redis_bytes, redis_fill = {}, {}
+        with self.up(Redis) as systems:
+            for name, system in systems.items():
+                grown, redis_fill[name] = self.growth(system, keys)
+                redis_bytes[name] = grown[1]
+        work = f"memory of a key (16 + 64 bytes), {keys:,} keys, "
+        with self.up(Ours) as systems:
+            grown, seconds = self.growth(systems[Ours.name], keys, "main")
+            restart = recovery.restart(systems[Ours.name])
+        for what, size in (("leader", grown["leader"]), ("largest node", max(grown.values()))):
+            yield f"{work}ordered keyspace, {what}", "bytes", 1.0, {Ours.name: size, **redis_bytes}
         files = [("RDB file", (), 1.0)]
         if keys <= MANY:
             files.append(("append-only file", recovery.APPEND_ONLY, None))
+            with self.up(Ours) as systems:
+                grown, _ = self.growth(systems[Ours.name], keys, "fast")
+            yield (f"{work}leaderless keyspace, largest node", "bytes", 1.0,
+                   {Ours.name: max(grown.values()), **redis_bytes})
+        yield f"fill with {keys:,} keys", "s", None, {Ours.name: seconds, **redis_fill}
         for what, flags, aim in files:
-            taken = {Ours.name: ours}
+            taken = {Ours.name: restart}
             if Redis in self.peers:
                 with contextlib.closing(Redis(0, flags)) as redis:
                     redis.fill(keys)
                     redis.save()
-                    taken[Redis.name] = self.restarts(redis)
-            self.beside(f"restart with {keys:,} keys; Redis loads its {what}", "s", taken, aim)
-
-    @staticmethod
-    def restarts(system):
-        return [recovery.restart(system) for _ in range(RESTARTS)]
+                    taken[Redis.name] = recovery.restart(redis)
+            yield f"restart with {keys:,} keys; Redis loads its {what}", "s", aim, taken
 
     @staticmethod
     def growth(system, keys, *keyspace):
@@ -386,7 +386,7 @@ def lines_of_page(run, told, part):
     names = [system.name for system in (Ours, *PARTS[part])]
     versions = ", ".join(f"{name} {version}" for name, version in told["versions"].items()
                          if name in names)
-    rounds = {"tail": min(run.rounds, TAIL_ROUNDS), "memory": 1}.get(part, run.rounds)
+    rounds = min(run.rounds, LONG_ROUNDS) if part in ("tail", "memory") else run.rounds
     yield (f"{told['date']}, commit {told['commit']}, {versions}; {told['cores']} cores "
            f"({told['cpu']}), {told['file_system']}; load average before "
            f"the run {told['load_average_before']:.2f}{busy}. Rounds: {rounds}.")
@@ -454,6 +454,7 @@ def main():
     parser.add_argument("--keys", type=int, nargs="+", default=[MANY, 10 * MANY])
     for part in ("valkey", "tail", "memory"):
         parser.add_argument(f"--{part}", action="store_true")
+    parser.add_argument("--others", action="store_true", dest="peers")
     options = parser.parse_args()
     chosen = [part for part in PARTS if getattr(options, part, False)]
     needed = [peer for peer in PEERS if any(peer in PARTS[part] for part in chosen or PARTS)]
