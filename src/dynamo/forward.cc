@@ -198,9 +198,9 @@ void Writes::on_write(const Message& message) {
   }
   write->request.share = message.share;
   if (write->request.r > 1) {  // it may belong to a pipeline whose partition has just moved
-    constexpr std::uint64_t kForwarded = std::uint64_t{1} << 63;
+    constexpr std::uint64_t kFromPeer = std::uint64_t{1} << 63;
     write->request.pipeline =
-        kForwarded | std::uint64_t{message.from.value()} << 32 | message.partition.value();
+        kFromPeer | std::uint64_t{message.from.value()} << 32 | message.partition.value();
   }
   write->synced = message.wants_sync;
   write->asker = {message.from, message.incarnation};
