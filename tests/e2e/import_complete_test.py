@@ -365,6 +365,13 @@ class Users(CompleteTest):
         self.assertEqual([rule for rule in self.users()[0].split() if "+" in rule],
                          ["+select|2", "+select|2)", "+get)"])
 
+    def test_a_named_destination_can_be_selected_by_number_and_name(self) -> None:
+        self.kvorum.ask("KV.KEYSPACE", "CREATE", "web", "id=20")
+        self.import_acl(0, "user", "user shop on >pw +select|3", "--map-db", "3=web")
+        with self.cluster.connect(2) as shop:
+            shop.ask("AUTH", "shop", "pw")
+            self.assertEqual([shop.ask("SELECT", one) for one in (20, "web")], ["OK", "OK"])
+
     def test_restrictions_of_default_are_listed_if_the_target_lacks_them(self) -> None:
         for rules in ("off", "on >pw ~* &* +@all"):
             self.import_acl(1, "the login of the user default", f"user default {rules}")

@@ -59,9 +59,8 @@ Result<UserImport> UserImport::plan(const std::vector<SourceUser>& users, Target
 void UserImport::add(const SourceUser& source, const TargetInfo& info) {
   std::vector<Bytes> mapped;
   for (const auto& rule : source.rules) {
-    if (auto text = map_select_rule(rule, source.name, info); !text.empty()) {
-      mapped.push_back(std::move(text));
-    }
+    const auto parts = map_select_rule(rule, source.name, info);
+    mapped.insert(mapped.end(), parts.begin(), parts.end());
   }
   access::User user;
   const std::vector<ByteView> rules(mapped.begin(), mapped.end());
@@ -113,7 +112,8 @@ access::DatabaseSet UserImport::map_databases(const access::DatabaseSet& source,
 
 // Redis has no db= rule, and limits users with +select|NUMBER. Other rules are returned unchanged.
 // The rule may have the parentheses of a selector, which stay if it is dropped.
-Bytes UserImport::map_select_rule(ByteView rule, ByteView user, const TargetInfo& info) {
+std::vector<Bytes> UserImport::map_select_rule(ByteView rule, ByteView user,
+                                               const TargetInfo& info) {
   constexpr ByteView kSelectRule = "+select|";
   const ByteView opening = rule.starts_with('(') ? "(" : "";
   const ByteView closing = rule.ends_with(')') ? ")" : "";
@@ -122,14 +122,18 @@ Bytes UserImport::map_select_rule(ByteView rule, ByteView user, const TargetInfo
                           ? parse_number<std::uint32_t>(bare.substr(kSelectRule.size()))
                           : std::nullopt;
   if (!number) {
-    return Bytes(rule);
+    return {Bytes(rule)};
   }
-  Bytes text(opening);
+  std::vector<Bytes> rules{Bytes(opening)};
   if (const auto database = map_database(*number, user, info)) {
-    text += kSelectRule;
-    text += database->name.empty() ? std::to_string(*database->number) : Bytes(database->name);
+    rules.back() += fmt::format("{}{}", kSelectRule, *database->number);
+    if (!database->name.empty()) {  // clients can select it either way
+      rules.push_back(fmt::format("{}{}", kSelectRule, database->name));
+    }
   }
-  return text.append(closing);
+  rules.back() += closing;
+  std::erase(rules, "");
+  return rules;
 }
 
 // Copying `default` could lock out the target's own clients, so a restriction is only reported.

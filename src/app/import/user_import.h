@@ -33,7 +33,7 @@ class UserImport {
   void add(const SourceUser& source, const TargetInfo& info);
   access::DatabaseSet map_databases(const access::DatabaseSet& source, ByteView user,
                                     const TargetInfo& info);
-  Bytes map_select_rule(ByteView rule, ByteView user, const TargetInfo& info);
+  std::vector<Bytes> map_select_rule(ByteView rule, ByteView user, const TargetInfo& info);
   std::optional<access::Database> map_database(std::uint32_t number, ByteView user,
                                                const TargetInfo& info);
   void compare_default(ByteView target_rules);
