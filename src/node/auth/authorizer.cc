@@ -73,7 +73,8 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
       ((handler == Handler::kKvMembers || handler == Handler::kKvRecover) && args.size() > 2) ||
       (handler == Handler::kKvPolicy && args.size() > 3) ||
       (handler == Handler::kKvBackup && same_word(args[1], "START")) ||
-      ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2);
+      ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2 &&
+       !same_word(args[1], "DESCRIBE") && !same_word(args[1], "LIST"));
   if (!told) {
     return;
   }

@@ -227,6 +227,12 @@ TEST_F(NodeCommands, AFlushInAScriptIsAuditedByTheNodeOfItsClient) {
   EXPECT_EQ(client_.ask("ACL LOG"), "[]");
 }
 
+TEST_F(NodeCommands, DescribingAKeyspaceIsNotAudited) {
+  EXPECT_THAT(client_.ask("KV.KEYSPACE DESCRIBE main"), HasSubstr("main"));
+  cluster_.run_for(1ms);
+  EXPECT_THAT(cluster_.node(follower_).notes, testing::Not(HasSubstr("audit:")));
+}
+
 TEST_F(NodeCommands, AFlushDoesNotAbortTheWatcherOfAnAbsentKey) {
   for (const std::string flush : {"FLUSHDB", "FLUSHALL"}) {
     EXPECT_THAT(client_.packet({"SET k 1", "WATCH absent", flush}), ElementsAre("OK", "OK", "OK"));
