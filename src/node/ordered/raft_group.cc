@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/mutant.h"
@@ -14,6 +15,14 @@ namespace {
 constexpr int kUnledPatience = 3;
 constexpr Duration kComplaintInterval = 10s;
 constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in memory too
+
+// Whether the message's log time is behind `own` although it matched the sender's wall clock.
+bool is_late(const raft::Message& message, WallMs own, Duration tolerance) {
+  const auto ms = tolerance / 1ms;
+  const auto sent = message.log_time;
+  return sent > WallMs() && sent < own + -ms && message.wall >= sent + -ms &&
+         message.wall <= sent + ms;
+}
 
 }  // namespace
 
@@ -55,7 +64,16 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
                      message.type == raft::MessageType::kSnapshot;
   if (message.log_time != WallMs() &&
       (!clock_.runs() || (leads && message.term >= core_->term()))) {
-    clock_.follow(message.log_time, now.mono, runtime_.options().heartbeat);
+    const auto heartbeat = runtime_.options().heartbeat;
+    const auto own = clock_.at(now.mono);
+    // Each node expires leaderless keys by its clock of group 0, which must therefore not fall
+    // behind by the delay of the leader's link.
+    const auto floor = id_ == kMetaPartition && clock_.runs() && is_late(message, own, heartbeat)
+                           ? cluster_clock_.majority_time(core_->config().voters, now)
+                           : std::nullopt;
+    if (!floor || *floor < own) {
+      clock_.follow(std::max(message.log_time, floor.value_or(WallMs())), now.mono, heartbeat);
+    }
   }
   if (leads && message.term >= core_->term()) {
     const auto before =

@@ -70,6 +70,23 @@ TEST_F(MergeKeyspace, NodesWithoutAReplicaForwardReadsWritesAndErrors) {
   }
 }
 
+TEST_F(MergeKeyspace, ASlowLinkDoesNotDelayExpiryAtItsReceiver) {
+  create("level=quorum");
+  for (std::uint32_t from = 1; from <= 3; ++from) {  // one of them leads group 0
+    const auto to = from % 3 + 1;
+    const auto key = "hits" + std::to_string(from);
+    cluster.delays = {{{NodeId(from), NodeId(to)}, 1500ms}};
+    cluster.run_for(6s);
+    auto third = at(to % 3 + 1);
+    ASSERT_EQ(third.ask("SET " + key + " 1 PX 100"), "OK");
+    cluster.run_for(300ms);
+    EXPECT_EQ(at(to).ask("INCRBY " + key + " 5"), "5");
+    cluster.delays.clear();
+    cluster.run_for(3s);
+    EXPECT_EQ(third.ask("KV.AT all GET " + key), "\"5\"");
+  }
+}
+
 TEST_F(MergeKeyspace, ServesSeveralKeysOneByOne) {
   create();
   auto client = at(1);

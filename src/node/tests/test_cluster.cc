@@ -177,8 +177,23 @@ bool TestCluster::run_jobs(TestNode& node, Disk& disk, std::vector<DiskJob>& job
   return true;
 }
 
+std::deque<TestCluster::Packet> TestCluster::take_due_packets() {
+  std::deque<Packet> due;
+  while (!delayed_.empty() && delayed_.begin()->first <= now_.mono) {
+    due.push_back(std::move(delayed_.extract(delayed_.begin()).mapped()));
+  }
+  for (auto& packet : std::exchange(packets_, {})) {
+    if (const auto delay = delays.find({packet.from, packet.to}); delay != delays.end()) {
+      delayed_.emplace(now_.mono + delay->second, std::move(packet));
+    } else {
+      due.push_back(std::move(packet));
+    }
+  }
+  return due;
+}
+
 void TestCluster::deliver() {
-  for (auto packets = std::exchange(packets_, {}); !packets.empty(); packets.pop_front()) {
+  for (auto packets = take_due_packets(); !packets.empty(); packets.pop_front()) {
     auto& packet = packets.front();
     if (!nodes_.contains(packet.to)) {
       continue;  // added, and not started yet

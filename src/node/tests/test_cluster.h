@@ -71,6 +71,8 @@ class TestCluster {
   std::set<std::uint32_t> old_programs;  // these greet as programs of that version do
   std::uint32_t old_version = 1;
   std::set<std::pair<NodeId, PartitionId>> deaf;  // these replicas receive no Raft messages
+  // By sender and receiver. A message arrives in the first iteration after its delay.
+  std::map<std::pair<NodeId, NodeId>, Duration> delays;
 
   std::uint64_t turns() const { return turns_; }
   // Turns until the condition holds; false after `limit` of simulated time.
@@ -94,11 +96,14 @@ class TestCluster {
     std::variant<Output::PeerMessage, Forward, dynamo::Message, Query, Answer> body;
   };
 
+  std::deque<Packet> take_due_packets();
+
   std::vector<NodeId> founders_;
   std::map<NodeId, TestNode> nodes_;
   std::map<NodeId, std::uint64_t> next_conn_;
   std::set<std::pair<NodeId, NodeId>> cut_;
   std::deque<Packet> packets_;
+  std::multimap<Instant, Packet> delayed_;
   Now now_{Instant(1s), WallMs(1'000'000)};
   Prng prng_;
   std::uint64_t drop_percent_ = 0;
