@@ -25,10 +25,11 @@ class Redis:
             shutil.copy(snapshot, self.folder / "dump.rdb")
         self.port = free_base_port(1)
         self.url = f"redis://127.0.0.1:{self.port}"
+        # With the default appendfsync, a slow disk keeps acknowledged writes out of the file.
         self.process = subprocess.Popen(
             [PROGRAM, "--port", str(self.port), "--bind", "127.0.0.1", "--dir", self.folder,
              "--save", "", "--repl-diskless-sync-delay", "0", "--sanitize-dump-payload", "yes",
-             "--hz", "100", *map(str, flags)], stdout=subprocess.DEVNULL)
+             "--hz", "100", "--appendfsync", "no", *map(str, flags)], stdout=subprocess.DEVNULL)
         test.addCleanup(self.kill)
         self.client = test.enterContext(wait_for(lambda: Connection(self.port), PROGRAM))
         self.ask = self.client.ask
