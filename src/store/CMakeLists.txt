@@ -2,7 +2,7 @@ kvorum_library(store
   SOURCES file_shrinker.cc
           log_index.cc mem.cc read_ahead.cc table_pacer.cc
           rocks.cc rocks_files.cc rocks_full_disk.cc rocks_ingest.cc
-          rocks_memtable.cc rocks_open.cc rocks_paced_files.cc
+          rocks_memtable.cc rocks_move.cc rocks_open.cc rocks_paced_files.cc
           rocks_quota.cc rocks_room.cc rocks_table_verifier.cc rocks_wal_files.cc wal_scan.cc
   DEPS base model
   LIBS rocksdb

@@ -17,11 +17,7 @@ constexpr std::size_t kItemBytes = 64;     // what an item takes in memory besid
 constexpr std::size_t kRotatesBehind = 3;  // below kWriteBufferRotates
 constexpr std::size_t kReadBytes = std::size_t{256} << 10;  // of a write-ahead log, at once
 constexpr std::uint64_t kSealsKept = 8;  // more than write-ahead logs that were not flushed yet
-// Write-ahead logs may take so many rotations' bytes, and twice what their entries take that are in
-// a log, before the oldest ones' entries are moved, so many bytes at once.
-constexpr std::size_t kSpareRotates = 4;
-constexpr std::size_t kMovedBytes = std::size_t{1} << 20;
-constexpr std::size_t kOpenLogs = 16;  // for reading
+constexpr std::size_t kOpenLogs = 16;    // for reading
 // Of blocks, once single rows are looked for.
 constexpr std::size_t kFindingCacheBytes = std::size_t{32} << 20;
 
@@ -116,6 +112,9 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
     return tl::unexpected(*failed_);
   }
   pacer_.on_log_write();
+  if (auto moved = continue_move(); !moved) {
+    return moved;
+  }
   bool sync = false;
   std::vector<PartitionId> prepared;
   for (const auto* batch : batches) {
@@ -281,8 +280,9 @@ Result<void> RocksStore::rotate() {
     const std::lock_guard lock(mutex_);
     index_.end_file(ended.file, ended.bytes);
   }
-  auto begun = begin_log();
-  return begun ? remove_old_logs() : begun;
+  auto done = begin_log().and_then([this] { return remove_old_logs(); });
+  plan_move();
+  return done;
 }
 
 Result<void> RocksStore::begin_log() {
@@ -290,65 +290,6 @@ Result<void> RocksStore::begin_log() {
   first.PutLogData(encode(mark_));
   first.Put(families_[kMeta], Bytes(keys::kFirstKey), {});
   return write_synced(first);
-}
-
-// A write-ahead log stays while one before it does, so what was truncated or replaced there never
-// stands there alone. That an idle partition's entry does not keep them all, the oldest are written
-// once more. The seal's sync covers that. The reserve does not hold it up: it frees more.
-Result<void> RocksStore::move_old_entries() {
-  auto bytes = index_.bytes();
-  const auto most = (low_ ? 1 : kSpareRotates) * options_.rotate_bytes + 2 * index_.live();
-  std::uint64_t moved = 0;
-  std::uint32_t through = 0;
-  for (const auto& [number, file] : index_.files()) {
-    if (bytes <= most || moved > options_.rotate_bytes / 2 ||
-        number == environment_.files().end().file) {
-      break;
-    }
-    bytes -= file.bytes;
-    moved += file.live;
-    through = number;
-  }
-  if (moved == 0) {
-    return {};
-  }
-  const auto entries = index_.entries_through(through);
-  for (std::size_t done = 0; done < entries.size();) {
-    const auto end = move(entries, done);
-    if (!end) {
-      failed_ = failed_ ? failed_ : end.error();
-      return tl::unexpected(end.error());
-    }
-    done = *end;
-  }
-  return {};
-}
-
-// From `begin` on, as many as are moved at once; where it ended.
-Result<std::size_t> RocksStore::move(const std::vector<LogIndex::Located>& entries,
-                                     std::size_t begin) {
-  std::vector<Stored> stored;
-  std::size_t bytes = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    for (auto at = begin; at < entries.size() && bytes < kMovedBytes; ++at) {
-      const auto file = log_file(entries[at].place.file);
-      if (!file) {
-        return tl::unexpected(file.error());
-      }
-      stored.push_back({*file, entries[at].index, entries[at].place});
-      bytes += entries[at].place.size;
-    }
-  }
-  builder_.begin(extents_, families_, mark_);
-  auto done = visit_entries(stored, [&](std::size_t which, ByteView entry, const Entry&) {
-    builder_.put_entry(entries[begin + which].partition, entry);
-  });
-  if (done) {
-    builder_.finish();
-    done = commit(false);
-  }
-  return done ? Result<std::size_t>(begin + stored.size()) : tl::unexpected(done.error());
 }
 
 // What was written since their entries went has been synced.

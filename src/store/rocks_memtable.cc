@@ -200,15 +200,17 @@ class Unsorted::Sorted final : public MemTableRep::Iterator {
       entries_ = table_.index_.all();
     }
     std::size_t comparisons = 0;
-    std::sort(entries_.begin(), entries_.end(),
-              TablePacer::with_pauses(
-                  [this](const char* a, const char* b) { return table_.order_(a, b) < 0; },
-                  [&] {
-                    if (paced) {
-                      table_.pacer_.pause(TablePacer::Work::kFlush);
-                    }
-                  },
-                  comparisons));
+    const auto less = TablePacer::with_pauses(
+        [this](const char* a, const char* b) { return table_.order_(a, b) < 0; },
+        [&] {
+          if (paced) {
+            table_.pacer_.pause(TablePacer::Work::kFlush);
+          }
+        },
+        comparisons);
+    if (!std::is_sorted(entries_.begin(), entries_.end(), less)) {  // a snapshot arrives in order
+      std::sort(entries_.begin(), entries_.end(), less);
+    }
   }
   template <class IsBefore>
   std::size_t count_where(const IsBefore& is_before) {

@@ -207,7 +207,9 @@ class RocksStore final : public Store {
   Result<std::uint32_t> append(rocksdb::WriteBatch& batch, bool sync);
   Result<void> commit(bool sync);
   Result<void> move_old_entries();
-  Result<std::size_t> move(const std::vector<LogIndex::Located>& entries, std::size_t begin);
+  void plan_move();
+  Result<void> continue_move();
+  Result<void> move_next(std::size_t max_bytes);
   Result<void> remove_old_logs();
   void reclaim();
   Result<void> write_synced(rocksdb::WriteBatch& batch);
@@ -270,6 +272,14 @@ class RocksStore final : public Store {
   std::set<PartitionId> unflushed_;  // with data in the current memtable
   std::set<PartitionId> ingesters_;  // that have ingested a table
   std::size_t since_rotate_ = 0;
+  struct Move {
+    std::vector<LogIndex::Located> entries;  // to be rewritten before the next rotation
+    std::size_t next = 0;
+    std::size_t bytes = 0;  // rewritten so far
+
+    bool is_done() const { return next == entries.size(); }
+  };
+  Move move_;
   std::size_t since_room_ = 0;
   int writes_since_room_ = kRoomWrites;  // so the first write looks
   std::uint64_t room_ = 0;               // free when it last looked

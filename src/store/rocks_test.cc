@@ -550,6 +550,38 @@ TEST_F(FailingDisk, AStartThatMovesEntriesMayBeCutShort) {
   EXPECT_GT(cuts, 7);
 }
 
+// As on a follower that receives a snapshot. Its log also changes while the entries are moved.
+TEST_F(FailingDisk, AnIdleLogIsMovedWithoutRevivingRemovedEntries) {
+  constexpr PartitionId kIdle(2);
+  store_.reset();
+  options_.rotate_bytes = 50'000;
+  store_ = open_rocks(options_).value();
+  std::uint64_t last = 0;
+  while (last < 600) {
+    ASSERT_TRUE(write(*store_, {AppendLog{kIdle, {entry(++last, 1, Bytes(20, 'e'))}}}, false));
+  }
+  const auto expect_log = [&] {
+    const auto found = store_->read_log(kIdle, Index(1), Index(600), SIZE_MAX).value();
+    ASSERT_EQ(found.size(), last);
+    ASSERT_EQ(found.back().term, Term(2));
+  };
+  Prng prng(9);
+  while (--last > 100 && !HasFailure()) {  // 2.5 MB in all
+    ASSERT_TRUE(write(*store_,
+                      {TruncateLog{kIdle, Index(last)}, AppendLog{kIdle, {entry(last, 2)}},
+                       ChangeRows{kOne, kFirst, RowChanges().put("k", Bytes(5000, 'v'))}},
+                      true));
+    if (last % 97 == 0) {
+      disk_->cut_power_after(0);
+      store_.reset();
+      disk_->restore(false, prng);
+      store_ = open_rocks(options_).value();
+    }
+    expect_log();
+  }
+  EXPECT_LE(log_bytes(), 1'500'000u);
+}
+
 // Each life ends by a kill before it has written enough for a rotation.
 TEST_F(FailingDisk, LogsStayShortHoweverOftenItStartsAgain) {
   options_.rotate_bytes = 100'000;
