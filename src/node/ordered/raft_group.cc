@@ -15,12 +15,14 @@ namespace {
 constexpr int kUnledPatience = 3;
 constexpr Duration kComplaintInterval = 10s;
 constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in memory too
+// A clock advances by at most this much to make up for a delay. More may be a step of wall clocks.
+constexpr Duration kMaxRecoveredDelay = 2s;
 
-// Whether the message's log time is behind `own` although it matched the sender's wall clock.
-bool is_late(const raft::Message& message, WallMs own, Duration tolerance) {
+// Whether the message's log time is behind `time` although it matched the sender's wall clock.
+bool is_late(const raft::Message& message, WallMs time, Duration tolerance) {
   const auto ms = tolerance / 1ms;
   const auto sent = message.log_time;
-  return sent > WallMs() && sent < own + -ms && message.wall >= sent + -ms &&
+  return sent > WallMs() && sent < time + -ms && message.wall >= sent + -ms &&
          message.wall <= sent + ms;
 }
 
@@ -65,14 +67,17 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
   if (message.log_time != WallMs() &&
       (!clock_.runs() || (leads && message.term >= core_->term()))) {
     const auto heartbeat = runtime_.options().heartbeat;
-    const auto own = clock_.at(now.mono);
     // Each node expires leaderless keys by its clock of group 0, which must therefore not fall
     // behind by the delay of the leader's link.
-    const auto floor = id_ == kMetaPartition && clock_.runs() && is_late(message, own, heartbeat)
-                           ? cluster_clock_.majority_time(core_->config().voters, now)
-                           : std::nullopt;
-    if (!floor || *floor < own) {
-      clock_.follow(std::max(message.log_time, floor.value_or(WallMs())), now.mono, heartbeat);
+    const auto majority = id_ == kMetaPartition && clock_.runs()
+                              ? cluster_clock_.majority_time(core_->config().voters, now)
+                              : std::nullopt;
+    const auto own = clock_.at(now.mono);
+    const bool late = majority && is_late(message, *majority, heartbeat);
+    if (late && (*majority < own || *majority - message.log_time <= kMaxRecoveredDelay / 1ms)) {
+      clock_.follow(*majority, now.mono, heartbeat);
+    } else if (!late || message.log_time > own) {
+      clock_.follow(message.log_time, now.mono, heartbeat);
     }
   }
   if (leads && message.term >= core_->term()) {

@@ -70,21 +70,49 @@ TEST_F(MergeKeyspace, NodesWithoutAReplicaForwardReadsWritesAndErrors) {
   }
 }
 
-TEST_F(MergeKeyspace, ASlowLinkDoesNotDelayExpiryAtItsReceiver) {
-  create("level=quorum");
-  for (std::uint32_t from = 1; from <= 3; ++from) {  // one of them leads group 0
-    const auto to = from % 3 + 1;
-    const auto key = "hits" + std::to_string(from);
-    cluster.delays = {{{NodeId(from), NodeId(to)}, 1500ms}};
-    cluster.run_for(6s);
-    auto third = at(to % 3 + 1);
-    ASSERT_EQ(third.ask("SET " + key + " 1 PX 100"), "OK");
-    cluster.run_for(300ms);
-    EXPECT_EQ(at(to).ask("INCRBY " + key + " 5"), "5");
-    cluster.delays.clear();
-    cluster.run_for(3s);
-    EXPECT_EQ(third.ask("KV.AT all GET " + key), "\"5\"");
+struct MergeBehindSlowLink : MergeKeyspace {
+  void delay(std::uint32_t from, std::uint32_t to, Duration time) {
+    cluster.delays = {{{NodeId(from), NodeId(to)}, time}};
   }
+  void expect_timely_expiry(const auto& slow_down) {
+    create("level=quorum");
+    for (std::uint32_t from = 1; from <= 3; ++from) {  // one of them leads group 0
+      const auto to = from % 3 + 1;
+      const auto key = "hits" + std::to_string(from);
+      slow_down(from, to);
+      cluster.run_for(6s);
+      auto third = at(to % 3 + 1);
+      ASSERT_EQ(third.ask("SET " + key + " 1 PX 100"), "OK");
+      cluster.run_for(300ms);
+      EXPECT_EQ(at(to).ask("INCRBY " + key + " 5"), "5");
+      cluster.delays.clear();
+      cluster.run_for(3s);
+      EXPECT_EQ(third.ask("KV.AT all GET " + key), "\"5\"");
+    }
+  }
+};
+
+TEST_F(MergeBehindSlowLink, ASuddenDelayDoesNotDelayExpiry) {
+  expect_timely_expiry([&](auto from, auto to) { delay(from, to, 1500ms); });
+}
+
+TEST_F(MergeBehindSlowLink, AGrowingDelayDoesNotDelayExpiry) {
+  expect_timely_expiry([&](auto from, auto to) {
+    for (auto time = 10ms; time <= 1500ms; time += 10ms) {
+      delay(from, to, time);
+      cluster.run_for(100ms);
+    }
+  });
+}
+
+TEST_F(MergeBehindSlowLink, ARestartDoesNotDelayExpiry) {
+  expect_timely_expiry([&](auto from, auto to) {
+    delay(from, to, 1500ms);
+    cluster.run_for(3s);
+    cluster.crash(to);
+    cluster.start(to);
+    cluster.run_for(10s);
+  });
 }
 
 TEST_F(MergeKeyspace, ServesSeveralKeysOneByOne) {
