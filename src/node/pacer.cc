@@ -32,7 +32,8 @@ std::size_t Pacer::credit(NodeId receiver) const {
 
 Instant Pacer::ready_at(NodeId receiver) const {
   const auto found = receivers_.find(receiver);
-  const bool waits = busy_ && found != receivers_.end() && found->second.credit < kSmallChunkBytes;
+  const bool waits = busy_ && found != receivers_.end() &&
+                     found->second.credit < std::max(kSmallChunkBytes, found->second.unpaid);
   return waits ? found->second.ready_at : Instant::min();
 }
 
@@ -45,7 +46,9 @@ void Pacer::on_chunk(NodeId receiver, std::size_t bytes, Instant now) {
       kPause * static_cast<std::int64_t>(bytes) / static_cast<std::int64_t>(kSmallChunkBytes);
   auto& state = receivers_[receiver];
   state.ready_at = now + std::min(pause, kLongestTransferPause);
-  state.credit -= std::min(state.credit, bytes);
+  const auto paid = std::min(state.credit, bytes);
+  state.credit -= paid;
+  state.unpaid = bytes - paid;
 }
 
 }  // namespace kvorum::node

@@ -42,6 +42,7 @@ class Pacer final : public raft::CatchUpPace {
   struct Receiver {
     Instant ready_at;
     std::size_t credit = 0;  // bytes that it may receive without a pause
+    std::size_t unpaid = 0;  // bytes of the last chunk beyond the credit; as much ends the pause
   };
 
   std::size_t credit(NodeId receiver) const;

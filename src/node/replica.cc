@@ -329,11 +329,16 @@ void Replica::step(DiskDone done, Now now) {
       partition->ingested(*ingested);
     }
   } else if (auto* loaded = std::get_if<LoadDone>(&done)) {
+    transfers_.on_read(loaded->loaded);
     if (auto* partition = partitions_.find(loaded->partition)) {
       partition->step(std::move(*loaded), now);
     }
-  } else if (auto* partition = partitions_.find(std::get<SnapshotDone>(done).partition)) {
-    partition->step(std::get<SnapshotDone>(std::move(done)), now);
+  } else {
+    auto& snapshot = std::get<SnapshotDone>(done);
+    transfers_.on_read(snapshot.chunk.to, snapshot.chunk.data.size());
+    if (auto* partition = partitions_.find(snapshot.partition)) {
+      partition->step(std::move(snapshot), now);
+    }
   }
 }
 

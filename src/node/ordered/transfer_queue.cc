@@ -10,6 +10,14 @@ namespace {
 
 constexpr Duration kMaxTransferRest = 4ms;
 
+std::size_t total_bytes(const std::vector<Entry>& entries) {
+  std::size_t bytes = 0;
+  for (const auto& entry : entries) {
+    bytes += entry.byte_size();
+  }
+  return bytes;
+}
+
 }  // namespace
 
 void TransferQueue::drain(const store::Batch& batch, Output& out) {
@@ -47,14 +55,26 @@ void TransferQueue::on_opened(CursorJob opened) {
   first->opening = false;
 }
 
+void TransferQueue::on_read(const raft::Loaded& loaded) {
+  on_read(loaded.to, total_bytes(loaded.entries));
+}
+
+void TransferQueue::on_read(NodeId peer, std::size_t bytes) {
+  auto& grants = queues_[peer].grants;
+  CHECK(!grants.empty(), "a read ends that was not released");
+  const auto granted = grants.front();
+  grants.pop_front();
+  if (bytes >= granted + Pacer::kSmallChunkBytes) {
+    runtime_.pacer().on_chunk(peer, bytes - granted, runtime_.now().mono);
+  }
+}
+
 // Reports appended entries to the pacer, and closes the cursors of dropped partitions.
 void TransferQueue::observe(const store::Batch& batch) {
   std::size_t appended = 0;
   for (const auto& operation : batch.operations) {
     if (const auto* append = std::get_if<store::AppendLog>(&operation)) {
-      for (const auto& entry : append->entries) {
-        appended += entry.byte_size();
-      }
+      appended += total_bytes(append->entries);
     } else if (const auto* drop = std::get_if<store::DropPartition>(&operation)) {
       for (auto& [peer, queue] : queues_) {
         for (const bool for_repair : {false, true}) {
@@ -85,6 +105,7 @@ Instant TransferQueue::release(NodeId peer, Queue& queue, Output& out) {
       auto& bytes =
           snapshot != nullptr ? snapshot->max_bytes : std::get<LoadJob>(job).request.max_bytes;
       bytes = pacer.chunk_bytes(peer, bytes);
+      queue.grants.push_back(bytes);
       pacer.on_chunk(peer, bytes, now);
     }
     out.fetches.push_back(std::move(job));

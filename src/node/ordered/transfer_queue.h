@@ -21,6 +21,9 @@ class TransferQueue {
   void drain(const store::Batch& batch, Output& out);
   // The cursor that was requested for a snapshot.
   void on_opened(CursorJob opened);
+  // A read returns at least one entry or record, however large. The excess is paced afterwards.
+  void on_read(const raft::Loaded& loaded);
+  void on_read(NodeId peer, std::size_t bytes);
 
  private:
   struct Waiting {
@@ -31,6 +34,7 @@ class TransferQueue {
   struct Queue {
     std::deque<Waiting> jobs;
     Instant released_at = Instant::max();  // of the last job
+    std::deque<std::size_t> grants;  // the byte limits of reads in progress, which end in order
   };
 
   void add(DiskJob job, Output& out);

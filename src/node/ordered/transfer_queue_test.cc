@@ -74,6 +74,18 @@ TEST_F(TransferQueueTest, APeerOutrunsTheWritesAndABackupDoesNot) {
   EXPECT_EQ(runtime.pacer().ready_at(Pacer::kBackup), now().mono + Pacer::kPause);
 }
 
+TEST_F(TransferQueueTest, AnOversizedChunkIsPaidForWithTimeOrWithCredit) {
+  constexpr auto kExcess = 16 * Pacer::kSmallChunkBytes;
+  make_busy();
+  EXPECT_EQ(drain({load()}), 1U);
+  queue.on_read(kPeer, Pacer::kSmallChunkBytes + kExcess);
+  runtime.pacer().on_log_write(kExcess / Pacer::kCatchUpFactor - 1);
+  EXPECT_EQ(drain({load()}), 0U);
+  EXPECT_EQ(runtime.timers().next(), now().mono + 16 * Pacer::kPause);
+  runtime.pacer().on_log_write(1);
+  EXPECT_EQ(drain(), 1U);
+}
+
 TEST_F(TransferQueueTest, LaterJobsWaitForTheCursorOfASnapshot) {
   EXPECT_EQ(drain({SnapshotJob{kMain, {kPeer, 0}}, load()}), 0U);
   ASSERT_EQ(out.disk.size(), 1U);
