@@ -26,7 +26,7 @@ FILL = """for i = ARGV[1], ARGV[2] - 1 do
 end"""
 FILL_BATCH = 20_000
 WRITES = 150_000
-ROUNDS = 5
+ROUNDS = 3
 
 
 def fill(port: int, keys: int) -> None:
@@ -46,8 +46,8 @@ def resident_mb(pid: int) -> float:
     return own + sum(resident_mb(int(child)) for child in children)
 
 
-def measure(command: list[str], server: int | None = None) -> str:
-    """Table cells: the seconds, the command's peak memory, and the server's growth."""
+def measure_once(command: list[str], server: int | None) -> tuple[float, float, float]:
+    """The seconds, the command's peak memory, and the server's growth."""
     before = server_peak = resident_mb(server) if server else 0
     start = time.monotonic()
     peak = 0.0
@@ -61,7 +61,14 @@ def measure(command: list[str], server: int | None = None) -> str:
     seconds = time.monotonic() - start
     if process.returncode != 0:
         sys.exit(f"failed: {' '.join(command)}")
-    return f"{seconds:.1f} | {peak:.0f} | {f'{server_peak - before:.0f}' if server else ''}"
+    return seconds, peak, server_peak - before
+
+
+def measure(commands: list[list[str]], server: int | None = None) -> str:
+    """Table cells: the median time of the rounds, and their largest memory figures."""
+    seconds, peaks, growths = zip(*(measure_once(command, server) for command in commands))
+    growth = f"{max(growths):.0f}" if server else ""
+    return f"{statistics.median(seconds):.1f} | {max(peaks):.0f} | {growth}"
 
 
 def write_rate(port: int, keys: int) -> float:
@@ -100,20 +107,21 @@ def main() -> None:
                 fill(ours.port(leader), keys)
                 backup = [BINARY, "backup", "-p", str(ours.port(follower)), "--out", file]
                 print(f"| {keys:,} | `kvorum backup` | "
-                      f"{measure(backup, ours.cluster.pid(follower))} |", flush=True)
+                      f"{measure([backup] * ROUNDS, ours.cluster.pid(follower))} |", flush=True)
                 ratios = [write_ratio(ours.port(leader), keys, backup) for _ in range(ROUNDS)]
             verify = [BINARY, "backup", "--verify", file]
-            print(f"| | `kvorum backup --verify` | {measure(verify)} |")
-            restore = [BINARY, "restore", file, "--nodes", "1", "--data", f"{folder}/new"]
-            print(f"| | `kvorum restore` | {measure(restore)} |")
+            print(f"| | `kvorum backup --verify` | {measure([verify] * ROUNDS)} |")
+            restores = [[BINARY, "restore", file, "--nodes", "1", "--data", f"{folder}/new{number}"]
+                        for number in range(ROUNDS)]
+            print(f"| | `kvorum restore` | {measure(restores)} |")
             redis: Any = Redis(0)
             with contextlib.closing(redis):
                 port = redis.port(redis.leader())
                 fill(port, keys)
                 with Connection(port) as connection:
                     pid = int(re.findall(r"process_id:(\d+)", connection.ask("INFO"))[0])
-                print("| | `redis-cli --rdb` | "
-                      f"{measure(['redis-cli', '-p', str(port), '--rdb', file], pid)} |")
+                dump = ["redis-cli", "-p", str(port), "--rdb", file]
+                print(f"| | `redis-cli --rdb` | {measure([dump] * ROUNDS, pid)} |")
             print(f"| | write rate during backups: {statistics.median(ratios):.2f} "
                   f"({min(ratios):.2f} to {max(ratios):.2f}) | | | |", flush=True)
 
