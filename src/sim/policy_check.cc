@@ -77,15 +77,19 @@ bool follows_precedence(const PolicyHistory& history, const PolicyRequest& reque
   if (request.keys.size() > 1 && !request.named && request.asked == "linearizable") {
     return true;  // the keys' levels may be incomparable
   }
-  const auto matches = [&request](const LevelChoice& choice) {
-    // During a transition, a leaderless keyspace reports its counts instead of its level's name.
-    return choice.source == request.source &&
-           ((request.leaderless && choice.source == "keyspace") ||
-            request.asked == (choice.level.empty() ? "linearizable" : choice.level));
-  };
   const Period period{history.stored_until(request.period.start), request.period.end};
   return std::ranges::any_of(request.keys, [&](const std::string& key) {
-    return std::ranges::any_of(possible_choices(history, request, key, period, false), matches);
+    const auto choices = possible_choices(history, request, key, period, false);
+    // A queued write whose W was raised by a change reports its counts instead of a level's name.
+    const bool was_raised = request.leaderless && request.write && !request.named &&
+                            request.asked == request.met && request.asked.starts_with("w=") &&
+                            (choices.size() > 1 || history.values(kWSetting, period).size() > 1);
+    return std::ranges::any_of(choices, [&](const LevelChoice& choice) {
+      // So does a leaderless keyspace during a transition.
+      return choice.source == request.source &&
+             (was_raised || (request.leaderless && choice.source == "keyspace") ||
+              request.asked == (choice.level.empty() ? "linearizable" : choice.level));
+    });
   });
 }
 

@@ -77,6 +77,18 @@ TEST_F(PolicyCheckTest, TheLongestPrefixPrecedesTheUserAndTheUserTheKeyspace) {
   EXPECT_FALSE(allows(read("c1", "lease", "cluster", 50), false));
 }
 
+TEST_F(PolicyCheckTest, AWriteReportsCountsForItsPrefixOnlyIfAChangeMayHaveRaisedThem) {
+  change(level_setting(kTunableKeyspace, "a"), "quorum", 10);
+  change(kUserSetting, "eventual", 20);
+  auto request = read("a1", "w=3,r=2", "prefix", 32);
+  request.leaderless = request.write = true;
+  EXPECT_FALSE(follows_precedence(history, request));
+  change(kWSetting, "3", 30);
+  EXPECT_TRUE(follows_precedence(history, request));
+  request.write = false;
+  EXPECT_FALSE(follows_precedence(history, request));
+}
+
 TEST_F(PolicyCheckTest, SeveralKeysNeedTheStrongestOfTheirLevels) {
   change(short_prefix, "prefix", 10);
   auto request = read("a1", "prefix", "prefix", 20);
