@@ -327,6 +327,24 @@ TEST_F(Cold, HintsAndAntiEntropySendWhatIsOnTheDisk) {
   }
 }
 
+TEST_F(Cold, AHintFromBeforeAFlushIsDroppedOrRenewed) {
+  for (const unsigned writer : {1U, 2U}) {
+    Cluster cluster(cold());
+    cluster.run_for(1s);
+    cluster.isolate(3);
+    cluster.put(1, "k", lengthy("old"), 2);
+    cluster.settle();
+    cluster.config().generation = cluster.config().generation.next();
+    cluster.configure();
+    cluster.put(writer, "k", lengthy("new"), 2);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.core(1).stats().cold == 1; }));
+    cluster.loses = [](const Message& message) { return (message.purposes & kForHint) == 0; };
+    cluster.heal();
+    cluster.run_for(1s);
+    EXPECT_EQ(cluster.get_now(3, "k"), lengthy("new")) << writer;
+  }
+}
+
 TEST_F(Cold, AWriteIsSentAgainWithItsValue) {
   Cluster cluster(cold());
   cluster.run_for(1s);

@@ -26,6 +26,7 @@ void Hints::keep(NodeId node, const Partition& partition, ByteView key, Bytes ro
   }
   Hint& hint = at->second;
   hint.under_way = false;  // what was sent is not the newest any more
+  hint.generation = partition.config.generation;
   bytes_ += row.size();
   bytes_ -= hint.row.size();
   hint.row = std::move(row);
@@ -64,7 +65,8 @@ bool Hints::keep_row(NodeId node, const Partition& partition, ByteView key, Byte
   }
   auto& hints = hints_[node];
   if (const auto at = hints.find({partition.config.id, Bytes(key)});
-      at != hints.end() && !at->second.row.empty()) {
+      at != hints.end() && !at->second.row.empty() &&
+      at->second.generation == partition.config.generation) {
     Row held;
     Reader before(at->second.row);
     CHECK(decode(before, held));
@@ -110,10 +112,13 @@ void Hints::send(NodeId node) {
   for (auto at = hints.begin(); at != hints.end() && bytes < kBatchBytes;) {
     auto& [name, hint] = *at++;
     Partition* partition = partitions_.find(name.first);
+    if (partition == nullptr || partition->config.generation != hint.generation) {
+      forget(node, Key(name));  // dropped or flushed since
+      continue;
+    }
     Bytes row = hint.row;
-    const auto held =
-        row.empty() && partition != nullptr ? partition->table.item(name.second) : Table::Item();
-    if (held.cold && partition->config.generation == hint.generation) {
+    const auto held = row.empty() ? partition->table.item(name.second) : Table::Item();
+    if (held.cold) {
       bytes += held.bytes;  // of what this turn asks of the disk
       partition->want(name.second, held.print);
       continue;
@@ -121,10 +126,10 @@ void Hints::send(NodeId node) {
     // The replica probably has most of it.
     if (held.large != nullptr && held.bytes > kPushBytes) {
       self_.records.fetch(*partition, node, name.second);
-    } else if (row.empty() && partition != nullptr) {
+    } else if (row.empty()) {
       row = partition->kind().whole(*partition, name.second);
     }
-    if (row.empty() || partition->config.generation != hint.generation) {
+    if (row.empty()) {
       forget(node, Key(name));
       continue;
     }
