@@ -218,7 +218,20 @@ Result<void> Connection::send(ByteView bytes, Duration timeout) {
                       });
   });
   const bool in_time = state_->run(timeout);
-  return sent == bytes.size() ? Result<void>() : state_->broken(in_time, error, "sending to");
+  if (sent == bytes.size()) {
+    return {};
+  }
+  // With TLS 1.3, a node refuses a certificate after the handshake. Its alert precedes the reset.
+  if (in_time && state_->tls && !state_->has_replied) {
+    error_code alert;
+    std::size_t count = 0;
+    state_->start_read(alert, count);
+    if (state_->run(timeout) && is_certificate_refusal(alert)) {
+      error = alert;
+    }
+    state_->parser.feed(ByteView(state_->chunk.data(), count));
+  }
+  return state_->broken(in_time, error, "sending to");
 }
 
 Result<wire::Reply> Connection::receive(Duration timeout) {
