@@ -35,6 +35,9 @@ KNOWN = re.compile("|".join([
 # Redis 8 prints fewer digits, words these errors otherwise, or finds another mistake first.
 DIFFERS_IN_8 = re.compile(r"GEOPOS|GEO.* WITHCOORD|XREAD.*Unbalanced|ZINCRBY.*not a valid float|"
                           r"INCREX.*BOUND.*(expire time|ENX flag)|XADD.* IDMP.*ID specified")
+# Redis 8.0, which Debian 13 has, words the errors of a field list otherwise than 8.8.
+FIELD_LIST_ERROR = re.compile(r"H(P?EXPIRE(AT)?|[GS]ETEX) .*ERR (wrong number of arguments|"
+                              r"unknown argument|FIELDS requires|invalid number of fields)")
 CHANGED_IN_7_2 = re.compile(r"COMMAND.GETKEYS|XREAD|Z(REV)?RANK")
 
 LIBRARIES = [f"#!lua name={name}\nredis.register_function({arguments})" for name, arguments in [
@@ -75,8 +78,11 @@ class Conformance(ClusterTest):
                      for port in (self.cluster.port(1), self.redis.port)]
         self.rng = random.Random(SEED)
         self.is_old = "redis_version:7.0" in self.redis.ask("INFO", "server")
+        self.is_8_0 = "redis_version:8.0" in self.redis.ask("INFO", "server")
 
-    def is_known(self, difference):
+    def is_known(self, difference, right):
+        if self.is_8_0 and is_error(right) and FIELD_LIST_ERROR.match(difference):
+            return True
         return KNOWN.match(difference) or (not self.is_old and DIFFERS_IN_8.match(difference))
 
     def documented(self):
@@ -116,7 +122,7 @@ class Conformance(ClusterTest):
                     args, mine, right = found
                     if not (is_error(mine) and is_error(right) and redis_syntax.has_two_mistakes(
                             args, mine, right)) and not self.is_known(
-                                f"{' '.join(args)} => {mine}"):
+                                f"{' '.join(args)} => {mine}", right):
                         differences.append(f"{args}: {mine}, and Redis {right}")
         self.assertEqual(differences, [], "\n".join(differences))
 
