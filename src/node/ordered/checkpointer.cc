@@ -86,10 +86,13 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
        .is_evicting = now.mono < evict_until_ && memory_.available_to(state_.id) == 0,
        .has_changes = allowed && machine.applied() != durable_applied_,
        .is_crowded = is_crowded && state_.id != kMetaPartition});
+  // All replicas reach a size limit together, so their timers must move apart again.
+  const auto usual = runtime_.options().checkpoint_interval;
+  const auto interval =
+      is_large ? usual / 2 + staggered(usual / 2, runtime_.self(), state_.id) : usual;
   timer_.set(step == CheckpointStep::kAwaitEviction ? std::min(timer_.at(), evict_until_)
-             : step == CheckpointStep::kPostpone
-                 ? now.mono + kPostponement
-                 : now.mono + runtime_.options().checkpoint_interval);
+             : step == CheckpointStep::kPostpone    ? now.mono + kPostponement
+                                                    : now.mono + interval);
   // Without room, the log keeps the changes.
   if (step == CheckpointStep::kBegin && disk_.has_room(machine.dirty_bytes())) {
     writing_.set(machine.dirty_bytes());
