@@ -140,6 +140,29 @@ TEST_F(Checkpoints, WritesSlowDownGraduallyWhileTheyFallBehind) {
   EXPECT_GT(times[3], times[2] + 100ms);
 }
 
+TEST(CheckpointTimers, MoveApartAfterAllReplicasHaveReachedTheSizeLimit) {
+  TestCluster cluster(3, 1, [](Options& options) { options.checkpoint_interval = 60s; });
+  const auto leader = cluster.wait_leader();
+  const Bytes value(plan_memory(0).checkpoint_bytes / 32, 'v');
+  for (int i = 0; i < 70; ++i) {
+    ASSERT_EQ(cluster.ask(leader, fmt::format("SET k{} {}", i, value)), "OK");
+  }
+  cluster.run_for(2s);
+  ASSERT_EQ(cluster.ask(leader, "SET last 1"), "OK");
+  const auto last = cluster.node(leader).node->machine(kData)->applied();
+  const auto stored = [&] {
+    int count = 0;
+    for (const std::uint32_t id : {1U, 2U, 3U}) {
+      const auto record = cluster.node(id).store->partition_record(kData).value();
+      count += kv::Machine::decode(record.value())->applied >= last ? 1 : 0;
+    }
+    return count;
+  };
+  ASSERT_TRUE(cluster.run_until([&] { return stored() > 0; }, 60s));
+  cluster.run_for(1s);
+  EXPECT_EQ(stored(), 1);
+}
+
 TEST(CheckpointsBeforeVersion7, GoThroughTheLog) {
   TestCluster cluster(3, 1, [](Options& options) {
     options.checkpoint_interval = 200ms;
