@@ -43,9 +43,10 @@ enum class Door : std::uint8_t {
   kLocal,     // its protocol knows no passwords; it comes from this machine, so it is `default`
   kNetwork,   // the same from elsewhere: refused once there are users
   kSentinel,  // by AUTH, on the Sentinel port
+  kCluster,   // by AUTH, on the Cluster port
 };
 constexpr bool takes_passwords(Door door) {
-  return door == Door::kLogin || door == Door::kSentinel;
+  return door == Door::kLogin || door == Door::kSentinel || door == Door::kCluster;
 }
 
 struct Options {
@@ -112,6 +113,7 @@ struct Options {
   std::string shared_config;                // cluster.toml for a node that joins
   std::uint16_t sentinel_port = 0;          // 0: none
   std::string sentinel_name;                // the master name that Sentinel clients ask for
+  std::uint16_t redis_cluster_port = 0;     // as clients reach it; 0: none
   AnnouncedAddress announced;               // --announce
   // Called on the node's thread with the addresses of all nodes that announce one.
   std::function<void(const AnnouncedAddresses&)> on_announced;

@@ -167,6 +167,7 @@ void Replica::greet(PeerHello& hello) const {
   hello.replica = replica();
   hello.program = kNewestVersion;
   hello.key_memory_limit = options_.key_memory_limit;
+  hello.redis_cluster_port = options_.redis_cluster_port;
   hello.version = cluster_.version.current();
   cluster_.bootstrap.fill_handshake(hello);
   members_.rollback.fill_handshake(hello);
