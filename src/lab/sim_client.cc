@@ -18,24 +18,9 @@ Bytes encode(const std::vector<std::string>& words) {
 
 std::uint64_t SimPort::open(NodeId node, SimClient& client) {
   const auto conn = next_conn_++;
-  if (!cluster_.connect(node, conn)) {
-    return 0;
-  }
-  ends_[conn] = &client;
-  return conn;
-}
-
-void SimPort::close(std::uint64_t conn) {
-  ends_.erase(conn);
-  cluster_.disconnect(conn);
-}
-
-void SimPort::reply(std::uint64_t conn, ByteView bytes) { ends_.at(conn)->reply(bytes); }
-
-void SimPort::hung_up(std::uint64_t conn) {
-  auto* const client = ends_.at(conn);
-  ends_.erase(conn);
-  client->hung_up();
+  const sim::ConnHandler handler{[&client](ByteView bytes) { client.reply(bytes); },
+                                 [&client] { client.hung_up(); }};
+  return cluster_.connect(node, conn, handler) ? conn : 0;
 }
 
 void SimClient::set_prelude(const std::vector<std::string>& words) { prelude_ = encode(words); }
@@ -127,7 +112,7 @@ void SimClient::go_to(NodeId node) {
 
 void SimClient::drop() {
   if (conn_ != 0) {
-    port_.close(std::exchange(conn_, 0));
+    port_.cluster().disconnect(std::exchange(conn_, 0));
   }
 }
 

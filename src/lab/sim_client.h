@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,21 +16,16 @@ namespace kvorum::lab {
 
 class SimClient;
 
-// A simulated cluster, and who is at the other ends of its clients' connections.
+// A simulated cluster, and the numbers of its clients' connections.
 class SimPort final : private sim::Audience {
  public:
   explicit SimPort(const sim::Options& options) : cluster_(options, {}, *this) {}
 
   sim::Cluster& cluster() { return cluster_; }
   std::uint64_t open(NodeId node, SimClient& client);  // 0: refused
-  void close(std::uint64_t conn);
 
  private:
-  void reply(std::uint64_t conn, ByteView bytes) override;
-  void hung_up(std::uint64_t conn) override;
-
   sim::Cluster cluster_;
-  std::map<std::uint64_t, SimClient*> ends_;
   std::uint64_t next_conn_ = 1;
 };
 

@@ -12,6 +12,7 @@
 #include "node/backup/format.h"
 #include "sim/caller.h"
 #include "sim/ledger.h"
+#include "sim/load.h"
 
 namespace kvorum::sim {
 
@@ -28,12 +29,11 @@ struct BackupFile {
   Result<void> each_frame(const std::function<Result<void>(const node::BackupFrame&)>& visit) const;
 };
 
-class Backups {
+class Backups final : public Load {
  public:
   Backups(Caller& caller, Ledger& ledger, const Loss& loss);
 
-  void start() { wait(); }
-  void stop() { stopping_ = true; }
+  void start() override { wait(); }
   // Without faults a backup must succeed.
   void take_last();
 
@@ -58,7 +58,6 @@ class Backups {
   std::uint64_t taken_ = 0;
   std::uint64_t failed_ = 0;
   std::string last_error_;
-  bool stopping_ = false;
 };
 
 }  // namespace kvorum::sim

@@ -43,8 +43,9 @@ bool evicts_any_key(const Options& options) {
   return kPolicyNames.at(bound_of(options.eviction)).starts_with("allkeys");
 }
 
-CacheLoad::CacheLoad(Caller& caller)
+CacheLoad::CacheLoad(Caller& caller, const Loss& loss)
     : caller_(caller),
+      loss_(loss),
       random_(chance_of(caller.cluster().options().seed, "cache")),
       policy_(kPolicyNames.at(bound_of(caller.cluster().options().eviction))) {}
 
@@ -179,8 +180,8 @@ void CacheLoad::check_limit(NodeId node) {
   caller_.insist({node}, limit_command(0));
 }
 
-void CacheLoad::check(const Loss& loss) {
-  for (const auto& read : irregular_reads(loss.weaken(history_))) {
+void CacheLoad::check() {
+  for (const auto& read : irregular_reads(loss_.weaken(history_))) {
     if (!read.value && (policy_.starts_with("allkeys") ||
                         (policy_.starts_with("volatile") && read.key.starts_with("cached")))) {
       ++evictions_;

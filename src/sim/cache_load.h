@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "sim/caller.h"
+#include "sim/load.h"
 #include "sim/loss.h"
 
 namespace kvorum::sim {
@@ -18,18 +19,17 @@ namespace kvorum::sim {
 // Whether the run's policy may evict the keys of other clients.
 bool evicts_any_key(const Options& options);
 
-class CacheLoad {
+class CacheLoad final : public Load {
  public:
-  explicit CacheLoad(Caller& caller);
+  CacheLoad(Caller& caller, const Loss& loss);
 
-  void start();
-  // From now on the limit is removed again and again, because an earlier change may commit late.
-  void stop() { stopping_ = true; }
+  // After stop(), the limit is removed again and again, because an earlier change may commit late.
+  void start() override;
   // A recovery may lose KV.ONCE clients and their replies.
   void forget_replies();
   // Without faults and other clients.
   void check_limit(NodeId node);
-  void check(const Loss& loss);
+  void check() override;
 
   std::uint64_t evictions() const { return evictions_; }  // misses that only an eviction explains
   std::uint64_t refusals() const { return refusals_; }
@@ -53,6 +53,7 @@ class CacheLoad {
   Caller::Args limit_command(std::int64_t bytes) const;
 
   Caller& caller_;
+  const Loss& loss_;
   Prng random_;
   std::string policy_;
   std::deque<Client> clients_;
@@ -61,7 +62,6 @@ class CacheLoad {
   std::uint64_t evictions_ = 0;
   std::uint64_t refusals_ = 0;
   std::uint64_t retries_ = 0;
-  bool stopping_ = false;
   bool checking_ = false;
 };
 

@@ -16,6 +16,7 @@ namespace {
 
 constexpr Duration kAwaitTimeout = 10s;
 constexpr Duration kInsistTimeout = 30s;
+constexpr Duration kKeepAliveInterval = 1s;
 constexpr Duration kPollInterval = 10ms;
 
 constexpr std::array<ErrorCode, 12> kUnavailableCodes = {
@@ -28,6 +29,12 @@ wire::Reply error_reply(const char* text) {
   reply.type = wire::Reply::Type::kError;
   reply.text = text;
   return reply;
+}
+
+// The replies to SUBSCRIBE and its variants are pushes, too.
+bool is_message(const wire::Reply& reply) {
+  return reply.type == wire::Reply::Type::kPush &&
+         !reply.elements.at(0).text.ends_with("subscribe");
 }
 
 Caller::Args create_command(const std::string& keyspace) {
@@ -56,33 +63,52 @@ NodeId Caller::any_node(Prng& random) {
   return nodes.empty() ? NodeId(1) : nodes[random.below(nodes.size())];
 }
 
-std::uint64_t Caller::open(NodeId node) {
-  if (!cluster_.connect(node, next_conn_)) {
+std::uint64_t Caller::open(NodeId node, Done on_push) {
+  const auto conn = next_conn_;
+  if (!cluster_.connect(node, conn,
+                        {[this, conn](ByteView bytes) { on_received(conn, bytes); },
+                         [this, conn] { on_closed(conn); }})) {
     return 0;
   }
-  connections_[next_conn_];
+  connections_[conn].on_push = std::move(on_push);
   return next_conn_++;
 }
 
-void Caller::send(std::uint64_t conn, const Args& args, Duration timeout, Done done) {
-  const auto found = connections_.find(conn);
-  if (found == connections_.end()) {
-    return cluster_.events().after(
-        kReconnect, [done = std::move(done)] { done(error_reply("IO not connected")); });
-  }
-  found->second.waiting.push_back(std::move(done));
-  const auto number = found->second.answered + found->second.waiting.size();
-  Bytes bytes;
-  wire::append_request(std::vector<ByteView>(args.begin(), args.end()), bytes);
-  cluster_.trace().text(cluster_.now(), "calls", conn - kFirstConn,
-                        shown(fmt::format("{}", fmt::join(args, " "))));
-  cluster_.request(conn, std::move(bytes));
-  cluster_.events().after(timeout, [this, conn, number] {
-    const auto open = connections_.find(conn);
-    if (open != connections_.end() && open->second.answered < number) {
-      cluster_.disconnect(conn);
-      hung_up(conn);
+void Caller::send(std::uint64_t conn, const Args& args, Duration timeout, const Done& done) {
+  send_all(conn, {&args, 1}, timeout, done);
+}
+
+void Caller::send_all(std::uint64_t conn, std::span<const Args> commands, Duration timeout,
+                      const Done& done) {
+  if (!is_open(conn)) {
+    for (std::size_t i = 0; i < commands.size(); ++i) {
+      cluster_.events().after(kReconnect, [done] { done(error_reply("IO not connected")); });
     }
+    return;
+  }
+  auto& connection = connections_.at(conn);
+  Bytes bytes;
+  for (const auto& args : commands) {
+    connection.waiting.push_back(done);
+    wire::append_request(std::vector<ByteView>(args.begin(), args.end()), bytes);
+    cluster_.trace().text(cluster_.now(), "calls", conn,
+                          shown(fmt::format("{}", fmt::join(args, " "))));
+  }
+  cluster_.request(conn, std::move(bytes));
+  watch(conn, connection.answered + connection.waiting.size(), timeout);
+}
+
+void Caller::watch(std::uint64_t conn, std::uint64_t replies, Duration timeout) {
+  cluster_.events().after(timeout == kNoTimeout ? kKeepAliveInterval : timeout, [=, this] {
+    if (!is_open(conn) || connections_.at(conn).answered >= replies) {
+      return;
+    }
+    if (timeout == kNoTimeout) {
+      cluster_.request(conn, {});
+      return watch(conn, replies, timeout);
+    }
+    cluster_.disconnect(conn);
+    on_closed(conn);
   });
 }
 
@@ -169,11 +195,15 @@ wire::Reply Caller::insist(const Target& target, const Args& args) {
   return reply;
 }
 
-void Caller::reply(std::uint64_t conn, ByteView bytes) {
+void Caller::on_received(std::uint64_t conn, ByteView bytes) {
   connections_.at(conn).parser.feed(bytes);
   while (connections_.contains(conn)) {  // a callback may close it
     auto& connection = connections_.at(conn);
     const auto parsed = connection.parser.next();
+    if (parsed && *parsed && connection.on_push && is_message(**parsed)) {
+      connection.on_push(**parsed);
+      continue;
+    }
     if (!parsed || (*parsed && connection.waiting.empty())) {
       return cluster_.fail(Failure::kSafety, "replies",
                            "a client got bytes that it did not ask for");
@@ -182,7 +212,7 @@ void Caller::reply(std::uint64_t conn, ByteView bytes) {
     if (!reply) {
       return;
     }
-    cluster_.trace().text(cluster_.now(), "gets", conn - kFirstConn,
+    cluster_.trace().text(cluster_.now(), "gets", conn,
                           reply->is_error() ? reply->text : "a reply");
     const auto done = std::move(connection.waiting.front());
     connection.waiting.pop_front();
@@ -191,7 +221,7 @@ void Caller::reply(std::uint64_t conn, ByteView bytes) {
   }
 }
 
-void Caller::hung_up(std::uint64_t conn) {
+void Caller::on_closed(std::uint64_t conn) {
   const auto waiting = std::move(connections_.at(conn).waiting);
   connections_.erase(conn);
   for (const auto& done : waiting) {

@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -35,14 +36,23 @@ class Caller {
   using Done = std::function<void(const wire::Reply&)>;
   using Recorded = std::function<void(HistoryRecord, const wire::Reply&)>;
 
-  explicit Caller(Cluster& cluster) : cluster_(cluster) {}
+  // Waits for as long as the connection lasts, and probes it like TCP keepalive.
+  static constexpr Duration kNoTimeout = Duration::max();
+
+  explicit Caller(Cluster& cluster, std::uint64_t first_conn = kFirstFeatureConn)
+      : cluster_(cluster), next_conn_(first_conn) {}
 
   Cluster& cluster() { return cluster_; }
   NodeId any_node(Prng& random);  // that is in service
 
-  std::uint64_t open(NodeId node);  // 0: refused
+  // 0: refused. `on_push` gets the RESP3 messages that answer no command.
+  std::uint64_t open(NodeId node, Done on_push = nullptr);
+  bool is_open(std::uint64_t conn) const { return connections_.contains(conn); }
   // Commands that are sent before the previous reply are pipelined.
-  void send(std::uint64_t conn, const Args& args, Duration timeout, Done done);
+  void send(std::uint64_t conn, const Args& args, Duration timeout, const Done& done);
+  // In one packet. `done` gets each reply.
+  void send_all(std::uint64_t conn, std::span<const Args> commands, Duration timeout,
+                const Done& done);
   void close(std::uint64_t conn);
   // On a connection of its own.
   void call(const Target& target, const Args& args, const Done& done, Duration timeout = 1s);
@@ -58,22 +68,21 @@ class Caller {
   // -OOM and -NOKEYSPACE at once.
   wire::Reply insist(const Target& target, const Args& args);
 
-  static bool owns(std::uint64_t conn) { return conn / kFirstConn == 1; }
-  void reply(std::uint64_t conn, ByteView bytes);
-  void hung_up(std::uint64_t conn);
-
  private:
-  static constexpr std::uint64_t kFirstConn = std::uint64_t{1} << 28;
-
   struct Connection {
     wire::ReplyParser parser;
     std::deque<Done> waiting;
+    Done on_push;
     std::uint64_t answered = 0;
   };
 
+  void watch(std::uint64_t conn, std::uint64_t replies, Duration timeout);
+  void on_received(std::uint64_t conn, ByteView bytes);
+  void on_closed(std::uint64_t conn);
+
   Cluster& cluster_;
   std::map<std::uint64_t, Connection> connections_;
-  std::uint64_t next_conn_ = kFirstConn;
+  std::uint64_t next_conn_;
 };
 
 }  // namespace kvorum::sim

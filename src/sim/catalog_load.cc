@@ -47,8 +47,10 @@ Caller::Args call_command(std::size_t item, Prng& random) {
 
 }  // namespace
 
-CatalogLoad::CatalogLoad(Caller& caller)
-    : caller_(caller), random_(chance_of(caller.cluster().options().seed, "catalog")) {}
+CatalogLoad::CatalogLoad(Caller& caller, const Loss& loss)
+    : caller_(caller),
+      loss_(loss),
+      random_(chance_of(caller.cluster().options().seed, "catalog")) {}
 
 void CatalogLoad::start() {
   change();
@@ -168,8 +170,8 @@ void CatalogLoad::read_restored(Caller& restored, const HistoryRecord& read) {
   }
 }
 
-void CatalogLoad::check(const Loss& loss) const {
-  for (const auto& read : irregular_reads(loss.weaken(history_))) {
+void CatalogLoad::check() {
+  for (const auto& read : irregular_reads(loss_.weaken(history_))) {
     caller_.cluster().fail(Failure::kSafety, "calls run the current code", describe_read(read));
   }
 }

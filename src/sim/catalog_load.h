@@ -8,22 +8,22 @@
 #include <vector>
 
 #include "sim/caller.h"
+#include "sim/load.h"
 #include "sim/loss.h"
 
 namespace kvorum::sim {
 
-class CatalogLoad {
+class CatalogLoad final : public Load {
  public:
-  explicit CatalogLoad(Caller& caller);
+  CatalogLoad(Caller& caller, const Loss& loss);
 
-  void start();
-  void stop() { stopping_ = true; }
+  void start() override;
   // A later change can repair a catalog that a recovery has broken, and so hide the fault.
   void pause_changes(bool paused) { paused_ = paused; }
   // Calls everything in a cluster that was restored from a backup. `read` has the backup's node and
   // times.
   void read_restored(Caller& restored, const HistoryRecord& read);
-  void check(const Loss& loss) const;
+  void check() override;
 
   std::uint64_t changes() const { return changes_; }
   std::uint64_t hits() const { return hits_; }  // calls that found their code
@@ -38,13 +38,13 @@ class CatalogLoad {
   Target any_target();
 
   Caller& caller_;
+  const Loss& loss_;
   Prng random_;
   std::vector<HistoryRecord> history_;
   std::uint64_t next_version_ = 1;
   std::uint64_t changes_ = 0;
   std::uint64_t hits_ = 0;
   bool paused_ = false;
-  bool stopping_ = false;
 };
 
 }  // namespace kvorum::sim

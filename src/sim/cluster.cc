@@ -180,12 +180,13 @@ void Cluster::fail_like(const Cluster& other, const std::string& prefix) {
   }
 }
 
-bool Cluster::connect(NodeId node, std::uint64_t conn) {
+bool Cluster::connect(NodeId node, std::uint64_t conn, ConnHandler handler) {
   auto& server = *servers_.at(node);
   if (!server.running()) {
     return false;
   }
-  routes_.try_emplace(conn, Route{node, chance_of(options_.seed, "client delay", conn)});
+  routes_.try_emplace(
+      conn, Route{node, std::move(handler), chance_of(options_.seed, "client delay", conn)});
   server.connect(ConnId(conn));
   return true;
 }
@@ -212,13 +213,16 @@ void Cluster::reply(ConnId conn, Bytes bytes) {
   if (found == routes_.end()) {
     return;
   }
-  audience_.answered(conn.value(), bytes);
   auto& route = found->second;
+  if (route.handler.on_sent) {
+    route.handler.on_sent(bytes);
+  }
   route.last_out =
       std::max(route.last_out, events_.now() + draw_exponential(route.delays, kClientDelayMean));
   events_.at(route.last_out, [this, conn, bytes = std::move(bytes)] {
-    if (routes_.contains(conn.value())) {
-      audience_.reply(conn.value(), bytes);
+    if (const auto open = routes_.find(conn.value()); open != routes_.end()) {
+      const auto on_received = open->second.handler.on_received;  // which may disconnect
+      on_received(bytes);
     }
   });
 }
@@ -230,8 +234,8 @@ void Cluster::hang_up(ConnId conn) {
   }
   const auto at = std::max(found->second.last_out, events_.now());
   events_.at(at, [this, conn] {
-    if (routes_.erase(conn.value()) > 0) {
-      audience_.hung_up(conn.value());
+    if (const auto closed = routes_.extract(conn.value())) {
+      closed.mapped().handler.on_closed();
     }
   });
 }

@@ -20,19 +20,31 @@
 #include "sim/server.h"
 #include "sim/trace.h"
 #include "sim/watch.h"
-#include "sim/workload.h"
 
 namespace kvorum::sim {
+
+inline constexpr Duration kReconnect = 5ms;
+inline constexpr Duration kBackOff = 50ms;  // after an error
+
+// A connection's number seeds its delays. Each kind of client counts from its own first number, so
+// that enabling one kind does not change the delays of the others.
+inline constexpr std::uint64_t kFirstFeatureConn = std::uint64_t{1} << 28;
+inline constexpr std::uint64_t kFirstPubSubConn = std::uint64_t{1} << 29;
+inline constexpr std::uint64_t kFirstQueueConn = std::uint64_t{1} << 30;
+inline constexpr std::uint64_t kFirstLeaderlessConn = std::uint64_t{1} << 32;
+inline constexpr std::uint64_t kFirstOperatorConn = std::uint64_t{1} << 60;
+
+// The client's end of a connection. Nothing is called after the client has disconnected.
+struct ConnHandler {
+  std::function<void(ByteView)> on_received;
+  std::function<void()> on_closed;
+  std::function<void(ByteView)> on_sent = nullptr;  // when the bytes leave the node
+};
 
 // Who looks on.
 class Audience {
  public:
   virtual ~Audience() = default;
-  // For clients.
-  virtual void reply(std::uint64_t conn, ByteView bytes) = 0;
-  virtual void hung_up(std::uint64_t conn) = 0;
-  // An answer leaves its node.
-  virtual void answered(std::uint64_t, ByteView) {}
   virtual void started(const Server&) {}
   virtual void turned(const Server&) {}
   // By itself, after a stop or for what it found.
@@ -41,14 +53,14 @@ class Audience {
   virtual void retired(const Server&) {}
 };
 
-class Cluster final : public Access, private Hosts, private ServerHost {
+class Cluster final : private Hosts, private ServerHost {
  public:
   Cluster(const Options& options, const Trace::Sink& sink, Audience& audience);
 
   // Of clients. Connections are numbered by them, each number once.
-  bool connect(NodeId node, std::uint64_t conn) override;
-  void request(std::uint64_t conn, Bytes bytes) override;
-  void disconnect(std::uint64_t conn) override;
+  bool connect(NodeId node, std::uint64_t conn, ConnHandler handler);  // false: refused
+  void request(std::uint64_t conn, Bytes bytes);
+  void disconnect(std::uint64_t conn);
 
   // Of nodes. Those that are up already stay so, and those that are down.
   void start(NodeId node);
@@ -130,6 +142,7 @@ class Cluster final : public Access, private Hosts, private ServerHost {
 
   struct Route {
     NodeId node;
+    ConnHandler handler;
     Prng delays;
     Instant last_in{};  // a connection's bytes never overtake one another
     Instant last_out{};

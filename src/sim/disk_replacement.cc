@@ -35,7 +35,7 @@ void DiskReplacement::wait() {
   auto& cluster = caller_.cluster();
   const std::chrono::milliseconds mean(cluster.options().replace_ms);
   cluster.events().after(draw_exponential(random_, mean), [this, &cluster] {
-    if (!paused_ && !awaited_ && operator_.idle() && operator_.allows_disk_loss() &&
+    if (!paused_ && !awaited_ && operator_.unfinished().empty() && operator_.allows_disk_loss() &&
         !node::is_changing(cluster.table()) && nemesis_.is_formed() && nemesis_.all_whole()) {
       remaining_ = cluster.members().in_state(MemberState::kActive);
       nemesis_.protect_disks(true);

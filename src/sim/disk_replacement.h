@@ -6,16 +6,18 @@
 #include <vector>
 
 #include "sim/caller.h"
+#include "sim/load.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
 
 namespace kvorum::sim {
 
-class DiskReplacement {
+class DiskReplacement final : public Load {
  public:
   DiskReplacement(Caller& caller, Nemesis& nemesis, const Operator& members);
 
-  void start() { wait(); }
+  void start() override { wait(); }
+  void stop() override { pause(); }
   // Abandons the current round, and begins none until resume().
   void pause();
   void resume() { paused_ = false; }

@@ -40,28 +40,24 @@ Features::Features(Cluster& cluster, Nemesis& nemesis, Operator& members, Trace:
       disaster_(caller_, nemesis, members),
       ledger_(caller_),
       backups_(caller_, ledger_, disaster_.loss()),
-      cache_(caller_),
-      catalog_(caller_),
+      cache_(caller_, disaster_.loss()),
+      catalog_(caller_, disaster_.loss()),
       policies_(caller_),
-      replacement_(caller_, nemesis, members) {}
-
-bool Features::is_on() const {
-  return copies_data(options_) || options_.eviction > 0 || options_.catalog_clients > 0 ||
-         options_.policy_ms > 0;
+      replacement_(caller_, nemesis, members) {
+  const auto add = [this](Load& load, bool is_on) { is_on ? loads_.push_back(&load) : void(); };
+  add(ledger_, copies_data(options_) && !evicts_any_key(options_));
+  add(backups_, options_.backup_ms > 0);
+  add(cache_, options_.eviction > 0);
+  add(catalog_, options_.catalog_clients > 0);
+  add(policies_, options_.policy_ms > 0);
+  add(replacement_, options_.replace_ms > 0);
 }
 
-bool Features::has_ledger() const { return copies_data(options_) && !evicts_any_key(options_); }
-
 Instant Features::run(Instant faults_end, const std::function<void()>& on_disaster) {
-  if (!is_on()) {
+  if (loads_.empty()) {
     return faults_end;
   }
-  has_ledger() ? ledger_.start() : void();
-  options_.backup_ms > 0 ? backups_.start() : void();
-  options_.eviction > 0 ? cache_.start() : void();
-  options_.catalog_clients > 0 ? catalog_.start() : void();
-  options_.policy_ms > 0 ? policies_.start() : void();
-  options_.replace_ms > 0 ? replacement_.start() : void();
+  std::ranges::for_each(loads_, &Load::start);
   auto end = cluster_.now() + kFeatureTime;
   const Instant disaster_at(std::chrono::milliseconds(options_.lose_majority_ms));
   const auto is_due = [&] { return cluster_.now() >= disaster_at && disaster_.choose_survivor(); };
@@ -84,26 +80,19 @@ Instant Features::run(Instant faults_end, const std::function<void()>& on_disast
   return faults_end;
 }
 
-void Features::stop() {
-  ledger_.stop();
-  backups_.stop();
-  cache_.stop();
-  catalog_.stop();
-  policies_.stop();
-  replacement_.pause();
-}
+void Features::stop() { std::ranges::for_each(loads_, &Load::stop); }
 
 void Features::check(const OnRestored& on_restored) {
-  if (!is_on() || cluster_.failure() != Failure::kNone) {
+  if (loads_.empty() || cluster_.failure() != Failure::kNone) {
     return;
   }
   auto random = chance_of(options_.seed, "last checks");
   const auto node = caller_.any_node(random);
-  policies_.check_transitions();
+  policies_.check();
   caller_.run_until(10s, [this] { return caller_.idle(); });
   if (options_.eviction > 0) {
     cache_.check_limit(node);
-    cache_.check(disaster_.loss());
+    cache_.check();
   }
   const auto contents = Ledger::read(caller_, node);
   check_ledger(contents);
@@ -113,7 +102,7 @@ void Features::check(const OnRestored& on_restored) {
   if (const auto& file = backups_.kept(); file && cluster_.failure() == Failure::kNone) {
     check_restore(*file, contents, on_restored);
   }
-  catalog_.check(disaster_.loss());
+  catalog_.check();
   probe_cluster(caller_, node, "finally");
 }
 

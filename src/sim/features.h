@@ -43,8 +43,6 @@ class Features {
   std::map<std::string, std::uint64_t> counts() const;
 
  private:
-  bool is_on() const;
-  bool has_ledger() const;
   void check_ledger(const Ledger::Contents& contents);
   void check_restore(const BackupFile& file, const Ledger::Contents& surviving,
                      const OnRestored& on_restored);
@@ -60,6 +58,7 @@ class Features {
   CatalogLoad catalog_;
   PolicyLoad policies_;
   DiskReplacement replacement_;
+  std::vector<Load*> loads_;  // those that the options enable
   std::vector<HistoryRecord> restored_reads_;
   std::uint64_t restores_ = 0;
 };

@@ -74,13 +74,11 @@ std::optional<Dot> parse_dot(const std::string& text) {
   return Dot{{NodeId(*node), Incarnation(*life)}, *counter};
 }
 
-FreeLoad::FreeLoad(const Options& options, EventQueue& events, Trace& trace, Access& access,
-                   Fail fail, Acked acked, Answered answered)
-    : options_(options),
-      events_(events),
-      trace_(trace),
-      access_(access),
-      fail_(std::move(fail)),
+FreeLoad::FreeLoad(Cluster& cluster, Acked acked, Answered answered)
+    : cluster_(cluster),
+      options_(cluster.options()),
+      events_(cluster.events()),
+      trace_(cluster.trace()),
       acked_(std::move(acked)),
       answered_(std::move(answered)) {}
 
@@ -151,12 +149,14 @@ bool FreeLoad::reach(Client& client) {
   client.node =
       NodeId(1 + static_cast<std::uint32_t>(client.moves.below(bound_of(options_.nodes))));
   const auto conn = next_conn_++;
-  if (!access_.connect(client.node, conn)) {
+  if (!cluster_.connect(client.node, conn,
+                        {[this, &client](ByteView bytes) { on_received(client, bytes); },
+                         [this, &client] { lost(client); },
+                         [this, conn](ByteView bytes) { on_sent(conn, bytes); }})) {
     return false;
   }
   client.conn = conn;
   client.entered = false;
-  by_conn_[conn] = &client;
   client.parser.emplace();
   return true;
 }
@@ -195,7 +195,7 @@ void FreeLoad::send(Client& client, std::vector<Request> requests) {
     lines_[client.conn].open.push_back(client.open.back());
   }
   trace_.event(events_.now(), "request", client.number, client.conn, requests.size(), bytes.size());
-  access_.request(client.conn, std::move(bytes));
+  cluster_.request(client.conn, std::move(bytes));
   look(client);
 }
 
@@ -211,19 +211,19 @@ void FreeLoad::look(Client& client) {
                client.armed = false;
                if (!client.open.empty() && client.open.front()->sent + patience <= events_.now()) {
                  trace_.event(events_.now(), "gives up", client.number, client.conn);
-                 access_.disconnect(client.conn);
+                 cluster_.disconnect(client.conn);
                  lost(client);
                }
                look(client);
              });
 }
 
-void FreeLoad::leaves(std::uint64_t conn, ByteView bytes) {
+void FreeLoad::on_sent(std::uint64_t conn, ByteView bytes) {
   auto& line = lines_.at(conn);
   line.parser.feed(bytes);
   for (auto reply = line.parser.next(); reply && *reply; reply = line.parser.next()) {
     if (line.open.empty()) {
-      return fail_(fmt::format("connection {} got a reply that was not asked for", conn));
+      return fail(fmt::format("connection {} got a reply that was not asked for", conn));
     }
     const auto open = std::move(line.open.front());
     line.open.pop_front();
@@ -267,18 +267,14 @@ void FreeLoad::answered(const Request& request, const wire::Reply& reply,
   }
 }
 
-void FreeLoad::reply(std::uint64_t conn, ByteView bytes) {
-  const auto found = by_conn_.find(conn);
-  if (found == by_conn_.end()) {
-    return;
-  }
-  auto& client = *found->second;
+void FreeLoad::on_received(Client& client, ByteView bytes) {
+  const auto conn = client.conn;
   client.parser->feed(bytes);
   while (client.conn == conn) {
     const auto reply = client.parser->next();
     if (!reply || (*reply && client.open.empty())) {
-      return fail_(fmt::format("client {} of {} got what it did not ask for", client.number,
-                               client.space->name));
+      return fail(fmt::format("client {} of {} got what it did not ask for", client.number,
+                              client.space->name));
     }
     if (!*reply) {
       break;
@@ -301,8 +297,7 @@ void FreeLoad::leave(Client& client) {
     client.token.clear();
     client.session = next_session_++;
   }
-  access_.disconnect(client.conn);
-  by_conn_.erase(client.conn);
+  cluster_.disconnect(client.conn);
   lines_.erase(client.conn);
   client.conn = 0;
 }
@@ -319,7 +314,7 @@ void FreeLoad::answered(Client& client, const Request& request, const wire::Repl
     if (!error && request.purpose == Purpose::kToken) {
       client.token = answer.reply.text;
     } else if (code == "TOKEN") {
-      return fail_(fmt::format("{} was answered -{}", client.token, answer.reply.text));
+      return fail(fmt::format("{} was answered -{}", client.token, answer.reply.text));
     } else if (error) {  // another session begins
       client.token.clear();
       client.session = next_session_++;
@@ -339,7 +334,7 @@ void FreeLoad::answered(Client& client, const Request& request, const wire::Repl
     for (const auto& word : request.args) {
       asked += word + ' ';
     }
-    return fail_(
+    return fail(
         fmt::format("{}in {} was answered -{}", asked, client.space->name, answer.reply.text));
   }
   if (!error && answer.receipt != nullptr) {
@@ -403,16 +398,8 @@ void FreeLoad::record(const Client& client, const Request& request, const wire::
   }
 }
 
-void FreeLoad::hung_up(std::uint64_t conn) {
-  const auto found = by_conn_.find(conn);
-  if (found != by_conn_.end()) {
-    lost(*found->second);
-  }
-}
-
 // The connection is gone: nobody knows what became of the open requests.
 void FreeLoad::lost(Client& client) {
-  by_conn_.erase(client.conn);
   lines_.erase(client.conn);
   client.conn = 0;
   const bool waited = !client.open.empty();

@@ -16,10 +16,8 @@
 #include "base/prng.h"
 #include "dynamo/version.h"
 #include "model/history.h"
-#include "sim/events.h"
-#include "sim/options.h"
-#include "sim/trace.h"
-#include "sim/workload.h"
+#include "sim/cluster.h"
+#include "sim/load.h"
 #include "wire/reply_parser.h"
 
 namespace kvorum::sim {
@@ -62,16 +60,14 @@ struct FreeRefusal {
   Instant sent{};
 };
 
-class FreeLoad {
+class FreeLoad final : public Load {
  public:
-  using Fail = std::function<void(std::string why)>;
   // An acknowledgement that leaves its server now, whether the client gets it or not.
   using Acked = std::function<void(const FreeWrite& write, const FreeAck& ack)>;
   using Answered = std::function<void(const FreeRead& read)>;  // in the same way
 
-  FreeLoad(const Options& options, EventQueue& events, Trace& trace, Access& access, Fail fail,
-           Acked acked, Answered answered);
-  ~FreeLoad();
+  FreeLoad(Cluster& cluster, Acked acked, Answered answered);
+  ~FreeLoad() override;
   // Called when the reply leaves its server.
   void on_refusal(std::function<void(const FreeRefusal&)> refused) {
     refused_ = std::move(refused);
@@ -86,26 +82,17 @@ class FreeLoad {
   static constexpr const char* kTalk = "talk";
   static bool in_session(ByteView keyspace) { return keyspace == kTrail || keyspace == kTalk; }
 
-  void start();
-  void stop() { stopping_ = true; }
-  bool idle() const;
-
-  // Its connections have numbers of their own.
-  static bool owns(std::uint64_t conn) { return conn >= kFirstConn; }
-  void leaves(std::uint64_t conn, ByteView bytes);  // of an answer: its server
-  void reply(std::uint64_t conn, ByteView bytes);
-  void hung_up(std::uint64_t conn);
+  void start() override;
+  bool idle() const override;
+  void report(Outcome& outcome) override { outcome.counts["leaderless requests"] = requests_; }
 
   // Operations on keys "keyspace/key", where one value tells what was read or written; those that
   // expire are left out.
   // `lost_at` returns from when on reads need not see a write. It gets the dot if a receipt had it.
   using LostAt = std::function<std::optional<Instant>(const HistoryRecord&, std::optional<Dot>)>;
   std::vector<HistoryRecord> take_history(const LostAt& lost_at);
-  std::uint64_t requests() const { return requests_; }
 
  private:
-  static constexpr std::uint64_t kFirstConn = std::uint64_t{1} << 32;
-
   enum class Purpose : std::uint8_t { kCreate, kSelect, kResume, kWork, kToken, kSweep };
   struct Request {
     Purpose purpose = Purpose::kWork;
@@ -126,6 +113,9 @@ class FreeLoad {
     std::deque<Open> open;
   };
 
+  void fail(const std::string& why) { cluster_.fail(Failure::kSafety, "replies", why); }
+  void on_sent(std::uint64_t conn, ByteView bytes);
+  void on_received(Client& client, ByteView bytes);
   void add_client(std::int64_t number, bool sweeps);
   void next(Client& client);
   bool reach(Client& client);
@@ -147,25 +137,22 @@ class FreeLoad {
   Request write(Client& client, Prng& prng, std::string level, std::size_t w);
   std::string unique(const Client& client);
 
+  Cluster& cluster_;
   const Options& options_;
   EventQueue& events_;
   Trace& trace_;
-  Access& access_;
-  Fail fail_;
   Acked acked_;
   Answered answered_;
   std::function<void(const FreeRefusal&)> refused_;
   std::vector<std::unique_ptr<Client>> clients_;
-  std::map<std::uint64_t, Client*> by_conn_;
   std::map<std::uint64_t, Line> lines_;
   std::vector<HistoryRecord> history_;
   std::map<std::size_t, Dot> dots_;  // by index in `history_`
-  std::uint64_t next_conn_ = kFirstConn;
+  std::uint64_t next_conn_ = kFirstLeaderlessConn;
   std::uint32_t next_session_ = 1'000'000;
   std::int64_t issued_ = 0;
   std::uint64_t values_ = 0;
   std::uint64_t requests_ = 0;
-  bool stopping_ = false;
 };
 
 }  // namespace kvorum::sim

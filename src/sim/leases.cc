@@ -34,7 +34,7 @@ Leases::Leases(Caller& caller)
       cluster_(caller.cluster()),
       random_(chance_of(cluster_.options().seed, "lease faults")) {}
 
-void Leases::check(const Server& server) {
+void Leases::on_iteration(const Server& server) {
   if (cluster_.options().lease_percent == 0) {
     return;
   }
@@ -66,7 +66,7 @@ void Leases::start() {
 void Leases::schedule_fault() {
   const auto wait = draw_exponential(random_, cluster_.options().lease_fault_ms * 1ms);
   cluster_.events().after(wait, [this] {
-    if (!stopped_) {
+    if (!stopping_) {
       inject_fault();
       schedule_fault();
     }
@@ -121,7 +121,7 @@ void Leases::restart_voters(NodeId leader, const std::vector<NodeId>& followers)
       continue;
     }
     cluster_.events().after(wait, [this, leader, node] {
-      if (!stopped_ && cluster_.running(node)) {
+      if (!stopping_ && cluster_.running(node)) {
         drop_messages(leader, node);
         cluster_.kill(node);
         cluster_.start(node);

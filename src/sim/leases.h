@@ -10,20 +10,21 @@
 #include "model/fault.h"
 #include "sim/caller.h"
 #include "sim/cluster.h"
+#include "sim/load.h"
 
 namespace kvorum::sim {
 
-class Leases {
+class Leases final : public Load {
  public:
   explicit Leases(Caller& caller);
 
   // Starts the faults, which come every `lease_fault_ms` on average.
-  void start();
-  void stop() { stopped_ = true; }
+  void start() override;
+  void on_faults_end() override { stop(); }
+  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
   // After a turn of this server: fails the run if it leads a partition of which an earlier leader
   // still has a lease.
-  void check(const Server& server);
-  const std::map<std::string, std::uint64_t>& counts() const { return counts_; }
+  void on_iteration(const Server& server);
 
  private:
   void schedule_fault();
@@ -39,7 +40,6 @@ class Leases {
   Caller& caller_;
   Cluster& cluster_;
   Prng random_;
-  bool stopped_ = false;
   std::map<std::string, std::uint64_t> counts_;
 };
 

@@ -9,11 +9,12 @@
 #include <vector>
 
 #include "sim/caller.h"
+#include "sim/load.h"
 #include "sim/loss.h"
 
 namespace kvorum::sim {
 
-class Ledger {
+class Ledger final : public Load {
  public:
   struct Contents {
     std::set<std::string> entries;
@@ -22,8 +23,7 @@ class Ledger {
 
   explicit Ledger(Caller& caller);
 
-  void start();
-  void stop() { stopping_ = true; }
+  void start() override;
   // The next writes follow each other without a pause.
   void hurry();
   // Of all writes that have begun.
@@ -44,7 +44,6 @@ class Ledger {
   std::vector<HistoryRecord> entries_;
   std::vector<HistoryRecord> notes_;
   int hurried_ = 0;
-  bool stopping_ = false;
 };
 
 }  // namespace kvorum::sim

@@ -74,6 +74,9 @@ void MergeLoad::await_collection() {
 
 // The reads also bring cold records into memory, where MergeReplicas sees them.
 void MergeLoad::check() {
+  if (!is_tracked_()) {
+    return;
+  }
   for (std::size_t index = 0; index < keys_.size(); ++index) {
     auto& key = keys_[index];
     std::optional<WriteSet> first;

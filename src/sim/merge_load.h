@@ -12,30 +12,31 @@
 
 #include "sim/backups.h"
 #include "sim/caller.h"
+#include "sim/load.h"
 #include "sim/merge_extremes.h"
 #include "sim/merge_history.h"
 #include "sim/merge_replicas.h"
 
 namespace kvorum::sim {
 
-class MergeLoad {
+class MergeLoad final : public Load {
  public:
   // `is_tracked` turns false if a recovery loses a change of the keyspace table.
   MergeLoad(Caller& caller, std::function<bool()> is_tracked);
 
-  void start();
-  void stop() { stopping_ = true; }
-  bool idle() const { return running_ == 0; }
+  void start() override;
+  bool idle() const override { return running_ == 0; }
+  void on_faults_end() override { stop(); }
   // The clients go on, but a quorum or a session may now miss writes.
   void on_disaster() { has_guarantees_ = false; }
   MergeReplicas& replicas() { return replicas_; }
 
   // These run the simulation (merge_check.cc).
   void await_collection();
-  void check();  // when the cluster is at rest
+  void check() override;
   void check_restored(Caller& caller, const BackupFile& file);
 
-  std::map<std::string, std::uint64_t> counts() const;
+  void report(Outcome& outcome) override { outcome.counts.merge(counts()); }
 
  private:
   using Knowledge = std::map<std::size_t, WriteSet>;  // by key
@@ -87,6 +88,7 @@ class MergeLoad {
   Observation* observe(MergeHistory& key, const std::string& who, const ElementValues& values);
   // Reads the key, whatever its type is.
   Observation* read_at_rest(Caller& caller, NodeId node, MergeHistory& key);
+  std::map<std::string, std::uint64_t> counts() const;
   void check_histories();
   std::size_t most_replicas() const;
 
@@ -101,7 +103,6 @@ class MergeLoad {
   std::map<std::pair<std::size_t, std::size_t>, Knowledge> causes_;  // by key and write
   std::int64_t issued_ = 0;
   std::size_t running_ = 0;
-  bool stopping_ = false;
   bool has_guarantees_ = true;
   std::map<std::string, std::uint64_t> counts_;
 };

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "sim/chance.h"
-#include "wire/resp.h"
 
 namespace kvorum::sim {
 namespace {
@@ -23,7 +22,7 @@ Operator::Operator(Cluster& cluster, Test all_whole)
       prng_(chance_of(cluster.options().seed, "operator")),
       next_spare_(founders_of(cluster.options()) + 1) {}
 
-void Operator::begin() {
+void Operator::start() {
   if (cluster_.options().member_ms > 0) {
     wait();
   }
@@ -32,7 +31,7 @@ void Operator::begin() {
 void Operator::wait() {
   const std::chrono::milliseconds mean(cluster_.options().member_ms);
   cluster_.events().after(draw_exponential(prng_, mean), [this] {
-    if (over_) {
+    if (stopping_) {
       return;
     }
     if (steps_.empty() && !paused_) {
@@ -46,9 +45,7 @@ void Operator::wait() {
 void Operator::pause() {
   paused_ = true;
   ++pauses_;
-  if (const auto conn = std::exchange(conn_, 0); conn != 0) {
-    cluster_.disconnect(conn);
-  }
+  caller_.close(conn_);
   std::erase_if(steps_, [](const Step& step) { return step.kind != Step::Kind::kAdd; });
 }
 
@@ -124,11 +121,10 @@ void Operator::send() {
     return steps_.empty() ? void() : send();
   }
   const auto node = NodeId(1 + static_cast<std::uint32_t>(prng_.below(cluster_.servers().size())));
-  if (!cluster_.connect(node, next_conn_)) {
+  conn_ = caller_.open(node);
+  if (conn_ == 0) {
     return retry();
   }
-  conn_ = next_conn_++;
-  parser_.emplace();
   const auto& step = steps_.front();
   const auto id = fmt::to_string(step.node.value());
   const auto address = address_of(step.node);
@@ -144,41 +140,17 @@ void Operator::send() {
   } else if (step.kind == Step::Kind::kForce) {
     args.emplace_back("FORCE");
   }
-  Bytes bytes;
-  wire::append_request(std::vector<ByteView>(args.begin(), args.end()), bytes);
-  cluster_.request(conn_, std::move(bytes));
-  cluster_.events().after(kCommandTimeout, [this, conn = conn_] {
-    if (conn_ == conn) {
-      cluster_.disconnect(conn);
-      retry();
-    }
-  });
+  caller_.send(conn_, args, kCommandTimeout, [this](const wire::Reply& reply) { on_reply(reply); });
 }
 
 void Operator::retry() {
-  conn_ = 0;
   cluster_.events().after(kCommandPause,
                           [this, pauses = pauses_] { pauses == pauses_ ? send() : void(); });
 }
 
-void Operator::hung_up(std::uint64_t conn) {
-  if (conn == conn_) {
-    retry();
-  }
-}
-
-void Operator::reply(std::uint64_t conn, ByteView bytes) {
-  if (conn != conn_ || !parser_) {
-    return;
-  }
-  parser_->feed(bytes);
-  const auto reply = parser_->next().value_or(std::nullopt);
-  if (!reply) {
-    return;
-  }
-  cluster_.disconnect(conn);
-  if (reply->is_error()) {
-    cluster_.trace().text(cluster_.now(), "operator", 0, reply->text);
+void Operator::on_reply(const wire::Reply& reply) {
+  caller_.close(conn_);
+  if (reply.is_error()) {
     return retry();
   }
   const auto step = steps_.front();
@@ -186,10 +158,9 @@ void Operator::reply(std::uint64_t conn, ByteView bytes) {
   ++counts_[step.kind == Step::Kind::kAdd ? "members added" : "members removed"];
   if (step.kind == Step::Kind::kAdd) {
     cluster_.servers().at(step.node)->admit(
-        decode_members(reply->elements.at(1).text).value_or(MemberList()));
+        decode_members(reply.elements.at(1).text).value_or(MemberList()));
     cluster_.start(step.node);
   }
-  conn_ = 0;
   steps_.empty() ? void() : retry();
 }
 

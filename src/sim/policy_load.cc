@@ -322,7 +322,7 @@ void PolicyLoad::check_restored(Caller& restored, Period backup) {
   }
 }
 
-void PolicyLoad::check_transitions() {
+void PolicyLoad::check() {
   const auto open_in = [this]() -> const Keyspace* {
     for (const auto& keyspace : cluster_.table().keyspaces) {
       if (keyspace.transition) {

@@ -13,25 +13,26 @@
 
 #include "base/prng.h"
 #include "sim/caller.h"
+#include "sim/load.h"
 #include "sim/policy_admin.h"
 #include "sim/policy_check.h"
 #include "sim/policy_data.h"
 
 namespace kvorum::sim {
 
-class PolicyLoad {
+class PolicyLoad final : public Load {
  public:
   explicit PolicyLoad(Caller& caller);
 
-  void start();
-  void stop();
+  void start() override;
+  void stop() override;
   // Nothing is checked during a recovery, because it is not yet known what it loses.
   void pause();
   void resume(bool has_lost_entries);
   // Checks the policies of a cluster that was restored from a backup, taken during `backup`.
   void check_restored(Caller& restored, Period backup);
   // After the faults, every transition must end.
-  void check_transitions();
+  void check() override;
 
   std::map<std::string, std::uint64_t> counts() const;
 
@@ -86,7 +87,6 @@ class PolicyLoad {
   std::vector<std::string> written_keys_;   // in the order of their acknowledgement
   std::uint64_t next_key_ = 0;
   std::uint64_t pauses_ = 0;  // counts both the start and the end of one
-  bool stopping_ = false;
   std::map<std::string, std::uint64_t> counts_;
 };
 

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/parse.h"
 #include "sim/chance.h"
-#include "wire/resp.h"
 
 namespace kvorum::sim {
 namespace {
@@ -26,27 +26,26 @@ void PubSubLoad::start() {
 }
 
 void PubSubLoad::act(Client& client) {
-  events_.after(1ms + draw_exponential(client.random, kPubSubPause),
-                [this, &client] { act(client); });
+  cluster_.events().after(1ms + draw_exponential(client.random, kPubSubPause),
+                          [this, &client] { act(client); });
   const auto& conn = client.conn;
-  if (conn.id == 0) {
+  if (!caller_.is_open(conn.id)) {
     return stopping_ ? void() : connect(client);
   }
   if (conn.awaited > 0 || stopping_ || conn.cached) {
-    return access_.request(conn.id, {});  // like TCP keepalive
+    return cluster_.request(conn.id, {});  // like TCP keepalive
   }
   client.publishes ? publish(client) : send(client, {{"GET", kCachedKey}});
 }
 
 void PubSubLoad::connect(Client& client) {
   auto& random = client.random;
-  if (!access_.connect(
-          NodeId(1 + static_cast<std::uint32_t>(random.below(bound_of(options_.nodes)))),
-          next_conn_)) {
-    return;
-  }
-  client.conn.id = next_conn_++;
-  if (!client.publishes) {
+  const NodeId node(1 + static_cast<std::uint32_t>(random.below(bound_of(options_.nodes))));
+  client.conn = {};
+  client.conn.id =
+      caller_.open(node, [this, &client](const wire::Reply& push) { on_push(client.conn, push); });
+  last_conn_ = std::max(last_conn_, client.conn.id);
+  if (client.conn.id != 0 && !client.publishes) {
     send(client,
          {{"HELLO", "3"},
           random.chance(1, 2) ? Args{"CLIENT", "TRACKING", "ON"}
@@ -74,46 +73,19 @@ void PubSubLoad::publish(Client& client) {
 }
 
 void PubSubLoad::send(Client& client, const std::vector<Args>& commands) {
-  Bytes bytes;
-  for (const auto& args : commands) {
-    wire::append_request(std::vector<ByteView>(args.begin(), args.end()), bytes);
-  }
   client.conn.awaited += commands.size();
-  access_.request(client.conn.id, std::move(bytes));
-}
-
-void PubSubLoad::reply(std::uint64_t conn, ByteView bytes) {
-  for (auto& client : clients_) {
-    if (client.conn.id == conn) {
-      client.conn.parser->feed(bytes);
-    }
-    while (client.conn.id == conn) {
-      const auto parsed = client.conn.parser->next();
-      if (!parsed) {
-        return fail_("a pub/sub client got malformed bytes");
-      }
-      const auto& next = *parsed;
-      if (!next) {
-        return;
-      }
-      if (!client.publishes) {
-        on_received(client.conn, *next);
-      } else if (--client.conn.awaited == 0) {
-        on_published(client.conn, *next);
-        if (!stopping_ && client.random.chance(1, 2)) {
-          publish(client);
-        }
-      }
-    }
-  }
-}
-
-void PubSubLoad::hung_up(std::uint64_t conn) {
-  for (auto& client : clients_) {
-    if (client.conn.id == conn) {
-      client.conn = {};
-    }
-  }
+  caller_.send_all(client.conn.id, commands, Caller::kNoTimeout,
+                   [this, &client](const wire::Reply& reply) {
+                     --client.conn.awaited;
+                     if (!client.publishes) {
+                       on_subscriber_reply(client.conn, reply);
+                     } else if (client.conn.awaited == 0 && caller_.is_open(client.conn.id)) {
+                       on_published(client.conn, reply);
+                       if (!stopping_ && client.random.chance(1, 2)) {
+                         publish(client);
+                       }
+                     }
+                   });
 }
 
 void PubSubLoad::on_published(Connection& conn, const wire::Reply& reply) {
@@ -124,47 +96,48 @@ void PubSubLoad::on_published(Connection& conn, const wire::Reply& reply) {
   }
   const auto& result = reply.elements.empty() ? reply : reply.elements.back();
   messages_[*number].acknowledged = !result.is_error();
-  messages_[*number].later_conns = result.is_error() ? UINT64_MAX : next_conn_;
+  messages_[*number].later_conns = result.is_error() ? UINT64_MAX : last_conn_ + 1;
   messages_[*number].refused = result.is_error() && !result.text.starts_with("UNKNOWN");
   check_refused(*number);
 }
 
-void PubSubLoad::on_received(Connection& conn, const wire::Reply& reply) {
-  const auto push = reply.type == wire::Reply::Type::kPush ? reply.elements.at(0).text : "";
-  if (push == "invalidate") {
-    conn.cached.reset();
-  } else if (push.ends_with("message")) {
-    const auto number = parse_number<std::size_t>(reply.elements.back().text).value_or(SIZE_MAX);
-    if (number >= messages_.size() || !conn.first) {
-      return fail_("a client got a message that it should not get");
-    }
-    if (conn.id >= messages_[number].later_conns) {
-      return fail_(fmt::format("a subscriber got message {} from before its SUBSCRIBE", number));
-    }
-    if (!conn.received.emplace(number, ++delivered_).second) {
-      return fail_(fmt::format("a subscriber got message {} twice", number));
-    }
-    messages_[number].delivered = true;
-    check_refused(number);
-  } else if (--conn.awaited; push.ends_with("subscribe")) {
+void PubSubLoad::on_push(Connection& conn, const wire::Reply& push) {
+  if (push.elements.at(0).text == "invalidate") {
+    return conn.cached.reset();
+  }
+  const auto number = parse_number<std::size_t>(push.elements.back().text).value_or(SIZE_MAX);
+  if (number >= messages_.size() || !conn.first) {
+    return fail("a client got a message that it should not get");
+  }
+  if (conn.id >= messages_[number].later_conns) {
+    return fail(fmt::format("a subscriber got message {} from before its SUBSCRIBE", number));
+  }
+  if (!conn.received.emplace(number, ++delivered_).second) {
+    return fail(fmt::format("a subscriber got message {} twice", number));
+  }
+  messages_[number].delivered = true;
+  check_refused(number);
+}
+
+void PubSubLoad::on_subscriber_reply(Connection& conn, const wire::Reply& reply) {
+  if (reply.type == wire::Reply::Type::kPush) {
     conn.first = messages_.size();
   } else if (conn.first && !reply.is_error()) {
     conn.cached = parse_number<std::int64_t>(reply.text).value_or(0);
   } else if (!conn.first && reply.is_error()) {
-    access_.disconnect(conn.id);
-    conn = {};
+    caller_.close(conn.id);
   }
 }
 
 void PubSubLoad::check_refused(std::size_t number) {
   if (messages_[number].refused && messages_[number].delivered) {
-    fail_(fmt::format("message {} was refused and delivered", number));
+    fail(fmt::format("message {} was refused and delivered", number));
   }
 }
 
 std::string PubSubLoad::unfinished() const {
   for (const auto& client : clients_) {
-    if (auto lack = lack_of(client.conn); !lack.empty()) {
+    if (auto lack = lack_of(client.conn); !lack.empty() && caller_.is_open(client.conn.id)) {
       return lack;
     }
   }
@@ -182,8 +155,7 @@ std::string PubSubLoad::lack_of(const Connection& conn) const {
   for (auto number = conn.first.value_or(SIZE_MAX); number < messages_.size(); ++number) {
     const auto& message = messages_[number];
     // Only the publisher's node knows that it has given up on a peer, and it may have crashed.
-    const bool alive = std::any_of(clients_.begin(), clients_.end(),
-                                   [&](const Client& one) { return one.conn.id == message.conn; });
+    const bool alive = caller_.is_open(message.conn);
     if (!message.acknowledged || (!alive && !message.logged)) {
       continue;
     }

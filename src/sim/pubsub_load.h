@@ -8,35 +8,27 @@
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
-#include "sim/workload.h"
+#include "sim/caller.h"
+#include "sim/load.h"
 #include "wire/reply_parser.h"
 
 namespace kvorum::sim {
 
-class PubSubLoad {
+class PubSubLoad final : public Load {
  public:
-  PubSubLoad(const Options& options, EventQueue& events, Access& access, Workload::Fail fail)
-      : options_(options), events_(events), access_(access), fail_(std::move(fail)) {}
+  explicit PubSubLoad(Cluster& cluster)
+      : cluster_(cluster), options_(cluster.options()), caller_(cluster, kFirstPubSubConn) {}
 
-  void start();
-  void stop() { stopping_ = true; }
-  // What a client still lacks; empty if none lacks anything.
-  std::string unfinished() const;
-
-  static bool owns(std::uint64_t conn) { return conn / kFirstConn == 1; }
-  void reply(std::uint64_t conn, ByteView bytes);
-  void hung_up(std::uint64_t conn);
-  std::uint64_t delivered() const { return delivered_; }
+  void start() override;
+  std::string unfinished() const override;
+  void report(Outcome& outcome) override { outcome.counts["messages delivered"] = delivered_; }
 
  private:
   using Args = std::vector<std::string>;
-  static constexpr std::uint64_t kFirstConn = std::uint64_t{1} << 29;
 
   struct Message {
     std::uint64_t conn = 0;
@@ -47,8 +39,7 @@ class PubSubLoad {
     std::uint64_t later_conns = UINT64_MAX;  // those from this id on began after its reply
   };
   struct Connection {
-    std::uint64_t id = 0;  // 0: closed
-    std::unique_ptr<wire::ReplyParser> parser = std::make_unique<wire::ReplyParser>();
+    std::uint64_t id = 0;
     std::size_t awaited = 0;                      // replies
     std::optional<std::size_t> message;           // that a publisher has sent; else an increment
     std::optional<std::size_t> first;             // message that a confirmed subscriber must get
@@ -66,20 +57,20 @@ class PubSubLoad {
   void publish(Client& client);
   void send(Client& client, const std::vector<Args>& commands);
   void on_published(Connection& conn, const wire::Reply& reply);
-  void on_received(Connection& conn, const wire::Reply& reply);
+  void on_subscriber_reply(Connection& conn, const wire::Reply& reply);
+  void on_push(Connection& conn, const wire::Reply& push);
+  void fail(const std::string& why) { cluster_.fail(Failure::kSafety, "pub/sub", why); }
   void check_refused(std::size_t number);
   std::string lack_of(const Connection& conn) const;
 
+  Cluster& cluster_;
   const Options& options_;
-  EventQueue& events_;
-  Access& access_;
-  Workload::Fail fail_;
+  Caller caller_;
   std::deque<Client> clients_;
   std::vector<Message> messages_;
   std::int64_t counter_ = 0;  // the highest acknowledged value
-  std::uint64_t next_conn_ = kFirstConn;
+  std::uint64_t last_conn_ = 0;
   std::uint64_t delivered_ = 0;
-  bool stopping_ = false;
 };
 
 }  // namespace kvorum::sim

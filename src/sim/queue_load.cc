@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "sim/chance.h"
-#include "wire/resp.h"
 
 namespace kvorum::sim {
 namespace {
@@ -14,7 +14,6 @@ namespace {
 constexpr std::uint32_t kJobQueues = 2;
 constexpr Duration kProducerPause = 250ms;  // mean, between bursts
 constexpr Duration kConsumerPause = 100ms;  // mean
-constexpr Duration kQueueKeepAlive = 1s;
 constexpr std::array<std::uint64_t, 5> kBlockTimeoutsMs = {0, 0, 1, 50, 1000};
 constexpr std::array<ByteView, 10> kQueueErrors = {"UNKNOWN", "NOLEADER", "TIMEOUT", "LOADING",
                                                    "REFUSED", "DISKFULL", "BUSY",    "OOM",
@@ -45,33 +44,14 @@ std::string QueueLoad::unfinished() const {
                            fmt::join(client->request, " "));
 }
 
-void QueueLoad::reply(std::uint64_t conn, ByteView bytes) {
-  auto* client = find(conn);
-  if (client == nullptr) {
-    return;
-  }
-  client->parser->feed(bytes);
-  const auto reply = client->parser->next();
-  if (!reply || !client->waits) {
-    return fail_(fmt::format("queue client {} got unexpected bytes", client->number));
-  }
-  if (const auto& complete = *reply) {
-    finish(*client, &*complete);
-  }
-}
-
-void QueueLoad::hung_up(std::uint64_t conn) {
-  if (auto* client = find(conn)) {
-    client->conn = 0;
-    if (client->waits) {
-      finish(*client, nullptr);
-    }
-  }
+void QueueLoad::report(Outcome& outcome) {
+  outcome.queue_history = std::move(history_);
+  outcome.counts["jobs delivered"] = delivered_;
 }
 
 void QueueLoad::pause(Client& client, Duration mean) {
-  events_.after(Duration(1) + draw_exponential(client.random, mean),
-                [this, &client] { send_next(client); });
+  cluster_.events().after(Duration(1) + draw_exponential(client.random, mean),
+                          [this, &client] { send_next(client); });
 }
 
 void QueueLoad::send_next(Client& client) {
@@ -87,7 +67,7 @@ void QueueLoad::send_next(Client& client) {
   if (client.task == Task::kDone) {
     return;
   }
-  if (client.conn == 0 && !connect(client)) {
+  if (!caller_.is_open(client.conn) && !connect(client)) {
     return pause(client, kBackOff);
   }
   client.record = {};
@@ -95,26 +75,19 @@ void QueueLoad::send_next(Client& client) {
   client.record.op = client.task == Task::kProduce ? HistoryOp::kEnqueue : HistoryOp::kDequeue;
   client.record.key = client.queue.key;
   client.record.node = client.node.value();
-  client.record.start_ns = events_.now().time_since_epoch().count();
+  client.record.start_ns = cluster_.now().time_since_epoch().count();
   client.request = next_request(client);
-  client.waits = true;
-  ++client.requests;
-  Bytes bytes;
-  wire::append_request(std::vector<ByteView>(client.request.begin(), client.request.end()), bytes);
-  access_.request(client.conn, std::move(bytes));
   const bool impatient = !stopping_ && client.random.chance(1, 20);
-  watch(client, impatient ? events_.now() + draw_exponential(client.random, 2ms) : Instant::max());
+  caller_.send(client.conn, client.request,
+               impatient ? draw_exponential(client.random, 2ms) : Caller::kNoTimeout,
+               [this, &client](const wire::Reply& reply) { finish(client, reply); });
 }
 
 bool QueueLoad::connect(Client& client) {
   client.node =
       NodeId(1 + static_cast<std::uint32_t>(client.random.below(bound_of(options_.nodes))));
-  if (!access_.connect(client.node, next_conn_)) {
-    return false;
-  }
-  client.conn = next_conn_++;
-  client.parser = std::make_unique<wire::ReplyParser>();
-  return true;
+  client.conn = caller_.open(client.node);
+  return client.conn != 0;
 }
 
 JobQueue::Args QueueLoad::next_request(Client& client) {
@@ -135,36 +108,22 @@ JobQueue::Args QueueLoad::next_request(Client& client) {
   }
 }
 
-void QueueLoad::watch(Client& client, Instant give_up) {
-  const auto when = std::min(give_up, events_.now() + kQueueKeepAlive);
-  events_.at(when, [this, &client, give_up, request = client.requests] {
-    if (!client.waits || client.requests != request) {
-      return;
-    }
-    if (events_.now() >= give_up) {
-      access_.disconnect(client.conn);
-      return hung_up(client.conn);
-    }
-    access_.request(client.conn, {});
-    watch(client, give_up);
-  });
-}
-
-void QueueLoad::finish(Client& client, const wire::Reply* reply) {
-  client.waits = false;
-  const bool ok = reply != nullptr && !reply->is_error();
-  const auto error = ok ? "" : reply == nullptr ? "UNKNOWN" : reply->text;
+void QueueLoad::finish(Client& client, const wire::Reply& reply) {
+  const bool ok = !reply.is_error();
+  const auto error = ok ? "" : reply.text;
   const auto code = error.substr(0, error.find(' '));
-  const auto jobs = ok ? jobs_in(*reply) : std::vector<std::string>();
+  const auto jobs = ok ? jobs_in(reply) : std::vector<std::string>();
   const bool dequeues =
       !client.creates_group && (client.task == Task::kConsume || client.task == Task::kDrain);
-  if (ok ? dequeues && jobs.size() != (reply->is_nil() ? 0 : 1)
+  if (ok ? dequeues && jobs.size() != (reply.is_nil() ? 0 : 1)
          : std::find(kQueueErrors.begin(), kQueueErrors.end(), code) == kQueueErrors.end()) {
-    return fail_(fmt::format("unexpected reply to {} {}", fmt::join(client.request, " "), error));
+    return cluster_.fail(
+        Failure::kSafety, "replies",
+        fmt::format("unexpected reply to {} {}", fmt::join(client.request, " "), error));
   }
   client.record.ended = ok ? Ended::kOk : code == "UNKNOWN" ? Ended::kUnknown : Ended::kFailed;
   client.record.err = code;
-  client.record.end_ns = events_.now().time_since_epoch().count();
+  client.record.end_ns = cluster_.now().time_since_epoch().count();
   if (!std::exchange(client.creates_group, code == "NOGROUP")) {
     record(client, jobs);
   }
@@ -196,12 +155,6 @@ void QueueLoad::record(Client& client, const std::vector<std::string>& jobs) {
     }
     client.task = Task::kDone;
   }
-}
-
-QueueLoad::Client* QueueLoad::find(std::uint64_t conn) {
-  const auto client = std::find_if(clients_.begin(), clients_.end(),
-                                   [conn](const Client& one) { return one.conn == conn; });
-  return client == clients_.end() ? nullptr : &*client;
 }
 
 }  // namespace kvorum::sim

@@ -17,10 +17,6 @@ class RestoredCluster final : private Audience {
   Caller& caller() { return caller_; }
 
  private:
-  // Audience
-  void reply(std::uint64_t conn, ByteView bytes) override { caller_.reply(conn, bytes); }
-  void hung_up(std::uint64_t conn) override { caller_.hung_up(conn); }
-
   Result<void> fill_disks(const BackupFile& file);
 
   Cluster cluster_;

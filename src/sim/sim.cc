@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
+#include <vector>
 
 #include "model/meta.h"
 #include "raft/raft.h"
@@ -41,15 +43,11 @@ class World final : private Audience {
         features_(cluster_, nemesis_, operator_, sink),
         leases_(features_.caller()),
         merges_(features_.caller(), [this] { return tracks_merges(); }),
-        workload_(options_, cluster_.events(), cluster_.trace(), cluster_,
-                  [this](const std::string& why) { fail("replies", why); }),
-        queues_(options_, cluster_.events(), cluster_,
-                [this](const std::string& why) { fail("replies", why); }),
-        pubsub_(options_, cluster_.events(), cluster_,
-                [this](const std::string& why) { fail("pub/sub", why); }),
+        workload_(cluster_),
+        queues_(cluster_),
+        pubsub_(cluster_),
         free_load_(
-            options_, cluster_.events(), cluster_.trace(), cluster_,
-            [this](const std::string& why) { fail("replies", why); },
+            cluster_,
             [this](const FreeWrite& write, const FreeAck& ack) {
               versions_.acknowledged(write, ack, cluster_.now());
             },
@@ -62,47 +60,12 @@ class World final : private Audience {
 
  private:
   // Audience
-  void reply(std::uint64_t conn, ByteView bytes) override {
-    if (Operator::owns(conn)) {
-      return operator_.reply(conn, bytes);
-    }
-    if (Caller::owns(conn)) {
-      return features_.caller().reply(conn, bytes);
-    }
-    if (QueueLoad::owns(conn)) {
-      return queues_.reply(conn, bytes);
-    }
-    if (PubSubLoad::owns(conn)) {
-      return pubsub_.reply(conn, bytes);
-    }
-    FreeLoad::owns(conn) ? free_load_.reply(conn, bytes) : workload_.reply(conn, bytes);
-  }
-  void hung_up(std::uint64_t conn) override {
-    if (Operator::owns(conn)) {
-      return operator_.hung_up(conn);
-    }
-    if (Caller::owns(conn)) {
-      return features_.caller().hung_up(conn);
-    }
-    if (QueueLoad::owns(conn)) {
-      return queues_.hung_up(conn);
-    }
-    if (PubSubLoad::owns(conn)) {
-      return pubsub_.hung_up(conn);
-    }
-    FreeLoad::owns(conn) ? free_load_.hung_up(conn) : workload_.hung_up(conn);
-  }
-  void answered(std::uint64_t conn, ByteView bytes) override {
-    if (FreeLoad::owns(conn) && !Operator::owns(conn)) {
-      free_load_.leaves(conn, bytes);
-    }
-  }
   void started(const Server& server) override {
     tracks_versions() ? versions_.started(server) : void();
     tracks_merges() ? merges_.replicas().on_start(server) : void();
   }
   void turned(const Server& server) override {
-    leases_.check(server);
+    leases_.on_iteration(server);
     tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
     tracks_merges() ? merges_.replicas().on_iteration(server) : void();
   }
@@ -121,7 +84,7 @@ class World final : private Audience {
   void form_apart();
   void start_all();
   bool run_until(Instant end, const std::function<bool()>& done);
-  bool idle() const { return workload_.idle() && free_load_.idle() && merges_.idle(); }
+  bool idle() const { return std::ranges::all_of(loads_, &Load::idle); }
   std::string unrest() const;
   void tell(Outcome& outcome);
 
@@ -137,6 +100,8 @@ class World final : private Audience {
   PubSubLoad pubsub_;
   FreeLoad free_load_;
   Versions versions_;
+  const std::vector<Load*> loads_{&workload_, &queues_, &pubsub_,  &free_load_,
+                                  &merges_,   &leases_, &operator_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -153,10 +118,12 @@ bool World::run_until(Instant end, const std::function<bool()>& done) {
 
 // Why the cluster is not at rest; empty: it is.
 std::string World::unrest() const {
-  auto why = queues_.unfinished();  // first, because its producers keep the cluster busy
-  why = why.empty() ? cluster_.unrest() : why;
-  why = why.empty() && !operator_.idle() ? "a membership change is still refused" : why;
-  why = why.empty() ? pubsub_.unfinished() : why;
+  for (const auto* load : loads_) {  // first, because they keep the cluster busy
+    if (auto why = load->unfinished(); !why.empty()) {
+      return why;
+    }
+  }
+  const auto why = cluster_.unrest();
   return why.empty() && tracks_versions() ? versions_.unrest() : why;
 }
 
@@ -190,16 +157,10 @@ Outcome World::run() {
     form_apart();
   }
   start_all();
-  workload_.start();
-  queues_.start();
-  pubsub_.start();
   free_load_.on_refusal(
       [this](const FreeRefusal& refusal) { versions_.refused(refusal, cluster_.now()); });
-  free_load_.start();
-  merges_.start();
+  std::ranges::for_each(loads_, &Load::start);
   nemesis_.begin();
-  leases_.start();
-  operator_.begin();
   // The checks of leaderless replies assume that a majority survives.
   const auto faults_end = features_.run(Instant(milliseconds(options_.faults_end_ms)), [this] {
     free_load_.stop();
@@ -208,16 +169,10 @@ Outcome World::run() {
   });
   run_until(faults_end, [this] { return idle(); });
   nemesis_.end();
-  leases_.stop();
-  operator_.end();
   features_.stop();
-  merges_.stop();
-  workload_.calm();
+  std::ranges::for_each(loads_, &Load::on_faults_end);
   run_until(cluster_.now() + kDrainTime, [this] { return idle(); });
-  workload_.stop();
-  queues_.stop();
-  pubsub_.stop();
-  free_load_.stop();
+  std::ranges::for_each(loads_, &Load::stop);
   const auto rests = [this] { return idle() && unrest().empty(); };
   merges_.await_collection();
   if (!run_until(cluster_.now() + kPatience, rests)) {
@@ -225,7 +180,9 @@ Outcome World::run() {
   }
   if (cluster_.failure() == Failure::kNone && tracks_versions()) {
     versions_.judge();
-    merges_.check();
+  }
+  for (auto* load : loads_) {
+    cluster_.failure() == Failure::kNone ? load->check() : void();
   }
   workload_.read_finally();
   if (!run_until(cluster_.now() + kPatience, rests)) {
@@ -244,7 +201,11 @@ void World::tell(Outcome& outcome) {
   outcome.failure = cluster_.failure();
   outcome.kind = cluster_.kind();
   outcome.why = cluster_.why();
-  outcome.history = features_.adjust(workload_.take_history());
+  outcome.counts = nemesis_.counts();
+  for (auto* load : loads_) {
+    load->report(outcome);
+  }
+  outcome.history = features_.adjust(std::move(outcome.history));
   auto more = free_load_.take_history([this](const HistoryRecord& write, std::optional<Dot> dot) {
     return versions_.lost_at(write, dot);
   });
@@ -253,18 +214,7 @@ void World::tell(Outcome& outcome) {
     return FreeLoad::in_session(keyspace) && versions_.is_bereft(keyspace);
   });
   std::move(more.begin(), more.end(), std::back_inserter(outcome.history));
-  outcome.counts = nemesis_.counts();
-  outcome.counts.insert(operator_.counts().begin(), operator_.counts().end());
   outcome.counts.merge(features_.counts());
-  outcome.counts.merge(merges_.counts());
-  outcome.counts.insert(leases_.counts().begin(), leases_.counts().end());
-  outcome.queue_history = queues_.take_history();
-  outcome.counts["jobs delivered"] = queues_.delivered();
-  outcome.counts["messages delivered"] = pubsub_.delivered();
-  outcome.counts["requests"] = workload_.requests();
-  outcome.counts["unknown outcomes"] = workload_.unknown();
-  outcome.counts["repeated writes"] = workload_.repeated();
-  outcome.counts["leaderless requests"] = free_load_.requests();
   outcome.counts["versions"] = versions_.made();
   outcome.counts["versions acknowledged"] = versions_.acked();
   outcome.counts["versions lost"] = versions_.lost();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <optional>
 #include <span>
 #include <utility>
@@ -74,14 +75,12 @@ struct Workload::Client {
   bool rebuffed = false;  // the last answers held an error
 };
 
-Workload::Workload(const Options& options, EventQueue& events, Trace& trace, Access& access,
-                   Fail fail)
-    : options_(options),
-      events_(events),
-      trace_(trace),
-      access_(access),
-      fail_(std::move(fail)),
-      maker_(options) {}
+Workload::Workload(Cluster& cluster)
+    : cluster_(cluster),
+      options_(cluster.options()),
+      events_(cluster.events()),
+      trace_(cluster.trace()),
+      maker_(options_) {}
 
 Workload::~Workload() = default;
 
@@ -141,7 +140,7 @@ void Workload::next(Client& client) {
 bool Workload::reach(Client& client) {
   const bool moves = client.token && client.moves.chance(bound_of(options_.move_percent), 100);
   if (client.conn != 0 && moves) {
-    access_.disconnect(client.conn);
+    cluster_.disconnect(client.conn);
     lost(client);
   }
   if (client.conn != 0) {
@@ -150,11 +149,12 @@ bool Workload::reach(Client& client) {
   client.node =
       NodeId(1 + static_cast<std::uint32_t>(client.moves.below(bound_of(options_.nodes))));
   const auto conn = next_conn_++;
-  if (!access_.connect(client.node, conn)) {
+  if (!cluster_.connect(client.node, conn,
+                        {[this, &client](ByteView bytes) { on_received(client, bytes); },
+                         [this, &client] { lost(client); }})) {
     return false;
   }
   client.conn = conn;
-  by_conn_[conn] = &client;
   client.parser.emplace();
   return true;
 }
@@ -257,10 +257,10 @@ void Workload::send(Client& client, std::size_t from) {
   }
   trace_.event(events_.now(), "request", client.number, client.conn, client.waiting.size() - from,
                bytes.size());
-  access_.request(client.conn, std::move(bytes));
+  cluster_.request(client.conn, std::move(bytes));
   arm(client);
   if (!calm_ && client.leaves.chance(bound_of(options_.hang_up_ppm), 1'000'000)) {
-    access_.disconnect(client.conn);
+    cluster_.disconnect(client.conn);
     lost(client);
   }
 }
@@ -286,30 +286,26 @@ void Workload::look(Client& client) {
   client.armed = false;
   if (!client.waiting.empty() && client.waiting.front().tried + patience(client) <= events_.now()) {
     trace_.event(events_.now(), "gives up", client.number, client.conn);
-    access_.disconnect(client.conn);
+    cluster_.disconnect(client.conn);
     lost(client);
   }
   arm(client);
 }
 
-void Workload::reply(std::uint64_t conn, ByteView bytes) {
-  const auto found = by_conn_.find(conn);
-  if (found == by_conn_.end()) {
-    return;
-  }
-  auto& client = *found->second;
+void Workload::on_received(Client& client, ByteView bytes) {
+  const auto conn = client.conn;
   client.parser->feed(bytes);
   while (client.conn == conn) {
     const auto reply = client.parser->next();
     if (!reply) {
-      return fail_(fmt::format("client {} got bytes that are no reply: {}", client.number,
-                               to_string(reply.error())));
+      return fail(fmt::format("client {} got bytes that are no reply: {}", client.number,
+                              to_string(reply.error())));
     }
     if (!*reply) {
       break;
     }
     if (client.waiting.empty()) {
-      return fail_(fmt::format("client {} got a reply that it did not ask for", client.number));
+      return fail(fmt::format("client {} got a reply that it did not ask for", client.number));
     }
     answered(client, **reply);
   }
@@ -333,12 +329,12 @@ void Workload::answered(Client& client, const wire::Reply& reply) {
   const bool recorded = waiting.open.request.answer != Answer::kNotRecorded;
   if (recorded && reply.is_error() && !is_expected(reply.text) &&
       !(options_.eviction > 0 && has_code(reply, ErrorCode::kOom))) {
-    return fail_(fmt::format("{} {} was answered -{}", waiting.open.request.args.front(),
-                             waiting.open.request.record.key, reply.text));
+    return fail(fmt::format("{} {} was answered -{}", waiting.open.request.args.front(),
+                            waiting.open.request.record.key, reply.text));
   }
   if (!fits(waiting.open.request, reply)) {
-    return fail_(fmt::format("{} {} got a reply of another form", waiting.open.request.args.front(),
-                             waiting.open.request.record.key));
+    return fail(fmt::format("{} {} got a reply of another form", waiting.open.request.args.front(),
+                            waiting.open.request.record.key));
   }
   client.rebuffed = client.rebuffed || reply.is_error();
   switch (waiting.purpose) {
@@ -412,7 +408,7 @@ void Workload::finish(Client& client, Open& open, const wire::Reply* reply) {
 }
 
 // What is still open has an unknown outcome.
-std::vector<HistoryRecord> Workload::take_history() {
+void Workload::report(Outcome& outcome) {
   for (auto& client : clients_) {
     for (auto& waiting : std::exchange(client->waiting, {})) {
       if (waiting.purpose == Purpose::kLoad) {
@@ -424,19 +420,14 @@ std::vector<HistoryRecord> Workload::take_history() {
       client->again.reset();
     }
   }
-  return std::move(history_);
-}
-
-void Workload::hung_up(std::uint64_t conn) {
-  const auto found = by_conn_.find(conn);
-  if (found != by_conn_.end()) {
-    lost(*found->second);
-  }
+  std::ranges::move(history_, std::back_inserter(outcome.history));
+  outcome.counts["requests"] = requests_;
+  outcome.counts["unknown outcomes"] = unknown_;
+  outcome.counts["repeated writes"] = repeated_;
 }
 
 // The connection is gone: nobody knows what became of the open requests.
 void Workload::lost(Client& client) {
-  by_conn_.erase(client.conn);
   client.conn = 0;
   const bool waited = !client.waiting.empty();
   for (auto& waiting : std::exchange(client.waiting, {})) {
