@@ -135,7 +135,7 @@ constexpr bool is_transaction(Op op) {
 
 // Cluster versions (node/version.h): the newest one that this program can read, and the first one
 // that runs and snapshots name.
-inline constexpr std::uint32_t kNewestVersion = 9;
+inline constexpr std::uint32_t kNewestVersion = 10;
 inline constexpr std::uint32_t kFirstNamedVersion = 6;
 inline constexpr std::uint32_t kScriptUsesSince = 8;  // kMarksUse
 
@@ -172,8 +172,11 @@ enum CommandFlag : std::int32_t {
   kFloatResult = 1 << 15,     // SET, HSET or INCREX as the effect of a floating-point increment
   kHasValueLimit = 1 << 16,   // only in the encoding: Command::value_limit follows that
   kVersion7 = 1 << 17,        // made under cluster version 7 or later; see mark_version7()
+  // A script, or the outermost command around scripts, from cluster version 10 on: its first key
+  // chooses the partition (kv/evaluation/redirect.h).
+  kMayRedirect = 1 << 18,
   // This bit and those above it come from a newer program (kv::is_supported()).
-  kFirstUnknownFlag = 1 << 18,
+  kFirstUnknownFlag = 1 << 19,
 };
 
 // The highest that the maximum size of a value can be set to.

@@ -23,6 +23,7 @@ kvorum_library(node
           commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
           dispatch/command_builder.cc dispatch/busy_scripts.cc dispatch/function_stats.cc
+          dispatch/script_redirects.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/key_limit.cc dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
@@ -105,7 +106,7 @@ kvorum_library(node
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
         ordered/series_test.cc tests/large_writes_test.cc
         ordered/transfer_queue_test.cc tests/pacing_test.cc tests/policy_test.cc
-        tests/checkpoint_test.cc tests/script_limits_test.cc
+        tests/checkpoint_test.cc tests/script_limits_test.cc tests/script_redirects_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc

@@ -200,7 +200,8 @@ class BatchEvaluation {
     Bytes unknown;
     ReplyRecorder(unknown).error({ErrorCode::kUnknown, {}});
     effects.reply = unknown;
-    state_.execute_for_client(command, {version, nobody_}, [&](const Command& inner) {
+    state_.execute_for_client(command, {version, nobody_}, [&](Command inner) {
+      inner.flags |= command.flags & kMayRedirect;
       effects = runner_.evaluate(inner, version);
       return work::copy(effects.reply);
     });

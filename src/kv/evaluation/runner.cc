@@ -94,6 +94,7 @@ void Runner::begin(Version version) {
 Effects Runner::evaluate(const Command& command, Version version) {
   begin(version);
   extends_time_ = !legacy::has_fixed_time_limit(command);
+  may_redirect_ = command.has(kMayRedirect);
   const auto digest_before = table_->digest();
   const bool tracks = command.op == Op::kExecWatched;
   if (tracks) {
@@ -116,6 +117,7 @@ Effects Runner::evaluate(const Command& command, Version version) {
 
 void Runner::read(const Command& command, LongRead& result) {
   begin(Version());
+  may_redirect_ = command.has(kMayRedirect);
   if (holds_script(command) || uses_catalog(command)) {
     run(command, reply_);
   } else {

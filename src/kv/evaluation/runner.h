@@ -70,6 +70,7 @@ class Runner {
   Version version_;                   // 0: it is a read
   std::size_t max_result_bytes_ = 0;  // of its effects and reply, if it is no read
   bool extends_time_ = false;         // by changing keys, and by its longest call
+  bool may_redirect_ = false;         // it has kMayRedirect, and has touched no key yet
   std::size_t memory_before_ = 0;
   std::uint64_t logical_bytes_before_ = 0;  // with the earlier commands of the batch
   Bytes reply_;

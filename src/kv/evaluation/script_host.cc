@@ -9,6 +9,7 @@
 #include "base/sha1.h"
 #include "base/work.h"
 #include "kv/commands/execute.h"
+#include "kv/evaluation/redirect.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
 #include "kv/legacy/version6.h"
@@ -250,6 +251,15 @@ bool ScriptHost::admit_shebang() {
   return !interruption_;
 }
 
+void ScriptHost::redirect_by_first_key(const Command& call) {
+  each_key(call, [this](ByteView key) {
+    if (std::exchange(runner_.may_redirect_, false) &&
+        !reaches(command_, scripts_.partition, slot_of(key))) {
+      runner_.failure_ = redirect_to(slot_of(key));
+    }
+  });
+}
+
 Result<void> ScriptHost::prepare(Command& command) {
   if (legacy::lacks_version7_commands(command_) &&
       (cmd::spec_of(command).since >= 7 || legacy::has_version7_option(command))) {
@@ -305,6 +315,12 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
   ReplyRecorder recorder(recorded);
   auto command = translate(args, true);
   if (command && command->op != Op::kNoop) {
+    if (runner_.may_redirect_) {
+      redirect_by_first_key(*command);
+      if (must_stop()) {
+        return false;
+      }
+    }
     if (auto prepared = prepare(*command); !prepared) {
       command = tl::unexpected(std::move(prepared.error()));
     }

@@ -32,6 +32,8 @@ class ScriptHost final : private script::Host {
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
   bool is_out_of_memory() const;
+  // Ends the whole command if this call has its first key, and that is in another partition.
+  void redirect_by_first_key(const Command& call);
   Result<void> prepare(Command& command);
   void walk_keys(const Command& command, std::span<const ByteView> args, ReplyWriter& reply);
   void ask_node(std::span<const ByteView> args, ReplyWriter& reply) const;

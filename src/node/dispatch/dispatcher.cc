@@ -274,6 +274,7 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   if (!request) {
     return tl::unexpected(std::move(request.error()));
   }
+  deps_.script_redirects.prepare(session, command, **request);
   if (deps_.pubsub.prepares(session, command)) {
     if (auto prepared = deps_.pubsub.prepare(session, command, **request); !prepared) {
       return prepared;

@@ -19,6 +19,7 @@
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/router.h"
+#include "node/dispatch/script_redirects.h"
 #include "node/dispatch/transaction_builder.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/coordinator.h"
@@ -42,6 +43,7 @@ class Dispatcher {
     Authorizer& authorizer;
     Coordinator& coordinator;
     const Router& router;
+    const ScriptRedirects& script_redirects;
     CommandBuilder& builder;
     TransactionBuilder& transactions;
     OnceBuilder& once;

@@ -13,6 +13,8 @@ DispatchModule::DispatchModule(const Deps& deps)
               deps.ordered.writes, deps.ordered.kills, deps.blocking.requests,
               deps.ordered.script_changes, deps.leaderless.fencing, deps.leaderless.operations,
               deps.query.scatter_reads, levels}),
+      script_redirects(
+          {deps.cluster.version, deps.cluster.keyspaces, deps.ordered, deps.eviction.limit}),
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer,
               deps.cluster.value_limit),
       transactions(deps.cluster.version, deps.cluster.keyspaces, builder,
@@ -24,10 +26,26 @@ DispatchModule::DispatchModule(const Deps& deps)
       busy(deps.partitions),
       feed(deps.runtime, deps.sessions, deps.cluster.metadata),
       batch(deps.runtime, deps.cluster.version, deps.cluster.value_limit),
-      dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,
-                  deps.auth.authorizer, deps.leaderless.coordinator, router, builder, transactions,
-                  once, once_refusals, deps.cluster.keyspaces, deps.eviction, pause, busy, feed,
-                  deps.sampler, batch}),
+      dispatcher({deps.sessions,
+                  deps.pipeline,
+                  deps.handlers,
+                  deps.pubsub.hooks,
+                  deps.auth.quotas,
+                  deps.auth.authorizer,
+                  deps.leaderless.coordinator,
+                  router,
+                  script_redirects,
+                  builder,
+                  transactions,
+                  once,
+                  once_refusals,
+                  deps.cluster.keyspaces,
+                  deps.eviction,
+                  pause,
+                  busy,
+                  feed,
+                  deps.sampler,
+                  batch}),
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
                             deps.partitions, deps.leaderless.tokens, levels}),
       replica_waits(
@@ -35,6 +53,7 @@ DispatchModule::DispatchModule(const Deps& deps)
       client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins, pause) {
   auto& handlers = deps.handlers;
   deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));
+  deps.pipeline.on_redirect(std::bind_front(&ScriptRedirects::follow, &script_redirects));
   consistency_commands.bind(handlers);
   replica_waits.bind(handlers);
   client_commands.bind(handlers);

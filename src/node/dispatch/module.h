@@ -14,6 +14,7 @@
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/replica_waits.h"
 #include "node/dispatch/router.h"
+#include "node/dispatch/script_redirects.h"
 #include "node/dispatch/transaction_builder.h"
 #include "node/leaderless/module.h"
 #include "node/ordered/module.h"
@@ -53,6 +54,7 @@ struct DispatchModule {
 
   Levels levels;
   Router router;
+  ScriptRedirects script_redirects;
   CommandBuilder builder;
   TransactionBuilder transactions;
   OnceBuilder once;

@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "base/work.h"
 #include "kv/evaluation/effects.h"
+#include "kv/evaluation/redirect.h"
 #include "kv/lookups.h"
 #include "model/meta.h"
 #include "raft/message.h"
@@ -138,7 +139,8 @@ ReplyWriter& Applier::before(ClientId client, std::uint64_t seq, const Command& 
   }
   if (direct) {
     no_yield_.emplace();
-    return begin_reply(seq);
+    take_from_outbox(seq);
+    return begin_reply();
   }
   applying_ = outbox().owner(seq);
   denials_ = kv::Effects::of(command).value_or(kv::Effects{}).denials;
@@ -160,7 +162,7 @@ void Applier::reply_ahead(std::uint64_t seq) {
   }
 }
 
-ReplyWriter& Applier::begin_reply(std::uint64_t seq) {
+void Applier::take_from_outbox(std::uint64_t seq) {
   missed_.clear();
   applying_ = outbox().owner(seq);
   if (!outbox().applied(seq, missed_)) {
@@ -169,6 +171,9 @@ ReplyWriter& Applier::begin_reply(std::uint64_t seq) {
   for (const auto waiting : missed_) {
     deps_.listener.write_missed(waiting);
   }
+}
+
+ReplyWriter& Applier::begin_reply() {
   return applying_ ? deps_.listener.before_write(applying_) : no_reply_;
 }
 
@@ -178,7 +183,12 @@ Bytes Applier::write_recorded(std::uint64_t seq, Version version) {
     recorded_ = std::move(*reply);
   }
   no_yield_.emplace();
-  auto& writer = begin_reply(seq);
+  take_from_outbox(seq);
+  if (const auto slot = kv::redirect_in(recorded_);
+      slot && deps_.listener.redirect_write(applying_, *slot)) {
+    applying_ = ConnId();  // the other partition reports the reply and the denials
+  }
+  auto& writer = begin_reply();
   if (!denials_.empty()) {
     deps_.listener.log_denials(applying_, denials_);
   }

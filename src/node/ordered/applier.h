@@ -88,8 +88,10 @@ class Applier final : private kv::Observer {
   // Passes over the parts at the front of the backlog that belong to a joined or discarded series.
   void pass_over_parts(const OnApplied& on_applied);
   void reply_ahead(std::uint64_t seq);
-  // Takes the command out of the outbox, and returns where its reply goes.
-  ReplyWriter& begin_reply(std::uint64_t seq);
+  // Takes the command out of the outbox, and notes who waits for it.
+  void take_from_outbox(std::uint64_t seq);
+  // Returns where that command's reply goes.
+  ReplyWriter& begin_reply();
   void finish_reply(std::uint64_t seq, Version version);
   // Returns the reply instead if it is long.
   Bytes write_recorded(std::uint64_t seq, Version version);

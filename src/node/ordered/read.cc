@@ -7,6 +7,7 @@
 
 #include "base/mutant.h"
 #include "kv/evaluation/effects.h"
+#include "kv/evaluation/redirect.h"
 #include "kv/lookups.h"
 #include "kv/scripts.h"
 #include "kv/storage/table.h"
@@ -239,6 +240,10 @@ bool OrderedRead::continue_task(Session& session) {
   }
   if (!deps_.sessions.has_room(session) ||
       !target_.worker().try_read(task_, target_.clock().at(deps_.runtime.now().mono))) {
+    return false;
+  }
+  redirect = may_redirect ? kv::redirect_in(task_->result.reply) : std::nullopt;
+  if (redirect) {
     return false;
   }
   const bool done = stream_task(session, true);

@@ -63,7 +63,7 @@ void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn
   auto& outbox = target.outbox();
   seals_ = outbox.seals();
   if ((is_transaction(command.op) || is_once(command.op)) &&
-      saved_command.size() > kMaxEntryBytes / 2) {
+      saved_command.size() > kMaxEntryBytes / 2 && !may_redirect) {
     outbox.adopt(std::exchange(saved_command, {}), conn);  // `command` points into it
   } else {
     outbox.push(command, conn);

@@ -32,6 +32,9 @@ class WriteListener {
   // Answers the reads ahead of the connection's next write. If it returns one, that read has to
   // run, or a part of its reply was written; call again afterwards.
   virtual std::shared_ptr<ReadTask> reply_ahead(ConnId) { return nullptr; }
+  // The reply of the connection's next write is a redirect. Returns whether the write follows it,
+  // in which case nothing else is reported.
+  virtual bool redirect_write(ConnId, Slot) { return false; }
   // Returns where the reply of the connection's next write goes.
   virtual ReplyWriter& before_write(ConnId conn) = 0;
   virtual void log_denials(ConnId, ByteView /*denials*/) {}

@@ -34,16 +34,34 @@ void WriteReplies::log_denials(ConnId conn, ByteView denials) {
   }
 }
 
+inline void WriteReplies::reply_up_to_write(Session& session) {
+  while (!session.queue.empty() && (session.queue.front().as<OrderedRead>() != nullptr ||
+                                    session.queue.front().is_answered())) {
+    deps_.pipeline.reply_first(session);
+  }
+  CHECK(!session.queue.empty(), "a write is applied for a connection that waits for nothing");
+}
+
+bool WriteReplies::redirect_write(ConnId conn, Slot slot) {
+  auto* session = deps_.sessions.find(conn);
+  if (session == nullptr) {
+    return false;
+  }
+  reply_up_to_write(*session);
+  auto& write = *session->queue.front().request;
+  if (write.may_redirect) {
+    write.redirect = slot;
+    deps_.runtime.wake(conn);
+  }
+  return write.may_redirect;
+}
+
 ReplyWriter& WriteReplies::before_write(ConnId conn) {
   auto* session = deps_.sessions.find(conn);
   if (session == nullptr) {
     return is_detached(conn) ? detached_->before_write(conn) : no_reply_;
   }
-  while (!session->queue.empty() && (session->queue.front().as<OrderedRead>() != nullptr ||
-                                     session->queue.front().is_answered())) {
-    deps_.pipeline.reply_first(*session);
-  }
-  CHECK(!session->queue.empty(), "a write is applied for a connection that waits for nothing");
+  reply_up_to_write(*session);
   if (auto* change = session->queue.front().as<MetadataChange>()) {
     return change->result();
   }
@@ -146,8 +164,10 @@ void WriteReplies::write_missed(ConnId conn) {
   if (write != nullptr && !write->on_applied()) {
     return;
   }
+  const bool may_be_redirect = write != nullptr && write->may_redirect;
   deps_.sessions.reply(*session).error(
-      {ErrorCode::kUnknown, "the write was committed, but a snapshot replaced its reply"});
+      {ErrorCode::kUnknown,
+       may_be_redirect ? "" : "the write was committed, but a snapshot replaced its reply"});
   session->receipt = Receipt{};
   session->receipt.outcome = Outcome::kUnknown;
   deps_.pipeline.pop(*session);

@@ -29,12 +29,15 @@ class WriteReplies final : public WriteListener {
 
   std::shared_ptr<ReadTask> reply_ahead(ConnId conn) override;
   void log_denials(ConnId conn, ByteView denials) override;
+  bool redirect_write(ConnId conn, Slot slot) override;
   ReplyWriter& before_write(ConnId conn) override;
   void after_write(ConnId conn, const Applied& applied, Bytes long_reply) override;
   void write_missed(ConnId conn) override;
   void each_read(ConnId conn, const VisitRead& visit) override;
 
  private:
+  void reply_up_to_write(Session& session);
+
   Deps deps_;
   WriteListener* detached_ = nullptr;
   NoReply no_reply_;

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "model/keys.h"
+#include "model/meta.h"
 #include "node/session/immediate.h"
 
 namespace kvorum::node {
@@ -95,8 +96,10 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
   }
   if (may_publish(command)) {
     auto& relay = deps_.requests.relay;
-    const auto previous = std::exchange(session.pubsub.published_in, request.partition);
-    if (previous && previous != request.partition && relay.has_subscribers() &&
+    // Group 0 publishes nothing, so it stands for a partition that is not known yet.
+    const auto partition = request.may_redirect ? kMetaPartition : request.partition;
+    const auto previous = std::exchange(session.pubsub.published_in, partition);
+    if (previous && (previous != partition || request.may_redirect) && relay.has_subscribers() &&
         deps_.version.allows(kPubSubSince)) {
       deps_.pipeline.enqueue(
           session, {std::make_unique<PublishBarrier>(relay), deps_.requests.runtime.now().mono},

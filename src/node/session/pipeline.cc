@@ -41,6 +41,10 @@ void Pipeline::advance(Session& session) {
       start_next(session);
     }
     if (!is_first_ready(session)) {
+      if (session.queue.front().request->redirect) {
+        redirect_first(session);
+        continue;
+      }
       session.charges.first_request.set(session.queue.front().request->held_bytes());
       break;
     }
@@ -225,6 +229,13 @@ void Pipeline::start(Session& session, Pending& pending, const Command& command)
     session.owed += pending.owed;
     session.started_in = session.started == 0 ? std::nullopt : session.started_in;
   }
+  if (request.may_redirect) [[unlikely]] {
+    session.started_in.reset();
+    session.only_reads = false;
+    if (request.saved_command.empty()) {
+      encode(command, pending.request->saved_command);
+    }
+  }
   ++session.started;
   if (auto started = pending.request->start(session, command); !started) {
     const auto level_class = request.level_class;
@@ -237,6 +248,19 @@ void Pipeline::start_next(Session& session) {
   auto& next = session.queue[session.started];
   const auto& saved = next.request->saved_command;
   start(session, next, saved.empty() ? Command() : decoded(saved));
+}
+
+void Pipeline::redirect_first(Session& session) {
+  CHECK(session.started == 1, "a request has started behind one that may be redirected");
+  auto& first = session.queue.front();
+  if (auto next = on_redirect_(session, *first.request)) {
+    first.request = std::move(*next);
+  } else {
+    first.request = std::make_unique<Refusal>(sessions_, first.failure(next.error()));
+  }
+  first.started = false;
+  session.started = session.up_to_write = 0;
+  session.owed -= std::exchange(first.owed, 0);
 }
 
 bool Pipeline::is_first_ready(Session& session) {

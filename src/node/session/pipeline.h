@@ -27,11 +27,14 @@ class Pipeline {
   using Readmit = std::function<void(Session&, Pending&&)>;
   // Called after the reply of a request that has Request::reads.
   using OnReads = std::function<void(const Session&, const Request&)>;
+  // Returns the replacement of a request that has Request::redirect.
+  using OnRedirect = std::function<Result<RequestPtr>(const Session&, const Request&)>;
 
   Pipeline(Runtime& runtime, Sessions& sessions, RequestObserver& observer)
       : runtime_(runtime), sessions_(sessions), observer_(observer) {}
   void on_readmit(Readmit readmit) { readmit_ = std::move(readmit); }
   void on_reads(OnReads callback) { on_reads_ = std::move(callback); }
+  void on_redirect(OnRedirect callback) { on_redirect_ = std::move(callback); }
 
   // Appends the request, starts it if it may start, and replies if nothing is ahead of it.
   void enqueue(Session& session, Pending&& pending, const Command& command);
@@ -65,6 +68,7 @@ class Pipeline {
   void start(Session& session, Pending& pending, const Command& command);
   void finish(const Session& session, const Pending& pending);
   void start_next(Session& session);
+  void redirect_first(Session& session);
   bool is_first_ready(Session& session);
   static bool is_streaming(const Session& session);
   bool is_overdue(const Session& session) const;
@@ -77,6 +81,7 @@ class Pipeline {
   RequestObserver& observer_;
   Readmit readmit_;
   OnReads on_reads_;
+  OnRedirect on_redirect_;
   std::vector<ConnId> direct_;  // reused by broadcast()
 };
 

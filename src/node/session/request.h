@@ -114,6 +114,10 @@ class Request {
   std::shared_ptr<const void> pending_write;  // counts against maxmemory while it exists
   // Requests to the same ordered partition are pipelined.
   std::optional<PartitionId> partition;
+  // A script whose partition is not final (dispatch/script_redirects.h). It keeps `saved_command`,
+  // and nothing starts behind it.
+  bool may_redirect = false;
+  std::optional<Slot> redirect;  // it had no effect, and must start again in this slot's partition
   std::optional<Duration> timeout;  // replaces Options::request_timeout
   Bytes saved_command;              // encoded, once the request outlives its arguments
   Block pool_block;

@@ -1,0 +1,61 @@
+#include "node/dispatch/script_redirects.h"
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "kv/evaluation/effects.h"
+#include "node/commands/arguments.h"
+#include "node/session/transaction.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+// A transaction qualifies only if it neither names nor watches any key.
+bool is_keyless_script(const Command& command) {
+  return is_once(command.op) ? is_keyless_script(decoded(command.args[0]))
+                             : kv::holds_script(command) && !slot_of_any_key(command);
+}
+
+}  // namespace
+
+void ScriptRedirects::mark_if_keyless(const Session& session, Command& command,
+                                      Request& routed) const {
+  if (routed.partition && deps_.keyspaces.of(session)->partitions > 1 &&
+      session.door != Door::kCluster && deps_.version.allows(kScriptRedirectsSince) &&
+      is_keyless_script(command)) {
+    command.flags |= kMayRedirect;
+    routed.may_redirect = true;
+  }
+}
+
+Result<RequestPtr> ScriptRedirects::follow(const Session& session,
+                                           const Request& redirected) const {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  if (keyspace == nullptr) {
+    return tl::unexpected(deps_.keyspaces.missing());
+  }
+  const auto& ordered = deps_.ordered;
+  auto terms = static_cast<const DataRequest&>(redirected).terms();
+  terms.partition = keyspace->partition_of(*redirected.redirect);
+  if (auto serves = ordered.quarantine.check(terms.partition); !serves) {
+    return tl::unexpected(std::move(serves.error()));
+  }
+  auto command = decoded(redirected.saved_command);
+  command.flags &= ~std::uint32_t{kMayRedirect};
+  RequestPtr request;
+  if (is_write(command.op)) {
+    request =
+        std::make_unique<OrderedWrite>(ordered.writes, terms, OrderedWrite::Scope::kPartition);
+  } else {
+    request = std::make_unique<OrderedRead>(ordered.reads, terms, false);
+  }
+  request->timeout = redirected.timeout;
+  deps_.memory_limit.on_dispatched(command, *request);
+  ordered.script_changes.directory.attach_text(session, command, terms.partition);
+  encode(command, request->saved_command);
+  return request;
+}
+
+}  // namespace kvorum::node
