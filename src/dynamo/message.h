@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "dynamo/frontier.h"
 #include "dynamo/key_list.h"
 #include "dynamo/row_list.h"
@@ -54,6 +56,14 @@ struct Place {
   friend bool operator==(const Place&, const Place&) = default;
 };
 
+// A log time that group 0's leader of that term has reached. Term 0: none is known.
+struct ReachedTime {
+  Term term;
+  WallMs time;
+
+  friend auto operator<=>(const ReachedTime&, const ReachedTime&) = default;
+};
+
 // A message is about one partition, and batches a turn's work for its receiver. `id` is its
 // sender's number for it and comes back in the answer; 0: no answer is wanted.
 struct Message {
@@ -95,6 +105,7 @@ struct Message {
   Share share = Share::kCount;      // kWrite
   // kReadDone, kQueryDone: a counter of the sender that the readers' tokens need (unconfirmed.h).
   std::uint64_t exposed = 0;
+  ReachedTime reached;        // kReadDone; the node sets and reads it (node/cluster/clock.h)
   std::uint8_t purposes = 0;  // for message traces; not sent
 
   friend bool operator==(const Message&, const Message&) = default;

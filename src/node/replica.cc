@@ -269,6 +269,7 @@ void Replica::step(dynamo::Message message, Now now) {
     options_.observer->on_receive(message);
   }
   runtime_.set_now(now);
+  cluster_.clock.on_reached_time(message.reached);
   if (disk_.reserve(message)) {
     leaderless_.replica.step(std::move(message), cluster_.clock.now());
   }

@@ -59,6 +59,8 @@ pb::Head make_head(const dynamo::Message& message) {
   fields.set_copied(message.copied);
   fields.set_share(static_cast<std::uint32_t>(message.share));
   fields.set_exposed(message.exposed);
+  fields.set_reached_term(message.reached.term.value());
+  fields.set_reached_ms(message.reached.time.value());
   const bool has_tails = std::ranges::any_of(
       message.frontiers, [](const dynamo::Frontier& one) { return !one.tails.empty(); });
   for (const auto& frontier : message.frontiers) {
@@ -200,6 +202,7 @@ Result<Frame> get_dynamo(const pb::Head& head, ByteView body) {
     return fail(ErrorCode::kProtocol, "malformed leaderless message");
   }
   message.exposed = fields.exposed();
+  message.reached = {Term(fields.reached_term()), WallMs(fields.reached_ms())};
   Reader tails(fields.tails());
   for (Reader frontiers(fields.frontiers()); !frontiers.done();) {
     if (message.frontiers.size() > 2 * dynamo::kFrontiers ||

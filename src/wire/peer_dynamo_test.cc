@@ -86,6 +86,7 @@ dynamo::Message any_message() {
     }
   }
   message.exposed = *number();
+  message.reached = {Term(*number()), WallMs(static_cast<std::int64_t>(*number()))};
   return message;
 }
 

@@ -15,8 +15,37 @@ Now ClusterClock::now() const {
   if (KVORUM_MUTANT(kExpireByWall)) {
     return now;
   }
-  const auto time = clock.at(now.mono);
+  auto time = clock.at(now.mono);
+  // A later leader may continue an earlier log time.
+  if (time < from_replicas_.time && meta_.raft().term() <= from_replicas_.term) {
+    time = from_replicas_.time;
+  }
   return {now.mono, clock.known() ? time : std::max(time, now.wall)};
+}
+
+// A follower's own clock is not enough: for a moment, it may still show an earlier leader's time.
+dynamo::ReachedTime ClusterClock::reached_time() const {
+  const auto now = runtime_.now().mono;
+  const auto own = meta_.clock().at(now);
+  if (const auto& raft = meta_.raft(); raft.role() == raft::Role::kLeader && meta_.clock().runs()) {
+    return {raft.term(), own};
+  }
+  const auto passed = std::min(now - from_leader_at_, runtime_.options().election_timeout);
+  return {from_leader_.term, std::min(own, std::min(own, from_leader_.time) + passed / 1ms)};
+}
+
+void ClusterClock::on_reached_time(const dynamo::ReachedTime& reached) {
+  // A peer's invalid time must not expire every key.
+  constexpr Duration kMaxLag = 60s;
+  if (reached > from_replicas_ &&
+      reached.time <= meta_.clock().at(runtime_.now().mono) + kMaxLag / 1ms) {
+    from_replicas_ = reached;
+  }
+}
+
+void ClusterClock::on_leader_time(Term term, WallMs log_time) {
+  from_leader_ = {term, log_time};
+  from_leader_at_ = runtime_.now().mono;
 }
 
 std::optional<WallMs> ClusterClock::majority_time(const std::vector<NodeId>& nodes, Now now) {

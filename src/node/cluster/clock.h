@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "dynamo/message.h"
 #include "node/cluster/log_clock.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/metadata_group.h"
@@ -21,6 +22,15 @@ class ClusterClock {
   // The log time of group 0, which leaderless keyspaces use. A node that has met too few others
   // since its start falls back on its own clock.
   Now now() const;
+
+  // A node behind a slow link to the leader lags by that delay. It would add a quorum write to a
+  // key that has already expired on the other replicas, and so lose it. Their answers to its read
+  // therefore carry reached_time(), and now() is never earlier than that.
+  dynamo::ReachedTime reached_time() const;
+  void on_reached_time(const dynamo::ReachedTime& reached);
+  // For each message from the leader of group 0.
+  void on_leader_time(Term term, WallMs log_time);
+
   // The latest time that a majority of these nodes' wall clocks has reached, if enough are known.
   std::optional<WallMs> majority_time(const std::vector<NodeId>& nodes, Now now);
   // For a partition whose log time no node knows.
@@ -36,6 +46,9 @@ class ClusterClock {
   const Metadata& metadata_;
   MetadataGroup& meta_;
   WallClocks walls_;
+  dynamo::ReachedTime from_leader_;
+  Instant from_leader_at_;
+  dynamo::ReachedTime from_replicas_;
   std::int64_t ahead_ms_ = 0;
   bool skewed_ = false;
 };

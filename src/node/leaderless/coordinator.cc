@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::size_t kHeldBytes = std::size_t{64} << 10;  // of memory that a held command keeps
 constexpr std::uint32_t kFrontiersSince = 7;               // cluster version
+constexpr std::uint32_t kReachedTimeSince = 10;
 
 }  // namespace
 
@@ -54,6 +55,11 @@ void Coordinator::drain(Output& out, store::Batch& batch) {
     deps_.leaderless.enable_version8();
   }
   deps_.leaderless.drain(out, batch, done_, now);
+  for (auto& message : out.leaderless) {
+    if (message.type == dynamo::MessageType::kReadDone && deps_.version.allows(kReachedTimeSince)) {
+      message.reached = deps_.clock.reached_time();
+    }
+  }
   timer_.set(deps_.leaderless.tick_at());
   gate_.wake_if_open();
   for (const auto& [conn, id] : done_) {

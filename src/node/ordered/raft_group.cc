@@ -81,6 +81,9 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
     }
   }
   if (leads && message.term >= core_->term()) {
+    if (id_ == kMetaPartition) {
+      cluster_clock_.on_leader_time(message.term, message.log_time);
+    }
     const auto before =
         std::exchange(heard_term_, message.term) == message.term ? heard_commit_ : Index();
     heard_commit_ = std::max({before, message.commit, message.snapshot.index});

@@ -115,6 +115,25 @@ TEST_F(MergeBehindSlowLink, ARestartDoesNotDelayExpiry) {
   });
 }
 
+TEST_F(MergeBehindSlowLink, ARestartBehindAVerySlowLinkDoesNotDelayExpiry) {
+  expect_timely_expiry([&](auto from, auto to) {
+    delay(from, to, 3s);
+    cluster.run_for(4s);
+    cluster.crash(to);
+    cluster.start(to);
+    cluster.run_for(20s);
+  });
+}
+
+TEST_F(MergeBehindSlowLink, AWrongWallClockOfTheLeaderDoesNotDelayExpiry) {
+  expect_timely_expiry([&](auto from, auto to) {
+    for (std::uint32_t id = 1; id <= 3; ++id) {
+      cluster.node(id).clock_ms = id == from ? 10'000 : 0;
+    }
+    delay(from, to, 1500ms);
+  });
+}
+
 TEST_F(MergeKeyspace, ServesSeveralKeysOneByOne) {
   create();
   auto client = at(1);
