@@ -379,6 +379,12 @@ Request RequestMaker::script(Prng& prng, std::uint32_t client) {
   auto& args = request.args;
   const auto command = args[0];
   const bool named = prng.chance(1, 2);
+  if (prng.chance(1, 3)) {
+    const Bytes keyless = "return redis.call(unpack(ARGV))";
+    args.insert(args.begin(),
+                {named ? "EVALSHA" : "EVAL", named ? sha1_hex(keyless) : keyless, "0"});
+    return request;
+  }
   args[0] = args[1];
   args[1] = command;
   args.insert(args.begin(), {named ? "EVALSHA" : "EVAL", named ? sha1_hex(kCall) : kCall, "1"});
