@@ -47,4 +47,14 @@ inline PartitionRange partitions_of(const Keyspace& keyspace) {
   return {keyspace.first_partition, keyspace.partitions};
 }
 
+// kSlotCount for the id after the keyspace's last partition.
+inline std::uint32_t first_slot(const Keyspace& keyspace, PartitionId id) {
+  const std::uint64_t ordinal = id.value() - keyspace.first_partition.value();
+  return static_cast<std::uint32_t>((ordinal * kSlotCount + keyspace.partitions - 1) /
+                                    keyspace.partitions);
+}
+
+// The upper bits of a SCAN cursor are its slot (kv/machine.h).
+inline constexpr int kCursorSlotShift = 48;
+
 }  // namespace kvorum

@@ -88,6 +88,8 @@ kvorum_library(node
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
           stats/rate_history.cc stats/topology.cc
+          dispatch/slot_router.cc lanes/lane.cc lanes/lane_request.cc lanes/lanes.cc
+          slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc
   DEPS base model access raft dynamo rdb kv script store
   BATCHES ordered+query+resources+blocking+eviction
           dispatch+session+commands+auth+policy+leaderless+pubsub tests
@@ -128,4 +130,5 @@ kvorum_library(node
         backup/format_test.cc tests/backup_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
-        eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc)
+        eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc
+        tests/cluster_port_test.cc tests/lanes_test.cc)

@@ -44,7 +44,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
       ordered_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, partitions_,
                 cluster_, auth_}),
       blocking_({runtime_, sessions_, partitions_, cluster_, auth_, ordered_}),
-      pubsub_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, ordered_}),
+      pubsub_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, ordered_,
+               cluster_port_.slots()}),
       leaderless_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       backup_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, cluster_, ordered_,
@@ -55,13 +56,13 @@ Replica::Replica(Options options, Connections& connections, Now now)
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, cluster_,
                  auth_, ordered_, blocking_, leaderless_, query_, pubsub_, eviction_,
-                 advisor_.sampler}),
+                 advisor_.sampler, cluster_port_, lanes_}),
       staleness_({runtime_, partitions_, cluster_, leaderless_.replica}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
               auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
-              staleness_.meter()}),
+              staleness_.meter(), cluster_port_.slots()}),
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
-                 dispatch_, stats_.readiness}) {
+                 dispatch_, stats_.readiness, cluster_port_.slots()}) {
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;
@@ -119,7 +120,11 @@ Result<void> Replica::restore(const store::Store& store) {
 }
 
 void Replica::connect(ConnId conn, ByteView address, Door door, Now now) {
-  auth_.logins.on_connect(sessions_.open(conn, address, door, now.mono));
+  auto& session = sessions_.open(conn, address, door, now.mono);
+  auth_.logins.on_connect(session);
+  if (door == Door::kCluster) {
+    cluster_port_.on_connect(session);
+  }
 }
 
 void Replica::disconnect(ConnId conn) {
@@ -127,6 +132,7 @@ void Replica::disconnect(ConnId conn) {
   if (auto* session = sessions_.find(conn)) {
     pubsub_.on_disconnect(*session);
     auth_.quotas.on_disconnect(*session);
+    lanes_.on_disconnect(conn);
     sessions_.close(*session);
     failover_.on_disconnect(conn);
     backup_.on_disconnect(conn);
@@ -363,6 +369,8 @@ void Replica::sweep() {
   auth_.logins.tick();
   pubsub_.tick();
   pipeline_.cancel_overdue();
+  cluster_port_.tick();
+  lanes_.close_idle();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
   scans_.begin_round();
@@ -477,6 +485,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   leaderless_.coordinator.flush();
   partitions_.ready().each([&](Partition& partition) {
     if (partition.needs_drain() || (first && partition.needs_slice())) {
+      cluster_port_.observe(partition);
       partition.drain(out, batch, runtime_.now());
       staleness_.meter().observe(partition.id());
     }

@@ -20,6 +20,7 @@
 #include "node/dispatch/module.h"
 #include "node/eviction/module.h"
 #include "node/failover/module.h"
+#include "node/lanes/lanes.h"
 #include "node/leaderless/module.h"
 #include "node/members/module.h"
 #include "node/node.h"
@@ -39,6 +40,7 @@
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
 #include "node/session/sessions.h"
+#include "node/slots/cluster_port.h"
 #include "node/staleness/module.h"
 #include "node/stats/module.h"
 #include "node/stats/statistics.h"
@@ -122,6 +124,8 @@ class Replica final : public Node {
   PolicyCommands policies_{handlers_, cluster_, auth_.users};
   OrderedModule ordered_;
   BlockingModule blocking_;
+  ClusterPort cluster_port_{{runtime_, sessions_, pipeline_, partitions_, cluster_}};
+  Lanes lanes_{{runtime_, sessions_, pipeline_}};
   PubSubModule pubsub_;
   LeaderlessModule leaderless_;
   QueryModule query_;

@@ -97,8 +97,9 @@ kv::MakeTranslate Authorizer::script_translator() {
   };
 }
 
-void Authorizer::log_script_denials(const Session& session) {
+void Authorizer::log_script_denials(const Session& caller) {
   for (auto& [reason, object] : refused_) {
+    const auto& session = caller.lane != nullptr ? caller.lane->connection() : caller;
     if (session.login.user == nullptr) {
       break;
     }

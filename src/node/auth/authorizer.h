@@ -56,7 +56,7 @@ class Authorizer {
   kv::MakeTranslate script_translator();
   // These two bracket a command of the session that may be a script.
   void clear_script_denials() { refused_.clear(); }
-  void log_script_denials(const Session& session);
+  void log_script_denials(const Session& caller);
   // For a script that runs on another node, or in another iteration.
   Bytes take_script_denials();
   void log_script_denials(const Session& session, ByteView taken);

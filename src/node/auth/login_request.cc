@@ -109,9 +109,12 @@ void LoginRequest::hello(Session& session, Args args, ReplyWriter& reply) {
   out.bulk("id");
   out.integer(static_cast<std::int64_t>(session.id.value()));
   out.bulk("mode");
-  out.bulk(session.door == Door::kSentinel ? "sentinel" : "standalone");
+  out.bulk(session.door == Door::kSentinel  ? "sentinel"
+           : session.door == Door::kCluster ? "cluster"
+                                            : "standalone");
   out.bulk("role");
-  out.bulk("master");
+  out.bulk(session.port_filter != nullptr && session.port_filter->is_replica() ? "replica"
+                                                                               : "master");
   out.bulk("modules");
   out.array(0);
 }

@@ -160,8 +160,8 @@ constexpr Refused kRefused[] = {
     {"averyveryverylongcommandname",
      "ERR unknown command 'averyveryverylongcommandname', with args beginning with: "},
     {"asking",
-     "ERR unknown command 'asking': every node accepts every request; connect as to a single "
-     "server"},
+     "ERR unknown command 'asking': connect as to a single server, or use the Cluster port "
+     "(--redis-cluster)"},
     {"GET", "ERR wrong number of arguments for 'get' command"},
     {"GET a b", "ERR wrong number of arguments for 'get' command"},
     {"MSET a 1 b", "ERR wrong number of arguments for 'mset' command"},

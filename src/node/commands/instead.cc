@@ -14,7 +14,8 @@ constexpr Instead kInstead[] = {
      "each database has its own log, so no command can change two of them atomically; SELECT "
      "the other one instead"},
     {" PSYNC ", "kvorum has no Redis replicas; export its data with redis-cli --rdb"},
-    {" CLUSTER ASKING ", "every node accepts every request; connect as to a single server"},
+    {" CLUSTER ASKING ",
+     "connect as to a single server, or use the Cluster port (--redis-cluster)"},
     {" SENTINEL ", "send it to the Sentinel port, which is sentinel_port in cluster.toml"},
     {" REPLICAOF SLAVEOF FAILOVER ", "nodes elect their leader automatically; KV.STATUS shows it"},
 };

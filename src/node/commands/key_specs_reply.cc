@@ -164,7 +164,7 @@ void reply_key_specs(const cmd::CommandSpec& command, ReplyWriter& reply) {
   }
 }
 
-// There are no tips for routing, because every node accepts every command.
+// There are no tips for routing, because the ordinary port needs none.
 void reply_tips(const cmd::CommandSpec& command, ReplyWriter& reply) {
   constexpr ByteView kVaries =
       " client|info client|list dump function|stats hpttl hrandfield hscan httl info lastsave "

@@ -66,7 +66,10 @@ void bind_basic_commands(Handlers& handlers, Connections& connections, const Clu
     subcommand ? reply.array(0) : reply.error(subcommand.error());
   });
   for (const auto handler : {Handler::kAllowReplicaReads, Handler::kEndReplicaReads}) {
-    handlers.on_reply(handler, [](Session&, Args, ReplyWriter& reply) { reply.status("OK"); });
+    handlers.on_reply(handler, [handler](Session& session, Args, ReplyWriter& reply) {
+      session.client.reads_replicas = handler == Handler::kAllowReplicaReads;
+      reply.status("OK");
+    });
   }
   // These took effect when they were dispatched. Only the EXEC of an empty transaction gets here.
   for (const auto handler : {Handler::kMulti, Handler::kDiscard, Handler::kUnwatch}) {

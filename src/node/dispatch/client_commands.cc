@@ -28,6 +28,7 @@ void reset_settings(Session& session) {
   session.write_level.reset();
   session.protocol = 2;
   session.client.replies_off = session.client.no_touch = session.client.monitors = false;
+  session.client.reads_replicas = false;
 }
 
 constexpr ByteView kClientWords[] = {"GETNAME", "HELP",     "ID",           "INFO",     "LIST",

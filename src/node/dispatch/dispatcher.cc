@@ -133,18 +133,19 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
       return charged;
     }
   }
-  if (session.door == Door::kSentinel && (pending.request = sentinel_port_(session, args))) {
-    enqueue(session, pending, {});
-    return {};
+  if (session.door == Door::kSentinel || session.door == Door::kCluster) {
+    auto own = session.door == Door::kSentinel
+                   ? sentinel_port_(session, args)
+                   : deps_.slot_router.port().make_request(session, args);
+    if (!own || *own != nullptr) {
+      return own.map([&](RequestPtr& request) {
+        pending.request = std::move(request);
+        enqueue(session, pending, {});
+      });
+    }
   }
   if (session.transaction.is_open() && !controls) {
-    return deps_.transactions.add(session, args).map([&] {
-      args = unwrapped(args);
-      note_command(session, find_command(args[0]), args, pending);
-      deps_.feed.publish(session, args);
-      pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
-      enqueue(session, pending, {});
-    });
+    return admit_queued(session, args, pending);
   }
   if (!session.client.monitors && !PubSubHooks::intercepts_all(session)) {
     Command command;
@@ -159,6 +160,20 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
   return admit_command(session, args, pending);
 }
 
+Result<void> Dispatcher::admit_queued(Session& session, Args args, Pending& pending) {
+  auto added = deps_.transactions.add(session, args);
+  if (added && session.door == Door::kCluster) {
+    added = deps_.slot_router.check_queued(session, args);
+  }
+  return added.map([&] {
+    args = unwrapped(args);
+    note_command(session, find_command(args[0]), args, pending);
+    deps_.feed.publish(session, args);
+    pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
+    enqueue(session, pending, {});
+  });
+}
+
 Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, Args args,
                                      Command& command, Pending& pending) {
   pending.brief = Brief(spec, args);
@@ -167,7 +182,7 @@ Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, 
   auto request = deps_.pubsub.prepares(session, command)
                      ? nullptr
                      : deps_.router.route_plain(session, command);
-  if (request == nullptr) {
+  if (!is_routed(session, request)) {
     return admit_data_command(session, command, Wrappers(), pending);
   }
   submit(session, command, std::move(request), pending);
@@ -191,7 +206,7 @@ Result<void> Dispatcher::admit_call(Session& session, Command& command, const Te
   auto request = deps_.pubsub.prepares(session, command)
                      ? nullptr
                      : deps_.router.route_with(terms, session, command);
-  if (request == nullptr) {
+  if (!is_routed(session, request)) {
     return admit_data_command(session, command, Wrappers(), pending);
   }
   deps_.builder.complete(session, command);
@@ -270,7 +285,9 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   if (auto conditioned = condition(around, command); !conditioned) {
     return conditioned;
   }
-  auto request = deps_.router.route(session, command, std::move(around));
+  auto request = session.door == Door::kCluster
+                     ? deps_.slot_router.route(session, command, std::move(around))
+                     : deps_.router.route(session, command, std::move(around));
   if (!request) {
     return tl::unexpected(std::move(request.error()));
   }
@@ -308,6 +325,9 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
       deps_.once.move_if_long(command, request);
     }
   }
+  if (session.door == Door::kCluster) {
+    deps_.slot_router.choose_lane(session, pending);
+  }
   enqueue(session, pending, command);
 }
 
@@ -327,8 +347,12 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, Args args
   const bool changes_policy = pending.request->kind == Request::Kind::kMetadataChange &&
                               (handler == Handler::kKvPolicy ||
                                (handler == Handler::kKvKeyspace && same_word(args[1], "ALTER")));
+  const bool changes_redirects =
+      session.door == Door::kCluster &&
+      (handler == Handler::kAllowReplicaReads || handler == Handler::kEndReplicaReads);
   // What a watching connection learns before MULTI decides what its EXEC does.
   pending.setting = cmd::spec_of(handler).has(cmd::kChangesSession) || changes_policy ||
+                    changes_redirects ||
                     (handler == Handler::kMulti && !session.transaction.watched.empty());
   if (handler == Handler::kMulti && !pending.setting) {
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "OK");

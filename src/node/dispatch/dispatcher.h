@@ -20,6 +20,7 @@
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/router.h"
 #include "node/dispatch/script_redirects.h"
+#include "node/dispatch/slot_router.h"
 #include "node/dispatch/transaction_builder.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/coordinator.h"
@@ -44,6 +45,7 @@ class Dispatcher {
     Coordinator& coordinator;
     const Router& router;
     const ScriptRedirects& script_redirects;
+    const SlotRouter& slot_router;
     CommandBuilder& builder;
     TransactionBuilder& transactions;
     OnceBuilder& once;
@@ -79,6 +81,12 @@ class Dispatcher {
   // Enqueues the request unless it returns an error, which also aborts an open transaction.
   // `controls`: the command controls the open transaction and is not a part of it.
   Result<void> admit(Session& session, Args args, bool controls, Pending& pending);
+  Result<void> admit_queued(Session& session, Args args, Pending& pending);
+  // Whether the result of one of Router's shortcuts can be submitted.
+  bool is_routed(const Session& session, const RequestPtr& request) const {
+    return request != nullptr &&
+           (session.door != Door::kCluster || deps_.slot_router.accepts(*request));
+  }
   // The short path, for a command from CommandBuilder::parse_plain().
   Result<void> admit_plain(Session& session, const CommandSpec& spec, Args args, Command& command,
                            Pending& pending);

@@ -15,6 +15,7 @@ DispatchModule::DispatchModule(const Deps& deps)
               deps.query.scatter_reads, levels}),
       script_redirects(
           {deps.cluster.version, deps.cluster.keyspaces, deps.ordered, deps.eviction.limit}),
+      slot_router(deps.sessions, router, deps.cluster_port, deps.lanes),
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer,
               deps.cluster.value_limit),
       transactions(deps.cluster.version, deps.cluster.keyspaces, builder,
@@ -35,6 +36,7 @@ DispatchModule::DispatchModule(const Deps& deps)
                   deps.leaderless.coordinator,
                   router,
                   script_redirects,
+                  slot_router,
                   builder,
                   transactions,
                   once,

@@ -47,6 +47,8 @@ struct DispatchModule {
     PubSubModule& pubsub;
     EvictionModule& eviction;
     Sampler& sampler;
+    ClusterPort& cluster_port;
+    Lanes& lanes;
   };
 
   explicit DispatchModule(const Deps& deps);
@@ -55,6 +57,7 @@ struct DispatchModule {
   Levels levels;
   Router router;
   ScriptRedirects script_redirects;
+  SlotRouter slot_router;
   CommandBuilder builder;
   TransactionBuilder transactions;
   OnceBuilder once;

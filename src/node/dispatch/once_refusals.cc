@@ -53,6 +53,12 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
       (keyspace != nullptr && keyspace->leaderless()) || !unwrap(args, around)) {
     return std::nullopt;
   }
+  // The client repeats the attempt at the owner, which knows the earlier ones.
+  const auto* redirect = executed != nullptr ? executed->redirect.get() : nullptr;
+  if (redirect != nullptr || error.code == ErrorCode::kMoved) {
+    return Replacement{
+        std::make_unique<Refusal>(deps_.sessions, redirect != nullptr ? *redirect : error)};
+  }
   const auto numbers = parse_once_numbers(args);
   const auto write = numbered_write(args.subspan(3));
   if (!numbers || (!write && executed == nullptr)) {

@@ -10,6 +10,7 @@
 #include "model/keys.h"
 #include "model/level.h"
 #include "model/meta.h"
+#include "model/partitions.h"
 #include "model/transaction.h"
 #include "node/commands/arguments.h"
 #include "node/dispatch/function_stats.h"
@@ -21,11 +22,11 @@
 namespace kvorum::node {
 namespace {
 
-// Of the command's keys, all in one; of one without keys the first.
-Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& command) {
+// Of the command's keys, all in one; of one without keys the first of `only`, or of all.
+Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& command,
+                                  std::span<const PartitionId> only) {
   if (command.op == Op::kScan) {
-    // The upper bits of a cursor are its slot (kv/machine.h).
-    const auto slot = static_cast<std::uint64_t>(command.number) >> 48;
+    const auto slot = static_cast<std::uint64_t>(command.number) >> kCursorSlotShift;
     if (slot >= kSlotCount) {
       return fail(ErrorCode::kInvalidCursor);
     }
@@ -55,7 +56,7 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
   if (crossed) {
     return fail(ErrorCode::kCrossSlot);
   }
-  return partition.value_or(keyspace.first_partition);
+  return partition.value_or(only.empty() ? keyspace.first_partition : only.front());
 }
 
 bool is_plain_call(const Command& command) {
@@ -71,8 +72,8 @@ bool covers_everything(Op op) {
   return cmd::spec_of(op).has(cmd::kAllPartitions) || opens_or_closes_client(op);
 }
 
-Result<RequestPtr> Router::route(const Session& session, const Command& command,
-                                 Wrappers&& around) const {
+Result<RequestPtr> Router::route(const Session& session, const Command& command, Wrappers&& around,
+                                 std::span<const PartitionId> only) const {
   if (command.op == Op::kKillScript) {
     return std::make_unique<ScriptKill>(deps_.script_kills);
   }
@@ -111,7 +112,7 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   if (around.context) {
     return fail(ErrorCode::kGeneric, "KV.CONTEXT is for leaderless keyspaces");
   }
-  return route_ordered(*keyspace, command, terms);
+  return route_ordered(*keyspace, command, terms, only);
 }
 
 RequestPtr Router::route_plain(const Session& session, const Command& command) const {
@@ -183,7 +184,7 @@ Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& ses
 }
 
 Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command& command,
-                                         Terms& terms) const {
+                                         Terms& terms, std::span<const PartitionId> only) const {
   if (command.op == Op::kWatch) {
     if (auto serves = deps_.quarantine.check(keyspace.first_partition, true); !serves) {
       return tl::unexpected(std::move(serves.error()));
@@ -192,7 +193,7 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
     terms.partition = keyspace.first_partition;
     return std::make_unique<WatchRequest>(deps_.ordered_reads, terms);
   }
-  const auto partition = partition_for(keyspace, command);
+  const auto partition = partition_for(keyspace, command, only);
   if (!partition) {
     return tl::unexpected(partition.error());
   }
@@ -213,7 +214,8 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
     }
   }
   if (!is_write(command.op)) {
-    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, everywhere);
+    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, everywhere,
+                                    PartitionScope(only));
   }
   if (!kv::legacy::ignores_script_catalog(command) && changes_scripts(command.op)) {
     return std::make_unique<ScriptChange>(deps_.script_changes, terms);
@@ -222,7 +224,8 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
   const auto scope = all_databases ? Scope::kAllDatabases
                      : everywhere  ? Scope::kKeyspace
                                    : Scope::kPartition;
-  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, scope);
+  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, scope,
+                                   PartitionScope(only));
 }
 
 Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Command& command,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 
 #include "model/command.h"
 #include "model/keyspace.h"
@@ -44,7 +45,9 @@ class Router {
 
   explicit Router(const Deps& deps) : deps_(deps) {}
 
-  Result<RequestPtr> route(const Session& session, const Command& command, Wrappers&& around) const;
+  // `only` limits a command without keys to these ordered partitions.
+  Result<RequestPtr> route(const Session& session, const Command& command, Wrappers&& around,
+                           std::span<const PartitionId> only = {}) const;
   // A shortcut for a command without prefixes whose first argument decides its partition and
   // level. Returns null in leaderless keyspaces, and if route() would refuse the command.
   RequestPtr route_plain(const Session& session, const Command& command) const;
@@ -65,8 +68,8 @@ class Router {
  private:
   BlockPool& pool() const { return deps_.ordered_writes.sessions.pool(); }
   RequestPtr make_plain(const Keyspace& keyspace, const Command& command, const Terms& terms) const;
-  Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command,
-                                   Terms& terms) const;
+  Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command, Terms& terms,
+                                   std::span<const PartitionId> only) const;
   Result<RequestPtr> route_leaderless(const Keyspace& keyspace, const Command& command,
                                       Terms& terms, Wrappers&& around,
                                       std::unique_ptr<KeyLevels> mixed) const;

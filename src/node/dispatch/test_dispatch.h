@@ -15,12 +15,15 @@ struct DispatchFixture : QueryFixture {
   }
 
   BlockingModule blocking{{runtime, sessions, partitions, cluster, auth, ordered}};
-  PubSubModule pubsub{{runtime, sessions, pipeline, handlers, partitions, cluster, ordered}};
+  ClusterPort cluster_port{{runtime, sessions, pipeline, partitions, cluster}};
+  Lanes lanes{{runtime, sessions, pipeline}};
+  PubSubModule pubsub{
+      {runtime, sessions, pipeline, handlers, partitions, cluster, ordered, cluster_port.slots()}};
   EvictionModule eviction{{runtime, partitions, cluster, ordered}};
   AdvisorModule advisor{{runtime, sessions, handlers, partitions, cluster, leaderless}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, memory, partitions, cluster,
                            auth, ordered, blocking, leaderless, query, pubsub, eviction,
-                           advisor.sampler}};
+                           advisor.sampler, cluster_port, lanes}};
 };
 
 }  // namespace kvorum::node

@@ -18,7 +18,7 @@ class ClientView {
  private:
   const Membership& membership_;
   const NodeMonitor& monitor_;
-  std::string reached_host_;  // empty if the client used 127.0.0.1, ::1 or a Unix socket
+  std::string local_address_;
 };
 
 }  // namespace kvorum::node

@@ -1,26 +1,52 @@
 #include "node/failover/module.h"
 
 #include <utility>
+#include <vector>
 
 #include "node/failover/client_view.h"
 
 namespace kvorum::node {
 namespace {
 
-// Every node accepts writes, so each is a master, and lists the others as its replicas.
-void reply_role(const ClientView& view, const Membership& membership, ReplyWriter& reply) {
-  const auto connected = membership.connected_nodes();
+void reply_master_role(const std::vector<SlotMap::Endpoint>& replicas, ReplyWriter& reply) {
   reply.array(3);
   reply.bulk("master");
   reply.integer(0);
-  reply.array(connected.size());
-  for (const auto node : connected) {
-    const auto address = view.address(node);
+  reply.array(replicas.size());
+  for (const auto& [host, port] : replicas) {
     reply.array(3);
-    reply.bulk(address.host);
-    reply.bulk(std::to_string(address.client_port));
+    reply.bulk(host);
+    reply.bulk(std::to_string(port));
     reply.bulk("0");
   }
+}
+
+// Every node accepts writes, so each is a master, and lists the others as its replicas.
+void reply_role(const ClientView& view, const Membership& membership, ReplyWriter& reply) {
+  std::vector<SlotMap::Endpoint> replicas;
+  for (const auto node : membership.connected_nodes()) {
+    const auto address = view.address(node);
+    replicas.push_back({address.host, address.client_port});
+  }
+  reply_master_role(replicas, reply);
+}
+
+// On the Cluster port, the role follows the slot map.
+void reply_cluster_role(const SlotMap& slots, ByteView local_address, ReplyWriter& reply) {
+  if (const auto master = slots.master()) {
+    const auto address = slots.endpoint(master, local_address);
+    reply.array(5);
+    reply.bulk("slave");
+    reply.bulk(address.host);
+    reply.integer(address.port);
+    reply.bulk("connected");
+    return reply.integer(0);
+  }
+  std::vector<SlotMap::Endpoint> replicas;
+  for (const auto node : slots.replicas()) {
+    replicas.push_back(slots.endpoint(node, local_address));
+  }
+  reply_master_role(replicas, reply);
 }
 
 }  // namespace
@@ -43,6 +69,9 @@ FailoverModule::FailoverModule(const Deps& deps)
       Handler::kRole, [this, &sessions = deps.sessions, &membership = deps.cluster.membership](
                           Session& session, Args, ReplyWriter& reply) {
         const auto socket = sessions.connections().socket(session.id);
+        if (session.door == Door::kCluster) {
+          return reply_cluster_role(deps_.slots, socket.local_address, reply);
+        }
         reply_role(ClientView(membership, monitor_, socket.local_address), membership, reply);
       });
 }

@@ -14,6 +14,7 @@
 #include "node/failover/sentinel_port.h"
 #include "node/failover/stranded_clients.h"
 #include "node/ordered/partitions.h"
+#include "node/slots/slot_map.h"
 #include "node/stats/readiness.h"
 
 namespace kvorum::node {
@@ -30,6 +31,7 @@ class FailoverModule {
     Authorizer& authorizer;
     DispatchModule& dispatch;
     const Readiness& readiness;
+    const SlotMap& slots;
   };
 
   explicit FailoverModule(const Deps& deps);

@@ -41,11 +41,11 @@ class ScanReply final : public ReplyWriter {
 
 }  // namespace
 
-void KeyspaceReader::read_all(const Keyspace& keyspace, const Command& command,
+void KeyspaceReader::read_all(std::span<const PartitionId> ids, const Command& command,
                               ReplyWriter& reply) {
   std::vector<Partition*> partitions;
   std::size_t rows = 0;
-  for (const auto id : partitions_of(keyspace)) {
+  for (const auto id : ids) {
     partitions.push_back(partitions_.find(id));
     rows += partitions.back()->machine().size();
   }
@@ -73,15 +73,8 @@ void KeyspaceReader::read_all(const Keyspace& keyspace, const Command& command,
 
 void KeyspaceReader::scan(const Keyspace& keyspace, const Partition& partition,
                           const Command& command, ReplyWriter& reply) {
-  const auto ordinal = partition.id().value() - keyspace.first_partition.value();
-  std::uint64_t next = 0;
-  if (ordinal + 1 < keyspace.partitions) {
-    // The first slot whose partition is the next one.
-    const auto slot =
-        (std::uint64_t{ordinal + 1} * kSlotCount + keyspace.partitions - 1) / keyspace.partitions;
-    next = slot << 48;
-  }
-  ScanReply chained(reply, next);
+  const std::uint64_t next = first_slot(keyspace, partition.id().next()) % kSlotCount;
+  ScanReply chained(reply, next << kCursorSlotShift);
   partition.machine().read(command, {partition.clock().at(runtime_.now().mono)}, chained);
 }
 

@@ -2,6 +2,8 @@
 // after another, so they are not atomic.
 #pragma once
 
+#include <span>
+
 #include "model/command.h"
 #include "model/keyspace.h"
 #include "model/reply.h"
@@ -16,7 +18,7 @@ class KeyspaceReader {
   KeyspaceReader(Runtime& runtime, Partitions& partitions)
       : runtime_(runtime), partitions_(partitions) {}
 
-  void read_all(const Keyspace& keyspace, const Command& command, ReplyWriter& reply);
+  void read_all(std::span<const PartitionId> ids, const Command& command, ReplyWriter& reply);
   // The cursor continues in the next partition where this one ends.
   void scan(const Keyspace& keyspace, const Partition& partition, const Command& command,
             ReplyWriter& reply);

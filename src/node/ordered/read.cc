@@ -15,7 +15,6 @@
 #include "model/entry.h"
 #include "model/level.h"
 #include "model/meta.h"
-#include "model/partitions.h"
 #include "node/ordered/write.h"
 #include "node/session/transaction.h"
 
@@ -101,8 +100,7 @@ void OrderedRead::prepare(Session& session, const Command& command) {
   if (key_.has_value()) {
     target_.cold().prefetch(command);
   } else if (is_walk(command.op)) {
-    const auto all = partitions_of(*deps_.keyspaces.of(session));
-    walk_.reset(new Scan{Walk(command, {all.begin(), all.end()}), {}, {}, {}});
+    walk_.reset(new Scan{Walk(command, covered(session)), {}, {}, {}});
   } else if (names_many(command)) {
     const auto kept = decoded(saved_command);
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
@@ -137,7 +135,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     return {};
   }
   if (everywhere()) {
-    for (const auto id : partitions_of(*deps_.keyspaces.of(session))) {
+    for (const auto id : covered(session)) {
       barriers_.push_back(
           rounds_of(deps_.partitions.at(id)).request(session.id, deps_.runtime.now().mono, bound));
     }
@@ -210,7 +208,7 @@ bool OrderedRead::await_unlocked(const Session& session) {
     return !target_.is_locked() || KVORUM_MUTANT(kReadUncommitted) ||
            target_.worker().await_unlocked(session.id);
   }
-  const auto ids = partitions_of(*deps_.keyspaces.of(session));
+  const auto ids = covered(session);
   return std::all_of(ids.begin(), ids.end(), [&](PartitionId id) {
     return deps_.partitions.at(id).worker().await_unlocked(session.id);
   });
@@ -272,9 +270,8 @@ bool OrderedRead::stream_task(Session& session, bool is_paced) {
 }
 
 bool OrderedRead::extend_timeout(Session& session) const {
-  const auto progress =
-      everywhere() ? deps_.partitions.recent_progress(partitions_of(*deps_.keyspaces.of(session)))
-                   : target_.progress().recent();
+  const auto progress = everywhere() ? deps_.partitions.recent_progress(covered(session))
+                                     : target_.progress().recent();
   session.stalled = progress.value_or(session.stalled);
   return progress.has_value();
 }
@@ -337,7 +334,7 @@ bool OrderedRead::is_new_enough(const Session& session) const {
     auto& target = target_;
     return rounds_of(target).confirmed() >= barrier_ && target.machine().applied() >= at_least_;
   }
-  const auto ids = partitions_of(*deps_.keyspaces.of(session));
+  const auto ids = covered(session);
   return std::equal(barriers_.begin(), barriers_.end(), ids.begin(),
                     [this](std::uint64_t barrier, PartitionId id) {
                       return rounds_of(deps_.partitions.at(id)).confirmed() >= barrier;
@@ -487,7 +484,7 @@ void OrderedRead::reply(Session& session, const Command& command) {
     const bool too_long = !streaming && deps_.memory.is_too_long(walk->walk.bytes());
     too_long ? reply.error(MemoryBudget::too_long()) : walk->walk.reply(reply);
   } else if (everywhere()) {
-    deps_.keyspace_reader.read_all(keyspace(), command, reply);
+    deps_.keyspace_reader.read_all(covered(session), command, reply);
   } else if (command.op == Op::kScan && keyspace().partitions > 1) {
     deps_.keyspace_reader.scan(keyspace(), target, command, reply);
   } else {
@@ -513,7 +510,7 @@ inline Path OrderedRead::path(const Session& session) const {
   if (!everywhere()) {
     return is_leased(target_.id()) ? Path::kLease : Path::kReadIndex;
   }
-  const auto ids = partitions_of(*deps_.keyspaces.of(session));
+  const auto ids = covered(session);
   return std::any_of(ids.begin(), ids.end(), is_leased) ? Path::kLease : Path::kReadIndex;
 }
 

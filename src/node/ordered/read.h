@@ -26,6 +26,7 @@
 #include "node/options.h"
 #include "node/ordered/keyspace_reader.h"
 #include "node/ordered/partition.h"
+#include "node/ordered/partition_scope.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/saved_key.h"
@@ -56,11 +57,12 @@ class OrderedRead : public DataRequest {
     KeyspaceReader& keyspace_reader;
   };
 
-  // `everywhere`: it reads all partitions of the keyspace.
-  OrderedRead(const Deps& deps, const Terms& terms, bool everywhere)
+  // `everywhere`: it reads all partitions of `scope`.
+  OrderedRead(const Deps& deps, const Terms& terms, bool everywhere, PartitionScope scope = {})
       : DataRequest(kKind, Access::kRead, terms),
         deps_(deps),
-        target_(deps.partitions.at(terms.partition)) {
+        target_(deps.partitions.at(terms.partition)),
+        scope_(std::move(scope)) {
     if (!everywhere) {
       partition = terms.partition;
     }
@@ -127,6 +129,9 @@ class OrderedRead : public DataRequest {
   };
 
   bool everywhere() const { return !partition; }
+  std::vector<PartitionId> covered(const Session& session) const {
+    return scope_.in(*deps_.keyspaces.of(session));
+  }
   bool accepts_lease() const { return terms_.met.kind == LevelKind::kLease; }
   // The rounds that this read can join.
   ReadIndex& rounds_of(Partition& target) const {
@@ -159,6 +164,7 @@ class OrderedRead : public DataRequest {
   void finish(Session& session, Op op, const kv::RowRead& found, Index index);
 
   Partition& target_;  // the request is replaced before its keyspace is dropped
+  PartitionScope scope_;
   bool behind_write_ = false;
   bool prefetched_ = false;
   std::uint64_t barrier_ = 0;            // the ReadIndex round that it waits for

@@ -281,7 +281,24 @@ std::set<Bytes> ScriptChange::old_libraries() const {
   return names;
 }
 
+void ScriptChange::accept_repetition() {
+  const auto& libraries = scripts_.directory.catalog().libraries();
+  const auto is_loaded = [&](const auto& job) {
+    const auto found = libraries.find(library_of(*job).name);
+    return found != libraries.end() && found->second.id == job->id;
+  };
+  if (deleted_ ? !libraries.contains(*deleted_)
+               : op_ == Op::kLoadLibrary && std::ranges::all_of(jobs_, is_loaded)) {
+    reply_.clear();
+    deleted_ || restores_ ? recorder_.status("OK")
+                          : recorder_.bulk(library_of(*jobs_.front()).name);
+  }
+}
+
 void ScriptChange::on_applied(Session& session) {
+  if (session.door == Door::kCluster && kv::is_recorded_error(reply_)) {
+    accept_repetition();
+  }
   phase_ = Phase::kApplied;
   deps_.runtime.wake(session.id);
 }

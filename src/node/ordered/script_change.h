@@ -55,6 +55,8 @@ class ScriptChange final : public MetadataChange {
   void propose_removal(const Session& session);
   // The libraries that version 5 stored and that are still in use.
   std::set<Bytes> old_libraries() const;
+  // Cluster clients send each change to every master, and all masters share one catalog.
+  void accept_repetition();
   void propose_fences();
   bool is_own(PartitionId id) const;
   bool may_stop_waiting() const;

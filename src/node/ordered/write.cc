@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "model/partitions.h"
 #include "node/cluster/keyspace_change.h"
 #include "node/options.h"
 #include "node/ordered/read.h"
@@ -120,7 +119,7 @@ boost::container::small_vector<PartitionId, 4> OrderedWrite::targets(const Sessi
   boost::container::small_vector<PartitionId, 4> places;
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     if (scope_ == Scope::kAllDatabases ? flushes_all(chosen, keyspace) : keyspace.id == chosen.id) {
-      const auto partitions = partitions_of(keyspace);
+      const auto partitions = covered_.in(keyspace);
       places.insert(places.end(), partitions.begin(), partitions.end());
     }
   }

@@ -9,6 +9,7 @@
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/quorum_health.h"
+#include "node/ordered/partition_scope.h"
 #include "node/ordered/partitions.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
@@ -29,11 +30,12 @@ class OrderedWrite final : public DataRequest {
     Partitions& partitions;
   };
 
-  OrderedWrite(const Deps& deps, const Terms& terms, Scope scope)
+  OrderedWrite(const Deps& deps, const Terms& terms, Scope scope, PartitionScope covered = {})
       : DataRequest(kKind, Access::kWrite, terms),
         deps_(deps),
         target_(deps.partitions.at(terms.partition)),
-        scope_(scope) {
+        scope_(scope),
+        covered_(std::move(covered)) {
     if (scope == Scope::kPartition) {
       partition = terms.partition;
     }
@@ -64,6 +66,7 @@ class OrderedWrite final : public DataRequest {
   const Deps& deps_;
   Partition& target_;  // the request is replaced before its keyspace is dropped
   Scope scope_;
+  PartitionScope covered_;   // with Scope::kKeyspace
   std::uint64_t seals_ = 0;  // Outbox::seals() when it was added
   std::size_t outstanding_ = 0;
 };

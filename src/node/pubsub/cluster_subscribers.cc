@@ -26,7 +26,7 @@ constexpr ByteView kPubSubHelp[] = {
 std::int64_t ClusterSubscribers::count(ByteView channel, bool sharded) const {
   const Publication message{sharded ? TopicKind::kShard : TopicKind::kChannel, channel, {}};
   auto total = local_.count(message);
-  relay_.each_reachable([&](const auto& counts) { total += Relay::count(counts, message); });
+  each_peer([&](const auto& counts) { total += Relay::count(counts, message); });
   return static_cast<std::int64_t>(total);
 }
 
@@ -75,7 +75,7 @@ std::vector<ByteView> ClusterSubscribers::names(TopicKind kind, ByteView pattern
     std::inplace_merge(found.begin(), found.begin() + before, found.end());
   };
   add(local_.table());
-  relay_.each_reachable(add);
+  each_peer(add);
   found.erase(std::unique(found.begin(), found.end()), found.end());
   return found;
 }
@@ -83,7 +83,7 @@ std::vector<ByteView> ClusterSubscribers::names(TopicKind kind, ByteView pattern
 std::int64_t ClusterSubscribers::count_exact(TopicKind kind, ByteView name) const {
   const auto* receivers = local_.table().find(kind, name);
   auto total = receivers != nullptr ? receivers->size() : 0;
-  relay_.each_reachable([&](const Relay::Counts& counts) {
+  each_peer([&](const Relay::Counts& counts) {
     const auto* subscribers = counts.find(kind, name);
     total += subscribers != nullptr ? *subscribers : 0;
   });

@@ -74,10 +74,14 @@ Result<RequestPtr> PubSubHooks::intercept(Session& session, const Parsed& parsed
   if (is_write(parsed.command.op)) {
     return std::make_unique<PublishRequest>(deps_.requests);
   }
-  return std::make_unique<LocalReply>(deps_.requests.sessions,
-                                      [this, packed = pack(args.subspan(1))](ReplyWriter& reply) {
-                                        deps_.subscribers.describe(unpack(packed), reply);
-                                      });
+  // Cluster clients add up the results of all nodes.
+  const auto subscribers = session.door == Door::kCluster
+                               ? ClusterSubscribers(deps_.requests.local, nullptr)
+                               : deps_.subscribers;
+  return std::make_unique<LocalReply>(
+      deps_.requests.sessions, [subscribers, packed = pack(args.subspan(1))](ReplyWriter& reply) {
+        subscribers.describe(unpack(packed), reply);
+      });
 }
 
 Result<void> PubSubHooks::prepare(Session& session, const Command& command, Request& request) {
@@ -100,7 +104,7 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
     const auto partition = request.may_redirect ? kMetaPartition : request.partition;
     const auto previous = std::exchange(session.pubsub.published_in, partition);
     if (previous && (previous != partition || request.may_redirect) && relay.has_subscribers() &&
-        deps_.version.allows(kPubSubSince)) {
+        session.door != Door::kCluster && deps_.version.allows(kPubSubSince)) {
       deps_.pipeline.enqueue(
           session, {std::make_unique<PublishBarrier>(relay), deps_.requests.runtime.now().mono},
           {});

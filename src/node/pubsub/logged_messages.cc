@@ -36,7 +36,7 @@ void LoggedMessages::tick(Instant now) {
 void LoggedMessages::on_miss(PartitionId partition, ByteView key) {
   each_notification(partition, {kMissEvents, "keymiss", key}, [&](const Publication& message) {
     relay_.publish(message);
-    enqueue(message);
+    enqueue(message, true);
   });
 }
 
@@ -54,7 +54,7 @@ void LoggedMessages::flush() {
   const auto records = std::exchange(pending_, {});
   RelayRecord record;
   for (Reader reader(records); decode(reader, record);) {
-    local_.deliver({record.kind, record.name, record.payload});
+    local_.deliver({record.kind, record.name, record.payload}, record.number != 0);
   }
 }
 
@@ -129,15 +129,16 @@ void LoggedMessages::add(PartitionId partition, const Publication& message) {
       }
     });
   }
-  enqueue(message);
+  enqueue(message, slots_.owns_applied_entry(partition));
 }
 
-void LoggedMessages::enqueue(const Publication& message) {
+void LoggedMessages::enqueue(const Publication& message, bool is_own) {
   if (pending_.size() > kMaxPendingBytes) {
     loss_reason_ = "too many messages were published at once";
     return;
   }
-  encode(RelayRecord{RelayRecord::Type::kMessage, message.kind, message.channel, message.payload},
+  encode(RelayRecord{RelayRecord::Type::kMessage, message.kind, message.channel, message.payload,
+                     is_own ? 1U : 0U},
          pending_);
 }
 

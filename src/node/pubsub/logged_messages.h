@@ -23,8 +23,8 @@ class LoggedMessages final : public KeyObserver {
   static constexpr std::size_t kMaxPendingBytes = std::size_t{128} << 20;
 
   LoggedMessages(const Metadata& metadata, Partitions& partitions, Subscriptions& local,
-                 Relay& relay)
-      : metadata_(metadata), partitions_(partitions), local_(local), relay_(relay) {}
+                 Relay& relay, const SlotMap& slots)
+      : metadata_(metadata), partitions_(partitions), local_(local), relay_(relay), slots_(slots) {}
 
   // The connection has subscribed before this node reached `start`. If a message for it comes up
   // until then, nobody knows whether it is due, so the connection is closed.
@@ -58,17 +58,18 @@ class LoggedMessages final : public KeyObserver {
   template <class Visit>
   void each_notification(PartitionId partition, const kv::KeyEvent& event, Visit visit) const;
   void add(PartitionId partition, const Publication& message);
-  void enqueue(const Publication& message);
+  void enqueue(const Publication& message, bool is_own);
 
   const Metadata& metadata_;
   Partitions& partitions_;
   Subscriptions& local_;
   Relay& relay_;
+  const SlotMap& slots_;
   EventClasses classes_ = 0;
   std::map<ConnId, SubscriptionStart> early_;
   std::set<ConnId> in_doubt_;                      // of those, with a message in pending_
   std::map<PartitionId, kv::WriteEvents> writes_;  // in progress; a long one can be suspended
-  Bytes pending_;                                  // RelayRecords
+  Bytes pending_;                                  // RelayRecords; `number` is `is_own`
   ByteView loss_reason_;                           // a literal; empty if nothing was lost
 };
 

@@ -23,11 +23,11 @@ constexpr struct {
 }  // namespace
 
 PubSubModule::PubSubModule(const Deps& deps)
-    : subscriptions(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata),
+    : subscriptions(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata, deps.slots),
       relay(deps.runtime, deps.cluster.membership, subscriptions,
             [this](PartitionId id, Index index) { return logged.has_delivered(id, index); }),
-      subscribers(subscriptions, relay),
-      logged(deps.cluster.metadata, deps.partitions, subscriptions, relay),
+      subscribers(subscriptions, &relay),
+      logged(deps.cluster.metadata, deps.partitions, subscriptions, relay, deps.slots),
       tracking(deps.sessions, deps.pipeline, deps.partitions, deps.cluster.metadata),
       tracking_commands(deps.sessions, deps.cluster.keyspaces, tracking),
       requests{deps.runtime, deps.sessions, deps.partitions, subscriptions, relay, logged},

@@ -21,6 +21,7 @@ class PubSubModule {
     Partitions& partitions;
     ClusterModule& cluster;
     OrderedModule& ordered;
+    const SlotMap& slots;
   };
 
   explicit PubSubModule(const Deps& deps);

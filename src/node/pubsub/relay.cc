@@ -278,7 +278,7 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
         if (peer.unannounced || peer.sender.first() <= peer.late_announcement) {
           return records;
         }
-        local_.deliver({record.kind, record.name, record.payload});
+        local_.deliver({record.kind, record.name, record.payload}, false);
         break;
       case RecordType::kCount:
         if (record.number == 0) {

@@ -15,7 +15,7 @@ Result<void> PublishRequest::start(Session& session, const Command& command) {
                             command.args[1]};
   deps_.logged.flush();
   const auto sent = deps_.relay.publish(message);
-  receivers_ = static_cast<std::int64_t>(sent.subscribers + deps_.local.deliver(message));
+  receivers_ = static_cast<std::int64_t>(sent.subscribers + deps_.local.deliver(message, true));
   ticket_ = sent.queued ? deps_.relay.wait(session.id) : 0;
   return {};
 }

@@ -122,7 +122,7 @@ void Subscriptions::remove_all(Session& session) {
   }
 }
 
-std::size_t Subscriptions::deliver(const Publication& message) {
+std::size_t Subscriptions::deliver(const Publication& message, bool is_own) {
   std::size_t total = 0;
   const auto source =
       message.kind == TopicKind::kChannel ? notified_keyspace(message.channel) : std::nullopt;
@@ -131,6 +131,9 @@ std::size_t Subscriptions::deliver(const Publication& message) {
     if (source) {
       allowed = notification_receivers(subscribers, kind, name, message.channel,
                                        {metadata_.keyspaces(), *source});
+      if (*source != KeyspaceId() || (!is_own && slots_.is_sharded())) {
+        std::erase_if(allowed, [](const Session* one) { return one->door == Door::kCluster; });
+      }
     }
     const auto& receivers = source ? allowed : subscribers;
     total += receivers.size();

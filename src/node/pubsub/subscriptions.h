@@ -14,6 +14,7 @@
 #include "node/runtime.h"
 #include "node/session/pipeline.h"
 #include "node/session/sessions.h"
+#include "node/slots/slot_map.h"
 
 namespace kvorum::node {
 
@@ -28,8 +29,13 @@ class Subscriptions {
   using Table = TopicTable<std::vector<Session*>>;
   using OnChange = std::function<void(TopicKind, ByteView name, std::size_t count, bool added)>;
 
-  Subscriptions(Runtime& runtime, Sessions& sessions, Pipeline& pipeline, const Metadata& metadata)
-      : runtime_(runtime), sessions_(sessions), pipeline_(pipeline), metadata_(metadata) {}
+  Subscriptions(Runtime& runtime, Sessions& sessions, Pipeline& pipeline, const Metadata& metadata,
+                const SlotMap& slots)
+      : runtime_(runtime),
+        sessions_(sessions),
+        pipeline_(pipeline),
+        metadata_(metadata),
+        slots_(slots) {}
   void on_change(OnChange callback) { on_change_ = std::move(callback); }
 
   const Table& table() const { return table_; }
@@ -48,7 +54,9 @@ class Subscriptions {
   void remove_all(Session& session);
 
   // Returns the number of deliveries. A keyspace notification reaches only its database's users.
-  std::size_t deliver(const Publication& message);
+  // Cluster clients subscribe at every master, so they get it only if it `is_own`: from this node's
+  // partitions or clients.
+  std::size_t deliver(const Publication& message, bool is_own);
 
   // Disconnects the confirmed subscribers, because they may have missed messages.
   void disconnect_all(ByteView reason);
@@ -70,6 +78,7 @@ class Subscriptions {
   Sessions& sessions_;
   Pipeline& pipeline_;
   const Metadata& metadata_;
+  const SlotMap& slots_;
   OnChange on_change_;
   Table table_;
   Charge table_charge_{sessions_.memory().shared(), MemoryKind::kSubscriptions};

@@ -105,7 +105,7 @@ Result<TrackingCommands::Settings> TrackingCommands::parse_options(Args options)
         return fail(ErrorCode::kNotInteger);
       }
       mode.redirect = ConnId(static_cast<std::uint64_t>(*id));
-      if (sessions_.find(mode.redirect) == nullptr) {
+      if (is_lane(mode.redirect) || sessions_.find(mode.redirect) == nullptr) {
         return fail(ErrorCode::kGeneric, "The client ID you want redirect to does not exist");
       }
     } else if (option == "PREFIX" && has_value) {

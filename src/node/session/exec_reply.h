@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstddef>
-#include <span>
 #include <utility>
 #include <vector>
 
@@ -28,36 +27,11 @@ class ExecReply final : public ReplyFilter {
   }
 
   void status(ByteView text) override;
-  void integer(std::int64_t value) override { client_->integer(value); }
-  void bulk(ByteView bytes) override { client_->bulk(bytes); }
-  void bulk_parts(std::span<const ByteView> parts) override { client_->bulk_parts(parts); }
-  std::size_t bulk_slice(ByteView bytes, std::size_t done, std::size_t most) override {
-    return client_->bulk_slice(bytes, done, most);
-  }
-  void nil() override { client_->nil(); }
-  void array(std::size_t count) override { client_->array(count); }
-  void map(std::size_t pairs) override { client_->map(pairs); }
-  void receipt(const Receipt& receipt, const Marks& marks) override {
-    client_->receipt(receipt, marks);
-  }
-  void nil_array() override { client_->nil_array(); }
-  void set(std::size_t count) override { client_->set(count); }
-  void real(ByteView number) override { client_->real(number); }
-  void boolean(bool value) override { client_->boolean(value); }
-  void big_number(ByteView digits) override { client_->big_number(digits); }
-  void verbatim(ByteView format, ByteView text) override { client_->verbatim(format, text); }
-  void pairs(std::size_t count) override { client_->pairs(count); }
-  void pair() override { client_->pair(); }
-  void nested_map(std::size_t count) override { client_->nested_map(count); }
-  void nested_pair() override { client_->nested_pair(); }
 
  private:
-  void put_error(const Error& error) override { client_->error(error); }
-
   Session& session_;
   std::vector<RequestPtr> commands_;
   std::size_t next_ = 0;
-  ReplyWriter* client_ = nullptr;
   bool is_running_ = false;  // a node command writes to the client directly
 };
 

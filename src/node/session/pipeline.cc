@@ -84,7 +84,9 @@ void Pipeline::pop(Session& session) {
   session.started -= first.started ? 1 : 0;
   session.up_to_write -= session.up_to_write > 0 ? 1 : 0;
   session.owed -= first.owed;
-  if (first.request->timeout) {
+  if (session.stalled != runtime_.now().mono &&
+      (first.request->timeout ||
+       (first.request->access != Request::Access::kNone && !is_late(session)))) {
     session.stalled = runtime_.now().mono;
   }
   session.queue.pop_front();
@@ -200,7 +202,8 @@ void Pipeline::broadcast(std::span<Session* const> receivers, Args elements) {
 }
 
 void Pipeline::finish(const Session& session, const Pending& pending) {
-  observer_.on_finished(session, pending);
+  session.lane != nullptr ? session.lane->on_finished(*pending.request)
+                          : observer_.on_finished(session, pending);
   if (pending.request->probe != nullptr) {
     pending.request->probe->on_replied(session);
   }
@@ -271,14 +274,15 @@ bool Pipeline::is_streaming(const Session& session) {
   return !session.queue.empty() && session.queue.front().request->is_streaming();
 }
 
-bool Pipeline::is_overdue(const Session& session) const {
-  if (session.queue.empty() || session.queue.front().request->is_immediate()) {
-    return false;
-  }
+bool Pipeline::is_late(const Session& session) const {
   const auto& first = session.queue.front();
   const auto waited = runtime_.now().mono - std::max(first.arrived, session.stalled);
-  return waited >= first.request->timeout.value_or(runtime_.options().request_timeout) &&
-         sessions_.connections().has_room(session.id);
+  return waited >= first.request->timeout.value_or(runtime_.options().request_timeout);
+}
+
+bool Pipeline::is_overdue(const Session& session) const {
+  return !session.queue.empty() && !session.queue.front().request->is_immediate() &&
+         is_late(session) && sessions_.connections().has_room(session.id);
 }
 
 void Pipeline::readmit_deferred(Session& session) {

@@ -46,6 +46,7 @@ class Pipeline {
   void reply_first(Session& session);
   // Removes the first request, whose reply has been written.
   void pop(Session& session);
+  static bool is_streaming(const Session& session);
   // A partly written reply cannot become an error, so this completes it. Returns whether there
   // was one.
   bool finish_streaming(Session& session);
@@ -70,7 +71,8 @@ class Pipeline {
   void start_next(Session& session);
   void redirect_first(Session& session);
   bool is_first_ready(Session& session);
-  static bool is_streaming(const Session& session);
+  // Whether the first request's deadline has passed.
+  bool is_late(const Session& session) const;
   bool is_overdue(const Session& session) const;
   void readmit_deferred(Session& session);
   void write_push(const Session& session, const PushMessage& message);

@@ -16,6 +16,7 @@
 #include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
 #include "node/session/block_pool.h"
+#include "node/session/reply_filter.h"
 
 namespace kvorum::node {
 
@@ -26,13 +27,6 @@ class ReplyProbe {
  public:
   virtual ~ReplyProbe() = default;
   virtual void on_replied(const Session& session) = 0;
-};
-
-// Changes the reply of one request on its way to the client.
-class ReplyFilter : public ReplyWriter {
- public:
-  // Returns the writer to use in place of `client`.
-  virtual ReplyWriter& around(ReplyWriter& client) = 0;
 };
 
 class Request {
@@ -47,6 +41,7 @@ class Request {
     kOrderedRead,
     kOrderedWrite,
     kStreamedReply,
+    kLane,
     kBlocking,
     kLeaderless,
     kMetadataChange

@@ -12,6 +12,7 @@
 #include "model/level.h"
 #include "node/options.h"
 #include "node/session/connections.h"
+#include "node/session/lane_outlet.h"
 #include "node/session/pubsub_state.h"
 #include "node/session/request.h"
 #include "node/session/transaction.h"
@@ -60,6 +61,7 @@ struct Session {
     bool no_touch = false;
     bool monitors = false;
     bool follows_redirects = false;  // CLIENT CAPA
+    bool reads_replicas = false;     // READONLY
   };
   // Push messages that wait for the end of a long reply.
   struct HeldPushes {
@@ -112,11 +114,13 @@ struct Session {
   // Size of the replies to started writes and to the reads ahead of them. These are written when
   // the write is applied, whether or not the client reads.
   std::size_t owed = 0;
-  // Timeouts count from here at the earliest: waiting for the client to read, or behind a request
-  // with its own timeout, is not held against a request.
+  // Timeouts count from here at the earliest: waiting for the client to read, behind a request
+  // with its own timeout, or behind one that finished in time is not held against a request.
   Instant stalled = Instant::min();
   bool ends = false;         // the connection closes once the queue is empty
-  bool has_filters = false;  // some request has had a Pending::filter
+  bool has_filters = false;  // it has one of the next two, or a request has had a Pending::filter
+  std::unique_ptr<PortFilter> port_filter;
+  LaneOutlet* lane = nullptr;  // set if the session is a lane
   HeldPushes pushes;
 };
 

@@ -7,15 +7,21 @@
 
 namespace kvorum::node {
 
-Session& Sessions::open(ConnId conn, ByteView address, Door door, Instant now) {
+std::unique_ptr<Session> Sessions::make_session(ConnId id, AccountPtr account,
+                                                MemoryKind fixed_kind) {
   auto session = std::make_unique<Session>(pool_);
-  session->id = conn;
-  session->account = connections_.open_account(conn);
+  session->id = id;
+  session->account = std::move(account);
   session->charges = {
-      {*session->account, MemoryKind::kConnections,
+      {*session->account, fixed_kind,
        block_bytes(sizeof(Session)) + block_bytes(Session::kQueueBlockSize * sizeof(Pending))},
       {*session->account, MemoryKind::kNames},
       {*session->account, MemoryKind::kRequests}};
+  return session;
+}
+
+Session& Sessions::open(ConnId conn, ByteView address, Door door, Instant now) {
+  auto session = make_session(conn, connections_.open_account(conn), MemoryKind::kConnections);
   session->address = address;
   session->door = door;
   session->since = session->client.last_active = now;
@@ -34,9 +40,27 @@ void Sessions::close(Session& session) {
   all_.erase(id);
 }
 
+Session& Sessions::open_lane(const Session& connection, LaneOutlet& outlet) {
+  last_lane_ = last_lane_.next();
+  auto& lane = lanes_[last_lane_] =
+      make_session(last_lane_, connection.account, MemoryKind::kRequests);
+  lane->door = connection.door;
+  lane->keyspace = connection.keyspace;
+  lane->has_filters = true;
+  lane->lane = &outlet;
+  return *lane;
+}
+
+void Sessions::close_lane(const Session& lane) {
+  const auto id = lane.id;
+  last_found_ = nullptr;
+  lanes_.erase(id);
+}
+
 Session* Sessions::look_up(ConnId conn) const {
-  const auto found = all_.find(conn);
-  return last_found_ = found == all_.end() ? nullptr : found->second.get();
+  const auto& table = is_lane(conn) ? lanes_ : all_;
+  const auto found = table.find(conn);
+  return last_found_ = found == table.end() ? nullptr : found->second.get();
 }
 
 std::vector<Session*> Sessions::select(const std::function<bool(const Session&)>& matches) const {
@@ -55,13 +79,17 @@ bool Sessions::idle() const {
 }
 
 ReplyWriter& Sessions::filtered_reply(const Session& session) const {
-  auto& client = connections_.reply(session.id);
+  if (session.lane != nullptr) {
+    return session.lane->reply();
+  }
+  auto& socket = connections_.reply(session.id);
+  auto& client = session.port_filter != nullptr ? session.port_filter->around(socket) : socket;
   auto* const filter = session.queue.empty() ? nullptr : session.queue.front().filter.get();
   return filter != nullptr ? filter->around(client) : client;
 }
 
 bool Sessions::has_room(Session& session) {
-  if (connections().has_room(session.id)) {
+  if (session.lane != nullptr ? session.lane->has_room() : connections_.has_room(session.id)) {
     return true;
   }
   session.stalled = runtime_.now().mono;

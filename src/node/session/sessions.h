@@ -24,6 +24,9 @@ class Sessions {
 
   Session& open(ConnId conn, ByteView address, Door door, Instant now);
   void close(Session& session);
+  // A lane shares its connection's account. Only find() and at() return lanes.
+  Session& open_lane(const Session& connection, LaneOutlet& outlet);
+  void close_lane(const Session& lane);
 
   Session* find(ConnId conn) const {
     return last_found_ != nullptr && last_found_->id == conn ? last_found_ : look_up(conn);
@@ -51,7 +54,9 @@ class Sessions {
   // Whether a reply of this size fits into client memory. If not, the session is woken when it
   // does.
   bool has_memory(const Session& session, std::size_t reply_bytes) const {
-    return !memory().is_half_full() || connections_.has_memory(session.id, reply_bytes);
+    return !memory().is_half_full() ||
+           (session.lane != nullptr ? session.lane->has_memory(reply_bytes)
+                                    : connections_.has_memory(session.id, reply_bytes));
   }
   void reply_receipt(Receipt receipt, ReplyWriter& reply) const;
 
@@ -59,6 +64,7 @@ class Sessions {
   void throttle(std::size_t waiting_bytes);
 
  private:
+  std::unique_ptr<Session> make_session(ConnId id, AccountPtr account, MemoryKind fixed_kind);
   Session* look_up(ConnId conn) const;
   ReplyWriter& filtered_reply(const Session& session) const;
 
@@ -66,6 +72,8 @@ class Sessions {
   Connections& connections_;
   BlockPool pool_;  // outlives the sessions and their requests
   boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> all_;
+  boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> lanes_;
+  ConnId last_lane_{kLaneBit};
   mutable Session* last_found_ = nullptr;  // a client's pipelined requests come in a row
   bool paused_ = false;
 };

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -43,6 +44,7 @@ struct Transaction {
   Bytes conditions;  // `watched`, encoded by EXEC
   Bytes absent_keys;
   std::optional<Slot> refused_slot;  // of a key of a command that is not in `commands`
+  std::unique_ptr<Error> redirect;   // the -MOVED that one of its commands got
 
   bool is_open() const { return state != State::kNone; }
   void refuse() { state = is_open() ? State::kRefused : State::kNone; }

@@ -52,7 +52,7 @@ std::uint64_t lazily_freed_objects(const Partitions& partitions) {
 
 }  // namespace
 
-status::Info Info::collect(Args sections) const {
+status::Info Info::collect(Args sections, const Session* cluster_client) const {
   struct Section {
     ByteView name;
     void (Info::*add)(const Sample& sample, status::Section& out) const;
@@ -80,7 +80,7 @@ status::Info Info::collect(Args sections) const {
   };
   const Sample sample{
       deps_.runtime.options().process ? deps_.runtime.options().process() : ProcessFigures(),
-      deps_.sessions.connections().figures()};
+      deps_.sessions.connections().figures(), cluster_client};
   status::Info info;
   info.sections.reserve(std::size(kSections));
   for (const auto& section : kSections) {
@@ -133,7 +133,7 @@ void Info::add_server(const Sample& sample, status::Section& out) const {
   out.fields = {
       {"redis_version", kRedisVersion},
       {"kvorum_version", runtime.options().version},
-      {"redis_mode", "standalone"},
+      {"redis_mode", sample.cluster_client != nullptr ? "cluster" : "standalone"},
       {"process_id", sample.process.id},
       {"tcp_port", runtime.options().resp_port},
       {"uptime_in_seconds", uptime / 1s},
@@ -253,14 +253,25 @@ void Info::add_stats(const Sample& sample, status::Section& out) const {
   };
 }
 
-void Info::add_replication(const Sample&, status::Section& out) const {
+void Info::add_replication(const Sample& sample, status::Section& out) const {
   std::uint64_t applied = 0;
   for (const auto& [id, partition] : deps_.partitions) {
     applied += partition->machine().applied().value();
   }
-  out.fields = {{"role", "master"},
-                {"connected_slaves", deps_.membership.connected_nodes().size()},
+  const auto* client = sample.cluster_client;
+  const auto master = client != nullptr ? deps_.slots.master() : NodeId();
+  const auto replicas =
+      client != nullptr ? deps_.slots.replicas() : deps_.membership.connected_nodes();
+  out.fields = {{"role", master ? "slave" : "master"},
+                {"connected_slaves", replicas.size()},
                 {"master_repl_offset", applied}};
+  if (master) {
+    const auto socket = deps_.sessions.connections().socket(client->id);
+    const auto address = deps_.slots.endpoint(master, socket.local_address);
+    out.fields.emplace_back("master_host", address.host);
+    out.fields.emplace_back("master_port", address.port);
+    out.fields.emplace_back("master_link_status", deps_.membership.is_up(master) ? "up" : "down");
+  }
 }
 
 void Info::add_cpu(const Sample& sample, status::Section& out) const {
@@ -272,8 +283,8 @@ void Info::add_commands(const Sample&, status::Section& out) const {
   out.records = deps_.statistics.commands().records();
 }
 
-void Info::add_cluster(const Sample&, status::Section& out) const {
-  out.fields.emplace_back("cluster_enabled", 0);
+void Info::add_cluster(const Sample& sample, status::Section& out) const {
+  out.fields.emplace_back("cluster_enabled", sample.cluster_client != nullptr ? 1 : 0);
 }
 
 void Info::add_errors(const Sample& sample, status::Section& out) const {
@@ -294,12 +305,16 @@ void Info::add_errors(const Sample& sample, status::Section& out) const {
   }
 }
 
-void Info::add_keyspaces(const Sample&, status::Section& out) const {
+void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     std::size_t keys = 0;
     std::size_t expiring_hashes = 0;
     Expiring expiring;
     for (const auto id : partitions_of(keyspace)) {
+      if (sample.cluster_client != nullptr &&
+          (keyspace.id != KeyspaceId() || (deps_.slots.is_sharded() && !deps_.slots.owns(id)))) {
+        continue;
+      }
       if (!keyspace.leaderless()) {
         keys += deps_.partitions.at(id).machine().size();
         expiring.add(deps_.partitions.at(id).machine().expiring());

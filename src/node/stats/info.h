@@ -22,6 +22,7 @@
 #include "node/runtime.h"
 #include "node/session/connections.h"
 #include "node/session/sessions.h"
+#include "node/slots/slot_map.h"
 #include "node/stats/memory_command.h"
 #include "node/stats/readiness.h"
 #include "node/stats/saves.h"
@@ -54,12 +55,13 @@ class Info {
     const StalenessMeter& staleness;
     const Saves& saves;
     const VersionGate& version;
+    const SlotMap& slots;
   };
 
   explicit Info(const Deps& deps) : deps_(deps) {}
 
-  // The default sections if none is named.
-  status::Info collect(Args sections) const;
+  // The default sections if none is named. `cluster_client` asks on the Cluster port.
+  status::Info collect(Args sections, const Session* cluster_client = nullptr) const;
   MemoryFigures memory_figures() const;
   void reset_statistics();
 
@@ -67,6 +69,7 @@ class Info {
   struct Sample {
     ProcessFigures process;
     ClientFigures clients;
+    const Session* cluster_client;
   };
 
   void add_server(const Sample& sample, status::Section& out) const;
@@ -74,15 +77,15 @@ class Info {
   void add_memory(const Sample& sample, status::Section& out) const;
   void add_persistence(const Sample&, status::Section& out) const;
   void add_stats(const Sample& sample, status::Section& out) const;
-  void add_replication(const Sample&, status::Section& out) const;
+  void add_replication(const Sample& sample, status::Section& out) const;
   void add_cpu(const Sample& sample, status::Section& out) const;
   void add_modules(const Sample&, status::Section&) const {}
   void add_commands(const Sample&, status::Section& out) const;
-  void add_cluster(const Sample&, status::Section& out) const;
+  void add_cluster(const Sample& sample, status::Section& out) const;
   // Several codes of ours may have the same word.
   void add_errors(const Sample& sample, status::Section& out) const;
   // Tombstones are no keys; what has expired is one until it is forgotten.
-  void add_keyspaces(const Sample&, status::Section& out) const;
+  void add_keyspaces(const Sample& sample, status::Section& out) const;
   void add_node(const Sample& sample, status::Section& out) const;
   // What all nodes of the cluster report alike.
   void add_cluster_state(status::Fields& fields) const;

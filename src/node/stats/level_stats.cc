@@ -14,6 +14,7 @@ bool is_level_refusal(ErrorCode code) {
   switch (code) {
     case ErrorCode::kLevel:
     case ErrorCode::kNoLeader:
+    case ErrorCode::kClusterDown:
     case ErrorCode::kNoQuorum:
     case ErrorCode::kStale:
     case ErrorCode::kLost:

@@ -61,7 +61,8 @@ StatsModule::StatsModule(const Deps& deps)
             topology,
             deps.staleness,
             saves,
-            deps.cluster.version}),
+            deps.cluster.version,
+            deps.slots}),
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
@@ -73,8 +74,9 @@ StatsModule::StatsModule(const Deps& deps)
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   saves.bind(handlers);
-  handlers.on_reply(Handler::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
-    reply.report({info.collect(args.subspan(1))});
+  handlers.on_reply(Handler::kInfo, [this](Session& session, Args args, ReplyWriter& reply) {
+    reply.report(
+        {info.collect(args.subspan(1), session.door == Door::kCluster ? &session : nullptr)});
   });
   handlers.on_reply(Handler::kMemoryReport, [this](Session&, Args args, ReplyWriter& reply) {
     reply_memory_report(args[1], info.memory_figures(), reply);

@@ -43,6 +43,7 @@ struct StatsModule {
     PubSubModule& pubsub;
     EvictionModule& eviction;
     StalenessMeter& staleness;
+    const SlotMap& slots;
   };
 
   explicit StatsModule(const Deps& deps);

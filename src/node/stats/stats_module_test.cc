@@ -56,7 +56,7 @@ struct StatsModuleTest : DispatchFixture {
   StalenessModule staleness{{runtime, partitions, cluster, leaderless.replica}};
   StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,
                      auth, ordered, leaderless, members, dispatch, pubsub, eviction,
-                     staleness.meter()}};
+                     staleness.meter(), cluster_port.slots()}};
 };
 
 TEST_F(StatsModuleTest, ReadinessDependsOnLevelAndDiskSpace) {

@@ -14,8 +14,9 @@ namespace kvorum::node {
 // One connection in keyspace `fast`, or another one.
 class TestClient {
  public:
-  TestClient(TestCluster& cluster, std::uint32_t at, const std::string& keyspace = "fast")
-      : cluster_(cluster), at_(at), conn_(cluster.connect(at)) {
+  TestClient(TestCluster& cluster, std::uint32_t at, const std::string& keyspace = "fast",
+             Door door = Door::kLogin)
+      : cluster_(cluster), at_(at), conn_(cluster.connect(at, door)) {
     if (!cluster_.run_until([&] { return ask("SELECT " + keyspace) == "OK"; })) {
       ADD_FAILURE() << "no keyspace " << keyspace;
     }

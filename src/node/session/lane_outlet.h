@@ -1,0 +1,27 @@
+// A lane is a session without a client (lanes/lanes.h). Its outlet takes the place of Connections.
+#pragma once
+
+#include <cstddef>
+
+#include "model/reply.h"
+#include "node/options.h"
+#include "node/session/request.h"
+
+namespace kvorum::node {
+
+// Set in the id of every lane, and of no connection.
+inline constexpr ConnId::rep kLaneBit = ConnId::rep{1} << 62;
+inline bool is_lane(ConnId id) { return (id.value() & kLaneBit) != 0; }
+
+class LaneOutlet {
+ public:
+  virtual ~LaneOutlet() = default;
+  virtual const Session& connection() const = 0;
+  // These concern the lane's first request. After false, the lane is woken when it may continue.
+  virtual ReplyWriter& reply() = 0;
+  virtual bool has_room() = 0;
+  virtual bool has_memory(std::size_t reply_bytes) = 0;
+  virtual void on_finished(const Request& request) = 0;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,208 @@
+#include "node/slots/cluster_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/checksum.h"
+#include "node/commands/subcommands.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr SubcommandForm kClusterForms[] = {{"SLOTS", 2, 2}, {"SHARDS", 2, 2},  {"NODES", 2, 2},
+                                            {"INFO", 2, 2},  {"KEYSLOT", 3, 3}, {"MYID", 2, 2},
+                                            {"HELP", 2, 2}};
+constexpr ByteView kClusterHelp[] = {
+    "CLUSTER <subcommand> [<arg> ...]. To change the nodes, use KV.MEMBERS. Subcommands are:",
+    "SLOTS|SHARDS|NODES",
+    "    Describe the nodes and the slots that they own.",
+    "INFO",
+    "    Report whether all slots have an owner.",
+    "KEYSLOT <key>",
+    "    Return the slot of a key.",
+    "MYID",
+    "    Return the id of this node.",
+};
+
+class SlotReport {
+ public:
+  explicit SlotReport(const ClusterCommandContext& context)
+      : context_(context), shards_(context.slots.shards()) {}
+
+  // Clients expect 40 hexadecimal digits, and tools abbreviate them to the first eight.
+  std::string id_of(NodeId node) const {
+    return fmt::format("{:08x}{:032x}", node.value(), context_.options.cluster.value());
+  }
+  void reply_slots(ReplyWriter& reply) const;
+  void reply_shards(ReplyWriter& reply) const;
+  std::string nodes() const;
+  std::string info() const;
+
+ private:
+  static std::vector<NodeId> nodes_of(const Shard& shard);
+  SlotMap::Endpoint endpoint(NodeId node) const {
+    return context_.slots.endpoint(node, context_.local_address);
+  }
+  bool is_up(NodeId node) const {
+    return node == context_.options.self || context_.membership.is_up(node);
+  }
+  void reply_shard_node(NodeId node, bool is_master, ReplyWriter& reply) const;
+
+  const ClusterCommandContext& context_;
+  std::vector<Shard> shards_;
+};
+
+std::vector<NodeId> SlotReport::nodes_of(const Shard& shard) {
+  auto nodes = shard.replicas;
+  nodes.insert(nodes.begin(), shard.master);
+  return nodes;
+}
+
+void SlotReport::reply_slots(ReplyWriter& reply) const {
+  std::map<std::pair<std::uint32_t, std::uint32_t>, const Shard*> ranges;
+  for (const auto& shard : shards_) {
+    for (const auto range : shard.ranges) {
+      ranges[{range.first, range.last}] = &shard;
+    }
+  }
+  reply.array(ranges.size());
+  for (const auto& [range, shard] : ranges) {
+    const auto nodes = nodes_of(*shard);
+    reply.array(2 + nodes.size());
+    reply.integer(range.first);
+    reply.integer(range.second);
+    for (const auto node : nodes) {
+      const auto address = endpoint(node);
+      reply.array(4);
+      reply.bulk(address.host);
+      reply.integer(address.port);
+      reply.bulk(id_of(node));
+      reply.map(0);
+    }
+  }
+}
+
+void SlotReport::reply_shards(ReplyWriter& reply) const {
+  reply.array(shards_.size());
+  for (const auto& shard : shards_) {
+    reply.map(2);
+    reply.bulk("slots");
+    reply.array(2 * shard.ranges.size());
+    for (const auto range : shard.ranges) {
+      reply.integer(range.first);
+      reply.integer(range.last);
+    }
+    reply.bulk("nodes");
+    reply.array(1 + shard.replicas.size());
+    for (const auto node : nodes_of(shard)) {
+      reply_shard_node(node, node == shard.master, reply);
+    }
+  }
+}
+
+void SlotReport::reply_shard_node(NodeId node, bool is_master, ReplyWriter& reply) const {
+  const auto address = endpoint(node);
+  const auto text = [&reply](ByteView name, ByteView value) {
+    reply.bulk(name);
+    reply.bulk(value);
+  };
+  reply.map(7);
+  text("id", id_of(node));
+  reply.bulk("port");
+  reply.integer(address.port);
+  text("ip", address.host);
+  text("endpoint", address.host);
+  text("role", is_master ? "master" : "replica");
+  reply.bulk("replication-offset");
+  reply.integer(0);
+  text("health", is_up(node) ? "online" : "fail");
+}
+
+std::string SlotReport::nodes() const {
+  std::string text;
+  for (const auto& shard : shards_) {
+    for (const auto node : nodes_of(shard)) {
+      const auto address = endpoint(node);
+      const bool is_master = node == shard.master;
+      text += fmt::format("{} {}:{}@{} {}{}{} {} 0 0 {} {}", id_of(node), address.host,
+                          address.port, context_.membership.address(node).peer_port,
+                          node == context_.options.self ? "myself," : "",
+                          is_master ? "master" : "slave", is_up(node) ? "" : ",fail?",
+                          is_master ? "-" : id_of(shard.master), shard.epoch.value(),
+                          is_up(node) ? "connected" : "disconnected");
+      for (const auto range : shard.ranges) {
+        text += is_master ? fmt::format(" {}-{}", range.first, range.last) : "";
+      }
+      text += '\n';
+    }
+  }
+  return text;
+}
+
+std::string SlotReport::info() const {
+  std::uint32_t assigned = 0;
+  std::uint32_t reachable = 0;
+  std::size_t known = 0;
+  Term epoch;
+  Term own_epoch;
+  for (const auto& shard : shards_) {
+    for (const auto range : shard.ranges) {
+      assigned += range.last - range.first + 1;
+      reachable += is_up(shard.master) ? range.last - range.first + 1 : 0;
+    }
+    known += 1 + shard.replicas.size();
+    epoch = std::max(epoch, shard.epoch);
+    own_epoch = has_node(nodes_of(shard), context_.options.self) ? shard.epoch : own_epoch;
+  }
+  return fmt::format(
+      "cluster_state:{}\r\ncluster_slots_assigned:{}\r\ncluster_slots_ok:{}\r\n"
+      "cluster_slots_pfail:{}\r\ncluster_slots_fail:0\r\ncluster_known_nodes:{}\r\n"
+      "cluster_size:{}\r\ncluster_current_epoch:{}\r\ncluster_my_epoch:{}\r\n",
+      assigned == kSlotCount && !context_.slots.lacks_leaders() ? "ok" : "fail", assigned,
+      reachable, assigned - reachable, std::max<std::size_t>(known, 1), shards_.size(),
+      epoch.value(), own_epoch.value());
+}
+
+// Some clients replace their whole map with an incomplete one. After an error they ask another
+// node.
+bool has_all_owners(const SlotMap& slots) {
+  const auto* main = slots.keyspace();
+  return main != nullptr && (main->leaderless() || slots.owned().has_value());
+}
+
+}  // namespace
+
+void reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter& reply) {
+  const auto subcommand = check_subcommand(args, kClusterForms);
+  if (!subcommand) {
+    return reply.error(subcommand.error());
+  }
+  const auto name = *subcommand;
+  if (name == "KEYSLOT") {
+    return reply.integer(slot_of(args[2]).value());
+  }
+  const SlotReport report(context);
+  if (name == "HELP") {
+    reply.array(std::size(kClusterHelp));
+    for (const auto line : kClusterHelp) {
+      reply.status(line);
+    }
+  } else if (name == "MYID") {
+    reply.bulk(report.id_of(context.options.self));
+  } else if (name == "INFO") {
+    reply.verbatim("txt", report.info());
+  } else if (!has_all_owners(context.slots)) {
+    reply.error(no_owner());
+  } else if (name == "NODES") {
+    reply.verbatim("txt", report.nodes());
+  } else {
+    name == "SLOTS" ? report.reply_slots(reply) : report.reply_shards(reply);
+  }
+}
+
+}  // namespace kvorum::node

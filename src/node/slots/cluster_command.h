@@ -1,0 +1,21 @@
+// CLUSTER and its subcommands, in the formats of Redis 7.
+#pragma once
+
+#include "model/reply.h"
+#include "node/cluster/membership.h"
+#include "node/commands/arguments.h"
+#include "node/options.h"
+#include "node/slots/slot_map.h"
+
+namespace kvorum::node {
+
+struct ClusterCommandContext {
+  const Options& options;
+  const Membership& membership;
+  const SlotMap& slots;
+  ByteView local_address;  // this node's end of the client's connection
+};
+
+void reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter& reply);
+
+}  // namespace kvorum::node

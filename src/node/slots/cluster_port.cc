@@ -1,0 +1,124 @@
+#include "node/slots/cluster_port.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/mutant.h"
+#include "node/session/immediate.h"
+#include "node/slots/cluster_command.h"
+
+namespace kvorum::node {
+namespace {
+
+class ClusterReplies final : public PortFilter {
+ public:
+  explicit ClusterReplies(const SlotMap& slots) : slots_(slots) {}
+  bool is_replica() const override { return slots_.master() != NodeId(); }
+
+ private:
+  // Clients retry after CLUSTERDOWN, so it may replace only an error that says nothing was done.
+  void put_error(const Error& error) override {
+    const bool may_retry = error.code == ErrorCode::kNoLeader ||
+                           (error.code == ErrorCode::kUnknown && KVORUM_MUTANT(kUnknownRetryable));
+    may_retry ? client_->error({ErrorCode::kClusterDown, error.detail}) : client_->error(error);
+  }
+
+  const SlotMap& slots_;
+};
+
+bool waits_for_leader(const Session& session) {
+  using Kind = Request::Kind;
+  const auto kind = session.queue.empty() ? Kind::kOther : session.queue.front().request->kind;
+  return kind == Kind::kLane || kind == Kind::kOrderedRead || kind == Kind::kOrderedWrite ||
+         kind == Kind::kMetadataChange;
+}
+
+}  // namespace
+
+ClusterPort::ClusterPort(const Deps& deps)
+    : deps_(deps),
+      slots_(deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions),
+      is_enabled_(deps.runtime.options().redis_cluster_port != 0) {}
+
+void ClusterPort::on_connect(Session& session) {
+  session.port_filter = std::make_unique<ClusterReplies>(slots_);
+  session.has_filters = true;
+  session.charges.fixed.add(sizeof(ClusterReplies));
+  if (is_closed_ && slots_.lacks_leaders()) {
+    deps_.sessions.connections().cut(session.id);
+  }
+}
+
+Result<RequestPtr> ClusterPort::make_request(const Session& session, Args args) {
+  const bool is_asking = same_word(args[0], "ASKING");
+  if (!is_asking && !same_word(args[0], "CLUSTER")) {
+    return nullptr;
+  }
+  const auto name = lower(args[0]);
+  if (is_asking != (args.size() == 1)) {
+    return fail(ErrorCode::kGeneric, "wrong number of arguments for '{}' command", name);
+  }
+  if (session.login.user == nullptr) {
+    return fail(ErrorCode::kNoAuth);
+  }
+  if (session.transaction.is_open()) {
+    return fail(ErrorCode::kGeneric, "Command not allowed inside a transaction: '{}'", name);
+  }
+  if (session.protocol == 2 && session.pubsub.is_subscribed()) {
+    return fail(ErrorCode::kGeneric, "Can't execute '{}' while subscribed in RESP2", name);
+  }
+  return std::make_unique<LocalReply>(deps_.sessions, [this, is_asking, conn = session.id,
+                                                       packed = pack(args)](ReplyWriter& reply) {
+    if (is_asking) {  // slots never migrate
+      return reply.status("OK");
+    }
+    const auto socket = deps_.sessions.connections().socket(conn);
+    reply_cluster({deps_.runtime.options(), deps_.cluster.membership, slots_, socket.local_address},
+                  unpack(packed), reply);
+  });
+}
+
+// Without any owner, the request waits for the first election, as on the other ports.
+Result<void> ClusterPort::check_owner(const Session& session, Slot slot) const {
+  const auto owner = slots_.owner(slots_.keyspace()->partition_of(slot));
+  if (!owner || owner == deps_.runtime.self()) {
+    return {};
+  }
+  const auto socket = deps_.sessions.connections().socket(session.id);
+  const auto address = slots_.endpoint(owner, socket.local_address);
+  return fail(ErrorCode::kMoved, "{} {}:{}", slot.value(), address.host, address.port);
+}
+
+void ClusterPort::tick() {
+  if (!is_enabled_ || !slots_.lacks_leaders()) {
+    is_closed_ = false;
+    return no_leader_since_.reset();
+  }
+  const auto now = deps_.runtime.now().mono;
+  const auto since = no_leader_since_.value_or(now);
+  no_leader_since_ = since;
+  if (now - since < kNoLeaderTimeout) {
+    return;
+  }
+  const bool was_closed = std::exchange(is_closed_, true);
+  if (!was_closed) {
+    deps_.runtime.log(LogLevel::kWarn,
+                      "Cluster port: closing connections until this node knows a leader");
+  }
+  for (auto* session :
+       deps_.sessions.select([](const Session& one) { return one.door == Door::kCluster; })) {
+    was_closed ? deps_.sessions.connections().cut(session->id) : close(*session);
+  }
+}
+
+// Clients resend what a closed connection has not answered, so open writes get their -UNKNOWN.
+void ClusterPort::close(Session& session) {
+  while (waits_for_leader(session) && deps_.pipeline.cancel_first(session)) {
+  }
+  deps_.sessions.connections().close_after_replies(session.id);
+}
+
+}  // namespace kvorum::node

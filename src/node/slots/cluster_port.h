@@ -1,0 +1,50 @@
+// The connections of the Cluster port: its own commands, its errors, and closing it while this
+// node knows no leader.
+#pragma once
+
+#include <optional>
+
+#include "node/cluster/module.h"
+#include "node/session/pipeline.h"
+#include "node/session/sessions.h"
+#include "node/slots/slot_map.h"
+
+namespace kvorum::node {
+
+class ClusterPort {
+ public:
+  static constexpr Duration kNoLeaderTimeout = 2s;
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    const Partitions& partitions;
+    ClusterModule& cluster;
+  };
+
+  explicit ClusterPort(const Deps& deps);
+
+  const SlotMap& slots() const { return slots_; }
+  void observe(const Partition& partition) {
+    if (is_enabled_) {
+      slots_.observe(partition);
+    }
+  }
+  void on_connect(Session& session);
+  // For CLUSTER and ASKING, which every user may send. Null leaves it to the command table.
+  Result<RequestPtr> make_request(const Session& session, Args args);
+  // -MOVED, if another node owns the slot.
+  Result<void> check_owner(const Session& session, Slot slot) const;
+  void tick();
+
+ private:
+  void close(Session& session);
+
+  Deps deps_;
+  SlotMap slots_;
+  bool is_enabled_;
+  std::optional<Instant> no_leader_since_;
+  bool is_closed_ = false;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,148 @@
+#include "node/slots/slot_map.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "model/meta.h"
+#include "model/partitions.h"
+#include "node/cluster/client_host.h"
+#include "node/ordered/partition.h"
+
+namespace kvorum::node {
+
+Error no_owner() {
+  return {ErrorCode::kClusterDown, "a partition has no known leader yet; nothing was done"};
+}
+
+bool SlotMap::is_sharded() const {
+  const auto* main = keyspace();
+  return main != nullptr && !main->leaderless() && main->partitions > 1;
+}
+
+NodeId SlotMap::owner(PartitionId id) const {
+  const auto* partition = partitions_.find(id);
+  auto leader = partition == nullptr ? NodeId() : partition->raft().leader();
+  if (const auto history = leader ? histories_.end() : histories_.find(id);
+      history != histories_.end()) {
+    leader = history->second.leader;
+  }
+  if (!leader || port_of(leader) != 0) {
+    return leader;
+  }
+  // The leader has no Cluster port. Redirects to the lowest id cannot form a cycle.
+  const auto& nodes = membership_.nodes();
+  return *std::ranges::find_if(nodes, [this](NodeId node) { return is_listed(node); });
+}
+
+Result<std::vector<PartitionId>> SlotMap::owned() const {
+  std::vector<PartitionId> ids;
+  for (const auto id : partitions_of(*keyspace())) {
+    if (const auto node = owner(id); node == runtime_.self()) {
+      ids.push_back(id);
+    } else if (!node) {
+      return tl::unexpected(no_owner());
+    }
+  }
+  return ids;
+}
+
+bool SlotMap::owns_applied_entry(PartitionId id) const {
+  const auto history = histories_.find(id);
+  return history != histories_.end() &&
+         history->second.owned.contains(partitions_.at(id).machine().applied_term());
+}
+
+bool SlotMap::lacks_leaders() const {
+  const auto* main = keyspace();
+  return main == nullptr ||
+         (!main->leaderless() && !partitions_.any([main](const Partition& partition) {
+           return main->has(partition.id()) && partition.raft().leader() != NodeId();
+         }));
+}
+
+std::vector<Shard> SlotMap::shards() const {
+  std::vector<Shard> all;
+  const auto add = [&](NodeId node, PartitionId id, Shard::Range range) {
+    auto shard = std::ranges::find(all, node, &Shard::master);
+    shard = shard == all.end() ? all.insert(shard, Shard{node}) : shard;
+    shard->epoch = std::max(shard->epoch, partitions_.at(id).raft().term());
+    if (!shard->ranges.empty() && shard->ranges.back().last + 1 == range.first) {
+      shard->ranges.back().last = range.last;
+    } else {
+      shard->ranges.push_back(range);
+    }
+  };
+  const auto* main = keyspace();
+  if (main != nullptr && main->leaderless()) {  // it needs no leader, and nothing is redirected
+    const auto node = owner(kMetaPartition);
+    add(is_listed(node) ? node : runtime_.self(), kMetaPartition, {0, kSlotCount - 1});
+  } else if (main != nullptr) {
+    for (const auto id : partitions_of(*main)) {
+      if (const auto node = owner(id)) {
+        const auto end = first_slot(*main, id.next()) - (KVORUM_MUTANT(kSlotHole) ? 1 : 0);
+        add(node, id, {first_slot(*main, id), end - 1});
+      }
+    }
+  }
+  std::size_t replicas = 0;
+  for (const auto node : membership_.nodes()) {
+    const bool is_master = std::ranges::count(all, node, &Shard::master) > 0;
+    if (!all.empty() && is_listed(node) && (!is_master || KVORUM_MUTANT(kMixedRoles))) {
+      all[replicas++ % all.size()].replicas.push_back(node);
+    }
+  }
+  return all;
+}
+
+NodeId SlotMap::master() const {
+  for (const auto& shard : shards()) {
+    if (has_node(shard.replicas, runtime_.self())) {
+      return shard.master;
+    }
+  }
+  return {};
+}
+
+std::vector<NodeId> SlotMap::replicas() const {
+  const auto all = shards();
+  const auto own = std::ranges::find(all, runtime_.self(), &Shard::master);
+  return own == all.end() ? std::vector<NodeId>() : own->replicas;
+}
+
+SlotMap::Endpoint SlotMap::endpoint(NodeId node, ByteView local_address) const {
+  return {client_host(membership_, node, local_address), port_of(node)};
+}
+
+void SlotMap::observe(const Partition& partition) {
+  const auto id = partition.id();
+  const auto& group = partition.raft();
+  const auto* main = keyspace();
+  if (!group.leader() || (id != kMetaPartition && (main == nullptr || !main->has(id)))) {
+    return;
+  }
+  auto& [leader, terms] = histories_[id];
+  leader = group.leader();
+  terms.erase(terms.begin(), terms.lower_bound(partition.machine().applied_term()));
+  if (owns(id)) {
+    terms.insert(group.term());
+  } else {
+    terms.erase(group.term());
+  }
+}
+
+std::uint16_t SlotMap::port_of(NodeId node) const {
+  if (node == runtime_.self()) {
+    return runtime_.options().redis_cluster_port;
+  }
+  const auto peer = membership_.peers().find(node);
+  return peer == membership_.peers().end() ? std::uint16_t{0}
+                                           : peer->second.hello.redis_cluster_port;
+}
+
+bool SlotMap::is_listed(NodeId node) const {
+  const auto* member = membership_.list().find(node);
+  return node == runtime_.self() || (membership_.is_up(node) && port_of(node) != 0 &&
+                                     (member == nullptr || member->state == MemberState::kActive));
+}
+
+}  // namespace kvorum::node

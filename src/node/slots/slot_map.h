@@ -1,0 +1,86 @@
+// Which node owns each partition of `main` on the Cluster port (docs/internals/cluster-port.md).
+// Every node can serve every partition, so a stale owner costs time, but never correctness.
+#pragma once
+
+#include <boost/container/flat_set.hpp>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "model/keyspace.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+// A master with its slots, and the nodes without slots that are listed as its replicas.
+struct Shard {
+  struct Range {
+    std::uint32_t first = 0;
+    std::uint32_t last = 0;
+  };
+
+  NodeId master;
+  std::vector<Range> ranges = {};
+  std::vector<NodeId> replicas = {};
+  Term epoch = {};  // the highest term of its partitions
+};
+
+class SlotMap {
+ public:
+  struct Endpoint {
+    std::string host;
+    std::uint16_t port = 0;
+  };
+
+  SlotMap(const Runtime& runtime, const Membership& membership, const Metadata& metadata,
+          const Partitions& partitions)
+      : runtime_(runtime), membership_(membership), metadata_(metadata), partitions_(partitions) {}
+
+  // Null before the cluster is bootstrapped.
+  const Keyspace* keyspace() const { return metadata_.keyspaces().find(KeyspaceId()); }
+  // Whether `main` has several ordered partitions. If not, every node covers all of its keys.
+  bool is_sharded() const;
+  // 0 if no leader has been known since this node started.
+  NodeId owner(PartitionId id) const;
+  bool owns(PartitionId id) const { return owner(id) == runtime_.self(); }
+  // Ascending. Fails while a partition has no owner.
+  Result<std::vector<PartitionId>> owned() const;
+  // Whether this node was the owner in the term of the entry that it is applying.
+  bool owns_applied_entry(PartitionId id) const;
+  // Whether no partition of an ordered `main` has a leader, as far as this node knows.
+  bool lacks_leaders() const;
+
+  // Ordered by their first slots, and without the partitions that have no owner.
+  std::vector<Shard> shards() const;
+  // The node whose replica this one is; 0 if it is a master itself.
+  NodeId master() const;
+  std::vector<NodeId> replicas() const;
+  // `local_address` is this node's end of the client's connection.
+  Endpoint endpoint(NodeId node, ByteView local_address) const;
+
+  // Call it before the partition applies entries, and whenever its leader may have changed.
+  void observe(const Partition& partition);
+
+ private:
+  struct History {
+    NodeId leader;                           // the last known one
+    boost::container::flat_set<Term> owned;  // terms that may have unapplied entries
+  };
+
+  std::uint16_t port_of(NodeId node) const;
+  bool is_listed(NodeId node) const;
+
+  const Runtime& runtime_;
+  const Membership& membership_;
+  const Metadata& metadata_;
+  const Partitions& partitions_;
+  std::map<PartitionId, History> histories_;
+};
+
+Error no_owner();
+
+}  // namespace kvorum::node
