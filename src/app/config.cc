@@ -12,6 +12,7 @@
 
 #include "access/password.h"
 #include "app/config_section.h"
+#include "app/discovery_ports.h"
 #include "app/draw.h"
 #include "app/endpoint.h"
 #include "app/files.h"
@@ -36,7 +37,9 @@ bool is_plain_name(const std::string& text) {
 void read_other_ports(Section& section, NodeConfig& node) {
   section.number("peer_port", 1, 65535, node.peer_port);
   section.number("http_port", 0, 65535, node.http_port);
-  section.number("sentinel_port", 0, 65535, node.sentinel_port);
+  for (const auto& kind : kDiscoveryPorts) {
+    section.number(kind.setting, 0, 65535, node.*kind.field);
+  }
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     section.number(kProtocols[i].setting, 0, 65535, node.more_ports[i]);
   }
@@ -71,9 +74,7 @@ MaybeError check_clashes(const ClusterConfig& config, const std::string& file_na
     if (!ids.insert(node.id).second) {
       return fmt::format("{}: two nodes have the id {}", file_name, node.id.value());
     }
-    auto ports = node.ports();
-    ports.push_back(node.sentinel_port);
-    for (const auto port : ports) {
+    for (const auto port : node.all_ports()) {
       if (port != 0 && !addresses.emplace(node.host, port).second) {
         return fmt::format("{}: {} is used twice", file_name, join_host_port(node.host, port));
       }
@@ -464,12 +465,23 @@ std::string format_node(const NodeConfig& node) {
   auto out = fmt::format(
       "\n[[node]]\nid = {}\nhost = \"{}\"\nresp_port = {}\npeer_port = {}\nhttp_port = {}\n",
       node.id.value(), node.host, node.resp_port, node.peer_port, node.http_port);
-  out += node.sentinel_port == 0 ? "" : fmt::format("sentinel_port = {}\n", node.sentinel_port);
+  for (const auto& kind : kDiscoveryPorts) {
+    const auto port = node.*kind.field;
+    out += port == 0 ? "" : fmt::format("{} = {}\n", kind.setting, port);
+  }
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     const auto port = node.more_ports[i];
     out += port == 0 ? "" : fmt::format("{} = {}\n", kProtocols[i].setting, port);
   }
   return out;
+}
+
+std::vector<std::uint16_t> NodeConfig::all_ports() const {
+  auto all = ports();
+  for (const auto& kind : kDiscoveryPorts) {
+    all.push_back(this->*kind.field);
+  }
+  return all;
 }
 
 std::optional<NodeConfig> with_client_port(NodeConfig node, int resp_port) {
@@ -479,8 +491,11 @@ std::optional<NodeConfig> with_client_port(NodeConfig node, int resp_port) {
     fits = fits && (port == 0 || (port + distance > 0 && port + distance <= UINT16_MAX));
     port = static_cast<std::uint16_t>(port == 0 ? 0 : port + distance);
   };
-  for (auto* port : {&node.resp_port, &node.peer_port, &node.http_port, &node.sentinel_port}) {
+  for (auto* port : {&node.resp_port, &node.peer_port, &node.http_port}) {
     shift(*port);
+  }
+  for (const auto& kind : kDiscoveryPorts) {
+    shift(node.*kind.field);
   }
   std::ranges::for_each(node.more_ports, shift);
   return fits ? std::optional(node) : std::nullopt;

@@ -32,6 +32,7 @@ struct NodeConfig {
   std::uint16_t http_port = 0;
   PerProtocol<std::uint16_t> more_ports{};
   std::uint16_t sentinel_port = 0;
+  std::uint16_t redis_cluster_port = 0;
 
   // Those that it cannot start without, 0 included.
   std::vector<std::uint16_t> ports() const {
@@ -39,6 +40,8 @@ struct NodeConfig {
     ports.insert(ports.end(), more_ports.begin(), more_ports.end());
     return ports;
   }
+  // Those and the discovery ports.
+  std::vector<std::uint16_t> all_ports() const;
 };
 
 // The same node with all its ports shifted alike. Nothing: one would be out of range.

@@ -31,6 +31,17 @@ std::string with(const std::string& from, const std::string& to) {
   return text.replace(text.find(from), from.size(), to);
 }
 
+TEST(Config, TheClusterPortIsWrittenOnlyIfSetAndShiftsWithTheClientPort) {
+  const auto config =
+      parse_config(with("http_port = 9001", "redis_cluster_port = 12001"), "c.toml");
+  ASSERT_TRUE(config) << config.error().detail;
+  EXPECT_NE(format_node(config->nodes[0]).find("redis_cluster_port = 12001\n"), std::string::npos);
+  EXPECT_EQ(format_node(config->nodes[1]).find("redis_cluster_port"), std::string::npos);
+  EXPECT_EQ(with_client_port(config->nodes[0], 7005).value().redis_cluster_port, 12005);
+  EXPECT_EQ(error_of(with("http_port = 9001", "redis_cluster_port = 8001")),
+            "c.toml: localhost:8001 is used twice");
+}
+
 TEST(Config, TheDocumentedExampleIsReadAndHasEveryDefault) {
   const auto config = load_config("docs/cluster.example.toml");
   ASSERT_TRUE(config) << config.error().detail;

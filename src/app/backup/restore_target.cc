@@ -58,9 +58,12 @@ void add_target_flags(CLI::App* verb, TargetFlags& flags) {
   verb->add_option("--base-port", cluster.base_port, "As for `kvorum cluster start` (default 7001)")
       ->check(CLI::Range(1U, 65535U))
       ->excludes(config);
-  verb->add_option("--sentinel", cluster.sentinel_port, "As for `kvorum cluster start`")
-      ->check(CLI::Range(0U, 65535U))
-      ->excludes(config);
+  for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
+    verb->add_option(kDiscoveryPorts[i].flag, cluster.discovery_ports[i],
+                     "As for `kvorum cluster start`")
+        ->check(CLI::Range(0U, 65535U))
+        ->excludes(config);
+  }
   add_memory_budget(verb, cluster.memory_budget_bytes);
   verb->get_option("--memory-budget")->excludes(config);
 }

@@ -106,11 +106,15 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
         protocol.flag, options.speaks[i],
         fmt::format("Serve {}, too, {} above the base port", protocol.serves, protocol.offset));
   }
-  start
-      ->add_option("--sentinel", options.sentinel_port,
-                   "Serve the Sentinel protocol on the first free ports from this one (usually "
-                   "26379); 0: none")
-      ->check(CLI::Range(0u, 65535u));
+  for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
+    const auto& kind = kDiscoveryPorts[i];
+    start
+        ->add_option(
+            kind.flag, options.discovery_ports[i],
+            fmt::format("Serve {} on the first free ports from this one (usually {}); 0: none",
+                        kind.serves, kind.usual))
+        ->check(CLI::Range(0u, 65535u));
+  }
   add_main(start, options.main);
   add_links(start, options);
   start->callback([flags, &exit_code] {

@@ -84,8 +84,10 @@ Result<ClusterConfig> ClusterLinks::new_config(StartOptions options) const {
     } else {
       keep_free(node.resp_port);
     }
-    for (auto* port : {&node.peer_port, &node.http_port, &node.sentinel_port}) {
-      keep_free(*port);
+    keep_free(node.peer_port);
+    keep_free(node.http_port);
+    for (const auto& kind : kDiscoveryPorts) {
+      keep_free(node.*kind.field);
     }
     std::ranges::for_each(node.more_ports, keep_free);
   }

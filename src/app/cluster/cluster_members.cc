@@ -34,11 +34,17 @@ Result<NodeConfig> next_node(const ClusterConfig& config, NodeId id) {
   }
   node->id = id;
   const auto is_taken = [&](std::uint16_t port) {
-    return !port_is_free(node->host, port) ||
-           std::ranges::count(config.nodes, port, &NodeConfig::sentinel_port) > 0;
+    const auto has_it = [port](const NodeConfig& other) {
+      return std::ranges::count(other.all_ports(), port) > 0;
+    };
+    return !port_is_free(node->host, port) || std::ranges::any_of(config.nodes, has_it) ||
+           std::ranges::count(node->all_ports(), port) > 1;
   };
-  while (node->sentinel_port != 0 && is_taken(node->sentinel_port)) {
-    ++node->sentinel_port;
+  for (const auto& kind : kDiscoveryPorts) {
+    auto& port = (*node).*kind.field;
+    while (port != 0 && is_taken(port)) {
+      ++port;
+    }
   }
   const auto taken = taken_port(*node);
   return taken ? fail(ErrorCode::kGeneric, "{}", *taken) : Result<NodeConfig>(*node);

@@ -9,6 +9,7 @@
 
 #include "app/cluster/cluster_dir.h"
 #include "app/config.h"
+#include "app/discovery_ports.h"
 #include "base/ids.h"
 
 namespace kvorum::app {
@@ -27,8 +28,8 @@ struct StartOptions {
   std::string links;     // a topology file; empty: none
   std::string links_unit = "s";  // or ms
   bool requirepass = false;
-  PerProtocol<bool> speaks{};       // beside Redis' and HTTP
-  std::uint16_t sentinel_port = 0;  // the first one to try; 0: none
+  PerProtocol<bool> speaks{};                         // beside Redis' and HTTP
+  PerDiscoveryPort<std::uint16_t> discovery_ports{};  // the first one to try; 0: none
   bool detach = false;
 };
 

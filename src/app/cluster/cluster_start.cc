@@ -49,33 +49,36 @@ Result<std::string> wanted_password(const StartOptions& options) {
   return access::hash_password((*login)->password);
 }
 
-Result<void> assign_sentinel_ports(std::uint16_t first, std::vector<NodeConfig>& nodes) {
+Result<void> assign_discovery_ports(const DiscoveryPort& kind, std::uint16_t first,
+                                    std::vector<NodeConfig>& nodes) {
   std::set<std::uint16_t> assigned;
   for (const auto& node : nodes) {
-    const auto ports = node.ports();
+    const auto ports = node.all_ports();
     assigned.insert(ports.begin(), ports.end());
   }
   auto node = nodes.begin();
   for (auto port = first; port != 0 && node != nodes.end(); ++port) {
     if (!assigned.contains(port) && port_is_free(node->host, port)) {
-      (node++)->sentinel_port = port;
+      (*node++).*kind.field = port;
     }
   }
   if (first != 0 && node != nodes.end()) {
-    return fail(ErrorCode::kConfig, "--sentinel {}: too few free ports from that port upwards",
+    return fail(ErrorCode::kConfig, "{} {}: too few free ports from that port upwards", kind.flag,
                 first);
   }
   return {};
 }
 
-// Returns the configuration as the nodes will run it: they start without a Sentinel port that is
+// Returns the configuration as the nodes will run it: they start without a discovery port that is
 // in use.
-ClusterConfig without_taken_sentinel_ports(ClusterConfig config) {
+ClusterConfig without_taken_discovery_ports(ClusterConfig config) {
   for (auto& node : config.nodes) {
-    if (node.sentinel_port != 0 && !port_is_free(node.host, node.sentinel_port)) {
-      complain(kOk, fmt::format("warning: port {} is in use, so node {} has no Sentinel port",
-                                node.sentinel_port, node.id.value()));
-      node.sentinel_port = 0;
+    for (const auto& kind : kDiscoveryPorts) {
+      if (auto& port = node.*kind.field; port != 0 && !port_is_free(node.host, port)) {
+        complain(kOk, fmt::format("warning: port {} is in use, so node {} has no {} port", port,
+                                  node.id.value(), kind.title));
+        port = 0;
+      }
     }
   }
   return config;
@@ -159,6 +162,9 @@ void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool deta
     }
     if (node.sentinel_port != 0) {
       fmt::print("   Sentinel for '{}' on port {}", config.sentinel_name, node.sentinel_port);
+    }
+    if (node.redis_cluster_port != 0) {
+      fmt::print("   Cluster on port {}", node.redis_cluster_port);
     }
     fmt::print("\n");
   }
@@ -287,7 +293,11 @@ Result<ClusterConfig> new_config(const StartOptions& options) {
       node.more_ports[j] = options.speaks[j] ? port(kProtocols[j].offset) : std::uint16_t{0};
     }
   }
-  return assign_sentinel_ports(options.sentinel_port, config.nodes).map([&] { return config; });
+  Result<void> assigned;
+  for (std::size_t i = 0; assigned && i < kDiscoveryPorts.size(); ++i) {
+    assigned = assign_discovery_ports(kDiscoveryPorts[i], options.discovery_ports[i], config.nodes);
+  }
+  return assigned.map([&] { return config; });
 }
 
 template <class Wanted, class Actual>
@@ -338,9 +348,12 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
           kProtocols[i].flag, path);
     }
   }
-  if (options.sentinel_port != 0 && config.nodes[0].sentinel_port == 0) {
-    return fail(ErrorCode::kConfig,
-                "--sentinel: the cluster exists; add sentinel_port to each node in {}", path);
+  for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
+    const auto& kind = kDiscoveryPorts[i];
+    if (options.discovery_ports[i] != 0 && config.nodes[0].*kind.field == 0) {
+      return fail(ErrorCode::kConfig, "{}: the cluster exists; add {} to each node in {}",
+                  kind.flag, kind.setting, path);
+    }
   }
   auto wanted = without_implied_quorums(options.main, config.nodes.size());
   wanted.level = config.level;
@@ -404,7 +417,7 @@ int cluster_start(const StartOptions& options) {
       return complain(kFailed, written.error().detail);
     }
   }
-  const auto served = without_taken_sentinel_ports(*config);
+  const auto served = without_taken_discovery_ports(*config);
   hold_signals();
   auto members = start_all(dir, *config, options.detach ? Orphan::kLives : Orphan::kStops);
   if (!members) {

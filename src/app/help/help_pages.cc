@@ -100,10 +100,10 @@ constexpr FlagLabel kHelpSections[] = {
     {"kvorum server", "Membership", "--init --without --join --host --port --peers --no-bootstrap"},
     {"kvorum server", "Resources", "--store --memory-budget --io-threads"},
     {"kvorum server", "Listeners",
-     "--memcached --three-byte --sentinel --probe-port --bind --bind-peers --bind-http --announce "
-     "--unix-socket --http-origin"},
+     "--memcached --three-byte --sentinel --redis-cluster --probe-port --bind --bind-peers "
+     "--bind-http --announce --unix-socket --http-origin"},
     {"kvorum cluster start", "Clients",
-     "--http-origin --requirepass --memcached --three-byte --sentinel"},
+     "--http-origin --requirepass --memcached --three-byte --sentinel --redis-cluster"},
     {"kvorum cluster start", "The keyspace main",
      "--partitions --level -N -W -R --conflict --conditions --durability"},
     {"kvorum cluster start", "Link delays", "--links --unit"},
@@ -131,7 +131,8 @@ constexpr FlagLabel kValueNames[] = {
      "--config --file --record --verify --links --html --json --scenario --unix-socket "
      "--source-cacert --source-cert"},
     {"", "HOST", "--host --bind --bind-peers --bind-http"},
-    {"", "PORT", "--port --base-port --probe-port --sentinel --memcached --three-byte"},
+    {"", "PORT",
+     "--port --base-port --probe-port --sentinel --redis-cluster --memcached --three-byte"},
     {"", "HOST:PORT", "--join --feed"},
     {"", "ADDRESS", "--announce"},
     {"", "LIST", "--peers"},

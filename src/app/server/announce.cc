@@ -22,9 +22,9 @@ struct PublishedPort {
 
 }  // namespace
 
-Result<AnnouncedAddress> parse_announcement(std::string_view text, const NodeConfig& self) {
+Result<Announcement> parse_announcement(std::string_view text, const NodeConfig& self) {
   if (text.empty()) {
-    return AnnouncedAddress();
+    return Announcement{AnnouncedAddress(), self.redis_cluster_port};
   }
   const auto endpoint = parse_endpoint(take_until(text, ','), self.resp_port, "--announce");
   if (!endpoint) {
@@ -34,7 +34,9 @@ Result<AnnouncedAddress> parse_announcement(std::string_view text, const NodeCon
     return fail(ErrorCode::kConfig, "--announce: clients cannot connect to {}", endpoint->host);
   }
   AnnouncedAddress address{endpoint->host, endpoint->port};
+  std::uint16_t redis_cluster_port = 0;
   std::array ports{PublishedPort{"sentinel", self.sentinel_port, &address.sentinel_port},
+                   PublishedPort{"redis-cluster", self.redis_cluster_port, &redis_cluster_port},
                    PublishedPort{"http", self.http_port, &address.http_port}};
   while (!text.empty()) {
     const auto option = take_until(text, ',');
@@ -42,7 +44,8 @@ Result<AnnouncedAddress> parse_announcement(std::string_view text, const NodeCon
     const auto port = std::ranges::find(ports, take_until(value, '='), &PublishedPort::name);
     const auto number = parse_number<std::uint16_t>(value);
     if (port == ports.end() || !number) {
-      return fail(ErrorCode::kConfig, "--announce: '{}' is not sentinel=PORT or http=PORT", option);
+      return fail(ErrorCode::kConfig,
+                  "--announce: '{}' is not sentinel=PORT, redis-cluster=PORT or http=PORT", option);
     }
     port->given = number;
   }
@@ -59,7 +62,7 @@ Result<AnnouncedAddress> parse_announcement(std::string_view text, const NodeCon
     }
     *port.announced = port.given.value_or(static_cast<std::uint16_t>(shifted));
   }
-  return address;
+  return Announcement{address, redis_cluster_port};
 }
 
 std::string check_announcement(const std::string& text) {

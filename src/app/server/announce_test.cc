@@ -13,7 +13,8 @@ std::string announced(std::string_view text, std::uint16_t sentinel_port = 26379
   self.resp_port = 7001;
   self.http_port = 9001;
   self.sentinel_port = sentinel_port;
-  const auto address = parse_announcement(text, self);
+  const auto address =
+      parse_announcement(text, self).map([](const Announcement& all) { return all.address; });
   return address ? fmt::format("{} {} {}", address->client_text(), address->sentinel_port,
                                address->http_port)
                  : address.error().detail;
@@ -25,6 +26,21 @@ TEST(Announce, OtherPortsShiftWithTheClientPortUnlessGiven) {
   EXPECT_EQ(announced("[fd00::2]:7003"), "[fd00::2]:7003 26381 9003");
   EXPECT_EQ(announced("h:50000,http=0,sentinel=30001"), "h:50000 30001 0");
   EXPECT_EQ(announced("h:7002,sentinel=5", 0), "h:7002 0 9002");
+}
+
+TEST(Announce, TheClusterPortIsTheOneThatClientsReach) {
+  NodeConfig self;
+  self.resp_port = 7001;
+  const auto port = [&self](std::string_view text) {
+    return parse_announcement(text, self).value().redis_cluster_port;
+  };
+  EXPECT_EQ(port("h:65000,redis-cluster=5"), 0);
+  self.redis_cluster_port = 12001;
+  EXPECT_EQ(port(""), 12001);
+  EXPECT_EQ(port("h:7003"), 12003);
+  EXPECT_EQ(port("h:7003,redis-cluster=30001"), 30001);
+  EXPECT_EQ(port("h,redis-cluster=0"), 0);
+  EXPECT_FALSE(parse_announcement("h:65000", self));
 }
 
 TEST(Announce, RefusesWhatClientsCannotUse) {

@@ -5,9 +5,12 @@
 
 #include <algorithm>
 #include <boost/asio/ip/address.hpp>
+#include <cerrno>
 #include <chrono>
 #include <memory>
 
+#include "app/cluster/process.h"
+#include "app/discovery_ports.h"
 #include "app/version.h"
 #include "base/address.h"
 #include "front/http_front.h"
@@ -110,6 +113,11 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
         {bind.clients, node.sentinel_port}, requests, node::Door::kSentinel,
         "-ERR the Sentinel port requires TLS; most clients have a separate setting for it\r\n"));
   }
+  if (node.redis_cluster_port != 0) {
+    fronts.push_back(net::resp_port({bind.clients, node.redis_cluster_port}, requests,
+                                    node::Door::kCluster,
+                                    "-ERR the Cluster port requires TLS\r\n"));
+  }
   return fronts;
 }
 
@@ -135,11 +143,28 @@ net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLim
   return front;
 }
 
+void drop_taken_discovery_ports(NodeConfig& self, const std::string& bind,
+                                const std::string& config_path) {
+  for (const auto& kind : kDiscoveryPorts) {
+    auto& port = self.*kind.field;
+    if (port != 0 && !port_is_free(bind, port) && errno == EADDRINUSE) {
+      spdlog::warn("port {} is in use, so this node starts without a {} port; change {}", port,
+                   kind.title,
+                   config_path.empty() ? variable_name(kind.setting)
+                                       : fmt::format("{} in {}", kind.setting, config_path));
+      port = 0;
+    }
+  }
+}
+
 void log_reachability(const NodeConfig& node, const std::string& bind,
-                      const std::string& bind_peers, const AnnouncedAddress& announced) {
+                      const std::string& bind_peers, const Announcement& announcement) {
+  const auto& announced = announcement.address;
   if (!announced.host.empty()) {
-    spdlog::info("announcing {} to clients, with Sentinel port {} and HTTP port {}",
-                 announced.client_text(), announced.sentinel_port, announced.http_port);
+    spdlog::info(
+        "announcing {} to clients, with Sentinel port {}, Cluster port {} and HTTP port {}",
+        announced.client_text(), announced.sentinel_port, announcement.redis_cluster_port,
+        announced.http_port);
   }
   if (is_loopback(bind)) {
     const auto& host = announced.host.empty() ? node.host : announced.host;
@@ -159,8 +184,10 @@ void log_fronts(const NodeConfig& node) {
   if (node.http_port != 0) {
     spdlog::info("HTTP on port {}", node.http_port);
   }
-  if (node.sentinel_port != 0) {
-    spdlog::info("Sentinel on port {}", node.sentinel_port);
+  for (const auto& kind : kDiscoveryPorts) {
+    if (const auto port = node.*kind.field; port != 0) {
+      spdlog::info("{} on port {}", kind.title, port);
+    }
   }
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     if (const auto port = node.more_ports[i]; port != 0) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "app/config.h"
+#include "app/server/announce.h"
 #include "model/members.h"
 #include "net/server.h"
 
@@ -34,9 +35,14 @@ bool is_loopback(const std::string& bind);
 net::FrontPort probe_front(NodeId self, const net::Address& address);
 net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLimits& requests);
 
+// Warns of each discovery port that is in use, and sets it to 0. New installations get such ports
+// by default, perhaps beside another program that has them.
+void drop_taken_discovery_ports(NodeConfig& self, const std::string& bind,
+                                const std::string& config_path);
+
 // Logs the announced address, and whether only this machine can connect.
 void log_reachability(const NodeConfig& node, const std::string& bind,
-                      const std::string& bind_peers, const AnnouncedAddress& announced);
+                      const std::string& bind_peers, const Announcement& announcement);
 
 // Names the ports in the log.
 void log_fronts(const NodeConfig& node);

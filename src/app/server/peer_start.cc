@@ -11,6 +11,7 @@
 #include <thread>
 #include <utility>
 
+#include "app/discovery_ports.h"
 #include "app/draw.h"
 #include "app/files.h"
 #include "app/server/data_directory.h"
@@ -61,7 +62,9 @@ std::string lasting_settings(const ClusterConfig& cluster, std::vector<NodeConfi
       "cluster = \"{:016x}\"\ndatabases = {}\nmax_value_bytes = {}\nsentinel_name = \"{}\"\n",
       cluster.cluster.value(), cluster.databases, cluster.max_value_bytes, cluster.sentinel_name);
   for (auto& node : nodes) {
-    node.sentinel_port = 0;
+    for (const auto& kind : kDiscoveryPorts) {
+      node.*kind.field = 0;
+    }
     text += format_node(node);
   }
   return text;

@@ -21,6 +21,7 @@
 #include "app/address_flags.h"
 #include "app/cluster/process.h"
 #include "app/config.h"
+#include "app/discovery_ports.h"
 #include "app/draw.h"
 #include "app/endpoint.h"
 #include "app/server/announce.h"
@@ -59,7 +60,7 @@ struct ServerFlags {
   std::string bind_peers;  // empty: as `bind`; so is the next one
   std::string bind_http;
   std::string announce;
-  AnnouncedAddress announced;  // parsed from `announce`
+  Announcement announced;  // parsed from `announce`
   std::string unix_socket;
   std::vector<std::string> http_origins;
   std::string store;      // empty: as the configuration says
@@ -68,7 +69,7 @@ struct ServerFlags {
   std::optional<std::uint64_t> memory_budget_bytes;
   std::optional<std::uint32_t> io_threads;
   PerProtocol<std::optional<std::uint16_t>> more_ports;
-  std::optional<std::uint16_t> sentinel_port;
+  PerDiscoveryPort<std::optional<std::uint16_t>> discovery_ports;
   std::uint16_t probe_port = 0;  // 0: none
   bool init = false;
   std::vector<std::uint32_t> without;
@@ -259,7 +260,8 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   options.on_command_memory = [raised](std::size_t bytes) {
     raised->payload_bytes = kv::max_payload_bytes(bytes);
   };
-  options.announced = flags.announced;
+  options.announced = flags.announced.address;
+  options.redis_cluster_port = flags.announced.redis_cluster_port;
   options.on_announced = [announced](const AnnouncedAddresses& all) { *announced = all; };
   options.faults = flags.faults;
   options.init = flags.init && joiner == nullptr;
@@ -359,7 +361,10 @@ void choose_ports(ServerFlags& flags, NodeConfig& self) {
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     self.more_ports[i] = flags.more_ports[i].value_or(self.more_ports[i]);
   }
-  self.sentinel_port = flags.sentinel_port.value_or(self.sentinel_port);
+  for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
+    auto& port = self.*kDiscoveryPorts[i].field;
+    port = flags.discovery_ports[i].value_or(port);
+  }
   if (flags.bind.empty()) {
     flags.bind = self.host == "::1" || !flags.join.target.empty() ? self.host : "127.0.0.1";
   }
@@ -400,15 +405,7 @@ int run_server(ServerFlags flags, Joiner* joiner) {
     return complain(kFailed, free.error().detail);
   }
   set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level);
-  // New installations get this port by default, perhaps beside a Redis Sentinel that has it.
-  if (self.sentinel_port != 0 && !port_is_free(flags.bind, self.sentinel_port) &&
-      errno == EADDRINUSE) {
-    spdlog::warn(
-        "port {} is in use, so this node starts without a Sentinel port; change {}",
-        self.sentinel_port,
-        flags.config.empty() ? variable_name("sentinel_port") : "sentinel_port in " + flags.config);
-    self.sentinel_port = 0;
-  }
+  drop_taken_discovery_ports(self, flags.bind, flags.config);
   const auto announced = parse_announcement(flags.announce, self);
   if (!announced) {
     return complain(kBadInput, announced.error().detail);
@@ -484,6 +481,15 @@ void add_io_threads_flag(CLI::App* server, std::optional<std::uint32_t>& threads
       ->check(CLI::Range(0U, kMaxIoThreads));
 }
 
+void add_port_flag(CLI::App* server, const char* flag, const char* serves,
+                   std::optional<std::uint16_t>& port) {
+  server
+      ->add_option(
+          flag, port,
+          fmt::format("Serve {} on this port; 0: none. Overrides the configuration", serves))
+      ->check(CLI::Range(0U, 65535U));
+}
+
 void add_listener_flags(CLI::App* server, ServerFlags& flags) {
   server
       ->add_option("--probe-port", flags.probe_port,
@@ -498,8 +504,9 @@ void add_listener_flags(CLI::App* server, ServerFlags& flags) {
                      "Address to listen on for HTTP (default: that of --bind)");
   server
       ->add_option("--announce", flags.announce,
-                   "HOST[:PORT][,sentinel=PORT][,http=PORT]: where clients reach this node, behind "
-                   "NAT or published ports. The other ports shift with PORT unless they are given")
+                   "HOST[:PORT][,sentinel=PORT][,redis-cluster=PORT][,http=PORT]: where clients "
+                   "reach this node, behind NAT or published ports. The other ports shift with "
+                   "PORT unless they are given")
       ->check(check_announcement);
   accept_bracketed_hosts(server, {"--host", "--bind", "--bind-peers", "--bind-http"});
   server->add_option("--unix-socket", flags.unix_socket,
@@ -565,16 +572,12 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   server->add_flag("--faults", flags->faults, "Allow KV.FAULT");
   server->add_option("--trace", flags->trace)->group("");  // for `kvorum run` alone
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
-    server
-        ->add_option(kProtocols[i].flag, flags->more_ports[i],
-                     fmt::format("Serve {} on this port; 0: none. Overrides the configuration",
-                                 kProtocols[i].serves))
-        ->check(CLI::Range(0u, 65535u));
+    add_port_flag(server, kProtocols[i].flag, kProtocols[i].serves, flags->more_ports[i]);
   }
-  server
-      ->add_option("--sentinel", flags->sentinel_port,
-                   "Serve the Sentinel protocol on this port; 0: none. Overrides the configuration")
-      ->check(CLI::Range(0u, 65535u));
+  for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
+    add_port_flag(server, kDiscoveryPorts[i].flag, kDiscoveryPorts[i].serves,
+                  flags->discovery_ports[i]);
+  }
   add_listener_flags(server, *flags);
   server->add_option("--http-origin", flags->http_origins,
                      "Allow web pages of this origin, such as http://localhost:8080, to use the "
