@@ -411,6 +411,9 @@ int run_server(ServerFlags flags, Joiner* joiner) {
     return complain(kBadInput, announced.error().detail);
   }
   flags.announced = *announced;
+  if (flags.announced.redis_cluster_port == 0) {
+    self.redis_cluster_port = 0;  // its slot map could not name this node
+  }
   const MemoryTrimmer trimmer(config->memory_share);
   const auto ended = serve(flags, *config, self, shared, joiner);
   if (!ended) {

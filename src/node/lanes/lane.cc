@@ -27,9 +27,16 @@ void Lane::submit(LaneRequest& outer, Pending&& inner, const Command& command) {
   if (unreturned_++ == 0) {  // otherwise the lane knows more of its partition than the connection
     session_.seen_partition = connection().seen_partition;
     session_.seen_index = connection().seen_index;
+    set_.on_busy();
   }
   open_.push_back(&outer);
   set_.deps().pipeline.enqueue(session_, std::move(inner), command);
+}
+
+void Lane::on_returned() {
+  if (--unreturned_ == 0) {
+    set_.on_idle();
+  }
 }
 
 const Session& Lane::connection() const { return set_.connection(); }
@@ -41,7 +48,10 @@ bool Lane::has_room() {
     return note_denial(set_.deps().sessions.has_room(set_.connection()));
   }
   first().charge_recording();
-  return note_denial(!set_.is_full());
+  // A long reply that exists already is not copied into a recording.
+  const bool is_long =
+      !first().is_direct() && session_.queue.front().request->held_bytes() > LaneSet::kFullBytes;
+  return note_denial(!set_.is_full() && !is_long);
 }
 
 bool Lane::has_memory(std::size_t reply_bytes) {

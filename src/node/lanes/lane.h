@@ -24,7 +24,7 @@ class Lane final : public LaneOutlet {
   bool is_idle() const { return unreturned_ == 0; }
   // `inner` is the request that `outer` stands for.
   void submit(LaneRequest& outer, Pending&& inner, const Command& command);
-  void on_returned() { --unreturned_; }
+  void on_returned();
   // Whether it has been denied room or memory since the last call.
   bool take_denial() { return std::exchange(is_denied_, false); }
 
@@ -62,6 +62,12 @@ class LaneSet {
   Lane& lane_of(PartitionId partition);
   void close_idle();
 
+  // A lane has got its only open request, or has returned it.
+  void on_busy() { has_overlap_ = busy_lanes_++ > 0; }
+  void on_idle() { --busy_lanes_; }
+  // Whether several lanes have been busy together since all were idle.
+  bool has_overlap() const { return has_overlap_; }
+
   bool is_full() const;
   // A request's recorded reply has changed its size.
   void on_recorded(std::size_t old_bytes, std::size_t new_bytes);
@@ -77,6 +83,8 @@ class LaneSet {
   Charge fixed_;
   Charge recorded_;
   boost::container::flat_map<PartitionId, std::unique_ptr<Lane>> lanes_;
+  std::size_t busy_lanes_ = 0;
+  bool has_overlap_ = false;
   bool has_denials_ = false;
   bool is_cut_ = false;
   NoReply no_reply_;

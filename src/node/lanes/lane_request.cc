@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "model/meta.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
@@ -95,7 +96,11 @@ void LaneRequest::reply(Session& connection) {
   connection.receipt = receipt_;
   const bool takes_position = receipt_.path != Path::kNone &&
                               (access == Access::kWrite || receipt_.met.kind != LevelKind::kPrefix);
-  if (connection.seen_partition == target_) {
+  if (set_.has_overlap()) {
+    // Any of the lanes may have run last, so the next sequential read needs a ReadIndex round.
+    connection.seen_partition = kMetaPartition;
+    connection.seen_index = Index(1);
+  } else if (connection.seen_partition == target_) {
     connection.seen_index = std::max(connection.seen_index, seen_index_);
   } else if (takes_position) {
     connection.seen_partition = target_;
@@ -119,7 +124,8 @@ std::optional<Error> LaneRequest::cancel(Session& connection) {
 }
 
 bool LaneRequest::is_streaming() const {
-  return has_replayed_ || (is_direct_ && !is_finished_ && Pipeline::is_streaming(lane_->session()));
+  return has_replayed_ ||
+         (is_direct_ && (is_finished_ || Pipeline::is_streaming(lane_->session())));
 }
 
 ReplyWriter& LaneRequest::client() const {
@@ -130,7 +136,9 @@ ReplyWriter& LaneRequest::writer() {
   if (is_direct_ || KVORUM_MUTANT(kSwappedReplies)) {
     return client();
   }
-  set_.enforce_limit();
+  if (access == Access::kWrite) {
+    set_.enforce_limit();
+  }
   return set_.unless_cut(recorder_);
 }
 

@@ -19,6 +19,11 @@ void Lanes::divert(Session& connection, Pending& pending) {
       needs_connection) {
     return;
   }
+  // That level promises the connection's order across partitions.
+  if (const auto& terms = static_cast<const DataRequest&>(*pending.request).terms();
+      kind == Request::Kind::kOrderedRead && terms.met.kind == LevelKind::kSequential) {
+    return;
+  }
   auto& set = sets_[connection.id];
   if (set == nullptr) {
     set = std::make_unique<LaneSet>(deps_, connection);

@@ -84,9 +84,9 @@ void Pipeline::pop(Session& session) {
   session.started -= first.started ? 1 : 0;
   session.up_to_write -= session.up_to_write > 0 ? 1 : 0;
   session.owed -= first.owed;
-  if (session.stalled != runtime_.now().mono &&
-      (first.request->timeout ||
-       (first.request->access != Request::Access::kNone && !is_late(session)))) {
+  // A request that has waited through a timeout is no sign of progress.
+  if (first.request->timeout ||
+      (first.request->access != Request::Access::kNone && first.arrived > session.timed_out_at)) {
     session.stalled = runtime_.now().mono;
   }
   session.queue.pop_front();
@@ -109,6 +109,7 @@ bool Pipeline::cancel_first(Session& session) {
   auto& first = session.queue.front();
   const bool setting = first.setting;
   const auto stalled = session.stalled;
+  const auto timed_out_at = std::exchange(session.timed_out_at, runtime_.now().mono);
   const auto error =
       first.started
           ? first.request->cancel(session)
@@ -123,6 +124,7 @@ bool Pipeline::cancel_first(Session& session) {
   } else if (is_first_ready(session)) {
     reply_first(session);
   } else {
+    session.timed_out_at = timed_out_at;
     if (session.stalled > stalled && !first.request->timeout) {
       // Its timeout was extended, so those of the later requests count from its end.
       first.request->timeout = runtime_.options().request_timeout;
@@ -249,6 +251,9 @@ void Pipeline::start(Session& session, Pending& pending, const Command& command)
 
 void Pipeline::start_next(Session& session) {
   auto& next = session.queue[session.started];
+  if (session.lane != nullptr && session.lane->connection().ends) {  // as in close_with()
+    next.request = std::make_unique<Refusal>(sessions_, next.failure({ErrorCode::kNoAuth, {}}));
+  }
   const auto& saved = next.request->saved_command;
   start(session, next, saved.empty() ? Command() : decoded(saved));
 }
@@ -274,15 +279,14 @@ bool Pipeline::is_streaming(const Session& session) {
   return !session.queue.empty() && session.queue.front().request->is_streaming();
 }
 
-bool Pipeline::is_late(const Session& session) const {
+bool Pipeline::is_overdue(const Session& session) const {
+  if (session.queue.empty() || session.queue.front().request->is_immediate()) {
+    return false;
+  }
   const auto& first = session.queue.front();
   const auto waited = runtime_.now().mono - std::max(first.arrived, session.stalled);
-  return waited >= first.request->timeout.value_or(runtime_.options().request_timeout);
-}
-
-bool Pipeline::is_overdue(const Session& session) const {
-  return !session.queue.empty() && !session.queue.front().request->is_immediate() &&
-         is_late(session) && sessions_.connections().has_room(session.id);
+  return waited >= first.request->timeout.value_or(runtime_.options().request_timeout) &&
+         sessions_.connections().has_room(session.id);
 }
 
 void Pipeline::readmit_deferred(Session& session) {

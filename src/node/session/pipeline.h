@@ -71,8 +71,7 @@ class Pipeline {
   void start_next(Session& session);
   void redirect_first(Session& session);
   bool is_first_ready(Session& session);
-  // Whether the first request's deadline has passed.
-  bool is_late(const Session& session) const;
+
   bool is_overdue(const Session& session) const;
   void readmit_deferred(Session& session);
   void write_push(const Session& session, const PushMessage& message);

@@ -117,7 +117,8 @@ struct Session {
   // Timeouts count from here at the earliest: waiting for the client to read, behind a request
   // with its own timeout, or behind one that finished in time is not held against a request.
   Instant stalled = Instant::min();
-  bool ends = false;         // the connection closes once the queue is empty
+  Instant timed_out_at = Instant::min();  // its last request that did
+  bool ends = false;                      // the connection closes once the queue is empty
   bool has_filters = false;  // it has one of the next two, or a request has had a Pending::filter
   std::unique_ptr<PortFilter> port_filter;
   LaneOutlet* lane = nullptr;  // set if the session is a lane

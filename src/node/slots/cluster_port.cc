@@ -103,14 +103,14 @@ void ClusterPort::tick() {
   if (now - since < kNoLeaderTimeout) {
     return;
   }
-  const bool was_closed = std::exchange(is_closed_, true);
-  if (!was_closed) {
+  const bool is_overdue = now - since >= kNoLeaderTimeout + deps_.runtime.options().request_timeout;
+  if (!std::exchange(is_closed_, true)) {
     deps_.runtime.log(LogLevel::kWarn,
                       "Cluster port: closing connections until this node knows a leader");
   }
   for (auto* session :
        deps_.sessions.select([](const Session& one) { return one.door == Door::kCluster; })) {
-    was_closed ? deps_.sessions.connections().cut(session->id) : close(*session);
+    is_overdue ? deps_.sessions.connections().cut(session->id) : close(*session);
   }
 }
 
@@ -118,7 +118,9 @@ void ClusterPort::tick() {
 void ClusterPort::close(Session& session) {
   while (waits_for_leader(session) && deps_.pipeline.cancel_first(session)) {
   }
-  deps_.sessions.connections().close_after_replies(session.id);
+  if (session.queue.empty() || is_blocked(session)) {
+    deps_.sessions.connections().close_after_replies(session.id);
+  }
 }
 
 }  // namespace kvorum::node

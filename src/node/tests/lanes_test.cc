@@ -102,6 +102,21 @@ TEST_F(LanesTest, SequentialReadsFollowTheConnectionsPosition) {
   EXPECT_THAT(user.ask(read), testing::Not(HasSubstr("\"local\"")));
 }
 
+TEST_F(LanesTest, ASequentialReadAfterOverlappingLanesIsConfirmed) {
+  EXPECT_THAT(client(1).packet({"INCR a", "INCR b", "KV.RECEIPT KV.AT sequential GET b"}),
+              ElementsAre("1", "1", testing::Not(HasSubstr("\"local\""))));
+}
+
+TEST_F(LanesTest, AReplyBehindATimeoutDoesNotExtendTheNextOne) {
+  auto user = client(1);
+  stall(4);
+  user.send("INCR a");
+  cluster->run_for(200ms);
+  user.send("INCR b");
+  user.send("INCR a");
+  EXPECT_TRUE(cluster->run_until([&] { return user.count() == 4; }, 6s));
+}
+
 TEST_F(LanesTest, RecordedRepliesAreLimited) {
   const std::string value(300'000, 'v');
   auto user = client(1);
