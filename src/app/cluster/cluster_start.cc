@@ -106,6 +106,29 @@ Result<void> check_password(const StartOptions& options, const ClusterConfig& co
                     path);
 }
 
+Result<void> check_has_ports(const StartOptions& options, const ClusterConfig& config,
+                             const std::string& path) {
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    const auto& nodes = config.nodes;
+    if (options.speaks[i] && std::any_of(nodes.begin(), nodes.end(), [i](const NodeConfig& node) {
+          return node.more_ports[i] == 0;
+        })) {
+      return fail(
+          ErrorCode::kConfig,
+          "{} needs a port for each node: set them in {}, as docs/cluster.example.toml shows",
+          kProtocols[i].flag, path);
+    }
+  }
+  for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
+    const auto& kind = kDiscoveryPorts[i];
+    if (options.discovery_ports[i] != 0 && config.nodes[0].*kind.field == 0) {
+      return fail(ErrorCode::kConfig, "{}: the cluster exists; add {} to each node in {}",
+                  kind.flag, kind.setting, path);
+    }
+  }
+  return {};
+}
+
 // Drops the -W and -R that an ordered level meets anyway: it writes to a majority, and a
 // linearizable read consults one. Without --level they are still an error, since a leaderless
 // keyspace was probably meant.
@@ -337,23 +360,8 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
       return check;
     }
   }
-  for (std::size_t i = 0; i < kProtocolCount; ++i) {
-    const auto& nodes = config.nodes;
-    if (options.speaks[i] && std::any_of(nodes.begin(), nodes.end(), [i](const NodeConfig& node) {
-          return node.more_ports[i] == 0;
-        })) {
-      return fail(
-          ErrorCode::kConfig,
-          "{} needs a port for each node: set them in {}, as docs/cluster.example.toml shows",
-          kProtocols[i].flag, path);
-    }
-  }
-  for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
-    const auto& kind = kDiscoveryPorts[i];
-    if (options.discovery_ports[i] != 0 && config.nodes[0].*kind.field == 0) {
-      return fail(ErrorCode::kConfig, "{}: the cluster exists; add {} to each node in {}",
-                  kind.flag, kind.setting, path);
-    }
+  if (auto ports = check_has_ports(options, config, path); !ports) {
+    return ports;
   }
   auto wanted = without_implied_quorums(options.main, config.nodes.size());
   wanted.level = config.level;

@@ -114,7 +114,7 @@ std::size_t command_memory_bytes(const ClusterConfig& config) {
 }
 
 node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
-                           const node::Identity& identity) {
+                           const node::Identity& identity, const Announcement& announced) {
   using std::chrono::milliseconds;
   node::Options options;
   options.cluster = config.cluster;
@@ -152,6 +152,8 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.address_limits = config.address_limits;
   options.version = kVersion;
   options.resp_port = self.resp_port;
+  options.announced = announced.address;
+  options.redis_cluster_port = announced.redis_cluster_port;
   options.sentinel_port = self.sentinel_port;
   options.sentinel_name = config.sentinel_name;
   return options;
@@ -255,13 +257,11 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   if (!server) {
     return tl::unexpected(std::move(server.error()));
   }
-  auto options = node_options(config, self, *identity);
+  auto options = node_options(config, self, *identity, flags.announced);
   options.on_value_limit = [raised](std::size_t bytes) { raised->value_bytes = bytes; };
   options.on_command_memory = [raised](std::size_t bytes) {
     raised->payload_bytes = kv::max_payload_bytes(bytes);
   };
-  options.announced = flags.announced.address;
-  options.redis_cluster_port = flags.announced.redis_cluster_port;
   options.on_announced = [announced](const AnnouncedAddresses& all) { *announced = all; };
   options.faults = flags.faults;
   options.init = flags.init && joiner == nullptr;
