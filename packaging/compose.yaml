@@ -20,11 +20,12 @@ x-node: &node
 
 x-environment: &environment
   KVORUM_PEERS: node1,node2,node3
+  KVORUM_REDIS_CLUSTER_PORT: "12001"
   # Optional: KVORUM_PASSWORD=... docker compose up
   KVORUM_REQUIREPASS: ${KVORUM_PASSWORD:-}
   KVORUM_PASSWORD: ${KVORUM_PASSWORD:-}
 
-# Each node announces its published ports, so that Sentinel clients on the host can reach it.
+# Each node announces its published ports, for Sentinel and Redis Cluster clients on the host.
 services:
   node1:
     <<: *node
@@ -32,7 +33,8 @@ services:
       <<: *environment
       KVORUM_HOST: node1
       KVORUM_ANNOUNCE: 127.0.0.1:7001
-    ports: ["127.0.0.1:7001:7001", "127.0.0.1:9001:9001", "127.0.0.1:26379:26379"]
+    ports: ["127.0.0.1:7001:7001", "127.0.0.1:9001:9001", "127.0.0.1:26379:26379",
+            "127.0.0.1:12001:12001"]
     volumes: ["node1:/var/lib/kvorum"]
   node2:
     <<: *node
@@ -40,7 +42,8 @@ services:
       <<: *environment
       KVORUM_HOST: node2
       KVORUM_ANNOUNCE: 127.0.0.1:7002
-    ports: ["127.0.0.1:7002:7001", "127.0.0.1:9002:9001", "127.0.0.1:26380:26379"]
+    ports: ["127.0.0.1:7002:7001", "127.0.0.1:9002:9001", "127.0.0.1:26380:26379",
+            "127.0.0.1:12002:12001"]
     volumes: ["node2:/var/lib/kvorum"]
   node3:
     <<: *node
@@ -48,7 +51,8 @@ services:
       <<: *environment
       KVORUM_HOST: node3
       KVORUM_ANNOUNCE: 127.0.0.1:7003
-    ports: ["127.0.0.1:7003:7001", "127.0.0.1:9003:9001", "127.0.0.1:26381:26379"]
+    ports: ["127.0.0.1:7003:7001", "127.0.0.1:9003:9001", "127.0.0.1:26381:26379",
+            "127.0.0.1:12003:12001"]
     volumes: ["node3:/var/lib/kvorum"]
 
 volumes:

@@ -168,6 +168,8 @@ class Compose(unittest.TestCase):
             return sorted((row["ip"], row["port"])
                           for row in map(fields, login(26379, "SENTINEL", "SENTINELS", "mymaster")))
         wait_for(lambda: others() == [("127.0.0.1", "26380"), ("127.0.0.1", "26381")], "sentinels")
+        wait_for(lambda: sorted(node[:2] for node in login(12001, "CLUSTER", "SLOTS")[0][2:])
+                 == [["127.0.0.1", port] for port in (12001, 12002, 12003)], "the Cluster ports")
         host, port = wait_for(lambda: primary(26379), "a primary")
         self.assertEqual(host, "127.0.0.1")
         self.assertEqual(login(port, "SET", "k", "v"), "OK")

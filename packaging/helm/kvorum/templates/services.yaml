@@ -14,6 +14,7 @@ spec:
     - {name: peer, port: 8001, targetPort: peer}
     - {name: http, port: 9001, targetPort: http}
     - {name: sentinel, port: 26379, targetPort: sentinel}
+    - {name: cluster, port: 12001, targetPort: cluster}
 ---
 # For clients. Every ready node accepts every command.
 apiVersion: v1
@@ -31,3 +32,4 @@ spec:
     - {name: redis, port: 7001, targetPort: redis}
     - {name: http, port: 9001, targetPort: http}
     - {name: sentinel, port: 26379, targetPort: sentinel}
+    - {name: cluster, port: 12001, targetPort: cluster}

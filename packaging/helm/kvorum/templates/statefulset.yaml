@@ -47,6 +47,7 @@ spec:
             {{- include "kvorum.podEnv" . | nindent 12 }}
             - {name: KVORUM_DATA, value: /var/lib/kvorum/data}
             - {name: KVORUM_PROBE_PORT, value: "9101"}
+            - {name: KVORUM_REDIS_CLUSTER_PORT, value: "12001"}
             - name: KVORUM_PEERS
               valueFrom: {configMapKeyRef: {name: {{ $name }}-peers, key: peers}}
             - name: KVORUM_NO_BOOTSTRAP
@@ -73,6 +74,7 @@ spec:
             - {name: http, containerPort: 9001}
             - {name: probe, containerPort: 9101}
             - {name: sentinel, containerPort: 26379}
+            - {name: cluster, containerPort: 12001}
           # Loading much data takes long, and a restart would not shorten it.
           startupProbe:
             httpGet: {path: /healthz, port: probe}
