@@ -22,6 +22,8 @@ list(APPEND more large_writes memory_share)
 list(APPEND everyday command_line help_examples)
 list(APPEND everyday merge_clients merge_data local_conditions)
 list(APPEND more backup merge merge_expiry merge_faults)
+list(APPEND everyday redis_cluster)
+list(APPEND more redis_cluster_clients)
 
 foreach(name build passed)
   add_test(NAME tools/${name}

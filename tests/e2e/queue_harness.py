@@ -33,6 +33,9 @@ def command_for(file):
 class ApplicationTest(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.start_servers()
+
+    def start_servers(self):
         if os.environ.get("KVORUM_APPS_ON_REDIS"):
             self.ports = [free_base_port()] * 3
             self.spawn(["redis-server", "--bind", "127.0.0.1", "--port", str(self.ports[0])])

@@ -37,27 +37,7 @@ CLIENTS = {
 }
 
 
-class SentinelCluster(Cluster):
-    def __init__(self) -> None:
-        super().__init__(len(NODES))
-
-    def start(self, *extra: str) -> None:
-        super().start("--sentinel", self.sentinel_port(1), *extra)
-
-    def sentinel_port(self, node: int) -> int:
-        return self.port(node) + 3000
-
-    def named_by(self, node: int) -> int | None:
-        with Connection(self.sentinel_port(node)) as connection:
-            address = connection.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
-        return int(address[1]) - self.base + 1 if address else None
-
-    def primary(self, among: tuple[int, ...] = NODES) -> int:
-        def agreed():
-            named = {self.named_by(node) for node in among}
-            return len(named) == 1 and named.pop()
-        return wait_for(agreed, "agreement on the primary")
-
+class FailoverCluster(Cluster):
     def lead(self, node: int) -> None:
         wait_for(lambda: self.ask(node, "KV.LEAD") and self.leader() == node, "its leadership")
 
@@ -84,28 +64,41 @@ class SentinelCluster(Cluster):
         self.destroy()
 
 
+class SentinelCluster(FailoverCluster):
+    def __init__(self) -> None:
+        super().__init__(len(NODES))
+
+    def start(self, *extra: str) -> None:
+        super().start("--sentinel", self.sentinel_port(1), *extra)
+
+    def sentinel_port(self, node: int) -> int:
+        return self.port(node) + 3000
+
+    def named_by(self, node: int) -> int | None:
+        with Connection(self.sentinel_port(node)) as connection:
+            address = connection.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        return int(address[1]) - self.base + 1 if address else None
+
+    def primary(self, among: tuple[int, ...] = NODES) -> int:
+        def agreed():
+            named = {self.named_by(node) for node in among}
+            return len(named) == 1 and named.pop()
+        return wait_for(agreed, "agreement on the primary")
+
+
 def others(node: int) -> tuple[int, ...]:
     return tuple(other for other in NODES if other != node)
 
 
-class Writer:
-    """A client process that increments the key `name` until it is closed."""
+class ClientProcess:
+    """A program that prints "count N" for each acknowledged write."""
 
-    def __init__(self, cluster: SentinelCluster, name: str, setup: str = "") -> None:
-        interpreter, file, loop = CLIENTS[name]
-        if not setup:
-            setup = re.search(rf"### Sentinel: {name}\n\n```\w+\n(.*?)```", PAGE.read_text(),
-                              re.S)[1]
-            setup = re.sub(r"\b263(79|80|81)\b",
-                           lambda port: str(cluster.sentinel_port(int(port[0]) - 26378)), setup)
-        folder = pathlib.Path(tempfile.mkdtemp(dir=cluster.dir))
-        (folder / file).write_text(setup + loop)
-        (folder / "node_modules").symlink_to(os.path.join(node_clients(), "node_modules"))
+    def __init__(self, name: str, command: list[str], folder: pathlib.Path) -> None:
         self.name = name
         self.counts: list[int] = []
         self.times: list[float] = []
         self.messages = ""
-        self.process = subprocess.Popen([interpreter, file, name], cwd=folder, text=True,
+        self.process = subprocess.Popen(command, cwd=folder, text=True,
                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         threading.Thread(target=self.collect, daemon=True).start()
 
@@ -120,10 +113,30 @@ class Writer:
 
     def await_progress(self) -> None:
         goal = len(self.counts) + 20
-        wait_for(lambda: len(self.counts) >= goal or self.process.poll() is not None,
-                 f"writes by {self.name}")
+        try:
+            wait_for(lambda: len(self.counts) >= goal or self.process.poll() is not None,
+                     f"writes by {self.name}")
+        except AssertionError as error:
+            error.add_note(self.messages[-2000:])
+            raise
         assert self.process.poll() is None, f"{self.name} exited:\n{self.messages}"
 
     def close(self) -> None:
         self.process.kill()
         self.process.wait()
+
+
+class Writer(ClientProcess):
+    """A client process that increments the key `name` until it is closed."""
+
+    def __init__(self, cluster: SentinelCluster, name: str, setup: str = "") -> None:
+        interpreter, file, loop = CLIENTS[name]
+        if not setup:
+            setup = re.search(rf"### Sentinel: {name}\n\n```\w+\n(.*?)```", PAGE.read_text(),
+                              re.S)[1]
+            setup = re.sub(r"\b263(79|80|81)\b",
+                           lambda port: str(cluster.sentinel_port(int(port[0]) - 26378)), setup)
+        folder = pathlib.Path(tempfile.mkdtemp(dir=cluster.dir))
+        (folder / file).write_text(setup + loop)
+        (folder / "node_modules").symlink_to(os.path.join(node_clients(), "node_modules"))
+        super().__init__(name, [interpreter, file, name], folder)

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { FlowProducer, Queue, QueueEvents, Worker } from "bullmq";
-import { address as connection, fail, forEachJob, jobs, payloadOf, perform } from "./jobs.js";
+import { Cluster } from "ioredis";
+import { address, fail, forEachJob, jobs, payloadOf, perform } from "./jobs.js";
 
-const queue = new Queue("jobs", { connection }).on("error", fail);
+const options = process.env.CLUSTER_MODE
+  ? { connection: new Cluster([address]), prefix: "{bull}" }
+  : { connection: address };
+const queue = new Queue("jobs", options).on("error", fail);
 
 async function produce() {
   // In BullMQ, jobs without a priority run first.
@@ -22,19 +26,19 @@ async function work() {
     return Object.values(await job.getChildrenValues()).reduce((a, b) => a + b, job.data.value);
   };
   const process = (job) => (job.name === "sum" ? sum(job) : perform(job));
-  await new Worker("jobs", process, { connection, concurrency: 8, autorun: false })
+  await new Worker("jobs", process, { ...options, concurrency: 8, autorun: false })
     .on("error", fail)
     .run();
 }
 
 async function verify() {
-  const events = new QueueEvents("jobs", { connection, lastEventId: "0" }).on("error", fail);
+  const events = new QueueEvents("jobs", { ...options, lastEventId: "0" }).on("error", fail);
   const step = (data, rest) => ({ name: "sum", queueName: "jobs", data, ...rest });
   const children = [
     step({ value: 2 }),
     step({ value: 4, flaky: true }, { opts: { attempts: 2, backoff: 100 } }),
   ];
-  const flow = await new FlowProducer({ connection }).add(step({ value: 1 }, { children }));
+  const flow = await new FlowProducer(options).add(step({ value: 1 }, { children }));
   assert.equal(await flow.job.waitUntilFinished(events), 7);
   while (await queue.getActiveCount());
   await forEachJob(async ({ number }) =>
