@@ -61,7 +61,7 @@ class Ours:
         self.port = self.cluster.port
 
     @staticmethod
-    def version():
+    def version() -> str:
         words = subprocess.run([BINARY, "--version"], capture_output=True, text=True, check=True)
         folders = pathlib.Path(BINARY).resolve().parents
         build = next((one.name for one in folders if (one / "CMakeCache.txt").exists()), "unknown")
