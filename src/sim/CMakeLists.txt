@@ -6,13 +6,14 @@ kvorum_library(sim
           merge_check.cc merge_commands.cc merge_expiry.cc
           merge_extremes.cc merge_history.cc merge_load.cc
           merge_replicas.cc
-          leases.cc pubsub_load.cc queue_commands.cc queue_load.cc
+          cluster_check.cc cluster_load.cc cluster_request.cc list_history.cc slot_map.cc
+          leases.cc pubsub_load.cc queue_commands.cc queue_load.cc server_clients.cc
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc
           operator.cc versions_move.cc versions_read.cc refusals.cc watch.cc workload.cc
   DEPS base model wire dynamo node store
   LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*
              Sim.TakingOneKind*
-  TESTS features_test.cc merge_test.cc policy_test.cc sim_test.cc
+  TESTS cluster_load_test.cc features_test.cc merge_test.cc policy_test.cc sim_test.cc
   TEST_DEPS check kv raft)
 
 # For ./dev test, which compares what two builds print.

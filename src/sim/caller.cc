@@ -67,7 +67,8 @@ std::uint64_t Caller::open(NodeId node, Done on_push) {
   const auto conn = next_conn_;
   if (!cluster_.connect(node, conn,
                         {[this, conn](ByteView bytes) { on_received(conn, bytes); },
-                         [this, conn] { on_closed(conn); }})) {
+                         [this, conn] { on_closed(conn); }},
+                        door_)) {
     return 0;
   }
   connections_[conn].on_push = std::move(on_push);

@@ -39,8 +39,9 @@ class Caller {
   // Waits for as long as the connection lasts, and probes it like TCP keepalive.
   static constexpr Duration kNoTimeout = Duration::max();
 
-  explicit Caller(Cluster& cluster, std::uint64_t first_conn = kFirstFeatureConn)
-      : cluster_(cluster), next_conn_(first_conn) {}
+  explicit Caller(Cluster& cluster, std::uint64_t first_conn = kFirstFeatureConn,
+                  node::Door door = node::Door::kLogin)
+      : cluster_(cluster), next_conn_(first_conn), door_(door) {}
 
   Cluster& cluster() { return cluster_; }
   NodeId any_node(Prng& random);  // that is in service
@@ -83,6 +84,7 @@ class Caller {
   Cluster& cluster_;
   std::map<std::uint64_t, Connection> connections_;
   std::uint64_t next_conn_;
+  node::Door door_;
 };
 
 }  // namespace kvorum::sim

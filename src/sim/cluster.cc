@@ -180,14 +180,14 @@ void Cluster::fail_like(const Cluster& other, const std::string& prefix) {
   }
 }
 
-bool Cluster::connect(NodeId node, std::uint64_t conn, ConnHandler handler) {
+bool Cluster::connect(NodeId node, std::uint64_t conn, ConnHandler handler, node::Door door) {
   auto& server = *servers_.at(node);
   if (!server.running()) {
     return false;
   }
   routes_.try_emplace(
       conn, Route{node, std::move(handler), chance_of(options_.seed, "client delay", conn)});
-  server.connect(ConnId(conn));
+  server.connect(ConnId(conn), door);
   return true;
 }
 

@@ -31,6 +31,7 @@ inline constexpr Duration kBackOff = 50ms;  // after an error
 inline constexpr std::uint64_t kFirstFeatureConn = std::uint64_t{1} << 28;
 inline constexpr std::uint64_t kFirstPubSubConn = std::uint64_t{1} << 29;
 inline constexpr std::uint64_t kFirstQueueConn = std::uint64_t{1} << 30;
+inline constexpr std::uint64_t kFirstClusterConn = std::uint64_t{1} << 31;
 inline constexpr std::uint64_t kFirstLeaderlessConn = std::uint64_t{1} << 32;
 inline constexpr std::uint64_t kFirstOperatorConn = std::uint64_t{1} << 60;
 
@@ -58,7 +59,8 @@ class Cluster final : private Hosts, private ServerHost {
   Cluster(const Options& options, const Trace::Sink& sink, Audience& audience);
 
   // Of clients. Connections are numbered by them, each number once.
-  bool connect(NodeId node, std::uint64_t conn, ConnHandler handler);  // false: refused
+  bool connect(NodeId node, std::uint64_t conn, ConnHandler handler,
+               node::Door door = node::Door::kLogin);  // false: refused
   void request(std::uint64_t conn, Bytes bytes);
   void disconnect(std::uint64_t conn);
 

@@ -145,6 +145,11 @@ constexpr Corner kCommonCorners[] = {
     {"queues",
      "clients=1 operations=60 think_us=100000 consumers=6 subscribers=3 duplicate_ppm=50000 "
      "loss_ppm=10000 crash_ms=1000 cut_ms=500 fault_for_ms=500 faults_end_ms=6000"},
+    // Owners change, and writes time out, under the pipelines of cluster clients.
+    {"cluster-clients",
+     "partitions=6 clients=1 operations=50 think_us=50000 cluster_clients=3 request_timeout_ms=300 "
+     "delay_mean_us=1000 disk_mean_us=1000 disk_slow_ms=500 pause_ms=1500 crash_ms=2000 "
+     "cut_ms=700 fault_for_ms=500 faults_end_ms=5000"},
     // A volatile policy has to make room.
     {"eviction", "clients=2 operations=300 think_us=30000 eviction=2 faults_end_ms=5000"},
     // All disks are replaced, one after another.

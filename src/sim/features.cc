@@ -25,6 +25,9 @@ Options without_conflicts(Options options) {
   if (options.lose_majority_ms > 0 || options.replace_ms > 0 || options.merge_clients > 0) {
     options.unmount_ms = 0;
   }
+  if (evicts_any_key(options)) {
+    options.cluster_clients = 0;
+  }
   // A disk that returns can be older than a policy that its empty stand-in has confirmed.
   if (options.unmount_ms > 0 || evicts_any_key(options)) {
     options.policy_ms = 0;

@@ -36,6 +36,7 @@ class Features {
   // When the cluster is at rest.
   void check(const OnRestored& on_restored);
 
+  const Loss& loss() const { return disaster_.loss(); }
   bool lost_table() const { return disaster_.lost_table(); }
   // What the checker can require of the clients' history in `main`. A restored backup adds a read
   // of each key.

@@ -77,6 +77,7 @@ constexpr OptionInfo kTable[] = {
     {"consumers", &Options::consumers, 0, 4096, "Blocking consumers of job queues"},
     {"subscribers", &Options::subscribers, 0, 4096,
      "Pub/sub clients, which also use client-side caching"},
+    {"cluster_clients", &Options::cluster_clients, 0, 4096, "Clients of the Cluster port"},
     {"free_clients", &Options::free_clients, 0, 4096, "Clients of leaderless keyspaces"},
     {"free_operations", &Options::free_operations, 0, 100 * kMillion,
      "Requests of the leaderless clients"},
@@ -417,6 +418,15 @@ void draw_merges(Draw& draw, Options& options) {
   options.large_record_bytes = draw.of({0, 0, 60, 150, 512});
 }
 
+// Lanes need a node that owns several partitions.
+void draw_cluster_clients(Options& options) {
+  Draw draw(chance_of(options.seed, "cluster clients"));
+  options.cluster_clients = draw.maybe(20, {2, 3});
+  if (options.cluster_clients > 0) {
+    options.partitions = draw.of({options.partitions, 4, 8});
+  }
+}
+
 // A short run of the merge load alone, with membership changes.
 Options draw_merge_run(std::uint64_t seed) {
   Options options;
@@ -535,6 +545,7 @@ Options draw(std::uint64_t seed) {
   if (options.unmount_ms == 0 && merges.maybe(15, {1}) != 0) {
     draw_merges(merges, options);
   }
+  draw_cluster_clients(options);
   return options;
 }
 

@@ -65,6 +65,9 @@ struct Options {
   std::int64_t consumers = 0;
   std::int64_t subscribers = 0;
 
+  // Clients of the Cluster port (sim/cluster_load.h).
+  std::int64_t cluster_clients = 0;
+
   // The load on leaderless keyspaces, by clients of their own.
   std::int64_t free_clients = 0;
   std::int64_t free_operations = 1000;
@@ -140,6 +143,9 @@ std::span<const OptionInfo> option_table();
 // The nodes that the cluster begins with are the first so many.
 std::uint32_t founders_of(const Options& options);
 NodeAddress address_of(NodeId node);
+inline std::uint16_t cluster_port_of(NodeId node) {
+  return static_cast<std::uint16_t>(6000 + node.value());
+}
 
 // Of `main`; 0 if it is leaderless.
 std::uint32_t ordered_partitions(const Options& options);

@@ -26,6 +26,12 @@ std::string pair_key(std::size_t number, char which) {
   return fmt::format("{{pair{}}}{}", number, which);
 }
 
+// Other loads need their keys.
+bool may_flush(const Options& options) {
+  return !copies_data(options) &&
+         options.consumers + options.subscribers + options.cluster_clients == 0;
+}
+
 std::optional<std::string> text_of(const wire::Reply& reply) {
   return reply.is_nil() ? std::nullopt : std::optional(reply.text);
 }
@@ -241,8 +247,7 @@ Request RequestMaker::other(Prng& prng) {
   Request request;
   request.answer = Answer::kNotRecorded;
   request.args = choices[prng.below(std::size(choices))];
-  if (prng.chance(1, 200) && !copies_data(options_) &&
-      options_.consumers + options_.subscribers == 0) {  // they need their keys
+  if (prng.chance(1, 200) && may_flush(options_)) {
     request.args = {"FLUSHDB"};
     request.flushes = true;
   }

@@ -32,6 +32,7 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
     options.members.emplace_back(id);
   }
   options.addresses[self] = address_of(self);
+  options.redis_cluster_port = from.cluster_clients > 0 ? cluster_port_of(self) : std::uint16_t{0};
   options.main.partitions = static_cast<std::uint32_t>(from.partitions);
   options.main = from.main.value_or(options.main);
   options.read_level = from.read_level;
@@ -262,38 +263,6 @@ bool Server::meet(const Server& peer) {
 void Server::connected(NodeId peer, Bytes hello) { take(PeerUp{peer, std::move(hello)}); }
 void Server::disconnected(NodeId peer) { take(PeerDown{peer}); }
 void Server::packet(NodeId from, Bytes frames) { take(Packet{from, std::move(frames)}); }
-void Server::connect(ConnId conn) { take(Connect{conn}); }
-void Server::disconnect(ConnId conn) { take(Disconnect{conn}); }
-
-void Server::request(ConnId conn, Bytes bytes) {
-  if (bytes.empty() && !running() && !in_service()) {
-    return host_.hang_up(conn);  // keepalive probes time out, since this machine never returns
-  }
-  take(Request{conn, std::move(bytes)});
-}
-
-ReplyWriter& Server::reply(ConnId conn) {
-  auto& found = *conns_.at(conn);
-  if (found.out.empty()) {
-    touched_.push_back(conn);
-  }
-  return found.writer;
-}
-
-ReplyWriter* Server::push(ConnId conn, std::size_t elements) {
-  auto& writer = reply(conn);
-  conns_.at(conn)->writer.push(elements);
-  return &writer;
-}
-
-void Server::set_protocol(ConnId conn, int version) {
-  conns_.at(conn)->writer.set_protocol(version);
-}
-
-void Server::close_after_replies(ConnId conn) {
-  conns_.at(conn)->closing = true;
-  touched_.push_back(conn);
-}
 
 void Server::take(Input input) {
   if (!running()) {
@@ -427,7 +396,15 @@ void Server::feed(Input& input, Now now) {
     feed_packet(packet->from, packet->frames, now);
   } else if (const auto* opened = std::get_if<Connect>(&input)) {
     conns_.emplace(opened->conn, std::make_unique<Conn>());
-    node_->connect(opened->conn, "client", node::Door::kLogin, now);
+    if (opened->door == node::Door::kCluster) {
+      conns_.at(opened->conn)->account = memory().open_account();
+    }
+    node_->connect(opened->conn, "client", opened->door, now);
+  } else if (const auto* room = std::get_if<Room>(&input)) {
+    if (conns_.contains(room->conn)) {
+      conns_.at(room->conn)->awaits_room = false;
+      node_->room(room->conn, now);
+    }
   } else if (auto* request = std::get_if<Request>(&input)) {
     if (hold_clients_) {
       held_.push_back(std::move(*request));
@@ -436,9 +413,7 @@ void Server::feed(Input& input, Now now) {
     }
   } else if (const auto* closed = std::get_if<Disconnect>(&input)) {
     if (conns_.contains(closed->conn)) {
-      node_->disconnect(closed->conn);  // may still reply
-      conns_.erase(closed->conn);
-      check_client_memory();
+      close(closed->conn);
     }
   } else {
     node_->step(std::move(std::get<node::DiskDone>(input)), now);
@@ -480,21 +455,6 @@ void Server::feed_packet(NodeId from, ByteView frames, Now now) {
   if (parser.buffered() > 0) {  // a length that was damaged: the rest of the frame never comes
     host_.reset(from, id_);
   }
-}
-
-void Server::feed_request(ConnId conn, ByteView bytes, Now now) {
-  const auto found = conns_.find(conn);
-  if (found == conns_.end()) {  // closed, or of the time before the machine lost power
-    return host_.hang_up(conn);
-  }
-  auto& parser = found->second->parser;
-  parser.feed(bytes);
-  for (auto status = parser.next(); status != wire::RequestParser::Status::kNeedMore;
-       status = parser.next()) {
-    CHECK(status == wire::RequestParser::Status::kRequest, "{}", to_string(parser.error()));
-    node_->request(conn, parser.args(), now);
-  }
-  parser.keep();
 }
 
 void Server::count_output() {
@@ -551,31 +511,6 @@ void Server::send_messages() {
       host_.send(id_, to, std::exchange(frames, {}));
     }
   }
-}
-
-void Server::flush() {
-  for (const auto id : std::exchange(touched_, {})) {
-    const auto found = conns_.find(id);
-    if (found == conns_.end()) {
-      continue;
-    }
-    auto& conn = *found->second;
-    if (!conn.out.empty()) {
-      host_.reply(id, std::exchange(conn.out, {}));
-    }
-    if (conn.closing) {
-      conns_.erase(found);
-      node_->disconnect(id);
-      check_client_memory();
-      host_.hang_up(id);
-    }
-  }
-}
-
-void Server::check_client_memory() {
-  const auto held = memory().used() - memory().used(node::MemoryKind::kPeerSubscriptions);
-  CHECK(!conns_.empty() || held == 0, "node {} has no clients, and holds {} bytes for them",
-        id_.value(), held);
 }
 
 }  // namespace kvorum::sim

@@ -99,9 +99,11 @@ class Server final : private node::Connections {
   void connected(NodeId peer, Bytes hello);
   void disconnected(NodeId peer);
   void packet(NodeId from, Bytes frames);
-  void connect(ConnId conn);
+  void connect(ConnId conn, node::Door door = node::Door::kLogin);
   void request(ConnId conn, Bytes bytes);
   void disconnect(ConnId conn);
+  // What the requests and replies of a connection to the Cluster port occupy.
+  std::size_t transient_bytes(ConnId conn) const;
 
  private:
   struct PeerUp {
@@ -117,6 +119,10 @@ class Server final : private node::Connections {
   };
   struct Connect {
     ConnId conn;
+    node::Door door;
+  };
+  struct Room {
+    ConnId conn;
   };
   struct Request {
     ConnId conn;
@@ -126,7 +132,7 @@ class Server final : private node::Connections {
     ConnId conn;
   };
   using Input =
-      std::variant<PeerUp, PeerDown, Packet, Connect, Request, Disconnect, node::DiskDone>;
+      std::variant<PeerUp, PeerDown, Packet, Connect, Room, Request, Disconnect, node::DiskDone>;
 
   // One for each purpose, so that more draws for one leave the others alone.
   struct Chances {
@@ -139,6 +145,8 @@ class Server final : private node::Connections {
     wire::RespWriter writer{out};
     wire::RequestParser parser;
     bool closing = false;
+    bool awaits_room = false;
+    node::AccountPtr account;  // only on the Cluster port
   };
 
   // node::Connections
@@ -147,7 +155,8 @@ class Server final : private node::Connections {
   void set_protocol(ConnId conn, int version) override;
   void close_after_replies(ConnId conn) override;
   void pause(bool on) override { hold_clients_ = on; }
-  bool has_room(ConnId) override { return true; }  // all clients read what they are sent
+  bool has_room(ConnId conn) override;
+  node::AccountPtr open_account(ConnId conn) override;
 
   void take(Input input);
   void schedule(Instant when);
@@ -161,7 +170,7 @@ class Server final : private node::Connections {
   void send_messages();
   void reset_links();
   void flush();
-  void check_client_memory();
+  void close(ConnId conn);
   void exit(bool disk_damaged);
 
   NodeId id_;

@@ -11,6 +11,7 @@
 #include "raft/raft.h"
 #include "sim/chance.h"
 #include "sim/cluster.h"
+#include "sim/cluster_load.h"
 #include "sim/features.h"
 #include "sim/free_load.h"
 #include "sim/leases.h"
@@ -46,6 +47,7 @@ class World final : private Audience {
         workload_(cluster_),
         queues_(cluster_),
         pubsub_(cluster_),
+        cluster_load_(features_.caller(), features_.loss()),
         free_load_(
             cluster_,
             [this](const FreeWrite& write, const FreeAck& ack) {
@@ -98,10 +100,11 @@ class World final : private Audience {
   Workload workload_;
   QueueLoad queues_;
   PubSubLoad pubsub_;
+  ClusterLoad cluster_load_;
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{&workload_, &queues_, &pubsub_,  &free_load_,
-                                  &merges_,   &leases_, &operator_};
+  const std::vector<Load*> loads_{&workload_, &queues_, &pubsub_,   &free_load_,
+                                  &merges_,   &leases_, &operator_, &cluster_load_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -176,7 +179,8 @@ Outcome World::run() {
   const auto rests = [this] { return idle() && unrest().empty(); };
   merges_.await_collection();
   if (!run_until(cluster_.now() + kPatience, rests)) {
-    cluster_.fail(Failure::kLiveness, "not converged", idle() ? unrest() : "a client still waits");
+    const auto why = unrest();
+    cluster_.fail(Failure::kLiveness, "not converged", why.empty() ? "a client still waits" : why);
   }
   if (cluster_.failure() == Failure::kNone && tracks_versions()) {
     versions_.judge();

@@ -1,0 +1,159 @@
+// What ClusterLoad checks when the cluster is at rest.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "sim/cluster_load.h"
+#include "sim/list_history.h"
+#include "sim/slot_map.h"
+
+namespace kvorum::sim {
+namespace {
+
+// Even at rest, keys expire and leaders are rebalanced. So a check may be repeated.
+constexpr int kAttemptsAtRest = 10;
+constexpr Duration kPauseAtRest = 1s;
+constexpr Duration kLastPipelineTimeout = 60s;
+constexpr std::uint64_t kLastPipelineDepth = 200;
+constexpr int kMaxScanCalls = 10'000;
+
+struct KeyCensus {
+  void add(Caller& caller, NodeId node) {
+    size += caller.await({node}, {"DBSIZE"}).integer;
+    for (const auto& key : caller.await({node}, {"KEYS", "*"}).elements) {
+      listed.insert(key.text);
+    }
+    std::set<std::string> own;  // one scan may repeat a key
+    std::string cursor = "0";
+    for (int calls = 0; calls == 0 || (cursor != "0" && calls < kMaxScanCalls); ++calls) {
+      const auto page = caller.await({node}, {"SCAN", cursor, "COUNT", "20"});
+      if (page.elements.size() != 2) {
+        return;
+      }
+      cursor = page.elements[0].text;
+      for (const auto& key : page.elements[1].elements) {
+        own.insert(key.text);
+      }
+    }
+    if (cursor == "0") {
+      scanned.insert(own.begin(), own.end());
+    }
+  }
+  std::string text() const {
+    return fmt::format("DBSIZE {}, KEYS {} and SCAN {}", size, listed.size(), scanned.size());
+  }
+  bool operator==(const KeyCensus&) const = default;
+
+  std::int64_t size = 0;
+  std::multiset<std::string> listed;
+  std::multiset<std::string> scanned;
+};
+
+// Returns the last complaint of `attempt`, or an empty string once it has none.
+std::string repeat_at_rest(Caller& caller, const std::function<std::string()>& attempt) {
+  std::string complaint;
+  for (int i = 0; i < kAttemptsAtRest && caller.cluster().failure() == Failure::kNone; ++i) {
+    complaint = attempt();
+    if (complaint.empty()) {
+      break;
+    }
+    caller.run_for(kPauseAtRest);
+  }
+  return complaint;
+}
+
+}  // namespace
+
+void ClusterLoad::check() {
+  if (clients_.empty()) {
+    return;
+  }
+  const auto node = caller_.any_node(clients_.front().random);
+  for (auto& client : clients_) {
+    check_pipeline(client);
+  }
+  check_memory();
+  for (auto& client : clients_) {
+    disconnect(client);
+  }
+  check_histories(node);
+  if (const auto why = repeat_at_rest(caller_, [&] { return compare_masters(node); });
+      !why.empty()) {
+    cluster_.fail(Failure::kSafety, "the masters divide the keyspace", why);
+  }
+}
+
+void ClusterLoad::check_pipeline(Client& client) {
+  const auto error = repeat_at_rest(caller_, [&] {
+    begin_pipeline(client, kLastPipelineDepth, true);
+    if (!caller_.run_until(kLastPipelineTimeout, [&] { return client.is_done; })) {
+      cluster_.fail(Failure::kLiveness, "not converged", unfinished());
+    }
+    return client.error;
+  });
+  if (!error.empty()) {
+    cluster_.fail(Failure::kLiveness, "not converged",
+                  "without faults, pipelines on the Cluster port fail: " + error);
+  }
+}
+
+// Server checks the connections that close.
+void ClusterLoad::check_memory() {
+  caller_.run_for(kPauseAtRest);  // idle lanes are closed by a timer
+  for (const auto& client : clients_) {
+    for (const auto& [node, conn] : client.conns) {
+      if (const auto bytes = cluster_.servers().at(node)->transient_bytes(ConnId(conn));
+          bytes > 0) {
+        cluster_.fail(
+            Failure::kSafety, "client memory is released",
+            fmt::format("node {} holds {} bytes for an idle connection", node.value(), bytes));
+      }
+    }
+  }
+}
+
+void ClusterLoad::check_histories(NodeId node) {
+  for (const auto& list : lists_) {
+    std::vector<std::string> elements;
+    for (const auto& element : ordinary_.insist({node}, {"LRANGE", list, "0", "-1"}).elements) {
+      elements.push_back(element.text);
+    }
+    if (const auto why = check_list_history(loss_.weaken(histories_[list]), elements);
+        !why.empty()) {
+      cluster_.fail(Failure::kSafety, "cluster clients get their levels",
+                    fmt::format("in {}, {}", list, why));
+    }
+  }
+}
+
+std::string ClusterLoad::compare_masters(NodeId node) {
+  const auto reply = caller_.await({node}, {"CLUSTER", "SLOTS"});
+  const auto map = SlotMap::parse(reply, cluster_.options().nodes);
+  if (!map) {
+    return reply.is_error() ? reply.text : map.error().detail;
+  }
+  for (std::uint32_t i = 0; i < lists_.size(); ++i) {
+    if (map->owner(slot_of(lists_[i])) != cluster_.leader(PartitionId(i + 1))) {
+      return fmt::format("the map of node {} lacks the leader of partition {}", node.value(),
+                         i + 1);
+    }
+  }
+  for (const auto& [id, server] : cluster_.servers()) {
+    if (server->in_service() != (map->masters.contains(id) || map->replicas.contains(id))) {
+      return fmt::format("the map of node {} {} node {}", node.value(),
+                         server->in_service() ? "lacks" : "still has", id.value());
+    }
+  }
+  KeyCensus whole;
+  whole.add(ordinary_, node);
+  KeyCensus parts;
+  for (const auto master : map->masters) {
+    parts.add(caller_, master);
+  }
+  return parts == whole ? ""
+                        : fmt::format("they report {}; the ordinary port reports {}", parts.text(),
+                                      whole.text());
+}
+
+}  // namespace kvorum::sim

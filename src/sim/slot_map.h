@@ -1,0 +1,30 @@
+// A cluster client's view of which node owns each slot.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+
+#include "base/checksum.h"
+#include "base/error.h"
+#include "base/ids.h"
+#include "wire/reply_parser.h"
+
+namespace kvorum::sim {
+
+struct SlotMap {
+  // Parses the reply to CLUSTER SLOTS. Fails unless each slot has one owner, and each node one
+  // role.
+  static Result<SlotMap> parse(const wire::Reply& reply, std::int64_t nodes);
+
+  NodeId owner(Slot slot) const { return ranges.lower_bound(slot.value())->second; }
+
+  std::map<std::int64_t, NodeId> ranges;  // by their last slot
+  std::set<NodeId> masters;
+  std::set<NodeId> replicas;
+};
+
+// The node in "MOVED slot host:port". Empty if the error names another slot, or no node.
+std::optional<NodeId> redirect_target(ByteView error, Slot slot, std::int64_t nodes);
+
+}  // namespace kvorum::sim
