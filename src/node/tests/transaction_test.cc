@@ -192,6 +192,17 @@ TEST(Transaction, AWatchThatFailedLetsNothingThrough) {
               ElementsAre("OK", kQ, "nil", "nil", "OK", kQ, "[OK]"));
 }
 
+TEST(Transaction, AWatchThatFailedAbortsExecInAnyPartition) {
+  TestCluster cluster(3, 1, [](Options& options) { options.main.partitions = 4; });
+  cluster.wait_leader();
+  TestClient client(cluster, 2, "main");
+  cluster.isolate(2);
+  EXPECT_THAT(client.packet({"WATCH a"}), ElementsAre(StartsWith("-NOLEADER")));
+  cluster.heal();
+  cluster.run_for(5s);
+  EXPECT_THAT(client.packet({"MULTI", "SET a 1", "EXEC"}), ElementsAre("OK", kQ, "nil"));
+}
+
 TEST(Transaction, HasAReceiptAndANumberForTheWhole) {
   TestCluster cluster(3);
   cluster.wait_leader();
