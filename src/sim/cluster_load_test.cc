@@ -96,5 +96,14 @@ TEST(ClusterLoadTest, ClientsFollowRedirectsAndRepeatWritesUnderFaults) {
   }
 }
 
+TEST(ClusterLoadTest, AClientMayLeaveWhileTheSearchForItsColdValuesIsSuspended) {
+  auto options = corner_named("cluster-clients", 2).value_or(Options());
+  options.memory_budget = 1;
+  options.checkpoint_ms = 50;
+  options.slice_us = 3;
+  options.give_up_ms = 20;
+  EXPECT_EQ(run(options).why, "");
+}
+
 }  // namespace
 }  // namespace kvorum::sim::cluster_load_test

@@ -71,9 +71,12 @@ bool ColdFetcher::prepare(const std::deque<Entry>& entries) {
   std::vector<kv::ColdRow> missing;
   state_.machine->missing(entry, missing);
   each_owner(entry, [&](ConnId conn) {
-    listener_.each_read(conn, [&](const Command& read, std::size_t) {
-      state_.machine->missing_keys(read, missing);
-    });
+    std::vector<Bytes> reads;  // the connection may close while the search is suspended
+    listener_.each_read(
+        conn, [&reads](const Command& read, std::size_t) { encode(read, reads.emplace_back()); });
+    for (const auto& read : reads) {
+      state_.machine->missing_keys(decoded(read), missing);
+    }
   });
   if (missing.empty()) {
     try_out(entry, missing);

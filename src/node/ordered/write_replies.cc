@@ -3,6 +3,7 @@
 #include <cstdint>
 
 #include "base/check.h"
+#include "base/fiber.h"
 #include "model/level.h"
 #include "node/cluster/metadata_change.h"
 #include "node/ordered/read.h"
@@ -175,6 +176,7 @@ void WriteReplies::write_missed(ConnId conn) {
 }
 
 void WriteReplies::each_read(ConnId conn, const VisitRead& visit) {
+  const Fiber::NoYield no_yield;  // the session and its queue must stay as they are
   const auto* session = deps_.sessions.find(conn);
   std::size_t writes = 0;
   for (std::size_t i = 0; session != nullptr && i < session->started; ++i) {
