@@ -50,7 +50,7 @@ class Rights(ClusterTest):
         super().setUp()
         self.admin = self.cluster.connect(1)
         self.addCleanup(self.admin.close)
-        wait_for(lambda: self.cluster.status(1)["cluster-version"] >= "5", "rights in scripts")
+        wait_for(lambda: int(self.cluster.status(1)["cluster-version"]) >= 5, "rights in scripts")
         self.admin.ask("FUNCTION", "LOAD", "REPLACE", LIBRARY)
         self.admin.ask("KV.ONCE", "OPEN", 7)
 
