@@ -22,7 +22,7 @@ kvorum_library(kv
           storage/sorted_chunks.cc storage/stream.cc storage/stream_disk.cc
           storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
           storage/checkpoint_encoder.cc storage/durable.cc storage/large.cc storage/packed.cc
-          storage/rows.cc storage/scrub.cc
+          storage/divide.cc storage/rows.cc storage/scrub.cc
           storage/table.cc storage/table_large.cc storage/undo.cc
           commands/dump.cc rdb/export.cc legacy/dump_payload.cc
           types/common.cc types/descriptor.cc
@@ -36,7 +36,7 @@ kvorum_library(kv
         commands/strings_test.cc commands/bitmap_test.cc commands/redis8_test.cc
         commands/cost_test.cc commands/dump_test.cc
         storage/checkpoint_encoder_test.cc storage/cold_test.cc storage/deletions_test.cc
-        storage/durable_test.cc
+        storage/divide_test.cc storage/durable_test.cc
         storage/undo_test.cc
         storage/chunk_index_test.cc storage/large_test.cc storage/scrub_test.cc
         types/type_test.cc)

@@ -70,7 +70,7 @@ kvorum_library(node
           stats/level_stats.cc stats/slow_log.cc stats/statistics.cc stats/status.cc
           backup/backup.cc backup/checker.cc backup/cut.cc backup/format.cc
           backup/leaderless_copy.cc backup/module.cc backup/replica_pages.cc backup/restorer.cc
-          backup/rdb_layout.cc backup/sync_request.cc
+          backup/partition_plan.cc backup/rdb_layout.cc backup/sync_request.cc
           leaderless/stored_records.cc ordered/marker_gate.cc
           auth/password_reset.cc ordered/leader_balancer.cc ordered/reconfigurer.cc
           members/controller.cc members/member_change.cc members/member_plan.cc
@@ -127,7 +127,7 @@ kvorum_library(node
         tests/memory_test.cc tests/quota_test.cc tests/script_caller_test.cc tests/space_test.cc
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
         tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc
-        backup/format_test.cc tests/backup_test.cc
+        backup/format_test.cc backup/partition_plan_test.cc tests/backup_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc

@@ -78,16 +78,32 @@ void BackupInput::note(const node::BackupFrame& frame) {
   }
 }
 
-void BackupInput::draw_progress() {
-  if (Clock::now() - drawn_at_ < kProgressInterval || ::isatty(STDERR_FILENO) != 1) {
-    return;
+Result<void> BackupInput::report_division(std::uint64_t copied, std::uint64_t total) {
+  if (is_redraw_due()) {
+    draw_bar(copied, total, "distributing large values, " + size_text(copied));
   }
+  return backup_interrupted != 0 ? fail(ErrorCode::kIo, "interrupted") : Result<void>();
+}
+
+void BackupInput::draw_progress() {
+  if (is_redraw_due()) {
+    draw_bar(keys_, header_.estimated_keys,
+             fmt::format("{} keys, {}", with_commas(keys_), size_text(bytes_)));
+  }
+}
+
+bool BackupInput::is_redraw_due() const {
+  static const bool is_terminal = ::isatty(STDERR_FILENO) == 1;
+  return is_terminal && Clock::now() - drawn_at_ >= kProgressInterval;
+}
+
+void BackupInput::draw_bar(std::uint64_t done, std::uint64_t total, const std::string& text) {
   drawn_at_ = Clock::now();
   has_drawn_ = true;
-  const auto total = std::max({header_.estimated_keys, keys_, std::uint64_t{1}});
-  const auto filled = static_cast<std::size_t>(kProgressColumns * keys_ / total);
-  fmt::print(stderr, "\r[{:<{}}] {:3}%  {} keys, {}\033[K", std::string(filled, '#'),
-             kProgressColumns, 100 * keys_ / total, with_commas(keys_), size_text(bytes_));
+  total = std::max({total, done, std::uint64_t{1}});
+  const auto filled = static_cast<std::size_t>(kProgressColumns * done / total);
+  fmt::print(stderr, "\r[{:<{}}] {:3}%  {}\033[K", std::string(filled, '#'), kProgressColumns,
+             100 * done / total, text);
 }
 
 std::string BackupInput::summary() const {

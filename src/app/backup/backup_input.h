@@ -20,6 +20,8 @@ class BackupInput {
   // Returns once the whole backup has passed its checksums. SIGINT and SIGTERM end it with an
   // error.
   Result<void> read(const Source& source, const Consumer& consumer);
+  // Shows the progress of a consumer that divides a partition, in bytes. Fails after those signals.
+  Result<void> report_division(std::uint64_t copied, std::uint64_t total);
 
   // "1,234 keys in 3 keyspaces (5.6 MB), taken at ..."
   std::string summary() const;
@@ -31,6 +33,8 @@ class BackupInput {
   Result<void> add(ByteView bytes, const Consumer& consumer);
   void note(const node::BackupFrame& frame);
   void draw_progress();
+  bool is_redraw_due() const;
+  void draw_bar(std::uint64_t done, std::uint64_t total, const std::string& text);
 
   node::BackupDecoder decoder_;
   node::BackupHeader header_;

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <functional>
 #include <memory>
 
 #include "app/backup/backup_input.h"
@@ -18,7 +19,7 @@ struct RestoreFlags {
 
 int run_restore(const RestoreFlags& flags) {
   BackupInput input;
-  RestoreTarget target(flags.target);
+  RestoreTarget target(flags.target, std::bind_front(&BackupInput::report_division, &input));
   const auto restored = open_backup_file(flags.file)
                             .and_then([&](const BackupInput::Source& source) {
                               return input.read(source, [&](const node::BackupFrame& frame) {

@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdio>
 #include <utility>
 
 #include "app/cli/shell_line.h"
@@ -39,6 +40,26 @@ tl::unexpected<Error> target_not_empty(const std::filesystem::path& directory) {
               directory.string());
 }
 
+void announce_partitions(const node::PartitionPlan& plan) {
+  for (const auto& [keyspace, before, after] : plan.changes()) {
+    complain(kOk, fmt::format("note: keyspace '{}' gets {} partitions instead of {}", keyspace,
+                              after.size(), before.size()));
+  }
+  if (!plan.changes().empty()) {
+    std::fputs(
+        "Keys that are used together will need the same hash tag, as in {user1}:name and "
+        "{user1}:cart.\n"
+        "These fail with CROSSSLOT if their keys are in different partitions:\n"
+        "  - MGET, MSET, DEL, UNLINK, EXISTS, TOUCH, RENAME, COPY, LMOVE, BLPOP, SMOVE, SINTER,\n"
+        "    ZUNIONSTORE, BITOP, PFMERGE, XREAD and all other commands with several keys\n"
+        "  - transactions, including their watched keys\n"
+        "  - scripts and functions, including the keys that they do not declare\n"
+        "KEYS, SCAN, DBSIZE, RANDOMKEY and FLUSHDB will not be atomic, and will fail in "
+        "transactions.\n",
+        stderr);
+  }
+}
+
 }  // namespace
 
 void add_target_flags(CLI::App* verb, TargetFlags& flags) {
@@ -55,6 +76,12 @@ void add_target_flags(CLI::App* verb, TargetFlags& flags) {
   verb->add_option("--nodes", cluster.nodes, "The number of nodes (default: as in the original)")
       ->check(CLI::Range(1U, kMaxNodes))
       ->excludes(config);
+  verb->add_option("--partitions", flags.partitions,
+                   "Raise an ordered keyspace's partition count to a multiple of it, as in "
+                   "main=12; repeatable")
+      ->type_name("KEYSPACE=COUNT")
+      ->delimiter(',')
+      ->allow_extra_args(false);
   verb->add_option("--base-port", cluster.base_port, "As for `kvorum cluster start` (default 7001)")
       ->check(CLI::Range(1U, 65535U))
       ->excludes(config);
@@ -123,6 +150,10 @@ std::map<NodeId, std::filesystem::path> RestoreTarget::directories() const {
 }
 
 Result<void> RestoreTarget::open(const node::BackupHeader& header) {
+  auto plan = node::PartitionPlan::make(header.keyspaces, flags_.partitions);
+  if (!plan) {
+    return fail(ErrorCode::kConfig, "--partitions {}", plan.error().detail);
+  }
   auto config = choose_config(header);
   if (!config) {
     return fail(ErrorCode::kConfig, "{}", config.error().detail);
@@ -165,7 +196,8 @@ Result<void> RestoreTarget::open(const node::BackupHeader& header) {
   for (const auto& node : config_.nodes) {
     members.push_back(node.id);
   }
-  restorer_.emplace(std::move(members), store_of_);
+  announce_partitions(*plan);
+  restorer_.emplace(std::move(members), store_of_, std::move(*plan), on_progress_);
   return {};
 }
 
@@ -213,7 +245,8 @@ void RestoreTarget::print_next_steps() const {
     complain(kOk, "note: " + change);
   }
   if (is_one_node()) {
-    fmt::print("Restore the same file on every other node, then start them all with --init.\n");
+    fmt::print("Restore the same file{} on every other node, then start them all with --init.\n",
+               flags_.partitions.empty() ? "" : " with the same --partitions");
   } else {
     fmt::print("Start it with: {} cluster start{}\n", program_word(), data_flag(dir_.shown()));
     fmt::print("If the original needed a password, set KVORUM_PASSWORD to it first.\n");

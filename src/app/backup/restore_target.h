@@ -23,13 +23,15 @@ struct TargetFlags {
   StartOptions cluster;  // `data` is a node's directory if `config` is given
   std::string config;
   std::uint32_t node = 0;
+  std::vector<std::string> partitions;  // KEYSPACE=COUNT
 };
 
 void add_target_flags(CLI::App* verb, TargetFlags& flags);
 
 class RestoreTarget {
  public:
-  explicit RestoreTarget(TargetFlags flags) : flags_(std::move(flags)), dir_(flags_.cluster.data) {}
+  RestoreTarget(TargetFlags flags, kv::Divider::OnProgress on_progress)
+      : flags_(std::move(flags)), on_progress_(std::move(on_progress)), dir_(flags_.cluster.data) {}
   RestoreTarget(const RestoreTarget&) = delete;
   RestoreTarget& operator=(const RestoreTarget&) = delete;
   ~RestoreTarget();
@@ -47,6 +49,7 @@ class RestoreTarget {
   Result<void> open_store(NodeId node, const std::filesystem::path& directory);
 
   TargetFlags flags_;
+  kv::Divider::OnProgress on_progress_;
   ClusterDir dir_;
   ClusterConfig config_;
   std::vector<std::filesystem::path> created_;  // directories that did not exist

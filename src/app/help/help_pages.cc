@@ -62,7 +62,9 @@ constexpr HelpPage kHelpPages[] = {
     {"kvorum backup",
      "kvorum backup --data ./kvorum-data --out monday.backup\n"
      "kvorum backup --verify monday.backup"},
-    {"kvorum restore", "kvorum restore monday.backup --data ./restored --base-port 7006"},
+    {"kvorum restore",
+     "kvorum restore monday.backup --data ./restored --base-port 7006\n"
+     "kvorum restore monday.backup --data ./divided --partitions main=12"},
     {"kvorum import",
      "kvorum import dump.rdb -p 7001 --replace\n"
      "kvorum import redis://127.0.0.1:6379 --data ./kvorum-data --replace --verify"},

@@ -51,11 +51,19 @@ void apply_next(kv::Machine& machine, const std::vector<Command>& commands) {
                 nobody);
 }
 
+void add_empty_log(PartitionId id, Index applied, Term term, store::Batch& batch) {
+  batch.operations.emplace_back(store::ResetLog{id, applied, term});
+  batch.operations.emplace_back(store::PutHardState{id, {term, NodeId(), applied}});
+}
+
 }  // namespace
 
-Restorer::Restorer(std::vector<NodeId> members, std::map<NodeId, store::Store*> stores)
+Restorer::Restorer(std::vector<NodeId> members, std::map<NodeId, store::Store*> stores,
+                   PartitionPlan plan, kv::Divider::OnProgress on_progress)
     : members_(std::move(members)),
       stores_(std::move(stores)),
+      plan_(std::move(plan)),
+      on_progress_(std::move(on_progress)),
       checker_(std::bind_front(&Restorer::write_partition, this)) {}
 
 Result<void> Restorer::add(const BackupFrame& frame) {
@@ -66,7 +74,7 @@ Result<void> Restorer::add(const BackupFrame& frame) {
     return begin(*header);
   }
   if (const auto* partition = std::get_if<BackupPartition>(&frame)) {
-    generation_ = partition->record.generation;
+    begin_partition(*partition);
   }
   const auto* records = std::get_if<BackupRecords>(&frame);
   return records != nullptr ? write_records(*records) : Result<void>();
@@ -75,6 +83,7 @@ Result<void> Restorer::add(const BackupFrame& frame) {
 Result<void> Restorer::begin(const BackupHeader& header) {
   header_ = header;
   header_.keyspaces.members = {};
+  plan_.apply(header_.keyspaces);
   for (auto& keyspace : header_.keyspaces.keyspaces) {
     keyspace.disks.clear();
     keyspace.voters.clear();
@@ -136,12 +145,33 @@ void Restorer::fit_levels(Keyspace& keyspace) {
   }
 }
 
+void Restorer::begin_partition(const BackupPartition& partition) {
+  generation_ = partition.record.generation;
+  divider_.reset();
+  if (const auto division = plan_.division_of(partition.id)) {
+    std::vector<store::Store*> stores;
+    stores.reserve(stores_.size());
+    for (const auto& [node, store] : stores_) {
+      stores.push_back(store);
+    }
+    divider_.emplace(*division, generation_, std::move(stores));
+  }
+}
+
 Result<void> Restorer::write_records(const BackupRecords& records) {
   for (const auto& keyspace : header_.keyspaces.keyspaces) {
     if (keyspace.leaderless() && keyspace.has(records.partition)) {
       return KVORUM_MUTANT(kRestoreOrderedOnly) ? Result<void>()
                                                 : write_leaderless(keyspace, records);
     }
+  }
+  if (divider_) {
+    Result<void> added;
+    each_record(records.records, [&](ByteView key, ByteView value) {
+      added = divider_->add(key, value);
+      return added.has_value();
+    });
+    return added;
   }
   store::RowChanges changes;
   changes.reserve(records.records.size());
@@ -190,16 +220,27 @@ Result<void> Restorer::write_leaderless(const Keyspace& keyspace, const BackupRe
 }
 
 Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Machine& machine) {
+  if (divider_) {
+    return write_children(*divider_, partition.record);
+  }
   if (partition.id == kMetaPartition) {
     rewrite_metadata(machine);
   }
   store::Batch batch;
   machine.take_dirty(raft::encode(first_configuration(members_, nullptr)), batch);
-  const auto term = machine.applied_term();
-  batch.operations.emplace_back(store::ResetLog{partition.id, machine.applied(), term});
-  batch.operations.emplace_back(
-      store::PutHardState{partition.id, {term, NodeId(), machine.applied()}});
+  add_empty_log(partition.id, machine.applied(), machine.applied_term(), batch);
   return write(batch, members_);
+}
+
+// Each child continues at its parent's log index, so the versions of its keys keep rising.
+Result<void> Restorer::write_children(kv::Divider& divider, kv::Machine::Record record) {
+  record.config = raft::encode(first_configuration(members_, nullptr));
+  store::Batch batch;
+  for (const auto child : divider.children()) {
+    batch.operations.emplace_back(store::PutPartition{child, kv::Machine::encode(record)});
+    add_empty_log(child, record.applied, record.term, batch);
+  }
+  return divider.finish(on_progress_).and_then([&] { return write(batch, members_); });
 }
 
 void Restorer::rewrite_metadata(kv::Machine& group0) const {
@@ -210,7 +251,7 @@ void Restorer::rewrite_metadata(kv::Machine& group0) const {
     }
   });
   const auto keyspaces = encode(header_.keyspaces);
-  const auto origin = encode(Origin{header_.id, group0.applied().next()});
+  const auto origin = encode(Origin{plan_.origin_id(header_.id), group0.applied().next()});
   Command set{.op = Op::kMSet, .args = {kKeyspacesRowKey, keyspaces, kOriginRowKey, origin}};
   const auto stored_password = group0.get(kPasswordKey);
   const auto old_password = ClusterPassword::decode(stored_password.value_or(Bytes()));

@@ -1,17 +1,19 @@
 // Writes a backup into the empty stores of nodes of a new cluster.
 //
-// The result depends only on the backup and the node list, so each host can restore its own node.
-// Group 0 gets no members: the nodes bootstrap like empty ones, and only with others that were
-// restored from the same backup (node/cluster/bootstrap.h).
+// The result depends only on the backup, the plan and the node list, so each host can restore its
+// own node. Group 0 gets no members: the nodes bootstrap like empty ones, and only with others that
+// were restored from the same backup with the same plan (node/cluster/bootstrap.h).
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "node/backup/checker.h"
 #include "node/backup/format.h"
+#include "node/backup/partition_plan.h"
 #include "raft/message.h"
 #include "store/store.h"
 
@@ -20,7 +22,9 @@ namespace kvorum::node {
 class Restorer {
  public:
   // `members` is the new cluster, in ascending order. `stores` may have only some of its nodes.
-  Restorer(std::vector<NodeId> members, std::map<NodeId, store::Store*> stores);
+  // `plan` must be made from the backup's keyspace table.
+  Restorer(std::vector<NodeId> members, std::map<NodeId, store::Store*> stores,
+           PartitionPlan plan = {}, kv::Divider::OnProgress on_progress = {});
   Restorer(const Restorer&) = delete;  // the checker refers to it
   Restorer& operator=(const Restorer&) = delete;
 
@@ -35,17 +39,22 @@ class Restorer {
   Result<void> begin(const BackupHeader& header);
   void fit_replicas(Keyspace& keyspace);
   void fit_levels(Keyspace& keyspace);
+  void begin_partition(const BackupPartition& partition);
   Result<void> write_records(const BackupRecords& records);
   Result<void> write_leaderless(const Keyspace& keyspace, const BackupRecords& records);
   Result<void> write_partition(const BackupPartition& partition, kv::Machine& machine);
+  Result<void> write_children(kv::Divider& divider, kv::Machine::Record record);
   void rewrite_metadata(kv::Machine& group0) const;
   Result<void> write(const store::Batch& batch, const std::vector<NodeId>& nodes);
 
   std::vector<NodeId> members_;
   std::map<NodeId, store::Store*> stores_;
+  PartitionPlan plan_;
+  kv::Divider::OnProgress on_progress_;
   BackupChecker checker_;
-  BackupHeader header_;    // with the keyspaces of the new cluster
-  Generation generation_;  // of the current ordered partition
+  BackupHeader header_;                 // with the keyspaces of the new cluster
+  Generation generation_;               // of the current ordered partition
+  std::optional<kv::Divider> divider_;  // if the plan divides that partition
   std::uint64_t last_dot_ = 0;
   std::vector<std::string> changes_;
 };

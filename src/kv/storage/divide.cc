@@ -1,0 +1,104 @@
+#include "kv/storage/divide.h"
+
+#include <utility>
+
+#include "base/check.h"
+#include "kv/storage/stored_row.h"
+#include "model/keys.h"
+
+namespace kvorum::kv {
+namespace {
+
+constexpr std::size_t kDividerBufferBytes = std::size_t{1} << 20;
+
+}  // namespace
+
+Divider::Divider(const Division& division, Generation generation, std::vector<store::Store*> stores)
+    : division_(division), generation_(generation), stores_(std::move(stores)) {
+  CHECK(!stores_.empty());
+}
+
+Result<void> Divider::add(ByteView key, ByteView value) {
+  if (key.starts_with(kRowType)) {
+    return add_key(key, value);
+  }
+  if (key.starts_with(kChunkType)) {
+    chunk_bytes_ += value.size();
+    return put(division_.parent, key, value);
+  }
+  for (const auto child : division_.children) {
+    if (auto added = put(child, key, value); !added) {
+      return added;
+    }
+  }
+  return {};
+}
+
+Result<void> Divider::add_key(ByteView key, ByteView value) {
+  const auto& [parent, children, keyspace] = division_;
+  const auto child = partition_at(keyspace[0], static_cast<std::uint32_t>(keyspace.size()),
+                                  slot_of(key.substr(kRowKeyHead)));
+  if (child < children[0] || child.value() - children[0].value() >= children.size()) {
+    return fail(ErrorCode::kCorrupt, "partition {} has a key of another partition", parent.value());
+  }
+  const auto row = decode_row(value);
+  CHECK(row.has_value(), "Machine::load_row() has accepted it");
+  if (const auto collection = Large::id_of(row->type, row->value)) {
+    child_of_collection_[*collection] = child;
+  }
+  return put(child, key, value);
+}
+
+Result<void> Divider::finish(const OnProgress& on_progress) {
+  store::Batch drop;
+  drop.operations.emplace_back(store::DropPartition{division_.parent});
+  return flush().and_then([&] { return copy_chunks(on_progress); }).and_then([&] {
+    return stores_.front()->write({&drop});
+  });
+}
+
+Result<void> Divider::copy_chunks(const OnProgress& on_progress) {
+  std::uint64_t copied = 0;
+  const auto chunks = stores_.front()->rows(division_.parent, generation_);
+  for (; chunks->valid(); chunks->next()) {
+    const auto place = place_of_chunk(chunks->key());
+    CHECK(place.has_value(), "Machine::load_row() has accepted it");
+    const auto child = child_of_collection_.find(place->collection);
+    if (child == child_of_collection_.end()) {
+      return fail(ErrorCode::kCorrupt, "partition {} has a chunk without a key",
+                  division_.parent.value());
+    }
+    copied += chunks->value().size();
+    auto result = put(child->second, chunks->key(), chunks->value());
+    if (result && on_progress) {
+      result = on_progress(copied, chunk_bytes_);
+    }
+    if (!result) {
+      return result;
+    }
+  }
+  return chunks->status().and_then([this] { return flush(); });
+}
+
+Result<void> Divider::put(PartitionId partition, ByteView key, ByteView value) {
+  buffers_[partition].put(key, value);
+  buffered_bytes_ += key.size() + value.size();
+  return buffered_bytes_ >= kDividerBufferBytes ? flush() : Result<void>();
+}
+
+Result<void> Divider::flush() {
+  store::Batch staged;
+  store::Batch divided;
+  for (auto& [partition, changes] : std::exchange(buffers_, {})) {
+    auto& batch = partition == division_.parent ? staged : divided;
+    batch.operations.emplace_back(store::ChangeRows{partition, generation_, std::move(changes)});
+  }
+  buffered_bytes_ = 0;
+  auto written = stores_.front()->write({&staged, &divided});
+  for (std::size_t i = 1; written && i < stores_.size(); ++i) {
+    written = stores_[i]->write({&divided});
+  }
+  return written;
+}
+
+}  // namespace kvorum::kv
