@@ -63,7 +63,7 @@ enum class Op : std::uint8_t {
   kCatalogRemove = 36,   // args name [old ...]; number = a Removal, number2 = the next partition
   kCatalogFence = 37,    // number = a revision, number2 = that of a SCRIPT FLUSH, or 0
   kCatalogRestore = 38,  // args old names, CheckedLibrary ...; number = a RestorePolicy
-  // Reads: served from the applied state, never logged.
+  // Reads: served from the applied state, never logged. PeerOp has some numbers of this range.
   kGet = 64,         // args key
   kMGet = 65,        // args key ...
   kExists = 66,      // args key ...
@@ -76,41 +76,22 @@ enum class Op : std::uint8_t {
   kScan = 73,  // args [pattern]; number = cursor, number2 = count; flags = the wanted kv::Type + 1.
                // Answers [next cursor, keys]; see kv/machine.h
   kDbSize = 74,
-  kRandomKey = 75,  // number = a draw by the node, uniform over 64 bits
-  kDump = 76,       // the same with whole rows
-  kSearch = 77,     // args key: [[value, version, deadline ms or -1]], or []; number = VECTORS
-  kDigest = 78,     // KV.DIGEST: 16 hex digits over every row (key, value, version, deadline)
-  kTell = 79,       // args text; number = when it was sent, ms: a node's message to another's log
-  kLead = 80,       // no args: hand the partitions of the question over to the asker
-  kHear = 81,       // number = a version of the table of keyspaces, or of the row that args names:
-                    // answer once you know it
-  kExecRead = 82,   // as kExec or kExecWatched, of reads alone
-  kWatch = 83,      // args key ...: no machine's business
-  kSay = 84,        // args text; answers it, with kIfPresent as a status
-  kRefuse = 85,     // args text; number = an ErrorCode: answers that error
-  kAsk = 86,        // as kCall, of one that reads; number2 = a draw by the node
+  kRandomKey = 75,     // number = a draw by the node, uniform over 64 bits
+  kDump = 76,          // the same with whole rows
+  kSearch = 77,        // args key: [[value, version, deadline ms or -1]], or []; number = VECTORS
+  kDigest = 78,        // KV.DIGEST: 16 hex digits over every row (key, value, version, deadline)
+  kExecRead = 82,      // as kExec or kExecWatched, of reads alone
+  kWatch = 83,         // args key ...: no machine's business
+  kSay = 84,           // args text; answers it, with kIfPresent as a status
+  kRefuse = 85,        // args text; number = an ErrorCode: answers that error
+  kAsk = 86,           // as kCall, of one that reads; number2 = a draw by the node
   kKnowsScripts = 87,  // args name ...; answers an array of 1 and 0
   kLibraries = 88,   // args [pattern]; flag kIfPresent: with their texts; number = a LibraryReport
-  kIntegrity = 89,   // args header data; only between nodes (node/ordered/integrity_message.h)
-  kLongReply = 90,   // args name, reply; only between nodes (node/ordered/long_replies.h)
   kKillScript = 91,  // no args; the nodes handle it
-  kProgress = 120,   // no args; only between nodes (node/ordered/progress.h)
-  kRelay = 95,       // only between nodes, with its own encoding (node/pubsub/relay_format.h)
-  // Only between nodes (node/blocking/messages.h); args body.
-  kWaitUpdate = 102,
-  kWaitNotice = 103,
 
-  kNodeHeartbeat = 107,  // args fields; only between nodes (node/failover/monitor.h)
-  kBackup = 108,         // only between nodes (node/backup/messages.h)
-  kMembers = 109,        // only between nodes (node/members/messages.h)
-  kKeysRead = 110,       // args key hashes; only between nodes (node/eviction/access_tracker.h)
-  kStaleness = 111,      // only between nodes, with its own encoding (node/staleness/probe.h)
-  kObservations = 117,   // number = 1 resets them; only between nodes (node/advisor/)
-  kReplicated = 112,     // args positions; only between nodes (node/dispatch/replica_waits.h)
   // The stored reply of a KV.ONCE write: number = client id, number2 = sequence; args user, and the
   // text of the kUnknown error that it returns if there is none.
   kOnceReply = 113,
-  kTransition = 116,  // only between nodes, with its own encoding (node/transitions/message.h)
 };
 
 enum class RestorePolicy : std::uint8_t { kAppend = 1, kReplace, kFlush };  // of FUNCTION RESTORE

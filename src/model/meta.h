@@ -66,7 +66,7 @@ Origin decode_origin(ByteView value);
 inline constexpr ByteView kSettingsRowKey = "settings";
 
 // In Unix milliseconds, as a decimal number (node/cluster/last_backup.h).
-inline constexpr ByteView kScriptCatalogName = "scripts";  // no key; only for Op::kHear
+inline constexpr ByteView kScriptCatalogName = "scripts";  // no key; only for PeerOp::kHear
 inline constexpr ByteView kLastBackupKey = "last-backup";
 
 }  // namespace kvorum

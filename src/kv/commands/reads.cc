@@ -136,26 +136,9 @@ Arity arity(Op op) {
     case Op::kRandomKey:
     case Op::kDump:
     case Op::kDigest:
-    case Op::kTell:  // no machine's business
-    case Op::kNodeHeartbeat:
-    case Op::kBackup:
-    case Op::kMembers:
-    case Op::kTransition:
-    case Op::kKeysRead:
-    case Op::kStaleness:
-    case Op::kObservations:
-    case Op::kReplicated:
-    case Op::kLead:
-    case Op::kHear:
-    case Op::kWaitUpdate:
-    case Op::kWaitNotice:
-    case Op::kIntegrity:
     case Op::kWatch:
     case Op::kScriptTime:
-    case Op::kLongReply:
-    case Op::kRelay:
     case Op::kKillScript:
-    case Op::kProgress:
     case Op::kForgetScripts:
     case Op::kCatalogFence:
       return {0, 0};

@@ -10,6 +10,7 @@
 
 #include "base/codec.h"
 #include "model/command.h"
+#include "model/peer_command.h"
 #include "node/advisor/advice.h"
 #include "node/advisor/summary.h"
 #include "node/cluster/peer_request.h"
@@ -99,12 +100,11 @@ class AdviseRequest final : public PeerRequest {
                     : Observations::Format::kVersion7) {}
 
   Result<void> start(Session& session, const Command&) override {
-    Command command;
-    command.op = Op::kObservations;
+    PeerCommand command;
+    command.op = PeerOp::kObservations;
     command.number = resets_ ? 1 : 0;
     command.number2 = static_cast<std::int64_t>(format_);
-    Bytes encoded;
-    encode(command, encoded);
+    const auto encoded = command.encode();
     const auto self = deps_.runtime.self();
     silent_ = deps_.cluster.membership.nodes();
     std::erase(silent_, self);
@@ -218,16 +218,15 @@ Result<RequestPtr> AdviseCommand::make_request(Args args) const {
 }
 
 bool AdviseCommand::on_query(const Query& query) {
-  Reader reader(query.command);
-  Command command;
-  if (!decode(reader, command)) {
+  const auto command = PeerCommand::decode(PeerOp::kObservations, query.command);
+  if (!command) {
     return false;
   }
-  if (command.number == 1) {
+  if (command->number == 1) {
     deps_.sampler.reset();
   }
   const auto format =
-      command.number2 == 0 ? Observations::Format::kVersion7 : Observations::Format::kVersion8;
+      command->number2 == 0 ? Observations::Format::kVersion7 : Observations::Format::kVersion8;
   deps_.cluster.queries.reply({deps_.runtime.self(), query.from, query.id, std::nullopt,
                                deps_.sampler.observations().encode(format)});
   return true;

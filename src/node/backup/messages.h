@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "model/command.h"
+#include "model/peer_command.h"
 #include "model/query.h"
 #include "node/commands/arguments.h"
 
@@ -27,23 +28,21 @@ struct BackupMessage {
             0,
             KeyspaceId(),
             {partition},
-            encoded({Op::kBackup,
-                     0,
-                     static_cast<std::int64_t>(type),
-                     static_cast<std::int64_t>(first_hash),
-                     {marker}})};
+            PeerCommand{PeerOp::kBackup,
+                        static_cast<std::int64_t>(type),
+                        static_cast<std::int64_t>(first_hash),
+                        {marker}}
+                .encode()};
   }
 
   // The result borrows from the query.
   static std::optional<BackupMessage> of(const Query& query) {
-    Reader reader(query.command);
-    Command command;
-    if (query.partitions.size() != 1 || Reader(query.command).fixed<Op>() != Op::kBackup ||
-        !decode(reader, command) || command.args.size() != 1) {
+    const auto command = PeerCommand::decode(PeerOp::kBackup, query.command);
+    if (query.partitions.size() != 1 || !command || command->args.size() != 1) {
       return std::nullopt;
     }
-    return BackupMessage{static_cast<Type>(command.number), query.partitions[0],
-                         static_cast<std::uint64_t>(command.number2), command.args[0]};
+    return BackupMessage{static_cast<Type>(command->number), query.partitions[0],
+                         static_cast<std::uint64_t>(command->number2), command->args[0]};
   }
 };
 

@@ -64,7 +64,7 @@ BackupModule::BackupModule(const Deps& deps)
     : deps_(deps),
       pages_(deps.leaderless.replica, deps.leaderless.fencing, deps.cluster.queries,
              deps.runtime.pacer(), deps.runtime.self()) {
-  deps.cluster.query_router.add(Op::kBackup, *this);
+  deps.cluster.query_router.add(PeerOp::kBackup, *this);
   deps.handlers.on_request(Handler::kKvBackup, [this](Args args) -> Result<RequestPtr> {
     if (same_word(args[1], "DONE")) {
       return make_last_backup_change(deps_.cluster.changes,

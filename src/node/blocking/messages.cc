@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "model/command.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 namespace {
@@ -100,25 +101,23 @@ class WaitDecoder {
 Bytes encode_wait_message(const WaitMessage& message) {
   WaitEncoder body;
   std::visit([&](const auto& content) { body.put(content); }, message);
-  Command command;
-  command.op = std::holds_alternative<WaitUpdate>(message) ? Op::kWaitUpdate : Op::kWaitNotice;
+  PeerCommand command;
+  command.op =
+      std::holds_alternative<WaitUpdate>(message) ? PeerOp::kWaitUpdate : PeerOp::kWaitNotice;
   command.args.emplace_back(body.bytes);
-  Bytes bytes;
-  encode(command, bytes);
-  return bytes;
+  return command.encode();
 }
 
 std::optional<WaitMessage> decode_wait_message(ByteView bytes) {
-  Reader reader(bytes);
-  Command command;
-  if (!decode(reader, command) || !reader.done() || command.args.size() != 1) {
+  const auto command = PeerCommand::decode(Reader(bytes).fixed<PeerOp>(), bytes);
+  if (!command || command->args.size() != 1) {
     return std::nullopt;
   }
-  WaitDecoder body(command.args[0]);
-  if (command.op == Op::kWaitUpdate) {
+  WaitDecoder body(command->args[0]);
+  if (command->op == PeerOp::kWaitUpdate) {
     return body.message<WaitUpdate>();
   }
-  return command.op == Op::kWaitNotice ? body.message<WaitNotice>() : std::nullopt;
+  return command->op == PeerOp::kWaitNotice ? body.message<WaitNotice>() : std::nullopt;
 }
 
 }  // namespace kvorum::node

@@ -17,8 +17,8 @@ BlockingModule::BlockingModule(const Deps& deps)
   deps.ordered.partition_deps.observers.push_back(&scheduler);
   deps.ordered.partition_deps.observers.push_back(&readers);
   deps.ordered.write_replies.set_detached_listener(waiters);
-  deps.cluster.query_router.add(Op::kWaitUpdate, scheduler);
-  deps.cluster.query_router.add(Op::kWaitNotice, scheduler);
+  deps.cluster.query_router.add(PeerOp::kWaitUpdate, scheduler);
+  deps.cluster.query_router.add(PeerOp::kWaitNotice, scheduler);
 }
 
 }  // namespace kvorum::node

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "model/keyspace.h"
+#include "model/peer_command.h"
 #include "model/query.h"
 
 namespace kvorum::node {
@@ -27,14 +28,13 @@ void MetadataChange::on_applied(Session& session) {
 }
 
 void MetadataChange::announce(const Session& session, std::uint64_t version) {
-  Command command;
-  command.op = Op::kHear;
+  PeerCommand command;
+  command.op = PeerOp::kHear;
   command.number = static_cast<std::int64_t>(version);
   if (key_ != kKeyspacesRowKey) {
     command.args = {key_};
   }
-  Bytes encoded;
-  encode(command, encoded);
+  const auto encoded = command.encode();
   for (const auto node : deps_.membership.nodes()) {
     if (node != deps_.runtime.self() && deps_.membership.is_up(node)) {
       deps_.queries.ask(session.id,

@@ -8,6 +8,7 @@
 
 #include "base/shown_text.h"
 #include "kv/kept_reply.h"
+#include "model/peer_command.h"
 #include "model/query.h"
 #include "node/options.h"
 #include "node/session/gather.h"
@@ -19,7 +20,7 @@ constexpr std::size_t kMaxTextBytes = 1024;
 
 }  // namespace
 
-void log_message(Runtime& runtime, NodeId from, const Command& command) {
+void log_message(Runtime& runtime, NodeId from, const PeerCommand& command) {
   runtime.log(LogLevel::kInfo,
               fmt::format("message from node {}: {} (sent at {}, arrived at {}, {} ms)",
                           from.value(), printable(command.args[0]), command.number,
@@ -39,12 +40,11 @@ Result<void> SendRequest::start(Session& session, const Command&) {
     return tl::unexpected(to.error());
   }
   receivers_ = std::move(*to);
-  Command command;
-  command.op = Op::kTell;
+  PeerCommand command;
+  command.op = PeerOp::kTell;
   command.number = runtime_.now().wall.value();
   command.args = {args[2]};
-  Bytes encoded;
-  encode(command, encoded);
+  const auto encoded = command.encode();
   for (const auto node : receivers_) {
     if (node == runtime_.self()) {
       log_message(runtime_, node, command);

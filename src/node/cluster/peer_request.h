@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "model/command.h"
+#include "model/peer_command.h"
 #include "node/cluster/faults.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/queries.h"
@@ -55,7 +56,7 @@ class SendRequest final : public PeerRequest {
 };
 
 // Logs the text of a KV.SEND with the sender's and the receiver's time.
-void log_message(Runtime& runtime, NodeId from, const Command& command);
+void log_message(Runtime& runtime, NodeId from, const PeerCommand& command);
 
 class FaultRequest final : public Request {
  public:

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
-#include "model/command.h"
+#include "model/peer_command.h"
 #include "model/query.h"
 
 namespace kvorum::node {
@@ -19,22 +19,22 @@ class QueryRouter {
 
   // Routes the opcode to part.on_query().
   template <class Part>
-  void add(Op op, Part& part) {
+  void add(PeerOp op, Part& part) {
     add(op, Handler(std::bind_front(&Part::on_query, &part)));
   }
-  void add(Op op, Handler handler) {
+  void add(PeerOp op, Handler handler) {
     const bool is_new = handlers_.emplace(op, std::move(handler)).second;
     CHECK(is_new, "opcode {} has two handlers", static_cast<int>(op));
   }
 
   // Returns false if the opcode has no handler, or the query is malformed.
   bool route(const Query& query) const {
-    const auto found = handlers_.find(Reader(query.command).fixed<Op>());
+    const auto found = handlers_.find(Reader(query.command).fixed<PeerOp>());
     return found != handlers_.end() && found->second(query);
   }
 
  private:
-  boost::container::flat_map<Op, Handler> handlers_;
+  boost::container::flat_map<PeerOp, Handler> handlers_;
 };
 
 }  // namespace kvorum::node

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/number.h"
+#include "model/peer_command.h"
 #include "node/commands/arguments.h"
 #include "node/ordered/partition.h"
 
@@ -18,16 +19,16 @@ constexpr Duration kFirstWaitInterval = 1ms;
 constexpr Duration kMaxWaitInterval = 100ms;
 constexpr std::chrono::milliseconds kLongestReplicaWait = std::chrono::years(10);
 
-// Op::kReplicated has the id of the wait in `number`, and this in `number2`.
+// PeerOp::kReplicated has the id of the wait in `number`, and this in `number2`.
 enum class ReplicaMessage : std::uint8_t { kQuestion, kAnswer, kDiskQuestion };
 
 Query replica_message(NodeId from, NodeId to, std::uint64_t id, ReplicaMessage kind,
                       ByteView body) {
-  const Command command{.op = Op::kReplicated,
-                        .number = static_cast<std::int64_t>(id),
-                        .number2 = static_cast<std::int64_t>(kind),
-                        .args = {body}};
-  return {from, to, 0, KeyspaceId(), {}, encoded(command)};
+  const PeerCommand command{.op = PeerOp::kReplicated,
+                            .number = static_cast<std::int64_t>(id),
+                            .number2 = static_cast<std::int64_t>(kind),
+                            .args = {body}};
+  return {from, to, 0, KeyspaceId(), {}, command.encode()};
 }
 
 Bytes replica_question(const WriteHistory::Sources& sources) {
@@ -113,7 +114,7 @@ class ReplicaWaits::WaitRequest final : public Request {
 };
 
 void ReplicaWaits::bind(Handlers& handlers) {
-  deps_.cluster.query_router.add(Op::kReplicated, *this);
+  deps_.cluster.query_router.add(PeerOp::kReplicated, *this);
   for (const auto handler : {Handler::kWait, Handler::kWaitAof}) {
     handlers.on_request(handler, [this](Args args) {
       return parse_wait(args).map([this](const WaitTerms& terms) -> RequestPtr {
@@ -254,18 +255,14 @@ bool ReplicaWaits::has_writes(const WriteHistory::Source& source, std::uint64_t 
 }
 
 bool ReplicaWaits::on_query(const Query& query) {
-  if (Reader(query.command).fixed<Op>() != Op::kReplicated) {
-    return false;
-  }
-  Reader reader(query.command);
-  Command command;
-  if (!decode(reader, command) || command.args.size() != 1) {
+  const auto command = PeerCommand::decode(PeerOp::kReplicated, query.command);
+  if (!command || command->args.size() != 1) {
     return true;
   }
-  const auto id = static_cast<std::uint64_t>(command.number);
-  const auto body = command.args[0];
-  const bool on_disk = command.number2 == static_cast<std::int64_t>(ReplicaMessage::kDiskQuestion);
-  if (on_disk || command.number2 == static_cast<std::int64_t>(ReplicaMessage::kQuestion)) {
+  const auto id = static_cast<std::uint64_t>(command->number);
+  const auto body = command->args[0];
+  const bool on_disk = command->number2 == static_cast<std::int64_t>(ReplicaMessage::kDiskQuestion);
+  if (on_disk || command->number2 == static_cast<std::int64_t>(ReplicaMessage::kQuestion)) {
     deps_.cluster.queries.tell(replica_message(deps_.runtime.self(), query.from, id,
                                                ReplicaMessage::kAnswer, answer(body, on_disk)));
   } else if (const auto found = waits_.find(id);

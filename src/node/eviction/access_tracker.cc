@@ -10,6 +10,7 @@
 #include "model/calls.h"
 #include "model/keys.h"
 #include "model/meta.h"
+#include "model/peer_command.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
@@ -82,13 +83,9 @@ void AccessTracker::on_command(const Session& session, PartitionId partition,
 }
 
 bool AccessTracker::on_query(const Query& query) {
-  if (Reader(query.command).fixed<Op>() != Op::kKeysRead) {
-    return false;
-  }
-  Reader reader(query.command);
-  Command command;
-  if (table_ && decode(reader, command) && command.args.size() == 1) {
-    for (Reader hashes(command.args[0]); hashes.rest().size() >= sizeof(std::uint64_t);) {
+  const auto command = PeerCommand::decode(PeerOp::kKeysRead, query.command);
+  if (table_ && command && command->args.size() == 1) {
+    for (Reader hashes(command->args[0]); hashes.rest().size() >= sizeof(std::uint64_t);) {
       table_->touch(hashes.fixed<std::uint64_t>(), runtime_.now().mono);
     }
   }
@@ -100,7 +97,7 @@ void AccessTracker::drain() {
   if (unsent_.empty() || now < send_at_) {
     return;
   }
-  const auto report = encoded({.op = Op::kKeysRead, .args = {unsent_}});
+  const auto report = PeerCommand{.op = PeerOp::kKeysRead, .args = {unsent_}}.encode();
   for (const auto node : cluster_.membership.nodes()) {
     if (node != runtime_.self() && cluster_.membership.is_up(node)) {
       cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, report});

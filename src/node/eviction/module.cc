@@ -13,7 +13,7 @@ EvictionModule::EvictionModule(const Deps& deps)
       evictor(deps.runtime, deps.partitions, limit, access) {
   deps.ordered.partition_deps.observers.push_back(&access);
   deps.ordered.partition_deps.observers.push_back(&evictor);
-  deps.cluster.query_router.add(Op::kKeysRead, access);
+  deps.cluster.query_router.add(PeerOp::kKeysRead, access);
   const auto normalize_size = [](ByteView text) {
     return parse_memory_value(text).map([](std::uint64_t bytes) { return std::to_string(bytes); });
   };

@@ -61,7 +61,7 @@ FailoverModule::FailoverModule(const Deps& deps)
       stranded_(deps.runtime, deps.sessions, deps.cluster.keyspaces, monitor_, primary_),
       departure_(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership, monitor_,
                  primary_) {
-  deps.cluster.query_router.add(Op::kNodeHeartbeat, *this);
+  deps.cluster.query_router.add(PeerOp::kNodeHeartbeat, *this);
   deps.dispatch.dispatcher.on_sentinel_port(std::bind_front(&SentinelPort::make_request, &port_));
   deps.dispatch.client_commands.on_maint_notifications(
       std::bind_front(&Departure::configure, &departure_));

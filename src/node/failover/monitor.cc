@@ -6,6 +6,7 @@
 
 #include "base/codec.h"
 #include "model/command.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 namespace {
@@ -28,21 +29,16 @@ Query heartbeat_query(const Heartbeat& heartbeat, NodeId from, NodeId to) {
   put_varint(fields, static_cast<std::uint64_t>(heartbeat.health));
   put_varint(fields, heartbeat.wants_reply ? 1 : 0);
   put_varint(fields, heartbeat.has_clients ? 1 : 0);
-  Command command;
-  command.op = Op::kNodeHeartbeat;
-  command.args = {fields};
-  Query query{from, to, 0, KeyspaceId(), {}, {}};
-  encode(command, query.command);
-  return query;
+  const PeerCommand command{.op = PeerOp::kNodeHeartbeat, .args = {fields}};
+  return {from, to, 0, KeyspaceId(), {}, command.encode()};
 }
 
 std::optional<Heartbeat> parse_heartbeat(const Query& query) {
-  Reader reader(query.command);
-  Command command;
-  if (!decode(reader, command) || command.op != Op::kNodeHeartbeat || command.args.size() != 1) {
+  const auto command = PeerCommand::decode(PeerOp::kNodeHeartbeat, query.command);
+  if (!command || command->args.size() != 1) {
     return std::nullopt;
   }
-  Reader fields(command.args[0]);
+  Reader fields(command->args[0]);
   Heartbeat heartbeat;
   heartbeat.sequence = fields.varint();
   heartbeat.acknowledged = fields.varint();

@@ -3,6 +3,7 @@
 #include "base/codec.h"
 #include "model/command.h"
 #include "model/members.h"
+#include "model/peer_command.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
@@ -33,23 +34,20 @@ std::optional<MemberReport> MemberReport::decode(ByteView bytes) {
 }
 
 Query MembersMessage::to_query(NodeId from, NodeId to) const {
-  const Command command{Op::kMembers,
-                        0,
-                        static_cast<std::int64_t>(type),
-                        static_cast<std::int64_t>(recovery.value()),
-                        {body}};
-  return {from, to, 0, KeyspaceId(), {}, encoded(command)};
+  const PeerCommand command{PeerOp::kMembers,
+                            static_cast<std::int64_t>(type),
+                            static_cast<std::int64_t>(recovery.value()),
+                            {body}};
+  return {from, to, 0, KeyspaceId(), {}, command.encode()};
 }
 
 std::optional<MembersMessage> MembersMessage::of(const Query& query) {
-  Reader reader(query.command);
-  Command command;
-  if (Reader(query.command).fixed<Op>() != Op::kMembers || !kvorum::decode(reader, command) ||
-      command.args.size() != 1) {
+  const auto command = PeerCommand::decode(PeerOp::kMembers, query.command);
+  if (!command || command->args.size() != 1) {
     return std::nullopt;
   }
-  return MembersMessage{static_cast<Type>(command.number),
-                        Formation(static_cast<std::uint64_t>(command.number2)), command.args[0]};
+  return MembersMessage{static_cast<Type>(command->number),
+                        Formation(static_cast<std::uint64_t>(command->number2)), command->args[0]};
 }
 
 }  // namespace kvorum::node

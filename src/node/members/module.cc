@@ -11,7 +11,7 @@ MembersModule::MembersModule(const Deps& deps)
       completion({deps.runtime, deps.cluster, deps.partitions, observer}),
       recovery({deps.runtime, deps.cluster, deps.partitions, completion}),
       rollback({deps.runtime, deps.cluster, deps.leaderless.replica}) {
-  deps.cluster.query_router.add(Op::kMembers, *this);
+  deps.cluster.query_router.add(PeerOp::kMembers, *this);
   auto& handlers = deps.handlers;
   handlers.on_request(Handler::kKvMembers,
                       std::bind_front(&MembersCommand::make_request, &command));

@@ -1,6 +1,7 @@
 #include "node/ordered/integrity_message.h"
 
 #include "model/command.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
@@ -13,22 +14,16 @@ Query to_query(const IntegrityMessage& message, NodeId self, PartitionId partiti
   put_varint(header, message.transfer);
   put_varint(header, message.chunk);
   put_varint(header, message.last ? 1 : 0);
-  Command command;
-  command.op = Op::kIntegrity;
-  command.args = {header, message.data};
-  Query query{self, message.peer, 0, KeyspaceId(), {partition}, {}};
-  encode(command, query.command);
-  return query;
+  const PeerCommand command{.op = PeerOp::kIntegrity, .args = {header, message.data}};
+  return {self, message.peer, 0, KeyspaceId(), {partition}, command.encode()};
 }
 
 std::optional<IntegrityMessage> integrity_message(const Query& query) {
-  Reader reader(query.command);
-  Command command;
-  if (query.partitions.size() != 1 || !decode(reader, command) || !reader.done() ||
-      command.op != Op::kIntegrity || command.args.size() != 2) {
+  const auto command = PeerCommand::decode(PeerOp::kIntegrity, query.command);
+  if (query.partitions.size() != 1 || !command || command->args.size() != 2) {
     return std::nullopt;
   }
-  Reader header(command.args[0]);
+  Reader header(command->args[0]);
   IntegrityMessage message;
   message.peer = query.from;
   message.type = header.fixed<IntegrityMessage::Type>();
@@ -38,7 +33,7 @@ std::optional<IntegrityMessage> integrity_message(const Query& query) {
   message.transfer = header.varint();
   message.chunk = header.varint();
   message.last = header.varint() != 0;
-  message.data = command.args[1];
+  message.data = command->args[1];
   if (!header.done() || message.type > IntegrityMessage::Type::kChunk) {
     return std::nullopt;
   }

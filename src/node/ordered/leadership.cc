@@ -10,6 +10,7 @@
 #include "model/keyspace.h"
 #include "model/meta.h"
 #include "model/partitions.h"
+#include "model/peer_command.h"
 #include "node/options.h"
 #include "node/ordered/partition.h"
 #include "raft/raft.h"
@@ -38,10 +39,7 @@ Result<void> Leadership::request_keyspace(const Session& session) {
       leaders[leader].push_back(id);
     }
   }
-  Command command;
-  command.op = Op::kLead;
-  Bytes encoded;
-  encode(command, encoded);
+  auto encoded = PeerCommand{PeerOp::kLead}.encode();
   for (auto& [node, partitions] : leaders) {
     deps_.queries.ask(session.id, Query{deps_.runtime.self(), node, 0, keyspace.id,
                                         std::move(partitions), encoded});
@@ -62,10 +60,7 @@ void Leadership::on_leader_unreachable(PartitionId id) {
                     fmt::format("partition {}: some nodes cannot reach the leader, node {}; this "
                                 "node reaches all of them, and requests a leadership transfer",
                                 id.value(), leader.value()));
-  Command command;
-  command.op = Op::kLead;
-  Bytes encoded;
-  encode(command, encoded);
+  auto encoded = PeerCommand{PeerOp::kLead}.encode();
   deps_.balancer.pin(id);
   deps_.queries.tell(Query{deps_.runtime.self(), leader, 0, of->id, {id}, std::move(encoded)});
 }

@@ -4,6 +4,7 @@
 
 #include "kv/kept_reply.h"
 #include "model/command.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
@@ -12,14 +13,12 @@ Bytes LongReplies::message(const Name& name, ByteView recorded) {
   put_varint(header, name.index.value());
   put_varint(header, name.term.value());
   put_varint(header, name.seq);
-  Bytes encoded;
-  encode(Command{.op = Op::kLongReply, .args = {header, recorded}}, encoded);
-  return encoded;
+  return PeerCommand{.op = PeerOp::kLongReply, .args = {header, recorded}}.encode();
 }
 
 bool LongReplies::is_message(const Query& query) {
   return query.partitions.size() == 1 &&
-         query.command.starts_with(static_cast<char>(Op::kLongReply));
+         query.command.starts_with(static_cast<char>(PeerOp::kLongReply));
 }
 
 void LongReplies::add(const Name& name, Bytes recorded) {
@@ -30,17 +29,15 @@ void LongReplies::add(const Name& name, Bytes recorded) {
 }
 
 void LongReplies::on_message(const Query& query) {
-  Reader reader(query.command);
-  Command command;
+  const auto command = PeerCommand::decode(PeerOp::kLongReply, query.command);
   NoReply nobody;
-  if (!decode(reader, command) || command.args.size() != 2 ||
-      !kv::replay(command.args[1], nobody)) {
+  if (!command || command->args.size() != 2 || !kv::replay(command->args[1], nobody)) {
     return;
   }
-  Reader header(command.args[0]);
+  Reader header(command->args[0]);
   const Name name{Index(header.varint()), Term(header.varint()), header.varint()};
   if (header.done()) {
-    add(name, Bytes(command.args[1]));
+    add(name, Bytes(command->args[1]));
   }
 }
 

@@ -58,8 +58,9 @@ OrderedModule::OrderedModule(const Deps& deps)
                      [this](PartitionId id) { leadership.on_leader_unreachable(id); }},
       lifecycle({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership,
                  deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, partition_deps}) {
-  deps.cluster.query_router.add(Op::kProgress, QueryRouter::Handler(std::bind_front(
-                                                   &Partitions::on_progress, &deps.partitions)));
+  deps.cluster.query_router.add(
+      PeerOp::kProgress,
+      QueryRouter::Handler(std::bind_front(&Partitions::on_progress, &deps.partitions)));
   auto& handlers = deps.handlers;
   for (const auto handler : {Handler::kKvRepair, Handler::kKvFault}) {
     handlers.on_reply(handler,

@@ -55,7 +55,7 @@ class Partitions final : public MetadataGroup, public MemoryUser {
     }
     return latest;
   }
-  // Handles an Op::kProgress. Returns false if the query is malformed.
+  // Handles an PeerOp::kProgress. Returns false if the query is malformed.
   bool on_progress(const Query& query) const;
 
   PartitionLists& lists() { return lists_; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/command.h"
+#include "model/peer_command.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -30,8 +31,7 @@ void Progress::drain(const Worker& worker, bool is_evaluating, const raft::Raft&
 
 void Progress::report(Output& out) {
   next_report_ = last_ + runtime_.options().progress_interval();
-  Bytes command;
-  encode(Command{.op = Op::kProgress, .args = {}}, command);
+  const auto command = PeerCommand{PeerOp::kProgress}.encode();
   for (const auto node : membership_.nodes()) {
     if (node != runtime_.self() && membership_.is_up(node)) {
       out.queries.push_back({runtime_.self(), node, 0, KeyspaceId(), {id_}, command});

@@ -36,7 +36,7 @@ PubSubModule::PubSubModule(const Deps& deps)
       deps_(deps) {
   deps.ordered.partition_deps.observers.push_back(&logged);
   deps.ordered.partition_deps.observers.push_back(&tracking);
-  deps.cluster.query_router.add(Op::kRelay, relay);
+  deps.cluster.query_router.add(PeerOp::kRelay, relay);
   deps.pipeline.on_reads(std::bind_front(&PubSubHooks::on_replied, &hooks));
   for (const auto form : kSubscribeForms) {
     deps.handlers.on_request(form.handler, [this, form](Args args) -> RequestPtr {

@@ -1,6 +1,7 @@
 #include "node/pubsub/relay_format.h"
 
 #include "model/command.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 namespace {
@@ -13,7 +14,7 @@ constexpr std::uint64_t RelayFrame::*kRelayHeader[] = {
 
 Bytes encode(const RelayFrame& frame) {
   Bytes out;
-  put_fixed(out, Op::kRelay);
+  put_fixed(out, PeerOp::kRelay);
   for (const auto field : kRelayHeader) {
     put_varint(out, frame.*field);
   }
@@ -23,7 +24,7 @@ Bytes encode(const RelayFrame& frame) {
 
 std::optional<RelayFrame> decode_relay_frame(ByteView command) {
   Reader reader(command);
-  if (reader.fixed<Op>() != Op::kRelay) {
+  if (reader.fixed<PeerOp>() != PeerOp::kRelay) {
     return std::nullopt;
   }
   RelayFrame frame;

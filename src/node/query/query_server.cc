@@ -8,6 +8,7 @@
 #include "kv/scripts.h"
 #include "model/command.h"
 #include "model/meta.h"
+#include "model/peer_command.h"
 #include "node/cluster/peer_request.h"
 #include "node/cluster/settings.h"
 #include "node/options.h"
@@ -85,19 +86,18 @@ bool QueryServer::fetch_value(const Query& query) {
 }
 
 bool QueryServer::has_metadata(const Query& query) {
-  Reader reader(query.command);
-  Command command;
-  if (!decode(reader, command) || command.op != Op::kHear) {
+  const auto command = PeerCommand::decode(PeerOp::kHear, query.command);
+  if (!command) {
     return true;
   }
-  const auto key = command.args.size() == 1 ? command.args[0] : kKeyspacesRowKey;
+  const auto key = command->args.size() == 1 ? command->args[0] : kKeyspacesRowKey;
   const auto known = key == kUsersRowKey ? deps_.users.directory().durable_version()
                      : key == kScriptCatalogName
                          ? static_cast<std::uint64_t>(
                                deps_.partitions.machine().scripts().catalog_state().revision)
                      : key == kSettingsRowKey ? Settings::version_in(deps_.partitions.machine())
                                               : deps_.metadata.keyspaces().version;
-  if (static_cast<std::uint64_t>(command.number) <= known) {
+  if (static_cast<std::uint64_t>(command->number) <= known) {
     return true;
   }
   deps_.partitions.at(kMetaPartition).read_index().request(ConnId(), deps_.runtime.now().mono);
@@ -111,8 +111,9 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   const bool one_key = decoded && command.op == Op::kSearch && command.args.size() == 1;
   Bytes recorded;
   kv::ReplyRecorder recorder(recorded);
-  if (decoded && command.op == Op::kTell && command.args.size() == 1) {
-    log_message(deps_.runtime, query.from, command);
+  if (const auto told = PeerCommand::decode(PeerOp::kTell, query.command);
+      told && told->args.size() == 1) {
+    log_message(deps_.runtime, query.from, *told);
     recorder.integer(deps_.runtime.now().wall.value());
     return recorded;
   }
@@ -120,7 +121,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     recorder.integer(kill_scripts(deps_.partitions) ? 1 : 0);
     return recorded;
   }
-  if (decoded && command.op == Op::kHear) {
+  if (PeerCommand::decode(PeerOp::kHear, query.command)) {
     recorder.integer(static_cast<std::int64_t>(deps_.metadata.keyspaces().version));
     return recorded;
   }
@@ -131,7 +132,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   const bool walks =
       decoded && keyspace->leaderless() &&
       (command.op == Op::kKeys || command.op == Op::kDbSize || command.op == Op::kScan);
-  const bool leads = decoded && !keyspace->leaderless() && command.op == Op::kLead;
+  const bool leads = !keyspace->leaderless() && PeerCommand::decode(PeerOp::kLead, query.command);
   if (!walks && !one_key && !leads) {
     return fail(ErrorCode::kRefused, "the node does not support that query");
   }

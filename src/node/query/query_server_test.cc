@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/kept_reply.h"
+#include "model/peer_command.h"
 #include "node/query/test_query.h"
 
 namespace kvorum::node::query_server_test {
@@ -42,7 +43,8 @@ TEST_F(QueryServerTest, AnswersScanInLaterStep) {
 }
 
 TEST_F(QueryServerTest, HoldsQueryUntilCatalogCatchesUp) {
-  ask(keyspace("main"), {.op = Op::kHear, .number = 2, .args = {}});
+  query.server.on_query(
+      {NodeId(2), NodeId(1), 1, KeyspaceId(), {}, PeerCommand{PeerOp::kHear, 2}.encode()});
   query.server.retry_held();
   EXPECT_TRUE(answers().empty());
   auto table = cluster.metadata.keyspaces();

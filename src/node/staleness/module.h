@@ -23,7 +23,7 @@ class StalenessModule final : private WritePositions {
 
   explicit StalenessModule(const Deps& deps)
       : deps_(deps), meter_(deps.runtime, deps.cluster, *this) {
-    deps.cluster.query_router.add(Op::kStaleness, meter_);
+    deps.cluster.query_router.add(PeerOp::kStaleness, meter_);
   }
   StalenessModule(const StalenessModule&) = delete;  // the meter refers to it
 

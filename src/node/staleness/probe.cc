@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "model/command.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 namespace {
@@ -50,11 +51,13 @@ StalenessReading get_reading(Reader& reader) {
 
 }  // namespace
 
-bool is_staleness_probe(ByteView command) { return Reader(command).fixed<Op>() == Op::kStaleness; }
+bool is_staleness_probe(ByteView command) {
+  return Reader(command).fixed<PeerOp>() == PeerOp::kStaleness;
+}
 
 Bytes encode_probe(const StalenessProbe& probe) {
   Bytes out;
-  put_fixed(out, Op::kStaleness);
+  put_fixed(out, PeerOp::kStaleness);
   put_fixed(out, probe.run.value());
   put_fixed(out, probe.replica.value());
   put_duration(out, probe.sent);
@@ -80,7 +83,7 @@ Bytes encode_probe(const StalenessProbe& probe) {
 
 std::optional<StalenessProbe> decode_probe(ByteView command) {
   Reader reader(command);
-  if (reader.fixed<Op>() != Op::kStaleness) {
+  if (reader.fixed<PeerOp>() != PeerOp::kStaleness) {
     return std::nullopt;
   }
   StalenessProbe probe;

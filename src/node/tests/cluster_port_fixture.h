@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "model/peer_command.h"
 #include "node/commands/arguments.h"
 #include "node/tests/test_client.h"
 
@@ -40,7 +41,7 @@ class ClusterPortFixture : public testing::Test {
                                           0,
                                           KeyspaceId(),
                                           {PartitionId(i + 1)},
-                                          encoded({.op = Op::kLead, .args = {}})},
+                                          PeerCommand{PeerOp::kLead}.encode()},
                                     cluster->now());
       }
     }

@@ -5,12 +5,13 @@
 #include "base/codec.h"
 #include "model/command.h"
 #include "model/members.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
 Bytes TransitionMessage::encode() const {
   Bytes out;
-  put_fixed(out, Op::kTransition);
+  put_fixed(out, PeerOp::kTransition);
   put_fixed(out, step);
   put_varint(out, is_done ? 1 : 0);
   put_varint(out, keyspace.value());
@@ -22,7 +23,7 @@ Bytes TransitionMessage::encode() const {
 
 std::optional<TransitionMessage> TransitionMessage::decode(ByteView bytes) {
   Reader reader(bytes);
-  const auto op = reader.fixed<Op>();
+  const auto op = reader.fixed<PeerOp>();
   TransitionMessage message;
   message.step = reader.fixed<TransitionStep>();
   message.is_done = reader.varint() != 0;
@@ -30,8 +31,8 @@ std::optional<TransitionMessage> TransitionMessage::decode(ByteView bytes) {
   message.attempt = reader.fixed<std::uint64_t>();
   message.table = reader.varint();
   auto listed = split_nodes(reader.bytes());
-  if (op != Op::kTransition || message.step > TransitionStep::kReconcile || message.attempt == 0 ||
-      !listed || !reader.done()) {
+  if (op != PeerOp::kTransition || message.step > TransitionStep::kReconcile ||
+      message.attempt == 0 || !listed || !reader.done()) {
     return std::nullopt;
   }
   message.nodes = std::move(*listed);

@@ -11,7 +11,7 @@ TransitionsModule::TransitionsModule(const Deps& deps)
     : deps_(deps),
       controller_(deps.runtime, deps.cluster, deps.meta),
       participant_(deps.cluster, deps.leaderless) {
-  deps.cluster.query_router.add(Op::kTransition, *this);
+  deps.cluster.query_router.add(PeerOp::kTransition, *this);
 }
 
 bool TransitionsModule::on_query(const Query& query) {
