@@ -87,7 +87,7 @@ void Machine::State::apply_runs(ByteView payload, Index index, Observer& observe
     if (!head) {
       return;  // nobody's: where a next run would begin is not known either
     }
-    CHECK(head->version <= kNewestVersion,
+    CHECK(is_readable_version(head->version),
           "entry {} of partition {} needs cluster version {}: start a newer program", index.value(),
           partition.value(), head->version);
     cluster_version = std::max(cluster_version, head->version);

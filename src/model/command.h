@@ -119,6 +119,11 @@ constexpr bool is_transaction(Op op) {
 inline constexpr std::uint32_t kNewestVersion = 10;
 inline constexpr std::uint32_t kFirstNamedVersion = 6;
 inline constexpr std::uint32_t kScriptUsesSince = 8;  // kMarksUse
+// The version of unfinished formats. A node offers it only with --preview.
+inline constexpr std::uint32_t kPreviewVersion = 200;
+constexpr bool is_readable_version(std::uint32_t version) {
+  return version <= kNewestVersion || version == kPreviewVersion;
+}
 
 // Encoded as a varint. Names share a bit only if no command can have both. A new flag takes the bit
 // of kFirstUnknownFlag and moves that up; it may be logged only from a new cluster version on.

@@ -11,8 +11,10 @@
 #include "access/rules.h"
 #include "base/fiber.h"
 #include "base/ids.h"
+#include "base/mutant.h"
 #include "base/time.h"
 #include "kv/options.h"
+#include "model/command.h"
 #include "model/keyspace.h"
 #include "model/level.h"
 #include "model/status/info.h"
@@ -106,6 +108,7 @@ struct Options {
   std::string version = "unknown";
   std::uint16_t resp_port = 0;  // for INFO
   std::string bind;             // for CONFIG GET
+  bool preview = false;         // it offers kPreviewVersion
   bool faults = false;          // KV.FAULT is allowed
   bool durable = true;          // the store survives a power cut; false with --store mem
   std::map<NodeId, NodeAddress> addresses;  // of cluster.toml
@@ -130,6 +133,9 @@ struct Options {
   // The same for kv.command_memory_bytes.
   std::function<void(std::size_t)> on_command_memory;
 
+  std::uint32_t newest_version() const {
+    return preview || KVORUM_MUTANT(kPreviewWithoutFlag) ? kPreviewVersion : kNewestVersion;
+  }
   // A script that changes nothing ends in time for its client to hear why.
   Duration default_script_timeout() const { return request_timeout / 5 * 4; }
   // Between two reports of progress. Shorter work is not reported.

@@ -171,7 +171,7 @@ void Replica::reject(ConnId conn, const Error& error, bool close, Now now) {
 
 void Replica::greet(PeerHello& hello) const {
   hello.replica = replica();
-  hello.program = kNewestVersion;
+  hello.program = options_.newest_version();
   hello.key_memory_limit = options_.key_memory_limit;
   hello.redis_cluster_port = options_.redis_cluster_port;
   hello.version = cluster_.version.current();

@@ -22,7 +22,7 @@ Result<std::uint32_t> read_version(const store::Store& store) {
   if (!reader.done()) {
     return fail(ErrorCode::kCorrupt, "the version record in the data directory is damaged");
   }
-  if (version > kNewestVersion) {
+  if (!is_readable_version(version)) {
     return fail(
         ErrorCode::kFormat,
         "the cluster version is {}, but this program supports versions up to {}: upgrade it",

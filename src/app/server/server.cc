@@ -74,6 +74,7 @@ struct ServerFlags {
   bool init = false;
   std::vector<std::uint32_t> without;
   bool faults = false;
+  bool preview = false;
   std::string trace;
   JoinFlags join;
   PeerFlags peers;
@@ -264,6 +265,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   };
   options.on_announced = [announced](const AnnouncedAddresses& all) { *announced = all; };
   options.faults = flags.faults;
+  options.preview = flags.preview;
   options.init = flags.init && joiner == nullptr;
   options.shared_config = shared_config(shared, self);
   options.peers_on_network = !is_loopback(flags.bind_peers);
@@ -573,7 +575,8 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   add_memory_budget(server, flags->memory_budget_bytes);
   add_io_threads_flag(server, flags->io_threads);
   server->add_flag("--faults", flags->faults, "Allow KV.FAULT");
-  server->add_option("--trace", flags->trace)->group("");  // for `kvorum run` alone
+  server->add_flag("--preview", flags->preview)->group("");  // docs/internals/cluster.md
+  server->add_option("--trace", flags->trace)->group("");    // for `kvorum run` alone
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     add_port_flag(server, kProtocols[i].flag, kProtocols[i].serves, flags->more_ports[i]);
   }

@@ -55,7 +55,7 @@ struct PayloadWriter {
 Result<BackupFrame> read_header(Reader& reader) {
   BackupHeader header;
   header.cluster_version = reader.fixed<std::uint32_t>();
-  if (header.cluster_version > kNewestVersion) {
+  if (!is_readable_version(header.cluster_version)) {
     return fail(ErrorCode::kFormat,
                 "the backup has cluster version {}, and this program reads up to {}",
                 header.cluster_version, kNewestVersion);

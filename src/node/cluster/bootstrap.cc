@@ -78,7 +78,7 @@ Bytes Bootstrap::new_formation_id() { return fmt::format("{:016x}", runtime_.ran
 std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
   std::vector<Bytes> rows;
   bool all = true;  // are met
-  auto oldest = kNewestVersion;
+  auto oldest = runtime_.options().newest_version();
   for (const auto node : membership_.nodes()) {
     const auto peer = membership_.peers().find(node);
     if (node != runtime_.self() && peer == membership_.peers().end()) {

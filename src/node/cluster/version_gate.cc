@@ -15,26 +15,37 @@
 namespace kvorum::node {
 
 Result<void> VersionGate::open(const store::Store& store) {
-  return read_version(store).map([this](std::uint32_t version) { current_ = version; });
+  return read_version(store).and_then([this](std::uint32_t version) -> Result<void> {
+    current_ = version;
+    if (version > runtime_.options().newest_version()) {
+      return fail(ErrorCode::kFormat, "the cluster version is {}, which needs --preview", version);
+    }
+    return {};
+  });
 }
 
 std::string VersionGate::objection(const PeerHello& peer) const {
+  if (std::max(current_, peer.version) == kPreviewVersion &&
+      std::min(peer.program, runtime_.options().newest_version()) < kPreviewVersion) {
+    return fmt::format("the cluster version is {}, which needs --preview on every node",
+                       kPreviewVersion);
+  }
   if (peer.program < current_) {
     return fmt::format(
         "the peer supports cluster versions up to {}, but the cluster version is {}: upgrade the "
         "peer",
         peer.program, current_);
   }
-  if (peer.version > kNewestVersion) {
+  if (peer.version > runtime_.options().newest_version()) {
     return fmt::format(
         "the peer's cluster version is {}, but this program supports versions up to {}",
-        peer.version, kNewestVersion);
+        peer.version, runtime_.options().newest_version());
   }
   return {};
 }
 
 void VersionGate::raise() {
-  if (stored_ < kNewestVersion && meta_.raft().role() == raft::Role::kLeader &&
+  if (stored_ < runtime_.options().newest_version() && meta_.raft().role() == raft::Role::kLeader &&
       metadata_.is_formed() && !meta_.has_proposals()) {
     if (const auto version = possible_without({}); version > stored_) {
       propose(version, ConnId());
@@ -43,7 +54,7 @@ void VersionGate::raise() {
 }
 
 std::uint32_t VersionGate::possible_without(const std::vector<NodeId>& nodes) const {
-  auto oldest = kNewestVersion;
+  auto oldest = runtime_.options().newest_version();
   for (const auto node : membership_.nodes()) {
     if (has_node(nodes, node)) {
       continue;
@@ -102,9 +113,9 @@ void VersionGate::adopt(std::uint32_t version) {
     }
   }
   runtime_.log(LogLevel::kInfo, fmt::format("the cluster version is now {}", current_));
-  if (current_ > kNewestVersion) {
-    runtime_.stop(
-        fmt::format("this program supports cluster versions up to {}: upgrade it", kNewestVersion));
+  if (current_ > runtime_.options().newest_version()) {
+    runtime_.stop(fmt::format("this program supports cluster versions up to {}: upgrade it",
+                              runtime_.options().newest_version()));
   }
 }
 

@@ -29,7 +29,7 @@ bool are_runs_supported(ByteView runs, bool& needs_evaluation) {
   Command command;
   while (!reader.rest().empty()) {
     const auto head = decode_run_head(reader);
-    if (!head || head->version > kNewestVersion || head->count > kMaxEntryCommands) {
+    if (!head || !is_readable_version(head->version) || head->count > kMaxEntryCommands) {
       return false;
     }
     Reader body(reader.take(head->bytes));
@@ -54,7 +54,7 @@ bool is_run_readable(const RunHead& head, ByteView body) {
   for (std::uint32_t i = 0; i < head.count; ++i) {
     decode(reader, command);
   }
-  return head.version <= kNewestVersion && reader.done();
+  return is_readable_version(head.version) && reader.done();
 }
 
 void append_with_rejections(RunHead head, ByteView body, Bytes& out) {
