@@ -22,7 +22,7 @@ kvorum_library(app
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
           run/run_play.cc run/target_stage.cc
           server/fronts.cc server/memory_share.cc
-          server/memory_trimmer.cc server/process_figures.cc server/server.cc
+          server/memory_trimmer.cc server/process_figures.cc server/server.cc server/server_flags.cc
           server/cgroup.cc server/cpu_share.cc server/udp_feed.cc
           server/announce.cc server/trace_file.cc
           sim/sim.cc sim/sim_report.cc

@@ -106,7 +106,7 @@ std::optional<Keyspace> decode_keyspace(ByteView line) {
 
 // A line that adds to the keyspace before it.
 bool decode_addition(ByteView line, Keyspace& keyspace) {
-  if (keyspace.leaderless()) {
+  if (keyspace.leaderless() || line.starts_with("placement ")) {
     auto placement = decode_placement(line, keyspace.partitions);
     keyspace.placement = placement.value_or(Placement());
     return placement.has_value();
@@ -321,7 +321,7 @@ bool Keyspace::is_database() const {
 
 std::vector<NodeId> Keyspace::replicas(PartitionId partition,
                                        const std::vector<NodeId>& founders) const {
-  const auto first = partition.value() - first_partition.value();
+  const auto first = ordinal(partition);
   if (!placement.replicas.empty()) {
     return placement.replicas.at(first);
   }
@@ -431,9 +431,11 @@ std::optional<KeyspaceTable> decode_keyspaces(ByteView value) {
   table.next_partition = PartitionId(*next_partition);
   while (!value.empty() && !value.starts_with("members ")) {
     auto keyspace = decode_keyspace(take_until(value, '\n'));
-    const bool goes_on = value.starts_with("placement ") || value.starts_with("group ");
-    if (!keyspace || (goes_on && !decode_addition(take_until(value, '\n'), *keyspace))) {
-      return std::nullopt;
+    for (const ByteView word : {"placement ", "group "}) {
+      if (!keyspace ||
+          (value.starts_with(word) && !decode_addition(take_until(value, '\n'), *keyspace))) {
+        return std::nullopt;
+      }
     }
     while (value.starts_with('+')) {
       if (!decode_policy(take_until(value, '\n'), *keyspace)) {

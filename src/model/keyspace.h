@@ -58,11 +58,11 @@ struct Keyspace {
   // Ordered ones: the members when it was created. Empty: the cluster's founders.
   std::vector<NodeId> voters;
   std::vector<NodeId> learners;
-  // The rest: leaderless ones alone.
-  Placement placement;
-  std::uint8_t n = 3;  // replicas of each partition
-  std::uint8_t w = 1;  // acks of a write that names no number, and the least of any
-  std::uint8_t r = 1;  // answers of a read that names no number
+  Placement placement;  // an ordered keyspace without one is on all nodes
+                        // The rest: leaderless ones alone.
+  std::uint8_t n = 3;   // replicas of each partition
+  std::uint8_t w = 1;   // acks of a write that names no number, and the least of any
+  std::uint8_t r = 1;   // answers of a read that names no number
   Conflict conflict = Conflict::kLww;
   std::uint32_t flush_ms = 100;   // between writes to disk; 0: an ack means a synced disk
   bool causal = false;            // each write tells what its session had seen
@@ -70,6 +70,11 @@ struct Keyspace {
   Generation generation{1};       // of the rows of all its partitions; FLUSHDB begins another
 
   bool leaderless() const { return core == Core::kLeaderless; }
+  // Whether it is ordered, and has replicas=.
+  bool is_placed() const { return placement.wanted_n != 0 && !leaderless(); }
+  std::size_t ordinal(PartitionId partition) const {
+    return partition.value() - first_partition.value();
+  }
   // `w` and `flush_ms` as they apply now: during a transition, the stronger of old and new.
   std::uint8_t current_w() const {
     return transition ? std::min(n, std::max(w, transition->least_w)) : w;

@@ -30,6 +30,7 @@ enum class PeerOp : std::uint8_t {
   kRelay = 95,        // node/pubsub/relay_format.h
   kStaleness = 111,   // node/staleness/probe.h
   kTransition = 116,  // node/transitions/message.h
+  kPlacement = 121,   // node/ordered/placement_report.h
 };
 
 // Encoded like a Command without flags. It borrows its arguments.

@@ -26,7 +26,7 @@ std::string join_sets(const Placement::Sets& sets) {
 bool split_sets(ByteView text, std::size_t count, Placement::Sets& sets) {
   while (!text.empty()) {
     auto set = split_nodes(take_until(text, ';'));
-    if (!set || set->empty()) {
+    if (!set) {
       return false;
     }
     sets.push_back(std::move(*set));
@@ -41,6 +41,31 @@ const char* to_string(MovePhase phase) { return kPhaseNames.at(static_cast<std::
 bool Placement::names(NodeId node) const {
   const auto has = [node](const std::vector<NodeId>& set) { return has_node(set, node); };
   return std::ranges::any_of(replicas, has) || std::ranges::any_of(others, has);
+}
+
+Residence Placement::residence(std::size_t i, NodeId node) const {
+  const bool is_wanted = has_node(replicas[i], node);
+  if (is_moving(i) && has_node(others[i], node) != is_wanted) {
+    return is_wanted ? Residence::kArriving : Residence::kLeaving;
+  }
+  return is_wanted ? Residence::kResident : Residence::kNone;
+}
+
+std::vector<NodeId> Placement::holders(std::size_t i) const {
+  if (!is_moving(i)) {
+    return replicas[i];
+  }
+  std::vector<NodeId> all;
+  std::ranges::set_union(replicas[i], others[i], std::back_inserter(all));
+  return all;
+}
+
+std::size_t Placement::min_voters() const {
+  std::size_t fewest = wanted_n;
+  for (std::size_t i = 0; i < replicas.size() && (is_moving() || nodes.empty()); ++i) {
+    fewest = std::min({fewest, replicas[i].size(), is_moving(i) ? others[i].size() : fewest});
+  }
+  return fewest;
 }
 
 Bytes encode(const Placement& placement) {
@@ -73,6 +98,7 @@ std::optional<Placement> decode_placement(ByteView line, std::size_t partitions)
   placement.nodes = std::move(*nodes);
   placement.skipped = std::move(*skipped);
   const bool whole = split_sets(words[7], partitions, placement.replicas) &&
+                     std::ranges::none_of(placement.replicas, std::ranges::empty) &&
                      split_sets(words.size() > 8 ? words[8] : ByteView(),
                                 placement.is_moving() ? partitions : 0, placement.others);
   return whole ? std::optional(std::move(placement)) : std::nullopt;

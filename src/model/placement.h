@@ -1,5 +1,9 @@
 // Which nodes hold the partitions of a leaderless keyspace, and how that changes
 // (docs/internals/leaderless.md, Rebalancing).
+//
+// A placed ordered keyspace uses the same record, with only the phases kStable and kCopy
+// (docs/internals/placement.md). `replicas` are the wanted nodes. `others` are the earlier holders
+// of each partition that is moving, and are empty for the rest.
 #pragma once
 
 #include <algorithm>
@@ -34,6 +38,11 @@ inline std::size_t quorum_of(std::size_t count, Share share, std::size_t replica
                                      : replicas;
 }
 
+// What the placement of an ordered keyspace says about one node's replica of a partition.
+enum class Residence : std::uint8_t { kResident, kArriving, kLeaving, kNone };
+
+inline constexpr std::size_t kMinPlacedReplicas = 3;
+
 struct Placement {
   using Sets = std::vector<std::vector<NodeId>>;  // one for each partition
 
@@ -48,6 +57,14 @@ struct Placement {
 
   bool is_moving() const { return phase != MovePhase::kStable; }
   bool names(NodeId node) const;
+
+  // For the i-th partition of an ordered keyspace.
+  bool is_moving(std::size_t i) const { return is_moving() && !others[i].empty(); }
+  Residence residence(std::size_t i, NodeId node) const;
+  // Wanted and leaving nodes, ascending.
+  std::vector<NodeId> holders(std::size_t i) const;
+  // The fewest voters that any partition has now or will have.
+  std::size_t min_voters() const;
   friend bool operator==(const Placement&, const Placement&) = default;
 };
 

@@ -90,6 +90,9 @@ kvorum_library(node
           stats/rate_history.cc stats/topology.cc
           dispatch/slot_router.cc lanes/lane.cc lanes/lane_request.cc lanes/lanes.cc
           slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc
+          members/replica_moves.cc members/spread.cc ordered/group_directory.cc
+          ordered/placement_report.cc ordered/tombstones.cc placement/module.cc
+          placement/replicas_change.cc placement/reporter.cc placement/retirement.cc
   DEPS base model access raft dynamo rdb kv script store
   BATCHES ordered+query+resources+blocking+eviction
           dispatch+session+commands+auth+policy+leaderless+pubsub tests
@@ -131,4 +134,4 @@ kvorum_library(node
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc
-        tests/cluster_port_test.cc tests/lanes_test.cc)
+        tests/cluster_port_test.cc tests/lanes_test.cc tests/placement_test.cc)

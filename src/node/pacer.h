@@ -38,6 +38,9 @@ class Pacer final : public raft::CatchUpPace {
   }
   void on_chunk(NodeId receiver, std::size_t bytes, Instant now) override;
 
+  std::uint64_t move_rate() const override { return move_rate_; }
+  void set_move_rate(std::uint64_t rate) { move_rate_ = rate; }
+
  private:
   struct Receiver {
     Instant ready_at;
@@ -49,6 +52,7 @@ class Pacer final : public raft::CatchUpPace {
 
   std::int64_t events_ = 0;
   bool busy_ = false;
+  std::uint64_t move_rate_ = 0;
   std::map<NodeId, Receiver> receivers_;  // of recent chunks
 };
 

@@ -50,7 +50,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       backup_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, cluster_, ordered_,
                leaderless_}),
-      members_({runtime_, handlers_, partitions_, cluster_, leaderless_}),
+      members_({runtime_, handlers_, partitions_, ordered_.groups, cluster_, leaderless_}),
       transitions_({runtime_, partitions_, cluster_, leaderless_.replica}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
@@ -71,6 +71,9 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.script_directory = &ordered_.script_directory;
   options_.kv.is_out_of_memory = [this](PartitionId id, std::uint64_t bytes) {
     return eviction_.limit.is_exhausted_at(id, bytes);
+  };
+  options_.kv.check_publish = [&metadata = cluster_.metadata](PartitionId id) {
+    return metadata.is_placed(id) ? metadata.check_unplaced("PUBLISH in a script") : Result<void>();
   };
   define_command_limits(cluster_.settings, options_, cluster_.version);
   memory_.add(partitions_);
@@ -215,6 +218,7 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
   cluster_.bootstrap.on_peer_up(peer);
   members_.rollback.on_peer_up(peer.node);
   transitions_.on_peer_up(peer.node);
+  placement_.on_peer_up();
   for (const auto& [id, partition] : partitions_) {
     if (partition->raft().leader() == peer.node) {
       partition->proposer().resend();
@@ -377,6 +381,7 @@ void Replica::sweep() {
   ordered_.reconfigurer.tick();
   ordered_.script_directory.advance_catalog();
   members_.tick();
+  placement_.tick();
   sweep_.set(now + kSweepInterval);
 }
 
@@ -412,6 +417,7 @@ void Replica::drain(Output& out, Now now) {
   // Persist.
   persist(batch);
   transfers_.drain(batch, out);
+  placement_.drain(batch);
   submit(std::move(batch), out);
   // Limits.
   disk_.drain(out);

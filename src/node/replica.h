@@ -30,6 +30,7 @@
 #include "node/ordered/scan_scheduler.h"
 #include "node/ordered/transfer_queue.h"
 #include "node/output.h"
+#include "node/placement/module.h"
 #include "node/policy/policy_commands.h"
 #include "node/pubsub/module.h"
 #include "node/query/module.h"
@@ -124,7 +125,8 @@ class Replica final : public Node {
   PolicyCommands policies_{handlers_, cluster_, auth_.users};
   OrderedModule ordered_;
   BlockingModule blocking_;
-  ClusterPort cluster_port_{{runtime_, sessions_, pipeline_, partitions_, cluster_}};
+  ClusterPort cluster_port_{
+      {runtime_, sessions_, pipeline_, partitions_, cluster_, ordered_.groups}};
   Lanes lanes_{{runtime_, sessions_, pipeline_}};
   PubSubModule pubsub_;
   LeaderlessModule leaderless_;
@@ -139,6 +141,8 @@ class Replica final : public Node {
   StatsModule stats_;
   FailoverModule failover_;
   TransferQueue transfers_{runtime_};
+  PlacementModule placement_{{runtime_, sessions_, disk_, memory_, partitions_, cluster_, ordered_,
+                              transfers_, cluster_port_, members_.observer}};
   ScanScheduler scans_{runtime_, partitions_};
   std::uint64_t next_ticket_ = 1;
   Timer sweep_{runtime_.timers(), [this] { sweep(); }};

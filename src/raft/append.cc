@@ -167,13 +167,31 @@ void Raft::Core::replicate(Peer& peer) {
   if (is_paced) {
     budget = options_.pace->allowance(peer.node, budget, now_.mono);
   }
-  while (budget > 0 && has_entries_for(peer)) {
-    const auto limit = std::min(budget, options_.append_bytes);
+  while (budget > 0 && has_entries_for(peer) && now_.mono >= peer.paused_until) {
+    const auto limit = lags ? std::min(budget, max_append_bytes(peer)) : options_.append_bytes;
     const auto sent = send_entries(peer, limit);
     if (is_paced) {
       options_.pace->on_chunk(peer.node, sent, now_.mono);
     }
     budget -= std::min(budget, std::max(limit, sent));
+  }
+}
+
+std::uint64_t Raft::Core::move_rate(const Peer& peer) const {
+  return config().placement != 0 && options_.pace != nullptr && !is_voter(peer.node)
+             ? options_.pace->move_rate()
+             : 0;
+}
+
+std::size_t Raft::Core::max_append_bytes(const Peer& peer) const {
+  const auto rate = move_rate(peer);
+  return rate == 0 ? options_.append_bytes : std::min(options_.append_bytes, rate / 10 + 1);
+}
+
+void Raft::Core::pace_move(Peer& peer, std::size_t bytes) {
+  if (const auto rate = move_rate(peer); rate != 0) {
+    peer.paused_until = std::max(peer.paused_until, now_.mono) +
+                        std::chrono::microseconds(bytes * 1'000'000 / rate);
   }
 }
 
@@ -206,7 +224,7 @@ void Raft::Core::ask_for_older(Peer& peer) {
   peer.load_prev = prev;
   // Past the start of the entries in memory, which moves on while the disk is read.
   const Index last = std::max(log_.base().index, std::min(log_.applied(), log_.persisted()));
-  loads_.push_back({peer.node, prev, last, options_.append_bytes});
+  loads_.push_back({peer.node, prev, last, max_append_bytes(peer)});
 }
 
 void Raft::Core::step(Loaded loaded, Now now) {
@@ -239,6 +257,9 @@ void Raft::Core::send_append(Peer& peer, Message message, std::size_t bytes) {
   message.commit = log_.commit();
   peer.commit_told = std::max(peer.commit_told, std::min(last, message.commit));
   peer.sent(last, bytes);
+  if (last <= log_.commit()) {
+    pace_move(peer, bytes);
+  }
   if (peer.retry_at == Instant::max()) {
     arm_retry(peer);
   }

@@ -67,6 +67,7 @@ class Raft::Core {
   Index config_index() const { return configs_.back().first; }
   bool can_stand() const;
   bool has_committed_vote() const;
+  Tombstone tombstone() const;
   std::vector<Progress> progress() const;
 
  private:
@@ -171,6 +172,9 @@ class Raft::Core {
   void ask_for_older(Peer& peer);
   void send_append(Peer& peer, Message message, std::size_t bytes);
   bool is_silent(const Peer& peer) const;
+  std::uint64_t move_rate(const Peer& peer) const;
+  std::size_t max_append_bytes(const Peer& peer) const;
+  void pace_move(Peer& peer, std::size_t bytes);
   void on_peer_heard(Peer& peer);
   void on_retry(Peer& peer);
   void send_again(Peer& peer);
@@ -283,8 +287,9 @@ class Raft::Core {
   Instant lease_after_ = Instant::min();     // as leader: only later heartbeats give it a lease
 
   // Follower.
-  std::optional<Index> ack_;          // the turn's acks are cumulative: one goes out
-  std::optional<Term> refused_term_;  // its leader contradicts what is committed here
+  std::optional<Index> ack_;            // the turn's acks are cumulative: one goes out
+  std::pair<Term, Index> deleted_end_;  // Restored::deleted
+  std::optional<Term> refused_term_;    // its leader contradicts what is committed here
   std::optional<Incoming> incoming_;
   std::optional<Install> install_;
 

@@ -6,7 +6,15 @@
 
 namespace kvorum::raft {
 
-bool Raft::Core::can_stand() const { return is_voter(options_.self) && counts(options_.self); }
+bool Raft::Core::can_stand() const {
+  return is_voter(options_.self) && counts(options_.self) &&
+         std::pair(log_.end().term, log_.end().index) >= deleted_end_;
+}
+
+Tombstone Raft::Core::tombstone() const {
+  const auto end = std::max(deleted_end_, std::pair(log_.end().term, log_.end().index));
+  return {term_, vote_, end.first, end.second};
+}
 
 // Thesis, 4.1: the candidate's configuration decides whose vote counts, ours may be an older one.
 bool Raft::Core::may_help(const Message& ask) const {
@@ -204,9 +212,9 @@ void Raft::Core::moving(NodeId node, Instant since, Now now) {
 
 // Raft paper, 5.4.1.
 bool Raft::Core::log_is_as_good(const Message& message) const {
-  const Position end = log_.end();
-  return KVORUM_MUTANT(kVoteBlindly) || message.log_term > end.term ||
-         (message.log_term == end.term && message.log_index >= end.index);
+  const auto own = tombstone();
+  return KVORUM_MUTANT(kVoteBlindly) ||
+         std::pair(message.log_term, message.log_index) >= std::pair(own.last_term, own.last_index);
 }
 
 void Raft::Core::on_pre_vote(const Message& message) {

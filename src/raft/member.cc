@@ -40,11 +40,11 @@ bool holds(const std::vector<NodeId>& ids, NodeId id) {
 }
 
 // Behind the lists, and only if there are any: the first release reads no such configuration.
-void put_disks(Bytes& out, const std::map<NodeId, Incarnation>& disks) {
-  if (!disks.empty()) {
-    put_varint(out, disks.size());
+void put_disks(Bytes& out, const Config& config) {
+  if (!config.disks.empty() || config.placement != 0) {
+    put_varint(out, config.disks.size());
   }
-  for (const auto& [id, disk] : disks) {
+  for (const auto& [id, disk] : config.disks) {
     put_varint(out, id.value());
     put_fixed(out, disk.value());
   }
@@ -62,7 +62,13 @@ bool take_disks(Reader& reader, Config& config) {
       return false;
     }
   }
-  return reader.done();
+  return reader.ok();
+}
+
+bool take_placement(Reader& reader, Config& config) {
+  const bool is_present = !reader.rest().empty();
+  config.placement = is_present ? reader.varint() : 0;
+  return reader.done() && is_present == (config.placement != 0);
 }
 
 bool overlap(const std::vector<NodeId>& a, const std::vector<NodeId>& b) {
@@ -76,7 +82,10 @@ Bytes encode(const Config& config) {
   put_ids(out, config.voters);
   put_ids(out, config.outgoing);
   put_ids(out, config.learners);
-  put_disks(out, config.disks);
+  put_disks(out, config);
+  if (config.placement != 0) {
+    put_varint(out, config.placement);
+  }
   return out;
 }
 
@@ -84,8 +93,8 @@ bool decode(ByteView bytes, Config& config) {
   Reader reader(bytes);
   return take_ids(reader, config.voters) && take_ids(reader, config.outgoing) &&
          take_ids(reader, config.learners) && take_disks(reader, config) &&
-         !config.voters.empty() && !overlap(config.voters, config.learners) &&
-         !overlap(config.outgoing, config.learners);
+         take_placement(reader, config) && !config.voters.empty() &&
+         !overlap(config.voters, config.learners) && !overlap(config.outgoing, config.learners);
 }
 
 bool Raft::Core::is_voter(NodeId id) const {

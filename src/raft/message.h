@@ -19,6 +19,8 @@ struct Config {
   std::vector<NodeId> learners;  // ascending
   // Of voters that lost the disk which they were registered with: the one that votes for them now.
   std::map<NodeId, Incarnation> disks;
+  // The newest placement that a leader has followed (docs/internals/placement.md); 0: none.
+  std::uint64_t placement = 0;
 
   // Named for the voter; 0: none is.
   Incarnation disk(NodeId voter) const {

@@ -80,7 +80,8 @@ struct Peer {
   Index probe_last;                // of the probe that is out
   std::optional<Index> load_prev;  // a LoadRequest is out, for the entries behind this one
   std::optional<SnapshotSend> snapshot;
-  Duration snapshot_pause{};  // before a new transfer, if it rejects this one
+  Instant paused_until = Instant::min();  // by CatchUpPace::move_rate()
+  Duration snapshot_pause{};              // before a new transfer, if it rejects this one
 
   Instant last_heard;
   Instant promised_at = Instant::min();  // the newest send time of a heartbeat that it echoed

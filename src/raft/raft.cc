@@ -80,6 +80,7 @@ Index Raft::commit() const { return core_->log().commit(); }
 Index Raft::last_index() const { return core_->log().last(); }
 Index Raft::persisted() const { return core_->log().persisted(); }
 Term Raft::last_term() const { return core_->log().end().term; }
+Tombstone Raft::tombstone() const { return core_->tombstone(); }
 Index Raft::applied() const { return core_->log().applied(); }
 WallMs Raft::last_stamp() const { return core_->last_stamp(); }
 const Config& Raft::config() const { return core_->config(); }
@@ -113,6 +114,14 @@ Raft::Core::Core(const Options& options, Restored restored, Now now)
            std::max(restored.hard.commit, restored.applied), restored.applied),
       last_stamp_(restored.last_stamp),
       given_(restored.hard) {
+  const auto& deleted = restored.deleted;
+  if (std::pair(deleted.term, deleted.vote) > std::pair(term_, vote_)) {
+    given_.term = term_ = deleted.term;
+    given_.vote = vote_ = KVORUM_MUTANT(kForgottenVote) ? NodeId() : deleted.vote;
+  }
+  if (!KVORUM_MUTANT(kForgottenPosition)) {
+    deleted_end_ = {deleted.last_term, deleted.last_index};
+  }
   CHECK(options_.self, "a node needs an id");
   CHECK_GT(options_.election_timeout, options_.heartbeat);
   CHECK_GE(restored.applied, restored.base.index);
@@ -405,7 +414,7 @@ Instant Raft::Core::wake_at() const {
   for (const auto& [id, peer] : peers_) {
     at = std::min(at, peer.retry_at);
     if (has_entries_for(peer)) {
-      at = std::min<Instant>(at, now_.mono + 1ms);
+      at = std::min(at, std::max<Instant>(now_.mono + 1ms, peer.paused_until));
     }
   }
   return at;

@@ -32,6 +32,8 @@ class CatchUpPace {
   // How many bytes, of at most `limit`, it may receive now.
   virtual std::size_t allowance(NodeId follower, std::size_t limit, Instant now) const = 0;
   virtual void on_chunk(NodeId follower, std::size_t bytes, Instant now) = 0;
+  // Bytes per second for a learner of a placed group, in addition to that; 0: no limit.
+  virtual std::uint64_t move_rate() const { return 0; }
 };
 
 struct Options {
@@ -55,6 +57,15 @@ struct Options {
   std::function<bool(const SnapshotWrite&)> load_chunk = {};
 };
 
+// What a node keeps of a replica that it deletes. A later replica of the group keeps the same
+// promises: one vote in each term, and none for a log that ends before this one did.
+struct Tombstone {
+  Term term;
+  NodeId vote;
+  Term last_term;
+  Index last_index;
+};
+
 // What the disk held at start.
 struct Restored {
   HardState hard;
@@ -67,6 +78,7 @@ struct Restored {
   Config config;        // latest configuration at or before `applied`
   Index applied;        // what the state machine already has
   WallMs last_stamp;    // of the newest entry known, applied ones included
+  Tombstone deleted;    // of an earlier replica on this node
 };
 
 enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
@@ -233,6 +245,7 @@ class Raft {
   Index last_index() const;
   Index persisted() const;  // the log is on this node's disk up to here
   Term last_term() const;
+  Tombstone tombstone() const;
   Index applied() const;      // handed out through Output::apply
   WallMs last_stamp() const;  // the highest in the log
   const Config& config() const;

@@ -56,6 +56,12 @@ void Raft::Core::step(SnapshotChunk chunk, Now now) {
   message.last_chunk = chunk.last;
   message.data = std::move(chunk.data);
   stream.outstanding = message;
+  const auto due = peer->paused_until;
+  pace_move(*peer, message.data.size());
+  if (now.mono < due) {
+    peer->retry_at = due;  // on_retry() sends it
+    return;
+  }
   arm_retry(*peer);
   send(std::move(message));
 }

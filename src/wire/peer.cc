@@ -58,6 +58,7 @@ std::vector<NodeId> get_nodes(const Field& field) {
 void put_snapshot(const raft::SnapshotMeta& meta, pb::Snapshot& out) {
   out.set_index(meta.index.value());
   out.set_term(meta.term.value());
+  out.set_placement(meta.config.placement);
   put_nodes(meta.config.voters, *out.mutable_voters());
   put_nodes(meta.config.outgoing, *out.mutable_outgoing());
   put_nodes(meta.config.learners, *out.mutable_learners());
@@ -75,6 +76,7 @@ raft::SnapshotMeta get_snapshot(const pb::Snapshot& in) {
   meta.config.voters = get_nodes(in.voters());
   meta.config.outgoing = get_nodes(in.outgoing());
   meta.config.learners = get_nodes(in.learners());
+  meta.config.placement = in.placement();
   for (const auto& disk : in.disks()) {
     meta.config.disks[NodeId(disk.node())] = Incarnation(disk.incarnation());
   }

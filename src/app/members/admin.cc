@@ -10,6 +10,7 @@
 
 #include "app/cluster/cluster_run.h"
 #include "app/endpoint.h"
+#include "app/units.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/words.h"
@@ -63,8 +64,8 @@ std::string progress_text(const MemberTable& table) {
     text +=
         fmt::format("keyspace '{}': {}{}{}; ", move.keyspace, move.phase,
                     move.total == 0 ? "" : fmt::format(" {}/{}", move.done, move.total),
-                    first == nullptr || first->up
-                        ? ""
+                    first == nullptr || first->up || !move.obstacle.empty()
+                        ? move.details()
                         : fmt::format(", waiting for node {}, which is down", first->id.value()));
   }
   return text.empty() ? "the voters are changing" : text.substr(0, text.size() - 2);
@@ -75,6 +76,14 @@ std::string progress_text(const MemberTable& table) {
 std::vector<client::Endpoint> MemberTable::Row::endpoints() const {
   const client::Endpoint own{address.host, address.client_port};
   return announced ? std::vector{*announced, own} : std::vector{own};
+}
+
+std::string MemberTable::Move::details() const {
+  const auto size = [](std::int64_t bytes) { return size_text(static_cast<std::uint64_t>(bytes)); };
+  return (total_bytes == 0
+              ? ""
+              : fmt::format(", {} of {} in place", size(done_bytes), size(total_bytes))) +
+         (obstacle.empty() ? "" : ", " + obstacle);
 }
 
 const MemberTable::Row* MemberTable::find(NodeId id) const {
@@ -115,7 +124,8 @@ Result<MemberTable> Admin::members() {
     for (const auto& row : field_of(reply, "rebalancing").elements) {
       table.moves.push_back({field_of(row, "keyspace").text, field_of(row, "phase").text,
                              field_of(row, "done").integer, field_of(row, "total").integer,
-                             field_of(row, "waiting-for").text});
+                             field_of(row, "waiting-for").text, field_of(row, "done-bytes").integer,
+                             field_of(row, "total-bytes").integer, field_of(row, "obstacle").text});
     }
     return table;
   });

@@ -35,6 +35,13 @@ struct MemberTable {
     std::int64_t done = 0;
     std::int64_t total = 0;
     std::string waiting_for;
+    // Of a placed ordered keyspace.
+    std::int64_t done_bytes = 0;
+    std::int64_t total_bytes = 0;
+    std::string obstacle = {};
+
+    // Those three as text that starts with a comma, or is empty.
+    std::string details() const;
   };
 
   NodeId node;  // that answered

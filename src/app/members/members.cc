@@ -39,9 +39,9 @@ void print_members(const MemberTable& table) {
   }
   for (const auto& move : table.moves) {
     fmt::print(
-        "rebalancing '{}': phase {}{}{}\n", move.keyspace, move.phase,
+        "rebalancing '{}': phase {}{}{}{}\n", move.keyspace, move.phase,
         move.total == 0 ? "" : fmt::format(", {} of {} replicas done", move.done, move.total),
-        move.waiting_for == "-" ? "" : ", waiting for node " + move.waiting_for);
+        move.details(), move.waiting_for == "-" ? "" : ", waiting for node " + move.waiting_for);
   }
   int margin = 0;
   for (const auto& member : table.members) {

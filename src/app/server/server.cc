@@ -18,7 +18,6 @@
 #include <string>
 #include <vector>
 
-#include "app/address_flags.h"
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/discovery_ports.h"
@@ -27,16 +26,15 @@
 #include "app/server/announce.h"
 #include "app/server/cpu_share.h"
 #include "app/server/data_directory.h"
-#include "app/server/flag_variables.h"
 #include "app/server/fronts.h"
 #include "app/server/joiner.h"
 #include "app/server/memory_share.h"
 #include "app/server/memory_trimmer.h"
 #include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
+#include "app/server/server_flags.h"
 #include "app/server/trace_file.h"
 #include "app/trust.h"
-#include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "app/version.h"
 #include "base/address.h"
@@ -51,36 +49,6 @@
 
 namespace kvorum::app {
 namespace {
-
-struct ServerFlags {
-  std::uint32_t node = 0;
-  std::string config;
-  std::string data;
-  std::string bind;        // empty: the loopback address
-  std::string bind_peers;  // empty: as `bind`; so is the next one
-  std::string bind_http;
-  std::string announce;
-  Announcement announced;  // parsed from `announce`
-  std::string unix_socket;
-  std::vector<std::string> http_origins;
-  std::string store;      // empty: as the configuration says
-  std::string log_level;  // empty: as the configuration says
-  // As the configuration says, unless named.
-  std::optional<std::uint64_t> memory_budget_bytes;
-  std::optional<std::uint32_t> io_threads;
-  PerProtocol<std::optional<std::uint16_t>> more_ports;
-  PerDiscoveryPort<std::optional<std::uint16_t>> discovery_ports;
-  std::uint16_t probe_port = 0;  // 0: none
-  bool init = false;
-  std::vector<std::uint32_t> without;
-  bool faults = false;
-  bool preview = false;
-  std::string trace;
-  JoinFlags join;
-  PeerFlags peers;
-  std::optional<PeerStart> peer_start;  // what --peers has led to
-  Environment environment{process_variables()};
-};
 
 void set_up_log(const std::string& level) {
   spdlog::drop("kvorum");
@@ -477,125 +445,12 @@ int start_server(const ServerFlags& flags) {
   return run_server(flags, &joiner);
 }
 
-void add_io_threads_flag(CLI::App* server, std::optional<std::uint32_t>& threads) {
-  server
-      ->add_option("--io-threads", threads,
-                   "Threads for client sockets and TLS, beside the one that executes commands; "
-                   "overrides the configuration. Default: half of the available cores, at most 4, "
-                   "and none with fewer than 4 cores")
-      ->check(CLI::Range(0U, kMaxIoThreads));
-}
-
-void add_port_flag(CLI::App* server, const char* flag, const char* serves,
-                   std::optional<std::uint16_t>& port) {
-  server
-      ->add_option(
-          flag, port,
-          fmt::format("Serve {} on this port; 0: none. Overrides the configuration", serves))
-      ->check(CLI::Range(0U, 65535U));
-}
-
-void add_listener_flags(CLI::App* server, ServerFlags& flags) {
-  server
-      ->add_option("--probe-port", flags.probe_port,
-                   "Also serve /healthz and /readyz, and nothing else, on this port, without TLS")
-      ->check(CLI::Range(0U, 65535U));
-  server->add_option(
-      "--bind", flags.bind,
-      "Address to listen on (default: the loopback address; with --join or --peers, --host)");
-  server->add_option("--bind-peers", flags.bind_peers,
-                     "Address to listen on for the other nodes (default: that of --bind)");
-  server->add_option("--bind-http", flags.bind_http,
-                     "Address to listen on for HTTP (default: that of --bind)");
-  server
-      ->add_option("--announce", flags.announce,
-                   "HOST[:PORT][,sentinel=PORT][,redis-cluster=PORT][,http=PORT]: where clients "
-                   "reach this node, behind NAT or published ports. The other ports shift with "
-                   "PORT unless they are given")
-      ->check(check_announcement);
-  accept_bracketed_hosts(server, {"--host", "--bind", "--bind-peers", "--bind-http"});
-  server->add_option("--unix-socket", flags.unix_socket,
-                     "Also serve Redis clients on this Unix socket");
-}
-
-void add_join_flags(CLI::App* server, JoinFlags& flags) {
-  auto* join = server->add_option(
-      "--join", flags.target,
-      "HOST:PORT of any member: join its cluster if the data directory is empty. Then --node and "
-      "--config are optional");
-  join->check([](const std::string& text) {
-    const auto endpoint = parse_endpoint(text, client::Endpoint().port, "");
-    return text.empty() || endpoint ? std::string()
-                                    : endpoint.error().detail.substr(2);  // after ": "
-  });
-  server->add_option(
-      "--host", flags.host,
-      "With --join or --peers: the name or address at which the others reach this node "
-      "(default: its entry in --peers, that of --bind, or the one from which it reaches the "
-      "member)");
-  server
-      ->add_option("--port", flags.port,
-                   "With --join or --peers: the port for Redis clients (default: its entry's, or "
-                   "the member's). The other ports are shifted alike")
-      ->check(CLI::Range(1U, 65535U));
-}
-
-void add_peer_flags(CLI::App* server, PeerFlags& flags) {
-  auto* peers =
-      server
-          ->add_option("--peers", flags.list,
-                       "HOST[:PORT],... of the nodes, the same on each. An empty node joins their "
-                       "cluster, or bootstraps one if all of them are empty")
-          ->excludes("--join", "--node", "--config", "--init");
-  server->add_flag("--no-bootstrap", flags.no_bootstrap, "With --peers: never create a cluster")
-      ->needs(peers);
-}
-
 }  // namespace
 
 void add_server_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ServerFlags>();
   auto* server = app.add_subcommand("server", "Run one node");
-  server->add_option("--node", flags->node, "The node's id in the configuration");
-  server->add_option("--config", flags->config,
-                     "cluster.toml; docs/cluster.example.toml explains it");
-  server->add_option("--data", flags->data, "The data directory; created if it does not exist")
-      ->required();
-  auto* init = server->add_flag("--init", flags->init,
-                                "Bootstrap a new cluster if the data directories of all nodes are "
-                                "empty; otherwise no effect");
-  server
-      ->add_option("--without", flags->without,
-                   "With --init: bootstrap without waiting for this lost node. May be repeated")
-      ->needs(init);
-  add_join_flags(server, flags->join);
-  add_peer_flags(server, flags->peers);
-  server->add_option("--store", flags->store, "rocks or mem; overrides the configuration")
-      ->check(CLI::IsMember({"rocks", "mem"}));
-  add_memory_budget(server, flags->memory_budget_bytes);
-  add_io_threads_flag(server, flags->io_threads);
-  server->add_flag("--faults", flags->faults, "Allow KV.FAULT");
-  server->add_flag("--preview", flags->preview)->group("");  // docs/internals/cluster.md
-  server->add_option("--trace", flags->trace)->group("");    // for `kvorum run` alone
-  for (std::size_t i = 0; i < kProtocolCount; ++i) {
-    add_port_flag(server, kProtocols[i].flag, kProtocols[i].serves, flags->more_ports[i]);
-  }
-  for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
-    add_port_flag(server, kDiscoveryPorts[i].flag, kDiscoveryPorts[i].serves,
-                  flags->discovery_ports[i]);
-  }
-  add_listener_flags(server, *flags);
-  server->add_option("--http-origin", flags->http_origins,
-                     "Allow web pages of this origin, such as http://localhost:8080, to use the "
-                     "key routes (CORS); * for all. May be repeated");
-  server
-      ->add_option("--log-level", flags->log_level,
-                   "debug, info, warn or error; overrides the configuration")
-      ->check(CLI::IsMember({"debug", "info", "warn", "error"}));
-  server->footer(
-      "Each flag, and each key of cluster.toml, is also an environment variable: KVORUM_DATA, "
-      "KVORUM_MAX_VALUE_BYTES. A flag overrides its variable, which overrides the file.");
-  add_flag_variables(server, flags->environment);
+  add_server_flags(server, *flags);
   server->callback([flags, &exit_code] { exit_code = start_server(*flags); });
 }
 

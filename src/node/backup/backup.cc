@@ -73,7 +73,7 @@ Result<void> Backup::begin_file() {
       LeaderlessCopy::Deps{deps_.runtime, deps_.cluster, deps_.pages},
       format_ == Format::kRdb ? merging_databases(cut_.keyspaces()) : cut_.keyspaces(), conn_);
   if (format_ == Format::kRdb) {
-    return rdb_header(cut_.keyspaces(), deps_.partitions.at(kMetaPartition).machine().scripts())
+    return rdb_header(cut_.keyspaces(), deps_.partitions.group0().machine().scripts())
         .map([this](Bytes bytes) { piece_ = std::move(bytes); });
   }
   const auto first = header();

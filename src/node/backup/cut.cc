@@ -84,8 +84,12 @@ void BackupCut::begin_attempt() {
       ids.insert(partitions_of(keyspace).begin(), partitions_of(keyspace).end());
     }
   }
+  std::vector<Partition*> replicas;
   for (const auto id : ids) {
-    auto& partition = deps_.partitions.at(id);
+    if (replicas.emplace_back(deps_.partitions.find(id)) == nullptr) {
+      return fail_attempt(fmt::format("this node has no replica of partition {}", id.value()));
+    }
+    const auto& partition = *replicas.back();
     if (partition.integrity().has_alarm()) {
       outcome_ =
           fail(ErrorCode::kRefused,
@@ -100,8 +104,9 @@ void BackupCut::begin_attempt() {
   marker_ = {deps_.runtime.random().next() | 1, static_cast<std::uint32_t>(ids.size()),
              std::clamp(2 * marker_.pause, kFirstMarkerPause, BackupMarker::kMaxPause)};
   const auto payload = marker_.encode();
-  for (const auto id : ids) {
-    auto& partition = deps_.partitions.at(id);
+  for (auto* const replica : replicas) {
+    auto& partition = *replica;
+    const auto id = partition.id();
     if (const auto leader = partition.raft().leader(); leader == deps_.runtime.self()) {
       partition.log_marker(marker_);
     } else {

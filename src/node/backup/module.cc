@@ -125,6 +125,9 @@ Result<void> BackupModule::start(ConnId conn, Backup::Format format) {
                 "release",
                 kBackupSince);
   }
+  if (auto allowed = deps_.cluster.metadata.check_unplaced("a backup or export"); !allowed) {
+    return allowed;
+  }
   if (backup_ != nullptr) {
     return fail(ErrorCode::kBusy, "this node is already taking a backup");
   }

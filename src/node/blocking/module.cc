@@ -7,13 +7,8 @@ BlockingModule::BlockingModule(const Deps& deps)
       readers(deps.partitions),
       waiters({deps.runtime, deps.sessions, deps.cluster.health, deps.auth.authorizer,
                deps.partitions, deps.ordered.quarantine, scheduler, readers}),
-      requests{deps.runtime,
-               deps.sessions,
-               deps.cluster.metadata,
-               deps.cluster.keyspaces,
-               deps.partitions,
-               deps.ordered.reads,
-               waiters} {
+      requests{deps.runtime,           deps.sessions,      deps.cluster.metadata,
+               deps.cluster.keyspaces, deps.ordered.reads, waiters} {
   deps.ordered.partition_deps.observers.push_back(&scheduler);
   deps.ordered.partition_deps.observers.push_back(&readers);
   deps.ordered.write_replies.set_detached_listener(waiters);

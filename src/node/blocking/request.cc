@@ -12,8 +12,9 @@ namespace {
 // A read whose ReadIndex round is already over.
 class ConfirmedRead final : public OrderedRead {
  public:
-  ConfirmedRead(const Deps& deps, const Terms& terms, Session& session, const Command& command)
-      : OrderedRead(deps, terms, false) {
+  ConfirmedRead(const Deps& deps, const Terms& terms, Partition& target, Session& session,
+                const Command& command)
+      : OrderedRead(deps, terms, target) {
     terms_.met.kind = LevelKind::kPrefix;
     const auto started = start(session, command);
     CHECK(started.has_value());
@@ -23,7 +24,7 @@ class ConfirmedRead final : public OrderedRead {
 
 }  // namespace
 
-Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms,
+Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms, Partition& target,
                                          const Command& command) {
   auto parsed = BlockingCommand::parse(command);
   if (!parsed) {
@@ -32,13 +33,17 @@ Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms,
   if (*parsed == nullptr) {
     return nullptr;
   }
-  return std::make_unique<BlockingRequest>(
-      deps, terms, is_write(command.op) ? Access::kWrite : Access::kRead, std::move(*parsed));
+  return std::make_unique<BlockingRequest>(deps, terms, target,
+                                           is_write(command.op) ? Access::kWrite : Access::kRead,
+                                           std::move(*parsed));
 }
 
-BlockingRequest::BlockingRequest(const Deps& deps, const Terms& terms, Access its_access,
-                                 std::unique_ptr<BlockingCommand> command)
-    : DataRequest(Kind::kBlocking, its_access, terms), deps_(deps), command_(std::move(command)) {
+BlockingRequest::BlockingRequest(const Deps& deps, const Terms& terms, Partition& target,
+                                 Access its_access, std::unique_ptr<BlockingCommand> command)
+    : DataRequest(Kind::kBlocking, its_access, terms),
+      deps_(deps),
+      target_(target),
+      command_(std::move(command)) {
   timeout = kNoTimeout;  // Waiters has its own timers
 }
 
@@ -53,7 +58,7 @@ Result<void> BlockingRequest::start(Session& session, const Command&) {
   if (!session.account->has_room(waiting_bytes_)) {
     return tl::unexpected(deps_.sessions.memory().refuse());
   }
-  waiter_ = &deps_.waiters.start(session.id, terms_.partition, std::move(command_));
+  waiter_ = &deps_.waiters.start(session.id, target_, std::move(command_));
   return {};
 }
 
@@ -128,13 +133,18 @@ bool BlockingRequest::is_blocked() const {
   return waiter_ != nullptr && waiter_->phase == Waiter::Phase::kBlocked;
 }
 
+std::optional<Slot> BlockingRequest::waiting_slot() const {
+  return waiter_ != nullptr && waiter_->is_waiting() ? slot_of_any_key(waiter_->command->command())
+                                                     : std::nullopt;
+}
+
 bool BlockingRequest::unblock(const std::optional<Error>& error) {
   return waiter_ != nullptr && deps_.waiters.interrupt(*waiter_, error);
 }
 
 void BlockingRequest::start_read(Session& session) {
-  successor_ =
-      std::make_unique<ConfirmedRead>(deps_.reads, terms_, session, waiter_->command->command());
+  successor_ = std::make_unique<ConfirmedRead>(deps_.reads, terms_, target_, session,
+                                               waiter_->command->command());
   deps_.waiters.release(*std::exchange(waiter_, nullptr), true);
   discount_wait(session);
   timeout.reset();
@@ -162,16 +172,17 @@ void BlockingRequest::fill_receipt(Session& session) const {
   }
   filled.durable = deps_.runtime.options().durable;
   if (const auto& applied = waiter_->applied) {
+    const auto voters = applied->voters(deps_.metadata.voters().size());
     filled.path = Path::kLog;
     filled.index = applied->version.index();
     filled.version = applied->version;
     filled.term = applied->term;
-    filled.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
+    filled.replicas = static_cast<std::uint8_t>(voters / 2 + 1);
     filled.client = deps_.runtime.client_id().value();
     filled.seq = applied->seq;
-    session.writes.add_committed(terms_.partition, filled.index, deps_.metadata.voters().size());
+    session.writes.add_committed(terms_.partition, filled.index, voters);
   } else {
-    const auto& machine = deps_.partitions.at(terms_.partition).machine();
+    const auto& machine = target_.machine();
     filled.path = Path::kReadIndex;
     filled.index = waiter_->read != nullptr ? waiter_->read->index : machine.applied();
     filled.term = machine.applied_term();

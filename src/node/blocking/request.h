@@ -15,20 +15,23 @@ namespace kvorum::node {
 
 class BlockingRequest final : public DataRequest {
  public:
+  static constexpr Kind kKind = Kind::kBlocking;
+
   // Shared by all requests of this type, which it outlives.
   struct Deps {
     Runtime& runtime;
     Sessions& sessions;
     const Metadata& metadata;
     const Keyspaces& keyspaces;
-    Partitions& partitions;
+
     const OrderedRead::Deps& reads;
     Waiters& waiters;
   };
 
   // Null if the command does not wait with these arguments.
-  static Result<RequestPtr> make(const Deps& deps, const Terms& terms, const Command& command);
-  BlockingRequest(const Deps& deps, const Terms& terms, Access its_access,
+  static Result<RequestPtr> make(const Deps& deps, const Terms& terms, Partition& target,
+                                 const Command& command);
+  BlockingRequest(const Deps& deps, const Terms& terms, Partition& target, Access its_access,
                   std::unique_ptr<BlockingCommand> command);
 
   Result<void> start(Session& session, const Command&) override;
@@ -41,6 +44,9 @@ class BlockingRequest final : public DataRequest {
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
   bool is_blocked() const override;
   bool unblock(const std::optional<Error>& error) override;
+  bool uses(PartitionId id) const override { return id == terms_.partition; }
+  // Of its keys, if unblock() would end it.
+  std::optional<Slot> waiting_slot() const;
 
  private:
   void start_read(Session& session);
@@ -50,6 +56,7 @@ class BlockingRequest final : public DataRequest {
   void discount_wait(Session& session) const;
 
   const Deps& deps_;
+  Partition& target_;
   std::unique_ptr<BlockingCommand> command_;  // until it starts
   Waiter* waiter_ = nullptr;                  // from then on
   std::size_t waiting_bytes_ = 0;             // of its entries in the wait queues

@@ -55,14 +55,17 @@ void StreamReaders::on_key_changed(PartitionId partition, ByteView key) {
 
 void StreamReaders::add_reads(PartitionId partition, Reads& reads) {
   const auto found = blocked_.find(partition);
-  if (found == blocked_.end() || found->second.touched.empty()) {
+  auto* const replica = found == blocked_.end() || found->second.touched.empty()
+                            ? nullptr
+                            : partitions_.find(partition);
+  if (replica == nullptr) {
     return;
   }
   const auto first = served_.size();
   std::map<Bytes, std::shared_ptr<ReadTask>> by_command;
   for (const auto id : std::exchange(found->second.touched, {})) {
     auto& command = *found->second.commands.at(id);
-    if (command.inspect(partitions_.at(partition)) != BlockingCommand::Readiness::kMustRun) {
+    if (command.inspect(*replica) != BlockingCommand::Readiness::kMustRun) {
       continue;
     }
     auto bytes = encoded(command.command());

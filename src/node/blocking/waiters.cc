@@ -20,12 +20,12 @@ bool has_write(const Waiter& waiter) {
 
 }  // namespace
 
-Waiter& Waiters::start(ConnId conn, PartitionId partition,
-                       std::unique_ptr<BlockingCommand> command) {
+Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command) {
   auto& waiter = waiters_[next_id_];
   waiter.id = next_id_++;
   waiter.conn = conn;
-  waiter.partition = partition;
+  waiter.partition = replica.id();
+  waiter.replica = &replica;
   waiter.command = std::move(command);
   waiter.arrived = deps_.runtime.now().mono;
   const std::chrono::milliseconds timeout(waiter.command->timeout_ms());
@@ -117,7 +117,7 @@ void Waiters::write_missed(ConnId owner) {
 
 // A guess from the local replica. If it is wrong, the pop finds nothing and the client blocks.
 bool Waiters::has_backlog(const Waiter& waiter) const {
-  auto& partition = deps_.partitions.at(waiter.partition);
+  auto& partition = *waiter.replica;
   if (partition.is_locked()) {
     return false;
   }
@@ -136,7 +136,7 @@ void Waiters::enqueue(const Waiter& waiter) {
 
 void Waiters::confirm(Waiter& waiter) {
   enter(waiter, Waiter::Phase::kConfirming, request_deadline());
-  auto& read_index = deps_.partitions.at(waiter.partition).read_index();
+  auto& read_index = waiter.replica->read_index();
   waiter.barrier = read_index.request(ConnId(), deps_.runtime.now().mono);
   confirming_.emplace(waiter.partition, waiter.barrier, waiter.id);
 }
@@ -144,7 +144,7 @@ void Waiters::confirm(Waiter& waiter) {
 void Waiters::inspect_confirmed() {
   for (auto next = confirming_.begin(); next != confirming_.end();) {
     const auto [partition_id, barrier, id] = *next++;
-    auto& partition = deps_.partitions.at(partition_id);
+    auto& partition = *waiters_.at(id).replica;
     if (partition.is_locked() || partition.read_index().confirmed() < barrier) {
       next = confirming_.upper_bound({partition_id, UINT64_MAX, 0});
     } else {
@@ -230,13 +230,13 @@ void Waiters::pop(Waiter& waiter, const Command& command) {
   CHECK(waiter.is_waiting() && waiter.reply.empty(),
         "a second pop would lose the first one's elements");
   enter(waiter, Waiter::Phase::kPopping, request_deadline());
-  auto& outbox = deps_.partitions.at(waiter.partition).outbox();
+  auto& outbox = waiter.replica->outbox();
   waiter.seals = outbox.seals();
   outbox.push(command, outbox_owner(waiter));
 }
 
 bool Waiters::withdraw(const Waiter& waiter) {
-  auto& outbox = deps_.partitions.at(waiter.partition).outbox();
+  auto& outbox = waiter.replica->outbox();
   return outbox.seals() == waiter.seals && outbox.abandon(outbox_owner(waiter));
 }
 
@@ -266,13 +266,12 @@ void Waiters::on_timer(Waiter& waiter) {
     allowed ? confirm(waiter) : finish(waiter, allowed.error());
   } else if (waiter.phase == Waiter::Phase::kBlocked) {
     waiter.saw_empty ? finish(waiter) : confirm(waiter);
-  } else if (deps_.partitions.at(waiter.partition).progress().recent()) {
+  } else if (waiter.replica->progress().recent()) {
     waiter.phase == Waiter::Phase::kConfirming ? confirm(waiter)
                                                : enter(waiter, waiter.phase, request_deadline());
   } else if (waiter.phase == Waiter::Phase::kConfirming || (waiter.conn && withdraw(waiter))) {
     finish(waiter, unavailable(waiter.partition));
-  } else if (const auto progress =
-                 deps_.partitions.at(waiter.partition).progress_of(outbox_owner(waiter))) {
+  } else if (const auto progress = waiter.replica->progress_of(outbox_owner(waiter))) {
     enter(waiter, waiter.phase, *progress + deps_.runtime.options().request_timeout);
   } else {
     waiter.error = Error{ErrorCode::kUnknown, {}};

@@ -42,6 +42,7 @@ struct Waiter {
   WaiterId id = 0;
   ConnId conn;  // 0 once the client no longer waits for it
   PartitionId partition;
+  Partition* replica = nullptr;  // without `conn`, it may have been closed
   std::unique_ptr<BlockingCommand> command;
   Instant arrived;
   Instant deadline = Instant::max();
@@ -77,7 +78,7 @@ class Waiters final : public WriteListener {
   explicit Waiters(const Deps& deps) : deps_(deps) {}
 
   // The connection is woken when the waiter has a result. The waiter lives until release().
-  Waiter& start(ConnId conn, PartitionId partition, std::unique_ptr<BlockingCommand> command);
+  Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command);
   // Ends the wait with the error, or else as a timeout. False if it does not wait any more.
   bool interrupt(Waiter& waiter, std::optional<Error> error);
   // Elements that were not `delivered` are put back.

@@ -168,7 +168,8 @@ std::string Bootstrap::objection(const PeerHello& peer) const {
       return backup == 0 ? "no backup" : fmt::format("backup {:016x}", backup);
     };
     return fmt::format(
-        "the peer was restored from {}, and this node from {}: restore the same file on every node",
+        "the peer was restored from {}, and this node from {}: restore the same file on every "
+        "node, with the same --partitions",
         name(peer.backup), name(origin().backup));
   }
   const auto& list = membership_.list();

@@ -28,11 +28,14 @@ void reply_keyspace(const Keyspace& keyspace, ReplyWriter& reply) {
   };
   const bool has_level = keyspace.causal || keyspace.level;
   reply.map((keyspace.leaderless() ? 10 : 4) + (has_level ? 1 : 0) + (keyspace.transition ? 1 : 0) +
-            (keyspace.local_conditions ? 1 : 0));
+            (keyspace.local_conditions ? 1 : 0) + (keyspace.is_placed() ? 1 : 0));
   text("name", keyspace.name);
   number("id", keyspace.id.value());
   text("core", keyspace.leaderless() ? "leaderless" : "ordered");
   number("partitions", keyspace.partitions);
+  if (keyspace.is_placed()) {
+    number("replicas", keyspace.placement.wanted_n);
+  }
   if (keyspace.leaderless()) {
     number("n", keyspace.n);
     number("w", keyspace.w);
@@ -144,7 +147,8 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
                                             std::move(*keyspace));
   }
   if (word == "ALTER" && args.size() > 3) {
-    return alter_(args);
+    const auto places = [](ByteView option) { return option.starts_with("replicas="); };
+    return place_ && std::ranges::any_of(args.subspan(3), places) ? place_(args) : alter_(args);
   }
   if (word == "DROP" && args.size() == 3) {
     Keyspace named;

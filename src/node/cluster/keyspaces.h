@@ -31,6 +31,8 @@ class Keyspaces {
   using CreateCheck = std::function<Result<void>(const Keyspace&)>;
   void on_create(CreateCheck check) { check_create_ = std::move(check); }
   void on_alter(Handlers::Factory factory) { alter_ = std::move(factory); }
+  // For ALTER with replicas=.
+  void on_place(Handlers::Factory factory) { place_ = std::move(factory); }
 
   // Null if the session's keyspace was dropped, or the cluster has not formed.
   const Keyspace* of(const Session& session) const {
@@ -56,6 +58,7 @@ class Keyspaces {
   const VersionGate& version_;
   const MetadataChange::Deps& changes_;
   Handlers::Factory alter_;
+  Handlers::Factory place_;
   CreateCheck check_create_ = [](const Keyspace&) { return Result<void>(); };
 };
 

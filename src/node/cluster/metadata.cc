@@ -116,4 +116,24 @@ std::map<NodeId, Incarnation> Metadata::later_disks() const {
   return disks;
 }
 
+const Keyspace* Metadata::placed() const {
+  const auto* main = keyspaces_.find(KeyspaceId());
+  return main != nullptr && main->is_placed() ? main : nullptr;
+}
+
+Residence Metadata::residence(PartitionId id, NodeId node) const {
+  const auto* keyspace = placed();
+  return keyspace != nullptr && keyspace->has(id)
+             ? keyspace->placement.residence(keyspace->ordinal(id), node)
+             : Residence::kResident;
+}
+
+Result<void> Metadata::check_unplaced(ByteView feature) const {
+  if (const auto* keyspace = placed()) {
+    return fail(ErrorCode::kRefused, "{} is not available, because keyspace '{}' has replicas={}",
+                feature, keyspace->name, keyspace->placement.wanted_n);
+  }
+  return {};
+}
+
 }  // namespace kvorum::node

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/mutant.h"
 #include "kv/machine.h"
 #include "model/keyspace.h"
 #include "model/meta.h"
@@ -39,6 +40,17 @@ class Metadata {
 
   const std::vector<NodeId>& voters() const { return voters_; }  // that all groups work towards
   bool votes(NodeId node) const;
+  // How many voters the consistency levels of an ordered keyspace can count on.
+  std::size_t voters_of(const Keyspace& keyspace) const {
+    return keyspace.is_placed() && !KVORUM_MUTANT(kCountAllVoters) ? keyspace.placement.min_voters()
+                                                                   : voters_.size();
+  }
+  // Null if no keyspace is placed. Only `main` can be.
+  const Keyspace* placed() const;
+  bool is_placed(PartitionId id) const { return placed() != nullptr && placed()->has(id); }
+  Residence residence(PartitionId id, NodeId node) const;
+  // Refuses a feature that placed keyspaces lack.
+  Result<void> check_unplaced(ByteView feature) const;
   // The first incarnation of each node.
   const std::map<NodeId, Incarnation>& registered() const { return registered_; }
   // That is to vote for the node; 0: none is known yet.

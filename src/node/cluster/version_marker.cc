@@ -6,6 +6,7 @@
 #include "kv/machine.h"
 #include "kv/opcodes.h"
 #include "node/version.h"
+#include "raft/message.h"
 
 namespace kvorum::node {
 namespace {
@@ -22,6 +23,11 @@ std::uint32_t version_of_runs(ByteView runs) {
     }
   }
   return version;
+}
+
+std::uint32_t version_of_config(ByteView encoded) {
+  raft::Config config;
+  return raft::decode(encoded, config) && config.placement != 0 ? kPlacementSince : 0;
 }
 
 bool are_runs_supported(ByteView runs, bool& needs_evaluation) {
@@ -88,11 +94,15 @@ std::uint32_t version_needed(const store::Batch& batch) {
           version = std::max(version, version_of_runs(*entry.payload));
         } else if (entry.type == EntryType::kPart) {
           version = std::max(version, kSeriesSince);
+        } else if (entry.type == EntryType::kConfig) {
+          version = std::max(version, version_of_config(*entry.payload));
         }
       }
     } else if (const auto* put = std::get_if<store::PutPartition>(&operation)) {
       const auto record = kv::Machine::decode(put->value);
-      version = std::max(version, record ? record->cluster_version : 0);
+      if (record) {
+        version = std::max({version, record->cluster_version, version_of_config(record->config)});
+      }
     }
   }
   return version;

@@ -117,7 +117,8 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
         {ErrorCode::kToken,
          "the session token belongs to another cluster, or is from before a recovery"});
   }
-  if (token->index && deps_.partitions.find(token->partition) == nullptr) {
+  if (token->index && deps_.partitions.find(token->partition) == nullptr &&
+      deps_.metadata.residence(token->partition, deps_.runtime.self()) != Residence::kNone) {
     return reply.error({ErrorCode::kToken,
                         "the session token refers to a partition that this cluster does not have"});
   }
@@ -155,16 +156,21 @@ void ConsistencyCommands::where(const Session& session, Args args, ReplyWriter& 
     reply.array(replicas.size());
     return nodes(replicas);
   }
-  const auto& raft = deps_.partitions.at(id).raft();
+
   reply.map(4);
   reply.bulk("slot");
   reply.integer(slot.value());
   reply.bulk("partition");
   reply.integer(id.value());
   reply.bulk("leader");
-  reply.integer(raft.leader().value());
+  reply.integer(deps_.groups.leadership(id).leader.value());
   reply.bulk("nodes");
-  const auto& config = raft.config();
+  raft::Config config;
+  if (keyspace->is_placed()) {
+    config.voters = keyspace->placement.holders(keyspace->ordinal(id));
+  } else if (const auto* replica = deps_.partitions.find(id)) {
+    config = replica->raft().config();
+  }
   reply.array(config.voters.size() + config.learners.size());
   nodes(config.voters);
   nodes(config.learners);

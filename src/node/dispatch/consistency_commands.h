@@ -7,6 +7,7 @@
 #include "node/commands/arguments.h"
 #include "node/dispatch/levels.h"
 #include "node/leaderless/session_tokens.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
@@ -20,7 +21,9 @@ class ConsistencyCommands {
     Runtime& runtime;
     Membership& membership;
     const Keyspaces& keyspaces;
+    const Metadata& metadata;
     Partitions& partitions;
+    const GroupDirectory& groups;
     const SessionTokens& tokens;
     const Levels& levels;
   };

@@ -67,7 +67,7 @@ Result<Level> Levels::provide(const Keyspace& keyspace, Choice choice, bool writ
     if (asked.kind == LevelKind::kLease && !version_.allows(kLeasesSince)) {
       return kLinearizableLevel;
     }
-    return provided_ordered(asked, metadata_.voters().size(), write);
+    return provided_ordered(asked, metadata_.voters_of(keyspace), write);
   }
   if (choice.source == LevelSource::kKeyspace) {
     return provided_by_default(keyspace);

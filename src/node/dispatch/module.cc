@@ -49,7 +49,8 @@ DispatchModule::DispatchModule(const Deps& deps)
                   deps.sampler,
                   batch}),
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
-                            deps.partitions, deps.leaderless.tokens, levels}),
+                            deps.cluster.metadata, deps.partitions, deps.ordered.groups,
+                            deps.leaderless.tokens, levels}),
       replica_waits(
           {deps.runtime, deps.sessions, deps.cluster, deps.partitions, deps.leaderless.replica}),
       client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins, pause) {

@@ -12,12 +12,14 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "model/transaction.h"
+#include "node/cluster/keyspace_change.h"
 #include "node/commands/arguments.h"
 #include "node/dispatch/function_stats.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/merge_commands.h"
 #include "node/leaderless/node_scripts.h"
 #include "node/session/walk.h"
+#include "node/slots/slot_map.h"
 
 namespace kvorum::node {
 namespace {
@@ -59,6 +61,30 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
   return partition.value_or(only.empty() ? keyspace.first_partition : only.front());
 }
 
+bool publishes_in_log(const Command& command) {
+  if (is_once(command.op)) {
+    return publishes_in_log(decoded(command.args[0]));
+  }
+  return is_transaction(command.op)
+             ? !each_command(command, std::not_fn(publishes_in_log))
+             : command.op == Op::kCall && cmd::spec_of(command).has(cmd::kPubSub);
+}
+
+Result<void> check_placement(const Session& session, const Keyspace& keyspace,
+                             const Command& command, const Metadata& metadata) {
+  if (!keyspace.is_placed()) {
+    const auto* placed = metadata.placed();
+    const bool flushes_placed = command.op == Op::kFlush && command.number != 0 &&
+                                placed != nullptr && flushes_all(keyspace, *placed);
+    return flushes_placed ? metadata.check_unplaced("FLUSHALL") : Result<void>();
+  }
+  if (session.door != Door::kCluster) {
+    return tl::unexpected(needs_cluster_port(keyspace));
+  }
+  return publishes_in_log(command) ? metadata.check_unplaced("PUBLISH in a transaction")
+                                   : Result<void>();
+}
+
 bool is_plain_call(const Command& command) {
   constexpr auto kSpecial =
       cmd::kBlocking | cmd::kRunsScript | cmd::kUndeclaredKeys | cmd::kAllPartitions;
@@ -88,8 +114,14 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   if (keyspace == nullptr) {
     return tl::unexpected(deps_.keyspaces.missing());
   }
-  if (auto serves = deps_.quarantine.check(kMetaPartition); !serves) {
-    return tl::unexpected(std::move(serves.error()));
+  if (const auto& group0 = deps_.ordered_writes.partitions.group0(); !group0.serves()) {
+    return tl::unexpected(Quarantine::refusal(group0));
+  }
+  if (keyspace->is_placed() || command.op == Op::kFlush) {
+    if (auto allowed = check_placement(session, *keyspace, command, deps_.ordered_writes.metadata);
+        !allowed) {
+      return tl::unexpected(std::move(allowed.error()));
+    }
   }
   const bool write = is_write(command.op);
   Terms terms;
@@ -124,7 +156,7 @@ RequestPtr Router::route_plain(const Session& session, const Command& command) c
   terms.partition = keyspace->partitions == 1 ? keyspace->first_partition
                                               : keyspace->partition_of(slot_of(command.args[0]));
   return deps_.levels.choose_plain(session, *keyspace, command.args[0], is_write(command.op), terms)
-             ? make_plain(*keyspace, command, terms)
+             ? make_plain(session, *keyspace, command, terms)
              : nullptr;
 }
 
@@ -141,21 +173,23 @@ bool Router::choose_for_any_keys(const Session& session, const Command& command,
 
 RequestPtr Router::route_with(const Terms& terms, const Session& session,
                               const Command& command) const {
-  return make_plain(*deps_.keyspaces.of(session), command, terms);
+  return make_plain(session, *deps_.keyspaces.of(session), command, terms);
 }
 
-inline RequestPtr Router::make_plain(const Keyspace& keyspace, const Command& command,
-                                     const Terms& terms) const {
+inline RequestPtr Router::make_plain(const Session& session, const Keyspace& keyspace,
+                                     const Command& command, const Terms& terms) const {
   const bool write = is_write(command.op);
-  if (deps_.quarantine.contains(kMetaPartition) || deps_.quarantine.contains(terms.partition) ||
+  const auto& partitions = deps_.ordered_writes.partitions;
+  auto* const target = partitions.find(terms.partition);
+  if (target == nullptr || !target->serves() || partitions.group0().integrity().quarantined() ||
+      (keyspace.is_placed() && session.door != Door::kCluster) ||
       (write && (!deps_.disk.accepts(command) || !deps_.key_limit.accepts(keyspace, command)))) {
     return nullptr;
   }
   if (write) {
-    return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms,
-                                     OrderedWrite::Scope::kPartition);
+    return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, *target);
   }
-  return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, false);
+  return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, *target);
 }
 
 Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& session,
@@ -168,30 +202,30 @@ Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& ses
   terms.met = Level{.kind = LevelKind::kLinearizable};
   terms.partition = slot ? keyspace->partition_of(*slot) : keyspace->first_partition;
   terms.with_receipt = with_receipt;
-  for (const auto id : {kMetaPartition, terms.partition}) {
-    if (auto serves = deps_.quarantine.check(id); !serves) {
-      return tl::unexpected(std::move(serves.error()));
-    }
+  const auto target = deps_.quarantine.check(kMetaPartition).and_then([&] {
+    return deps_.quarantine.replica(terms.partition);
+  });
+  if (!target) {
+    return tl::unexpected(target.error());
   }
   if (!is_write(command.op)) {
-    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, false);
+    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, **target);
   }
   if (!deps_.disk.accepts(command)) {
     return fail(ErrorCode::kDiskFull);
   }
-  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms,
-                                   OrderedWrite::Scope::kPartition);
+  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, **target);
 }
 
 Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command& command,
                                          Terms& terms, std::span<const PartitionId> only) const {
   if (command.op == Op::kWatch) {
-    if (auto serves = deps_.quarantine.check(keyspace.first_partition, true); !serves) {
-      return tl::unexpected(std::move(serves.error()));
-    }
-    terms.met = Level{};
-    terms.partition = keyspace.first_partition;
-    return std::make_unique<WatchRequest>(deps_.ordered_reads, terms);
+    return deps_.quarantine.replicas(keyspace, only)
+        .map([&](PartitionScope&& covered) -> RequestPtr {
+          terms.met = Level{};
+          terms.partition = covered.all().front()->id();
+          return std::make_unique<WatchRequest>(deps_.ordered_reads, terms, std::move(covered));
+        });
   }
   const auto partition = partition_for(keyspace, command, only);
   if (!partition) {
@@ -204,18 +238,20 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
   if (command.op == Op::kSearch) {
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
   }
-  if (auto serves = deps_.quarantine.check(*partition, everywhere); !serves) {
-    return tl::unexpected(std::move(serves.error()));
+  const auto target = deps_.quarantine.replica(*partition);
+  auto covered = everywhere ? deps_.quarantine.replicas(keyspace, only) : PartitionScope();
+  if (!target || !covered) {
+    return tl::unexpected(target ? covered.error() : target.error());
   }
   if (may_block(command)) {
-    auto request = BlockingRequest::make(deps_.blocking, terms, command);
+    auto request = BlockingRequest::make(deps_.blocking, terms, **target, command);
     if (!request || *request != nullptr) {
       return request;
     }
   }
   if (!is_write(command.op)) {
-    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, everywhere,
-                                    PartitionScope(only));
+    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, **target,
+                                    std::move(*covered));
   }
   if (!kv::legacy::ignores_script_catalog(command) && changes_scripts(command.op)) {
     return std::make_unique<ScriptChange>(deps_.script_changes, terms);
@@ -224,8 +260,8 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
   const auto scope = all_databases ? Scope::kAllDatabases
                      : everywhere  ? Scope::kKeyspace
                                    : Scope::kPartition;
-  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, scope,
-                                   PartitionScope(only));
+  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, **target, scope,
+                                   std::move(*covered));
 }
 
 Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Command& command,

@@ -67,7 +67,8 @@ class Router {
 
  private:
   BlockPool& pool() const { return deps_.ordered_writes.sessions.pool(); }
-  RequestPtr make_plain(const Keyspace& keyspace, const Command& command, const Terms& terms) const;
+  RequestPtr make_plain(const Session& session, const Keyspace& keyspace, const Command& command,
+                        const Terms& terms) const;
   Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command, Terms& terms,
                                    std::span<const PartitionId> only) const;
   Result<RequestPtr> route_leaderless(const Keyspace& keyspace, const Command& command,

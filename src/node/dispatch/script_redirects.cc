@@ -39,17 +39,17 @@ Result<RequestPtr> ScriptRedirects::follow(const Session& session,
   const auto& ordered = deps_.ordered;
   auto terms = static_cast<const DataRequest&>(redirected).terms();
   terms.partition = keyspace->partition_of(*redirected.redirect);
-  if (auto serves = ordered.quarantine.check(terms.partition); !serves) {
-    return tl::unexpected(std::move(serves.error()));
+  const auto target = ordered.quarantine.replica(terms.partition);
+  if (!target) {
+    return tl::unexpected(target.error());
   }
   auto command = decoded(redirected.saved_command);
   command.flags &= ~std::uint32_t{kMayRedirect};
   RequestPtr request;
   if (is_write(command.op)) {
-    request =
-        std::make_unique<OrderedWrite>(ordered.writes, terms, OrderedWrite::Scope::kPartition);
+    request = std::make_unique<OrderedWrite>(ordered.writes, terms, **target);
   } else {
-    request = std::make_unique<OrderedRead>(ordered.reads, terms, false);
+    request = std::make_unique<OrderedRead>(ordered.reads, terms, **target);
   }
   request->timeout = redirected.timeout;
   deps_.memory_limit.on_dispatched(command, *request);

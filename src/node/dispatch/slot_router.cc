@@ -47,6 +47,10 @@ Result<RequestPtr> SlotRouter::route(const Session& session, Command& command,
   if (!has_keys) {
     return tl::unexpected(has_keys.error());
   }
+  if (port_.slots().is_placed() &&
+      (command.op == Op::kWatch || (!*has_keys && !is_sent_to_every_master(command.op)))) {
+    return route_placed(session, command, std::move(around));
+  }
   // A KV.ONCE write without keys stays in the first partition, where all its attempts meet.
   const bool uses_owned =
       !*has_keys && port_.slots().is_sharded() &&
@@ -82,7 +86,8 @@ Result<bool> SlotRouter::check_keys(const Session& session, const Command& comma
   if (crossed) {
     return fail(ErrorCode::kCrossSlot);
   }
-  if (!first || (session.client.reads_replicas && !is_write(command.op))) {
+  if (!first || (session.client.reads_replicas && !is_write(command.op) &&
+                 port_.slots().has_replica(main->partition_of(*first)))) {
     return first.has_value();
   }
   return port_.check_owner(session, *first).map([] { return true; });
@@ -102,6 +107,32 @@ Result<RequestPtr> SlotRouter::route_to_owned(const Session& session, Command& c
                             : owned->empty() && is_sent_to_every_master(command.op);
   return is_empty ? make_empty_result(command.op, around.receipt)
                   : router_.route(session, command, std::move(around), *owned);
+}
+
+// For the commands that would otherwise use the first partition, or all.
+Result<RequestPtr> SlotRouter::route_placed(const Session& session, Command& command,
+                                            Wrappers&& around) const {
+  const auto& slots = port_.slots();
+  const auto& main = *slots.keyspace();
+  std::vector<PartitionId> local;
+  if (command.op == Op::kWatch) {
+    local = {main.partition_of(slot_of(command.args[0]))};
+  } else if (!is_once(command.op)) {
+    const auto all = partitions_of(main);
+    std::copy_if(all.begin(), all.end(), std::back_inserter(local),
+                 std::bind_front(&SlotMap::owns, &slots));
+    if (local.empty() && command.op != Op::kDigest && command.op != Op::kDump) {
+      std::copy_if(all.begin(), all.end(), std::back_inserter(local),
+                   std::bind_front(&SlotMap::has_replica, &slots));
+    }
+  }
+  if (auto owner = local.empty() && command.op != Op::kKillScript
+                       ? port_.check_owner(session, Slot())
+                       : Result<void>();
+      !owner) {
+    return tl::unexpected(std::move(owner.error()));
+  }
+  return router_.route(session, command, std::move(around), local);
 }
 
 RequestPtr SlotRouter::make_empty_result(Op op, bool with_receipt) const {

@@ -34,6 +34,8 @@ class SlotRouter {
   Result<bool> check_keys(const Session& session, const Command& command) const;
   Result<RequestPtr> route_to_owned(const Session& session, Command& command,
                                     Wrappers&& around) const;
+  Result<RequestPtr> route_placed(const Session& session, Command& command,
+                                  Wrappers&& around) const;
   RequestPtr make_empty_result(Op op, bool with_receipt) const;
 
   Sessions& sessions_;

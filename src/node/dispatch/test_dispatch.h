@@ -15,7 +15,7 @@ struct DispatchFixture : QueryFixture {
   }
 
   BlockingModule blocking{{runtime, sessions, partitions, cluster, auth, ordered}};
-  ClusterPort cluster_port{{runtime, sessions, pipeline, partitions, cluster}};
+  ClusterPort cluster_port{{runtime, sessions, pipeline, partitions, cluster, ordered.groups}};
   Lanes lanes{{runtime, sessions, pipeline}};
   PubSubModule pubsub{
       {runtime, sessions, pipeline, handlers, partitions, cluster, ordered, cluster_port.slots()}};

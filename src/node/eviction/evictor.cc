@@ -24,7 +24,8 @@ constexpr ConnId kEvictionOwner(ConnId::rep{1} << 62);
 }  // namespace
 
 bool Evictor::is_responsible() const {
-  return partitions_.at(limit_.largest()).raft().role() == raft::Role::kLeader;
+  const auto* const largest = partitions_.find(limit_.largest());
+  return largest != nullptr && largest->raft().role() == raft::Role::kLeader;
 }
 
 bool Evictor::is_batch_pending() {
@@ -84,7 +85,11 @@ std::vector<Evictor::Candidate> Evictor::sorted_candidates(std::size_t victims) 
   const auto total = limit_.total().candidates;
   std::vector<Candidate> candidates;
   for (const auto& [id, usage] : limit_.by_partition()) {
-    auto& partition = partitions_.at(id);
+    auto* const replica = partitions_.find(id);
+    if (replica == nullptr) {
+      continue;
+    }
+    auto& partition = *replica;
     if (usage.candidates > 0 && !partition.is_locked() && partition.raft().leader() &&
         !partition.integrity().quarantined()) {
       const auto share = victims * kSamplesPerVictim * usage.candidates / total + 1;

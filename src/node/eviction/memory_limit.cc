@@ -4,6 +4,7 @@
 #include "model/meta.h"
 #include "model/transaction.h"
 #include "node/ordered/partition.h"
+#include "node/ordered/write.h"
 
 namespace kvorum::node {
 
@@ -97,7 +98,8 @@ bool MemoryLimit::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes)
 void MemoryLimit::on_dispatched(const Command& command, Request& request) {
   if (bytes_ != 0 && request.kind == Request::Kind::kOrderedWrite && request.partition) {
     const auto id = *request.partition;
-    request.pending_write = pending_.add(command, partitions_.at(id), bytes_of(id));
+    request.pending_write =
+        pending_.add(command, static_cast<OrderedWrite&>(request).target(), bytes_of(id));
     is_writing_ = true;
   }
 }

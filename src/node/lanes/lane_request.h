@@ -21,6 +21,7 @@ class LaneRequest final : public Request {
   void reply(Session& connection) override;
   std::optional<Error> cancel(Session& connection) override;
   bool is_streaming() const override;
+  bool uses(PartitionId id) const override { return id == target_ && !is_finished_; }
 
   // For the lane, while this is its first request.
   bool is_direct() const { return is_direct_; }

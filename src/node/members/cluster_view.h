@@ -6,6 +6,7 @@
 
 #include "model/members.h"
 #include "node/members/messages.h"
+#include "node/ordered/placement_report.h"
 
 namespace kvorum::node {
 
@@ -15,10 +16,13 @@ struct ClusterView {
   std::vector<NodeId> voteless;  // up with another disk than the one that votes for them
   std::vector<NodeId> replicas;  // have registered a leaderless replica
   std::vector<NodeId> fenced;    // ... which is fenced
-  // The different sets of voters that the groups have now.
+  // The different sets of voters that the groups on all nodes have now.
   std::vector<std::vector<NodeId>> configurations;
   bool groups_settled = false;  // all are open here, and their configurations committed
   std::map<NodeId, MemberReport> reports;
+  // Of a placed keyspace.
+  std::map<PartitionId, GroupReport> groups;
+  std::map<NodeId, PlacementReport> placement_reports;  // recent ones
 };
 
 }  // namespace kvorum::node

@@ -6,6 +6,7 @@
 #include "model/meta.h"
 #include "node/members/member_plan.h"
 #include "node/members/placement_plan.h"
+#include "node/members/replica_moves.h"
 
 namespace kvorum::node {
 namespace {
@@ -76,6 +77,8 @@ void MemberController::lead(KeyspaceTable& table) {
   for (auto& keyspace : table.keyspaces) {
     if (keyspace.leaderless()) {
       advance_placement(keyspace, table.members, view);
+    } else if (keyspace.is_placed()) {
+      advance_replica_moves(keyspace, table.members, view);
     }
   }
 }

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "model/error_markers.h"
+#include "model/partitions.h"
 #include "node/cluster/forming.h"
 
 namespace kvorum::node {
@@ -34,8 +35,9 @@ void fill_voters(MemberList& list, const ClusterView& view) {
 }
 
 bool holds_leaderless_data(const KeyspaceTable& table, NodeId node) {
-  return std::ranges::any_of(table.keyspaces,
-                             [node](const Keyspace& one) { return one.placement.names(node); });
+  return std::ranges::any_of(table.keyspaces, [node](const Keyspace& one) {
+    return one.leaderless() && one.placement.names(node);
+  });
 }
 
 Result<void> check_no_other_change(const MemberList& list, NodeId node) {
@@ -114,12 +116,51 @@ Result<void> check_quorum_without(const MemberList& after, NodeId node, const Cl
   return {};
 }
 
+// A partition can only move off a node while it has a majority.
+Result<void> check_placed_majorities(const KeyspaceTable& table, NodeId node,
+                                     const ClusterView& view) {
+  for (const auto& keyspace : table.keyspaces) {
+    if (!keyspace.is_placed()) {
+      continue;
+    }
+    for (const auto id : partitions_of(keyspace)) {
+      const auto group = view.groups.find(id);
+      const auto voters = group != view.groups.end()
+                              ? group->second.config.voters
+                              : keyspace.placement.holders(keyspace.ordinal(id));
+      if (has_node(voters, node) &&
+          !holds_for_most(voters, [&](NodeId voter) { return can_vote(voter, view); })) {
+        return fail(ErrorCode::kNoQuorum,
+                    "removing node {} needs a majority of partition {}, which is on {}",
+                    node.value(), id.value(), name_nodes(voters));
+      }
+    }
+  }
+  return {};
+}
+
+// A leader that has not heard of the placement would make a new node a voter.
+Result<void> check_no_first_placement(const KeyspaceTable& table) {
+  for (const auto& keyspace : table.keyspaces) {
+    if (keyspace.is_placed() && keyspace.placement.complete == 0) {
+      return fail(ErrorCode::kBusy, "one change at a time: keyspace '{}' is still being placed",
+                  keyspace.name);
+    }
+  }
+  return {};
+}
+
 Result<void> check_levels(const KeyspaceTable& table, std::size_t nodes) {
   for (const auto& keyspace : table.keyspaces) {
     if (keyspace.leaderless() && std::max(keyspace.w, keyspace.r) > nodes) {
       return fail(ErrorCode::kLevel,
                   "keyspace '{}' has w={} r={}, and only {} would be left: add a node first",
                   keyspace.name, keyspace.w, keyspace.r, nodes);
+    }
+    if (keyspace.is_placed() && keyspace.placement.wanted_n > nodes) {
+      return fail(ErrorCode::kRefused,
+                  "keyspace '{}' has replicas={}, and only {} would be left: add a node first",
+                  keyspace.name, keyspace.placement.wanted_n, nodes);
     }
     if (const auto level = level_beyond(keyspace, nodes)) {
       return fail(ErrorCode::kLevel,
@@ -147,7 +188,9 @@ bool may_activate(const MemberList& list, NodeId node, const ClusterView& view) 
 }
 
 bool is_released(const KeyspaceTable& table, NodeId node, const ClusterView& view) {
-  return view.groups_settled && !holds_leaderless_data(table, node) &&
+  return view.groups_settled &&
+         std::ranges::none_of(table.keyspaces,
+                              [node](const Keyspace& one) { return one.placement.names(node); }) &&
          std::ranges::none_of(view.configurations,
                               [node](const auto& voters) { return has_node(voters, node); });
 }
@@ -212,6 +255,7 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
   }
   return check_network(list, applicant, view.self)
       .and_then([&] { return check_no_other_change(list, id); })
+      .and_then([&] { return check_no_first_placement(table); })
       .map([&] {
         list.members.insert(std::ranges::lower_bound(list.members, id, {}, &ClusterMember::id),
                             {id, applicant.address, MemberState::kJoining});
@@ -242,6 +286,7 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
   }
   fill_voters(list, view);
   return check_quorum_without(list, node, view)
+      .and_then([&] { return check_placed_majorities(table, node, view); })
       .and_then([&] { return up ? check_no_other_change(list, node) : Result<void>(); })
       .and_then([&] { return was_active ? check_levels(table, remaining) : Result<void>(); })
       .and_then([&]() -> Result<void> {
@@ -348,7 +393,7 @@ bool is_changing(const KeyspaceTable& table) {
   const auto active = table.members.in_state(MemberState::kActive);
   return active.size() != table.members.members.size() ||
          std::ranges::any_of(table.keyspaces, [&](const Keyspace& keyspace) {
-           return keyspace.leaderless() &&
+           return (keyspace.leaderless() || keyspace.is_placed()) &&
                   (keyspace.placement.is_moving() || keyspace.placement.nodes != active);
          });
 }

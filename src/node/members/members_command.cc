@@ -11,6 +11,7 @@
 #include "base/parse.h"
 #include "node/members/member_change.h"
 #include "node/members/placement_plan.h"
+#include "node/members/replica_moves.h"
 
 namespace kvorum::node {
 namespace {
@@ -80,7 +81,7 @@ std::vector<const Keyspace*> unsettled_keyspaces(const KeyspaceTable& table) {
   const auto active = table.members.in_state(MemberState::kActive);
   std::vector<const Keyspace*> found;
   for (const auto& keyspace : table.keyspaces) {
-    if (keyspace.leaderless() &&
+    if ((keyspace.leaderless() || keyspace.is_placed()) &&
         (keyspace.placement.is_moving() || keyspace.placement.nodes != active)) {
       found.push_back(&keyspace);
     }
@@ -102,6 +103,35 @@ std::string awaited(const MoveProgress& progress, const ClusterView& view) {
   }
   std::ranges::sort(nodes);
   return join_nodes(nodes);
+}
+
+status::Rebalancing describe_move(const Keyspace& keyspace, const MemberList& list,
+                                  const ClusterView& view) {
+  if (keyspace.is_placed()) {
+    const auto progress = replica_progress(keyspace, list, view);
+    return {keyspace.name, phase_name(keyspace), progress.done, progress.total,
+            join_nodes(progress.receivers)};
+  }
+  const auto progress = progress_of(keyspace, list, view);
+  return {keyspace.name, phase_name(keyspace), progress.copied, progress.total,
+          awaited(progress, view)};
+}
+
+void reply_move(const Keyspace& keyspace, const MemberList& list, const ClusterView& view,
+                ReplyWriter& reply) {
+  const auto move = describe_move(keyspace, list, view);
+  reply.map(keyspace.is_placed() ? 8 : 5);
+  put_field(reply, "keyspace", move.keyspace);
+  put_field(reply, "phase", move.phase);
+  put_field(reply, "done", move.done);
+  put_field(reply, "total", move.total);
+  put_field(reply, "waiting-for", move.waiting_for);
+  if (keyspace.is_placed()) {
+    const auto progress = replica_progress(keyspace, list, view);
+    put_field(reply, "done-bytes", progress.done_bytes);
+    put_field(reply, "total-bytes", progress.total_bytes);
+    put_field(reply, "obstacle", progress.obstacle);
+  }
 }
 
 }  // namespace
@@ -178,9 +208,11 @@ void MembersCommand::list(ReplyWriter& reply) const {
   auto table = cluster_.metadata.keyspaces();
   store_founders(table, cluster_.membership);
   const auto& list = table.members;
-  const bool settled = !is_changing(table) && view.groups_settled && view.voteless.empty() &&
-                       view.configurations.size() == 1 &&
-                       view.configurations.front() == list.voters();
+  const auto* placed = cluster_.metadata.placed();
+  const bool settled =
+      !is_changing(table) && (placed == nullptr || has_wanted_voters(*placed, view)) &&
+      view.groups_settled && view.voteless.empty() && view.configurations.size() == 1 &&
+      view.configurations.front() == list.voters();
   reply.map(6);
   put_field(reply, "node", view.self.value());
   put_field(reply, "bootstrap-id", fmt::format("{:016x}", cluster_.bootstrap.formation().value()));
@@ -210,13 +242,7 @@ void MembersCommand::list(ReplyWriter& reply) const {
   reply.bulk("rebalancing");
   reply.array(moving.size());
   for (const auto* keyspace : moving) {
-    const auto progress = progress_of(*keyspace, list, view);
-    reply.map(5);
-    put_field(reply, "keyspace", keyspace->name);
-    put_field(reply, "phase", phase_name(*keyspace));
-    put_field(reply, "done", progress.copied);
-    put_field(reply, "total", progress.total);
-    put_field(reply, "waiting-for", awaited(progress, view));
+    reply_move(*keyspace, list, view, reply);
   }
 }
 
@@ -232,9 +258,7 @@ void MembersCommand::fill_status(status::NodeStatus& result) const {
   }
   const auto view = observer_.view();
   for (const auto* keyspace : unsettled_keyspaces(table)) {
-    const auto progress = progress_of(*keyspace, table.members, view);
-    result.rebalancing.push_back({keyspace->name, phase_name(*keyspace), progress.copied,
-                                  progress.total, awaited(progress, view)});
+    result.rebalancing.push_back(describe_move(*keyspace, table.members, view));
   }
 }
 

@@ -5,7 +5,7 @@
 namespace kvorum::node {
 
 MembersModule::MembersModule(const Deps& deps)
-    : observer({deps.runtime, deps.cluster, deps.partitions, deps.leaderless.replica}),
+    : observer({deps.runtime, deps.cluster, deps.partitions, deps.groups, deps.leaderless.replica}),
       controller({deps.runtime, deps.cluster, deps.partitions, observer}),
       command(deps.cluster, observer),
       completion({deps.runtime, deps.cluster, deps.partitions, observer}),

@@ -19,6 +19,7 @@ struct MembersModule {
     Runtime& runtime;
     Handlers& handlers;
     Partitions& partitions;
+    const GroupDirectory& groups;
     ClusterModule& cluster;
     LeaderlessModule& leaderless;
   };

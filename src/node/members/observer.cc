@@ -35,16 +35,20 @@ std::vector<NodeId> ClusterObserver::linked_nodes() const {
 }
 
 bool ClusterObserver::has_all_groups() const {
-  return std::ranges::all_of(
-      deps_.cluster.metadata.keyspaces().keyspaces, [this](const Keyspace& keyspace) {
-        return keyspace.leaderless() || deps_.partitions.find(keyspace.first_partition) != nullptr;
-      });
+  return std::ranges::all_of(deps_.cluster.metadata.keyspaces().keyspaces,
+                             [this](const Keyspace& keyspace) {
+                               return keyspace.leaderless() || keyspace.is_placed() ||
+                                      deps_.partitions.find(keyspace.first_partition) != nullptr;
+                             });
 }
 
 MemberReport ClusterObserver::own_report() const {
   MemberReport report;
   report.links = linked_nodes();
   report.caught_up = has_all_groups() && !deps_.partitions.any([this](const Partition& partition) {
+    if (deps_.cluster.metadata.is_placed(partition.id())) {
+      return false;
+    }
     const auto& group = partition.raft();
     const auto self = deps_.runtime.self();
     return !group.leader() || partition.lag() > kMaxJoinLag ||
@@ -64,6 +68,16 @@ MemberReport ClusterObserver::own_report() const {
   return report;
 }
 
+void ClusterObserver::add_voteless(const raft::Config& config, ClusterView& view) const {
+  for (const auto node : config.voters) {
+    const auto counted = deps_.cluster.metadata.voting_disk(config, node);
+    const auto running = deps_.cluster.membership.incarnation_of(node);
+    if (counted && running && counted != running && !has_node(view.voteless, node)) {
+      view.voteless.push_back(node);
+    }
+  }
+}
+
 ClusterView ClusterObserver::view() const {
   ClusterView view;
   view.self = deps_.runtime.self();
@@ -78,17 +92,23 @@ ClusterView ClusterObserver::view() const {
   }
   view.groups_settled = has_all_groups();
   for (const auto& [id, partition] : deps_.partitions) {
+    if (deps_.cluster.metadata.is_placed(id)) {
+      continue;
+    }
     const auto& group = partition->raft();
     view.groups_settled = view.groups_settled && group.config_index() <= group.commit();
     if (std::ranges::count(view.configurations, group.config().voters) == 0) {
       view.configurations.push_back(group.config().voters);
     }
-    for (const auto node : group.config().voters) {
-      const auto counted = deps_.cluster.metadata.voting_disk(group.config(), node);
-      const auto running = deps_.cluster.membership.incarnation_of(node);
-      if (counted && running && counted != running && !has_node(view.voteless, node)) {
-        view.voteless.push_back(node);
-      }
+    add_voteless(group.config(), view);
+  }
+  view.groups = deps_.groups.all();
+  for (const auto& [id, group] : view.groups) {
+    add_voteless(group.config, view);
+  }
+  for (const auto node : view.up) {
+    if (const auto* report = deps_.groups.report_of(node)) {
+      view.placement_reports[node] = *report;
     }
   }
   for (const auto& [node, received] : reports_) {

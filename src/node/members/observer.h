@@ -6,6 +6,7 @@
 #include "node/cluster/module.h"
 #include "node/leaderless/leaderless.h"
 #include "node/members/cluster_view.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 
@@ -17,6 +18,7 @@ class ClusterObserver {
     Runtime& runtime;
     ClusterModule& cluster;
     Partitions& partitions;
+    const GroupDirectory& groups;
     const Leaderless& leaderless;
   };
 
@@ -35,6 +37,7 @@ class ClusterObserver {
   MemberReport own_report() const;
   std::vector<NodeId> linked_nodes() const;
   bool has_all_groups() const;
+  void add_voteless(const raft::Config& config, ClusterView& view) const;
 
   Deps deps_;
   std::map<NodeId, Received> reports_;

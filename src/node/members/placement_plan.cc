@@ -11,20 +11,6 @@ namespace kvorum::node {
 namespace {
 
 using NodeSet = std::vector<NodeId>;
-using ReplicaCounts = std::map<NodeId, std::size_t>;
-
-// Takes one replica from the node that holds most to the one that holds fewest, if that helps.
-bool shift_one(Placement::Sets& sets, ReplicaCounts& load, NodeId most, NodeId fewest) {
-  const auto set = std::ranges::find_if(
-      sets, [&](const NodeSet& one) { return has_node(one, most) && !has_node(one, fewest); });
-  if (load[most] <= load[fewest] + 1 || set == sets.end()) {
-    return false;
-  }
-  std::ranges::replace(*set, most, fewest);
-  --load[most];
-  ++load[fewest];
-  return true;
-}
 
 NodeSet skipped_members(const MemberList& list, const ClusterView& view) {
   NodeSet nodes;
@@ -135,41 +121,6 @@ void check_placement_step(const Placement& before, const Placement& after) {
 }
 
 }  // namespace
-
-std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
-                                               const NodeSet& nodes, const NodeSet& full) {
-  ReplicaCounts load;
-  const auto load_of = [&load](NodeId node) { return load[node]; };
-  for (auto& set : sets) {
-    std::erase_if(set, [&](NodeId node) { return !has_node(nodes, node); });
-    std::ranges::for_each(set, [&](NodeId node) { ++load[node]; });
-  }
-  auto open = nodes;
-  std::erase_if(open, [&](NodeId node) { return has_node(full, node); });
-  for (auto& set : sets) {
-    while (set.size() > n) {
-      const auto most = std::ranges::max_element(set, {}, load_of);
-      --load[*most];
-      set.erase(most);
-    }
-    while (set.size() < n) {
-      auto free = open;
-      std::erase_if(free, [&](NodeId node) { return has_node(set, node); });
-      if (free.empty()) {
-        return std::nullopt;
-      }
-      ++load[set.emplace_back(std::ranges::min(free, {}, load_of))];
-    }
-  }
-  while (!open.empty() && shift_one(sets, load, std::ranges::max(open, {}, load_of),
-                                    std::ranges::min(open, {}, load_of))) {
-  }
-  for (const auto& set : sets) {
-    CHECK(set.size() == n && all_among(set, nodes), "{} are not {} of the nodes {}",
-          join_nodes(set), n, join_nodes(nodes));
-  }
-  return sets;
-}
 
 MoveProgress progress_of(const Keyspace& keyspace, const MemberList& list,
                          const ClusterView& view) {

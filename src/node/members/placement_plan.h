@@ -7,14 +7,9 @@
 
 #include "model/keyspace.h"
 #include "node/members/cluster_view.h"
+#include "node/members/spread.h"
 
 namespace kvorum::node {
-
-// Gives each partition `n` of `nodes`, so that all hold about as many and few partitions move.
-// `full` nodes keep what they have and get no more. Nothing: there are too few others.
-std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
-                                               const std::vector<NodeId>& nodes,
-                                               const std::vector<NodeId>& full);
 
 struct MoveProgress {
   std::uint64_t copied = 0;  // replicas of partitions that have completed this phase

@@ -86,6 +86,9 @@ Result<RequestPtr> Recovery::make_request(Args args) {
 
 void Recovery::on_query(const Query& query) {
   const auto message = MembersMessage::of(query).value_or(MembersMessage());
+  if (const auto allowed = deps_.cluster.metadata.check_unplaced("recovery"); !allowed) {
+    return answer(query, allowed);
+  }
   if (message.type != MembersMessage::Type::kPrepare) {
     return answer(query,
                   message.type == MembersMessage::Type::kCommit ? commit(message) : Result<void>());

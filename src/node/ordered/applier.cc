@@ -217,10 +217,10 @@ void Applier::after(ClientId client, std::uint64_t seq, Version version) {
 void Applier::finish_reply(std::uint64_t seq, Version version) {
   auto long_reply = no_yield_ ? Bytes() : write_recorded(seq, version);
   if (applying_) {
-    deps_.listener.after_write(
-        std::exchange(applying_, {}),
-        {deps_.state.id, deps_.state.machine->applied_term(), version, seq, last_index_},
-        std::move(long_reply));
+    deps_.listener.after_write(std::exchange(applying_, {}),
+                               {deps_.state.id, deps_.state.machine->applied_term(), version, seq,
+                                last_index_, placed_voters_},
+                               std::move(long_reply));
   }
   no_yield_.reset();
 }

@@ -75,6 +75,8 @@ class Applier final : private kv::Observer {
   ConnId writer() const { return applying_; }
   // Reports the writes that the new state already contains.
   void on_state_replaced();
+  // For receipts (WriteListener::Applied).
+  void set_placed_voters(std::size_t voters) { placed_voters_ = voters; }
   // The partition is closing: nobody hears of the rest of the current entry.
   void detach() { detached_ = true; }
 
@@ -100,6 +102,7 @@ class Applier final : private kv::Observer {
   bool detached_ = false;
   std::deque<Entry> backlog_;
   Index own_series_;  // where this node's latest series begins
+  std::size_t placed_voters_ = 0;
   Index last_index_;  // of the entry or the series that is being applied
   std::shared_ptr<const void> hold_ = std::make_shared<char>();
   std::vector<ConnId> missed_;

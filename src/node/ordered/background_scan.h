@@ -16,6 +16,7 @@ class BackgroundScan {
 
   // Instant::max() while a step is in progress. ScanScheduler grants the next one when it is due.
   Instant due_at() const { return granted_ > 0 || !reading_.empty() ? Instant::max() : due_at_; }
+  bool is_fetching() const { return !reading_.empty(); }
   void grant_step(std::size_t bytes) { granted_ = bytes; }
 
   // Both return false if they found damage.

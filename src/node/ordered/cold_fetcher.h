@@ -52,6 +52,7 @@ class ColdFetcher {
   static bool is_one_part(const std::vector<kv::ColdRow>& rows);
   // `installing`: a snapshot is replacing the state, so the values are of no use.
   void on_fetched(FetchDone done, bool installing);
+  bool is_fetching() const { return !part_.empty(); }
   bool has_arrived() const { return arrived_.has_value(); }
   // Only between commands. If the disk lacks a value, it stops the node and returns false.
   bool restore_arrived();

@@ -56,6 +56,11 @@ void Integrity::save(store::Batch& batch) const {
   batch.sync = true;
 }
 
+void Integrity::on_deleted(store::Batch& batch) {
+  incoming_ = copy_ = Generation();
+  save(batch);
+}
+
 void Integrity::alarm(ByteView text) {
   deps_.runtime.log(LogLevel::kError,
                     fmt::format("{}partition {}: {}", kAlarmPrefix, partition_.value(), text));
@@ -220,6 +225,9 @@ void Integrity::on_state_replaced() {
 
 bool Integrity::drain(const raft::Raft& raft, kv::Machine& machine, Output& out,
                       store::Batch& batch, Instant now) {
+  if (raft.config().placement != 0) {
+    voters_ = raft.config().voters;
+  }
   bool outvoted = false;
   if (!quarantined_ && !switching_) {
     if (!scan_.run(machine, out.fetches, now)) {
@@ -294,7 +302,7 @@ void Integrity::request_check(const raft::Raft& raft, const kv::Machine& machine
 }
 
 void Integrity::start_repair(const kv::Machine& machine, Instant now) {
-  auto sources = deps_.membership.nodes();
+  auto sources = voters_.empty() ? deps_.membership.nodes() : voters_;
   std::erase(sources, deps_.runtime.self());
   std::rotate(sources.begin(), std::ranges::find(sources, witness_), sources.end());
   // Transfer ids must differ from those of earlier repairs and earlier runs of this node.

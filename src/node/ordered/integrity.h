@@ -35,6 +35,9 @@ class Integrity {
   // A quarantined replica applies nothing and serves no client.
   bool quarantined() const { return quarantined_; }
   bool has_alarm() const { return quarantined_ || damaged_ || no_majority_; }
+  bool is_fetching() const { return scan_.is_fetching(); }
+  // The replica is deleted in this batch, so a later one must not start in quarantine.
+  void on_deleted(store::Batch& batch);
   // While a peer waits for a checkpoint at a check entry, no other checkpoint may get in its way.
   bool may_checkpoint(Index applied) const {
     return !switching_ && (applied == checked_ || !source_.needs_checkpoint());
@@ -114,6 +117,7 @@ class Integrity {
   Generation incoming_;  // receives the repair; set exactly while the stored state is quarantined
   Generation copy_;      // the damaged data that the last repair replaced
   bool discard_ = false;
+  std::vector<NodeId> voters_;  // of a placed partition; no other node can repair it
   NodeId witness_;
   std::optional<RepairTarget> target_;
   std::optional<IntegrityMessage> chunk_;  // received and not yet written

@@ -41,13 +41,11 @@ class ScanReply final : public ReplyWriter {
 
 }  // namespace
 
-void KeyspaceReader::read_all(std::span<const PartitionId> ids, const Command& command,
+void KeyspaceReader::read_all(std::span<Partition* const> partitions, const Command& command,
                               ReplyWriter& reply) {
-  std::vector<Partition*> partitions;
   std::size_t rows = 0;
-  for (const auto id : ids) {
-    partitions.push_back(partitions_.find(id));
-    rows += partitions.back()->machine().size();
+  for (const auto* partition : partitions) {
+    rows += partition->machine().size();
   }
   if (command.op == Op::kRandomKey) {
     auto nth = rows == 0 ? 0 : runtime_.random().below(rows);

@@ -15,17 +15,15 @@ namespace kvorum::node {
 
 class KeyspaceReader {
  public:
-  KeyspaceReader(Runtime& runtime, Partitions& partitions)
-      : runtime_(runtime), partitions_(partitions) {}
+  explicit KeyspaceReader(Runtime& runtime) : runtime_(runtime) {}
 
-  void read_all(std::span<const PartitionId> ids, const Command& command, ReplyWriter& reply);
+  void read_all(std::span<Partition* const> partitions, const Command& command, ReplyWriter& reply);
   // The cursor continues in the next partition where this one ends.
   void scan(const Keyspace& keyspace, const Partition& partition, const Command& command,
             ReplyWriter& reply);
 
  private:
   Runtime& runtime_;
-  Partitions& partitions_;
 };
 
 }  // namespace kvorum::node

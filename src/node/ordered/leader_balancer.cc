@@ -1,6 +1,7 @@
 #include "node/ordered/leader_balancer.h"
 
 #include <algorithm>
+#include <set>
 
 #include "model/partitions.h"
 #include "node/ordered/partition.h"
@@ -13,8 +14,8 @@ constexpr Duration kSettleTime = 5s;
 
 }  // namespace
 
-void LeaderBalancer::pin(PartitionId id) {
-  tenures_[id].pinned_through = deps_.partitions.at(id).raft().term().next();
+void LeaderBalancer::pin(const Partition& partition) {
+  tenures_[partition.id()].pinned_through = partition.raft().term().next();
 }
 
 void LeaderBalancer::tick() {
@@ -31,7 +32,8 @@ void LeaderBalancer::balance(const Keyspace& keyspace) {
   const auto self = deps_.runtime.self();
   const auto now = deps_.runtime.now().mono;
   std::map<NodeId, std::size_t> led;
-  for (const auto node : deps_.metadata.voters()) {
+  for (const auto node :
+       keyspace.is_placed() ? deps_.membership.nodes() : deps_.metadata.voters()) {
     if (node == self || (deps_.membership.is_up(node) &&
                          deps_.membership.peers().at(node).up_since + kSettleTime <= now)) {
       led[node] = 0;
@@ -39,15 +41,18 @@ void LeaderBalancer::balance(const Keyspace& keyspace) {
   }
   bool all_led = true;
   for (const auto id : partitions_of(keyspace)) {
-    const auto& group = deps_.partitions.at(id).raft();
-    if (auto& tenure = tenures_[id]; std::exchange(tenure.term, group.term()) != group.term()) {
+    const auto group = deps_.groups.leadership(id);
+    if (auto& tenure = tenures_[id]; std::exchange(tenure.term, group.term) != group.term) {
       tenure.since = now;
     }
-    const auto leader = led.find(group.leader());
+    const auto leader = led.find(group.leader);
     all_led = all_led && leader != led.end();
     if (leader != led.end()) {
       ++leader->second;
     }
+  }
+  if (all_led && keyspace.is_placed()) {
+    return balance_placed(keyspace, led);
   }
   const auto count = [](const auto& entry) { return entry.second; };
   if (!all_led || std::ranges::max_element(led, {}, count)->first != self) {
@@ -62,8 +67,32 @@ void LeaderBalancer::balance(const Keyspace& keyspace) {
   }
 }
 
+// One transfer at a time, because the other leaders decide on the same counts.
+void LeaderBalancer::balance_placed(const Keyspace& keyspace,
+                                    const std::map<NodeId, std::size_t>& led) {
+  std::set<std::tuple<std::size_t, PartitionId, NodeId>> choices;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto i = keyspace.ordinal(id);
+    for (const auto node : keyspace.placement.replicas[i]) {
+      if (!keyspace.placement.is_moving(i) && led.contains(node) &&
+          led.at(node) + 1 < led.at(deps_.runtime.self())) {
+        choices.emplace(led.at(node), id, node);
+      }
+    }
+  }
+  for (const auto& [count, id, node] : choices) {
+    if (transfer(id, node)) {
+      return;
+    }
+  }
+}
+
 bool LeaderBalancer::transfer(PartitionId id, NodeId target) {
-  auto& partition = deps_.partitions.at(id);
+  auto* const replica = deps_.partitions.find(id);
+  if (replica == nullptr) {
+    return false;
+  }
+  auto& partition = *replica;
   const auto& group = partition.raft();
   const auto& tenure = tenures_.at(id);
   const bool may = tenure.since + kSettleTime <= deps_.runtime.now().mono &&

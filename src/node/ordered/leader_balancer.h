@@ -1,5 +1,6 @@
 // Spreads the leaders of each ordered keyspace evenly over the voters. The node that leads most of
-// a keyspace's partitions gives some to the one that leads fewest.
+// a keyspace's partitions gives some to the one that leads fewest. In a placed keyspace, those two
+// may share no partition, so each leader compares itself with its followers.
 #pragma once
 
 #include <map>
@@ -7,6 +8,7 @@
 #include "model/keyspace.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/reconfigurer.h"
 #include "node/runtime.h"
@@ -21,12 +23,13 @@ class LeaderBalancer {
     const Metadata& metadata;
     Partitions& partitions;
     const Reconfigurer& reconfigurer;
+    const GroupDirectory& groups;
   };
 
   explicit LeaderBalancer(const Deps& deps) : deps_(deps) {}
 
   // This node has asked to lead the partition, and keeps it until the election after that.
-  void pin(PartitionId id);
+  void pin(const Partition& partition);
   void tick();
 
  private:
@@ -37,6 +40,7 @@ class LeaderBalancer {
   };
 
   void balance(const Keyspace& keyspace);
+  void balance_placed(const Keyspace& keyspace, const std::map<NodeId, std::size_t>& led);
   bool transfer(PartitionId id, NodeId target);
 
   Deps deps_;

@@ -25,18 +25,22 @@ Result<void> Leadership::request_keyspace(const Session& session) {
   if (keyspace.leaderless()) {
     return fail(ErrorCode::kRefused, "a leaderless keyspace has no leader");
   }
-  if (auto serves = deps_.quarantine.check(keyspace.first_partition, true); !serves) {
-    return serves;
+  if (keyspace.is_placed()) {
+    return deps_.metadata.check_unplaced("KV.LEAD");
+  }
+  const auto replicas = deps_.quarantine.replicas(keyspace);
+  if (!replicas) {
+    return tl::unexpected(replicas.error());
   }
   std::map<NodeId, std::vector<PartitionId>> leaders;
-  for (const auto id : partitions_of(keyspace)) {
-    const auto leader = deps_.partitions.at(id).raft().leader();
+  for (const auto* replica : replicas->all()) {
+    const auto leader = replica->raft().leader();
     if (!leader) {
       return fail(ErrorCode::kNoLeader);
     }
-    deps_.balancer.pin(id);
+    deps_.balancer.pin(*replica);
     if (leader != deps_.runtime.self()) {
-      leaders[leader].push_back(id);
+      leaders[leader].push_back(replica->id());
     }
   }
   auto encoded = PeerCommand{PeerOp::kLead}.encode();
@@ -52,25 +56,26 @@ void Leadership::on_leader_unreachable(PartitionId id) {
   const auto of = std::find_if(keyspaces.begin(), keyspaces.end(), [&](const Keyspace& keyspace) {
     return keyspace.has(id) || id == kMetaPartition;
   });
-  if (!deps_.membership.reaches_all() || of == keyspaces.end()) {
+  const auto* replica = deps_.partitions.find(id);
+  if (replica == nullptr || !deps_.membership.reaches_all() || of == keyspaces.end()) {
     return;
   }
-  const auto leader = deps_.partitions.at(id).raft().leader();
+  const auto leader = replica->raft().leader();
   deps_.runtime.log(LogLevel::kInfo,
                     fmt::format("partition {}: some nodes cannot reach the leader, node {}; this "
                                 "node reaches all of them, and requests a leadership transfer",
                                 id.value(), leader.value()));
   auto encoded = PeerCommand{PeerOp::kLead}.encode();
-  deps_.balancer.pin(id);
+  deps_.balancer.pin(*replica);
   deps_.queries.tell(Query{deps_.runtime.self(), leader, 0, of->id, {id}, std::move(encoded)});
 }
 
 std::int64_t Leadership::transfer(const Query& query) {
   std::int64_t count = 0;
   for (const auto id : query.partitions) {
-    auto& partition = deps_.partitions.at(id);
-    if (partition.raft().role() == raft::Role::kLeader) {
-      partition.mutable_raft().transfer(query.from, deps_.runtime.now());
+    auto* partition = deps_.partitions.find(id);
+    if (partition != nullptr && partition->raft().role() == raft::Role::kLeader) {
+      partition->mutable_raft().transfer(query.from, deps_.runtime.now());
       ++count;
     }
   }

@@ -19,8 +19,12 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
   auto partition = std::make_unique<Partition>(id, deps_.partition_deps);
   const auto config =
       first_configuration(deps_.membership.founders(), deps_.metadata.keyspace_of(id));
-  if (auto opened = partition->open(store, config, deps_.runtime.now()); !opened) {
+  if (auto opened = partition->open(store, config, deps_.runtime.now(), tombstones_.of(id));
+      !opened) {
     return opened;
+  }
+  if (auto kept = outboxes_.extract(id)) {
+    partition->outbox() = std::move(kept.mapped());
   }
   deps_.partitions.add(std::move(partition));
   deps_.bootstrap.refresh_trust();
@@ -28,7 +32,7 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
 }
 
 Result<void> PartitionLifecycle::open_stored(const store::Store& store) {
-  const auto stored = store.partitions();
+  const auto stored = tombstones_.open(store).and_then([&] { return store.partitions(); });
   if (!stored) {
     return tl::unexpected(stored.error());
   }
@@ -50,8 +54,12 @@ Result<void> PartitionLifecycle::open_cataloged(const store::Store& store) {
       continue;
     }
     for (const auto id : partitions_of(keyspace)) {
-      if (auto added = open(id, store); !added) {
+      const auto residence = deps_.metadata.residence(id, deps_.runtime.self());
+      if (auto added = residence == Residence::kNone ? Result<void>() : open(id, store); !added) {
         return added;
+      }
+      if (auto* const partition = deps_.partitions.find(id)) {
+        partition->set_residence(residence);
       }
     }
   }
@@ -86,6 +94,28 @@ void PartitionLifecycle::persist(store::Batch& batch) {
   for (const auto id : std::exchange(dropped_, {})) {
     batch.operations.push_back(store::DropPartition{id});
   }
+}
+
+void PartitionLifecycle::delete_replica(Partition& partition, store::Batch& batch) {
+  const auto id = partition.id();
+  deps_.runtime.log(
+      LogLevel::kInfo,
+      fmt::format("partition {}: deleting the replica, which has moved to other nodes",
+                  id.value()));
+  for (const auto owner : partition.outbox().withdraw_all()) {
+    if (is_detached(owner)) {
+      deps_.partition_deps.listener.write_missed(owner);
+    }
+  }
+  outboxes_.insert_or_assign(id, partition.outbox());
+  tombstones_.put(id, partition.raft().tombstone(), batch);
+  partition.mutable_integrity().on_deleted(batch);
+  batch.operations.emplace_back(store::DropPartition{id});
+  for (auto* const observer : deps_.partition_deps.observers) {
+    observer->on_state_replaced(id);
+  }
+  partition.discard_keys();
+  deps_.partitions.remove(id);
 }
 
 }  // namespace kvorum::node

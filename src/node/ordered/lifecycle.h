@@ -8,6 +8,7 @@
 #include "node/cluster/metadata.h"
 #include "node/ordered/partition.h"
 #include "node/ordered/partitions.h"
+#include "node/ordered/tombstones.h"
 #include "node/runtime.h"
 #include "node/session/pipeline.h"
 #include "node/session/sessions.h"
@@ -34,17 +35,23 @@ class PartitionLifecycle {
   Result<void> open(PartitionId id, const store::Store& store);
   // Opens all that the disk holds, since the stored catalog may be older than they are.
   Result<void> open_stored(const store::Store& store);
-  // Opens those that the catalog names.
+  // Opens those that the catalog places on this node.
   Result<void> open_cataloged(const store::Store& store);
   // Closes the partitions of dropped keyspaces and ends their requests. Must not be called from
   // inside a partition.
   void close_dropped();
   // Deletes the closed partitions from the disk.
   void persist(store::Batch& batch);
+  // Deletes a replica that has moved away. No request or disk read may refer to it, and no
+  // partition may add to the batch afterwards.
+  void delete_replica(Partition& partition, store::Batch& batch);
 
  private:
   Deps deps_;
   std::vector<PartitionId> dropped_;  // still on disk
+  Tombstones tombstones_;
+  // Of deleted replicas: the log takes each sequence number of this process only once.
+  std::map<PartitionId, Outbox> outboxes_;
 };
 
 }  // namespace kvorum::node

@@ -4,6 +4,7 @@
 #include "node/auth/module.h"
 #include "node/cluster/metadata_group.h"
 #include "node/cluster/module.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/keyspace_reader.h"
 #include "node/ordered/leadership.h"
 #include "node/ordered/lifecycle.h"
@@ -43,6 +44,7 @@ struct OrderedModule {
   explicit OrderedModule(const Deps& deps);
   OrderedModule(const OrderedModule&) = delete;  // its parts refer to one another
 
+  GroupDirectory groups;
   Quarantine quarantine;
   ScriptDirectory script_directory;
   ScriptChecker script_checker;

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "kv/scripts.h"
+#include "kv/storage/table.h"
 #include "model/meta.h"
 #include "node/options.h"
 #include "node/ordered/background_scan.h"
@@ -48,8 +49,10 @@ void Partition::abandon_work() {
   }
 }
 
-Result<void> Partition::open(const store::Store& store, const raft::Config& fallback, Now now) {
+Result<void> Partition::open(const store::Store& store, const raft::Config& fallback, Now now,
+                             const raft::Tombstone& deleted) {
   raft::Restored restored;
+  restored.deleted = deleted;
   restored.config = restored.base.config = fallback;
   return load_checkpoint(store, deps_.runtime.options().kv, deps_.memory.available_to(id()), state_,
                          restored)
@@ -270,6 +273,10 @@ void Partition::ingested(const IngestDone& done) {
   }
 }
 
+std::uint64_t Partition::logical_bytes() const {
+  return std::max<std::uint64_t>(machine().table().logical_bytes(), snapshots_.logical_bytes());
+}
+
 std::size_t Partition::memory_bytes() const {
   return machine().memory_bytes() + integrity_.memory_bytes() + snapshots_.memory_bytes();
 }
@@ -380,6 +387,10 @@ void Partition::apply() {
     return;
   }
   state_.machine->set_listener(events_.listener());
+  if (const auto& newest = raft().config();
+      newest.placement != 0) {  // either may have committed them
+    applier_.set_placed_voters(std::min(newest.voters.size(), state_.config.voters.size()));
+  }
   worker_.start(Worker::Task::kApply, [this] {
     applier_.apply([this](const Entry& entry) {
       const auto at = deps_.runtime.now().mono;

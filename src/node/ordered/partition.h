@@ -70,11 +70,25 @@ class Partition {
   // Ends suspended work without reporting it to anybody.
   void abandon_work();
   // `fallback` is the configuration if the store does not have the partition.
-  Result<void> open(const store::Store& store, const raft::Config& fallback, Now now);
+  Result<void> open(const store::Store& store, const raft::Config& fallback, Now now,
+                    const raft::Tombstone& deleted = {});
   // Before it is dropped: lets its keys be freed in slices.
   void discard_keys();
 
   PartitionId id() const { return state_.id; }
+  Residence residence() const { return residence_; }
+  void set_residence(Residence residence) { residence_ = residence; }
+  bool is_resident() const { return residence_ == Residence::kResident; }
+  // Whether it is neither being copied here nor waiting to be deleted.
+  bool follows_log() const { return is_resident() || residence_ == Residence::kLeaving; }
+  // Whether new requests may use it.
+  bool serves() const { return residence_ != Residence::kNone && !integrity_.quarantined(); }
+  const raft::Config& applied_config() const { return state_.config; }
+  // Of the keys and values, or of those that a snapshot has brought so far.
+  std::uint64_t logical_bytes() const;
+  bool has_writes() const { return !proposer_.outbox().empty(); }
+  // Whether the disk is reading values for it.
+  bool is_fetching() const { return cold_.is_fetching() || integrity_.is_fetching(); }
   const raft::Raft& raft() const { return group_.raft(); }
   const kv::Machine& machine() const { return *state_.machine; }
   // Long work is suspended in the middle of a command: the keys may not be read.
@@ -229,6 +243,7 @@ class Partition {
   std::map<IdleAction, std::function<void()>> idle_actions_;
   bool paused_ = false;  // at a marker, as of the last drain()
   bool woken_ = false;
+  Residence residence_ = Residence::kResident;
   bool resumes_ = false;   // is drained in the next iteration, whenever that comes
   bool has_more_ = false;  // the last drain() stopped at its limit of work
 };

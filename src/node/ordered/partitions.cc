@@ -19,7 +19,9 @@ void Partitions::add(std::unique_ptr<Partition> partition) {
 void Partitions::remove(PartitionId id) { revision_ += all_.erase(id); }
 
 void Partitions::wake_after_apply(PartitionId id, ConnId conn) const {
-  at(id).read_index().wait_applied(at(id).machine().applied().next(), conn);
+  if (auto* const partition = find(id)) {
+    partition->read_index().wait_applied(partition->machine().applied().next(), conn);
+  }
 }
 
 std::optional<Instant> Partitions::recent_progress_of(PartitionId id) const {

@@ -29,14 +29,12 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   void add(std::unique_ptr<Partition> partition);
   void remove(PartitionId id);
 
+  // Null if this node has no replica. GroupDirectory knows the leaders of all partitions.
   Partition* find(PartitionId id) const {
     const auto found = all_.find(id);
     return found == all_.end() ? nullptr : found->second.get();
   }
-  // The partition must be open.
-  Partition& at(PartitionId id) const {
-    return id == kMetaPartition ? *group0_ : *all_.find(id)->second;
-  }
+  Partition& group0() const { return *group0_; }
   auto begin() const { return all_.begin(); }
   auto end() const { return all_.end(); }
   std::size_t size() const { return all_.size(); }

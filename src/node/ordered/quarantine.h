@@ -1,27 +1,30 @@
-// Refuses requests to a partition that is quarantined on this node (ordered/integrity.h).
+// Gives requests their replicas. It refuses those that this node does not have, or has quarantined
+// (ordered/integrity.h).
 #pragma once
+
+#include <span>
 
 #include "node/cluster/metadata.h"
 #include "node/ordered/partition.h"
+#include "node/ordered/partition_scope.h"
 #include "node/ordered/partitions.h"
 
 namespace kvorum::node {
 
 class Quarantine {
  public:
-  Quarantine(const Metadata& metadata, Partitions& partitions)
-      : metadata_(metadata), partitions_(partitions) {}
+  explicit Quarantine(Partitions& partitions) : partitions_(partitions) {}
 
-  bool contains(PartitionId id) const { return partitions_.at(id).integrity().quarantined(); }
-  Result<void> check(PartitionId id, bool whole_keyspace = false) const {
-    return whole_keyspace ? check_keyspace(id) : contains(id) ? refusal(id) : Result<void>();
+  Result<Partition*> replica(PartitionId id) const;
+  // Those of `only`, or of the whole keyspace if that is empty.
+  Result<PartitionScope> replicas(const Keyspace& keyspace,
+                                  std::span<const PartitionId> only = {}) const;
+  Result<void> check(PartitionId id) const {
+    return replica(id).map([](Partition*) {});
   }
+  static Error refusal(const Partition& quarantined);
 
  private:
-  Result<void> check_keyspace(PartitionId id) const;
-  static Result<void> refusal(PartitionId id);
-
-  const Metadata& metadata_;
   Partitions& partitions_;
 };
 

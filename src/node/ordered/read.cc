@@ -15,6 +15,7 @@
 #include "model/entry.h"
 #include "model/level.h"
 #include "model/meta.h"
+#include "model/partitions.h"
 #include "node/ordered/write.h"
 #include "node/session/transaction.h"
 
@@ -100,7 +101,7 @@ void OrderedRead::prepare(Session& session, const Command& command) {
   if (key_.has_value()) {
     target_.cold().prefetch(command);
   } else if (is_walk(command.op)) {
-    walk_.reset(new Scan{Walk(command, covered(session)), {}, {}, {}});
+    walk_.reset(new Scan{Walk(command, scope_.ids()), {}, {}, {}});
   } else if (names_many(command)) {
     const auto kept = decoded(saved_command);
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
@@ -135,9 +136,8 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     return {};
   }
   if (everywhere()) {
-    for (const auto id : covered(session)) {
-      barriers_.push_back(
-          rounds_of(deps_.partitions.at(id)).request(session.id, deps_.runtime.now().mono, bound));
+    for (auto* const one : scope_.all()) {
+      barriers_.push_back(rounds_of(*one).request(session.id, deps_.runtime.now().mono, bound));
     }
     return {};
   }
@@ -173,7 +173,7 @@ bool OrderedRead::ready(Session& session) {
   if (session.saw_newer_in && session.saw_newer_in != partition) {
     restart_rounds(session);
   }
-  if (!is_new_enough(session)) {
+  if (!is_new_enough()) {
     return false;
   }
   if (short_at_ && short_at_ != target_.machine().applied()) {
@@ -208,10 +208,8 @@ bool OrderedRead::await_unlocked(const Session& session) {
     return !target_.is_locked() || KVORUM_MUTANT(kReadUncommitted) ||
            target_.worker().await_unlocked(session.id);
   }
-  const auto ids = covered(session);
-  return std::all_of(ids.begin(), ids.end(), [&](PartitionId id) {
-    return deps_.partitions.at(id).worker().await_unlocked(session.id);
-  });
+  return std::ranges::all_of(
+      scope_.all(), [&](Partition* one) { return one->worker().await_unlocked(session.id); });
 }
 
 bool OrderedRead::has_memory(const Session& session, const Command& command) const {
@@ -258,7 +256,7 @@ bool OrderedRead::stream_task(Session& session, bool is_paced) {
   auto& reply = deps_.sessions.reply(session);
   if (!task_->is_streaming() && terms_.with_receipt) {
     Receipt receipt;
-    describe(session, task_->result.found, task_->index, receipt);
+    describe(task_->result.found, task_->index, receipt);
     receipt.node = deps_.runtime.self();
     reply.receipt_ahead(receipt);
     reply.array(2);
@@ -270,8 +268,8 @@ bool OrderedRead::stream_task(Session& session, bool is_paced) {
 }
 
 bool OrderedRead::extend_timeout(Session& session) const {
-  const auto progress = everywhere() ? deps_.partitions.recent_progress(covered(session))
-                                     : target_.progress().recent();
+  const auto progress =
+      everywhere() ? deps_.partitions.recent_progress(scope_.ids()) : target_.progress().recent();
   session.stalled = progress.value_or(session.stalled);
   return progress.has_value();
 }
@@ -280,8 +278,8 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
   if (is_streaming()) {
     return std::nullopt;
   }
-  if (const auto serves = deps_.quarantine.check(terms_.partition, everywhere()); !serves) {
-    return serves.error();
+  if (const auto* const damaged = quarantined()) {
+    return Quarantine::refusal(*damaged);
   }
   if (extend_timeout(session)) {
     return std::nullopt;
@@ -295,16 +293,16 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
   if (target_.is_locked() && target_.raft().leader()) {
     return Error{ErrorCode::kTimeout, "the database is busy with a long command"};
   }
-  if (is_new_enough(session) && deps_.sessions.memory().is_half_full()) {
+  if (is_new_enough() && deps_.sessions.memory().is_half_full()) {
     const auto bytes = reply_bytes(command());
     if (bytes > 0 && !session.account->has_room(bytes)) {
       return deps_.sessions.memory().refuse();
     }
   }
-  if (is_new_enough(session) && walk_ != nullptr) {
+  if (is_new_enough() && walk_ != nullptr) {
     return too_many_rows();
   }
-  if (is_new_enough(session) && target_.machine().scripts().is_current()) {
+  if (is_new_enough() && target_.machine().scripts().is_current()) {
     return Error{ErrorCode::kTimeout, "reading the value from disk timed out"};
   }
   const bool waits_for_session = barrier_ == 0 && at_least_;
@@ -321,10 +319,17 @@ void OrderedRead::on_write_cancelled(const Session& session) {
   barrier_ = rounds_of(target_).request(session.id, deps_.runtime.now().mono);
 }
 
-bool OrderedRead::is_new_enough(const Session& session) const {
-  const bool is_quarantined = everywhere() ? !deps_.quarantine.check(terms_.partition, true)
-                                           : target_.integrity().quarantined();
-  if (is_quarantined && !is_streaming()) {
+const Partition* OrderedRead::quarantined() const {
+  for (const auto* const one : scope_.all()) {
+    if (one->integrity().quarantined()) {
+      return one;
+    }
+  }
+  return target_.integrity().quarantined() ? &target_ : nullptr;
+}
+
+bool OrderedRead::is_new_enough() const {
+  if (quarantined() != nullptr && !is_streaming()) {
     return false;
   }
   if (behind_write_) {
@@ -334,10 +339,9 @@ bool OrderedRead::is_new_enough(const Session& session) const {
     auto& target = target_;
     return rounds_of(target).confirmed() >= barrier_ && target.machine().applied() >= at_least_;
   }
-  const auto ids = covered(session);
-  return std::equal(barriers_.begin(), barriers_.end(), ids.begin(),
-                    [this](std::uint64_t barrier, PartitionId id) {
-                      return rounds_of(deps_.partitions.at(id)).confirmed() >= barrier;
+  return std::equal(barriers_.begin(), barriers_.end(), scope_.all().begin(),
+                    [this](std::uint64_t barrier, Partition* one) {
+                      return rounds_of(*one).confirmed() >= barrier;
                     });
 }
 
@@ -374,7 +378,7 @@ bool OrderedRead::continue_scan(ConnId conn) {
   auto& walk = walking.walk;
   std::size_t seen = 0;
   while (!walk.done() && !deps_.memory.is_too_long(walk.bytes())) {
-    auto& target = deps_.partitions.at(walk.partition());
+    auto& target = everywhere() ? scope_.at(walk.partition()) : target_;
     const auto& machine = target.machine();
     if (seen >= static_cast<std::size_t>(kv::kScanRows)) {
       deps_.runtime.yield(conn);
@@ -475,7 +479,7 @@ void OrderedRead::reply(Session& session, const Command& command) {
   kv::RowRead found;
   deps_.watches.check(session);
   if (command.op == Op::kWatch) {
-    deps_.watches.watch(session, command, reply);
+    deps_.watches.watch(session, scope_, command, reply);
   } else if (task_ != nullptr) {
     task_->unsent.write_rest(reply);
     found = task_->result.found;
@@ -484,7 +488,7 @@ void OrderedRead::reply(Session& session, const Command& command) {
     const bool too_long = !streaming && deps_.memory.is_too_long(walk->walk.bytes());
     too_long ? reply.error(MemoryBudget::too_long()) : walk->walk.reply(reply);
   } else if (everywhere()) {
-    deps_.keyspace_reader.read_all(covered(session), command, reply);
+    deps_.keyspace_reader.read_all(scope_.all(), command, reply);
   } else if (command.op == Op::kScan && keyspace().partitions > 1) {
     deps_.keyspace_reader.scan(keyspace(), target, command, reply);
   } else {
@@ -497,27 +501,23 @@ void OrderedRead::reply(Session& session, const Command& command) {
                                             : target.machine().applied());
 }
 
-inline Path OrderedRead::path(const Session& session) const {
+inline Path OrderedRead::path() const {
   if (barrier_ == 0 && barriers_.empty()) {
     return behind_write_ ? Path::kLog : accepts_lease() ? Path::kLease : Path::kLocal;
   }
   if (!accepts_lease()) {
     return Path::kReadIndex;
   }
-  const auto is_leased = [this](PartitionId id) {
-    return deps_.partitions.at(id).lease_index().is_confirmed_by_lease();
-  };
+  const auto is_leased = [](Partition* one) { return one->lease_index().is_confirmed_by_lease(); };
   if (!everywhere()) {
-    return is_leased(target_.id()) ? Path::kLease : Path::kReadIndex;
+    return is_leased(&target_) ? Path::kLease : Path::kReadIndex;
   }
-  const auto ids = covered(session);
-  return std::any_of(ids.begin(), ids.end(), is_leased) ? Path::kLease : Path::kReadIndex;
+  return std::ranges::any_of(scope_.all(), is_leased) ? Path::kLease : Path::kReadIndex;
 }
 
-inline void OrderedRead::describe(const Session& session, const kv::RowRead& found, Index index,
-                                  Receipt& receipt) const {
+inline void OrderedRead::describe(const kv::RowRead& found, Index index, Receipt& receipt) const {
   begin_receipt(receipt);
-  receipt.path = path(session);
+  receipt.path = path();
   if (receipt.path == Path::kLocal && bound_of(terms_.met) > Duration()) {
     receipt.age_ms = std::chrono::ceil<std::chrono::milliseconds>(
                          deps_.runtime.now().mono - target_.read_index().confirmed_as_of())
@@ -536,7 +536,7 @@ void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Inde
   const bool looks_inside = op == Op::kDump || op == Op::kDigest;
   const auto unused = looks_inside ? std::make_unique<Receipt>() : nullptr;
   auto& receipt = looks_inside ? *unused : session.receipt;
-  describe(session, found, index, receipt);
+  describe(found, index, receipt);
   if (receipt.path == Path::kLocal && !looks_inside) {
     target.note_local_read();
   }
@@ -560,8 +560,8 @@ void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Inde
 }
 
 bool WatchRequest::ready(Session& session) {
-  return is_new_enough(session) && await_unlocked(session) &&
-         deps_.watches.prepare(session, command(), starts_tracking_);
+  return is_new_enough() && await_unlocked(session) &&
+         deps_.watches.prepare(session, scope(), command(), starts_tracking_);
 }
 
 void WatchRequest::abort_exec(Session& session) const {

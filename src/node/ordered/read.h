@@ -52,18 +52,18 @@ class OrderedRead : public DataRequest {
     const Keyspaces& keyspaces;
     Authorizer& authorizer;
     Partitions& partitions;
-    const Quarantine& quarantine;
+
     Watches& watches;
     KeyspaceReader& keyspace_reader;
   };
 
-  // `everywhere`: it reads all partitions of `scope`.
-  OrderedRead(const Deps& deps, const Terms& terms, bool everywhere, PartitionScope scope = {})
+  // It reads all partitions of `scope`, unless that is empty.
+  OrderedRead(const Deps& deps, const Terms& terms, Partition& target, PartitionScope scope = {})
       : DataRequest(kKind, Access::kRead, terms),
         deps_(deps),
-        target_(deps.partitions.at(terms.partition)),
+        target_(target),
         scope_(std::move(scope)) {
-    if (!everywhere) {
+    if (scope_.empty()) {
       partition = terms.partition;
     }
   }
@@ -80,6 +80,7 @@ class OrderedRead : public DataRequest {
   std::optional<Error> on_keyspace_dropped(Session&, bool) override {
     return deps_.keyspaces.missing();
   }
+  bool uses(PartitionId id) const final { return id == terms_.partition || scope_.contains(id); }
   bool is_streaming() const final {
     return (walk_ != nullptr && walk_->streaming) || (task_ != nullptr && task_->is_streaming());
   }
@@ -106,11 +107,13 @@ class OrderedRead : public DataRequest {
 
  protected:
   // For WATCH, which is neither pipelined nor counted as a read.
-  OrderedRead(const Deps& deps, const Terms& terms)
+  OrderedRead(const Deps& deps, const Terms& terms, PartitionScope scope)
       : DataRequest(Kind::kOther, Access::kNone, terms),
         deps_(deps),
-        target_(deps.partitions.at(terms.partition)) {}
-  bool is_new_enough(const Session& session) const;
+        target_(scope.at(terms.partition)),
+        scope_(std::move(scope)) {}
+  const PartitionScope& scope() const { return scope_; }
+  bool is_new_enough() const;
   // Restarts the timeout if long work in one of its partitions has progressed.
   bool extend_timeout(Session& session) const;
   // If one of its partitions is locked, the session is woken once it no longer is.
@@ -129,15 +132,14 @@ class OrderedRead : public DataRequest {
   };
 
   bool everywhere() const { return !partition; }
-  std::vector<PartitionId> covered(const Session& session) const {
-    return scope_.in(*deps_.keyspaces.of(session));
-  }
+  // Null if none of its replicas is.
+  const Partition* quarantined() const;
   bool accepts_lease() const { return terms_.met.kind == LevelKind::kLease; }
   // The rounds that this read can join.
   ReadIndex& rounds_of(Partition& target) const {
     return accepts_lease() ? target.lease_index() : target.read_index();
   }
-  inline Path path(const Session& session) const;
+  inline Path path() const;
   // Keeps the command, and sets up the scan or the task that it needs.
   void prepare(Session& session, const Command& command);
   bool waits_for_nothing(const Session& session);
@@ -159,8 +161,7 @@ class OrderedRead : public DataRequest {
   void prefetch_pipeline(const Session& session) const;
   void reply_get(Session& session, const kv::KeyRef& key);
   // Fills in the receipt, and records what the session has seen.
-  void describe(const Session& session, const kv::RowRead& found, Index index,
-                Receipt& receipt) const;
+  void describe(const kv::RowRead& found, Index index, Receipt& receipt) const;
   void finish(Session& session, Op op, const kv::RowRead& found, Index index);
 
   Partition& target_;  // the request is replaced before its keyspace is dropped
@@ -180,7 +181,8 @@ class OrderedRead : public DataRequest {
 // WATCH waits like a linearizable read of all partitions.
 class WatchRequest final : public OrderedRead {
  public:
-  WatchRequest(const Deps& deps, const Terms& terms) : OrderedRead(deps, terms) {}
+  WatchRequest(const Deps& deps, const Terms& terms, PartitionScope covered)
+      : OrderedRead(deps, terms, std::move(covered)) {}
   bool ready(Session& session) override;
   // The keys were not read, so EXEC must abort.
   std::optional<Error> cancel(Session& session) override;

@@ -42,13 +42,30 @@ void Reconfigurer::tick() {
   }
 }
 
+void Reconfigurer::choose_target(PartitionId id) {
+  if (const auto* keyspace = deps_.metadata.placed(); keyspace != nullptr && keyspace->has(id)) {
+    const auto& placement = keyspace->placement;
+    voters_ = placement.replicas[keyspace->ordinal(id)];
+    holders_ = placement.holders(keyspace->ordinal(id));
+    std::erase_if(holders_, [this](NodeId node) { return !deps_.membership.contains(node); });
+    placement_ = placement.number;
+    return;
+  }
+  const auto& list = deps_.membership.list();
+  voters_ = list.version != 0 ? list.voters() : deps_.metadata.voters();
+  holders_ = deps_.membership.nodes();
+  placement_ = 0;
+}
+
 void Reconfigurer::propose_next(Partition& partition) {
   const auto& group = partition.raft();
   if (group.role() != raft::Role::kLeader || group.config_index() > group.commit()) {
     return;
   }
-  const auto& list = deps_.membership.list();
-  voters_ = list.version != 0 ? list.voters() : deps_.metadata.voters();
+  choose_target(partition.id());
+  if (placement_ < group.config().placement && !KVORUM_MUTANT(kStalePlacement)) {
+    return;  // an earlier leader knew a newer placement
+  }
   const auto peers = group.progress();
   auto next = with_learners(group.config());
   next = next ? next : with_voter(group, peers);
@@ -71,16 +88,18 @@ bool Reconfigurer::is_caught_up(const raft::Raft& group, const raft::Progress& p
              deps_.metadata.disk_of(peer.node);
 }
 
-// Every member that does not vote is a learner.
+// Every holder that does not vote is a learner. The placement's number is committed before any
+// voter changes for it.
 std::optional<raft::Config> Reconfigurer::with_learners(const raft::Config& config) const {
   std::vector<NodeId> learners;
-  std::ranges::set_difference(deps_.membership.nodes(), config.voters,
-                              std::back_inserter(learners));
-  if (deps_.membership.list().version == 0 || learners == config.learners) {
+  std::ranges::set_difference(holders_, config.voters, std::back_inserter(learners));
+  if (deps_.membership.list().version == 0 ||
+      (learners == config.learners && placement_ == config.placement)) {
     return std::nullopt;
   }
   auto next = config;
   next.learners = std::move(learners);
+  next.placement = placement_;
   return next;
 }
 
@@ -118,9 +137,11 @@ std::optional<raft::Config> Reconfigurer::without_voter(Partition& partition,
   const bool awaits_promotion = std::ranges::any_of(peers, [&](const raft::Progress& peer) {
     return !peer.voter && is_wanted(peer) && answers(peer);
   });
+  // A placed partition gets each new voter before it loses an old one.
+  const bool may_shrink = placement_ == 0 || config.voters.size() > voters_.size();
   for (const bool silent_first : {true, false}) {
     for (const auto& peer : peers) {
-      if (peer.voter && !is_wanted(peer) && counts(peer) != silent_first &&
+      if (may_shrink && peer.voter && !is_wanted(peer) && counts(peer) != silent_first &&
           (silent_first || (!awaits_promotion && 2 * (live - 1) > config.voters.size() - 1))) {
         return demoted(config, peer.node);
       }

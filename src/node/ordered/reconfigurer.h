@@ -35,6 +35,8 @@ class Reconfigurer {
  private:
   using Peers = std::vector<raft::Progress>;
 
+  // Sets voters_, holders_ and placement_.
+  void choose_target(PartitionId id);
   void propose_next(Partition& partition);
   std::optional<raft::Config> with_learners(const raft::Config& config) const;
   std::optional<raft::Config> with_voter(const raft::Raft& group, const Peers& peers) const;
@@ -42,7 +44,9 @@ class Reconfigurer {
   bool answers(const raft::Progress& peer) const;
 
   Deps deps_;
-  std::vector<NodeId> voters_;  // wanted; set by propose_next()
+  std::vector<NodeId> voters_;  // wanted
+  std::vector<NodeId> holders_;
+  std::uint64_t placement_ = 0;  // its number; 0: the partition is on all nodes
 };
 
 }  // namespace kvorum::node

@@ -29,6 +29,10 @@ ByteView plain_library_name(ByteView literal) {
 }  // namespace
 
 Result<void> ScriptChange::start(Session& session, const Command& command) {
+  if (auto allowed = deps_.metadata.check_unplaced("changing functions or flushing scripts");
+      !allowed && command.op != Op::kLoadScript) {
+    return allowed;
+  }
   op_ = command.op;
   replaces_ = command.has(kIfPresent);
   literal_names_ = kv::legacy::keeps_library_names_literal(command);
@@ -326,7 +330,8 @@ void ScriptChange::propose_fences() {
 
 bool ScriptChange::is_fenced(PartitionId id) const {
   const auto* const target = scripts_.partitions.find(id);
-  if (target == nullptr || id == kMetaPartition || KVORUM_MUTANT(kSkipFence)) {
+  if (target == nullptr || id == kMetaPartition || !target->follows_log() ||
+      KVORUM_MUTANT(kSkipFence)) {
     return true;
   }
   const auto& state = target->machine().scripts().catalog_state();

@@ -12,7 +12,7 @@
 namespace kvorum::node {
 
 bool ScriptDirectory::covers(PartitionId partition) const {
-  auto& group0 = partitions_.at(kMetaPartition);
+  auto& group0 = partitions_.group0();
   if (group0.integrity().quarantined()) {
     next_partition_ = PartitionId();
   } else if (partition >= next_partition_ && !group0.is_locked()) {
@@ -32,7 +32,7 @@ void ScriptDirectory::each_partition(const std::function<bool(const kv::Scripts&
 }
 
 void ScriptDirectory::advance_catalog() const {
-  auto& group0 = partitions_.at(kMetaPartition);
+  auto& group0 = partitions_.group0();
   if (group0.raft().role() != raft::Role::kLeader || !group0.outbox().empty() ||
       group0.machine().applied() != group0.raft().last_index()) {
     return;
@@ -53,7 +53,11 @@ void ScriptDirectory::attach_text(const Session& session, Command& command,
       kv::legacy::ignores_script_catalog(command) || catalog().find(command.args[0]) != nullptr) {
     return;
   }
-  const auto& scripts = partitions_.at(target).machine().scripts();
+  const auto* replica = partitions_.find(target);
+  if (replica == nullptr) {
+    return;
+  }
+  const auto& scripts = replica->machine().scripts();
   if (scripts.find(command.args[0]) != nullptr || !scripts.is_current()) {
     return;
   }

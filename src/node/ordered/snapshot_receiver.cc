@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/codec.h"
 #include "base/mutant.h"
+#include "kv/storage/table.h"
 
 namespace kvorum::node {
 namespace {
@@ -116,6 +117,11 @@ std::size_t SnapshotReceiver::memory_bytes() const {
     bytes += machine->memory_bytes();
   }
   return bytes;
+}
+
+std::uint64_t SnapshotReceiver::logical_bytes() const {
+  const auto& newest = complete_.empty() ? incoming_ : complete_.back();
+  return newest != nullptr ? newest->table().logical_bytes() : 0;
 }
 
 }  // namespace kvorum::node

@@ -31,6 +31,7 @@ class SnapshotReceiver {
   // Once it is there.
   std::unique_ptr<kv::Machine> take(Index index);
   std::size_t memory_bytes() const;
+  std::uint64_t logical_bytes() const;
 
  private:
   bool load_rows(const raft::SnapshotWrite& write);

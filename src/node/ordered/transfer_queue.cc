@@ -10,6 +10,11 @@ namespace {
 
 constexpr Duration kMaxTransferRest = 4ms;
 
+PartitionId transferred_partition(const DiskJob& job) {
+  const auto* const snapshot = std::get_if<SnapshotJob>(&job);
+  return snapshot != nullptr ? snapshot->partition : std::get<LoadJob>(job).partition;
+}
+
 std::size_t total_bytes(const std::vector<Entry>& entries) {
   std::size_t bytes = 0;
   for (const auto& entry : entries) {
@@ -62,7 +67,7 @@ void TransferQueue::on_read(const raft::Loaded& loaded) {
 void TransferQueue::on_read(NodeId peer, std::size_t bytes) {
   auto& grants = queues_[peer].grants;
   CHECK(!grants.empty(), "a read ends that was not released");
-  const auto granted = grants.front();
+  const auto granted = grants.front().second;
   grants.pop_front();
   if (bytes >= granted + Pacer::kSmallChunkBytes) {
     runtime_.pacer().on_chunk(peer, bytes - granted, runtime_.now().mono);
@@ -76,12 +81,7 @@ void TransferQueue::observe(const store::Batch& batch) {
     if (const auto* append = std::get_if<store::AppendLog>(&operation)) {
       appended += total_bytes(append->entries);
     } else if (const auto* drop = std::get_if<store::DropPartition>(&operation)) {
-      for (auto& [peer, queue] : queues_) {
-        for (const bool for_repair : {false, true}) {
-          queue.jobs.push_back(
-              {SnapshotJob{drop->partition, {peer, SnapshotJob::kClose}, for_repair}});
-        }
-      }
+      close_cursors(drop->partition);
     }
   }
   if (appended > 0) {
@@ -105,12 +105,29 @@ Instant TransferQueue::release(NodeId peer, Queue& queue, Output& out) {
       auto& bytes =
           snapshot != nullptr ? snapshot->max_bytes : std::get<LoadJob>(job).request.max_bytes;
       bytes = pacer.chunk_bytes(peer, bytes);
-      queue.grants.push_back(bytes);
+      queue.grants.emplace_back(transferred_partition(job), bytes);
       pacer.on_chunk(peer, bytes, now);
     }
     out.fetches.push_back(std::move(job));
   }
   return Instant::max();
+}
+
+bool TransferQueue::is_reading(PartitionId id) const {
+  const auto waits = [id](const Waiting& one) { return transferred_partition(one.job) == id; };
+  const auto runs = [id](const auto& grant) { return grant.first == id; };
+  return std::ranges::any_of(queues_, [&](const auto& entry) {
+    return std::ranges::any_of(entry.second.jobs, waits) ||
+           std::ranges::any_of(entry.second.grants, runs);
+  });
+}
+
+void TransferQueue::close_cursors(PartitionId id) {
+  for (auto& [peer, queue] : queues_) {
+    for (const bool for_repair : {false, true}) {
+      queue.jobs.push_back({SnapshotJob{id, {peer, SnapshotJob::kClose}, for_repair}});
+    }
+  }
 }
 
 }  // namespace kvorum::node

@@ -24,6 +24,9 @@ class TransferQueue {
   // A read returns at least one entry or record, however large. The excess is paced afterwards.
   void on_read(const raft::Loaded& loaded);
   void on_read(NodeId peer, std::size_t bytes);
+  // Whether a read of the partition is waiting or in progress.
+  bool is_reading(PartitionId id) const;
+  void close_cursors(PartitionId id);
 
  private:
   struct Waiting {
@@ -34,7 +37,8 @@ class TransferQueue {
   struct Queue {
     std::deque<Waiting> jobs;
     Instant released_at = Instant::max();  // of the last job
-    std::deque<std::size_t> grants;  // the byte limits of reads in progress, which end in order
+    // The reads in progress, which end in order, with their byte limits.
+    std::deque<std::pair<PartitionId, std::size_t>> grants;
   };
 
   void add(DiskJob job, Output& out);

@@ -16,8 +16,9 @@ bool VoterRecovery::is_voteless() const {
   return first != deps_.metadata.registered().end() && deps_.metadata.votes(self) &&
          (first->second != deps_.runtime.options().incarnation ||
           deps_.metadata.has_changed_disk(self)) &&
-         std::any_of(deps_.partitions.begin(), deps_.partitions.end(),
-                     [](const auto& entry) { return !entry.second->raft().votes(); });
+         std::any_of(deps_.partitions.begin(), deps_.partitions.end(), [](const auto& entry) {
+           return entry.second->is_resident() && !entry.second->raft().votes();
+         });
 }
 
 void VoterRecovery::request_vote() {
@@ -28,7 +29,7 @@ void VoterRecovery::request_vote() {
                                  "has been in contact with most other nodes for a while"
                                : "this node is a voter again");
   }
-  auto& meta = deps_.partitions.at(kMetaPartition);
+  auto& meta = deps_.partitions.group0();
   if (!deps_.version.allows(kVoterRecoverySince) ||
       !deps_.metadata.registered().contains(deps_.runtime.self()) ||
       deps_.metadata.disk_of(deps_.runtime.self()) == deps_.runtime.options().incarnation ||

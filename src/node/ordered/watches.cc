@@ -34,14 +34,15 @@ void remove_repeated(std::vector<Watched>& watched) {
 
 }  // namespace
 
-bool Watches::prepare(const Session& session, const Command& command, bool& proposed) {
+bool Watches::prepare(const Session& session, const PartitionScope& scope, const Command& command,
+                      bool& proposed) {
   if (!version_.allows(kDeletionTrackingSince)) {
     return true;
   }
   std::set<PartitionId> untracked;
   for (const auto key : command.args) {
     const auto id = keyspaces_.of(session)->partition_of(slot_of(key));
-    if (!partitions_.at(id).machine().tracks_deletions()) {
+    if (!scope.at(id).machine().tracks_deletions()) {
       untracked.insert(id);
     }
   }
@@ -50,15 +51,16 @@ bool Watches::prepare(const Session& session, const Command& command, bool& prop
   }
   if (!std::exchange(proposed, true)) {
     for (const auto id : untracked) {
-      partitions_.at(id).outbox().push({.op = Op::kExecWatched, .args = {"", "", ""}}, ConnId());
+      scope.at(id).outbox().push({.op = Op::kExecWatched, .args = {"", "", ""}}, ConnId());
     }
   }
-  auto& first = partitions_.at(*untracked.begin());
+  auto& first = scope.at(*untracked.begin());
   first.read_index().wait_applied(first.machine().applied().next(), session.id);
   return false;
 }
 
-void Watches::watch(Session& session, const Command& command, ReplyWriter& reply) {
+void Watches::watch(Session& session, const PartitionScope& scope, const Command& command,
+                    ReplyWriter& reply) {
   const auto* keyspace = keyspaces_.of(session);
   auto& watched = session.transaction.watched;
   auto& charge = session.transaction.watched_charge;
@@ -77,7 +79,7 @@ void Watches::watch(Session& session, const Command& command, ReplyWriter& reply
   charge = {*session.account, MemoryKind::kTransactions, charge.bytes()};
   for (const auto key : command.args) {
     const auto id = keyspace->partition_of(slot_of(key));
-    const auto& machine = partitions_.at(id).machine();
+    const auto& machine = scope.at(id).machine();
     if (watched.size() == watched.capacity()) {
       remove_repeated(watched);
       charge.set(0);

@@ -5,6 +5,7 @@
 #include "model/reply.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/version_gate.h"
+#include "node/ordered/partition_scope.h"
 #include "node/ordered/partitions.h"
 #include "node/session/session.h"
 
@@ -17,9 +18,11 @@ class Watches {
 
   // The first WATCH in a partition starts deletion tracking with an empty transaction. Returns true
   // once that is applied. `proposed` is kept by the caller between calls.
-  bool prepare(const Session& session, const Command& command, bool& proposed);
+  bool prepare(const Session& session, const PartitionScope& scope, const Command& command,
+               bool& proposed);
   // WATCH: once all that its connection asked before is answered, and these rows are new.
-  void watch(Session& session, const Command& command, ReplyWriter& reply);
+  void watch(Session& session, const PartitionScope& scope, const Command& command,
+             ReplyWriter& reply);
   // Marks the keys that have changed. Called whenever the session is about to see data. With
   // deletion tracking it does nothing, because EXEC then detects every change.
   void check(Session& session);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "model/partitions.h"
 #include "node/cluster/keyspace_change.h"
 #include "node/options.h"
 #include "node/ordered/read.h"
@@ -40,8 +41,8 @@ bool OrderedWrite::may_follow(Session& session, const Request&) {
 
 Result<void> OrderedWrite::start(Session& session, const Command& command) {
   if (!partition) {
-    for (const auto id : targets(session)) {
-      submit(deps_.partitions.at(id), command, session.id);
+    for (auto* const target : targets(session)) {
+      submit(*target, command, session.id);
     }
     return {};
   }
@@ -73,13 +74,17 @@ void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn
 std::optional<Error> OrderedWrite::cancel(Session& session) {
   const auto partitions = targets(session);
   const auto applying = partition ? target_.progress_of(session.id) : std::nullopt;
-  if (const auto progress = applying ? applying : deps_.partitions.recent_progress(partitions)) {
+  std::optional<Instant> recent;
+  for (const auto* const target : partitions) {
+    recent = std::max(recent, target->progress().recent());
+  }
+  if (const auto progress = applying ? applying : recent) {
     session.stalled = *progress;
     return std::nullopt;
   }
   bool never_sent = outstanding_ == partitions.size();
-  for (const auto id : partitions) {
-    never_sent = deps_.partitions.at(id).outbox().abandon(session.id) && never_sent;
+  for (auto* const target : partitions) {
+    never_sent = target->outbox().abandon(session.id) && never_sent;
   }
   for (std::size_t i = 1; i < session.started; ++i) {
     if (session.queue[i].is_part()) {
@@ -111,16 +116,24 @@ std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool st
                  : deps_.keyspaces.missing();
 }
 
-boost::container::small_vector<PartitionId, 4> OrderedWrite::targets(const Session& session) const {
+boost::container::small_vector<Partition*, 4> OrderedWrite::targets(const Session& session) const {
   if (partition) {
-    return {terms_.partition};
+    return {&target_};
+  }
+  if (scope_ == Scope::kKeyspace) {
+    return {covered_.all().begin(), covered_.all().end()};
   }
   const auto& chosen = *deps_.keyspaces.of(session);
-  boost::container::small_vector<PartitionId, 4> places;
+  boost::container::small_vector<Partition*, 4> places;
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
-    if (scope_ == Scope::kAllDatabases ? flushes_all(chosen, keyspace) : keyspace.id == chosen.id) {
-      const auto partitions = covered_.in(keyspace);
-      places.insert(places.end(), partitions.begin(), partitions.end());
+    if (!flushes_all(chosen, keyspace)) {
+      continue;
+    }
+    for (const auto id : partitions_of(keyspace)) {
+      auto* const target = deps_.partitions.find(id);
+      CHECK(target != nullptr, "FLUSHALL was accepted without a replica of partition {}",
+            id.value());
+      places.push_back(target);
     }
   }
   return places;
@@ -136,8 +149,7 @@ std::size_t OrderedWrite::count_reads_ahead(Session& session) {
     if (read == nullptr || ahead.owed > 0) {
       break;
     }
-    ahead.owed =
-        1 + deps_.partitions.at(read->terms().partition).machine().value_bytes(read->command());
+    ahead.owed = 1 + target_.machine().value_bytes(read->command());
     session.owed += ahead.owed;
   }
   return session.owed;

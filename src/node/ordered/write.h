@@ -30,10 +30,11 @@ class OrderedWrite final : public DataRequest {
     Partitions& partitions;
   };
 
-  OrderedWrite(const Deps& deps, const Terms& terms, Scope scope, PartitionScope covered = {})
+  OrderedWrite(const Deps& deps, const Terms& terms, Partition& target,
+               Scope scope = Scope::kPartition, PartitionScope covered = {})
       : DataRequest(kKind, Access::kWrite, terms),
         deps_(deps),
-        target_(deps.partitions.at(terms.partition)),
+        target_(target),
         scope_(scope),
         covered_(std::move(covered)) {
     if (scope == Scope::kPartition) {
@@ -50,7 +51,11 @@ class OrderedWrite final : public DataRequest {
   // The reads that relied on this write need a ReadIndex round of their own now.
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+  bool uses(PartitionId id) const override {
+    return id == terms_.partition || scope_ == Scope::kAllDatabases || covered_.contains(id);
+  }
 
+  Partition& target() const { return target_; }
   bool is_sent() const { return seals_ != target_.outbox().seals(); }
   // The partitions that have not applied it.
   std::size_t outstanding() const { return outstanding_; }
@@ -59,7 +64,7 @@ class OrderedWrite final : public DataRequest {
 
  private:
   void submit(Partition& target, const Command& command, ConnId conn);
-  boost::container::small_vector<PartitionId, 4> targets(const Session& session) const;
+  boost::container::small_vector<Partition*, 4> targets(const Session& session) const;
   // Adds the replies of the reads ahead to Session::owed, and returns that.
   std::size_t count_reads_ahead(Session& session);
 

@@ -23,7 +23,12 @@ class WriteListener {
     Term term;
     Version version;
     std::uint64_t seq = 0;
-    Index last_index;  // of the write's entry, or of the last part of its series
+    Index last_index;               // of the write's entry, or of the last part of its series
+    std::size_t placed_voters = 0;  // of a placed partition; otherwise those of the cluster count
+
+    std::size_t voters(std::size_t of_cluster) const {
+      return placed_voters != 0 ? placed_voters : of_cluster;
+    }
   };
   // `writes` of the same connection are ahead of the read.
   using VisitRead = std::function<void(const Command& read, std::size_t writes)>;

@@ -92,8 +92,8 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   }
   auto& write = *first.as<OrderedWrite>();
   deps_.authorizer.log_script_denials(*session);
-  session->writes.add_committed(applied.partition, applied.last_index,
-                                deps_.metadata.voters().size());
+  const auto voters = applied.voters(deps_.metadata.voters().size());
+  session->writes.add_committed(applied.partition, applied.last_index, voters);
   if (!write.on_applied()) {
     return;
   }
@@ -104,7 +104,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   receipt.index = applied.version.index();
   receipt.version = applied.version;
   receipt.term = applied.term;
-  receipt.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
+  receipt.replicas = static_cast<std::uint8_t>(voters / 2 + 1);
   receipt.durable = deps_.runtime.options().durable;
   receipt.client = deps_.runtime.client_id().value();
   receipt.seq = applied.seq;

@@ -179,7 +179,7 @@ Result<Level> PolicyChange::provided(const Keyspace& keyspace,
     return provided_by_default(keyspace);
   }
   const auto asked = level.value_or(keyspace.level.value_or(deps_.runtime.options().read_level));
-  return provided_level(keyspace, asked, deps_.metadata.voters().size());
+  return provided_level(keyspace, asked, deps_.metadata.voters_of(keyspace));
 }
 
 void PolicyChange::on_applied(Session& session) {

@@ -60,8 +60,8 @@ void LoggedMessages::flush() {
 
 bool LoggedMessages::has_delivered(PartitionId id, Index index) const {
   const auto* partition = partitions_.find(id);
-  if (partition == nullptr) {
-    return metadata_.is_dropped(id);
+  if (partition == nullptr || !partition->follows_log()) {
+    return id < metadata_.keyspaces().next_partition;
   }
   const auto applied = partition->machine().applied();
   return applied > index || (applied == index && !partition->is_locked());
@@ -108,13 +108,18 @@ void LoggedMessages::on_event(PartitionId partition, const kv::KeyEvent& event) 
 
 void LoggedMessages::on_state_replaced(PartitionId partition) {
   writes_.erase(partition);
-  if (partition != kMetaPartition) {
+  if (const auto* replica = partitions_.find(partition);
+      partition != kMetaPartition && replica != nullptr && replica->follows_log()) {
     loss_reason_ = "a snapshot replaced log entries that may have held messages";
   }
 }
 
 void LoggedMessages::add(PartitionId partition, const Publication& message) {
-  const auto index = partitions_.at(partition).machine().applied();
+  const auto* replica = partitions_.find(partition);
+  if (replica == nullptr || !replica->follows_log()) {
+    return;  // an arriving replica applies old entries
+  }
+  const auto index = replica->machine().applied();
   relay_.on_logged(message, partition, index);
   if (local_.count(message) == 0) {
     return;

@@ -45,7 +45,11 @@ PubSubModule::PubSubModule(const Deps& deps)
   }
   deps.cluster.settings.define(
       {"notify-keyspace-events", Settings::Scope::kCluster, "",
-       [](ByteView text) { return kv::parse_event_classes(text).map(kv::event_classes_text); },
+       [&metadata = deps.cluster.metadata](ByteView text) {
+         return (text.empty() ? Result<void>() : metadata.check_unplaced("this setting"))
+             .and_then([text] { return kv::parse_event_classes(text); })
+             .map(kv::event_classes_text);
+       },
        [this](ByteView text) { logged.configure(kv::parse_event_classes(text).value_or(0)); }});
 }
 
@@ -66,7 +70,7 @@ void PubSubModule::tick() {
   }
   if (subscriptions.clients() > 0 || isolated_) {
     subscriptions.disconnect_slow();
-    const auto lag = lag_monitor_.poll(deps_.partitions.at(kMetaPartition), now);
+    const auto lag = lag_monitor_.poll(deps_.partitions.group0(), now);
     if (!std::exchange(isolated_, lag >= kIsolationTimeout) && isolated_) {
       subscriptions.disconnect_all("this node cannot reach a quorum");
     }

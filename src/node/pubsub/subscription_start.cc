@@ -25,7 +25,8 @@ bool SubscriptionStart::is_reached(PartitionId id) const {
     return has_all_partitions_;  // then it was created after the subscription
   }
   auto* partition = partitions_->find(id);
-  return partition == nullptr || partition->read_index().confirmed() >= round->second;
+  return partition == nullptr || !partition->follows_log() ||
+         partition->read_index().confirmed() >= round->second;
 }
 
 bool SubscriptionStart::is_reached() const {
@@ -35,13 +36,14 @@ bool SubscriptionStart::is_reached() const {
 
 bool SubscriptionStart::is_catching_up() const {
   return std::any_of(rounds_.begin(), rounds_.end(), [this](auto round) {
-    return !is_reached(round.first) && partitions_->at(round.first).raft().leader();
+    const auto* partition = partitions_->find(round.first);
+    return partition != nullptr && !is_reached(round.first) && partition->raft().leader();
   });
 }
 
 void SubscriptionStart::start_rounds(Instant now) {
   for (const auto& [id, partition] : *partitions_) {
-    if (!rounds_.contains(id)) {
+    if (!rounds_.contains(id) && partition->follows_log()) {
       rounds_.emplace(id, partition->read_index().request(conn_, now));
     }
   }

@@ -172,7 +172,8 @@ bool Tracking::observes(PartitionId partition) const {
 }
 
 void Tracking::on_key_changed(PartitionId partition, ByteView key) {
-  const auto writer = partitions_.at(partition).applier().writer();
+  const auto* replica = partitions_.find(partition);
+  const auto writer = replica != nullptr ? replica->applier().writer() : ConnId();
   if (!writer && KVORUM_MUTANT(kMissInvalidation)) {
     return;
   }

@@ -61,8 +61,11 @@ void LocalReader::on_fetched(FetchDone done) {
 void LocalReader::read(const Keyspace& keyspace, const std::vector<PartitionId>& partitions,
                        const Command& command, ReplyWriter& reply) {
   if (!keyspace.leaderless()) {
-    const auto& partition = partitions_.at(partitions.front());
-    partition.machine().read(command, {partition.clock().at(runtime_.now().mono)}, reply);
+    const auto* partition = partitions_.find(partitions.front());
+    if (partition == nullptr) {
+      return reply.array(0);
+    }
+    partition->machine().read(command, {partition->clock().at(runtime_.now().mono)}, reply);
     return;
   }
   const auto& core = leaderless_.core();

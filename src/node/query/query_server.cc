@@ -100,7 +100,7 @@ bool QueryServer::has_metadata(const Query& query) {
   if (static_cast<std::uint64_t>(command->number) <= known) {
     return true;
   }
-  deps_.partitions.at(kMetaPartition).read_index().request(ConnId(), deps_.runtime.now().mono);
+  deps_.partitions.group0().read_index().request(ConnId(), deps_.runtime.now().mono);
   return false;
 }
 

@@ -147,8 +147,9 @@ std::optional<Error> ScatterRead::on_keyspace_dropped(Session& session, bool sta
 }
 
 std::vector<NodeId> ScatterRead::holders(const Keyspace& keyspace, PartitionId partition) const {
-  return keyspace.leaderless() ? keyspace.replicas(partition, deps_.membership.founders())
-                               : deps_.membership.nodes();
+  return keyspace.leaderless() || keyspace.is_placed()
+             ? keyspace.replicas(partition, deps_.membership.founders())
+             : deps_.membership.nodes();
 }
 
 Result<void> ScatterRead::ask_partitions(ConnId conn, const Keyspace& keyspace,

@@ -51,7 +51,8 @@ std::size_t MemoryBudget::key_bytes() const {
 void MemoryBudget::measure_keys() {
   const auto limit = key_limit();
   measure_keys_at_ = runtime_.now().mono + kKeyMeasurePause;
-  are_keys_full_ = limit != 0 && used() >= limit / 2 && key_bytes() >= limit;
+  are_keys_full_ =
+      are_peer_keys_full_ || (limit != 0 && used() >= limit / 2 && key_bytes() >= limit);
 }
 
 Result<void> MemoryBudget::check_key_room(std::size_t bytes) const {

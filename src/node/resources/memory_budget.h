@@ -65,6 +65,8 @@ class MemoryBudget {
   // Every node may have to hold the keys, so the smallest limit of a connected one applies. 0:
   // none.
   void set_peer_key_limit(NodeId peer, std::size_t bytes);
+  // With a placed keyspace, another node may reach the limit first.
+  void set_peer_keys_full(bool full) { are_peer_keys_full_ = full; }
   std::size_t key_limit() const { return smallest_key_limit().second; }
 
   MemoryPlan plan() const { return plan_memory(runtime_.options().memory_budget); }
@@ -91,6 +93,7 @@ class MemoryBudget {
   std::optional<Instant> above_since_;
   bool logged_ = false;
   bool are_keys_full_ = false;
+  bool are_peer_keys_full_ = false;
   Instant measure_keys_at_ = Instant::min();
   SharedTotal replay_;
   SharedTotal writing_;

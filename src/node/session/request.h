@@ -84,6 +84,8 @@ class Request {
   virtual std::optional<Error> on_keyspace_dropped(Session&, bool /*started*/) {
     return std::nullopt;
   }
+  // Whether it refers to this node's replica of the partition, which then cannot be deleted.
+  virtual bool uses(PartitionId) const { return false; }
   // Whether a part of a long reply has been written.
   virtual bool is_streaming() const { return false; }
   // What it holds besides its arguments while it is first in its queue, such as a long reply.

@@ -40,7 +40,8 @@ bool waits_for_leader(const Session& session) {
 
 ClusterPort::ClusterPort(const Deps& deps)
     : deps_(deps),
-      slots_(deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions),
+      slots_(deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions,
+             deps.groups),
       is_enabled_(deps.runtime.options().redis_cluster_port != 0) {}
 
 void ClusterPort::on_connect(Session& session) {

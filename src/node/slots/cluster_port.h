@@ -20,6 +20,7 @@ class ClusterPort {
     Pipeline& pipeline;
     const Partitions& partitions;
     ClusterModule& cluster;
+    const GroupDirectory& groups;
   };
 
   explicit ClusterPort(const Deps& deps);

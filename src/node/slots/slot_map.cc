@@ -14,24 +14,38 @@ Error no_owner() {
   return {ErrorCode::kClusterDown, "a partition has no known leader yet; nothing was done"};
 }
 
+Error needs_cluster_port(const Keyspace& keyspace) {
+  return {ErrorCode::kRefused, fmt::format("keyspace '{}' has replicas={}, so only the Cluster "
+                                           "port serves it; use a Redis Cluster client",
+                                           keyspace.name, keyspace.placement.wanted_n)};
+}
+
 bool SlotMap::is_sharded() const {
   const auto* main = keyspace();
-  return main != nullptr && !main->leaderless() && main->partitions > 1;
+  return main != nullptr && !main->leaderless() && (main->partitions > 1 || main->is_placed());
 }
 
 NodeId SlotMap::owner(PartitionId id) const {
-  const auto* partition = partitions_.find(id);
-  auto leader = partition == nullptr ? NodeId() : partition->raft().leader();
-  if (const auto history = leader ? histories_.end() : histories_.find(id);
-      history != histories_.end()) {
-    leader = history->second.leader;
+  auto leader = groups_.leadership(id).leader;
+  if (!leader) {
+    const auto* reported = groups_.find(id);
+    const auto history = histories_.find(id);
+    if (history != histories_.end() &&
+        (reported == nullptr || history->second.term > reported->term)) {
+      leader = history->second.leader;
+    } else if (reported != nullptr) {
+      leader = reported->leader;
+    }
   }
   if (!leader || port_of(leader) != 0) {
     return leader;
   }
   // The leader has no Cluster port. Redirects to the lowest id cannot form a cycle.
   const auto& nodes = membership_.nodes();
-  return *std::ranges::find_if(nodes, [this](NodeId node) { return is_listed(node); });
+  const auto first = std::ranges::find_if(nodes, [&](NodeId node) {
+    return is_listed(node) && metadata_.residence(id, node) == Residence::kResident;
+  });
+  return first == nodes.end() ? NodeId() : *first;
 }
 
 Result<std::vector<PartitionId>> SlotMap::owned() const {
@@ -48,16 +62,19 @@ Result<std::vector<PartitionId>> SlotMap::owned() const {
 
 bool SlotMap::owns_applied_entry(PartitionId id) const {
   const auto history = histories_.find(id);
-  return history != histories_.end() &&
-         history->second.owned.contains(partitions_.at(id).machine().applied_term());
+  const auto* partition = partitions_.find(id);
+  return history != histories_.end() && partition != nullptr &&
+         history->second.owned.contains(partition->machine().applied_term());
 }
 
 bool SlotMap::lacks_leaders() const {
   const auto* main = keyspace();
-  return main == nullptr ||
-         (!main->leaderless() && !partitions_.any([main](const Partition& partition) {
-           return main->has(partition.id()) && partition.raft().leader() != NodeId();
-         }));
+  if (main == nullptr || main->leaderless()) {
+    return main == nullptr;
+  }
+  const auto ids = partitions_of(*main);
+  return std::all_of(ids.begin(), ids.end(),
+                     [this](PartitionId id) { return !groups_.leadership(id).leader; });
 }
 
 std::vector<Shard> SlotMap::shards() const {
@@ -65,7 +82,7 @@ std::vector<Shard> SlotMap::shards() const {
   const auto add = [&](NodeId node, PartitionId id, Shard::Range range) {
     auto shard = std::ranges::find(all, node, &Shard::master);
     shard = shard == all.end() ? all.insert(shard, Shard{node}) : shard;
-    shard->epoch = std::max(shard->epoch, partitions_.at(id).raft().term());
+    shard->epoch = std::max(shard->epoch, groups_.leadership(id).term);
     if (!shard->ranges.empty() && shard->ranges.back().last + 1 == range.first) {
       shard->ranges.back().last = range.last;
     } else {
@@ -120,7 +137,8 @@ void SlotMap::observe(const Partition& partition) {
   if (!group.leader() || (id != kMetaPartition && (main == nullptr || !main->has(id)))) {
     return;
   }
-  auto& [leader, terms] = histories_[id];
+  auto& [leader, term, terms] = histories_[id];
+  term = group.term();
   leader = group.leader();
   terms.erase(terms.begin(), terms.lower_bound(partition.machine().applied_term()));
   if (owns(id)) {

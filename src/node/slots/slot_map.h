@@ -1,5 +1,5 @@
 // Which node owns each partition of `main` on the Cluster port (docs/internals/cluster-port.md).
-// Every node can serve every partition, so a stale owner costs time, but never correctness.
+// Every replica can serve its partition, so a stale owner costs time, but never correctness.
 #pragma once
 
 #include <boost/container/flat_set.hpp>
@@ -11,6 +11,7 @@
 #include "model/keyspace.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 
@@ -37,13 +38,23 @@ class SlotMap {
   };
 
   SlotMap(const Runtime& runtime, const Membership& membership, const Metadata& metadata,
-          const Partitions& partitions)
-      : runtime_(runtime), membership_(membership), metadata_(metadata), partitions_(partitions) {}
+          const Partitions& partitions, const GroupDirectory& groups)
+      : runtime_(runtime),
+        membership_(membership),
+        metadata_(metadata),
+        partitions_(partitions),
+        groups_(groups) {}
 
   // Null before the cluster is bootstrapped.
   const Keyspace* keyspace() const { return metadata_.keyspaces().find(KeyspaceId()); }
-  // Whether `main` has several ordered partitions. If not, every node covers all of its keys.
+  // Whether `main` is placed, or has several ordered partitions. If not, every node covers all of
+  // its keys.
   bool is_sharded() const;
+  bool is_placed() const { return metadata_.placed() != nullptr; }
+  // Whether this node has a whole replica, and keeps it.
+  bool has_replica(PartitionId id) const {
+    return metadata_.residence(id, runtime_.self()) == Residence::kResident;
+  }
   // 0 if no leader has been known since this node started.
   NodeId owner(PartitionId id) const;
   bool owns(PartitionId id) const { return owner(id) == runtime_.self(); }
@@ -68,6 +79,7 @@ class SlotMap {
  private:
   struct History {
     NodeId leader;                           // the last known one
+    Term term;                               // in which it led
     boost::container::flat_set<Term> owned;  // terms that may have unapplied entries
   };
 
@@ -78,9 +90,12 @@ class SlotMap {
   const Membership& membership_;
   const Metadata& metadata_;
   const Partitions& partitions_;
+  const GroupDirectory& groups_;
   std::map<PartitionId, History> histories_;
 };
 
 Error no_owner();
+// For a data command of a placed keyspace on another port.
+Error needs_cluster_port(const Keyspace& keyspace);
 
 }  // namespace kvorum::node

@@ -25,7 +25,11 @@ bool ReplicaLayout::refresh(const KeyspaceTable& table, const Membership& member
   for (const auto& keyspace : table.keyspaces) {
     for (const auto id : partitions_of(keyspace)) {
       auto replicas = keyspace.leaderless() ? keyspace.replicas(id, membership.founders()) : nodes_;
-      std::erase_if(replicas, [&](NodeId node) { return !membership.contains(node); });
+      std::erase_if(replicas, [&](NodeId node) {
+        return !membership.contains(node) ||
+               (keyspace.is_placed() &&
+                keyspace.placement.residence(keyspace.ordinal(id), node) != Residence::kResident);
+      });
       add(id, {keyspace.id, keyspace.leaderless(), std::move(replicas)});
     }
   }

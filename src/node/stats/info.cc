@@ -315,10 +315,10 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
           (keyspace.id != KeyspaceId() || (deps_.slots.is_sharded() && !deps_.slots.owns(id)))) {
         continue;
       }
-      if (!keyspace.leaderless()) {
-        keys += deps_.partitions.at(id).machine().size();
-        expiring.add(deps_.partitions.at(id).machine().expiring());
-        expiring_hashes += deps_.partitions.at(id).machine().expiring_hashes();
+      if (const auto* partition = deps_.partitions.find(id)) {
+        keys += partition->machine().size();
+        expiring.add(partition->machine().expiring());
+        expiring_hashes += partition->machine().expiring_hashes();
       } else if (const auto* table = deps_.leaderless.core().table(id)) {
         keys += table->rows() - table->tombstones();
         expiring.add(table->expiring());
@@ -377,7 +377,7 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
 
 void Info::add_cluster_state(status::Fields& fields) const {
   const auto& table = deps_.metadata.keyspaces();
-  const auto last_backup = last_backup_time(deps_.partitions.at(kMetaPartition).machine());
+  const auto last_backup = last_backup_time(deps_.partitions.group0().machine());
   fields.emplace_back("cluster_id",
                       fmt::format("{:016x}", deps_.runtime.options().cluster.value()));
   fields.emplace_back("cluster_version", deps_.version.current());

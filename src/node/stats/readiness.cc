@@ -13,7 +13,7 @@ namespace kvorum::node {
 
 const char* Readiness::state(bool write) const {
   for (const auto& [id, partition] : deps_.partitions) {
-    if (partition->integrity().has_alarm()) {
+    if (partition->follows_log() && partition->integrity().has_alarm()) {
       return partition->integrity().quarantined() ? "quarantined" : "diverged";
     }
   }
@@ -33,21 +33,29 @@ const char* Readiness::state(bool write) const {
   const auto met = deps_.levels.resolve(*keyspace, std::nullopt, write);
   const bool needs_leader =
       write || !met || (met->kind != LevelKind::kSequential && met->kind != LevelKind::kPrefix);
-  const auto partitions = partitions_of(*keyspace);
-  const bool led = std::all_of(partitions.begin(), partitions.end(), [this](PartitionId id) {
-    return deps_.partitions.at(id).raft().leader() != NodeId();
+  // A node may have no replica of a placed keyspace. Group 0 then shows whether it is in contact.
+  const bool led = !deps_.partitions.any([keyspace](const Partition& one) {
+    const bool counts =
+        one.id() == kMetaPartition ? keyspace->is_placed() : keyspace->has(one.id());
+    return counts && one.is_resident() && !one.raft().leader();
   });
   if (needs_leader && !led) {
     return "no-leader";
   }
-  const bool behind = std::any_of(deps_.partitions.begin(), deps_.partitions.end(),
-                                  [](const auto& one) { return one.second->is_catching_up(); });
+  const bool behind = std::any_of(
+      deps_.partitions.begin(), deps_.partitions.end(),
+      [](const auto& one) { return one.second->is_resident() && one.second->is_catching_up(); });
   return behind ? "catching-up" : "ready";
 }
 
 const char* Readiness::redundancy() const {
-  const auto lacks_vote = [](const Partition& one) { return !one.raft().has_committed_vote(); };
-  if (deps_.metadata.votes(deps_.runtime.self()) && deps_.partitions.any(lacks_vote)) {
+  const auto* placed = KVORUM_MUTANT(kReadyWithoutPlacedVote) ? nullptr : deps_.metadata.placed();
+  const auto lacks_vote = [&](const Partition& one) {
+    const bool should_vote =
+        (placed != nullptr && placed->has(one.id())) || deps_.metadata.votes(deps_.runtime.self());
+    return should_vote && one.is_resident() && !one.raft().has_committed_vote();
+  };
+  if (deps_.partitions.any(lacks_vote)) {
     return "no-vote";
   }
   if (deps_.fencing.in_doubt()) {
@@ -75,7 +83,7 @@ bool Readiness::lacks_first_link() const {
 
 // The reports of the followers count too, because this node may be the leader.
 bool Readiness::may_be_running(NodeId voter) const {
-  const auto leader = deps_.partitions.at(kMetaPartition).raft().leader();
+  const auto leader = deps_.partitions.group0().raft().leader();
   return std::ranges::any_of(deps_.membership.connected_nodes(), [&](NodeId peer) {
     const auto* report = deps_.staleness.report_of(peer);
     if (report == nullptr) {
@@ -93,7 +101,7 @@ bool Readiness::may_be_running(NodeId voter) const {
 // Whether writes from the time that this node was down may still be on their way. A leaderless
 // replica that is down is not awaited, unless this node is the one that is out of contact.
 bool Readiness::lacks_missed_writes() const {
-  const bool is_in_contact = deps_.partitions.at(kMetaPartition).raft().leader() != NodeId();
+  const bool is_in_contact = deps_.partitions.group0().raft().leader() != NodeId();
   return std::ranges::any_of(deps_.staleness.awaited(), [&](const LagTracker::StreamId& stream) {
     const auto& [partition, source] = stream;
     const bool is_ordered = source == NodeId();

@@ -54,8 +54,10 @@ void ScriptNodeCommands::run(PartitionId partition, Args args, ReplyWriter& repl
   } else if (same_word(args[0], "WAIT")) {
     // It does not wait. Every acknowledged write is on at least so many other nodes.
     const auto terms = parse_wait(args);
-    terms ? reply.integer(static_cast<std::int64_t>(metadata_.voters().size() / 2))
-          : reply.error(terms.error());
+    const auto* keyspace = metadata_.keyspace_of(partition);
+    const auto voters =
+        keyspace != nullptr ? metadata_.voters_of(*keyspace) : metadata_.voters().size();
+    terms ? reply.integer(static_cast<std::int64_t>(voters / 2)) : reply.error(terms.error());
   } else if (names_keyspace_of(partition, args[1])) {  // SELECT
     reply.status("OK");
   } else {

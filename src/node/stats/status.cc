@@ -12,8 +12,11 @@
 namespace kvorum::node {
 
 status::NodeStatus Status::collect() const {
-  const auto* data = deps_.partitions.find(PartitionId(1));
-  const auto& shown = data == nullptr ? deps_.partitions.at(kMetaPartition) : *data;
+  const auto* main = deps_.metadata.keyspaces().find(KeyspaceId());
+  const auto data = std::ranges::find_if(deps_.partitions, [main](const auto& entry) {
+    return main != nullptr && main->has(entry.first);
+  });
+  const auto& shown = data == deps_.partitions.end() ? deps_.partitions.group0() : *data->second;
   status::NodeStatus result;
   result.node = describe_node(shown);
   result.partitions.reserve(deps_.partitions.size());

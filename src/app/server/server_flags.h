@@ -1,0 +1,50 @@
+// The flags of kvorum server.
+#pragma once
+
+#include <CLI/CLI.hpp>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "app/config.h"
+#include "app/discovery_ports.h"
+#include "app/environment.h"
+#include "app/server/announce.h"
+#include "app/server/joiner.h"
+#include "app/server/peer_start.h"
+
+namespace kvorum::app {
+
+struct ServerFlags {
+  std::uint32_t node = 0;
+  std::string config;
+  std::string data;
+  std::string bind;        // empty: the loopback address
+  std::string bind_peers;  // empty: as `bind`; so is the next one
+  std::string bind_http;
+  std::string announce;
+  Announcement announced;  // parsed from `announce`
+  std::string unix_socket;
+  std::vector<std::string> http_origins;
+  std::string store;      // empty: as the configuration says
+  std::string log_level;  // empty: as the configuration says
+  // As the configuration says, unless named.
+  std::optional<std::uint64_t> memory_budget_bytes;
+  std::optional<std::uint32_t> io_threads;
+  PerProtocol<std::optional<std::uint16_t>> more_ports;
+  PerDiscoveryPort<std::optional<std::uint16_t>> discovery_ports;
+  std::uint16_t probe_port = 0;  // 0: none
+  bool init = false;
+  std::vector<std::uint32_t> without;
+  bool faults = false;
+  bool preview = false;
+  std::string trace;
+  JoinFlags join;
+  PeerFlags peers;
+  std::optional<PeerStart> peer_start;  // what --peers has led to
+  Environment environment{process_variables()};
+};
+
+void add_server_flags(CLI::App* server, ServerFlags& flags);
+
+}  // namespace kvorum::app

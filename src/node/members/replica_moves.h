@@ -1,0 +1,33 @@
+// When the replicas of a placed ordered keyspace move, as functions of the keyspace table
+// (docs/internals/placement.md).
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "model/keyspace.h"
+#include "node/members/cluster_view.h"
+
+namespace kvorum::node {
+
+// For KV.KEYSPACE ALTER with replicas=. The table must have a member list.
+Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t replicas,
+                          const ClusterView& view);
+// Ends the moves that are complete, and begins those that the nodes are ready for.
+void advance_replica_moves(Keyspace& keyspace, const MemberList& list, const ClusterView& view);
+// Whether every partition has reported exactly its wanted voters.
+bool has_wanted_voters(const Keyspace& keyspace, const ClusterView& view);
+
+// Of all replicas that the keyspace will have, those that are in place.
+struct ReplicaProgress {
+  std::uint64_t done = 0;
+  std::uint64_t total = 0;
+  std::uint64_t done_bytes = 0;
+  std::uint64_t total_bytes = 0;
+  std::vector<NodeId> receivers;
+  std::string obstacle;  // why a move cannot continue; empty if all can
+};
+ReplicaProgress replica_progress(const Keyspace& keyspace, const MemberList& list,
+                                 const ClusterView& view);
+
+}  // namespace kvorum::node

@@ -1,0 +1,132 @@
+#include "node/members/spread.h"
+
+#include <algorithm>
+
+#include "base/check.h"
+#include "model/members.h"
+
+namespace kvorum::node {
+namespace {
+
+class Spreader {
+ public:
+  using Nodes = std::vector<NodeId>;
+
+  Spreader(Placement::Sets& sets, std::size_t n, const Nodes& nodes, const Nodes& full,
+           const FailureDomains& domains)
+      : sets_(sets),
+        n_(n),
+        open_(nodes),
+        domains_(domains),
+        per_domain_(std::max<std::size_t>((n - 1) / 2, 1)) {
+    std::erase_if(open_, [&](NodeId node) { return has_node(full, node); });
+    while (per_domain_ < n && fitting(nodes).size() < n) {
+      ++per_domain_;
+    }
+    for (auto& set : sets_) {
+      std::erase_if(set, [&](NodeId node) { return !has_node(nodes, node); });
+      std::ranges::for_each(set, [this](NodeId node) { ++load_[node]; });
+    }
+  }
+
+  // Returns false if there are too few nodes.
+  bool resize(Nodes& set) {
+    const auto load_of = [this](NodeId node) { return load_[node]; };
+    const auto excess = [&](NodeId node) {
+      return std::pair(neighbors(set, node) > per_domain_, load_[node]);
+    };
+    while (set.size() > n_ || fitting(set).size() < set.size()) {
+      const auto most = std::ranges::max_element(set, {}, excess);
+      --load_[*most];
+      set.erase(most);
+    }
+    while (set.size() < n_) {
+      auto free = open_;
+      std::erase_if(free, [&](NodeId node) { return !fits(set, node); });
+      if (free.empty()) {
+        return false;
+      }
+      ++load_[set.emplace_back(std::ranges::min(free, {}, load_of))];
+    }
+    return true;
+  }
+
+  // Takes one replica from a node that holds many to one that holds few, if that helps.
+  bool shift_one() {
+    const auto load_of = [this](NodeId node) { return load_[node]; };
+    auto givers = open_;
+    auto takers = open_;
+    std::ranges::stable_sort(givers, std::greater(), load_of);
+    std::ranges::stable_sort(takers, {}, load_of);
+    for (const auto from : givers) {
+      for (const auto to : takers) {
+        if (load_[from] > load_[to] + 1 && shift(from, to)) {
+          return true;
+        }
+      }
+    }
+    return false;
+  }
+
+ private:
+  bool share_domain(NodeId a, NodeId b) const {
+    return a == b ||
+           (domains_.contains(a) && domains_.contains(b) && domains_.at(a) == domains_.at(b));
+  }
+  std::size_t neighbors(const Nodes& set, NodeId node) const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(set, [&](NodeId other) { return share_domain(node, other); }));
+  }
+  bool fits(const Nodes& set, NodeId node) const {
+    return !has_node(set, node) && neighbors(set, node) < per_domain_;
+  }
+  // As many of them as one partition may have.
+  Nodes fitting(const Nodes& nodes) const {
+    Nodes set;
+    for (const auto node : nodes) {
+      if (fits(set, node)) {
+        set.push_back(node);
+      }
+    }
+    return set;
+  }
+
+  bool shift(NodeId from, NodeId to) {
+    const auto set = std::ranges::find_if(sets_, [&](const Nodes& one) {
+      return has_node(one, from) && !has_node(one, to) && (share_domain(from, to) || fits(one, to));
+    });
+    if (set == sets_.end()) {
+      return false;
+    }
+    std::ranges::replace(*set, from, to);
+    --load_[from];
+    ++load_[to];
+    return true;
+  }
+
+  Placement::Sets& sets_;
+  std::size_t n_;
+  Nodes open_;
+  const FailureDomains& domains_;
+  std::size_t per_domain_;  // replicas of one partition, at most
+  std::map<NodeId, std::size_t> load_;
+};
+
+}  // namespace
+
+std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
+                                               const std::vector<NodeId>& nodes,
+                                               const std::vector<NodeId>& full,
+                                               const FailureDomains& domains) {
+  Spreader spreader(sets, n, nodes, full, domains);
+  for (auto& set : sets) {
+    if (!spreader.resize(set)) {
+      return std::nullopt;
+    }
+  }
+  while (spreader.shift_one()) {
+  }
+  return sets;
+}
+
+}  // namespace kvorum::node

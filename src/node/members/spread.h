@@ -1,0 +1,24 @@
+// Chooses the nodes of each partition.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "model/placement.h"
+
+namespace kvorum::node {
+
+// Nodes with the same name fail together. One that is not listed shares its domain with no other.
+using FailureDomains = std::map<NodeId, std::string>;
+
+// Gives each partition `n` of `nodes`, so that all hold about as many and few partitions move. No
+// domain gets a majority of a partition, if that can be avoided. `full` nodes keep what they have
+// and get no more. Nothing: there are too few others.
+std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
+                                               const std::vector<NodeId>& nodes,
+                                               const std::vector<NodeId>& full,
+                                               const FailureDomains& domains = {});
+
+}  // namespace kvorum::node

@@ -1,0 +1,46 @@
+// What this node knows of each Raft group, from its own replica or from the reports of the leaders.
+#pragma once
+
+#include <map>
+
+#include "node/cluster/membership.h"
+#include "node/ordered/partitions.h"
+#include "node/ordered/placement_report.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class GroupDirectory {
+ public:
+  static constexpr Duration kReportInterval = 1s;
+
+  struct Leadership {
+    NodeId leader;  // 0: none is known now
+    Term term;
+  };
+
+  GroupDirectory(const Runtime& runtime, const Membership& membership, const Partitions& partitions)
+      : runtime_(runtime), membership_(membership), partitions_(partitions) {}
+
+  void on_report(NodeId from, PlacementReport report);
+  Leadership leadership(PartitionId id) const;
+  // The newest report of any leader, however old. Null if there has been none.
+  const GroupReport* find(PartitionId id) const;
+  const std::map<PartitionId, GroupReport>& all() const { return groups_; }
+  // Null if the node has not reported recently.
+  const PlacementReport* report_of(NodeId node) const;
+
+ private:
+  struct Received {
+    PlacementReport report;
+    Instant at;
+  };
+
+  const Runtime& runtime_;
+  const Membership& membership_;
+  const Partitions& partitions_;
+  std::map<PartitionId, GroupReport> groups_;
+  std::map<NodeId, Received> nodes_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,54 @@
+#include "node/ordered/placement_report.h"
+
+#include "base/codec.h"
+#include "model/peer_command.h"
+
+namespace kvorum::node {
+
+Bytes PlacementReport::encode() const {
+  Bytes out;
+  const auto put = [&out](auto... numbers) { (put_varint(out, numbers), ...); };
+  put_fixed(out, PeerOp::kPlacement);
+  put(key_room, disk_room, led.size());
+  for (const auto& [id, group] : led) {
+    put(id.value(), group.leader.value(), group.term.value(), group.applied.value(), group.bytes,
+        group.key_bytes);
+    put_bytes(out, raft::encode(group.config));
+  }
+  put(arriving.size());
+  for (const auto& [id, bytes] : arriving) {
+    put(id.value(), bytes);
+  }
+  put(draining.size());
+  for (const auto id : draining) {
+    put(id.value());
+  }
+  return out;
+}
+
+std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
+  Reader reader(bytes);
+  const auto each_partition = [&reader](const auto& read) {
+    for (auto left = reader.varint(); left > 0 && reader.ok(); --left) {
+      read(PartitionId(static_cast<PartitionId::rep>(reader.varint())));
+    }
+  };
+  bool valid = reader.fixed<PeerOp>() == PeerOp::kPlacement;
+  PlacementReport report;
+  report.key_room = reader.varint();
+  report.disk_room = reader.varint();
+  each_partition([&](PartitionId id) {
+    auto& group = report.led[id];
+    group.leader = NodeId(static_cast<NodeId::rep>(reader.varint()));
+    group.term = Term(reader.varint());
+    group.applied = Index(reader.varint());
+    group.bytes = reader.varint();
+    group.key_bytes = reader.varint();
+    valid = raft::decode(reader.bytes(), group.config) && valid;
+  });
+  each_partition([&](PartitionId id) { report.arriving[id] = reader.varint(); });
+  each_partition([&](PartitionId id) { report.draining.push_back(id); });
+  return valid && reader.done() ? std::optional(std::move(report)) : std::nullopt;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,39 @@
+// What each node tells all others while a keyspace is placed, on every change and once a second.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "raft/message.h"
+
+namespace kvorum::node {
+
+// From the leader of a partition.
+struct GroupReport {
+  NodeId leader;
+  Term term;
+  Index applied;
+  raft::Config config;          // at that index, and so committed
+  std::uint64_t bytes = 0;      // of keys and values
+  std::uint64_t key_bytes = 0;  // of memory that cannot move to disk
+
+  friend bool operator==(const GroupReport&, const GroupReport&) = default;
+};
+
+struct PlacementReport {
+  std::uint64_t key_room = UINT64_MAX;  // bytes
+  std::uint64_t disk_room = UINT64_MAX;
+  std::map<PartitionId, GroupReport> led;
+  std::map<PartitionId, std::uint64_t> arriving;  // with the bytes received
+  std::vector<PartitionId> draining;  // leaving replicas whose writes are not answered yet
+
+  Bytes encode() const;
+  static std::optional<PlacementReport> decode(ByteView bytes);
+  friend bool operator==(const PlacementReport&, const PlacementReport&) = default;
+};
+
+}  // namespace kvorum::node

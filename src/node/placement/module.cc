@@ -1,0 +1,48 @@
+#include "node/placement/module.h"
+
+#include "node/placement/replicas_change.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::uint64_t kMinMoveRate = std::uint64_t{64} << 10;  // bytes per second
+
+Result<Bytes> normalize_move_rate(ByteView text) {
+  return parse_memory_value(text).and_then([](std::uint64_t rate) -> Result<Bytes> {
+    if (rate != 0 && rate < kMinMoveRate) {
+      return fail(ErrorCode::kGeneric, "argument must be 0, or at least {}", kMinMoveRate);
+    }
+    return std::to_string(rate);
+  });
+}
+
+}  // namespace
+
+PlacementModule::PlacementModule(const Deps& deps)
+    : metadata_(deps.cluster.metadata),
+      retirement_({deps.runtime, deps.sessions, deps.partitions, deps.ordered.lifecycle,
+                   deps.transfers, deps.port}),
+      reporter_({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
+                 deps.ordered.groups, retirement_}) {
+  if (deps.runtime.options().newest_version() < kPlacementSince) {
+    return;
+  }
+  auto& cluster = deps.cluster;
+  cluster.query_router.add(PeerOp::kPlacement, reporter_);
+  cluster.keyspaces.on_place(
+      std::bind_front(&ReplicasChange::make, std::cref(cluster), std::cref(deps.observer)));
+  cluster.settings.define({"replica-move-rate", Settings::Scope::kCluster, "0", normalize_move_rate,
+                           [&pacer = deps.runtime.pacer()](ByteView text) {
+                             pacer.set_move_rate(parse_memory_value(text).value_or(0));
+                           }});
+}
+
+void PlacementModule::advance(store::Batch& batch) {
+  is_due_ = false;
+  if (const auto* keyspace = metadata_.placed()) {
+    retirement_.advance(*keyspace, batch);
+    reporter_.report(*keyspace);
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,47 @@
+// Builds the parts of placement/.
+#pragma once
+
+#include "node/members/observer.h"
+#include "node/ordered/module.h"
+#include "node/placement/reporter.h"
+#include "node/placement/retirement.h"
+
+namespace kvorum::node {
+
+class PlacementModule {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    const DiskBudget& disk;
+    MemoryBudget& memory;
+    Partitions& partitions;
+    ClusterModule& cluster;
+    OrderedModule& ordered;
+    TransferQueue& transfers;
+    const ClusterPort& port;
+    const ClusterObserver& observer;
+  };
+
+  explicit PlacementModule(const Deps& deps);
+  PlacementModule(const PlacementModule&) = delete;  // its parts refer to one another
+
+  void tick() { is_due_ = true; }
+  void on_peer_up() { reporter_.on_peer_up(); }
+  // After the partitions and the TransferQueue have been drained.
+  void drain(store::Batch& batch) {
+    if (is_due_) {
+      advance(batch);
+    }
+  }
+
+ private:
+  void advance(store::Batch& batch);
+
+  const Metadata& metadata_;
+  Retirement retirement_;
+  PlacementReporter reporter_;
+  bool is_due_ = false;
+};
+
+}  // namespace kvorum::node

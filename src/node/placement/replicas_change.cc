@@ -1,0 +1,84 @@
+#include "node/placement/replicas_change.h"
+
+#include "base/parse.h"
+#include "node/members/controller.h"
+#include "node/members/member_plan.h"
+#include "node/members/replica_moves.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+
+Result<RequestPtr> ReplicasChange::make(const ClusterModule& cluster,
+                                        const ClusterObserver& observer, Args args) {
+  if (args.size() != 4) {
+    return fail(ErrorCode::kGeneric, "replicas= cannot be combined with other options");
+  }
+  const auto replicas =
+      parse_number<std::size_t>(args[3].substr(args[3].find('=') + 1)).value_or(0);
+  if (replicas < kMinPlacedReplicas || replicas > kMaxVoters) {
+    return fail(ErrorCode::kGeneric, "replicas must be between {} and {}", kMinPlacedReplicas,
+                kMaxVoters);
+  }
+  return std::make_unique<ReplicasChange>(cluster, observer, args[2], replicas);
+}
+
+Result<void> ReplicasChange::start(Session& session, const Command&) {
+  if (!deps_.metadata.is_formed()) {
+    return tl::unexpected(deps_.health.not_formed());
+  }
+  const auto& known = deps_.metadata.keyspaces();
+  const auto* keyspace = known.find(ByteView(keyspace_));
+  if (keyspace == nullptr) {
+    return fail(ErrorCode::kNoKeyspace);
+  }
+  auto table = known;
+  store_founders(table, deps_.membership);
+  return check_supported(*keyspace)
+      .and_then([&] { return set_replicas(table, keyspace->id, replicas_, observer_.view()); })
+      .map([&] {
+        const TableUpdate update(known, table);
+        propose(session, update.command(), table.version);
+      });
+}
+
+Result<void> ReplicasChange::check_supported(const Keyspace& keyspace) const {
+  if (!cluster_.version.allows(kPlacementSince)) {
+    return fail(ErrorCode::kRefused,
+                "replicas= is not available until all nodes run with --preview");
+  }
+  if (keyspace.leaderless()) {
+    return fail(ErrorCode::kGeneric, "replicas= is for ordered keyspaces; a leaderless one has n=");
+  }
+  if (keyspace.id != KeyspaceId()) {
+    return fail(
+        ErrorCode::kRefused,
+        "only keyspace 'main' can have replicas=, because the Cluster port serves no other");
+  }
+  for (const auto node : deps_.membership.nodes()) {
+    const bool lacks_port =
+        node == deps_.runtime.self()
+            ? deps_.runtime.options().redis_cluster_port == 0
+            : deps_.membership.is_up(node) &&
+                  deps_.membership.peers().at(node).hello.redis_cluster_port == 0;
+    if (lacks_port) {
+      return fail(
+          ErrorCode::kRefused,
+          "replicas= needs the Cluster port, and node {} has none: start it with --redis-cluster",
+          node.value());
+    }
+  }
+  for (const ByteView name : {"maxmemory", "notify-keyspace-events"}) {
+    const auto& setting = *cluster_.settings.find(name);
+    if (cluster_.settings.stored_value(setting) != setting.default_value) {
+      return fail(ErrorCode::kRefused, "replicas= is not available while {} is set", name);
+    }
+  }
+  return {};
+}
+
+void ReplicasChange::reply(Session& session) {
+  deps_.queries.take(session.id);
+  deps_.sessions.reply(session).status("OK");
+}
+
+}  // namespace kvorum::node

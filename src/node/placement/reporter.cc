@@ -1,0 +1,79 @@
+#include "node/placement/reporter.h"
+
+#include <algorithm>
+
+#include "node/ordered/partition.h"
+
+namespace kvorum::node {
+namespace {
+
+// Sizes can wait for the next periodic report.
+bool differs_in_state(const PlacementReport& a, const PlacementReport& b) {
+  const auto state = [](const auto& entry) {
+    return std::tie(entry.first, entry.second.term, entry.second.config);
+  };
+  return a.draining != b.draining || (a.key_room == 0) != (b.key_room == 0) ||
+         a.arriving.size() != b.arriving.size() ||
+         !std::ranges::equal(a.led, b.led, {}, state, state);
+}
+
+}  // namespace
+
+void PlacementReporter::report(const Keyspace& keyspace) {
+  const auto peers = deps_.cluster.membership.connected_nodes();
+  deps_.memory.set_peer_keys_full(std::ranges::any_of(peers, [&](NodeId node) {
+    const auto* theirs = deps_.groups.report_of(node);
+    return theirs != nullptr && theirs->key_room == 0 && keyspace.placement.names(node);
+  }));
+  auto own = collect(keyspace);
+  const auto now = deps_.runtime.now().mono;
+  if (now < send_at_ && !differs_in_state(own, sent_)) {
+    return;
+  }
+  if (deps_.disk.is_low()) {
+    own.disk_room = 0;
+  } else if (const auto& usage = deps_.runtime.options().resource_usage) {
+    own.disk_room = usage().disk_free.value_or(UINT64_MAX);
+  }
+  const auto encoded = own.encode();
+  for (const auto node : peers) {
+    deps_.cluster.queries.tell({deps_.runtime.self(), node, 0, keyspace.id, {}, encoded});
+  }
+  deps_.groups.on_report(deps_.runtime.self(), own);
+  sent_ = std::move(own);
+  send_at_ = now + GroupDirectory::kReportInterval;
+}
+
+bool PlacementReporter::on_query(const Query& query) {
+  auto received = PlacementReport::decode(query.command);
+  if (!received) {
+    return false;
+  }
+  deps_.groups.on_report(query.from, std::move(*received));
+  return true;
+}
+
+PlacementReport PlacementReporter::collect(const Keyspace& keyspace) const {
+  PlacementReport own;
+  if (const auto limit = deps_.memory.key_limit(); limit != 0) {
+    own.key_room = limit - std::min(limit, deps_.memory.key_bytes());
+  }
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (!keyspace.has(id)) {
+      continue;
+    }
+    const auto& machine = partition->machine();
+    if (partition->raft().role() == raft::Role::kLeader) {
+      own.led[id] = {deps_.runtime.self(),        partition->raft().term(),   machine.applied(),
+                     partition->applied_config(), partition->logical_bytes(), machine.key_bytes()};
+    }
+    if (partition->residence() == Residence::kArriving) {
+      own.arriving[id] = partition->logical_bytes();
+    } else if (deps_.retirement.is_draining(*partition)) {
+      own.draining.push_back(id);
+    }
+  }
+  return own;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,38 @@
+// Sends this node's PlacementReport, and passes those of all nodes to the GroupDirectory.
+#pragma once
+
+#include "node/cluster/module.h"
+#include "node/ordered/group_directory.h"
+#include "node/placement/retirement.h"
+#include "node/resources/disk_budget.h"
+#include "node/resources/memory_budget.h"
+
+namespace kvorum::node {
+
+class PlacementReporter {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    const DiskBudget& disk;
+    MemoryBudget& memory;
+    ClusterModule& cluster;
+    const Partitions& partitions;
+    GroupDirectory& groups;
+    const Retirement& retirement;
+  };
+
+  explicit PlacementReporter(const Deps& deps) : deps_(deps) {}
+
+  void report(const Keyspace& keyspace);
+  void on_peer_up() { send_at_ = Instant::min(); }
+  bool on_query(const Query& query);
+
+ private:
+  PlacementReport collect(const Keyspace& keyspace) const;
+
+  Deps deps_;
+  PlacementReport sent_;
+  Instant send_at_ = Instant::min();
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,81 @@
+#include "node/placement/retirement.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "model/partitions.h"
+#include "node/blocking/request.h"
+
+namespace kvorum::node {
+
+void Retirement::advance(const Keyspace& keyspace, store::Batch& batch) {
+  for (const auto id : partitions_of(keyspace)) {
+    auto* const partition = deps_.partitions.find(id);
+    const auto residence = partition != nullptr ? partition->residence() : Residence::kResident;
+    if (residence != Residence::kNone &&
+        (residence != Residence::kLeaving || deps_.port.slots().owns(id))) {
+      retiring_.erase(id);
+      continue;
+    }
+    if (auto& state = retiring_[id]; state.first != residence) {
+      state = {residence, deps_.runtime.now().mono};
+    }
+    // A newer placement than this node knows may have made the replica a voter again.
+    const bool is_released = residence == Residence::kNone &&
+                             (partition->raft().config().placement <= keyspace.placement.number ||
+                              KVORUM_MUTANT(kStaleDeletion));
+    if (is_released && release_requests(id) && !partition->is_locked() &&
+        !partition->is_fetching() && !deps_.transfers.is_reading(id)) {
+      deps_.lifecycle.delete_replica(*partition, batch);
+      deps_.transfers.close_cursors(id);
+      retiring_.erase(id);
+    }
+  }
+  if (!retiring_.empty()) {
+    redirect_blocked(keyspace);
+  }
+}
+
+bool Retirement::is_draining(const Partition& partition) const {
+  return partition.residence() == Residence::kLeaving && partition.has_writes() &&
+         !is_overdue(partition.id());
+}
+
+void Retirement::redirect_blocked(const Keyspace& keyspace) const {
+  const auto is_stranded = [this](const Session& session) {
+    const auto* request =
+        session.queue.empty() ? nullptr : session.queue.front().as<BlockingRequest>();
+    return request != nullptr && retiring_.contains(request->terms().partition);
+  };
+  for (auto* const session : deps_.sessions.select(is_stranded)) {
+    auto& request = *session->queue.front().as<BlockingRequest>();
+    if (session->door != Door::kCluster) {
+      request.unblock(needs_cluster_port(keyspace));
+    } else if (const auto slot = request.waiting_slot()) {
+      const auto owner = deps_.port.check_owner(*session, *slot);
+      request.unblock(owner ? no_owner() : owner.error());
+    }
+  }
+}
+
+bool Retirement::release_requests(PartitionId id) const {
+  const auto users = deps_.sessions.select([id](const Session& session) {
+    return std::any_of(session.queue.begin(), session.queue.end(),
+                       [id](const Pending& pending) { return pending.request->uses(id); });
+  });
+  if (is_overdue(id)) {
+    for (const auto* const session : users) {
+      deps_.sessions.connections().cut(session->id);
+    }
+  }
+  return users.empty();
+}
+
+bool Retirement::is_overdue(PartitionId id) const {
+  const auto found = retiring_.find(id);
+  return found != retiring_.end() &&
+         deps_.runtime.now().mono >=
+             found->second.second + 2 * deps_.runtime.options().request_timeout;
+}
+
+}  // namespace kvorum::node
