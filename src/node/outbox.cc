@@ -23,7 +23,7 @@ Command refusal_of(const Command& command) {
           .args = {"two leaders failed before they had run this command; it was not sent again"}};
 }
 
-void withdraw_from(Outbox::Run& run, bool all = false) {
+void withdraw_from(Outbox::Run& run) {
   Reader reader(*run.bytes);
   auto head = decode_run_head(reader).value();
   Bytes commands;
@@ -32,8 +32,7 @@ void withdraw_from(Outbox::Run& run, bool all = false) {
   for (const auto owner : run.owners) {
     CHECK(decode(reader, command));
     const bool evaluated = kv::needs_evaluation(command);
-    const bool withdrawn =
-        all || (evaluated && (!owner || run.leader_changes >= kMaxLeaderChanges));
+    const bool withdrawn = evaluated && (!owner || run.leader_changes >= kMaxLeaderChanges);
     run.needs_evaluation = run.needs_evaluation || (evaluated && !withdrawn);
     encode(withdrawn ? refusal_of(command) : command, commands);
   }
@@ -231,22 +230,15 @@ bool Outbox::withdraw() {
   return any;
 }
 
-std::vector<ConnId> Outbox::withdraw_all() {
-  std::vector<ConnId> owners;
-  closed_bytes_ = 0;
-  for (auto& run : runs_) {
-    withdraw_from(run, true);
-    closed_bytes_ += run.bytes->size();
-    for (auto& waiting : run.owners) {
-      owners.push_back(std::exchange(waiting, {}));
-    }
+std::vector<ConnId> Outbox::owners() const {
+  std::vector<ConnId> all;
+  for (const auto& run : runs_) {
+    all.insert(all.end(), run.owners.begin(), run.owners.end());
   }
-  for (const auto& open : std::exchange(open_, {})) {
-    owners.push_back(open.cancelled ? ConnId() : open.owner);
+  for (const auto& open : open_) {
+    all.push_back(open.cancelled ? ConnId() : open.owner);
   }
-  Bytes().swap(open_bytes_);
-  std::erase(owners, ConnId());
-  return owners;
+  return all;
 }
 
 bool Outbox::abandon(ConnId owner) {

@@ -72,9 +72,8 @@ class Outbox {
   void on_leader_changed();
   // Makes those replacements, and returns whether there were any.
   bool withdraw();
-  // For a replica that is deleted: replaces every command with a refusal, so that a later replica
-  // can continue the numbers. Returns the owners.
-  std::vector<ConnId> withdraw_all();
+  // Of all commands that are not applied yet.
+  std::vector<ConnId> owners() const;
 
  private:
   struct Open {

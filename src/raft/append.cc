@@ -185,7 +185,9 @@ std::uint64_t Raft::Core::move_rate(const Peer& peer) const {
 
 std::size_t Raft::Core::max_append_bytes(const Peer& peer) const {
   const auto rate = move_rate(peer);
-  return rate == 0 ? options_.append_bytes : std::min(options_.append_bytes, rate / 10 + 1);
+  return rate == 0 || peer.next > peer.paced_through
+             ? options_.append_bytes
+             : std::min(options_.append_bytes, rate / 10 + 1);
 }
 
 void Raft::Core::pace_move(Peer& peer, std::size_t bytes) {
@@ -257,7 +259,7 @@ void Raft::Core::send_append(Peer& peer, Message message, std::size_t bytes) {
   message.commit = log_.commit();
   peer.commit_told = std::max(peer.commit_told, std::min(last, message.commit));
   peer.sent(last, bytes);
-  if (last <= log_.commit()) {
+  if (message.log_index < peer.paced_through) {
     pace_move(peer, bytes);
   }
   if (peer.retry_at == Instant::max()) {
@@ -372,7 +374,9 @@ void Raft::Core::on_peer_heard(Peer& peer) {
 // message moves, nothing is known to be lost.
 void Raft::Core::on_retry(Peer& peer) {
   peer.retry_at = Instant::max();
-  if (now_.mono < peer.moved_at + options_.election_timeout) {
+  if (peer.snapshot && std::exchange(peer.snapshot->is_held, false)) {
+    send_again(peer);
+  } else if (now_.mono < peer.moved_at + options_.election_timeout) {
     arm_retry(peer);
   } else if (!is_silent(peer)) {
     peer.retry_wait = std::min(2 * peer.retry_wait, 8 * options_.election_timeout);

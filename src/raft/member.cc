@@ -203,7 +203,9 @@ void Raft::Core::refresh_peers() {
   members.erase(options_.self);
   std::erase_if(peers_, [&](const auto& item) { return !members.contains(item.first); });
   for (const NodeId id : members) {
-    peers_.try_emplace(id, id, log_.last(), now_.mono);
+    if (const auto [peer, is_new] = peers_.try_emplace(id, id, log_.last(), now_.mono); is_new) {
+      peer->second.paced_through = log_.commit();
+    }
   }
 }
 

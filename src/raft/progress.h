@@ -46,6 +46,7 @@ class Inflight {
 
 // A snapshot on its way to a follower. The outstanding chunk is kept, so that it can be sent again.
 struct SnapshotSend {
+  bool is_held = false;  // `outstanding` waits for Peer::paused_until
   std::uint64_t stream =
       0;                    // its number, in Message::tag: replies to an earlier stream don't count
   std::uint64_t chunk = 0;  // being read, or outstanding
@@ -81,7 +82,8 @@ struct Peer {
   std::optional<Index> load_prev;  // a LoadRequest is out, for the entries behind this one
   std::optional<SnapshotSend> snapshot;
   Instant paused_until = Instant::min();  // by CatchUpPace::move_rate()
-  Duration snapshot_pause{};              // before a new transfer, if it rejects this one
+  Index paced_through;        // later entries are new writes, with which it has to keep up
+  Duration snapshot_pause{};  // before a new transfer, if it rejects this one
 
   Instant last_heard;
   Instant promised_at = Instant::min();  // the newest send time of a heartbeat that it echoed

@@ -58,7 +58,8 @@ void Raft::Core::step(SnapshotChunk chunk, Now now) {
   stream.outstanding = message;
   const auto due = peer->paused_until;
   pace_move(*peer, message.data.size());
-  if (now.mono < due) {
+  stream.is_held = now.mono < due;
+  if (stream.is_held) {
     peer->retry_at = due;  // on_retry() sends it
     return;
   }

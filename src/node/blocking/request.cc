@@ -178,7 +178,7 @@ void BlockingRequest::fill_receipt(Session& session) const {
     filled.version = applied->version;
     filled.term = applied->term;
     filled.replicas = static_cast<std::uint8_t>(voters / 2 + 1);
-    filled.client = deps_.runtime.client_id().value();
+    filled.client = applied->client.value();
     filled.seq = applied->seq;
     session.writes.add_committed(terms_.partition, filled.index, voters);
   } else {

@@ -121,7 +121,8 @@ Result<RequestPtr> SlotRouter::route_placed(const Session& session, Command& com
     const auto all = partitions_of(main);
     std::copy_if(all.begin(), all.end(), std::back_inserter(local),
                  std::bind_front(&SlotMap::owns, &slots));
-    if (local.empty() && command.op != Op::kDigest && command.op != Op::kDump) {
+    if (local.empty() || command.op == Op::kDigest || command.op == Op::kDump) {
+      local.clear();
       std::copy_if(all.begin(), all.end(), std::back_inserter(local),
                    std::bind_front(&SlotMap::has_replica, &slots));
     }

@@ -18,20 +18,6 @@ std::vector<NodeId> nodes_except(std::vector<NodeId> nodes, const std::vector<No
   return nodes;
 }
 
-Placement::Sets planned_replicas(const Placement& placement, const MemberList& list) {
-  FailureDomains hosts;
-  for (const auto& member : list.members) {
-    hosts[member.id] = member.address.host;
-  }
-  auto sets = spread_replicas(placement.replicas, placement.wanted_n,
-                              list.in_state(MemberState::kActive), {}, hosts)
-                  .value_or(placement.replicas);
-  for (auto& set : sets) {
-    std::ranges::sort(set);
-  }
-  return sets;
-}
-
 // Why the node cannot receive the partition, or the rest of it. Empty if it can.
 std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
                                const ClusterView& view) {
@@ -41,15 +27,51 @@ std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
     return fmt::format("node {} {}", node.value(),
                        has_node(view.up, node) ? "has not reported yet" : "is down");
   }
+  if (!report->second.has_cluster_port) {
+    return fmt::format("node {} has no Cluster port", node.value());
+  }
   if (group == view.groups.end() || !has_node(view.up, group->second.leader)) {
     return fmt::format("partition {} has no leader", id.value());
   }
-  const bool lacks_disk = report->second.disk_room <= (has_begun ? 0 : group->second.bytes);
-  if (lacks_disk || (!has_begun && report->second.key_room <= group->second.key_bytes)) {
+  // The partition may grow while it is copied.
+  const auto needed = [has_begun](std::uint64_t bytes) {
+    return has_begun ? 0 : bytes + bytes / 4;
+  };
+  const bool lacks_disk = report->second.disk_room <= needed(group->second.bytes);
+  if (lacks_disk || report->second.key_room <= needed(group->second.key_bytes)) {
     return fmt::format("node {} has too little {} for partition {}", node.value(),
                        lacks_disk ? "disk space" : "memory", id.value());
   }
   return {};
+}
+
+// A partition that has lost a replica does not wait for the best node, if another can take it.
+Placement::Sets planned_replicas(const Keyspace& keyspace, const MemberList& list,
+                                 const ClusterView& view) {
+  const auto& placement = keyspace.placement;
+  const auto active = list.in_state(MemberState::kActive);
+  auto able = active;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto& set = placement.replicas[keyspace.ordinal(id)];
+    if (!nodes_except(set, active).empty()) {
+      std::erase_if(able, [&](NodeId node) {
+        return !has_node(set, node) && !receiving_obstacle(node, id, false, view).empty();
+      });
+    }
+  }
+  FailureDomains hosts;
+  for (const auto& member : list.members) {
+    hosts[member.id] = member.address.host;
+  }
+  const auto spread = [&](const std::vector<NodeId>& full) {
+    return spread_replicas(placement.replicas, placement.wanted_n, active, full, hosts);
+  };
+  auto avoiding = spread(nodes_except(active, able));
+  auto sets = avoiding ? std::move(*avoiding) : spread({}).value_or(placement.replicas);
+  for (auto& set : sets) {
+    std::ranges::sort(set);
+  }
+  return sets;
 }
 
 // Once a configuration with this number is committed, no leader follows an older placement.
@@ -60,10 +82,12 @@ bool is_move_complete(const Keyspace& keyspace, PartitionId id, const ClusterVie
   if (group == view.groups.end() || group->second.config.placement != placement.number) {
     return false;
   }
+  // A node that is down, or whose disk is full, cannot answer its writes.
   const auto is_drained = [&](NodeId node) {
     const auto report = view.placement_reports.find(node);
-    return report == view.placement_reports.end() ||
-           std::ranges::count(report->second.draining, id) == 0;
+    return report == view.placement_reports.end() || report->second.disk_room == 0 ||
+           (report->second.placement == placement.number &&
+            std::ranges::count(report->second.draining, id) == 0);
   };
   return (group->second.config.voters == placement.replicas[i] || KVORUM_MUTANT(kEarlyDeletion)) &&
          std::ranges::all_of(nodes_except(placement.others[i], placement.replicas[i]), is_drained);
@@ -147,7 +171,7 @@ Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t repli
     placement.number = 1;
     placement.phase = MovePhase::kCopy;
     placement.others = placement.replicas = Placement::Sets(keyspace.partitions, active);
-    placement.replicas = planned_replicas(placement, table.members);
+    placement.replicas = planned_replicas(keyspace, table.members, view);
   }
   return {};
 }
@@ -162,7 +186,7 @@ void advance_replica_moves(Keyspace& keyspace, const MemberList& list, const Clu
     }
   }
   const auto before = placement.replicas;
-  const auto plan = planned_replicas(placement, list);
+  const auto plan = planned_replicas(keyspace, list, view);
   begin_replica_moves(keyspace, plan, list, view);
   placement.number += placement.replicas != before ? 1 : 0;
   placement.nodes =
@@ -184,7 +208,7 @@ bool has_wanted_voters(const Keyspace& keyspace, const ClusterView& view) {
 
 ReplicaProgress replica_progress(const Keyspace& keyspace, const MemberList& list,
                                  const ClusterView& view) {
-  const auto plan = planned_replicas(keyspace.placement, list);
+  const auto plan = planned_replicas(keyspace, list, view);
   ReplicaProgress progress;
   std::set<NodeId> receivers;
   for (const auto id : partitions_of(keyspace)) {

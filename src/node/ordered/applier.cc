@@ -219,7 +219,7 @@ void Applier::finish_reply(std::uint64_t seq, Version version) {
   if (applying_) {
     deps_.listener.after_write(std::exchange(applying_, {}),
                                {deps_.state.id, deps_.state.machine->applied_term(), version, seq,
-                                last_index_, placed_voters_},
+                                last_index_, outbox().client(), placed_voters_},
                                std::move(long_reply));
   }
   no_yield_.reset();

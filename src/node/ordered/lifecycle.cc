@@ -23,8 +23,8 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
       !opened) {
     return opened;
   }
-  if (auto kept = outboxes_.extract(id)) {
-    partition->outbox() = std::move(kept.mapped());
+  if (deleted_.contains(id)) {  // the log has seen this process's sequence numbers before
+    partition->outbox() = Outbox(ClientId(deps_.runtime.random().next() | 1));
   }
   deps_.partitions.add(std::move(partition));
   deps_.bootstrap.refresh_trust();
@@ -102,12 +102,12 @@ void PartitionLifecycle::delete_replica(Partition& partition, store::Batch& batc
       LogLevel::kInfo,
       fmt::format("partition {}: deleting the replica, which has moved to other nodes",
                   id.value()));
-  for (const auto owner : partition.outbox().withdraw_all()) {
+  for (const auto owner : partition.outbox().owners()) {
     if (is_detached(owner)) {
       deps_.partition_deps.listener.write_missed(owner);
     }
   }
-  outboxes_.insert_or_assign(id, partition.outbox());
+  deleted_.insert(id);
   tombstones_.put(id, partition.raft().tombstone(), batch);
   partition.mutable_integrity().on_deleted(batch);
   batch.operations.emplace_back(store::DropPartition{id});

@@ -1,6 +1,7 @@
 // Opens and drops ordered partitions as the keyspace catalog changes.
 #pragma once
 
+#include <set>
 #include <vector>
 
 #include "node/cluster/bootstrap.h"
@@ -50,8 +51,7 @@ class PartitionLifecycle {
   Deps deps_;
   std::vector<PartitionId> dropped_;  // still on disk
   Tombstones tombstones_;
-  // Of deleted replicas: the log takes each sequence number of this process only once.
-  std::map<PartitionId, Outbox> outboxes_;
+  std::set<PartitionId> deleted_;  // by this process
 };
 
 }  // namespace kvorum::node

@@ -9,7 +9,7 @@ Bytes PlacementReport::encode() const {
   Bytes out;
   const auto put = [&out](auto... numbers) { (put_varint(out, numbers), ...); };
   put_fixed(out, PeerOp::kPlacement);
-  put(key_room, disk_room, led.size());
+  put(placement, has_cluster_port ? 1U : 0U, key_room, disk_room, led.size());
   for (const auto& [id, group] : led) {
     put(id.value(), group.leader.value(), group.term.value(), group.applied.value(), group.bytes,
         group.key_bytes);
@@ -35,6 +35,8 @@ std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
   };
   bool valid = reader.fixed<PeerOp>() == PeerOp::kPlacement;
   PlacementReport report;
+  report.placement = reader.varint();
+  report.has_cluster_port = reader.varint() != 0;
   report.key_room = reader.varint();
   report.disk_room = reader.varint();
   each_partition([&](PartitionId id) {

@@ -25,6 +25,9 @@ struct GroupReport {
 };
 
 struct PlacementReport {
+  std::uint64_t placement = 0;  // the number that the node knows
+  bool has_cluster_port = true;
+
   std::uint64_t key_room = UINT64_MAX;  // bytes
   std::uint64_t disk_room = UINT64_MAX;
   std::map<PartitionId, GroupReport> led;

@@ -24,6 +24,7 @@ class WriteListener {
     Version version;
     std::uint64_t seq = 0;
     Index last_index;               // of the write's entry, or of the last part of its series
+    ClientId client = {};           // whose number `seq` is
     std::size_t placed_voters = 0;  // of a placed partition; otherwise those of the cluster count
 
     std::size_t voters(std::size_t of_cluster) const {

@@ -106,7 +106,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   receipt.term = applied.term;
   receipt.replicas = static_cast<std::uint8_t>(voters / 2 + 1);
   receipt.durable = deps_.runtime.options().durable;
-  receipt.client = deps_.runtime.client_id().value();
+  receipt.client = applied.client.value();
   receipt.seq = applied.seq;
   session->seen_partition = applied.partition;
   session->seen_index = applied.version.index();

@@ -12,8 +12,8 @@ bool differs_in_state(const PlacementReport& a, const PlacementReport& b) {
   const auto state = [](const auto& entry) {
     return std::tie(entry.first, entry.second.term, entry.second.config);
   };
-  return a.draining != b.draining || (a.key_room == 0) != (b.key_room == 0) ||
-         a.arriving.size() != b.arriving.size() ||
+  return a.placement != b.placement || a.draining != b.draining ||
+         (a.key_room == 0) != (b.key_room == 0) || a.arriving.size() != b.arriving.size() ||
          !std::ranges::equal(a.led, b.led, {}, state, state);
 }
 
@@ -55,6 +55,8 @@ bool PlacementReporter::on_query(const Query& query) {
 
 PlacementReport PlacementReporter::collect(const Keyspace& keyspace) const {
   PlacementReport own;
+  own.placement = keyspace.placement.number;
+  own.has_cluster_port = deps_.runtime.options().redis_cluster_port != 0;
   if (const auto limit = deps_.memory.key_limit(); limit != 0) {
     own.key_room = limit - std::min(limit, deps_.memory.key_bytes());
   }

@@ -24,8 +24,8 @@ void Retirement::advance(const Keyspace& keyspace, store::Batch& batch) {
     const bool is_released = residence == Residence::kNone &&
                              (partition->raft().config().placement <= keyspace.placement.number ||
                               KVORUM_MUTANT(kStaleDeletion));
-    if (is_released && release_requests(id) && !partition->is_locked() &&
-        !partition->is_fetching() && !deps_.transfers.is_reading(id)) {
+    if (is_released && release_requests(id) && (!partition->has_writes() || is_overdue(id)) &&
+        !partition->is_locked() && !partition->is_fetching() && !deps_.transfers.is_reading(id)) {
       deps_.lifecycle.delete_replica(*partition, batch);
       deps_.transfers.close_cursors(id);
       retiring_.erase(id);

@@ -15,11 +15,14 @@ class LagMonitor {
   // Starts a round if one is due. Returns how long the current round has been unconfirmed.
   Duration poll(Partition& partition, Instant now) {
     auto& round = rounds_[partition.id()];
+    if (const auto replica = partition.outbox().client(); round.replica != replica) {
+      round = {0, now, replica};
+    }
     if (partition.read_index().confirmed() < round.number) {
       return now - round.started;
     }
     if (round.number == 0 || now - round.started >= kInterval) {
-      round = {partition.read_index().request(ConnId(), now), now};
+      round = {partition.read_index().request(ConnId(), now), now, round.replica};
     }
     return {};
   }
@@ -28,6 +31,7 @@ class LagMonitor {
   struct Round {
     std::uint64_t number = 0;
     Instant started;
+    ClientId replica;  // a reopened replica counts its rounds from 1 again
   };
 
   std::map<PartitionId, Round> rounds_;

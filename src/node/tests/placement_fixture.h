@@ -65,7 +65,7 @@ class PlacementFixture : public testing::Test {
     nodes.insert(id);
   }
   void remove(std::uint32_t id) {
-    ASSERT_EQ(cluster->ask(any(), fmt::format("KV.MEMBERS REMOVE {}", id)), "OK");
+    ASSERT_EQ(cluster->ask(any(), fmt::format("KV.MEMBERS REMOVE {} FORCE", id)), "OK");
     settle();
   }
 
