@@ -131,6 +131,7 @@ SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
     (own == apart.end() ? run.history : own->second).add(record);
   }
   const bool has_history =
+      run.outcome.counts.contains("cluster requests served") ||
       !check::observes_nothing(run.history) ||
       std::ranges::any_of(apart,
                           [](const auto& part) { return !check::observes_nothing(part.second); }) ||

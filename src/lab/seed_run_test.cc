@@ -132,7 +132,7 @@ TEST(SeedRun, ABadFileIsRefusedWithItsReason) {
   };
   EXPECT_THAT(why("{"), testing::HasSubstr("not a file of the form"));
   EXPECT_THAT(why(R"({"sim": {"nodes": "3"}})"), testing::HasSubstr("sim.nodes"));
-  EXPECT_THAT(why(R"({"sim": {"nodes": 0}})"), testing::HasSubstr("from 1 to 9"));
+  EXPECT_THAT(why(R"({"sim": {"nodes": 0}})"), testing::HasSubstr("from 1 to 30"));
   EXPECT_THAT(why(R"({"sim": {"nods": 3}})"), testing::HasSubstr("nods"));
 }
 

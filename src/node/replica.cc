@@ -479,6 +479,11 @@ bool Replica::writes(PartitionId id) const {
   return partition != nullptr && !partition->outbox().empty();
 }
 
+Term Replica::reported_term(PartitionId id) const {
+  const auto* report = ordered_.groups.find(id);
+  return report == nullptr ? Term() : report->term;
+}
+
 void Replica::check_schedule() const {
   for (const auto& [id, partition] : partitions_) {
     CHECK(partition->is_scheduled(), "partition {} has work and is not on the ready list",

@@ -94,6 +94,7 @@ class Replica final : public Node {
   const kv::Machine* machine(PartitionId id) const override;
   const dynamo::Core* leaderless() const override { return &leaderless_.replica.core(); }
   bool writes(PartitionId id) const override;
+  Term reported_term(PartitionId id) const override;
   void check_schedule() const override;
   void add_peer_bytes(std::size_t sent) override { statistics_.on_peer_bytes(sent); }
 

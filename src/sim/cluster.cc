@@ -240,7 +240,15 @@ void Cluster::hang_up(ConnId conn) {
   });
 }
 
-bool Cluster::votes(NodeId node) const {
+const Placement* Cluster::placement(PartitionId id) const {
+  const auto* main = table_.find(KeyspaceId());
+  return main != nullptr && main->is_placed() && main->has(id) ? &main->placement : nullptr;
+}
+
+bool Cluster::votes(NodeId node, PartitionId id) const {
+  if (const auto* placed = placement(id)) {
+    return has_node(placed->replicas[id.value() - 1], node);
+  }
   return members().version == 0 ? node.value() <= kMaxVoters : has_node(members().voters(), node);
 }
 
@@ -273,15 +281,26 @@ std::string Cluster::unrest(PartitionId id) const {
     }
     const auto* group = server->node().group(id);
     const auto* machine = server->node().machine(id);
+    if (placement(id) != nullptr && !votes(node, id)) {
+      if (group != nullptr || server->store().log(id).value_or(store::LogExtent()).last) {
+        return fmt::format("node {} still has partition {}", node.value(), id.value());
+      }
+      continue;
+    }
     if (group == nullptr) {
       return fmt::format("node {} does not have partition {}", node.value(), id.value());
     }
     if (server->node().writes(id)) {
       return fmt::format("node {} waits for its writes of partition {}", node.value(), id.value());
     }
-    if (votes(node) != group->votes()) {
+    if (votes(node, id) != group->votes()) {
       return fmt::format("node {} has {} vote in partition {}", node.value(),
                          group->votes() ? "a" : "no", id.value());
+    }
+    if (const auto* placed = placement(id);
+        placed != nullptr && (group->config().voters != placed->replicas[id.value() - 1] ||
+                              !group->config().learners.empty())) {
+      return fmt::format("partition {} has other members than its placement", id.value());
     }
     leaders += group->role() == raft::Role::kLeader ? 1 : 0;
     first = first == nullptr ? machine : first;

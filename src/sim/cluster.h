@@ -73,6 +73,8 @@ class Cluster final : private Hosts, private ServerHost {
   bool running(NodeId node) const override { return servers_.at(node)->running(); }
   void fault(const FaultCommand& command);  // a rule for links, or a clock rate
 
+  void allow_divergence(PartitionId id) { watch_.allow_divergence(id); }
+
   // The next event. False: none is left, or something broke.
   bool step() { return failure_ == Failure::kNone && events_.step(); }
   Instant now() const { return events_.now(); }
@@ -84,7 +86,9 @@ class Cluster final : private Hosts, private ServerHost {
   const MemberList& members() const { return table_.members; }
   const KeyspaceTable& table() const { return table_; }
   const std::vector<PartitionId>& partitions() const { return partitions_; }  // ordered ones
-  bool votes(NodeId node) const;                                              // by that list
+  // By that table. Null unless the partition's keyspace is placed.
+  const Placement* placement(PartitionId id) const;
+  bool votes(NodeId node, PartitionId id) const;
   // Why it is not at rest; empty: all nodes run, and those of a group have applied the same.
   std::string unrest() const;
 

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
+#include "kv/machine.h"
 #include "sim/cluster_load.h"
 #include "sim/list_history.h"
 #include "sim/slot_map.h"
@@ -113,10 +115,27 @@ void ClusterLoad::check_memory() {
   }
 }
 
+wire::Reply ClusterLoad::read_list(NodeId node, std::uint32_t ordinal) {
+  const Caller::Args args{"LRANGE", lists_[ordinal], "0", "-1"};
+  if (!is_placed()) {
+    return ordinary_.insist({node}, args);
+  }
+  wire::Reply reply;
+  const auto error = repeat_at_rest(caller_, [&] {
+    reply = caller_.await({cluster_.leader(PartitionId(ordinal + 1)).value_or(node)}, args);
+    return reply.is_error() ? reply.text : "";
+  });
+  if (!error.empty()) {
+    cluster_.fail(Failure::kLiveness, "not converged", "without faults, LRANGE fails: " + error);
+  }
+  return reply;
+}
+
 void ClusterLoad::check_histories(NodeId node) {
-  for (const auto& list : lists_) {
+  for (std::uint32_t i = 0; i < lists_.size(); ++i) {
+    const auto& list = lists_[i];
     std::vector<std::string> elements;
-    for (const auto& element : ordinary_.insist({node}, {"LRANGE", list, "0", "-1"}).elements) {
+    for (const auto& element : read_list(node, i).elements) {
       elements.push_back(element.text);
     }
     if (const auto why = check_list_history(loss_.weaken(histories_[list]), elements);
@@ -127,7 +146,7 @@ void ClusterLoad::check_histories(NodeId node) {
   }
 }
 
-std::string ClusterLoad::compare_masters(NodeId node) {
+std::string ClusterLoad::compare_map(NodeId node) {
   const auto reply = caller_.await({node}, {"CLUSTER", "SLOTS"});
   const auto map = SlotMap::parse(reply, cluster_.options().nodes);
   if (!map) {
@@ -145,11 +164,37 @@ std::string ClusterLoad::compare_masters(NodeId node) {
                          server->in_service() ? "lacks" : "still has", id.value());
     }
   }
+  return {};
+}
+
+std::string ClusterLoad::compare_masters(NodeId node) {
+  for (const auto& [id, server] : cluster_.servers()) {
+    const bool is_asked = id == node || (is_placed() && server->in_service());
+    if (auto why = is_asked ? compare_map(id) : ""; !why.empty()) {
+      return why;
+    }
+  }
+  std::set<NodeId> masters;
+  std::size_t stored = 0;
+  for (PartitionId id(1); id.value() <= lists_.size(); id = id.next()) {
+    if (const auto leader = cluster_.leader(id)) {
+      masters.insert(*leader);
+      stored += cluster_.servers().at(*leader)->node().machine(id)->size();
+    }
+  }
   KeyCensus whole;
-  whole.add(ordinary_, node);
+  if (!is_placed()) {
+    whole.add(ordinary_, node);
+  }
   KeyCensus parts;
-  for (const auto master : map->masters) {
+  for (const auto master : masters) {
     parts.add(caller_, master);
+  }
+  if (is_placed()) {
+    return std::cmp_equal(parts.size, stored) && parts.listed.size() == stored &&
+                   parts.scanned == parts.listed
+               ? ""
+               : fmt::format("they report {}, and store {} keys", parts.text(), stored);
   }
   return parts == whole ? ""
                         : fmt::format("they report {}; the ordinary port reports {}", parts.text(),

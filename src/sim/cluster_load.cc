@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <utility>
 
 #include "base/shown_text.h"
@@ -16,7 +17,8 @@ namespace {
 
 constexpr int kPipelinesPerClient = 30;
 constexpr int kPipelineAttempts = 8;
-constexpr Duration kPipelinePause = 100ms;  // mean
+constexpr Duration kPipelinePause = 100ms;        // mean
+constexpr Duration kPlacedPipelinePause = 250ms;  // these clients run until the faults end
 constexpr std::array<std::uint64_t, 4> kMaxPipelineDepths = {2, 10, 40, 200};
 
 }  // namespace
@@ -44,7 +46,7 @@ std::string ClusterLoad::unfinished() const {
 }
 
 void ClusterLoad::next(Client& client) {
-  if (stopping_ || client.pipelines++ == kPipelinesPerClient) {
+  if (stopping_ || (client.pipelines++ == kPipelinesPerClient && !is_placed())) {
     client.is_done = true;
     return;
   }
@@ -62,12 +64,21 @@ void ClusterLoad::next(Client& client) {
 
 void ClusterLoad::open_once_id(Client& client) {
   const auto id = fmt::to_string(next_once_id_++);
-  caller_.call({caller_.any_node(client.random)}, {"KV.ONCE", "OPEN", id},
-               [&client, id](const wire::Reply& reply) {
-                 if (!reply.is_error()) {
-                   client.once_id = id;
-                 }
-               });
+  std::set nodes{caller_.any_node(client.random)};
+  if (is_placed()) {  // each master opens the id in its own partitions
+    nodes.clear();
+    for (const auto& [list, owner] : client.owners) {
+      nodes.insert(owner);
+    }
+  }
+  const auto missing = std::make_shared<std::size_t>(nodes.size());
+  for (const auto node : nodes) {
+    caller_.call({node}, {"KV.ONCE", "OPEN", id}, [&client, id, missing](const wire::Reply& reply) {
+      if (!reply.is_error() && --*missing == 0) {
+        client.once_id = id;
+      }
+    });
+  }
 }
 
 ClusterLoad::Kind ClusterLoad::any_kind(Client& client, const std::string& list,
@@ -234,7 +245,7 @@ bool ClusterLoad::on_error(Client& client, NodeId node, ClusterRequest& request)
     ++counts_["cluster redirects"];
     const auto target =
         redirect_target(error, slot_of(request.list), cluster_.options().nodes).value_or(node);
-    if (target == node || (client.reads_replicas && request.reads())) {
+    if (target == node || (client.reads_replicas && request.reads() && !is_placed())) {
       cluster_.fail(Failure::kSafety, "redirects are valid",
                     fmt::format("node {} answered {} for {} with -{}", node.value(),
                                 request.commands.back().front(), request.list, error));
@@ -262,7 +273,8 @@ void ClusterLoad::end_attempt(Client& client) {
     client.error = client.error.empty() ? "no owner was found" : client.error;
     client.once_id.clear();  // it may have expired, or been lost in a recovery
   }
-  events.after(draw_exponential(client.random, kPipelinePause), [this, &client] { next(client); });
+  events.after(draw_exponential(client.random, is_placed() ? kPlacedPipelinePause : kPipelinePause),
+               [this, &client] { next(client); });
 }
 
 void ClusterLoad::disconnect(Client& client) {

@@ -26,8 +26,10 @@ class ClusterLoad final : public Load {
   ClusterLoad(Caller& ordinary, const Loss& loss)
       : cluster_(ordinary.cluster()), ordinary_(ordinary), loss_(loss) {}
 
+  Caller& caller() { return caller_; }
   void start() override;
   bool idle() const override;
+  void on_faults_end() override { stopping_ = is_placed(); }
   std::string unfinished() const override;
   void check() override;
   void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
@@ -54,6 +56,7 @@ class ClusterLoad final : public Load {
     std::string error = {};  // the last one other than a redirect
   };
 
+  bool is_placed() const { return cluster_.options().placed != 0; }
   void next(Client& client);
   void open_once_id(Client& client);
   Kind any_kind(Client& client, const std::string& list, bool has_large_replies) const;
@@ -72,6 +75,8 @@ class ClusterLoad final : public Load {
   void check_pipeline(Client& client);
   void check_memory();
   void check_histories(NodeId node);
+  wire::Reply read_list(NodeId node, std::uint32_t ordinal);
+  std::string compare_map(NodeId node);
   std::string compare_masters(NodeId node);
 
   Cluster& cluster_;

@@ -96,6 +96,14 @@ TEST(ClusterLoadTest, ClientsFollowRedirectsAndRepeatWritesUnderFaults) {
   }
 }
 
+TEST(ClusterLoadTest, ReplicasMoveUnderFaults) {
+  auto outcome = run(corner_named("placement", 1).value_or(Options()));
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  for (const char* name : {"cluster requests served", "replicas deleted", "levels refused"}) {
+    EXPECT_GT(outcome.counts[name], 0U) << name;
+  }
+}
+
 TEST(ClusterLoadTest, AClientMayLeaveWhileTheSearchForItsColdValuesIsSuspended) {
   auto options = corner_named("cluster-clients", 2).value_or(Options());
   options.memory_budget = 1;

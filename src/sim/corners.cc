@@ -150,6 +150,18 @@ constexpr Corner kCommonCorners[] = {
      "partitions=6 clients=1 operations=50 think_us=50000 cluster_clients=3 request_timeout_ms=300 "
      "delay_mean_us=1000 disk_mean_us=1000 disk_slow_ms=500 pause_ms=1500 crash_ms=2000 "
      "cut_ms=700 fault_for_ms=500 faults_end_ms=5000"},
+    // Replicas move, are deleted and return, while nodes join, leave and fail.
+    {"placement",
+     "placed=1 nodes=9 spares=2 member_ms=200 partitions=4 cluster_clients=2 "
+     "request_timeout_ms=500 vote_again_ms=500 checkpoint_ms=500 log_keep_kb=4 "
+     "delay_mean_us=1000 disk_mean_us=1000 duplicate_ppm=10000 reorder_ppm=20000 crash_ms=1500 "
+     "stop_ms=8000 pause_ms=3000 cut_ms=1500 clog_ms=300 disk_slow_ms=3000 disk_fail_ms=10000 "
+     "disk_full_ms=5000 disk_lost_ms=3000 corrupt_ms=20000 late_table_ms=1000 fault_for_ms=400 "
+     "faults_end_ms=15000"},
+    // Replicas move back and forth while some nodes go by an old keyspace table.
+    {"late-tables",
+     "placed=1 nodes=7 member_ms=50 partitions=6 cluster_clients=1 request_timeout_ms=500 "
+     "late_table_ms=1500 clog_ms=100 fault_for_ms=1000 faults_end_ms=12000"},
     // A volatile policy has to make room.
     {"eviction", "clients=2 operations=300 think_us=30000 eviction=2 faults_end_ms=5000"},
     // All disks are replaced, one after another.

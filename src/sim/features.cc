@@ -16,9 +16,24 @@ namespace {
 constexpr Duration kFeatureTime = 8s;  // also if the other clients finish sooner
 constexpr std::uint32_t kFirstRestoredReader = 2'000'000;
 
+void adapt_to_placement(Options& options) {
+  // A placed keyspace refuses these features.
+  options.subscribers = options.catalog_clients = options.eviction = 0;
+  options.backup_ms = options.lose_majority_ms = 0;
+  // Only the Cluster port serves it.
+  options.clients = options.consumers = 0;
+  options.cluster_clients = std::max<std::int64_t>(options.cluster_clients, 1);
+  // The operator places it.
+  options.member_ms = options.member_ms > 0 ? options.member_ms : 1'000;
+  options.other_list = options.unmount_ms = 0;
+}
+
 }  // namespace
 
 Options without_conflicts(Options options) {
+  if (options.placed != 0) {
+    adapt_to_placement(options);
+  }
   if (options.lose_majority_ms > 0 || evicts_any_key(options)) {
     options.consumers = options.subscribers = 0;
   }
@@ -48,7 +63,7 @@ Features::Features(Cluster& cluster, Nemesis& nemesis, Operator& members, Trace:
       policies_(caller_),
       replacement_(caller_, nemesis, members) {
   const auto add = [this](Load& load, bool is_on) { is_on ? loads_.push_back(&load) : void(); };
-  add(ledger_, copies_data(options_) && !evicts_any_key(options_));
+  add(ledger_, copies_data(options_) && options_.placed == 0 && !evicts_any_key(options_));
   add(backups_, options_.backup_ms > 0);
   add(cache_, options_.eviction > 0);
   add(catalog_, options_.catalog_clients > 0);
@@ -93,6 +108,9 @@ void Features::check(const OnRestored& on_restored) {
   const auto node = caller_.any_node(random);
   policies_.check();
   caller_.run_until(10s, [this] { return caller_.idle(); });
+  if (options_.placed != 0) {
+    return;  // the other checks use `main` on the ordinary port
+  }
   if (options_.eviction > 0) {
     cache_.check_limit(node);
     cache_.check();

@@ -38,6 +38,7 @@ void Nemesis::begin() {
   every(options_.slow_ms, "slow", &Nemesis::slow);
   every(options_.cut_ms, "cut", &Nemesis::cut);
   every(options_.clog_ms, "clog", &Nemesis::clog);
+  every(options_.late_table_ms, "late table", &Nemesis::delay_table);
   every(options_.disk_slow_ms, "disk slow", &Nemesis::slow_disk);
   every(options_.disk_fail_ms, "disk fail", &Nemesis::fail_disk);
   every(options_.disk_lost_ms, "disk lost", &Nemesis::lose_disk);
@@ -82,6 +83,7 @@ void Nemesis::heal() {
   mount();
   for (auto& [id, server] : servers_) {
     server->slow(1);
+    server->delay_table({});
     server->slow_disk(1);
     server->freeze(false);
     server->clock().set_offset(0);
@@ -234,6 +236,14 @@ void Nemesis::clog(Prng& prng) {
   events_.after(lasts(prng), [this, a, b] { network_.clog(a, b, {}); });
 }
 
+void Nemesis::delay_table(Prng& prng) {
+  auto& server = any(prng);
+  count("late table", server.id());
+  const auto delay = lasts(prng);
+  server.delay_table(delay);
+  events_.after(3 * delay, [&server] { server.delay_table({}); });
+}
+
 void Nemesis::slow_disk(Prng& prng) {
   auto& server = victim(prng);
   count("disk slow", server.id());
@@ -281,7 +291,7 @@ bool Nemesis::is_whole(const Server& server) const {
     const bool votes = std::find(voters.begin(), voters.end(), server.id()) != voters.end();
     if (group.config_index() > group.commit() ||
         (votes ? group.config().disk(server.id()) != server.incarnation()
-               : cluster_.votes(server.id()))) {
+               : cluster_.votes(server.id(), partition))) {
       return false;
     }
   }

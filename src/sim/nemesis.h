@@ -69,6 +69,7 @@ class Nemesis {
   void slow(Prng& prng);
   void cut(Prng& prng);
   void clog(Prng& prng);
+  void delay_table(Prng& prng);
   void slow_disk(Prng& prng);
   void fail_disk(Prng& prng);
   void fill_disk(Prng& prng);

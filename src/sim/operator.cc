@@ -13,8 +13,33 @@ namespace {
 
 constexpr Duration kCommandTimeout = 2s;
 constexpr Duration kCommandPause = 30ms;
+constexpr std::uint64_t kSlowMoveRate = 64 << 10;  // bytes per second
 
 }  // namespace
+
+Caller::Args Operator::Step::command() const {
+  const auto id = fmt::to_string(node.value());
+  switch (kind) {
+    case Kind::kRemove:
+      return {"KV.MEMBERS", "REMOVE", id};
+    case Kind::kForce:
+      return {"KV.MEMBERS", "REMOVE", id, "FORCE"};
+    case Kind::kReplicas:
+      return {"KV.KEYSPACE", "ALTER", "main", fmt::format("replicas={}", value)};
+    case Kind::kMoveRate:
+      return {"CONFIG", "SET", "replica-move-rate", fmt::to_string(value)};
+    case Kind::kAdd:
+      break;
+  }
+  const auto address = address_of(node);
+  return {"KV.MEMBERS",
+          "ADD",
+          address.host,
+          fmt::to_string(address.client_port),
+          fmt::to_string(address.peer_port),
+          "ID",
+          id};
+}
 
 Operator::Operator(Cluster& cluster, Test all_whole)
     : cluster_(cluster),
@@ -61,9 +86,8 @@ void Operator::remove_destroyed(const std::vector<NodeId>& nodes) {
 }
 
 bool Operator::removes(NodeId node) const {
-  return std::ranges::any_of(steps_, [node](const Step& step) {
-    return step.kind != Step::Kind::kAdd && step.node == node;
-  });
+  return std::ranges::any_of(
+      steps_, [node](const Step& step) { return step.removes() && step.node == node; });
 }
 
 bool Operator::has_three_voters() const {
@@ -81,8 +105,7 @@ bool Operator::has_three_voters() const {
 // A destroyed member that still seemed up when it was removed is only leaving, and may be a voter.
 bool Operator::allows_disk_loss() const {
   const auto& list = cluster_.members();
-  return std::ranges::all_of(steps_,
-                             [](const Step& step) { return step.kind == Step::Kind::kAdd; }) &&
+  return std::ranges::none_of(steps_, &Step::removes) &&
          std::ranges::none_of(list.members, &ClusterMember::forced) &&
          list.in_state(MemberState::kLost).empty() && list.voters().size() >= 3 &&
          has_three_voters();
@@ -94,8 +117,14 @@ void Operator::plan() {
   if (active.empty() || active.size() != list.members.size()) {
     return;
   }
+  const auto* placement = cluster_.placement(PartitionId(1));
+  const std::size_t replicas = placement != nullptr ? placement->wanted_n : 1;
+  if (cluster_.options().placed != 0 && active.size() >= kMinPlacedReplicas &&
+      prng_.chance(placement != nullptr ? 4 : 7, 8)) {
+    return plan_replicas(replicas, active.size());
+  }
   const bool has_spare = next_spare_.value() <= cluster_.servers().size();
-  const bool may_remove = active.size() > 1 && all_whole_();
+  const bool may_remove = active.size() > replicas && all_whole_();
   const auto victim = active[prng_.below(active.size())];
   const auto kind = prng_.below(5);
   const bool destroys = may_remove && kind % 2 == 1 && allows_disk_loss();
@@ -109,7 +138,21 @@ void Operator::plan() {
   }
   if (adds) {
     const Step add{Step::Kind::kAdd, std::exchange(next_spare_, next_spare_.next())};
-    prng_.chance(1, 2) ? steps_.push_front(add) : steps_.push_back(add);
+    // No node can join during the first placement, which may be waiting for the destroyed one.
+    const bool may_go_first = placement == nullptr || placement->complete != 0;
+    prng_.chance(1, 2) && may_go_first ? steps_.push_front(add) : steps_.push_back(add);
+  }
+}
+
+// Alternates between three replicas and more, so that deleted ones return.
+void Operator::plan_replicas(std::size_t current, std::size_t nodes) {
+  if (prng_.chance(1, 4)) {
+    steps_.push_back({Step::Kind::kMoveRate, NodeId(), prng_.below(2) * kSlowMoveRate});
+  }
+  const auto more = current == kMinPlacedReplicas || prng_.chance(1, 5) ? 1 + prng_.below(2) : 0;
+  if (const auto wanted = std::min<std::size_t>(kMinPlacedReplicas + more, nodes);
+      wanted != current) {
+    steps_.push_back({Step::Kind::kReplicas, NodeId(), wanted});
   }
 }
 
@@ -125,22 +168,8 @@ void Operator::send() {
   if (conn_ == 0) {
     return retry();
   }
-  const auto& step = steps_.front();
-  const auto id = fmt::to_string(step.node.value());
-  const auto address = address_of(step.node);
-  std::vector<std::string> args{"KV.MEMBERS", "REMOVE", id};
-  if (step.kind == Step::Kind::kAdd) {
-    args = {"KV.MEMBERS",
-            "ADD",
-            address.host,
-            fmt::to_string(address.client_port),
-            fmt::to_string(address.peer_port),
-            "ID",
-            id};
-  } else if (step.kind == Step::Kind::kForce) {
-    args.emplace_back("FORCE");
-  }
-  caller_.send(conn_, args, kCommandTimeout, [this](const wire::Reply& reply) { on_reply(reply); });
+  caller_.send(conn_, steps_.front().command(), kCommandTimeout,
+               [this](const wire::Reply& reply) { on_reply(reply); });
 }
 
 void Operator::retry() {
@@ -155,7 +184,9 @@ void Operator::on_reply(const wire::Reply& reply) {
   }
   const auto step = steps_.front();
   steps_.pop_front();
-  ++counts_[step.kind == Step::Kind::kAdd ? "members added" : "members removed"];
+  ++counts_[step.kind == Step::Kind::kAdd ? "members added"
+            : step.removes()              ? "members removed"
+                                          : "placement changes"];
   if (step.kind == Step::Kind::kAdd) {
     cluster_.servers().at(step.node)->admit(
         decode_members(reply.elements.at(1).text).value_or(MemberList()));

@@ -1,6 +1,7 @@
 // Changes the membership during a run, through KV.MEMBERS as an administrator would: adds spare
 // machines, removes members, and replaces those that it has destroyed. It repeats each command
 // until it succeeds. Like the nemesis, it never costs the cluster a majority of its disks.
+// With `placed`, it also changes the number of replicas of `main`, and the rate of their moves.
 #pragma once
 
 #include <cstdint>
@@ -40,13 +41,18 @@ class Operator final : public Load {
 
  private:
   struct Step {
-    enum class Kind : std::uint8_t { kAdd, kRemove, kForce };
+    enum class Kind : std::uint8_t { kAdd, kRemove, kForce, kReplicas, kMoveRate };
     Kind kind = Kind::kAdd;
     NodeId node;
+    std::uint64_t value = 0;
+
+    bool removes() const { return kind == Kind::kRemove || kind == Kind::kForce; }
+    Caller::Args command() const;
   };
 
   void wait();
   void plan();
+  void plan_replicas(std::size_t current, std::size_t nodes);
   bool has_three_voters() const;
   void send();
   void retry();

@@ -22,6 +22,7 @@ struct Options {
   std::int64_t nodes = 5;
   std::int64_t spares = 0;
   std::int64_t member_ms = 0;
+  std::int64_t placed = 0;
   std::int64_t partitions = 1;
   std::int64_t election_ms = 300;
   std::int64_t heartbeat_ms = 50;
@@ -118,10 +119,12 @@ struct Options {
   std::int64_t slow_ms = 0;
   std::int64_t cut_ms = 0;
   std::int64_t clog_ms = 0;
+  std::int64_t late_table_ms = 0;
   std::int64_t disk_slow_ms = 0;
   std::int64_t disk_fail_ms = 0;
   std::int64_t disk_lost_ms = 0;
   std::int64_t disk_full_ms = 0;
+  std::int64_t corrupt_ms = 0;
   std::int64_t clock_ms = 0;
   std::int64_t lease_fault_ms = 0;
   std::int64_t unmount_ms = 0;
@@ -157,6 +160,8 @@ inline bool copies_data(const Options& options) {
 
 // The swarm's draw for this seed.
 Options draw(std::uint64_t seed);
+// A short run of the merge load alone, with membership changes.
+Options draw_merge_run(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
 // "load=merge" replaces all options with a run of that load alone, drawn from the same seed.

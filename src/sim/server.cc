@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "model/meta.h"
 #include "node/cluster/membership.h"
 #include "sim/chance.h"
 
@@ -33,6 +34,8 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   }
   options.addresses[self] = address_of(self);
   options.redis_cluster_port = from.cluster_clients > 0 ? cluster_port_of(self) : std::uint16_t{0};
+  options.preview = from.placed != 0;
+  options.faults = from.corrupt_ms > 0;
   options.main.partitions = static_cast<std::uint32_t>(from.partitions);
   options.main = from.main.value_or(options.main);
   options.read_level = from.read_level;
@@ -240,6 +243,13 @@ void Server::set_clock_rate(std::uint32_t percent) {
   }
 }
 
+Placement Server::placement() const {
+  const auto table =
+      decode_keyspaces(node_->machine(kMetaPartition)->get(kKeyspacesRowKey).value_or(Bytes()));
+  const auto* main = table ? table->find(KeyspaceId()) : nullptr;
+  return main != nullptr ? main->placement : Placement();
+}
+
 PeerHello Server::hello() const {
   PeerHello hello;
   hello.cluster = kCluster;
@@ -394,6 +404,8 @@ void Server::feed(Input& input, Now now) {
     node_->peer_down(down->peer, now);
   } else if (const auto* packet = std::get_if<Packet>(&input)) {
     feed_packet(packet->from, packet->frames, now);
+  } else if (const auto* late = std::get_if<LateAppend>(&input)) {
+    node_->step(late->from, kMetaPartition, late->message, now);
   } else if (const auto* opened = std::get_if<Connect>(&input)) {
     conns_.emplace(opened->conn, std::make_unique<Conn>());
     if (opened->door == node::Door::kCluster) {
@@ -436,7 +448,7 @@ void Server::feed_packet(NodeId from, ByteView frames, Now now) {
       trace_.event(events_.now(), "message", id_.value(), from.value(),
                    static_cast<std::uint64_t>(message->message.type),
                    message->message.log_index.value());
-      node_->step(from, message->partition, message->message, now);
+      feed_message(from, *message, now);
     } else if (const auto* forward = std::get_if<Forward>(&**frame)) {
       trace_.event(events_.now(), "forward", id_.value(), from.value(), forward->runs->size());
       node_->step(*forward, now);
@@ -455,6 +467,16 @@ void Server::feed_packet(NodeId from, ByteView frames, Now now) {
   if (parser.buffered() > 0) {  // a length that was damaged: the rest of the frame never comes
     host_.reset(from, id_);
   }
+}
+
+void Server::feed_message(NodeId from, const wire::PeerMessage& sent, Now now) {
+  if (table_delay_ == Duration() || sent.partition != kMetaPartition ||
+      sent.message.type != raft::MessageType::kAppend) {
+    return node_->step(from, sent.partition, sent.message, now);
+  }
+  events_.after(table_delay_, [this, late = LateAppend{from, sent.message}, epoch = epoch_] {
+    epoch == epoch_ ? take(late) : void();
+  });
 }
 
 void Server::count_output() {

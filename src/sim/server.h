@@ -73,10 +73,13 @@ class Server final : private node::Connections {
   void slow_disk(std::int64_t factor);
   void freeze(bool on);  // SIGSTOP: no turns, while its clocks run on
   void slow(std::int64_t factor) { factor_ = factor; }
+  // Group 0's entries reach it this much later than other messages.
+  void delay_table(Duration delay) { table_delay_ = delay; }
   Clock& clock() { return clock_; }
   void set_clock_rate(std::uint32_t percent);                        // until its next start
   void observe(node::Observer& observer) { observer_ = &observer; }  // from the next start on
 
+  const Options& options() const { return options_; }
   NodeId id() const { return id_; }
   bool running() const { return node_ != nullptr; }
   bool frozen() const { return frozen_; }
@@ -92,6 +95,8 @@ class Server final : private node::Connections {
   const SimStore& store() const { return *store_; }
   // Before wipe() or unmount(); null: there was none.
   const SimStore* lost_store() const { return shelved_ ? shelved_.get() : lost_.get(); }
+  // Of `main`, as this node has applied it.
+  Placement placement() const;
   PeerHello hello() const;
   // Shows it the handshake of the peer. False: it objects.
   bool meet(const Server& peer);
@@ -117,6 +122,10 @@ class Server final : private node::Connections {
     NodeId from;
     Bytes frames;
   };
+  struct LateAppend {
+    NodeId from;
+    raft::Message message;
+  };
   struct Connect {
     ConnId conn;
     node::Door door;
@@ -131,8 +140,8 @@ class Server final : private node::Connections {
   struct Disconnect {
     ConnId conn;
   };
-  using Input =
-      std::variant<PeerUp, PeerDown, Packet, Connect, Room, Request, Disconnect, node::DiskDone>;
+  using Input = std::variant<PeerUp, PeerDown, Packet, LateAppend, Connect, Room, Request,
+                             Disconnect, node::DiskDone>;
 
   // One for each purpose, so that more draws for one leave the others alone.
   struct Chances {
@@ -164,6 +173,7 @@ class Server final : private node::Connections {
   void defer_some(std::vector<Input>& inputs);
   void feed(Input& input, Now now);
   void feed_packet(NodeId from, ByteView frames, Now now);
+  void feed_message(NodeId from, const wire::PeerMessage& sent, Now now);
   void feed_request(ConnId conn, ByteView bytes, Now now);
   void count_output();
   void send_raft_messages();
@@ -209,6 +219,7 @@ class Server final : private node::Connections {
   bool hold_clients_ = false;
   std::int64_t factor_ = 1;
   std::int64_t disk_factor_ = 1;
+  Duration table_delay_{};
   Instant scheduled_ = Instant::max();  // the turn that will happen; others that ring are stale
   Instant busy_until_{};
   Instant wake_at_ = Instant::max();  // true time

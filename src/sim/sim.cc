@@ -12,12 +12,14 @@
 #include "sim/chance.h"
 #include "sim/cluster.h"
 #include "sim/cluster_load.h"
+#include "sim/corruption.h"
 #include "sim/features.h"
 #include "sim/free_load.h"
 #include "sim/leases.h"
 #include "sim/merge_load.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
+#include "sim/placement_probes.h"
 #include "sim/pubsub_load.h"
 #include "sim/queue_load.h"
 #include "sim/versions.h"
@@ -67,6 +69,7 @@ class World final : private Audience {
     tracks_merges() ? merges_.replicas().on_start(server) : void();
   }
   void turned(const Server& server) override {
+    probes_.on_iteration(server);
     leases_.on_iteration(server);
     tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
     tracks_merges() ? merges_.replicas().on_iteration(server) : void();
@@ -101,10 +104,13 @@ class World final : private Audience {
   QueueLoad queues_;
   PubSubLoad pubsub_;
   ClusterLoad cluster_load_;
+  PlacementProbes probes_{cluster_load_.caller()};
+  Corruption corruption_{cluster_load_.caller()};
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{&workload_, &queues_, &pubsub_,   &free_load_,
-                                  &merges_,   &leases_, &operator_, &cluster_load_};
+  const std::vector<Load*> loads_{&workload_, &queues_,    &pubsub_,   &free_load_,
+                                  &merges_,   &leases_,    &operator_, &cluster_load_,
+                                  &probes_,   &corruption_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -188,7 +194,9 @@ Outcome World::run() {
   for (auto* load : loads_) {
     cluster_.failure() == Failure::kNone ? load->check() : void();
   }
-  workload_.read_finally();
+  if (options_.placed == 0) {
+    workload_.read_finally();
+  }
   if (!run_until(cluster_.now() + kPatience, rests)) {
     cluster_.fail(Failure::kLiveness, "not converged",
                   workload_.idle() ? unrest() : "the final reads of all keys are not answered");
@@ -230,6 +238,7 @@ void World::tell(Outcome& outcome) {
   outcome.counts["series"] = cluster_.watch().series();
   outcome.counts["series discarded"] = cluster_.watch().discarded_series();
   outcome.counts["snapshots"] = cluster_.watch().snapshots();
+  outcome.counts["replicas deleted"] = cluster_.watch().deletions();
   outcome.counts["packets"] = cluster_.network().packets();
   outcome.counts["packets lost"] = cluster_.network().lost();
   outcome.trace_hash = cluster_.trace().hash();

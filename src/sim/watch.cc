@@ -4,16 +4,20 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "base/checksum.h"
 #include "node/ordered/integrity.h"
 #include "node/ordered/series.h"
+#include "node/ordered/tombstones.h"
 
 namespace kvorum::sim {
 namespace {
 
 constexpr std::uint64_t kRemembered = 4096;  // entries whose bytes are compared, behind the last
 
-bool on_disk(const store::Store& store, PartitionId id, Index index, Term term) {
+}  // namespace
+
+bool Watch::on_disk(const store::Store& store, PartitionId id, Index index, Term term) {
   const auto extent = store.log(id);
   if (index < extent->base) {
     return true;  // part of its rows
@@ -22,22 +26,24 @@ bool on_disk(const store::Store& store, PartitionId id, Index index, Term term) 
   return held && *held == term;
 }
 
-}  // namespace
-
 void Watch::started(const Server& server, Instant now) {
+  node::Tombstones tombstones;
+  CHECK(tombstones.open(server.store()).has_value(), "the node has just read them");
   for (const auto id : partitions_) {
     auto& log = logs_[{server.id(), id}];
     const auto promised = server.incarnation() == log.incarnation ? log.promised : Term();
-    if (server.store().hard_state(id)->term < promised) {
+    const auto term = std::max(server.store().hard_state(id)->term, tombstones.of(id).term);
+    if (term < promised) {
       fail_("durable promises",
             fmt::format("node {} comes back in term {} of partition {}; it acted in term {}",
-                        server.id().value(), server.store().hard_state(id)->term.value(),
-                        id.value(), promised.value()));
+                        server.id().value(), term.value(), id.value(), promised.value()));
     }
     log = Log{};
     log.promised = promised;
     log.incarnation = server.incarnation();
     log.started = now;
+    log.deleted = tombstones.of(id);
+    log.is_open = server.node().group(id) != nullptr;
     const auto extent = server.store().log(id);
     log.base = extent->base;
     log.base_term = extent->base_term;
@@ -72,10 +78,15 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
       check_commit(server, id);
       check_state(server, id);
     }
+    if (server.options().placed != 0) {
+      check_placement(server, id);
+    }
   }
-  // Simulated disks report their damage as errors, so replicas never have a reason to differ.
+  // Simulated disks report their damage as errors, so only a corrupted replica may differ.
   for (const auto& line : out.log) {
-    if (line.text.starts_with(node::kAlarmPrefix)) {
+    if (line.text.starts_with(node::kAlarmPrefix) &&
+        !(corrupted_ && line.text.starts_with(fmt::format("{}partition {}:", node::kAlarmPrefix,
+                                                          corrupted_->value())))) {
       fail_("state machine safety", fmt::format("node {}: {}", server.id().value(), line.text));
     }
   }
@@ -128,6 +139,9 @@ void Watch::append(const Server& server, const store::AppendLog& append) {
         {entry.index, entry.term}, Seen{sum, entry.stamp, now_, entry.type, part.first, part.last});
     if (fresh) {
       check_stamp(server, append.partition, entry);
+      if (entry.type == EntryType::kConfig && raft::decode(*entry.payload, known->second.config)) {
+        check_new_config(server, append.partition, known->second.config);
+      }
     } else if (known->second.sum != sum) {
       return fail_("log matching",
                    fmt::format("two entries {} of term {} in partition {}", entry.index.value(),
@@ -187,10 +201,13 @@ void Watch::check_message(const Server& server, const node::Output::PeerMessage&
   }
   switch (message.type) {
     case raft::MessageType::kVote:
+      groups_[sent.partition].candidates[{message.term, server.id()}] = {message.log_term,
+                                                                         message.log_index};
       return vote(sent.partition, message.term, server, server.id());
     case raft::MessageType::kVoteReply:
       if (!message.reject) {
         vote(sent.partition, message.term, server, message.to);
+        check_vote_after_deletion(server, sent.partition, message);
       }
       return;
     case raft::MessageType::kAppend:
@@ -303,7 +320,7 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
   }
   decided.push_back({term, now_, server.node().group(id)->term()});
   ++committed_;
-  follow_series(groups_[id], index, term);
+  follow_committed(groups_[id], index, term);
   const auto holds = [&](NodeId voter) {
     const auto& other = *servers_.at(voter);
     // An acknowledgement may be older than the loss of the disk that it spoke of.
@@ -315,6 +332,7 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
   const auto& voters = server.node().group(id)->config().voters;
   const auto& before = logs_[{server.id(), id}].voters;
   const auto holders = std::ranges::count_if(voters, holds);
+  groups_[id].deciders = 2 * holders > std::ssize(voters) ? voters : before;
   if (2 * holders <= std::ssize(voters) &&
       2 * std::ranges::count_if(before, holds) <= std::ssize(before)) {
     fail_("durable commitment",
@@ -323,9 +341,12 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
   }
 }
 
-void Watch::follow_series(Group& group, Index index, Term term) {
+void Watch::follow_committed(Group& group, Index index, Term term) {
   const auto found = group.entries.find({index, term});
   const auto seen = found != group.entries.end() ? found->second : Seen{};
+  if (seen.type == EntryType::kConfig) {
+    group.config = seen.config;
+  }
   const bool continues = seen.series_first && seen.series_first < index;
   group.decided.back().continues_series = continues;
   series_ += seen.series_last == index ? 1 : 0;
@@ -366,7 +387,7 @@ void Watch::check_state(const Server& server, PartitionId id) {
     state.digest = machine.digest();
     state.log_time = time;
     state.has_digest = true;
-  } else if (time == state.log_time && state.digest != machine.digest()) {
+  } else if (time == state.log_time && state.digest != machine.digest() && id != corrupted_) {
     fail_("state machine safety",
           fmt::format("behind entry {} of partition {} node {} holds another "
                       "state than a node before it",

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "node/node.h"
+#include "raft/raft.h"
 #include "sim/server.h"
 
 namespace kvorum::sim {
@@ -38,6 +39,9 @@ class Watch {
 
   void add(PartitionId id) { partitions_.insert(id); }  // before any node has entries of it
 
+  // One of its replicas is corrupted on purpose.
+  void allow_divergence(PartitionId id) { corrupted_ = id; }
+
   void started(const Server& server, Instant now);  // reads what its disk holds
   void turn(const Server& server, const node::Output& out, Instant now);
 
@@ -52,6 +56,7 @@ class Watch {
   std::uint64_t elections() const { return elections_; }
   std::uint64_t committed() const { return committed_; }
   std::uint64_t snapshots() const { return snapshots_; }
+  std::uint64_t deletions() const { return deletions_; }  // of replicas
   // Committed series: the complete ones, and those that another entry has interrupted.
   std::uint64_t series() const { return series_; }
   std::uint64_t discarded_series() const { return discarded_series_; }
@@ -69,6 +74,12 @@ class Watch {
     Term promised;
     Incarnation incarnation;
     Instant started;
+    raft::Tombstone deleted;  // of its earlier replicas
+    // After its last turn, in a run with placement.
+    bool is_open = false;
+    std::uint64_t placement = 0;
+    std::pair<Term, NodeId> vote;
+    Term reported;
 
     Index last() const { return base + terms.size(); }
     Term at(Index index) const { return index == base ? base_term : terms[index - base - 1]; }
@@ -90,6 +101,7 @@ class Watch {
     EntryType type = EntryType::kEmpty;
     Index series_first = {};  // of a part
     Index series_last = {};
+    raft::Config config = {};
   };
   struct Group {
     std::map<Term, NodeId> leaders;
@@ -97,8 +109,12 @@ class Watch {
     std::map<std::pair<Index, Term>, Seen> entries;  // young ones only
     std::vector<Decided> decided;                    // of index 1, ...
     bool has_open_series = false;                    // at the end of `decided`
+    raft::Config config;                             // the newest committed one
+    std::vector<NodeId> deciders;  // the voters under which the last entry was committed
+    std::map<std::pair<Term, NodeId>, std::pair<Term, Index>> candidates;  // with their log ends
   };
 
+  static bool on_disk(const store::Store& store, PartitionId id, Index index, Term term);
   void follow(const Server& server, const store::Operation& operation);
   void append(const Server& server, const store::AppendLog& append);
   void check_stamp(const Server& server, PartitionId id, const Entry& entry);
@@ -107,10 +123,17 @@ class Watch {
   void check_leader(const Server& server, PartitionId id, Term term);
   void check_commit(const Server& server, PartitionId id);
   void decide(const Server& server, PartitionId id, Index index, Term term);
-  void follow_series(Group& group, Index index, Term term);
+  void follow_committed(Group& group, Index index, Term term);
   void check_state(const Server& server, PartitionId id);
   void vote(PartitionId id, Term term, const Server& voter, NodeId candidate);
   Instant forget_lost_entries(PartitionId id);
+
+  // watch_placement.cc
+  void check_new_config(const Server& server, PartitionId id, const raft::Config& config);
+  void check_vote_after_deletion(const Server& server, PartitionId id, const raft::Message& grant);
+  void check_placement(const Server& server, PartitionId id);
+  void on_deleted(const Server& server, PartitionId id);
+  void check_deletion(const Server& server, PartitionId id);
 
   const std::map<NodeId, std::unique_ptr<Server>>& servers_;
   std::set<PartitionId> partitions_;
@@ -118,6 +141,8 @@ class Watch {
   Instant now_;
   std::map<PartitionId, Group> groups_;
   std::map<std::pair<NodeId, PartitionId>, Log> logs_;
+  std::optional<PartitionId> corrupted_;
+  std::uint64_t deletions_ = 0;
   std::uint64_t elections_ = 0;
   std::uint64_t committed_ = 0;
   std::uint64_t snapshots_ = 0;

@@ -1,0 +1,57 @@
+#include "sim/corruption.h"
+
+#include <fmt/format.h>
+
+#include "sim/chance.h"
+#include "sim/cluster_request.h"
+#include "sim/errors.h"
+
+namespace kvorum::sim {
+
+Corruption::Corruption(Caller& cluster_port)
+    : caller_(cluster_port),
+      cluster_(cluster_port.cluster()),
+      random_(chance_of(cluster_.options().seed, "corruption")) {}
+
+void Corruption::start() {
+  if (const auto& options = cluster_.options(); options.corrupt_ms > 0) {
+    partition_ =
+        PartitionId(1 + static_cast<std::uint32_t>(random_.below(ordered_partitions(options))));
+    cluster_.events().after(draw_exponential(random_, options.corrupt_ms * 1ms),
+                            [this] { attempt(); });
+  }
+}
+
+void Corruption::report(Outcome& outcome) {
+  if (has_struck_) {
+    ++outcome.counts["replicas corrupted"];
+  }
+}
+
+void Corruption::retry() {
+  cluster_.events().after(kBackOff, [this] { attempt(); });
+}
+
+void Corruption::attempt() {
+  if (stopping_) {
+    return;
+  }
+  const auto node = caller_.any_node(random_);
+  const auto leader = cluster_.leader(partition_).value_or(node);
+  if (leader == node || cluster_.placement(partition_) == nullptr) {
+    return retry();
+  }
+  const auto key =
+      cluster_list_keys(ordered_partitions(cluster_.options()))[partition_.value() - 1] + "victim";
+  // The key is written only once, because another write would undo the damage.
+  caller_.call({leader}, {"SET", key, "1", "NX"}, [=, this](const wire::Reply&) {
+    cluster_.allow_divergence(partition_);
+    caller_.call({node}, {"KV.FAULT", "CORRUPT", fmt::to_string(partition_.value()), key},
+                 [this](const wire::Reply& reply) {
+                   has_struck_ = !reply.is_error();
+                   has_struck_ || has_code(reply, ErrorCode::kUnknown) ? void() : retry();
+                 });
+  });
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,29 @@
+// Changes one value in the memory of one follower, once in a run. No client reads that value. The
+// cluster comes to rest only when the replicas are equal again.
+#pragma once
+
+#include "sim/caller.h"
+#include "sim/load.h"
+
+namespace kvorum::sim {
+
+class Corruption final : public Load {
+ public:
+  explicit Corruption(Caller& cluster_port);
+
+  void start() override;
+  void on_faults_end() override { stop(); }
+  void report(Outcome& outcome) override;
+
+ private:
+  void attempt();
+  void retry();
+
+  Caller& caller_;
+  Cluster& cluster_;
+  Prng random_;
+  PartitionId partition_;
+  bool has_struck_ = false;
+};
+
+}  // namespace kvorum::sim

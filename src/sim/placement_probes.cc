@@ -1,0 +1,105 @@
+#include "sim/placement_probes.h"
+
+#include <fmt/format.h>
+
+#include "model/status/decode.h"
+#include "raft/raft.h"
+#include "sim/chance.h"
+#include "sim/cluster_request.h"
+#include "sim/errors.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kProbePause = 100ms;  // mean
+
+bool lacks_placed_vote(const Server& server) {
+  const auto placement = server.placement();
+  for (std::uint32_t i = 0; i < placement.replicas.size(); ++i) {
+    const auto* group = server.node().group(PartitionId(i + 1));
+    if (placement.residence(i, server.id()) == Residence::kResident &&
+        (group == nullptr || !group->votes())) {
+      return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+PlacementProbes::PlacementProbes(Caller& cluster_port)
+    : caller_(cluster_port),
+      cluster_(cluster_port.cluster()),
+      random_(chance_of(cluster_.options().seed, "placement probes")) {}
+
+void PlacementProbes::start() {
+  if (cluster_.options().placed == 0 || stopping_) {
+    return;
+  }
+  for (const auto& [id, server] : cluster_.servers()) {
+    if (server->running() && lacks_placed_vote(*server)) {
+      probe_readiness(*server);
+    }
+  }
+  probe_level();
+  cluster_.events().after(draw_exponential(random_, kProbePause), [this] { start(); });
+}
+
+void PlacementProbes::on_iteration(const Server& server) {
+  for (auto& probe : open_) {
+    probe.has_held = probe.has_held && (probe.node != server.id() || probe.condition(server));
+  }
+}
+
+void PlacementProbes::check() {
+  for (const auto& [id, server] : cluster_.servers()) {
+    if (cluster_.options().placed == 0 && server->running() &&
+        server->hello().version == kPreviewVersion) {
+      cluster_.fail(Failure::kSafety, "the preview version needs --preview",
+                    fmt::format("node {} is at version {}", id.value(), kPreviewVersion));
+    }
+  }
+}
+
+void PlacementProbes::ask(const Server& server, const Caller::Args& args,
+                          const Condition& condition, const Caller::Done& done) {
+  const auto probe = open_.insert(open_.end(), {server.id(), condition, condition(server)});
+  caller_.call({server.id()}, args, [this, probe, done](const wire::Reply& reply) {
+    probe->has_held ? done(reply) : void();
+    open_.erase(probe);
+  });
+}
+
+void PlacementProbes::probe_readiness(const Server& server) {
+  ask(server, {"KV.READY"}, lacks_placed_vote, [this, &server](const wire::Reply& reply) {
+    if (!reply.is_error() && status::decode_readiness(reply.text).is_ready()) {
+      cluster_.fail(Failure::kSafety, "a ready node has its votes",
+                    fmt::format("node {} lacks one in a placed partition", server.id().value()));
+    }
+  });
+}
+
+void PlacementProbes::probe_level() {
+  const auto lists = cluster_list_keys(ordered_partitions(cluster_.options()));
+  const auto i = static_cast<std::uint32_t>(random_.below(lists.size()));
+  const auto leader = cluster_.leader(PartitionId(i + 1));
+  if (!leader) {
+    return;
+  }
+  const bool asks_three = random_.chance(1, 2);
+  const auto must_refuse = [i, asks_three](const Server& server) {
+    const auto sets = asks_three ? server.placement().replicas : Placement::Sets();
+    return !sets.empty() && sets[i].size() == 3;
+  };
+  ask(*cluster_.servers().at(*leader),
+      {"KV.AT", asks_three ? "w=3" : "w=2", "SET", lists[i] + "expiring", "1", "PX", "500"},
+      must_refuse, [this, node = *leader](const wire::Reply& reply) {
+        counts_["levels refused"] += has_code(reply, ErrorCode::kLevel) ? 1 : 0;
+        if (!reply.is_error()) {
+          cluster_.fail(Failure::kSafety, "levels count the replicas",
+                        fmt::format("node {} accepts w=3 with three replicas", node.value()));
+        }
+      });
+}
+
+}  // namespace kvorum::sim
