@@ -32,6 +32,8 @@ constexpr auto kSteps = std::to_array<Shrinking>({
     {"slow_ms", 0, false},
     {"cut_ms", 0, false},
     {"clog_ms", 0, false},
+    {"late_table_ms", 0, false},
+    {"corrupt_ms", 0, false},
     {"disk_slow_ms", 0, false},
     {"disk_fail_ms", 0, false},
     {"disk_full_ms", 0, false},
