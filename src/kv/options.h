@@ -56,8 +56,6 @@ struct Options {
   // Whether maxmemory is reached, and nothing can be evicted, if the partition has this logical
   // size. Only an evaluation consults it.
   std::function<bool(PartitionId, std::uint64_t bytes)> is_out_of_memory = {};
-  // Refuses PUBLISH in a script of that partition. Only an evaluation consults it.
-  std::function<Result<void>(PartitionId)> check_publish = {};
 };
 
 // The limit on the live Lua objects of one script, and on all loaded scripts and libraries.

@@ -93,6 +93,7 @@ kvorum_library(node
           members/replica_moves.cc members/spread.cc ordered/group_directory.cc
           ordered/placement_report.cc ordered/tombstones.cc placement/module.cc
           placement/replicas_change.cc placement/reporter.cc placement/retirement.cc
+          placement/catalog_fences.cc pubsub/relayed_logs.cc
   DEPS base model access raft dynamo rdb kv script store
   BATCHES ordered+query+resources+blocking+eviction
           dispatch+session+commands+auth+policy+leaderless+pubsub tests

@@ -72,9 +72,6 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.is_out_of_memory = [this](PartitionId id, std::uint64_t bytes) {
     return eviction_.limit.is_exhausted_at(id, bytes);
   };
-  options_.kv.check_publish = [&metadata = cluster_.metadata](PartitionId id) {
-    return metadata.is_placed(id) ? metadata.check_unplaced("PUBLISH in a script") : Result<void>();
-  };
   define_command_limits(cluster_.settings, options_, cluster_.version);
   memory_.add(partitions_);
   cluster_.keyspaces.on_create([this](const Keyspace& keyspace) {
@@ -379,7 +376,7 @@ void Replica::sweep() {
   runtime_.pacer().end_interval(now);
   scans_.begin_round();
   ordered_.reconfigurer.tick();
-  ordered_.script_directory.advance_catalog();
+  ordered_.script_directory.advance_catalog(ordered_.groups);
   members_.tick();
   placement_.tick();
   sweep_.set(now + kSweepInterval);
@@ -497,6 +494,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   partitions_.ready().each([&](Partition& partition) {
     if (partition.needs_drain() || (first && partition.needs_slice())) {
       cluster_port_.observe(partition);
+      pubsub_.relayed.observe(partition);
       partition.drain(out, batch, runtime_.now());
       staleness_.meter().observe(partition.id());
     }
@@ -549,6 +547,7 @@ void Replica::refresh_metadata() {
   failover_.on_metadata();
   leaderless_.fencing.refresh();
   transitions_.on_metadata();
+  placement_.tick();
 }
 
 void Replica::refresh_members() {

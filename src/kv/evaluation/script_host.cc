@@ -269,12 +269,6 @@ Result<void> ScriptHost::prepare(Command& command) {
   if (is_write(command.op) && !may_write_) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
   }
-  if (const auto& check = runner_.state_.options.check_publish;
-      check && command.op == Op::kCall && cmd::spec_of(command).has(cmd::kPubSub)) {
-    if (auto allowed = check(scripts_.partition); !allowed) {
-      return allowed;
-    }
-  }
   if (is_write(command.op) && !ignores_maxmemory_) {
     if (cmd::spec_of(command).has(cmd::kDenyOom) && is_out_of_memory()) {
       return fail(ErrorCode::kOom);

@@ -61,15 +61,6 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
   return partition.value_or(only.empty() ? keyspace.first_partition : only.front());
 }
 
-bool publishes_in_log(const Command& command) {
-  if (is_once(command.op)) {
-    return publishes_in_log(decoded(command.args[0]));
-  }
-  return is_transaction(command.op)
-             ? !each_command(command, std::not_fn(publishes_in_log))
-             : command.op == Op::kCall && cmd::spec_of(command).has(cmd::kPubSub);
-}
-
 Result<void> check_placement(const Session& session, const Keyspace& keyspace,
                              const Command& command, const Metadata& metadata) {
   if (!keyspace.is_placed()) {
@@ -81,8 +72,7 @@ Result<void> check_placement(const Session& session, const Keyspace& keyspace,
   if (session.door != Door::kCluster) {
     return tl::unexpected(needs_cluster_port(keyspace));
   }
-  return publishes_in_log(command) ? metadata.check_unplaced("PUBLISH in a transaction")
-                                   : Result<void>();
+  return {};
 }
 
 bool is_plain_call(const Command& command) {

@@ -15,6 +15,7 @@ namespace {
 // Eviction starts below the limit, so that writes rarely have to wait for it.
 constexpr std::uint64_t kStartPercentBelow = 2;
 constexpr std::uint64_t kStopPercentBelow = 3;
+constexpr Duration kQuotaLife = 250ms;
 constexpr std::size_t kMaxVictims = 1024;
 constexpr std::size_t kSliceVictims = 128;      // chosen in one event-loop iteration
 constexpr std::size_t kMaxVisitedRows = 65536;  // deleted rows stay until the next checkpoint
@@ -23,9 +24,39 @@ constexpr ConnId kEvictionOwner(ConnId::rep{1} << 62);
 
 }  // namespace
 
-bool Evictor::is_responsible() const {
-  const auto* const largest = partitions_.find(limit_.largest());
-  return largest != nullptr && largest->raft().role() == raft::Role::kLeader;
+bool Evictor::evicts_from(PartitionId id) const {
+  const auto* const deciding = partitions_.find(limit_.is_distributed() ? id : limit_.largest());
+  return deciding != nullptr && deciding->raft().role() == raft::Role::kLeader;
+}
+
+MemoryLimit::Usage Evictor::own_usage() const {
+  MemoryLimit::Usage own;
+  for (const auto& [id, usage] : limit_.by_partition()) {
+    if (evicts_from(id)) {
+      own.bytes += usage.bytes;
+      own.candidates += usage.candidates;
+    }
+  }
+  return own;
+}
+
+// The quota holds until the others have reported their evictions, or each node would free it all.
+std::uint64_t Evictor::own_excess(std::uint64_t excess) {
+  if (!limit_.is_distributed()) {
+    return evicts_from(limit_.largest()) ? excess : 0;
+  }
+  const auto own = own_usage();
+  const auto led = static_cast<std::size_t>(std::ranges::count_if(
+      limit_.by_partition(), [this](const auto& one) { return evicts_from(one.first); }));
+  if (std::exchange(quota_partitions_, led) != led || runtime_.now().mono >= quota_until_) {
+    const auto part =
+        static_cast<double>(own.candidates) / static_cast<double>(limit_.total().candidates);
+    quota_ =
+        own.bytes -
+        std::min(own.bytes, static_cast<std::uint64_t>(part * static_cast<double>(excess)) + 1);
+    quota_until_ = runtime_.now().mono + kQuotaLife;
+  }
+  return own.candidates == 0 ? 0 : std::min(excess, own.bytes - std::min(own.bytes, quota_));
 }
 
 bool Evictor::is_batch_pending() {
@@ -82,11 +113,11 @@ Evictor::Candidate Evictor::rate(Partition& partition, const kv::Row& row) {
 }
 
 std::vector<Evictor::Candidate> Evictor::sorted_candidates(std::size_t victims) {
-  const auto total = limit_.total().candidates;
+  const auto total = own_usage().candidates;
   std::vector<Candidate> candidates;
   for (const auto& [id, usage] : limit_.by_partition()) {
     auto* const replica = partitions_.find(id);
-    if (replica == nullptr) {
+    if (replica == nullptr || !evicts_from(id)) {
       continue;
     }
     auto& partition = *replica;
@@ -135,13 +166,15 @@ void Evictor::drain() {
     return limit_.bytes() - limit_.bytes() / 100 * percent;
   };
   const bool begins = batch_.victims == 0;
-  if (limit_.bytes() == 0 || total.candidates == 0 ||
-      total.bytes < below_limit(begins ? kStartPercentBelow : kStopPercentBelow) ||
-      (begins && is_batch_pending()) || !is_responsible()) {
+  const bool rests = limit_.bytes() == 0 || total.candidates == 0 ||
+                     total.bytes < below_limit(begins ? kStartPercentBelow : kStopPercentBelow) ||
+                     (begins && is_batch_pending());
+  const auto excess = rests ? 0 : own_excess(total.bytes - below_limit(kStopPercentBelow) + 1);
+  if (excess == 0) {
     batch_.victims = 0;
     return;
   }
-  const auto excess = total.bytes - below_limit(kStopPercentBelow) + 1;
+
   if (begins) {
     batch_ = {std::min<std::size_t>(excess / (total.bytes / total.keys) + 1, kMaxVictims), excess};
   }

@@ -1,5 +1,6 @@
 // Chooses keys to evict and proposes their deletion. The leader of the largest partition does this
-// for all partitions, so that they compete for the memory as the databases of Redis do.
+// for all partitions, so that they compete for the memory as the databases of Redis do. With a
+// placed keyspace, each leader evicts its share instead.
 #pragma once
 
 #include <cstdint>
@@ -50,7 +51,11 @@ class Evictor final : public KeyObserver {
 
   std::vector<Candidate> sorted_candidates(std::size_t victims);
   void propose_slice();
-  bool is_responsible() const;
+  bool evicts_from(PartitionId id) const;
+  // Of the partitions that this node evicts from.
+  MemoryLimit::Usage own_usage() const;
+  // The part of the excess that this node has to free.
+  std::uint64_t own_excess(std::uint64_t excess);
   bool is_batch_pending();
   std::vector<const kv::Row*> sample(Partition& partition, std::size_t count);
   Candidate rate(Partition& partition, const kv::Row& row);
@@ -61,6 +66,9 @@ class Evictor final : public KeyObserver {
   const AccessTracker& access_;
   std::map<PartitionId, std::uint64_t> pending_;  // Outbox::seals() when the batch was added
   Batch batch_;
+  std::uint64_t quota_ = 0;  // for own_usage()
+  Instant quota_until_ = Instant::min();
+  std::size_t quota_partitions_ = 0;
   std::uint64_t evicted_ = 0;
 };
 

@@ -21,9 +21,20 @@ bool adds_data(const Transaction& transaction) {
 
 }  // namespace
 
+std::size_t MemoryLimit::candidates(std::size_t keys, std::size_t expiring) const {
+  return policy_.order == EvictionPolicy::Order::kNone ? 0
+         : policy_.only_volatile                       ? expiring
+                                                       : keys;
+}
+
 void MemoryLimit::measure_all() {
   std::erase_if(by_partition_,
                 [this](const auto& item) { return partitions_.find(item.first) == nullptr; });
+  for (const auto& [id, group] : groups_.all()) {
+    if (!KVORUM_MUTANT(kLocalSizesOnly)) {
+      by_partition_[id] = {group.bytes, group.keys, candidates(group.keys, group.expiring_keys)};
+    }
+  }
   total_ = {};
   for (const auto& [id, usage] : by_partition_) {
     total_.bytes += usage.bytes;
@@ -37,7 +48,8 @@ void MemoryLimit::measure_all() {
 }
 
 void MemoryLimit::measure(const Partition& partition) {
-  if (partition.id() == kMetaPartition) {
+  if (partition.id() == kMetaPartition ||
+      (!partition.is_resident() && partition.raft().role() != raft::Role::kLeader)) {
     return;
   }
   auto& usage = by_partition_[partition.id()];
@@ -45,10 +57,9 @@ void MemoryLimit::measure(const Partition& partition) {
     return;
   }
   const auto& table = partition.machine().table();
-  const auto candidates = policy_.only_volatile ? table.deadlines().size() : table.size();
-  const auto before =
-      std::exchange(usage, {table.logical_bytes(), table.size(),
-                            policy_.order == EvictionPolicy::Order::kNone ? 0 : candidates});
+
+  const auto before = std::exchange(usage, {table.logical_bytes(), table.size(),
+                                            candidates(table.size(), table.deadlines().size())});
   total_.bytes += usage.bytes - before.bytes;
   total_.keys += usage.keys - before.keys;
   total_.candidates += usage.candidates - before.candidates;
@@ -67,7 +78,8 @@ PartitionId MemoryLimit::largest() const {
 }
 
 void MemoryLimit::refresh() {
-  if (std::exchange(measured_revision_, partitions_.revision()) != partitions_.revision()) {
+  if (const auto revision = partitions_.revision() + groups_.revision();
+      std::exchange(measured_revision_, revision) != revision) {
     measure_all();
   }
   outbox_bytes_ = 0;

@@ -9,6 +9,7 @@
 #include "kv/storage/table.h"
 #include "node/eviction/pending_writes.h"
 #include "node/eviction/policy.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/command_gate.h"
@@ -25,8 +26,9 @@ class MemoryLimit {
     std::size_t candidates = 0;  // keys that the policy may evict
   };
 
-  MemoryLimit(Runtime& runtime, const Partitions& partitions)
+  MemoryLimit(Runtime& runtime, const Partitions& partitions, const GroupDirectory& groups)
       : partitions_(partitions),
+        groups_(groups),
         gate_(
             runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}) {}
 
@@ -46,6 +48,8 @@ class MemoryLimit {
   void refresh();
   const Usage& total() const { return total_; }
   const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
+  // Whether some of the sizes may come from reports.
+  bool is_distributed() const { return !groups_.all().empty(); }
   // There must be one besides group 0.
   PartitionId largest() const;
 
@@ -71,11 +75,13 @@ class MemoryLimit {
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
   }
+  std::size_t candidates(std::size_t keys, std::size_t expiring) const;
   void measure_all();
   void measure(const Partition& partition);
   std::uint64_t bytes_of(PartitionId id) const;
 
   const Partitions& partitions_;
+  const GroupDirectory& groups_;
   std::uint64_t bytes_ = 0;
   EvictionPolicy policy_;
   Usage total_;
@@ -83,7 +89,7 @@ class MemoryLimit {
   std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
   bool is_writing_ = false;
   std::map<PartitionId, Usage> by_partition_;
-  std::optional<std::uint64_t> measured_revision_;  // of the set of partitions
+  std::optional<std::uint64_t> measured_revision_;  // of the set of partitions and the reports
   mutable std::optional<PartitionId> largest_;
   CommandGate gate_;
 };

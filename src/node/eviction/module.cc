@@ -8,18 +8,14 @@
 namespace kvorum::node {
 
 EvictionModule::EvictionModule(const Deps& deps)
-    : limit(deps.runtime, deps.partitions),
+    : limit(deps.runtime, deps.partitions, deps.ordered.groups),
       access(deps.runtime, deps.cluster),
       evictor(deps.runtime, deps.partitions, limit, access) {
   deps.ordered.partition_deps.observers.push_back(&access);
   deps.ordered.partition_deps.observers.push_back(&evictor);
   deps.cluster.query_router.add(PeerOp::kKeysRead, access);
-  const auto normalize_size = [&metadata = deps.cluster.metadata](ByteView text) {
-    return parse_memory_value(text).and_then([&](std::uint64_t bytes) {
-      return (bytes == 0 ? Result<void>() : metadata.check_unplaced("a limit")).map([bytes] {
-        return std::to_string(bytes);
-      });
-    });
+  const auto normalize_size = [](ByteView text) {
+    return parse_memory_value(text).map([](std::uint64_t bytes) { return std::to_string(bytes); });
   };
   deps.cluster.settings.define(
       {"maxmemory", Settings::Scope::kCluster, "0", normalize_size, [this](ByteView text) {

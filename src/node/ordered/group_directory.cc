@@ -13,6 +13,10 @@ void GroupDirectory::on_report(NodeId from, PlacementReport report) {
       known = group;
     }
   }
+  ++revision_;
+  for (const auto conn : std::exchange(waiters_, {})) {
+    runtime_.wake(conn);
+  }
   nodes_[from] = {std::move(report), runtime_.now().mono};
   std::erase_if(nodes_, [this](const auto& entry) { return !membership_.contains(entry.first); });
 }

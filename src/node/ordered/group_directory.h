@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "node/cluster/membership.h"
 #include "node/ordered/partitions.h"
@@ -19,7 +20,7 @@ class GroupDirectory {
     Term term;
   };
 
-  GroupDirectory(const Runtime& runtime, const Membership& membership, const Partitions& partitions)
+  GroupDirectory(Runtime& runtime, const Membership& membership, const Partitions& partitions)
       : runtime_(runtime), membership_(membership), partitions_(partitions) {}
 
   void on_report(NodeId from, PlacementReport report);
@@ -30,17 +31,23 @@ class GroupDirectory {
   // Null if the node has not reported recently.
   const PlacementReport* report_of(NodeId node) const;
 
+  // Changes with every report.
+  std::uint64_t revision() const { return revision_; }
+  void wake_on_report(ConnId conn) { waiters_.insert(conn); }
+
  private:
   struct Received {
     PlacementReport report;
     Instant at;
   };
 
-  const Runtime& runtime_;
+  Runtime& runtime_;
   const Membership& membership_;
   const Partitions& partitions_;
   std::map<PartitionId, GroupReport> groups_;
   std::map<NodeId, Received> nodes_;
+  std::uint64_t revision_ = 0;
+  std::set<ConnId> waiters_;
 };
 
 }  // namespace kvorum::node

@@ -12,7 +12,8 @@ Bytes PlacementReport::encode() const {
   put(placement, has_cluster_port ? 1U : 0U, key_room, disk_room, led.size());
   for (const auto& [id, group] : led) {
     put(id.value(), group.leader.value(), group.term.value(), group.applied.value(), group.bytes,
-        group.key_bytes);
+        group.key_bytes, group.keys, group.expiring_keys, static_cast<std::uint64_t>(group.fence),
+        static_cast<std::uint64_t>(group.flushed_at));
     put_bytes(out, raft::encode(group.config));
   }
   put(arriving.size());
@@ -46,6 +47,10 @@ std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
     group.applied = Index(reader.varint());
     group.bytes = reader.varint();
     group.key_bytes = reader.varint();
+    group.keys = reader.varint();
+    group.expiring_keys = reader.varint();
+    group.fence = static_cast<std::int64_t>(reader.varint());
+    group.flushed_at = static_cast<std::int64_t>(reader.varint());
     valid = raft::decode(reader.bytes(), group.config) && valid;
   });
   each_partition([&](PartitionId id) { report.arriving[id] = reader.varint(); });

@@ -20,6 +20,10 @@ struct GroupReport {
   raft::Config config;          // at that index, and so committed
   std::uint64_t bytes = 0;      // of keys and values
   std::uint64_t key_bytes = 0;  // of memory that cannot move to disk
+  std::uint64_t keys = 0;
+  std::uint64_t expiring_keys = 0;
+  std::int64_t fence = 0;  // kv::CatalogState::revision
+  std::int64_t flushed_at = 0;
 
   friend bool operator==(const GroupReport&, const GroupReport&) = default;
 };

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "kv/legacy/rules.h"
 #include "model/meta.h"
+#include "model/partitions.h"
 #include "node/ordered/partition.h"
 #include "rdb/payload.h"
 
@@ -29,10 +30,6 @@ ByteView plain_library_name(ByteView literal) {
 }  // namespace
 
 Result<void> ScriptChange::start(Session& session, const Command& command) {
-  if (auto allowed = deps_.metadata.check_unplaced("changing functions or flushing scripts");
-      !allowed && command.op != Op::kLoadScript) {
-    return allowed;
-  }
   op_ = command.op;
   replaces_ = command.has(kIfPresent);
   literal_names_ = kv::legacy::keeps_library_names_literal(command);
@@ -55,12 +52,23 @@ Result<void> ScriptChange::start(Session& session, const Command& command) {
   if (is_cached_load()) {
     timeout = kOtherDatabasesTimeout;
   }
-  if (op_ == Op::kLoadScript) {
-    return {};
+  return op_ == Op::kLoadScript ? Result<void>() : start_read_rounds(session);
+}
+
+// This node has to know all libraries of version 5. It also refuses the change, instead of leaving
+// it half done, if a partition is unavailable.
+Result<void> ScriptChange::start_read_rounds(const Session& session) {
+  if (const auto* placed = deps_.metadata.placed()) {
+    for (const auto id : partitions_of(*placed)) {
+      if (!scripts_.groups.leadership(id).leader) {
+        return tl::unexpected(deps_.health.no_leader());
+      }
+    }
   }
-  // This node has to know all libraries of version 5. It also refuses the change, instead of
-  // leaving it half done, if a partition is unavailable.
   for (const auto& [id, target] : scripts_.partitions) {
+    if (!target->is_resident()) {
+      continue;
+    }
     if (auto serves = scripts_.quarantine.check(id); !serves) {
       return serves;
     }
@@ -144,7 +152,9 @@ bool ScriptChange::ready(Session& session) {
     } else if (unfenced_.empty()) {
       phase_ = Phase::kDone;
     } else {
-      scripts_.partitions.wake_after_apply(unfenced_.back(), session.id);
+      deps_.metadata.is_placed(unfenced_.back())
+          ? scripts_.groups.wake_on_report(session.id)
+          : scripts_.partitions.wake_after_apply(unfenced_.back(), session.id);
       if (may_stop_waiting()) {
         timeout = kOtherDatabasesTimeout;
       }
@@ -315,23 +325,25 @@ void ScriptChange::propose_fences() {
   fence_.number = catalog.revision;
   fence_.number2 = op_ == Op::kForgetScripts ? catalog.flushed_at : 0;
   for (const auto& [id, target] : scripts_.partitions) {
-    if (is_fenced(id)) {
-      continue;
+    if (!deps_.metadata.is_placed(id) && !is_fenced(id)) {
+      scripts_.directory.propose_fence(*target, fence_.number2);
+      unfenced_.push_back(id);
     }
-    target->outbox().push(fence_, ConnId());
-    unfenced_.push_back(id);
-    for (const auto& [name, library] : target->machine().scripts().libraries()) {
-      if (catalog.retired.contains(name)) {
-        target->outbox().push({.op = Op::kDropLibraries, .args = {name}}, ConnId());
-      }
-    }
+  }
+  if (const auto* placed = deps_.metadata.placed();
+      placed != nullptr && !KVORUM_MUTANT(kSkipPlacedFence)) {
+    const auto ids = partitions_of(*placed);  // their leaders propose the fences
+    unfenced_.insert(unfenced_.end(), ids.begin(), ids.end());
   }
 }
 
 bool ScriptChange::is_fenced(PartitionId id) const {
+  if (deps_.metadata.is_placed(id)) {
+    const auto* const group = scripts_.groups.find(id);
+    return group != nullptr && group->fence >= fence_.number && group->flushed_at >= fence_.number2;
+  }
   const auto* const target = scripts_.partitions.find(id);
-  if (target == nullptr || id == kMetaPartition || !target->follows_log() ||
-      KVORUM_MUTANT(kSkipFence)) {
+  if (target == nullptr || id == kMetaPartition || KVORUM_MUTANT(kSkipFence)) {
     return true;
   }
   const auto& state = target->machine().scripts().catalog_state();

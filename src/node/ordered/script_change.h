@@ -25,6 +25,7 @@ class ScriptChange final : public MetadataChange {
     const Quarantine& quarantine;
     const ScriptDirectory& directory;
     ScriptChecker& checker;
+    GroupDirectory& groups;
   };
 
   ScriptChange(const Deps& deps, const Terms& terms)
@@ -40,6 +41,7 @@ class ScriptChange final : public MetadataChange {
  private:
   enum class Phase : std::uint8_t { kChecking, kProposed, kApplied, kFencing, kAnnouncing, kDone };
 
+  Result<void> start_read_rounds(const Session& session);
   bool is_checked();
   // Fails if a script or library of that size, or its log entry, is too long.
   Result<void> check_text_size(std::size_t bytes) const;

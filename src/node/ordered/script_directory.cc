@@ -31,13 +31,16 @@ void ScriptDirectory::each_partition(const std::function<bool(const kv::Scripts&
   });
 }
 
-void ScriptDirectory::advance_catalog() const {
+void ScriptDirectory::advance_catalog(const GroupDirectory& groups) const {
   auto& group0 = partitions_.group0();
   if (group0.raft().role() != raft::Role::kLeader || !group0.outbox().empty() ||
       group0.machine().applied() != group0.raft().last_index()) {
     return;
   }
   std::int64_t highest = 0;
+  for (const auto& [id, group] : groups.all()) {
+    highest = std::max(highest, group.fence);
+  }
   each_partition([&highest](const kv::Scripts& scripts) {
     highest = std::max(highest, scripts.catalog_state().revision);
     return false;
@@ -68,6 +71,18 @@ void ScriptDirectory::attach_text(const Session& session, Command& command,
   if (text != nullptr && std::none_of(session.queue.begin(), session.queue.end(), may_flush)) {
     command.number = static_cast<std::int64_t>(Call::eval);
     command.args[0] = *text;
+  }
+}
+
+void ScriptDirectory::propose_fence(Partition& target, std::int64_t flushed_at) const {
+  const auto& state = catalog().catalog_state();
+  target.outbox().push(
+      {.op = Op::kCatalogFence, .number = state.revision, .number2 = flushed_at, .args = {}},
+      ConnId());
+  for (const auto& [name, library] : target.machine().scripts().libraries()) {
+    if (state.retired.contains(name)) {
+      target.outbox().push({.op = Op::kDropLibraries, .args = {name}}, ConnId());
+    }
   }
 }
 

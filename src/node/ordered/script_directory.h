@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kv/scripts.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/session/session.h"
 
@@ -20,7 +21,9 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   void attach_text(const Session& session, Command& command, PartitionId target) const;
   // On the leader of group 0: raises the catalog's revision to the highest fence. A recovery can
   // keep a fence and lose the change that it names, for which the partition would wait forever.
-  void advance_catalog() const;
+  void advance_catalog(const GroupDirectory& groups) const;
+  // Logs the current revision in a data partition, and drops its retired libraries.
+  void propose_fence(Partition& target, std::int64_t flushed_at) const;
 
  private:
   const Partitions& partitions_;

@@ -20,10 +20,11 @@ Result<Bytes> normalize_move_rate(ByteView text) {
 
 PlacementModule::PlacementModule(const Deps& deps)
     : metadata_(deps.cluster.metadata),
+      fences_(deps.partitions, deps.ordered.script_directory),
       retirement_({deps.runtime, deps.sessions, deps.partitions, deps.ordered.lifecycle,
                    deps.transfers, deps.port}),
       reporter_({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
-                 deps.ordered.groups, retirement_}) {
+                 deps.ordered.groups, retirement_, deps.limit}) {
   if (deps.runtime.options().newest_version() < kPlacementSince) {
     return;
   }
@@ -42,6 +43,7 @@ void PlacementModule::advance(store::Batch& batch) {
   if (const auto* keyspace = metadata_.placed()) {
     retirement_.advance(*keyspace, batch);
     reporter_.report(*keyspace);
+    is_due_ = fences_.raise(*keyspace);  // a client waits for the report of each fence
   }
 }
 

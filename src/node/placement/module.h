@@ -3,6 +3,7 @@
 
 #include "node/members/observer.h"
 #include "node/ordered/module.h"
+#include "node/placement/catalog_fences.h"
 #include "node/placement/reporter.h"
 #include "node/placement/retirement.h"
 
@@ -21,6 +22,7 @@ class PlacementModule {
     TransferQueue& transfers;
     const ClusterPort& port;
     const ClusterObserver& observer;
+    const MemoryLimit& limit;
   };
 
   explicit PlacementModule(const Deps& deps);
@@ -39,6 +41,7 @@ class PlacementModule {
   void advance(store::Batch& batch);
 
   const Metadata& metadata_;
+  CatalogFences fences_;
   Retirement retirement_;
   PlacementReporter reporter_;
   bool is_due_ = false;

@@ -67,12 +67,6 @@ Result<void> ReplicasChange::check_supported(const Keyspace& keyspace) const {
           node.value());
     }
   }
-  for (const ByteView name : {"maxmemory", "notify-keyspace-events"}) {
-    const auto& setting = *cluster_.settings.find(name);
-    if (cluster_.settings.stored_value(setting) != setting.default_value) {
-      return fail(ErrorCode::kRefused, "replicas= is not available while {} is set", name);
-    }
-  }
   return {};
 }
 

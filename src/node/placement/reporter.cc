@@ -2,15 +2,20 @@
 
 #include <algorithm>
 
+#include "kv/scripts.h"
+#include "kv/storage/table.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {
 
-// Sizes can wait for the next periodic report.
-bool differs_in_state(const PlacementReport& a, const PlacementReport& b) {
-  const auto state = [](const auto& entry) {
-    return std::tie(entry.first, entry.second.term, entry.second.config);
+// Without maxmemory, sizes can wait for the next periodic report.
+bool differs_in_state(const PlacementReport& a, const PlacementReport& b, bool with_sizes) {
+  const auto state = [with_sizes](const auto& entry) {
+    const auto& group = entry.second;
+    return std::tuple(
+        std::tie(entry.first, group.term, group.config, group.fence, group.flushed_at),
+        with_sizes ? group.bytes : 0);
   };
   return a.placement != b.placement || a.draining != b.draining ||
          (a.key_room == 0) != (b.key_room == 0) || a.arriving.size() != b.arriving.size() ||
@@ -27,7 +32,7 @@ void PlacementReporter::report(const Keyspace& keyspace) {
   }));
   auto own = collect(keyspace);
   const auto now = deps_.runtime.now().mono;
-  if (now < send_at_ && !differs_in_state(own, sent_)) {
+  if (now < send_at_ && !differs_in_state(own, sent_, deps_.limit.bytes() != 0)) {
     return;
   }
   if (deps_.disk.is_low()) {
@@ -66,8 +71,17 @@ PlacementReport PlacementReporter::collect(const Keyspace& keyspace) const {
     }
     const auto& machine = partition->machine();
     if (partition->raft().role() == raft::Role::kLeader) {
-      own.led[id] = {deps_.runtime.self(),        partition->raft().term(),   machine.applied(),
-                     partition->applied_config(), partition->logical_bytes(), machine.key_bytes()};
+      const auto& fence = machine.scripts().catalog_state();
+      own.led[id] = {deps_.runtime.self(),
+                     partition->raft().term(),
+                     machine.applied(),
+                     partition->applied_config(),
+                     partition->logical_bytes(),
+                     machine.key_bytes(),
+                     machine.size(),
+                     machine.table().deadlines().size(),
+                     fence.revision,
+                     fence.flushed_at};
     }
     if (partition->residence() == Residence::kArriving) {
       own.arriving[id] = partition->logical_bytes();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/cluster/module.h"
+#include "node/eviction/memory_limit.h"
 #include "node/ordered/group_directory.h"
 #include "node/placement/retirement.h"
 #include "node/resources/disk_budget.h"
@@ -19,6 +20,7 @@ class PlacementReporter {
     const Partitions& partitions;
     GroupDirectory& groups;
     const Retirement& retirement;
+    const MemoryLimit& limit;
   };
 
   explicit PlacementReporter(const Deps& deps) : deps_(deps) {}

@@ -48,7 +48,7 @@ void LoggedMessages::flush() {
     local_.disconnect(std::exchange(in_doubt_, {}),
                       "they subscribed while this node was behind in a log with messages");
   }
-  if (pending_.empty()) {
+  if (!has_pending()) {
     return;
   }
   const auto records = std::exchange(pending_, {});
@@ -56,6 +56,7 @@ void LoggedMessages::flush() {
   for (Reader reader(records); decode(reader, record);) {
     local_.deliver({record.kind, record.name, record.payload}, record.number != 0);
   }
+  relayed_.flush();
 }
 
 bool LoggedMessages::has_delivered(PartitionId id, Index index) const {
@@ -108,14 +109,19 @@ void LoggedMessages::on_event(PartitionId partition, const kv::KeyEvent& event) 
 
 void LoggedMessages::on_state_replaced(PartitionId partition) {
   writes_.erase(partition);
-  if (const auto* replica = partitions_.find(partition);
-      partition != kMetaPartition && replica != nullptr && replica->follows_log()) {
+  const auto* replica = partitions_.find(partition);
+  const bool was_relayed = relayed_.forget(partition);
+  if (partition != kMetaPartition && !was_relayed && replica != nullptr &&
+      replica->residence() != Residence::kArriving && replica->machine().applied()) {
     loss_reason_ = "a snapshot replaced log entries that may have held messages";
   }
 }
 
 void LoggedMessages::add(PartitionId partition, const Publication& message) {
   const auto* replica = partitions_.find(partition);
+  if (replica != nullptr && RelayedLogs::covers(*replica)) {
+    return relayed_.add(*replica, message);
+  }
   if (replica == nullptr || !replica->follows_log()) {
     return;  // an arriving replica applies old entries
   }

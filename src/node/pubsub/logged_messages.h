@@ -1,5 +1,5 @@
 // Messages that come from applied log entries: PUBLISH in transactions and scripts, and keyspace
-// notifications. Each node delivers them to its own subscribers.
+// notifications. Each node delivers them to its own subscribers, unless RelayedLogs does.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +12,7 @@
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
 #include "node/pubsub/relay.h"
+#include "node/pubsub/relayed_logs.h"
 #include "node/pubsub/subscription_start.h"
 #include "node/pubsub/subscriptions.h"
 
@@ -23,8 +24,13 @@ class LoggedMessages final : public KeyObserver {
   static constexpr std::size_t kMaxPendingBytes = std::size_t{128} << 20;
 
   LoggedMessages(const Metadata& metadata, Partitions& partitions, Subscriptions& local,
-                 Relay& relay, const SlotMap& slots)
-      : metadata_(metadata), partitions_(partitions), local_(local), relay_(relay), slots_(slots) {}
+                 Relay& relay, RelayedLogs& relayed, const SlotMap& slots)
+      : metadata_(metadata),
+        partitions_(partitions),
+        local_(local),
+        relay_(relay),
+        relayed_(relayed),
+        slots_(slots) {}
 
   // The connection has subscribed before this node reached `start`. If a message for it comes up
   // until then, nobody knows whether it is due, so the connection is closed.
@@ -38,7 +44,7 @@ class LoggedMessages final : public KeyObserver {
   // Only the node that served the read knows of it, so this event goes through the relay.
   void on_miss(PartitionId partition, ByteView key);
   void flush();
-  bool has_pending() const { return !pending_.empty(); }
+  bool has_pending() const { return !pending_.empty() || relayed_.has_pending(); }
   // Call it after flush().
   bool has_delivered(PartitionId id, Index index) const;
 
@@ -64,6 +70,7 @@ class LoggedMessages final : public KeyObserver {
   Partitions& partitions_;
   Subscriptions& local_;
   Relay& relay_;
+  RelayedLogs& relayed_;
   const SlotMap& slots_;
   EventClasses classes_ = 0;
   std::map<ConnId, SubscriptionStart> early_;

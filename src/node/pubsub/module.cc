@@ -27,7 +27,8 @@ PubSubModule::PubSubModule(const Deps& deps)
       relay(deps.runtime, deps.cluster.membership, subscriptions,
             [this](PartitionId id, Index index) { return logged.has_delivered(id, index); }),
       subscribers(subscriptions, &relay),
-      logged(deps.cluster.metadata, deps.partitions, subscriptions, relay, deps.slots),
+      relayed(deps.runtime, deps.sessions.memory(), deps.partitions, subscriptions, relay),
+      logged(deps.cluster.metadata, deps.partitions, subscriptions, relay, relayed, deps.slots),
       tracking(deps.sessions, deps.pipeline, deps.partitions, deps.cluster.metadata),
       tracking_commands(deps.sessions, deps.cluster.keyspaces, tracking),
       requests{deps.runtime, deps.sessions, deps.partitions, subscriptions, relay, logged},
@@ -45,11 +46,7 @@ PubSubModule::PubSubModule(const Deps& deps)
   }
   deps.cluster.settings.define(
       {"notify-keyspace-events", Settings::Scope::kCluster, "",
-       [&metadata = deps.cluster.metadata](ByteView text) {
-         return (text.empty() ? Result<void>() : metadata.check_unplaced("this setting"))
-             .and_then([text] { return kv::parse_event_classes(text); })
-             .map(kv::event_classes_text);
-       },
+       [](ByteView text) { return kv::parse_event_classes(text).map(kv::event_classes_text); },
        [this](ByteView text) { logged.configure(kv::parse_event_classes(text).value_or(0)); }});
 }
 
@@ -65,6 +62,7 @@ void PubSubModule::tick() {
     relay.tick();
   }
   logged.tick(now);
+  relayed.tick();
   if (tracking.clients() > 0) {
     tracking.check_lag(lag_monitor_, now);
   }

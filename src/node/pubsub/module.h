@@ -40,6 +40,7 @@ class PubSubModule {
   Subscriptions subscriptions;
   Relay relay;
   ClusterSubscribers subscribers;
+  RelayedLogs relayed;
   LoggedMessages logged;
   Tracking tracking;
   TrackingCommands tracking_commands;

@@ -33,6 +33,29 @@ void Relay::on_members() {
 }
 
 Relay::Sent Relay::publish(const Publication& message) {
+  return send_message({RecordType::kMessage, message.kind, message.channel, message.payload});
+}
+
+void Relay::send_logged(const RelayRecord& record) {
+  if (record.type == RecordType::kLogged) {
+    send_message(record);
+    return;
+  }
+  has_published_ = true;
+  for (auto& [node, peer] : peers_) {
+    peer.skipped = true;  // a leader produces no messages while it knows of no subscriber
+    send_ordered(peer, record);
+  }
+}
+
+bool Relay::is_wanted(const Publication& message) const {
+  return std::ranges::any_of(peers_, [&](const auto& entry) {
+    return !entry.second.has_counts || count(entry.second.counts, message) > 0;
+  });
+}
+
+Relay::Sent Relay::send_message(const RelayRecord& record) {
+  const Publication message{record.kind, record.name, record.payload};
   Sent sent;
   has_published_ = true;
   for (auto& [node, peer] : peers_) {
@@ -42,7 +65,7 @@ Relay::Sent Relay::publish(const Publication& message) {
       continue;
     }
     send_barriers(peer);
-    send_ordered(peer, {RecordType::kMessage, message.kind, message.channel, message.payload});
+    send_ordered(peer, record);
     if (peer.reachable) {
       sent.subscribers += subscribers;
       sent.queued = true;
@@ -272,13 +295,22 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
   RelayRecord record;
   for (Reader reader(records); decode(reader, record); records = reader.rest()) {
     switch (record.type) {
+      case RecordType::kTermBegin:
+      case RecordType::kTermEnd:
+        on_logged_record_(record);
+        break;
+      case RecordType::kLogged:
       case RecordType::kMessage:
         // It may be older than a subscription that was confirmed without the peer. Then the peer
         // has abandoned it, and says so with its acknowledgement.
         if (peer.unannounced || peer.sender.first() <= peer.late_announcement) {
           return records;
         }
-        local_.deliver({record.kind, record.name, record.payload}, false);
+        if (record.type == RecordType::kLogged) {
+          on_logged_record_(record);
+        } else {
+          local_.deliver({record.kind, record.name, record.payload}, false);
+        }
         break;
       case RecordType::kCount:
         if (record.number == 0) {

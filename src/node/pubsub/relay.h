@@ -45,6 +45,13 @@ class Relay {
   // Asks the peers to acknowledge once they have delivered those messages.
   void send_barriers();
   void set_tracking(bool tracking);
+  // For the records of RelayedLogs.
+  void send_logged(const RelayRecord& record);
+  void on_logged_record(std::function<void(const RelayRecord&)> callback) {
+    on_logged_record_ = std::move(callback);
+  }
+  // Whether a peer may have a subscriber for it.
+  bool is_wanted(const Publication& message) const;
 
   // The ticket is settled, and the connection woken, when the reachable peers have acknowledged
   // everything that is queued now.
@@ -111,6 +118,7 @@ class Relay {
   void announce(TopicKind kind, ByteView name, std::size_t subscribers, bool added);
   void send_ordered(Peer& peer, const RelayRecord& record);
   void send_barriers(Peer& peer);
+  Sent send_message(const RelayRecord& record);
   void give_up(Peer& peer);
   void resume(Peer& peer);
   // Returns the records that wait at a barrier, or for a late announcement.
@@ -120,6 +128,7 @@ class Relay {
   const Membership& membership_;
   Subscriptions& local_;
   HasDelivered has_delivered_;
+  std::function<void(const RelayRecord&)> on_logged_record_;
   std::map<NodeId, Peer> peers_;
   bool tracking_ = false;
   bool has_published_ = false;

@@ -42,6 +42,9 @@ void encode(const RelayRecord& record, Bytes& out) {
   put_bytes(out, record.payload);
   put_varint(out, record.number);
   put_varint(out, record.partition);
+  if (record.type >= RelayRecord::Type::kTermBegin) {
+    put_varint(out, record.term);
+  }
 }
 
 bool decode(Reader& reader, RelayRecord& record) {
@@ -51,7 +54,8 @@ bool decode(Reader& reader, RelayRecord& record) {
   record.payload = reader.bytes();
   record.number = reader.varint();
   record.partition = static_cast<std::uint32_t>(reader.varint());
-  return reader.ok() && record.type <= RelayRecord::Type::kBarrier &&
+  record.term = record.type >= RelayRecord::Type::kTermBegin ? reader.varint() : 0;
+  return reader.ok() && record.type <= RelayRecord::Type::kTermEnd &&
          record.kind <= TopicKind::kShard;
 }
 

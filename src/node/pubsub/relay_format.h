@@ -31,6 +31,10 @@ struct RelayRecord {
     kReset = 2,     // all counts follow; number = 1 if the sender confirmed some unannounced
     kTracking = 3,  // number = whether the sender has tracking clients
     kBarrier = 4,   // later records wait until `partition` has applied the index `number`
+    // From the node that led a placed `partition` in `term` (relayed_logs.h).
+    kTermBegin = 5,  // number = the last earlier term that may have had messages
+    kLogged = 6,     // kind, name, payload
+    kTermEnd = 7,
   };
 
   Type type = Type::kMessage;
@@ -39,6 +43,7 @@ struct RelayRecord {
   ByteView payload = {};
   std::uint64_t number = 0;
   std::uint32_t partition = 0;
+  std::uint64_t term = 0;  // encoded only from kTermBegin on
 };
 
 void encode(const RelayRecord& record, Bytes& out);

@@ -1,0 +1,81 @@
+// The messages in the logs of placed partitions. Each is relayed by the node that led the partition
+// in the term of its entry. A receiver delivers a term's messages once the earlier terms have
+// ended. If a former leader fails before it has ended its term, the subscribers are disconnected.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "node/ordered/partition.h"
+#include "node/ordered/partitions.h"
+#include "node/pubsub/relay.h"
+#include "node/pubsub/subscriptions.h"
+
+namespace kvorum::node {
+
+class RelayedLogs {
+ public:
+  static constexpr Duration kTermEndTimeout = 2s;
+  static constexpr std::size_t kMaxHeldBytes = std::size_t{32} << 20;
+
+  RelayedLogs(const Runtime& runtime, ClientMemory& memory, const Partitions& partitions,
+              Subscriptions& local, Relay& relay);
+
+  // Whether the entry that the replica is applying is relayed. All replicas agree on that.
+  static bool covers(const Partition& partition) {
+    return partition.applied_config().placement != 0;
+  }
+  // Before each drain of a partition.
+  void observe(const Partition& partition) {
+    if (partition.raft().config().placement != 0) {
+      follow(partition);
+    }
+  }
+  void add(const Partition& partition, const Publication& message);
+  // The replica has skipped entries, or is deleted. It can end none of its terms. Returns whether
+  // all of those entries are relayed.
+  bool forget(PartitionId id) {
+    const auto source = sources_.extract(id);
+    return source && source.mapped().is_covered;
+  }
+  bool has_pending() const { return !pending_.empty(); }
+  void flush();
+  void tick();
+
+ private:
+  struct Source {
+    Term applied;
+    Term with_messages;  // the last one
+    std::set<Term> led = {};
+    bool is_covered = false;
+    bool relays = false;  // the term `applied`
+  };
+  struct HeldTerm {
+    Term awaited;
+    Instant deadline;
+    Bytes records = {};
+    bool is_own = false;
+    bool has_ended = false;
+  };
+  struct Stream {
+    Term ended;
+    std::map<Term, HeldTerm> held;
+  };
+
+  Source& follow(const Partition& partition);
+  void queue(RelayRecord record, PartitionId id, Term term);
+  void receive(const RelayRecord& record, bool is_own);
+  void receive_message(Stream& stream, const RelayRecord& record, bool is_own);
+  void release(Stream& stream);
+
+  const Runtime& runtime_;
+  const Partitions& partitions_;
+  Subscriptions& local_;
+  Relay& relay_;
+  std::map<PartitionId, Source> sources_;
+  std::map<PartitionId, Stream> streams_;
+  Bytes pending_;  // RelayRecords for this node's subscribers
+  Charge held_;
+};
+
+}  // namespace kvorum::node
