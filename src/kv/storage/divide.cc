@@ -13,8 +13,12 @@ constexpr std::size_t kDividerBufferBytes = std::size_t{1} << 20;
 
 }  // namespace
 
-Divider::Divider(const Division& division, Generation generation, std::vector<store::Store*> stores)
-    : division_(division), generation_(generation), stores_(std::move(stores)) {
+Divider::Divider(const Division& division, Generation generation, std::vector<store::Store*> stores,
+                 Holds holds)
+    : division_(division),
+      generation_(generation),
+      stores_(std::move(stores)),
+      holds_(std::move(holds)) {
   CHECK(!stores_.empty());
 }
 
@@ -87,16 +91,21 @@ Result<void> Divider::put(PartitionId partition, ByteView key, ByteView value) {
 }
 
 Result<void> Divider::flush() {
-  store::Batch staged;
-  store::Batch divided;
+  std::map<PartitionId, store::Batch> batches;
   for (auto& [partition, changes] : std::exchange(buffers_, {})) {
-    auto& batch = partition == division_.parent ? staged : divided;
-    batch.operations.emplace_back(store::ChangeRows{partition, generation_, std::move(changes)});
+    batches[partition].operations.emplace_back(
+        store::ChangeRows{partition, generation_, std::move(changes)});
   }
   buffered_bytes_ = 0;
-  auto written = stores_.front()->write({&staged, &divided});
-  for (std::size_t i = 1; written && i < stores_.size(); ++i) {
-    written = stores_[i]->write({&divided});
+  Result<void> written;
+  for (std::size_t i = 0; written && i < stores_.size(); ++i) {
+    std::vector<const store::Batch*> own;
+    for (const auto& [partition, batch] : batches) {
+      if (partition == division_.parent ? i == 0 : !holds_ || holds_(i, partition)) {
+        own.push_back(&batch);
+      }
+    }
+    written = own.empty() ? Result<void>() : stores_[i]->write(own);
   }
   return written;
 }

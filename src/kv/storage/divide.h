@@ -27,9 +27,13 @@ class Divider {
   // Receives the bytes of chunks that are copied so far, and their total. An error cancels.
   using OnProgress = std::function<Result<void>(std::uint64_t copied, std::uint64_t total)>;
 
-  // All stores get the same children. Chunks precede the keys that name them, so the first store
-  // also holds them under the parent's id until finish().
-  Divider(const Division& division, Generation generation, std::vector<store::Store*> stores);
+  // Whether the store with that position gets the child.
+  using Holds = std::function<bool(std::size_t store, PartitionId child)>;
+
+  // Without `holds`, all stores get all children. Chunks precede the keys that name them, so the
+  // first store also holds them under the parent's id until finish().
+  Divider(const Division& division, Generation generation, std::vector<store::Store*> stores,
+          Holds holds = {});
 
   // Takes a record that Machine::load_row() accepts.
   Result<void> add(ByteView key, ByteView value);
@@ -47,6 +51,7 @@ class Divider {
   Division division_;
   Generation generation_;
   std::vector<store::Store*> stores_;
+  Holds holds_;
   std::unordered_map<std::uint64_t, PartitionId> child_of_collection_;
   std::uint64_t chunk_bytes_ = 0;
   std::map<PartitionId, store::RowChanges> buffers_;

@@ -12,7 +12,7 @@ namespace kvorum::node {
 namespace {
 
 // For a job without a cursor, the disk would open one on newer data.
-std::shared_ptr<store::RowCursor> take_cursor(BackupCut::Captured& captured) {
+std::shared_ptr<store::RowCursor> take_cursor(CapturedPartition& captured) {
   CHECK(captured.cursor != nullptr, "the cursor of the cut is in use or closed");
   return std::move(captured.cursor);
 }
@@ -24,7 +24,7 @@ Backup::Backup(const Deps& deps, ConnId conn, Format format)
       conn_(conn),
       format_(format),
       cut_({deps.runtime, deps.disk, deps.memory, deps.cluster.metadata, deps.cluster.queries,
-            deps.partitions, deps.gate}) {}
+            deps.partitions, deps.gate, deps.cluster.membership, deps.groups}) {}
 
 Result<std::optional<Bytes>> Backup::next_piece() {
   const auto now = deps_.runtime.now().mono;
@@ -112,9 +112,9 @@ std::size_t Backup::piece_bytes() const {
 void Backup::read_ordered() {
   if (cut_.captured().empty()) {
     phase_ = Phase::kLeaderless;
-  } else if (!std::exchange(reading_, true)) {
+  } else if (!reading_) {
     auto& [id, captured] = *cut_.captured().begin();
-    read_ = {cut_.id(), id, take_cursor(captured), std::nullopt, piece_bytes()};
+    read(id, captured);
   }
 }
 
@@ -128,13 +128,29 @@ void Backup::read_ordered_as_rdb() {
         piece_ = std::move(*select);
         return;
       }
-      const kv::ExportLimits limits{piece_bytes(), deps_.runtime.options().kv.command_memory_bytes};
-      read_ = {cut_.id(), id, take_cursor(captured), limits};
-      reading_ = true;
-      return;
+      return read(id, captured);
     }
   }
   phase_ = Phase::kLeaderless;
+}
+
+void Backup::read(PartitionId id, CapturedPartition& captured) {
+  const bool as_rdb = format_ == Format::kRdb;
+  if (!captured.source) {
+    const kv::ExportLimits limits{piece_bytes(), deps_.runtime.options().kv.command_memory_bytes};
+    read_ = {cut_.id(), id, take_cursor(captured), as_rdb ? std::optional(limits) : std::nullopt,
+             piece_bytes()};
+    reading_ = true;
+    return;
+  }
+  auto piece =
+      remote_.next(cut_.id(), captured.source, id, {.max_bytes = piece_bytes(), .as_rdb = as_rdb});
+  if (!piece) {
+    exported_ = tl::unexpected(piece.error());
+    deps_.runtime.wake(conn_);
+  } else if (auto& arrived = *piece) {
+    add_records(id, std::move(*arrived));
+  }
 }
 
 void Backup::on_cursor(CursorDone done) {
@@ -146,22 +162,26 @@ void Backup::on_cursor(CursorDone done) {
   }
   CHECK(phase_ == Phase::kOrdered && reading_, "records arrive that were not requested");
   CHECK(piece_.empty(), "records arrive before the previous piece was sent");
-  const auto id = done.job.partition;
-  auto& captured = cut_.captured().at(id);
+  const bool is_last = done.job.cursor == nullptr;
+  cut_.captured().at(done.job.partition).cursor = std::move(done.job.cursor);
+  exported_ = std::move(done.exported);
+  reading_ = false;
+  add_records(done.job.partition, {is_last, done.keys, std::move(done.records)});
+}
+
+void Backup::add_records(PartitionId id, RecordsPiece piece) {
+  const auto& captured = cut_.captured().at(id);
   if (format_ == Format::kRdb) {
-    piece_ = std::move(done.records);
-    exported_ = std::move(done.exported);
+    piece_ = std::move(piece.records);
   } else {
     if (std::exchange(begun_, id) != id) {
       encoder_.add(BackupPartition{id, captured.record, captured.state_digest}, piece_);
     }
-    encoder_.add(BackupRecords{id, id == kMetaPartition ? 0 : done.keys, done.records}, piece_);
+    encoder_.add(BackupRecords{id, id == kMetaPartition ? 0 : piece.keys, piece.records}, piece_);
   }
-  captured.cursor = std::move(done.job.cursor);
-  if (captured.cursor == nullptr) {
+  if (piece.is_last) {
     cut_.captured().erase(id);
   }
-  reading_ = false;
   deps_.runtime.wake(conn_);
 }
 
@@ -196,22 +216,12 @@ void Backup::end_file() {
 }
 
 void Backup::drain(Output& out) {
-  if (!cut_.outcome()) {
-    cut_.drain(out);
-    if (cut_.outcome()) {
-      deps_.runtime.wake(conn_);
-    }
+  cut_.drain(out);
+  if (cut_.outcome() && !std::exchange(has_woken_, true)) {
+    deps_.runtime.wake(conn_);
   }
   if (auto job = std::exchange(read_, std::nullopt)) {
     out.fetches.emplace_back(std::move(*job));
-  }
-}
-
-void Backup::close(Output& out) {
-  for (auto& [id, captured] : cut_.captured()) {
-    if (captured.cursor != nullptr) {
-      out.fetches.emplace_back(CursorJob{CursorJob::kClose, id, std::move(captured.cursor)});
-    }
   }
 }
 

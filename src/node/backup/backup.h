@@ -6,6 +6,7 @@
 #include "node/backup/cut.h"
 #include "node/backup/format.h"
 #include "node/backup/leaderless_copy.h"
+#include "node/backup/remote_reader.h"
 
 namespace kvorum::node {
 
@@ -20,6 +21,7 @@ class Backup {
     MarkerGate& gate;
     const Leaderless& leaderless;
     PageReader& pages;
+    const GroupDirectory& groups;
   };
 
   // An RDB file lacks its end record and checksum, which SyncRequest adds.
@@ -35,8 +37,8 @@ class Backup {
 
   void drain(Output& out);
   void on_cursor(CursorDone done);
-  // Hands the open cursors to the disk, because closing one can delete files.
-  void close(Output& out);
+  void on_message(const BackupMessage& message, NodeId from) { cut_.on_message(message, from); }
+  void close(Output& out) { cut_.close(out); }
 
  private:
   enum class Phase : std::uint8_t { kCutting, kOrdered, kLeaderless, kEnded };
@@ -47,6 +49,8 @@ class Backup {
   std::size_t piece_bytes() const;
   void read_ordered();
   void read_ordered_as_rdb();
+  void read(PartitionId id, CapturedPartition& captured);
+  void add_records(PartitionId id, RecordsPiece piece);
   Result<void> read_leaderless();
   void end_file();
 
@@ -55,6 +59,7 @@ class Backup {
   Format format_;
   Phase phase_ = Phase::kCutting;
   BackupCut cut_;
+  RemoteReader remote_{deps_.runtime, deps_.cluster.queries, conn_};
   std::optional<WallMs> time_;
   std::optional<LeaderlessCopy> leaderless_;
   BackupEncoder encoder_;
@@ -62,6 +67,8 @@ class Backup {
   std::optional<PartitionId> begun_;  // the last partition whose first frame is written
   std::optional<CursorJob> read_;     // to be sent to the disk
   bool reading_ = false;
+  bool has_woken_ = false;  // for the outcome of the cut
+
   Result<void> exported_;
   Timer pause_{deps_.runtime.timers(), [this] { deps_.runtime.wake(conn_); }};
 };

@@ -6,15 +6,16 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "model/partitions.h"
 #include "node/backup/messages.h"
+#include "node/backup/source.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr Duration kFirstMarkerPause = 250ms;  // doubles with each attempt
-constexpr Duration kCaptureTimeout = 3s;       // below the default request timeout
 constexpr Duration kAttemptInterval = 1s;
 constexpr Duration kCutTimeout = 20s;
 constexpr Duration kMaxCheckpointWait = 1500ms;
@@ -33,6 +34,10 @@ BackupCut::BackupCut(const Deps& deps)
 }
 
 void BackupCut::drain(Output& out) {
+  if (const auto now = deps_.runtime.now().mono; now >= keep_at_) {
+    keep_at_ = now + BackupSource::kKeepInterval;
+    tell_sources(BackupMessage::Type::kKeep);
+  }
   advance(out);
   timer_.set(next_deadline());
 }
@@ -49,10 +54,14 @@ void BackupCut::advance(Output& out) {
     return;
   }
   check_markers();
-  capture();
-  open_cursors(out);
-  if (marker_.id != 0 && committed_ && pending_.empty() && cursors_ == captured_.size()) {
-    CHECK_EQ(captured_.size(), marker_.partitions);
+  if (marker_.id != 0) {
+    capture(out);
+  }
+  if (marker_.id != 0 && committed_ && capture_->is_done() && remote_ == 0) {
+    CHECK_EQ(captured().size(), marker_.partitions);
+    if (KVORUM_MUTANT(kOmittedPartition)) {
+      std::erase_if(captured(), [](const auto& one) { return one.second.source != NodeId(); });
+    }
     outcome_.emplace();
   }
 }
@@ -65,7 +74,9 @@ Instant BackupCut::next_deadline() const {
 }
 
 // No partition waits for the backup while the checkpoints are written.
-Duration BackupCut::timeout() const { return pending_.empty() ? kCutTimeout : kCaptureTimeout; }
+Duration BackupCut::timeout() const {
+  return capture_->awaits_markers() ? Capture::kTimeout : kCutTimeout;
+}
 
 // A partition with a checkpoint in progress would have to wait at its marker until that is written.
 bool BackupCut::should_wait_for_checkpoints() const {
@@ -75,47 +86,83 @@ bool BackupCut::should_wait_for_checkpoints() const {
 }
 
 void BackupCut::begin_attempt() {
-  CHECK(!committed_ && pending_.empty() && captured_.empty() && cursors_ == 0,
-        "a cut must not mix two attempts");
+  CHECK(!committed_ && capture_ == nullptr && sources_.empty(), "a cut must not mix two attempts");
   keyspaces_ = deps_.metadata.keyspaces();
-  std::set<PartitionId> ids{kMetaPartition};
+  ids_ = {kMetaPartition};
   for (const auto& keyspace : keyspaces_.keyspaces) {
     if (!keyspace.leaderless()) {
-      ids.insert(partitions_of(keyspace).begin(), partitions_of(keyspace).end());
+      ids_.insert(ids_.end(), partitions_of(keyspace).begin(), partitions_of(keyspace).end());
     }
   }
-  std::vector<Partition*> replicas;
-  for (const auto id : ids) {
-    if (replicas.emplace_back(deps_.partitions.find(id)) == nullptr) {
-      return fail_attempt(fmt::format("this node has no replica of partition {}", id.value()));
+  std::ranges::sort(ids_);
+  const auto replicas = choose_sources();
+  if (!replicas) {
+    return;
+  }
+  started_ = deps_.runtime.now().mono;
+  marker_ = {deps_.runtime.random().next() | 1, static_cast<std::uint32_t>(ids_.size()),
+             std::clamp(2 * marker_.pause, kFirstMarkerPause, BackupMarker::kMaxPause)};
+  const auto payload = marker_.encode();
+  std::vector<PartitionId> local;
+  for (auto* const replica : *replicas) {
+    local.push_back(replica->id());
+    if (const auto leader = replica->raft().leader(); leader == deps_.runtime.self()) {
+      replica->log_marker(marker_);
+    } else {
+      deps_.queries.tell(BackupMessage{.partitions = {replica->id()}, .body = payload}.to_query(
+          deps_.runtime.self(), leader));
     }
-    const auto& partition = *replicas.back();
-    if (partition.integrity().has_alarm()) {
+  }
+  remote_ = ids_.size() - local.size();
+  tell_sources(BackupMessage::Type::kCapture);
+  capture_ = std::make_unique<Capture>(deps_.partitions, deps_.gate, marker_.id, local, started_);
+  if (KVORUM_MUTANT(kEarlyRelease)) {
+    announce_commit();
+  }
+}
+
+std::optional<std::vector<Partition*>> BackupCut::choose_sources() {
+  std::vector<Partition*> replicas;
+  for (const auto id : ids_) {
+    auto* const replica = deps_.partitions.find(id);
+    auto leader = deps_.groups.leadership(id).leader;
+    const bool is_local =
+        replica != nullptr && (replica->is_resident() || leader == deps_.runtime.self());
+    if (is_local && replica->integrity().has_alarm()) {
       outcome_ =
           fail(ErrorCode::kRefused,
                "this node's replica of partition {} may be damaged; use another node", id.value());
-      return;
+      return std::nullopt;
     }
-    if (!partition.raft().leader()) {
-      return fail_attempt(fmt::format("partition {} has no leader", id.value()));
+    leader = is_local ? replica->raft().leader() : leader;
+    if (!leader) {
+      fail_attempt(fmt::format("partition {} has no leader", id.value()));
+      return std::nullopt;
+    }
+    is_local ? replicas.push_back(replica) : sources_[leader].push_back(id);
+  }
+  return replicas;
+}
+
+void BackupCut::tell_sources(BackupMessage::Type type) const {
+  for (const auto& [node, ids] : sources_) {
+    if (marker_.id != 0) {
+      deps_.queries.tell(BackupMessage{type, ids, marker_.id, marker_.encode()}.to_query(
+          deps_.runtime.self(), node));
     }
   }
-  started_ = deps_.runtime.now().mono;
-  marker_ = {deps_.runtime.random().next() | 1, static_cast<std::uint32_t>(ids.size()),
-             std::clamp(2 * marker_.pause, kFirstMarkerPause, BackupMarker::kMaxPause)};
-  const auto payload = marker_.encode();
-  for (auto* const replica : replicas) {
-    auto& partition = *replica;
-    const auto id = partition.id();
-    if (const auto leader = partition.raft().leader(); leader == deps_.runtime.self()) {
-      partition.log_marker(marker_);
-    } else {
-      deps_.queries.tell(
-          BackupMessage{.partition = id, .marker = payload}.to_query(deps_.runtime.self(), leader));
-    }
-    pending_.emplace(id, false);
+}
+
+// A node sees the markers only of its own replicas.
+void BackupCut::announce_commit() const {
+  if (deps_.metadata.placed() == nullptr) {
+    return;
   }
-  deps_.gate.hold(marker_.id, std::move(ids), started_ + kCaptureTimeout);
+  for (const auto node : deps_.membership.connected_nodes()) {
+    deps_.queries.tell(
+        BackupMessage{BackupMessage::Type::kCommitted, ids_, 0, marker_.encode()}.to_query(
+            deps_.runtime.self(), node));
+  }
 }
 
 // No node has stopped waiting yet if less than the pause has passed since the markers were sent.
@@ -126,16 +173,16 @@ void BackupCut::check_markers() {
         explain_delay("a partition did not commit in time: it runs a long command, or the disks of "
                       "other nodes are slow or full"));
   } else if (elapsed >= timeout()) {
-    const bool is_busy = std::ranges::any_of(pending_, [this](const auto& one) {
-      const auto* const partition = deps_.partitions.find(one.first);
-      return partition != nullptr && partition->is_locked();
-    });
-    fail_attempt(explain_delay("this node was too slow to apply its log and write a checkpoint"));
+    const bool is_busy = capture_->is_blocked();
+    fail_attempt(explain_delay(
+        capture_->is_done() ? "another node did not capture its partitions in time"
+                            : "this node was too slow to apply its log and write a checkpoint"));
     if (is_busy) {  // between two attempts, the next long script would start
       retry_at_ = deps_.runtime.now().mono;
     }
-  } else {
-    committed_ = committed_ || deps_.gate.is_complete(marker_.id);
+  } else if (!committed_ && deps_.gate.is_complete(marker_.id)) {
+    committed_ = true;
+    announce_commit();
   }
 }
 
@@ -151,47 +198,14 @@ std::string BackupCut::explain_delay(const char* symptom) const {
   return symptom;
 }
 
-void BackupCut::capture() {
-  for (auto next = pending_.begin(); next != pending_.end();) {
-    const auto current = next++;
-    auto* const partition = deps_.partitions.find(current->first);
-    const bool arrived = partition != nullptr && partition->waits_at_marker(marker_.id);
-    if (partition == nullptr || (arrived && current->first == kMetaPartition &&
-                                 deps_.metadata.keyspaces().version != keyspaces_.version)) {
-      return fail_attempt("the keyspaces changed meanwhile");
-    }
-    if (!arrived) {
-      continue;
-    }
-    const auto& machine = partition->machine();
-    if (partition->checkpointer().newest() == machine.applied()) {
-      auto& captured = captured_[current->first];
-      captured.record.applied = machine.applied();
-      captured.state_digest = machine.state_digest();
-      captured.keys = machine.size();
-      writing_.insert(current->first);
-      deps_.gate.release(current->first);
-      pending_.erase(current);
-    } else if (!std::exchange(current->second, true)) {
-      partition->request_checkpoint();
-    }
+void BackupCut::capture(Output& out) {
+  if (capture_->awaits_marker(kMetaPartition) &&
+      deps_.partitions.group0().waits_at_marker(marker_.id) &&
+      deps_.metadata.keyspaces().version != keyspaces_.version) {
+    return fail_attempt("the keyspaces changed meanwhile");
   }
-}
-
-// In the iteration in which a checkpoint is reported as written, so before the next one can be.
-void BackupCut::open_cursors(Output& out) {
-  for (auto next = writing_.begin(); next != writing_.end();) {
-    const auto id = *next;
-    const auto* const partition = deps_.partitions.find(id);
-    if (partition == nullptr) {
-      return fail_attempt("the keyspaces changed meanwhile");
-    }
-    if (partition->checkpointer().durable_applied() >= captured_.at(id).record.applied) {
-      out.disk.emplace_back(CursorJob{marker_.id, id});
-      next = writing_.erase(next);
-    } else {
-      ++next;
-    }
+  if (const auto advanced = capture_->drain(out); !advanced) {
+    fail_attempt(advanced.error().detail);
   }
 }
 
@@ -199,29 +213,40 @@ void BackupCut::on_cursor(CursorDone done) {
   if (done.job.id != marker_.id) {
     return;
   }
-  auto& captured = captured_.at(done.job.partition);
-  CHECK(captured.cursor == nullptr, "a partition is captured twice");
-  const auto& cursor = done.job.cursor;
-  const auto record = cursor != nullptr && cursor->partition_record()
-                          ? kv::Machine::decode(*cursor->partition_record())
-                          : std::nullopt;
-  if (!record || record->applied != captured.record.applied) {
-    return fail_attempt("a snapshot replaced this node's data meanwhile");
+  if (const auto opened = capture_->on_cursor(std::move(done)); !opened) {
+    fail_attempt(opened.error().detail);
   }
-  captured.record = *record;
-  captured.record.config.clear();
-  captured.cursor = std::move(done.job.cursor);
-  ++cursors_;
+}
+
+void BackupCut::on_message(const BackupMessage& message, NodeId from) {
+  const auto id = message.partitions.front();
+  if (outcome_ || message.number != marker_.id || !sources_.contains(from) ||
+      std::ranges::count(sources_.at(from), id) == 0) {
+    return;
+  }
+  if (message.type == BackupMessage::Type::kRelease) {
+    return fail_attempt(fmt::format("node {} could not capture its partitions", from.value()));
+  }
+  if (auto remote = CapturedPartition::decode(message.body)) {
+    remote->source = from;
+    remote_ -= captured().emplace(id, std::move(*remote)).second ? 1 : 0;
+  }
+}
+
+void BackupCut::close(Output& out) {
+  tell_sources(BackupMessage::Type::kRelease);
+  if (capture_ != nullptr) {
+    capture_->close(out);
+  }
 }
 
 void BackupCut::fail_attempt(const std::string& reason) {
-  deps_.gate.release_all();
+  tell_sources(BackupMessage::Type::kRelease);
   marker_.id = 0;
   committed_ = false;
-  pending_.clear();
-  writing_.clear();
-  captured_.clear();
-  cursors_ = 0;
+  capture_.reset();
+  sources_.clear();
+  remote_ = 0;
   retry_at_ = deps_.runtime.now().mono + kAttemptInterval;
   if (retry_at_ > deadline_) {
     outcome_ = fail(ErrorCode::kTimeout, "no consistent cut could be taken in {} s: {}",

@@ -1,5 +1,5 @@
 // Takes a consistent cut of all ordered partitions (node/ordered/marker_gate.h), and keeps a cursor
-// on this node's checkpoint of each.
+// on a checkpoint of each: on this node, or else on the partition's leader.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,11 @@
 #include <set>
 #include <string>
 
+#include "node/backup/capture.h"
+#include "node/backup/messages.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/queries.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/marker_gate.h"
 #include "node/ordered/partitions.h"
 #include "node/output.h"
@@ -30,25 +33,22 @@ class BackupCut {
     Queries& queries;
     Partitions& partitions;
     MarkerGate& gate;
+    const Membership& membership;
+    const GroupDirectory& groups;
   };
-  struct Captured {
-    kv::Machine::Record record;
-    std::uint64_t state_digest = 0;
-    std::uint64_t keys = 0;
-    std::shared_ptr<store::RowCursor> cursor = nullptr;
-  };
-
   explicit BackupCut(const Deps& deps);
 
   // Makes attempts until there is an outcome.
   void drain(Output& out);
   void on_cursor(CursorDone done);
+  void on_message(const BackupMessage& message, NodeId from);
+  void close(Output& out);
 
   const std::optional<Result<void>>& outcome() const { return outcome_; }
   // After a success.
   std::uint64_t id() const { return marker_.id; }
   const KeyspaceTable& keyspaces() const { return keyspaces_; }
-  std::map<PartitionId, Captured>& captured() { return captured_; }
+  std::map<PartitionId, CapturedPartition>& captured() { return capture_->captured(); }
 
  private:
   void advance(Output& out);
@@ -57,8 +57,11 @@ class BackupCut {
   bool should_wait_for_checkpoints() const;
   void begin_attempt();
   void check_markers();
-  void capture();
-  void open_cursors(Output& out);
+  void capture(Output& out);
+  // Returns those that this node captures, or nothing if the attempt has ended.
+  std::optional<std::vector<Partition*>> choose_sources();
+  void announce_commit() const;
+  void tell_sources(BackupMessage::Type type) const;
   std::string explain_delay(const char* symptom) const;
   void fail_attempt(const std::string& reason);
 
@@ -73,10 +76,11 @@ class BackupCut {
   Instant started_;
   bool committed_ = false;
   KeyspaceTable keyspaces_;
-  std::map<PartitionId, bool> pending_;  // true: its checkpoint is requested
-  std::set<PartitionId> writing_;        // captured, and their checkpoint is not yet written
-  std::map<PartitionId, Captured> captured_;
-  std::size_t cursors_ = 0;
+  std::vector<PartitionId> ids_;
+  std::unique_ptr<Capture> capture_;
+  std::map<NodeId, std::vector<PartitionId>> sources_;  // of the partitions that are not here
+  std::size_t remote_ = 0;                              // how many of those are not captured yet
+  Instant keep_at_;
 };
 
 }  // namespace kvorum::node

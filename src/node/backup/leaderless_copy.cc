@@ -52,7 +52,7 @@ void LeaderlessCopy::ask_replicas(const Keyspace& keyspace) {
   CHECK(pages_.empty() && !reads_own_, "the previous page is not merged yet");
   const auto& membership = deps_.cluster.membership;
   const auto self = deps_.runtime.self();
-  const BackupMessage message{BackupMessage::Type::kReadPage, remaining_.front(), first_hash_};
+  const BackupMessage message{BackupMessage::Type::kReadPage, {remaining_.front()}, first_hash_};
   for (const auto node : keyspace.replicas(message.partition, membership.founders())) {
     if (node == self) {
       reads_own_ = true;

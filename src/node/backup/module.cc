@@ -125,16 +125,14 @@ Result<void> BackupModule::start(ConnId conn, Backup::Format format) {
                 "release",
                 kBackupSince);
   }
-  if (auto allowed = deps_.cluster.metadata.check_unplaced("a backup or export"); !allowed) {
-    return allowed;
-  }
   if (backup_ != nullptr) {
     return fail(ErrorCode::kBusy, "this node is already taking a backup");
   }
-  backup_ = std::make_unique<Backup>(
-      Backup::Deps{deps_.runtime, deps_.disk, deps_.memory, deps_.cluster, deps_.partitions,
-                   deps_.ordered.marker_gate, deps_.leaderless.replica, pages_},
-      conn, format);
+  backup_ =
+      std::make_unique<Backup>(Backup::Deps{deps_.runtime, deps_.disk, deps_.memory, deps_.cluster,
+                                            deps_.partitions, deps_.ordered.marker_gate,
+                                            deps_.leaderless.replica, pages_, deps_.ordered.groups},
+                               conn, format);
   expiry_.set(deps_.runtime.now().mono + kBackupIdleTimeout);
   deps_.runtime.log(LogLevel::kInfo, "backup started");
   return {};
@@ -174,27 +172,58 @@ Result<WallMs> BackupModule::take_downloaded(ConnId conn) {
 void BackupModule::end(ByteView outcome) {
   deps_.runtime.log(LogLevel::kInfo, fmt::format("backup {}", outcome));
   deps_.cluster.queries.take(backup_->conn());
-  deps_.ordered.marker_gate.release_all();
+
   deps_.runtime.wake(backup_->conn());
   expiry_.cancel();
   ended_.push_back(std::move(backup_));
 }
 
 bool BackupModule::on_query(const Query& query) {
+  using Type = BackupMessage::Type;
   const auto message = BackupMessage::of(query);
-  if (message && message->type == BackupMessage::Type::kReadPage) {
-    pages_.serve(query);
-  } else if (message) {
-    auto* const partition = deps_.partitions.find(message->partition);
-    if (const auto marker = BackupMarker::decode(message->marker); marker && partition != nullptr) {
-      partition->log_marker(*marker);
-    }
+  if (!message) {
+    return false;
   }
-  return message.has_value();
+  if (message->type == Type::kReadPage) {
+    pages_.serve(query);
+  } else if (message->type < Type::kCaptured) {
+    if (const auto marker = BackupMarker::decode(message->body)) {
+      on_marker(*message, *marker, query.from);
+    }
+  } else if (const auto source = sources_.find(message->number); source != sources_.end()) {
+    source->second.on_message(*message, query);
+  } else if (message->type == Type::kReadRecords) {
+    deps_.cluster.queries.reply({query.to, query.from, query.id, ErrorCode::kRefused,
+                                 "it has restarted, or has given up this backup"});
+  } else if (backup_ != nullptr) {
+    backup_->on_message(*message, query.from);
+  }
+  return true;
+}
+
+void BackupModule::on_marker(const BackupMessage& message, const BackupMarker& marker,
+                             NodeId from) {
+  auto& gate = deps_.ordered.marker_gate;
+  if (message.type == BackupMessage::Type::kCommitted) {
+    for (const auto id : message.partitions) {
+      gate.on_committed(id, marker);
+    }
+  } else if (message.type == BackupMessage::Type::kLogMarker) {
+    if (auto* const partition = deps_.partitions.find(message.partitions.front())) {
+      partition->log_marker(marker);
+    }
+  } else if (!gate.is_committed(marker.id, message.partitions.front()) ||
+             KVORUM_MUTANT(kEarlyRelease)) {  // else it is a duplicate
+    sources_.try_emplace(
+        marker.id, BackupSource::Deps{deps_.runtime, deps_.cluster.queries, deps_.partitions, gate},
+        from, marker, message.partitions);
+  }
 }
 
 void BackupModule::on_cursor(CursorDone done) {
-  if (backup_ != nullptr) {
+  if (const auto source = sources_.find(done.job.id); source != sources_.end()) {
+    source->second.on_cursor(std::move(done));
+  } else if (backup_ != nullptr) {
     backup_->on_cursor(std::move(done));
   }
 }
@@ -210,6 +239,9 @@ void BackupModule::on_disconnect(ConnId conn) {
 void BackupModule::drain(Output& out) {
   if (backup_ != nullptr && expiry_.is_due(deps_.runtime.now().mono)) {
     end("cancelled: its client was idle");
+  }
+  for (auto source = sources_.begin(); source != sources_.end();) {
+    source = source->second.drain(out) ? std::next(source) : sources_.erase(source);
   }
   for (const auto& ended : std::exchange(ended_, {})) {
     ended->close(out);

@@ -46,12 +46,14 @@ class BackupModule {
   Result<void> start(ConnId conn, Backup::Format format);
   Result<std::optional<Bytes>> next_piece(ConnId conn);
   void end(ByteView outcome);
+  void on_marker(const BackupMessage& message, const BackupMarker& marker, NodeId from);
   Result<WallMs> take_downloaded(ConnId conn);
 
   Deps deps_;
   PageReader pages_;
-  std::unique_ptr<Backup> backup_;        // one at a time
-  Timer expiry_{deps_.runtime.timers()};  // of a backup whose client is idle
+  std::unique_ptr<Backup> backup_;                 // one at a time
+  Timer expiry_{deps_.runtime.timers()};           // of a backup whose client is idle
+  std::map<std::uint64_t, BackupSource> sources_;  // by the marker's id
   std::set<ConnId> wants_rdb_only_;
   std::map<ConnId, WallMs> downloaded_;  // the last file that each connection has read to its end
   std::vector<std::unique_ptr<Backup>> ended_;  // until the next drain()

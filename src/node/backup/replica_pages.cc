@@ -175,7 +175,7 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
 
 void PageReader::serve(const Query& query, bool again) {
   const auto message = BackupMessage::of(query).value_or(BackupMessage());
-  auto page = read(message.partition, message.first_hash, ConnId(), again);
+  auto page = read(query.partitions.front(), message.number, ConnId(), again);
   if (page && !*page) {
     return held_.push_back(query);
   }

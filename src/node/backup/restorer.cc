@@ -91,6 +91,8 @@ Result<void> Restorer::begin(const BackupHeader& header) {
     keyspace.transition.reset();  // all nodes start with the same table and the same records
     if (keyspace.leaderless()) {
       fit_replicas(keyspace);
+    } else if (keyspace.is_placed()) {
+      fit_placement(keyspace);
     }
     fit_levels(keyspace);
   }
@@ -114,6 +116,46 @@ void Restorer::fit_replicas(Keyspace& keyspace) {
     changes_.push_back(fmt::format("keyspace '{}' has n={} w={} r={} instead of {}", keyspace.name,
                                    n, keyspace.w, keyspace.r, before));
   }
+}
+
+// The hosts and zones are not known yet, so the cluster plans the placement again when it starts.
+void Restorer::fit_placement(Keyspace& keyspace) {
+  auto& placement = keyspace.placement;
+  const auto wanted = std::exchange(placement, {}).wanted_n;
+  const auto n = std::min<std::size_t>(wanted, members_.size());
+  if (n < kMinPlacedReplicas) {
+    changes_.push_back(fmt::format("keyspace '{}' is on all nodes instead of having replicas={}",
+                                   keyspace.name, wanted));
+    return;
+  }
+  if (n < wanted) {
+    changes_.push_back(
+        fmt::format("keyspace '{}' has replicas={} instead of {}", keyspace.name, n, wanted));
+  }
+  placement.number = placement.complete = 1;
+  placement.wanted_n = static_cast<std::uint8_t>(n);
+  placement.replicas.resize(keyspace.partitions);
+  std::size_t next = 0;
+  for (auto& set : placement.replicas) {
+    while (set.size() < n) {
+      set.push_back(members_[next++ % members_.size()]);
+    }
+    std::ranges::sort(set);
+  }
+}
+
+raft::Config Restorer::configuration_of(PartitionId id) const {
+  for (const auto& keyspace : header_.keyspaces.keyspaces) {
+    if (keyspace.is_placed() && keyspace.has(id)) {
+      return {keyspace.replicas(id, members_), {}, {}, {}, keyspace.placement.number};
+    }
+  }
+  return first_configuration(members_, nullptr);
+}
+
+std::vector<NodeId> Restorer::holders_of(PartitionId id) const {
+  const auto config = configuration_of(id);
+  return config.placement != 0 ? config.voters : members_;
 }
 
 // Lowers the counts that the keyspace's policies name to its number of replicas. In an ordered
@@ -154,7 +196,11 @@ void Restorer::begin_partition(const BackupPartition& partition) {
     for (const auto& [node, store] : stores_) {
       stores.push_back(store);
     }
-    divider_.emplace(*division, generation_, std::move(stores));
+    divider_.emplace(
+        *division, generation_, std::move(stores), [this](std::size_t i, PartitionId child) {
+          return has_node(holders_of(child),
+                          std::next(stores_.begin(), static_cast<std::ptrdiff_t>(i))->first);
+        });
   }
 }
 
@@ -182,7 +228,7 @@ Result<void> Restorer::write_records(const BackupRecords& records) {
   store::Batch batch;
   batch.operations.emplace_back(
       store::ChangeRows{records.partition, generation_, std::move(changes)});
-  return write(batch, members_);
+  return write(batch, holders_of(records.partition));
 }
 
 // The old versions name replicas that no longer exist. The new ones are those of an earlier
@@ -227,20 +273,22 @@ Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Mac
     rewrite_metadata(machine);
   }
   store::Batch batch;
-  machine.take_dirty(raft::encode(first_configuration(members_, nullptr)), batch);
+  machine.take_dirty(raft::encode(configuration_of(partition.id)), batch);
   add_empty_log(partition.id, machine.applied(), machine.applied_term(), batch);
-  return write(batch, members_);
+  return write(batch, holders_of(partition.id));
 }
 
 // Each child continues at its parent's log index, so the versions of its keys keep rising.
 Result<void> Restorer::write_children(kv::Divider& divider, kv::Machine::Record record) {
-  record.config = raft::encode(first_configuration(members_, nullptr));
-  store::Batch batch;
+  auto written = divider.finish(on_progress_);
   for (const auto child : divider.children()) {
+    record.config = raft::encode(configuration_of(child));
+    store::Batch batch;
     batch.operations.emplace_back(store::PutPartition{child, kv::Machine::encode(record)});
     add_empty_log(child, record.applied, record.term, batch);
+    written = written.and_then([&] { return write(batch, holders_of(child)); });
   }
-  return divider.finish(on_progress_).and_then([&] { return write(batch, members_); });
+  return written;
 }
 
 void Restorer::rewrite_metadata(kv::Machine& group0) const {

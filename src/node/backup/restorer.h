@@ -38,6 +38,10 @@ class Restorer {
  private:
   Result<void> begin(const BackupHeader& header);
   void fit_replicas(Keyspace& keyspace);
+  void fit_placement(Keyspace& keyspace);
+  // Of an ordered partition in the new cluster.
+  raft::Config configuration_of(PartitionId id) const;
+  std::vector<NodeId> holders_of(PartitionId id) const;
   void fit_levels(Keyspace& keyspace);
   void begin_partition(const BackupPartition& partition);
   Result<void> write_records(const BackupRecords& records);

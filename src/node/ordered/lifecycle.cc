@@ -19,8 +19,13 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
   auto partition = std::make_unique<Partition>(id, deps_.partition_deps);
   const auto config =
       first_configuration(deps_.membership.founders(), deps_.metadata.keyspace_of(id));
-  if (auto opened = partition->open(store, config, deps_.runtime.now(), tombstones_.of(id));
-      !opened) {
+  auto earlier = tombstones_.of(id);
+  // A restored group never had `config`, so its empty replicas must not elect one another.
+  if (!earlier.last_index &&
+      deps_.metadata.residence(id, deps_.runtime.self()) != Residence::kResident) {
+    earlier.last_index = Index(1);
+  }
+  if (auto opened = partition->open(store, config, deps_.runtime.now(), earlier); !opened) {
     return opened;
   }
   if (deleted_.contains(id)) {  // the log has seen this process's sequence numbers before

@@ -49,13 +49,14 @@ Instant MarkerGate::closed_until(PartitionId partition, const BackupMarker& mark
   const auto seen = seen_.find(marker.id);
   const bool awaits_others =
       seen != seen_.end() && !is_complete(marker.id) && !KVORUM_MUTANT(kCutUnguarded);
-  const bool is_held = held_.id == marker.id && held_.partitions.contains(partition);
+  const auto held = held_.find(marker.id);
+  const bool is_held = held != held_.end() && held->second.partitions.contains(partition);
   return std::max(awaits_others ? seen->second.until : Instant::min(),
-                  is_held ? held_.until : Instant::min());
+                  is_held ? held->second.until : Instant::min());
 }
 
 void MarkerGate::hold(std::uint64_t id, std::set<PartitionId> partitions, Instant until) {
-  held_ = {id, std::move(partitions), until};
+  held_[id] = {std::move(partitions), until};
 }
 
 }  // namespace kvorum::node

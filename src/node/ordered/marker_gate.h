@@ -36,15 +36,20 @@ class MarkerGate {
   explicit MarkerGate(const Runtime& runtime) : runtime_(runtime) {}
 
   void on_committed(PartitionId partition, const BackupMarker& marker);
-  // Whether this node has seen the marker committed in all its partitions.
+  // Whether this node knows that the marker is committed in all its partitions.
   bool is_complete(std::uint64_t id) const;
+  bool is_committed(std::uint64_t id, PartitionId partition) const {
+    return seen_.contains(id) && seen_.at(id).partitions.contains(partition);
+  }
   // The partition may not apply the marker before this time.
   Instant closed_until(PartitionId partition, const BackupMarker& marker) const;
 
-  // For the node that takes the backup: these partitions also wait at the marker until released.
+  // For a node that captures them: these partitions also wait at the marker until released.
   void hold(std::uint64_t id, std::set<PartitionId> partitions, Instant until);
-  void release(PartitionId partition) { held_.partitions.erase(partition); }
-  void release_all() { held_.partitions.clear(); }
+  void release(std::uint64_t id, PartitionId partition) {
+    held_.at(id).partitions.erase(partition);
+  }
+  void release_all(std::uint64_t id) { held_.erase(id); }
 
  private:
   struct Seen {
@@ -53,14 +58,13 @@ class MarkerGate {
     std::set<PartitionId> partitions = {};
   };
   struct Held {
-    std::uint64_t id = 0;
     std::set<PartitionId> partitions;
     Instant until;
   };
 
   const Runtime& runtime_;
   std::map<std::uint64_t, Seen> seen_;
-  Held held_;
+  std::map<std::uint64_t, Held> held_;
 };
 
 }  // namespace kvorum::node

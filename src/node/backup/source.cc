@@ -1,0 +1,146 @@
+#include "node/backup/source.h"
+
+#include "base/codec.h"
+#include "node/ordered/partition.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr Duration kSourceIdleTimeout = 12 * BackupSource::kKeepInterval;
+
+}  // namespace
+
+Bytes RecordsRequest::encode() const {
+  Bytes out;
+  put_varint(out, piece);
+  put_varint(out, max_bytes);
+  put_varint(out, as_rdb ? 1 : 0);
+  return out;
+}
+
+std::optional<RecordsRequest> RecordsRequest::decode(ByteView bytes) {
+  Reader reader(bytes);
+  const RecordsRequest request{reader.varint(), reader.varint(), reader.varint() != 0};
+  return reader.done() && request.max_bytes <= kTransferChunkBytes ? std::optional(request)
+                                                                   : std::nullopt;
+}
+
+Bytes RecordsPiece::encode() const {
+  Bytes out;
+  put_varint(out, is_last ? 1 : 0);
+  put_varint(out, keys);
+  out += records;
+  return out;
+}
+
+std::optional<RecordsPiece> RecordsPiece::decode(ByteView bytes) {
+  Reader reader(bytes);
+  RecordsPiece piece{reader.varint() != 0, reader.varint(), Bytes(reader.rest())};
+  return reader.ok() ? std::optional(std::move(piece)) : std::nullopt;
+}
+
+BackupSource::BackupSource(const Deps& deps, NodeId receiver, const BackupMarker& marker,
+                           std::vector<PartitionId> ids)
+    : deps_(deps),
+      receiver_(receiver),
+      marker_(marker),
+      ids_(std::move(ids)),
+      capture_(deps.partitions, deps.gate, marker.id, ids_, deps.runtime.now().mono),
+      started_(deps.runtime.now().mono),
+      heard_at_(started_) {
+  for (const auto id : ids_) {
+    auto* const partition = deps.partitions.find(id);
+    has_ended_ = has_ended_ || partition == nullptr || partition->integrity().has_alarm();
+    if (!has_ended_) {
+      partition->log_marker(marker);
+    }
+  }
+}
+
+void BackupSource::on_message(const BackupMessage& message, const Query& query) {
+  heard_at_ = deps_.runtime.now().mono;
+  has_ended_ = has_ended_ || message.type == BackupMessage::Type::kRelease;
+  if (const auto request = RecordsRequest::decode(message.body);
+      request && message.type == BackupMessage::Type::kReadRecords) {
+    read(*request, query);
+  }
+}
+
+void BackupSource::read(const RecordsRequest& request, const Query& query) {
+  if (request.piece == piece_) {
+    query_ = query.id;
+    return answer();
+  }
+  const auto id = query.partitions.front();
+  const auto captured = capture_.captured().find(id);
+  if (request.piece < piece_ || !encoded_ || !capture_.is_done() ||
+      captured == capture_.captured().end() || captured->second.cursor == nullptr) {
+    return;
+  }
+  query_ = query.id;
+  piece_ = request.piece;
+  encoded_.reset();
+  const auto bytes = deps_.runtime.pacer().chunk_bytes(Pacer::kBackup, request.max_bytes);
+  const kv::ExportLimits limits{bytes, deps_.runtime.options().kv.command_memory_bytes};
+  read_ = {marker_.id, id, std::move(captured->second.cursor),
+           request.as_rdb ? std::optional(limits) : std::nullopt, bytes};
+}
+
+void BackupSource::on_cursor(CursorDone done) {
+  const auto id = done.job.partition;
+  const auto captured = capture_.captured().find(id);
+  if (captured == capture_.captured().end()) {
+    return;  // of an earlier capture, whose request was duplicated
+  }
+  if (!capture_.is_done()) {
+    has_ended_ = !capture_.on_cursor(std::move(done)) || has_ended_;
+    if (!has_ended_) {
+      tell({BackupMessage::Type::kCaptured, {id}, marker_.id, captured->second.encode()});
+    }
+    return;
+  }
+  const RecordsPiece piece{done.job.cursor == nullptr, done.keys, std::move(done.records)};
+  captured->second.cursor = std::move(done.job.cursor);
+  if (piece.records.size() >= Answer::kMaxRecordBytes) {
+    done.exported =
+        fail(ErrorCode::kTooLong, "a key is larger than {} bytes", Answer::kMaxRecordBytes);
+  }
+  encoded_ = done.exported.map([&piece] { return piece.encode(); });
+  answer();
+}
+
+bool BackupSource::drain(Output& out) {
+  const auto now = deps_.runtime.now().mono;
+  if (auto job = std::exchange(read_, std::nullopt)) {
+    out.fetches.emplace_back(std::move(*job));
+  }
+  if (has_ended_ || now >= heard_at_ + kSourceIdleTimeout || !capture_.drain(out) ||
+      (capture_.awaits_markers() && now >= started_ + Capture::kTimeout)) {
+    capture_.close(out);
+    tell({BackupMessage::Type::kRelease, ids_, marker_.id});
+    return false;
+  }
+  const auto is_committed = [this](PartitionId id) {
+    return deps_.gate.is_committed(marker_.id, id);
+  };
+  if (!has_told_commit_ && std::ranges::all_of(ids_, is_committed)) {
+    has_told_commit_ = true;
+    tell({BackupMessage::Type::kCommitted, ids_, 0, marker_.encode()});
+  }
+  return true;
+}
+
+void BackupSource::tell(const BackupMessage& message) const {
+  deps_.queries.tell(message.to_query(deps_.runtime.self(), receiver_));
+}
+
+void BackupSource::answer() const {
+  if (encoded_) {
+    const auto& piece = *encoded_;
+    deps_.queries.reply({deps_.runtime.self(), receiver_, query_,
+                         piece ? std::nullopt : std::optional(piece.error().code),
+                         piece ? *piece : piece.error().detail});
+  }
+}
+
+}  // namespace kvorum::node

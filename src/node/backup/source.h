@@ -1,0 +1,71 @@
+// Captures placed partitions for another node's backup, and sends it their records.
+#pragma once
+
+#include <optional>
+
+#include "node/backup/capture.h"
+#include "node/backup/messages.h"
+#include "node/cluster/queries.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+// Pieces are numbered, so that a request can be repeated if its answer is lost.
+struct RecordsRequest {
+  std::uint64_t piece = 0;
+  std::size_t max_bytes = 0;
+  bool as_rdb = false;
+
+  Bytes encode() const;
+  static std::optional<RecordsRequest> decode(ByteView bytes);
+};
+
+struct RecordsPiece {
+  bool is_last = false;  // of its partition
+  std::uint64_t keys = 0;
+  Bytes records;
+
+  Bytes encode() const;
+  static std::optional<RecordsPiece> decode(ByteView bytes);
+};
+
+class BackupSource {
+ public:
+  static constexpr Duration kKeepInterval = 5s;
+
+  struct Deps {
+    Runtime& runtime;
+    Queries& queries;
+    const Partitions& partitions;
+    MarkerGate& gate;
+  };
+
+  BackupSource(const Deps& deps, NodeId receiver, const BackupMarker& marker,
+               std::vector<PartitionId> ids);
+
+  void on_message(const BackupMessage& message, const Query& query);
+  void on_cursor(CursorDone done);
+  // Returns false once it has ended.
+  bool drain(Output& out);
+
+ private:
+  void tell(const BackupMessage& message) const;
+  void read(const RecordsRequest& request, const Query& query);
+  void answer() const;
+
+  Deps deps_;
+  NodeId receiver_;
+  BackupMarker marker_;
+  std::vector<PartitionId> ids_;
+  Capture capture_;
+  Instant started_;
+  Instant heard_at_;
+  bool has_ended_ = false;
+  bool has_told_commit_ = false;
+  std::optional<CursorJob> read_;  // to be sent to the disk
+  std::uint64_t query_ = 0;
+  std::uint64_t piece_ = 0;                         // the last one that was requested
+  std::optional<Result<Bytes>> encoded_ = Bytes();  // that piece, once it is read
+};
+
+}  // namespace kvorum::node
