@@ -61,7 +61,7 @@ std::vector<NodeId> Placement::holders(std::size_t i) const {
 }
 
 std::size_t Placement::min_voters() const {
-  std::size_t fewest = wanted_n;
+  auto fewest = std::min<std::size_t>(wanted_n, replicas.front().size());
   for (std::size_t i = 0; i < replicas.size() && (is_moving() || nodes.empty()); ++i) {
     fewest = std::min({fewest, replicas[i].size(), is_moving(i) ? others[i].size() : fewest});
   }

@@ -50,7 +50,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       backup_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, cluster_, ordered_,
                leaderless_}),
-      members_({runtime_, handlers_, partitions_, ordered_.groups, cluster_, leaderless_}),
+      members_({runtime_, handlers_, partitions_, ordered_, cluster_, leaderless_}),
       transitions_({runtime_, partitions_, cluster_, leaderless_.replica}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),

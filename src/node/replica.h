@@ -143,7 +143,7 @@ class Replica final : public Node {
   FailoverModule failover_;
   TransferQueue transfers_{runtime_};
   PlacementModule placement_{{runtime_, sessions_, disk_, memory_, partitions_, cluster_, ordered_,
-                              transfers_, cluster_port_, members_.observer, eviction_.limit}};
+                              transfers_, cluster_port_, members_, eviction_.limit}};
   ScanScheduler scans_{runtime_, partitions_};
   std::uint64_t next_ticket_ = 1;
   Timer sweep_{runtime_.timers(), [this] { sweep(); }};

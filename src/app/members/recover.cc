@@ -37,6 +37,7 @@ constexpr Duration kLeaseTimeout = 250ms;  // raft::kLeasePromise
 struct RecoverFlags {
   ClusterAddress address;
   bool yes = false;
+  bool empty_lost = false;
   bool reset_password = false;
 };
 
@@ -197,7 +198,7 @@ std::string join_target(Admin& admin, const MemberList& list) {
 }
 
 // Returns the new member list.
-Result<MemberList> recover(Admin& admin, bool yes) {
+Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
   const auto shown = admin.members().and_then([&](const MemberTable&) {
     std::this_thread::sleep_for(kLinkTimeout);  // a survivor may have just been started
     return survey_for_recovery(admin);
@@ -207,7 +208,13 @@ Result<MemberList> recover(Admin& admin, bool yes) {
   }
   const auto plan = node::RecoveryPlan::of(*shown);
   fmt::print("{}", describe_recovery(*shown, plan));
-  if (!yes && !confirm("\nRecover the cluster?")) {
+  if (!plan.emptied.empty() && !flags.empty_lost) {
+    return fail(ErrorCode::kGeneric,
+                "{} partition(s) have no surviving replica. Start one of their nodes, restore a "
+                "backup, or add --empty-lost-partitions; nothing was changed",
+                plan.emptied.size());
+  }
+  if (!flags.yes && !confirm("\nRecover the cluster?")) {
     return fail(ErrorCode::kGeneric, "nothing was changed");
   }
   const auto checked = survey_for_recovery(admin);
@@ -219,7 +226,10 @@ Result<MemberList> recover(Admin& admin, bool yes) {
   const auto id = fmt::format("{:016x}", formation.value());
   const auto done =
       run_step(admin, {"PREPARE", id, join_nodes(plan.survivors)})
-          .and_then([&](const Surveys& frozen) {
+          .and_then([&](const Surveys& frozen) -> Result<Surveys> {
+            if (!std::ranges::includes(plan.emptied, node::RecoveryPlan::of(frozen).emptied)) {
+              return fail(ErrorCode::kGeneric, "more partitions are lost than were listed");
+            }
             // A survivor takes over without votes, so all earlier leases must end first.
             std::this_thread::sleep_for(kLeaseTimeout);
             return run_step(admin, {"COMMIT", id, node::RecoveryPlan::of(frozen).encode()});
@@ -257,7 +267,7 @@ Result<void> recover_local_cluster(const RecoverFlags& flags) {
                 dir.shown());
   }
   Admin admin(endpoint_of(*first));
-  return recover(admin, flags.yes)
+  return recover(admin, flags)
       .and_then([&](const MemberList& list) {
         auto lost = list.in_state(MemberState::kLost);
         lost.insert(lost.end(), list.removed.begin(), list.removed.end());
@@ -327,7 +337,7 @@ Result<void> run_recover(RecoverFlags& flags) {
     return resolved;
   }
   Admin admin(flags.address.endpoint);
-  return recover(admin, flags.yes).map([&](const MemberList& list) {
+  return recover(admin, flags).map([&](const MemberList& list) {
     fmt::print("Add nodes with: kvorum server --join {} --data DIR\n", join_target(admin, list));
   });
 }
@@ -349,6 +359,8 @@ void add_recover_verb(CLI::App& app, int& exit_code) {
   data->remove_excludes(config);
   config->remove_excludes(data);
   auto* yes = verb->add_flag("--yes", flags->yes, "Do not ask for confirmation");
+  verb->add_flag("--empty-lost-partitions", flags->empty_lost,
+                 "Give up the data of placed partitions that have no surviving replica");
   verb->add_flag("--reset-password", flags->reset_password,
                  "Give the user default all permissions and a new password: that of "
                  "KVORUM_PASSWORD, or a random one")

@@ -64,6 +64,19 @@ node::RecoveryPlan counting_as_lost(node::RecoveryPlan plan, const std::vector<N
   return plan;
 }
 
+std::string emptied_slots(const Keyspace& keyspace, const node::RecoveryPlan& plan) {
+  std::string text;
+  for (const auto id : plan.emptied) {
+    if (keyspace.has(id)) {
+      text += fmt::format(
+          "  - ALL DATA of slots {}-{} of keyspace '{}': no survivor has a complete replica of "
+          "partition {}\n",
+          first_slot(keyspace, id), first_slot(keyspace, id.next()) - 1, keyspace.name, id.value());
+    }
+  }
+  return text;
+}
+
 std::string leaderless_losses(const Keyspace& keyspace, const node::RecoveryPlan& plan) {
   const auto survives = [&plan](NodeId node) { return has_node(plan.survivors, node); };
   const auto& sets = keyspace.placement.replicas;
@@ -118,6 +131,7 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
     }
     if (!keyspace.leaderless()) {
       text += log_row(keyspace.name, partitions_of(keyspace), holders, plan);
+      losses += emptied_slots(keyspace, plan);
       continue;
     }
     losses += leaderless_losses(keyspace, data);

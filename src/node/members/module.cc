@@ -5,11 +5,12 @@
 namespace kvorum::node {
 
 MembersModule::MembersModule(const Deps& deps)
-    : observer({deps.runtime, deps.cluster, deps.partitions, deps.groups, deps.leaderless.replica}),
+    : observer({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
+                deps.leaderless.replica}),
       controller({deps.runtime, deps.cluster, deps.partitions, observer}),
       command(deps.cluster, observer),
-      completion({deps.runtime, deps.cluster, deps.partitions, observer}),
-      recovery({deps.runtime, deps.cluster, deps.partitions, completion}),
+      completion({deps.runtime, deps.cluster, deps.partitions, deps.ordered.lifecycle, observer}),
+      recovery({deps.runtime, deps.cluster, deps.partitions, deps.ordered, completion}),
       rollback({deps.runtime, deps.cluster, deps.leaderless.replica}) {
   deps.cluster.query_router.add(PeerOp::kMembers, *this);
   auto& handlers = deps.handlers;

@@ -19,7 +19,7 @@ struct MembersModule {
     Runtime& runtime;
     Handlers& handlers;
     Partitions& partitions;
-    const GroupDirectory& groups;
+    OrderedModule& ordered;
     ClusterModule& cluster;
     LeaderlessModule& leaderless;
   };
@@ -27,6 +27,7 @@ struct MembersModule {
   explicit MembersModule(const Deps& deps);
   MembersModule(const MembersModule&) = delete;  // its parts refer to one another
 
+  bool is_recovering() const { return recovery.is_frozen() || completion.is_pending(); }
   void tick() { completion.is_pending() ? completion.tick() : controller.tick(); }
   // Returns false if the query is not for this module.
   bool on_query(const Query& query);

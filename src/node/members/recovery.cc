@@ -13,6 +13,17 @@
 
 namespace kvorum::node {
 
+namespace {
+
+// A replica that was copied here is complete once its log has its promotion.
+bool is_partial_replica(const Partition& partition) {
+  const auto& config = partition.raft().config();
+  return !partition.raft().votes() ||
+         (partition.residence() == Residence::kArriving && config.placement == 0);
+}
+
+}  // namespace
+
 // Replies with the Survey of each node.
 class Recovery::StepRequest final : public PeerRequest {
  public:
@@ -86,9 +97,6 @@ Result<RequestPtr> Recovery::make_request(Args args) {
 
 void Recovery::on_query(const Query& query) {
   const auto message = MembersMessage::of(query).value_or(MembersMessage());
-  if (const auto allowed = deps_.cluster.metadata.check_unplaced("recovery"); !allowed) {
-    return answer(query, allowed);
-  }
   if (message.type != MembersMessage::Type::kPrepare) {
     return answer(query,
                   message.type == MembersMessage::Type::kCommit ? commit(message) : Result<void>());
@@ -135,9 +143,19 @@ Survey Recovery::survey() const {
   }
   for (const auto& [id, partition] : deps_.partitions) {
     const auto& group = partition->raft();
-    survey.groups[id] = {group.term(),         group.last_term(), group.last_index(),
-                         group.commit(),       group.votes(),     group.leader() != NodeId(),
-                         group.config().voters};
+    survey.groups[id] = {group.term(),
+                         group.last_term(),
+                         group.last_index(),
+                         group.commit(),
+                         group.votes(),
+                         group.leader() != NodeId(),
+                         group.config().voters,
+                         group.config().placement,
+                         is_partial_replica(*partition)};
+  }
+  survey.absent_term = deps_.ordered.lifecycle.highest_deleted_term();
+  for (const auto& [id, group] : deps_.ordered.groups.all()) {
+    survey.absent_term = std::max(survey.absent_term, group.term);
   }
   return survey;
 }

@@ -17,6 +17,7 @@
 #include "node/members/messages.h"
 #include "node/members/recovery_completion.h"
 #include "node/members/recovery_plan.h"
+#include "node/ordered/module.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 
@@ -28,6 +29,7 @@ class Recovery {
     Runtime& runtime;
     ClusterModule& cluster;
     Partitions& partitions;
+    const OrderedModule& ordered;
     RecoveryCompletion& completion;
   };
 

@@ -8,6 +8,7 @@
 #include "model/meta.h"
 #include "node/members/controller.h"
 #include "node/members/member_plan.h"
+#include "node/members/replica_moves.h"
 #include "node/ordered/partition.h"
 #include "node/version.h"
 
@@ -23,6 +24,10 @@ void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
   const auto self = deps_.runtime.self();
   const auto now = deps_.runtime.now();
   for (const auto& [group, heir] : plan.heirs) {
+    if (heir == self && plan.holders.contains(group)) {
+      const auto opened = deps_.lifecycle.open(group, *store::open_mem());
+      CHECK(opened.has_value(), "{}", to_string(opened.error()));
+    }
     auto* partition = deps_.partitions.find(group);
     if (partition != nullptr && heir == self) {
       take_over(*partition, plan);
@@ -63,6 +68,10 @@ void RecoveryCompletion::tick() {
 void RecoveryCompletion::take_over(Partition& partition, const RecoveryPlan& plan) const {
   const auto self = deps_.runtime.self();
   raft::Config config{{self}, {}, plan.survivors, {{self, deps_.runtime.options().incarnation}}};
+  if (const auto holders = plan.holders.find(partition.id()); holders != plan.holders.end()) {
+    config.learners = holders->second;
+    config.placement = plan.placement;
+  }
   std::erase(config.learners, self);
   partition.mutable_raft().take_over(config, plan.term, partition.log_now(deps_.runtime.now()));
 }
@@ -105,6 +114,9 @@ void RecoveryCompletion::propose_members(const Pending& pending) const {
   adopt_newer_list(table.members, deps_.cluster.membership.list());
   keep_survivors(table.members, pending.plan.survivors, deps_.observer.view());
   table.members.recovery = pending.id;
+  if (auto& main = table.keyspaces.front(); main.is_placed() || pending.plan.placement != 0) {
+    recover_placement(main, pending.plan);
+  }
   const auto id = fmt::format("{:016x}", pending.id.value());
   deps_.partitions.propose({.op = Op::kSet, .args = {kFormationRowKey, id}}, ConnId());
   deps_.partitions.propose(TableUpdate(known, table).command(), ConnId());

@@ -12,6 +12,7 @@
 #include "node/cluster/module.h"
 #include "node/members/observer.h"
 #include "node/members/recovery_plan.h"
+#include "node/ordered/lifecycle.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 
@@ -23,6 +24,7 @@ class RecoveryCompletion {
     Runtime& runtime;
     ClusterModule& cluster;
     Partitions& partitions;
+    PartitionLifecycle& lifecycle;
     const ClusterObserver& observer;
   };
 

@@ -9,12 +9,17 @@
 #include "base/check.h"
 #include "base/codec.h"
 #include "base/mutant.h"
+#include "model/partitions.h"
 
 namespace kvorum::node {
 namespace {
 
 // Leaves room for later elections.
 constexpr Term kMaxRecoveryTerm{std::uint64_t{1} << 62};
+
+constexpr std::uint64_t kPlacementGap = std::uint64_t{1} << 32;
+// In place of a partition: the fields for a placed keyspace follow.
+constexpr PartitionId kPlacedFields{UINT32_MAX};
 
 bool take_nodes(Reader& reader, std::vector<NodeId>& nodes) {
   auto read = split_nodes(reader.bytes());
@@ -52,12 +57,37 @@ const Survey* best_log(const std::vector<Survey>& surveys, PartitionId id, bool 
   return best;
 }
 
+void plan_placed_partition(const std::vector<Survey>& surveys, PartitionId id, RecoveryPlan& plan) {
+  auto& holders = plan.holders[id];
+  bool is_whole = false;
+  for (const auto& survey : surveys) {
+    if (const auto group = survey.groups.find(id);
+        group != survey.groups.end() && group->second.last_index) {
+      holders.push_back(survey.node);
+      is_whole = is_whole || !group->second.is_partial;
+      plan.placement = std::max(plan.placement, group->second.placement);
+    }
+  }
+  std::ranges::sort(holders);
+  if (holders.empty()) {
+    holders = {plan.heirs[id] = plan.survivors[id.value() % plan.survivors.size()]};
+  }
+  if (!is_whole && plan.heirs.contains(id) && !KVORUM_MUTANT(kSilentlyEmptied)) {
+    plan.emptied.push_back(id);
+  }
+}
+
 const Survey& newest_list_holder(const std::vector<Survey>& surveys) {
   return *std::ranges::max_element(surveys, {},
                                    [](const Survey& one) { return one.table.members.version; });
 }
 
 }  // namespace
+
+bool Survey::knows_placement() const {
+  return std::ranges::any_of(table.keyspaces, &Keyspace::is_placed) ||
+         std::ranges::any_of(groups, [](const auto& one) { return one.second.placement != 0; });
+}
 
 Bytes Survey::encode() const {
   Bytes out;
@@ -74,6 +104,14 @@ Bytes Survey::encode() const {
     put_varint(out, group.has_leader ? 1 : 0);
     put_bytes(out, join_nodes(group.voters));
   }
+  if (knows_placement()) {
+    put_varint(out, kPlacedFields.value());
+    put_varint(out, absent_term.value());
+    for (const auto& [id, group] : groups) {
+      put_varint(out, group.placement);
+      put_varint(out, group.is_partial ? 1 : 0);
+    }
+  }
   return out;
 }
 
@@ -84,7 +122,16 @@ std::optional<Survey> Survey::decode(ByteView bytes) {
   bool whole = take_nodes(reader, survey.links);
   auto table = decode_keyspaces(reader.bytes());
   while (!reader.rest().empty()) {
-    auto& group = survey.groups[take_id<PartitionId>(reader)];
+    const auto id = take_id<PartitionId>(reader);
+    if (id == kPlacedFields) {
+      survey.absent_term = take_id<Term>(reader);
+      for (auto& one : survey.groups) {
+        one.second.placement = reader.varint();
+        one.second.is_partial = reader.varint() != 0;
+      }
+      break;
+    }
+    auto& group = survey.groups[id];
     group = {take_id<Term>(reader),
              take_id<Term>(reader),
              take_id<Index>(reader),
@@ -115,6 +162,7 @@ RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
   std::set<PartitionId> groups;
   for (const auto& survey : surveys) {
     plan.survivors.push_back(survey.node);
+    plan.term = std::max(plan.term, survey.absent_term.next());
     for (const auto& [id, group] : survey.groups) {
       groups.insert(id);
       plan.term = std::max(plan.term, group.term.next());
@@ -139,6 +187,14 @@ RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
     }
     plan.first_unopened = std::max(plan.first_unopened, PartitionId(id.value() + 1));
   }
+  if (const auto* main = table.find(KeyspaceId());
+      main != nullptr && std::ranges::any_of(surveys, &Survey::knows_placement)) {
+    plan.placement = main->placement.number;
+    for (const auto id : partitions_of(*main)) {
+      plan_placed_partition(surveys, id, plan);
+    }
+    plan.placement += kPlacementGap;
+  }
   return plan;
 }
 
@@ -157,6 +213,15 @@ Bytes RecoveryPlan::encode() const {
     put_varint(out, first_unopened.value());
     put_varint(out, node.value());
   }
+  if (placement != 0) {
+    put_varint(out, kPlacedFields.value());
+    put_varint(out, placement);
+    for (const auto& [id, nodes] : holders) {
+      put_varint(out, id.value());
+      put_bytes(out, join_nodes(nodes));
+      put_varint(out, std::ranges::binary_search(emptied, id) ? 1 : 0);
+    }
+  }
   return out;
 }
 
@@ -164,13 +229,22 @@ std::optional<RecoveryPlan> RecoveryPlan::decode(ByteView bytes) {
   Reader reader(bytes);
   RecoveryPlan plan;
   plan.term = take_id<Term>(reader);
-  const bool whole =
+  bool whole =
       take_nodes(reader, plan.survivors) && take_nodes(reader, plan.lost) &&
       std::ranges::adjacent_find(plan.survivors, std::greater_equal()) == plan.survivors.end() &&
       plan.term != Term() && plan.term <= kMaxRecoveryTerm;
   while (!reader.rest().empty()) {
     const auto partition = take_id<PartitionId>(reader);
-    if (const auto heir = take_id<NodeId>(reader)) {
+    if (partition == kPlacedFields) {
+      plan.placement = reader.varint();
+    } else if (plan.placement != 0) {
+      auto& nodes = plan.holders[partition];
+      whole = take_nodes(reader, nodes) && whole && !nodes.empty() &&
+              std::ranges::is_sorted(nodes) && std::ranges::includes(plan.survivors, nodes);
+      if (reader.varint() != 0) {
+        plan.emptied.push_back(partition);
+      }
+    } else if (const auto heir = take_id<NodeId>(reader)) {
       plan.heirs[partition] = heir;
     } else {
       plan.first_unopened = take_id<PartitionId>(reader);

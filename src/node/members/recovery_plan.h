@@ -18,6 +18,9 @@ struct Survey {
     bool votes = false;  // this node, with this disk
     bool has_leader = false;
     std::vector<NodeId> voters;
+    // Only with a placed keyspace.
+    std::uint64_t placement = 0;
+    bool is_partial = false;  // it is still being copied to this node
 
     friend bool operator==(const Group&, const Group&) = default;
   };
@@ -26,6 +29,9 @@ struct Survey {
   std::vector<NodeId> links;  // that are up
   KeyspaceTable table;        // with the newest member list that the node knows
   std::map<PartitionId, Group> groups;
+  Term absent_term = {};  // the highest that it knows of groups without a replica here
+
+  bool knows_placement() const;
 
   Bytes encode() const;
   static std::optional<Survey> decode(ByteView bytes);
@@ -43,6 +49,13 @@ struct RecoveryPlan {
   NodeId coordinator = {};
   // No survivor has a group with this or a higher number yet.
   PartitionId first_unopened = {};
+  // The rest is set only with a placed keyspace.
+  // The next placement's number, above any that the lost nodes may have used.
+  std::uint64_t placement = 0;
+  // The survivors that have entries of each partition, or else its heir.
+  std::map<PartitionId, std::vector<NodeId>> holders = {};
+  // No survivor has a complete replica of these.
+  std::vector<PartitionId> emptied = {};
 
   // `surveys` is not empty.
   static RecoveryPlan of(const std::vector<Survey>& surveys);

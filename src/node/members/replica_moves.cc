@@ -64,7 +64,9 @@ Placement::Sets planned_replicas(const Keyspace& keyspace, const MemberList& lis
     hosts[member.id] = member.address.host;
   }
   const auto spread = [&](const std::vector<NodeId>& full) {
-    return spread_replicas(placement.replicas, placement.wanted_n, active, full, hosts);
+    return spread_replicas(placement.replicas,
+                           std::min<std::size_t>(placement.wanted_n, active.size()), active, full,
+                           hosts);
   };
   auto avoiding = spread(nodes_except(active, able));
   auto sets = avoiding ? std::move(*avoiding) : spread({}).value_or(placement.replicas);
@@ -196,6 +198,27 @@ void advance_replica_moves(Keyspace& keyspace, const MemberList& list, const Clu
     placement.others.clear();
     placement.complete = placement.number;
   }
+}
+
+// The surviving log of group 0 may lack the placement, or have one that no survivor had applied.
+void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan) {
+  auto& placement = keyspace.placement;
+  placement.wanted_n = std::max(placement.wanted_n, std::uint8_t{kMinPlacedReplicas});
+  placement.replicas.resize(keyspace.partitions);
+  placement.others.resize(keyspace.partitions);
+  for (const auto id : partitions_of(keyspace)) {
+    auto& wanted = placement.replicas[keyspace.ordinal(id)];
+    auto holders = placement.others[keyspace.ordinal(id)] =
+        plan.holders.contains(id) ? plan.holders.at(id) : plan.survivors;
+    std::stable_partition(holders.begin(), holders.end(),
+                          [&wanted](NodeId node) { return has_node(wanted, node); });
+    holders.resize(std::min<std::size_t>(holders.size(), placement.wanted_n));
+    std::ranges::sort(holders);
+    wanted = std::move(holders);
+  }
+  placement.number = std::max(placement.number + 1, plan.placement);
+  placement.phase = MovePhase::kCopy;
+  placement.nodes.clear();
 }
 
 bool has_wanted_voters(const Keyspace& keyspace, const ClusterView& view) {

@@ -7,6 +7,7 @@
 
 #include "model/keyspace.h"
 #include "node/members/cluster_view.h"
+#include "node/members/recovery_plan.h"
 
 namespace kvorum::node {
 
@@ -15,6 +16,8 @@ Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t repli
                           const ClusterView& view);
 // Ends the moves that are complete, and begins those that the nodes are ready for.
 void advance_replica_moves(Keyspace& keyspace, const MemberList& list, const ClusterView& view);
+// For a recovery: each partition stays on the survivors that have it, and grows from there.
+void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan);
 // Whether every partition has reported exactly its wanted voters.
 bool has_wanted_voters(const Keyspace& keyspace, const ClusterView& view);
 

@@ -47,6 +47,8 @@ class PartitionLifecycle {
   // partition may add to the batch afterwards.
   void delete_replica(Partition& partition, store::Batch& batch);
 
+  Term highest_deleted_term() const { return tombstones_.highest_term(); }
+
  private:
   Deps deps_;
   std::vector<PartitionId> dropped_;  // still on disk

@@ -46,4 +46,12 @@ void Tombstones::put(PartitionId id, const raft::Tombstone& tombstone, store::Ba
   batch.sync = true;
 }
 
+Term Tombstones::highest_term() const {
+  Term highest;
+  for (const auto& [id, one] : all_) {
+    highest = std::max(highest, one.term);
+  }
+  return highest;
+}
+
 }  // namespace kvorum::node

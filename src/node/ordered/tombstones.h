@@ -13,6 +13,7 @@ class Tombstones {
   Result<void> open(const store::Store& store);
   // Zeros if there is none.
   raft::Tombstone of(PartitionId id) const;
+  Term highest_term() const;
   void put(PartitionId id, const raft::Tombstone& tombstone, store::Batch& batch);
 
  private:

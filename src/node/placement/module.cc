@@ -20,6 +20,7 @@ Result<Bytes> normalize_move_rate(ByteView text) {
 
 PlacementModule::PlacementModule(const Deps& deps)
     : metadata_(deps.cluster.metadata),
+      members_(deps.members),
       fences_(deps.partitions, deps.ordered.script_directory),
       retirement_({deps.runtime, deps.sessions, deps.partitions, deps.ordered.lifecycle,
                    deps.transfers, deps.port}),
@@ -31,7 +32,7 @@ PlacementModule::PlacementModule(const Deps& deps)
   auto& cluster = deps.cluster;
   cluster.query_router.add(PeerOp::kPlacement, reporter_);
   cluster.keyspaces.on_place(
-      std::bind_front(&ReplicasChange::make, std::cref(cluster), std::cref(deps.observer)));
+      std::bind_front(&ReplicasChange::make, std::cref(cluster), std::cref(deps.members.observer)));
   cluster.settings.define({"replica-move-rate", Settings::Scope::kCluster, "0", normalize_move_rate,
                            [&pacer = deps.runtime.pacer()](ByteView text) {
                              pacer.set_move_rate(parse_memory_value(text).value_or(0));
@@ -41,7 +42,9 @@ PlacementModule::PlacementModule(const Deps& deps)
 void PlacementModule::advance(store::Batch& batch) {
   is_due_ = false;
   if (const auto* keyspace = metadata_.placed()) {
-    retirement_.advance(*keyspace, batch);
+    if (!members_.is_recovering()) {  // a released replica may be the last one
+      retirement_.advance(*keyspace, batch);
+    }
     reporter_.report(*keyspace);
     is_due_ = fences_.raise(*keyspace);  // a client waits for the report of each fence
   }

@@ -1,7 +1,7 @@
 // Builds the parts of placement/.
 #pragma once
 
-#include "node/members/observer.h"
+#include "node/members/module.h"
 #include "node/ordered/module.h"
 #include "node/placement/catalog_fences.h"
 #include "node/placement/reporter.h"
@@ -21,7 +21,7 @@ class PlacementModule {
     OrderedModule& ordered;
     TransferQueue& transfers;
     const ClusterPort& port;
-    const ClusterObserver& observer;
+    const MembersModule& members;
     const MemoryLimit& limit;
   };
 
@@ -41,6 +41,7 @@ class PlacementModule {
   void advance(store::Batch& batch);
 
   const Metadata& metadata_;
+  const MembersModule& members_;
   CatalogFences fences_;
   Retirement retirement_;
   PlacementReporter reporter_;
