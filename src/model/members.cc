@@ -18,7 +18,7 @@ constexpr ByteView kNone = "-";
 
 std::optional<ClusterMember> decode_member(ByteView line) {
   const auto words = split_words(line);
-  if (words.size() != 9 || words[0] != "member") {
+  if (words.size() < 9 || words.size() > 10 || words[0] != "member") {
     return std::nullopt;
   }
   const auto id = parse_number<std::uint32_t>(words[1]);
@@ -33,7 +33,8 @@ std::optional<ClusterMember> decode_member(ByteView line) {
                        static_cast<MemberState>(state - kStateNames.begin()),
                        words[3] == "voter",
                        words[7] == "moved",
-                       words[8] == "forced"};
+                       words[8] == "forced",
+                       Bytes(words.size() > 9 ? words[9] : ByteView())};
 }
 
 }  // namespace
@@ -99,11 +100,11 @@ Bytes encode(const MemberList& list) {
                           join_nodes(list.removed), list.recovery.value());
   for (const auto& member : list.members) {
     const auto& address = member.address;
-    out += fmt::format("member {} {} {} {} {} {} {} {}\n", member.id.value(),
-                       to_string(member.state), member.voter ? "voter" : "learner",
-                       address.host.empty() ? kNone : ByteView(address.host), address.client_port,
-                       address.peer_port, member.moved ? "moved" : kNone,
-                       member.forced ? "forced" : kNone);
+    out += fmt::format(
+        "member {} {} {} {} {} {} {} {}{}\n", member.id.value(), to_string(member.state),
+        member.voter ? "voter" : "learner", address.host.empty() ? kNone : ByteView(address.host),
+        address.client_port, address.peer_port, member.moved ? "moved" : kNone,
+        member.forced ? "forced" : kNone, member.zone.empty() ? "" : " " + member.zone);
   }
   return out;
 }
@@ -150,6 +151,16 @@ AnnouncedAddresses decode_announced(ByteView text) {
     }
   }
   return addresses;
+}
+
+bool is_zone_name(ByteView name) {
+  constexpr std::size_t kMaxBytes = 63;
+  const auto is_alphanumeric = [](char c) {
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+  };
+  return !name.empty() && name.size() <= kMaxBytes && is_alphanumeric(name[0]) &&
+         std::ranges::all_of(
+             name, [&](char c) { return is_alphanumeric(c) || c == '-' || c == '_' || c == '.'; });
 }
 
 bool has_node(const std::vector<NodeId>& nodes, NodeId node) {

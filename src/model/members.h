@@ -53,9 +53,10 @@ struct ClusterMember {
   NodeId id;
   NodeAddress address = {};
   MemberState state = MemberState::kActive;
-  bool voter = false;   // what the leader of each group works towards
-  bool moved = false;   // has changed its address, so configuration files may be out of date
-  bool forced = false;  // is leaving, and is lost if it goes down meanwhile
+  bool voter = false;     // what the leader of each group works towards
+  bool moved = false;     // has changed its address, so configuration files may be out of date
+  bool forced = false;    // is leaving, and is lost if it goes down meanwhile
+  std::string zone = {};  // --zone; empty: none
 
   friend bool operator==(const ClusterMember&, const ClusterMember&) = default;
 };
@@ -87,6 +88,9 @@ std::optional<MemberList> decode_members(ByteView text);
 Bytes encode_announced(const AnnouncedAddresses& addresses);
 // Skips malformed lines.
 AnnouncedAddresses decode_announced(ByteView text);
+
+// Letters, digits, and the characters - _ and . after the first; at most 63.
+bool is_zone_name(ByteView name);
 
 bool has_node(const std::vector<NodeId>& nodes, NodeId node);
 // "1,2,3", or "-" for none.

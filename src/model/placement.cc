@@ -60,6 +60,12 @@ std::vector<NodeId> Placement::holders(std::size_t i) const {
   return all;
 }
 
+std::vector<NodeId> Placement::holders(std::size_t i, Residence only) const {
+  auto some = holders(i);
+  std::erase_if(some, [&](NodeId node) { return residence(i, node) != only; });
+  return some;
+}
+
 std::size_t Placement::min_voters() const {
   auto fewest = std::min<std::size_t>(wanted_n, replicas.front().size());
   for (std::size_t i = 0; i < replicas.size() && (is_moving() || nodes.empty()); ++i) {

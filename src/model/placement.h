@@ -63,6 +63,7 @@ struct Placement {
   Residence residence(std::size_t i, NodeId node) const;
   // Wanted and leaving nodes, ascending.
   std::vector<NodeId> holders(std::size_t i) const;
+  std::vector<NodeId> holders(std::size_t i, Residence only) const;
   // The fewest voters that any partition has now or will have.
   std::size_t min_voters() const;
   friend bool operator==(const Placement&, const Placement&) = default;

@@ -94,7 +94,7 @@ kvorum_library(node
           ordered/placement_report.cc ordered/tombstones.cc placement/module.cc
           placement/replicas_change.cc placement/reporter.cc placement/retirement.cc
           placement/catalog_fences.cc pubsub/relayed_logs.cc
-          backup/capture.cc backup/remote_reader.cc backup/source.cc
+          backup/capture.cc backup/remote_reader.cc backup/source.cc members/zones.cc
   DEPS base model access raft dynamo rdb kv script store
   BATCHES ordered+query+resources+blocking+eviction
           dispatch+session+commands+auth+policy+leaderless+pubsub tests

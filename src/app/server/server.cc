@@ -234,6 +234,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   options.on_announced = [announced](const AnnouncedAddresses& all) { *announced = all; };
   options.faults = flags.faults;
   options.preview = flags.preview;
+  options.zone = flags.zone;
   options.init = flags.init && joiner == nullptr;
   options.shared_config = shared_config(shared, self);
   options.peers_on_network = !is_loopback(flags.bind_peers);

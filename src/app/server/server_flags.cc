@@ -102,6 +102,15 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
       ->needs(init);
   add_join_flags(server, flags.join);
   add_peer_flags(server, flags.peers);
+  server
+      ->add_option(
+          "--zone", flags.zone,
+          "The node's availability zone or rack. With three or more, replicas spread over them")
+      ->check([](const std::string& name) -> std::string {
+        return name.empty() || is_zone_name(name)
+                   ? ""
+                   : "a zone is a letter or digit followed by up to 62 letters, digits, - _ or .";
+      });
   server->add_option("--store", flags.store, "rocks or mem; overrides the configuration")
       ->check(CLI::IsMember({"rocks", "mem"}));
   add_memory_budget(server, flags.memory_budget_bytes);

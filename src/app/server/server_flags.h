@@ -24,6 +24,7 @@ struct ServerFlags {
   std::string bind_http;
   std::string announce;
   Announcement announced;  // parsed from `announce`
+  std::string zone;
   std::string unix_socket;
   std::vector<std::string> http_origins;
   std::string store;      // empty: as the configuration says

@@ -77,6 +77,9 @@ Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& 
                   nodes.size());
     }
     keyspace.place_on(nodes);
+    if (!std::ranges::all_of(list.members, std::ranges::empty, &ClusterMember::zone)) {
+      keyspace.placement.nodes.clear();  // it is planned again, across the zones
+    }
   }
   return {};
 }

@@ -9,11 +9,28 @@
 #include "base/checksum.h"
 #include "model/keyspace.h"
 #include "model/level.h"
+#include "model/partitions.h"
 #include "node/commands/commands.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {
+
+// Three more fields of KV.WHERE.
+void reply_placement(const Keyspace& keyspace, PartitionId id, ReplyWriter& reply) {
+  reply.bulk("slots");
+  reply.array(2);
+  reply.integer(first_slot(keyspace, id));
+  reply.integer(first_slot(keyspace, id.next()) - 1);
+  for (const auto residence : {Residence::kArriving, Residence::kLeaving}) {
+    const auto nodes = keyspace.placement.holders(keyspace.ordinal(id), residence);
+    reply.bulk(residence == Residence::kArriving ? "arriving" : "leaving");
+    reply.array(nodes.size());
+    for (const auto node : nodes) {
+      reply.integer(node.value());
+    }
+  }
+}
 
 void forget_seen(Session& session) {
   session.seen_partition = PartitionId();
@@ -157,7 +174,7 @@ void ConsistencyCommands::where(const Session& session, Args args, ReplyWriter& 
     return nodes(replicas);
   }
 
-  reply.map(4);
+  reply.map(keyspace->is_placed() ? 7 : 4);
   reply.bulk("slot");
   reply.integer(slot.value());
   reply.bulk("partition");
@@ -174,6 +191,9 @@ void ConsistencyCommands::where(const Session& session, Args args, ReplyWriter& 
   reply.array(config.voters.size() + config.learners.size());
   nodes(config.voters);
   nodes(config.learners);
+  if (keyspace->is_placed()) {
+    reply_placement(*keyspace, id, reply);
+  }
 }
 
 }  // namespace kvorum::node

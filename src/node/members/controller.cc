@@ -41,12 +41,14 @@ void MemberController::tick() {
   }
   const bool leads = deps_.meta.raft().role() == raft::Role::kLeader &&
                      deps_.cluster.version.allows(kMembershipSince) && (changing || !stored);
-  if (leads || has_new_address()) {
+  if (leads || has_new_address() || deps_.observer.has_new_zone()) {
     auto table = known;
     if (has_new_address()) {
       auto& own = *table.members.find(deps_.runtime.self());
       own.address = deps_.cluster.membership.own_address();
       own.moved = true;
+    } else if (deps_.observer.has_new_zone()) {
+      set_zone(table, deps_.runtime.self(), deps_.runtime.options().zone, deps_.observer.view());
     } else {
       lead(table);
     }

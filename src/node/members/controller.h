@@ -1,6 +1,6 @@
 // The changes of the member list and of placements that no client asks for. The leader of group 0
-// takes each join, removal and move to its next step, and every node stores its own address. All
-// state is in group 0, so a new leader continues where the last one stopped.
+// takes each join, removal and move to its next step, and every node stores its own address and
+// zone. All state is in group 0, so a new leader continues where the last one stopped.
 #pragma once
 
 #include <optional>

@@ -9,6 +9,7 @@
 #include "model/error_markers.h"
 #include "model/partitions.h"
 #include "node/cluster/forming.h"
+#include "node/members/zones.h"
 
 namespace kvorum::node {
 namespace {
@@ -24,6 +25,17 @@ bool holds_for_most(const std::vector<NodeId>& nodes, const Test& test) {
 
 // Learners that are up come first.
 void fill_voters(MemberList& list, const ClusterView& view) {
+  if (const auto zones = zones_of(list); !zones.empty()) {
+    auto candidates = list.in_state(MemberState::kActive);
+    std::ranges::stable_sort(candidates, {}, [&](NodeId node) {
+      return std::pair(!list.find(node)->voter, !can_vote(node, view));
+    });
+    const auto voters = voters_across(zones, candidates);
+    for (auto& member : list.members) {
+      member.voter = has_node(voters, member.id);
+    }
+    return;
+  }
   for (const bool only_up : {true, false}) {
     for (auto& member : list.members) {
       if (member.state == MemberState::kActive && list.voters().size() < kMaxVoters &&
@@ -139,6 +151,21 @@ Result<void> check_placed_majorities(const KeyspaceTable& table, NodeId node,
   return {};
 }
 
+// A node that is down can always be removed, since its whole zone may be lost.
+Result<void> check_zones_remain(const KeyspaceTable& table, const MemberList& before) {
+  for (const auto& keyspace : table.keyspaces) {
+    const auto replicas =
+        keyspace.is_placed() ? std::size_t{keyspace.placement.wanted_n} : kMinPlacedReplicas;
+    if (const auto left = check_zones(table.members, replicas);
+        !left && check_zones(before, replicas) &&
+        table.members.in_state(MemberState::kActive).size() >= replicas) {
+      return fail(ErrorCode::kRefused, "the removal would leave {}; add a node in its zone first",
+                  left.error().detail);
+    }
+  }
+  return {};
+}
+
 // A leader that has not heard of the placement would make a new node a voter.
 Result<void> check_no_first_placement(const KeyspaceTable& table) {
   for (const auto& keyspace : table.keyspaces) {
@@ -162,11 +189,13 @@ Result<void> check_levels(const KeyspaceTable& table, std::size_t nodes) {
                   "keyspace '{}' has replicas={}, and only {} would be left: add a node first",
                   keyspace.name, keyspace.placement.wanted_n, nodes);
     }
-    if (const auto level = level_beyond(keyspace, nodes)) {
+    const auto usable =
+        keyspace.leaderless() || keyspace.is_placed() ? nodes : table.members.voters().size();
+    if (const auto level = level_beyond(keyspace, usable)) {
       return fail(ErrorCode::kLevel,
                   "keyspace '{}' has a policy with the level {}, and only {} would be left: add a "
                   "node first, or change the policy",
-                  keyspace.name, to_string(*level), nodes);
+                  keyspace.name, to_string(*level), usable);
     }
   }
   return {};
@@ -277,6 +306,7 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
   if (member->state == MemberState::kLeaving && up) {
     return {};
   }
+  const auto before = list;
   const bool was_active = member->state == MemberState::kActive;
   member->state = up ? MemberState::kLeaving : MemberState::kLost;
   member->voter = false;
@@ -289,6 +319,7 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
       .and_then([&] { return check_placed_majorities(table, node, view); })
       .and_then([&] { return up ? check_no_other_change(list, node) : Result<void>(); })
       .and_then([&] { return was_active ? check_levels(table, remaining) : Result<void>(); })
+      .and_then([&] { return up ? check_zones_remain(table, before) : Result<void>(); })
       .and_then([&]() -> Result<void> {
         if (!up && !force && holds_leaderless_data(table, node) && has_node(view.replicas, node) &&
             !has_node(view.fenced, node)) {
@@ -297,6 +328,14 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
         }
         return {};
       });
+}
+
+void set_zone(KeyspaceTable& table, NodeId node, const std::string& zone, const ClusterView& view) {
+  table.members.find(node)->zone = zone;
+  fill_voters(table.members, view);
+  for (auto& keyspace : table.keyspaces) {
+    keyspace.placement.nodes.clear();  // it is planned again
+  }
 }
 
 void adopt_newer_list(MemberList& list, const MemberList& newer) {

@@ -31,6 +31,7 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
 std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes);
 // `force` accepts the loss of leaderless writes that only a node that is down has.
 Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view);
+void set_zone(KeyspaceTable& table, NodeId node, const std::string& zone, const ClusterView& view);
 // For a recovery: a handshake may have brought a newer list than any surviving log has. Nodes that
 // it has removed stay as lost ones, because the older placements still name them.
 void adopt_newer_list(MemberList& list, const MemberList& newer);

@@ -226,7 +226,7 @@ void MembersCommand::list(ReplyWriter& reply) const {
         std::ranges::all_of(view.configurations, has_vote) && !has_node(view.voteless, member.id);
     const auto announced = cluster_.membership.announced().find(member.id);
     const bool announces = announced != cluster_.membership.announced().end();
-    reply.map(announces ? 8 : 7);
+    reply.map((announces ? 8 : 7) + (member.zone.empty() ? 0 : 1));
     put_field(reply, "id", member.id.value());
     put_field(reply, "host", member.address.host);
     put_field(reply, "port", member.address.client_port);
@@ -234,6 +234,9 @@ void MembersCommand::list(ReplyWriter& reply) const {
     put_field(reply, "state", to_string(member.state));
     put_field(reply, "role", votes ? "voter" : "learner");
     put_field(reply, "link", has_node(view.up, member.id) ? "up" : "down");
+    if (!member.zone.empty()) {
+      put_field(reply, "zone", member.zone);
+    }
     if (announces) {
       put_field(reply, "announced", announced->second.client_text());
     }

@@ -45,16 +45,18 @@ bool ClusterObserver::has_all_groups() const {
 MemberReport ClusterObserver::own_report() const {
   MemberReport report;
   report.links = linked_nodes();
-  report.caught_up = has_all_groups() && !deps_.partitions.any([this](const Partition& partition) {
-    if (deps_.cluster.metadata.is_placed(partition.id())) {
-      return false;
-    }
-    const auto& group = partition.raft();
-    const auto self = deps_.runtime.self();
-    return !group.leader() || partition.lag() > kMaxJoinLag ||
-           partition.machine().applied() < group.config_index() ||
-           (!has_node(group.config().learners, self) && !has_node(group.config().voters, self));
-  });
+  report.caught_up =
+      !has_new_zone() && has_all_groups() &&
+      !deps_.partitions.any([this](const Partition& partition) {
+        if (deps_.cluster.metadata.is_placed(partition.id())) {
+          return false;
+        }
+        const auto& group = partition.raft();
+        const auto self = deps_.runtime.self();
+        return !group.leader() || partition.lag() > kMaxJoinLag ||
+               partition.machine().applied() < group.config_index() ||
+               (!has_node(group.config().learners, self) && !has_node(group.config().voters, self));
+      });
   for (const auto& keyspace : deps_.leaderless.table().keyspaces) {
     if (!keyspace.leaderless() || !deps_.leaderless.has_stored_placements()) {
       continue;
@@ -76,6 +78,14 @@ void ClusterObserver::add_voteless(const raft::Config& config, ClusterView& view
       view.voteless.push_back(node);
     }
   }
+}
+
+bool ClusterObserver::has_new_zone() const {
+  const auto& list = deps_.cluster.metadata.keyspaces().members;
+  const auto* own = list.find(deps_.runtime.self());
+  return own != nullptr && own->zone != deps_.runtime.options().zone &&
+         list.version == deps_.cluster.membership.list().version &&
+         deps_.cluster.version.allows(kPlacementSince);
 }
 
 ClusterView ClusterObserver::view() const {

@@ -27,6 +27,8 @@ class ClusterObserver {
   void send_report();
   void on_report(NodeId from, ByteView encoded);
   ClusterView view() const;
+  // Whether the member list lacks this node's zone, and can store it.
+  bool has_new_zone() const;
 
  private:
   struct Received {

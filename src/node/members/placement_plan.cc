@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "node/members/zones.h"
 
 namespace kvorum::node {
 namespace {
@@ -49,7 +50,8 @@ void begin_move(Keyspace& keyspace, const MemberList& list, const NodeSet& skipp
     return;
   }
   const auto n = std::min<std::size_t>(placement.wanted_n, active.size());
-  auto target = spread_replicas(placement.replicas, n, active, skipped);
+  auto target = spread_replicas(placement.replicas, n, active, skipped, zones_of(list));
+  target = target ? target : spread_replicas(placement.replicas, n, active, skipped);
   if (!target) {
     return;
   }

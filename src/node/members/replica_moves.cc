@@ -9,6 +9,7 @@
 #include "model/partitions.h"
 #include "node/members/member_plan.h"
 #include "node/members/spread.h"
+#include "node/members/zones.h"
 
 namespace kvorum::node {
 namespace {
@@ -59,14 +60,14 @@ Placement::Sets planned_replicas(const Keyspace& keyspace, const MemberList& lis
       });
     }
   }
-  FailureDomains hosts;
-  for (const auto& member : list.members) {
-    hosts[member.id] = member.address.host;
+  auto domains = zones_of(list);
+  for (const auto node : active) {
+    domains.try_emplace(node, list.find(node)->address.host);
   }
   const auto spread = [&](const std::vector<NodeId>& full) {
     return spread_replicas(placement.replicas,
                            std::min<std::size_t>(placement.wanted_n, active.size()), active, full,
-                           hosts);
+                           domains);
   };
   auto avoiding = spread(nodes_except(active, able));
   auto sets = avoiding ? std::move(*avoiding) : spread({}).value_or(placement.replicas);
@@ -160,6 +161,9 @@ Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t repli
   if (const auto down = nodes_except(active, nodes_except(view.up, view.voteless)); !down.empty()) {
     return fail(ErrorCode::kBusy, "changing replicas needs all nodes, and {} cannot vote now",
                 name_nodes(down));
+  }
+  if (auto enough = check_zones(table.members, replicas); !enough) {
+    return enough;
   }
   if (const auto level = level_beyond(keyspace, replicas)) {
     return fail(ErrorCode::kLevel,
