@@ -49,7 +49,7 @@ inline constexpr std::uint32_t kAdviceEvidenceSince = 8;   // Observations::Form
 // conditions=local, and with conflict=merge transactions, ZADD GT and PFADD.
 inline constexpr std::uint32_t kLocalConditionsSince = 9;
 inline constexpr std::uint32_t kScriptRedirectsSince = 10;
-inline constexpr std::uint32_t kPlacementSince = kPreviewVersion;  // replicas=
+inline constexpr std::uint32_t kPlacementSince = 11;  // replicas= and zones
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

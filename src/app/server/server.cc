@@ -83,13 +83,17 @@ std::size_t command_memory_bytes(const ClusterConfig& config) {
 }
 
 node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
-                           const node::Identity& identity, const Announcement& announced) {
+                           const node::Identity& identity, const ServerFlags& flags) {
+  const auto& announced = flags.announced;
   using std::chrono::milliseconds;
   node::Options options;
   options.cluster = config.cluster;
   options.self = self.id;
   options.incarnation = identity.incarnation;
   options.boot = identity.boot;
+  options.faults = flags.faults;
+  options.preview = flags.preview;
+  options.zone = flags.zone;
   for (const auto& node : config.nodes) {
     options.members.push_back(node.id);
     options.addresses[node.id] = {node.host, node.resp_port, node.peer_port};
@@ -226,15 +230,13 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   if (!server) {
     return tl::unexpected(std::move(server.error()));
   }
-  auto options = node_options(config, self, *identity, flags.announced);
+  auto options = node_options(config, self, *identity, flags);
   options.on_value_limit = [raised](std::size_t bytes) { raised->value_bytes = bytes; };
   options.on_command_memory = [raised](std::size_t bytes) {
     raised->payload_bytes = kv::max_payload_bytes(bytes);
   };
   options.on_announced = [announced](const AnnouncedAddresses& all) { *announced = all; };
-  options.faults = flags.faults;
-  options.preview = flags.preview;
-  options.zone = flags.zone;
+
   options.init = flags.init && joiner == nullptr;
   options.shared_config = shared_config(shared, self);
   options.peers_on_network = !is_loopback(flags.bind_peers);

@@ -34,6 +34,7 @@ inline constexpr ByteView kNodeRecord = "node";
 inline constexpr ByteView kLinkRecord = "link";
 inline constexpr ByteView kFaultRecord = "fault";
 inline constexpr ByteView kKeyspaceRecord = "keyspace";
+inline constexpr ByteView kPlacementRecord = "placement";
 inline constexpr ByteView kStalenessRecord = "staleness";
 inline constexpr ByteView kSampleRecord = "sample";
 

@@ -174,7 +174,7 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
                         "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | CREATE name "
                         "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
                         "[partitions=] [durability=] [level=] | ALTER name [level=] [w=] [r=] "
-                        "[durability=] [conditions=]"});
+                        "[durability=] [conditions=] [replicas=]"});
   }
   const auto* keyspace = metadata_.keyspaces().find(args[2]);
   keyspace != nullptr ? reply_keyspace(*keyspace, reply)

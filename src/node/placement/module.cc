@@ -26,9 +26,6 @@ PlacementModule::PlacementModule(const Deps& deps)
                    deps.transfers, deps.port}),
       reporter_({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                  deps.ordered.groups, retirement_, deps.limit}) {
-  if (deps.runtime.options().newest_version() < kPlacementSince) {
-    return;
-  }
   auto& cluster = deps.cluster;
   cluster.query_router.add(PeerOp::kPlacement, reporter_);
   cluster.keyspaces.on_place(

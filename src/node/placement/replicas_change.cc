@@ -43,8 +43,7 @@ Result<void> ReplicasChange::start(Session& session, const Command&) {
 
 Result<void> ReplicasChange::check_supported(const Keyspace& keyspace) const {
   if (!cluster_.version.allows(kPlacementSince)) {
-    return fail(ErrorCode::kRefused,
-                "replicas= is not available until all nodes run with --preview");
+    return fail(ErrorCode::kRefused, "replicas= is not available until all nodes run this version");
   }
   if (keyspace.leaderless()) {
     return fail(ErrorCode::kGeneric, "replicas= is for ordered keyspaces; a leaderless one has n=");

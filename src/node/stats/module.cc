@@ -39,7 +39,7 @@ StatsModule::StatsModule(const Deps& deps)
                  deps.leaderless.replica, deps.dispatch.levels, deps.staleness}),
       topology({deps.runtime, deps.disk, deps.memory, deps.sessions.memory(), deps.cluster,
                 deps.partitions, deps.ordered.voter_recovery, deps.leaderless, deps.staleness,
-                deps.statistics, readiness}),
+                deps.statistics, readiness, deps.ordered.groups}),
       saves(deps.runtime, deps.sessions, deps.partitions),
       info({deps.runtime,
             deps.sessions,

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "model/meta.h"
+#include "model/partitions.h"
 #include "model/status/decode.h"
 #include "model/status/text.h"
 #include "node/ordered/partition.h"
@@ -43,6 +44,10 @@ void Topology::fill(status::Section& section) const {
     section.records.push_back({status::kNodeRecord,
                                std::to_string(node.value()),
                                {{"id", node.value()}, {"reporting", is_recent}}});
+    if (const auto* member = deps_.cluster.membership.list().find(node);
+        member != nullptr && !member->zone.empty()) {
+      section.records.back().fields.emplace_back("zone", member->zone);
+    }
     if (is_recent) {
       const auto summary = status::decode_summary(report->content.summary);
       status::NodeSummary::each_field(summary,
@@ -51,6 +56,9 @@ void Topology::fill(status::Section& section) const {
     }
   }
   add_keyspaces(section);
+  if (const auto* placed = deps_.cluster.metadata.placed()) {
+    add_placement(*placed, section);
+  }
 }
 
 std::string Topology::summarize() {
@@ -165,11 +173,37 @@ void Topology::add_keyspaces(status::Section& section) const {
                                    {"r", keyspace.r},
                                    {"conflict", to_string(keyspace.conflict)}});
     }
+    if (keyspace.is_placed()) {
+      fields.emplace_back("replicas", keyspace.placement.wanted_n);
+    }
     if (keyspace.transition) {
       fields.emplace_back("transition", "yes");
     }
     section.records.push_back(
         {status::kKeyspaceRecord, std::to_string(keyspace.id.value()), std::move(fields)});
+  }
+}
+
+void Topology::add_placement(const Keyspace& keyspace, status::Section& section) const {
+  for (const auto id : partitions_of(keyspace)) {
+    const auto nodes = [&](Residence residence) {
+      auto text = join_nodes(keyspace.placement.holders(keyspace.ordinal(id), residence));
+      std::ranges::replace(text, ',', '+');
+      return text;
+    };
+    status::Fields fields{{"keyspace", keyspace.name},
+                          {"partition", id.value()},
+                          {"first_slot", first_slot(keyspace, id)},
+                          {"last_slot", first_slot(keyspace, id.next()) - 1},
+                          {"leader", deps_.groups.leadership(id).leader.value()},
+                          {"resident", nodes(Residence::kResident)},
+                          {"arriving", nodes(Residence::kArriving)},
+                          {"leaving", nodes(Residence::kLeaving)}};
+    if (const auto* group = deps_.groups.find(id)) {
+      fields.insert(fields.end(), {{"keys", group->keys}, {"bytes", group->bytes}});
+    }
+    section.records.push_back(
+        {status::kPlacementRecord, std::to_string(id.value()), std::move(fields)});
   }
 }
 

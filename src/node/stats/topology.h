@@ -10,6 +10,7 @@
 #include "node/client_memory.h"
 #include "node/cluster/module.h"
 #include "node/leaderless/module.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/voter_recovery.h"
 #include "node/resources/disk_budget.h"
@@ -37,6 +38,7 @@ class Topology {
     const StalenessMeter& meter;
     const Statistics& statistics;
     const Readiness& readiness;
+    const GroupDirectory& groups;
   };
 
   explicit Topology(const Deps& deps) : deps_(deps) {}
@@ -62,6 +64,7 @@ class Topology {
   std::string alarms() const;
   void add_links(status::NodeSummary& summary) const;
   void add_keyspaces(status::Section& section) const;
+  void add_placement(const Keyspace& keyspace, status::Section& section) const;
 
   Deps deps_;
   std::deque<Counts> history_;

@@ -20,7 +20,6 @@ class PlacementFixture : public testing::Test {
 
   void start(std::uint32_t count, const std::function<void(Options&)>& tune = {}) {
     cluster = std::make_unique<TestCluster>(count, 1, [=](Options& options) {
-      options.preview = true;
       options.main.partitions = kPartitions;
       options.databases = 2;
       options.vote_again_after = 1s;
@@ -38,7 +37,17 @@ class PlacementFixture : public testing::Test {
     cluster->wait_leader();
     cluster->run_for(2s);
   }
+  void restart_all() {
+    for (const auto id : nodes) {
+      cluster->crash(id);
+    }
+    for (const auto id : nodes) {
+      cluster->start(id);
+    }
+    cluster->run_for(3s);
+  }
   void place(int replicas = 3) {
+    settle();
     ASSERT_EQ(cluster->ask(any(), fmt::format("KV.KEYSPACE ALTER main replicas={}", replicas)),
               "OK");
     settle();

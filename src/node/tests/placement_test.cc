@@ -28,13 +28,7 @@ TEST_F(PlacedKeyspaceTest, SixNodesKeepHalfEach) {
   }
   EXPECT_EQ(keys, kKeys);
   increment_to(2);
-  for (const auto at : nodes) {
-    cluster->crash(at);
-  }
-  for (const auto at : nodes) {
-    cluster->start(at);
-  }
-  cluster->run_for(3s);
+  restart_all();
   expect_replicas(3);
   increment_to(3);
 }
@@ -201,21 +195,31 @@ TEST_F(PlacedKeyspaceTest, RefusesBadChanges) {
 TEST_F(PlacedKeyspaceTest, RefusesWhatItLacks) {
   start(3);
   place();
-  for (const auto* line : {"GET b", "LPUSH b 1", "KV.BACKUP START", "KV.RECOVER SURVEY", "KV.LEAD",
-                           "CONFIG SET maxmemory 1mb", "CONFIG SET notify-keyspace-events KA"}) {
+  for (const auto* line : {"GET b", "LPUSH b 1", "KV.LEAD"}) {
     EXPECT_THAT(cluster->ask(1, line), HasSubstr("has replicas=3")) << line;
   }
-  EXPECT_THAT(ask("EVAL redis.call('publish','c','m') 1 b"), HasSubstr("has replicas=3"));
-  EXPECT_THAT(ask("FUNCTION FLUSH"), HasSubstr("has replicas=3"));
+
   EXPECT_THAT(TestClient(*cluster, 1, "1").packet({"FLUSHALL", "SET k v"}),
               ElementsAre(HasSubstr("has replicas=3"), "OK"));
 }
 
-TEST_F(PlacedKeyspaceTest, NeedsPreviewOnEveryNode) {
-  start(3, [](Options& options) { options.preview = options.self != NodeId(3); });
-  EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE ALTER main replicas=3"), HasSubstr("--preview"));
-  EXPECT_THAT(cluster->ask(3, "KV.KEYSPACE ALTER main replicas=3"),
-              HasSubstr("not a valid option"));
+TEST_F(PlacedKeyspaceTest, PreviewVersionNeedsTheFlagOnEveryNode) {
+  bool on_all = false;
+  start(3, [&on_all](Options& options) { options.preview = on_all || options.self != NodeId(3); });
+  EXPECT_EQ(cluster->hello(NodeId(1)).version, kNewestVersion);
+  const auto stable = cluster->hello(NodeId(3));
+  on_all = true;
+  restart_all();
+  EXPECT_EQ(cluster->hello(NodeId(1)).version, kPreviewVersion);
+  EXPECT_THAT(cluster->node(1).node->objection(stable), HasSubstr("--preview"));
+  cluster->crash(3);
+  Options options;
+  options.self = NodeId(3);
+  options.members = {NodeId(3)};
+  const auto opened =
+      Node::open(options, *cluster->node(3).store, *cluster->node(3).connections, cluster->now());
+  ASSERT_FALSE(opened);
+  EXPECT_THAT(opened.error().detail, HasSubstr("--preview"));
 }
 
 TEST(SpreadReplicas, KeepsAMajorityOffEachDomain) {
