@@ -163,7 +163,8 @@ Result<Surveys> survey_for_recovery(Admin& admin) {
     const auto list = node::newest_table(surveys).members;
     const auto voters = list.voters();
     const auto survives = [&plan](NodeId node) { return has_node(plan.survivors, node); };
-    if (plan.heirs.empty() && 2 * std::ranges::count_if(voters, survives) > std::ssize(voters)) {
+    if (plan.heirs.empty() && !node::has_interrupted_recovery(surveys) &&
+        2 * std::ranges::count_if(voters, survives) > std::ssize(voters)) {
       return fail(ErrorCode::kGeneric,
                   "the cluster has a majority, so there is nothing to recover. `kvorum members "
                   "remove` removes a node that is lost");

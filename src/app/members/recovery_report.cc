@@ -64,15 +64,20 @@ node::RecoveryPlan counting_as_lost(node::RecoveryPlan plan, const std::vector<N
   return plan;
 }
 
-std::string emptied_slots(const Keyspace& keyspace, const node::RecoveryPlan& plan) {
+std::string placed_losses(const Keyspace& keyspace, const node::RecoveryPlan& plan) {
   std::string text;
-  for (const auto id : plan.emptied) {
-    if (keyspace.has(id)) {
-      text += fmt::format(
-          "  - ALL DATA of slots {}-{} of keyspace '{}': no survivor has a complete replica of "
-          "partition {}\n",
-          first_slot(keyspace, id), first_slot(keyspace, id.next()) - 1, keyspace.name, id.value());
+  for (const auto& [id, heir] : plan.heirs) {
+    if (!keyspace.has(id) || !plan.holders.contains(id)) {
+      continue;
     }
+    const auto slots = fmt::format("slots {}-{} of keyspace '{}'", first_slot(keyspace, id),
+                                   first_slot(keyspace, id.next()) - 1, keyspace.name);
+    text +=
+        std::ranges::binary_search(plan.emptied, id)
+            ? fmt::format(
+                  "  - ALL DATA of {}: no survivor has a complete replica of partition {}\n", slots,
+                  id.value())
+            : fmt::format("  - writes to {} that node {} has not received\n", slots, heir.value());
   }
   return text;
 }
@@ -131,7 +136,7 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
     }
     if (!keyspace.leaderless()) {
       text += log_row(keyspace.name, partitions_of(keyspace), holders, plan);
-      losses += emptied_slots(keyspace, plan);
+      losses += placed_losses(keyspace, plan);
       continue;
     }
     losses += leaderless_losses(keyspace, data);

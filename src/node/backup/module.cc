@@ -195,6 +195,10 @@ bool BackupModule::on_query(const Query& query) {
   } else if (message->type == Type::kReadRecords) {
     deps_.cluster.queries.reply({query.to, query.from, query.id, ErrorCode::kRefused,
                                  "it has restarted, or has given up this backup"});
+  } else if (message->type == Type::kKeep) {
+    deps_.cluster.queries.tell(
+        BackupMessage{Type::kRelease, message->partitions, message->number}.to_query(query.to,
+                                                                                     query.from));
   } else if (backup_ != nullptr) {
     backup_->on_message(*message, query.from);
   }

@@ -60,6 +60,11 @@ BackupSource::BackupSource(const Deps& deps, NodeId receiver, const BackupMarker
 void BackupSource::on_message(const BackupMessage& message, const Query& query) {
   heard_at_ = deps_.runtime.now().mono;
   has_ended_ = has_ended_ || message.type == BackupMessage::Type::kRelease;
+  if (message.type == BackupMessage::Type::kKeep && piece_ == 0 && capture_.is_done()) {
+    for (const auto& [id, captured] : capture_.captured()) {  // the first ones may be lost
+      tell({BackupMessage::Type::kCaptured, {id}, marker_.id, captured.encode()});
+    }
+  }
   if (const auto request = RecordsRequest::decode(message.body);
       request && message.type == BackupMessage::Type::kReadRecords) {
     read(*request, query);

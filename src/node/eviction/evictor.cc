@@ -49,8 +49,15 @@ std::uint64_t Evictor::own_excess(std::uint64_t excess) {
   const auto led = static_cast<std::size_t>(std::ranges::count_if(
       limit_.by_partition(), [this](const auto& one) { return evicts_from(one.first); }));
   if (std::exchange(quota_partitions_, led) != led || runtime_.now().mono >= quota_until_) {
-    const auto part =
-        static_cast<double>(own.candidates) / static_cast<double>(limit_.total().candidates);
+    double evictable = 0;  // estimated bytes
+    double own_evictable = 0;
+    for (const auto& [id, usage] : limit_.by_partition()) {
+      const auto average = usage.bytes / std::max<std::size_t>(usage.keys, 1);
+      const auto bytes = static_cast<double>(average * usage.candidates);
+      evictable += bytes;
+      own_evictable += evicts_from(id) ? bytes : 0;
+    }
+    const auto part = own_evictable / std::max(evictable, 1.0);
     quota_ =
         own.bytes -
         std::min(own.bytes, static_cast<std::uint64_t>(part * static_cast<double>(excess)) + 1);

@@ -24,17 +24,24 @@ bool holds_for_most(const std::vector<NodeId>& nodes, const Test& test) {
 }
 
 // Learners that are up come first.
-void fill_voters(MemberList& list, const ClusterView& view) {
+// Zones do not reduce the voters below what a policy of `keyspaces` needs.
+void fill_voters(MemberList& list, const ClusterView& view,
+                 std::span<const Keyspace> keyspaces = {}) {
   if (const auto zones = zones_of(list); !zones.empty()) {
     auto candidates = list.in_state(MemberState::kActive);
     std::ranges::stable_sort(candidates, {}, [&](NodeId node) {
       return std::pair(!list.find(node)->voter, !can_vote(node, view));
     });
     const auto voters = voters_across(zones, candidates);
-    for (auto& member : list.members) {
-      member.voter = has_node(voters, member.id);
+    const auto needs_more = [&](const Keyspace& one) {
+      return !one.leaderless() && !one.is_placed() && level_beyond(one, voters.size());
+    };
+    if (std::ranges::none_of(keyspaces, needs_more)) {
+      for (auto& member : list.members) {
+        member.voter = has_node(voters, member.id);
+      }
+      return;
     }
-    return;
   }
   for (const bool only_up : {true, false}) {
     for (auto& member : list.members) {
@@ -332,7 +339,7 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
 
 void set_zone(KeyspaceTable& table, NodeId node, const std::string& zone, const ClusterView& view) {
   table.members.find(node)->zone = zone;
-  fill_voters(table.members, view);
+  fill_voters(table.members, view, table.keyspaces);
   for (auto& keyspace : table.keyspaces) {
     keyspace.placement.nodes.clear();  // it is planned again
   }
@@ -386,7 +393,7 @@ void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue
     const auto id = member.id;
     if (member.state == MemberState::kJoining && may_activate(list, id, view)) {
       member.state = MemberState::kActive;
-      fill_voters(list, view);
+      fill_voters(list, view, table.keyspaces);
     } else if (member.state == MemberState::kLeaving && is_released(table, id, view)) {
       member.state = MemberState::kStopping;
     } else if (member.state == MemberState::kStopping

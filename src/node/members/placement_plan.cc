@@ -51,12 +51,15 @@ void begin_move(Keyspace& keyspace, const MemberList& list, const NodeSet& skipp
   }
   const auto n = std::min<std::size_t>(placement.wanted_n, active.size());
   auto target = spread_replicas(placement.replicas, n, active, skipped, zones_of(list));
-  target = target ? target : spread_replicas(placement.replicas, n, active, skipped);
+  const bool ignores_zones = !target;  // for now: it is planned again when their nodes return
+  if (ignores_zones) {
+    target = spread_replicas(placement.replicas, n, active, skipped);
+  }
   if (!target) {
     return;
   }
   auto next = placement;
-  next.nodes = active;
+  next.nodes = ignores_zones ? NodeSet() : active;
   if (*target != placement.replicas) {
     next.others = std::move(*target);
     next.skipped = skipped;

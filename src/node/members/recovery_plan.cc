@@ -57,14 +57,18 @@ const Survey* best_log(const std::vector<Survey>& surveys, PartitionId id, bool 
   return best;
 }
 
-void plan_placed_partition(const std::vector<Survey>& surveys, PartitionId id, RecoveryPlan& plan) {
+void plan_placed_partition(const std::vector<Survey>& surveys, const Keyspace& keyspace,
+                           PartitionId id, RecoveryPlan& plan) {
   auto& holders = plan.holders[id];
   bool is_whole = false;
   for (const auto& survey : surveys) {
     if (const auto group = survey.groups.find(id);
         group != survey.groups.end() && group->second.last_index) {
       holders.push_back(survey.node);
-      is_whole = is_whole || !group->second.is_partial;
+      const bool is_released =
+          group->second.placement < keyspace.placement.number &&
+          keyspace.placement.residence(keyspace.ordinal(id), survey.node) == Residence::kNone;
+      is_whole = is_whole || (!group->second.is_partial && !is_released);
       plan.placement = std::max(plan.placement, group->second.placement);
     }
   }
@@ -156,6 +160,16 @@ KeyspaceTable newest_table(const std::vector<Survey>& surveys) {
   return table;
 }
 
+bool has_interrupted_recovery(const std::vector<Survey>& surveys) {
+  const auto table = newest_table(surveys);
+  const auto stored = table.keyspaces.empty() ? 0 : table.keyspaces.front().placement.number;
+  return std::ranges::any_of(surveys, [stored](const Survey& survey) {
+    return std::ranges::any_of(survey.groups, [stored](const auto& one) {
+      return one.second.placement > stored + kPlacementGap / 2;
+    });
+  });
+}
+
 RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
   CHECK(!surveys.empty(), "a recovery needs a survivor");
   RecoveryPlan plan;
@@ -191,7 +205,7 @@ RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
       main != nullptr && std::ranges::any_of(surveys, &Survey::knows_placement)) {
     plan.placement = main->placement.number;
     for (const auto id : partitions_of(*main)) {
-      plan_placed_partition(surveys, id, plan);
+      plan_placed_partition(surveys, *main, id, plan);
     }
     plan.placement += kPlacementGap;
   }

@@ -67,4 +67,7 @@ struct RecoveryPlan {
 // The newest keyspaces and the newest member list.
 KeyspaceTable newest_table(const std::vector<Survey>& surveys);
 
+// Whether an heir has taken over a placed partition in a recovery that group 0 has not recorded.
+bool has_interrupted_recovery(const std::vector<Survey>& surveys);
+
 }  // namespace kvorum::node

@@ -39,7 +39,8 @@ FailureDomains zones_of(const MemberList& list) {
   FailureDomains zones;
   if (count_zones(list) >= kMinZones && !KVORUM_MUTANT(kMajorityInOneZone)) {
     for (const auto node : list.in_state(MemberState::kActive)) {
-      zones[node] = list.find(node)->zone;
+      const auto& zone = list.find(node)->zone;
+      zones[node] = zone.empty() ? "#" + std::to_string(node.value()) : zone;
     }
   }
   return zones;

@@ -1,5 +1,5 @@
 // Keeps a majority of each group out of any one zone. That needs three zones; with fewer, they have
-// no effect. The nodes without a zone count as one more.
+// no effect. A node without a zone shares none with another.
 #pragma once
 
 #include <vector>

@@ -15,6 +15,7 @@ Bytes PlacementReport::encode() const {
         group.key_bytes, group.keys, group.expiring_keys, static_cast<std::uint64_t>(group.fence),
         static_cast<std::uint64_t>(group.flushed_at));
     put_bytes(out, raft::encode(group.config));
+    put_bytes(out, group.old_libraries);
   }
   put(arriving.size());
   for (const auto& [id, bytes] : arriving) {
@@ -52,6 +53,7 @@ std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
     group.fence = static_cast<std::int64_t>(reader.varint());
     group.flushed_at = static_cast<std::int64_t>(reader.varint());
     valid = raft::decode(reader.bytes(), group.config) && valid;
+    group.old_libraries = reader.bytes();
   });
   each_partition([&](PartitionId id) { report.arriving[id] = reader.varint(); });
   each_partition([&](PartitionId id) { report.draining.push_back(id); });

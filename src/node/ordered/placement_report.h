@@ -24,6 +24,7 @@ struct GroupReport {
   std::uint64_t expiring_keys = 0;
   std::int64_t fence = 0;  // kv::CatalogState::revision
   std::int64_t flushed_at = 0;
+  Bytes old_libraries = {};  // of cluster version 5: their names, each after its length
 
   friend bool operator==(const GroupReport&, const GroupReport&) = default;
 };

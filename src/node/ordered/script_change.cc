@@ -284,6 +284,14 @@ void ScriptChange::propose_removal(const Session& session) {
 
 std::set<Bytes> ScriptChange::old_libraries() const {
   std::set<Bytes> names;
+  for (const auto& [id, group] : scripts_.groups.all()) {
+    for (Reader reader(group.old_libraries); reader.ok() && !reader.done();) {
+      if (Bytes name(reader.bytes());
+          !scripts_.directory.catalog().catalog_state().retired.contains(name)) {
+        names.insert(std::move(name));
+      }
+    }
+  }
   scripts_.directory.each_partition([&](const kv::Scripts& scripts) {
     for (const auto& [name, library] : scripts.libraries()) {
       if (!scripts.is_retired(name)) {

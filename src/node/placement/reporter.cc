@@ -82,6 +82,9 @@ PlacementReport PlacementReporter::collect(const Keyspace& keyspace) const {
                      machine.table().deadlines().size(),
                      fence.revision,
                      fence.flushed_at};
+      for (const auto& [name, library] : machine.scripts().libraries()) {
+        put_bytes(own.led[id].old_libraries, name);
+      }
     }
     if (partition->residence() == Residence::kArriving) {
       own.arriving[id] = partition->logical_bytes();

@@ -144,7 +144,7 @@ void LoggedMessages::add(PartitionId partition, const Publication& message) {
 }
 
 void LoggedMessages::enqueue(const Publication& message, bool is_own) {
-  if (pending_.size() > kMaxPendingBytes) {
+  if (pending_.size() > RelayedLogs::kMaxPendingBytes) {
     loss_reason_ = "too many messages were published at once";
     return;
   }

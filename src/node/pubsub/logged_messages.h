@@ -20,9 +20,6 @@ namespace kvorum::node {
 
 class LoggedMessages final : public KeyObserver {
  public:
-  // Between two calls of flush(). Beyond it the subscribers are disconnected.
-  static constexpr std::size_t kMaxPendingBytes = std::size_t{128} << 20;
-
   LoggedMessages(const Metadata& metadata, Partitions& partitions, Subscriptions& local,
                  Relay& relay, RelayedLogs& relayed, const SlotMap& slots)
       : metadata_(metadata),

@@ -43,8 +43,12 @@ void Relay::send_logged(const RelayRecord& record) {
   }
   has_published_ = true;
   for (auto& [node, peer] : peers_) {
-    peer.skipped = true;  // a leader produces no messages while it knows of no subscriber
-    send_ordered(peer, record);
+    peer.skipped = true;       // a leader produces no messages while it knows of no subscriber
+    if (record.number != 0) {  // without this one, the peer could overlook a gap
+      send_ordered(peer, record);
+    } else if (peer.reachable) {
+      append(peer, record);
+    }
   }
 }
 

@@ -22,7 +22,13 @@ RelayedLogs::Source& RelayedLogs::follow(const Partition& partition) {
       sources_.try_emplace(id, covers(partition) ? Source{term, term} : Source{}).first->second;
   source.is_covered = covers(partition);
   if (partition.raft().role() == raft::Role::kLeader) {
-    source.led.insert(partition.raft().term());
+    const bool is_new = source.led.insert(partition.raft().term()).second;
+    if (is_new &&
+        source.applied == partition.raft().term()) {  // a repair has skipped its own entries
+      source.relays = true;
+      queue({.type = RelayRecord::Type::kTermBegin, .number = source.applied.value()}, id,
+            source.applied);
+    }
   }
   if (term > source.applied) {
     if (source.relays) {
@@ -56,12 +62,16 @@ void RelayedLogs::queue(RelayRecord record, PartitionId id, Term term) {
   record.term = term.value();
   relay_.send_logged(record);
   if (record.type != RelayRecord::Type::kLogged ||
-      local_.count({record.kind, record.name, record.payload}) > 0) {
+      (pending_.size() < kMaxPendingBytes &&
+       local_.count({record.kind, record.name, record.payload}) > 0)) {
     encode(record, pending_);
   }
 }
 
 void RelayedLogs::flush() {
+  if (pending_.size() >= kMaxPendingBytes) {
+    local_.disconnect_all("too many messages were published at once");
+  }
   const auto records = std::exchange(pending_, {});
   RelayRecord record;
   for (Reader reader(records); decode(reader, record);) {

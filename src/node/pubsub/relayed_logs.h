@@ -17,6 +17,8 @@ class RelayedLogs {
  public:
   static constexpr Duration kTermEndTimeout = 2s;
   static constexpr std::size_t kMaxHeldBytes = std::size_t{32} << 20;
+  // Between two calls of flush(). Beyond it the subscribers are disconnected.
+  static constexpr std::size_t kMaxPendingBytes = std::size_t{128} << 20;
 
   RelayedLogs(const Runtime& runtime, ClientMemory& memory, const Partitions& partitions,
               Subscriptions& local, Relay& relay);
