@@ -53,7 +53,7 @@ void LeaderlessCopy::ask_replicas(const Keyspace& keyspace) {
   const auto& membership = deps_.cluster.membership;
   const auto self = deps_.runtime.self();
   const BackupMessage message{BackupMessage::Type::kReadPage, {remaining_.front()}, first_hash_};
-  for (const auto node : keyspace.replicas(message.partition, membership.founders())) {
+  for (const auto node : keyspace.replicas(message.partitions.front(), membership.founders())) {
     if (node == self) {
       reads_own_ = true;
     } else if (silent_.contains(node) || !membership.is_up(node)) {

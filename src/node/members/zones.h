@@ -4,7 +4,6 @@
 
 #include <vector>
 
-#include "base/result.h"
 #include "model/keyspace.h"
 #include "node/members/spread.h"
 
