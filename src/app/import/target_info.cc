@@ -65,6 +65,10 @@ Result<TargetInfo> list_databases(Target& target, const Destinations& destinatio
   if (!names) {
     return tl::unexpected(names.error());
   }
+  if (const auto server = target.call({"INFO", "server"});
+      server && server->text.find("redis_mode:cluster") != std::string::npos) {
+    return fail(ErrorCode::kConfig, "the target is a Cluster port; use the data port of a node");
+  }
   TargetInfo info;
   std::optional<std::uint64_t> ordered;
   for (const auto& name : names->elements) {
@@ -77,6 +81,9 @@ Result<TargetInfo> list_databases(Target& target, const Destinations& destinatio
         return;
       }
       info.keyspaces[number] = name.text;
+      if (field_of(reply, "replicas").integer != 0) {
+        info.placed.insert(number);
+      }
       if (name.text != database_name(number) &&
           std::ranges::none_of(destinations, is_destination)) {
         return;
@@ -135,6 +142,12 @@ tl::unexpected<Error> not_empty(const std::string& what) {
 Result<void> TargetInfo::check_databases(const std::set<std::uint64_t>& numbers,
                                          bool may_create) const {
   for (const auto number : numbers) {
+    if (placed.contains(number)) {
+      return fail(
+          ErrorCode::kConfig,
+          "database {} of the target has replicas=; import first, and set replicas= afterwards",
+          number);
+    }
     if (databases.contains(number)) {
       continue;
     }

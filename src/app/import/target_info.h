@@ -24,6 +24,7 @@ struct Scope {
 struct TargetInfo {
   // The numbered or mapped ones that are ordered or have conflict=merge.
   std::set<std::uint64_t> databases;
+  std::set<std::uint64_t> placed;
   std::set<std::uint64_t> merging;                 // the latter
   std::map<std::uint64_t, std::string> keyspaces;  // the names of all, by number
   DatabaseMap mapping;

@@ -15,9 +15,10 @@ Error no_owner() {
 }
 
 Error needs_cluster_port(const Keyspace& keyspace) {
-  return {ErrorCode::kRefused, fmt::format("keyspace '{}' has replicas={}, so only the Cluster "
-                                           "port serves it; use a Redis Cluster client",
-                                           keyspace.name, keyspace.placement.wanted_n)};
+  return {ErrorCode::kRefused,
+          fmt::format("keyspace '{}' has replicas={}, so only the Cluster "
+                      "port serves it; use a Redis Cluster client, such as redis-cli -c",
+                      keyspace.name, keyspace.placement.wanted_n)};
 }
 
 bool SlotMap::is_sharded() const {

@@ -14,11 +14,14 @@ namespace kvorum::node {
 status::NodeStatus Status::collect() const {
   const auto* main = deps_.metadata.keyspaces().find(KeyspaceId());
   const auto data = std::ranges::find_if(deps_.partitions, [main](const auto& entry) {
-    return main != nullptr && main->has(entry.first);
+    return main != nullptr && !main->is_placed() && main->has(entry.first);
   });
   const auto& shown = data == deps_.partitions.end() ? deps_.partitions.group0() : *data->second;
   status::NodeStatus result;
   result.node = describe_node(shown);
+  if (deps_.metadata.placed() != nullptr) {
+    result.node.keys = 0;
+  }
   result.partitions.reserve(deps_.partitions.size());
   for (const auto& [id, partition] : deps_.partitions) {
     const auto& group = partition->raft();
@@ -30,6 +33,7 @@ status::NodeStatus Status::collect() const {
     line.applied = partition->machine().applied().value();
     line.last = group.last_index().value();
     line.keys = partition->machine().size();
+    result.node.keys += deps_.metadata.is_placed(id) ? line.keys : 0;
     line.digest = fmt::format("{:016x}", partition->machine().digest());
     partition->integrity().fill_status(line);
   }
