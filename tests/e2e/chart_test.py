@@ -23,7 +23,7 @@ CONFIGURATIONS = {
                     "peerSecret": {"existingSecret": "peers"},
                     "tls": {"existingSecret": "tls", "mutual": True},
                     "backup": {"enabled": True, "storageClass": "slow"}, "monitoring": MONITORING},
-    "placement": {"spread": {"zones": "required", "machines": "required"},
+    "placement": {"spread": {"zones": "required", "machines": "required"}, "zoneFrom": "node",
                   "nodeSelector": {"disk": "ssd"}, "tolerations": [{"operator": "Exists"}],
                   "nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {
                       "nodeSelectorTerms": [{"matchExpressions": [
@@ -77,6 +77,13 @@ class Chart(unittest.TestCase):
         self.assertEqual((env["KVORUM_MAX_VALUE_BYTES"], env["KVORUM_LEVEL"],
                           env["KVORUM_TLS_REQUIRED"]), ("33554432", "lease", "false"))
 
+    def test_only_a_zone_from_the_node_needs_a_cluster_role(self):
+        release = Release(self.plane)
+        for source in ("pod", "node", "none"):
+            text = release.helm("template", {"zoneFrom": source}).stdout
+            self.assertEqual("kind: ClusterRole" in text, source == "node")
+            self.assertEqual("name: KVORUM_ZONE" in text, source == "pod")
+
     def test_bad_values_are_refused_with_their_name(self):
         release = Release(self.plane)
         for values, cause in (
@@ -85,6 +92,7 @@ class Chart(unittest.TestCase):
                 ({"auth": {"password": "a", "existingSecret": "b"}}, "not both"),
                 ({"tls": {"issuerRef": {"name": "a"}, "existingSecret": "b"}}, "not both"),
                 ({"tls": {"issuerRef": {"kind": "Issuer"}}}, "needs a name"),
+                ({"zoneFrom": "rack"}, "zoneFrom"), ({"settings": {"zone": "a"}}, "is managed"),
                 ({"settings": {"requirepass": "a"}}, "settings.requirepass is managed")):
             with self.subTest(values):
                 refused = release.helm("template", values, check=False)

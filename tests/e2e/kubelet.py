@@ -19,6 +19,7 @@ from control_plane import API_PORT
 from hosts import Host
 
 MACHINE = "machine"
+ZONE_LABEL = "topology.kubernetes.io/zone"
 TICK = 0.2
 _host_numbers = itertools.cycle(range(1, 250))  # so that each pod gets a new address
 
@@ -107,6 +108,8 @@ class Pod(threading.Thread):
         super().__init__(daemon=True)
         self.kubelet, self.spec = kubelet, manifest["spec"]
         self.name, self.uid = manifest["metadata"]["name"], manifest["metadata"]["uid"]
+        self.zone = kubelet.zones.get(self.name, "")
+        self.machine = f"{MACHINE}-{self.zone}" if self.zone else MACHINE
         self.host = None
         self.volumes, self.containers, self.status = {}, {}, {}
         self.ready = False
@@ -121,8 +124,10 @@ class Pod(threading.Thread):
 
     def run(self):
         try:
+            self.kubelet.plane.request("POST", "/api/v1/nodes", {"metadata": {
+                "name": self.machine, "labels": {ZONE_LABEL: self.zone} if self.zone else {}}})
             self.call("POST", "/binding", {"metadata": {"name": self.name, "uid": self.uid},
-                                           "target": {"name": MACHINE}})
+                                           "target": {"name": self.machine}})
             while not self.killed.wait(TICK) and self.step():
                 pass
         except Exception:
@@ -184,8 +189,10 @@ class Pod(threading.Thread):
                 if reference["key"] in data or not reference.get("optional"):
                     env[variable["name"]] = data[reference["key"]]
             elif source:
-                assert source["fieldRef"]["fieldPath"] == "metadata.name"
-                env[variable["name"]] = self.name
+                env[variable["name"]] = {
+                    "metadata.name": self.name, "spec.nodeName": self.machine,
+                    f"metadata.labels['{ZONE_LABEL}']": self.zone,  # as from Kubernetes 1.35 on
+                }[source["fieldRef"]["fieldPath"]]
             else:
                 env[variable["name"]] = expand(variable.get("value", ""), env)
         return env
@@ -220,9 +227,9 @@ class Kubelet(threading.Thread):
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="kvorum-kubelet-"))
         self.pods = {}  # the latest one of each name
         self.unschedulable = set()  # names of pods that must not start yet
+        self.zones = {}  # by the name of the pod
         self.errors = []
         self.stopping = threading.Event()
-        plane.request("POST", "/api/v1/nodes", {"metadata": {"name": MACHINE}})
         self.start()
 
     def get(self, kind, name):

@@ -572,6 +572,42 @@ class Majority(PodsTest):
         self.wait_for_cluster(3)
 
 
+class Zones(PodsTest):
+    def install(self, zones, **values):
+        self.kubelet.zones = {node.name: zone for node, zone in zip(self.nodes, zones)}
+        self.helm("install", replicas=len(zones), **values)
+        self.wait(lambda: {ordinal: row.get("zone") for ordinal, row in self.members().items()}
+                  == dict(enumerate(zones)), "the zones")
+        self.wait_until_settled()
+
+    def wait_until_settled(self):
+        self.wait(lambda: fields(self.nodes[0].ask("KV.MEMBERS"))["settled"]
+                  and all(pod.ready for pod in self.kubelet.pods.values()), "a settled cluster")
+
+    def test_a_voter_restarts_although_zones_keep_a_node_a_learner(self):
+        self.install("abca", zoneFrom="node")
+        self.assertEqual([row["role"] for row in self.members().values()].count("voter"), 3)
+        old = self.nodes[1].pod.uid
+        self.delete(self.nodes[1])
+        self.wait(lambda: old not in self.uids(4), "the restart")
+
+    def test_a_restart_waits_for_the_majority_of_a_placed_partition(self):
+        self.install("abcab")
+        self.wait(lambda: self.nodes[0].ask("KV.KEYSPACE", "ALTER", "main", "replicas=3"),
+                  "the placement")
+        self.wait_until_settled()
+        holders = fields(self.nodes[0].ask("KV.WHERE", "k"))["nodes"]
+        _, down, deleted = (self.nodes[ordinal] for ordinal, node in sorted(self.ids().items())
+                            if node in holders)
+        self.kubelet.unschedulable = {down.name}
+        self.kill([down])
+        old = deleted.pod.uid
+        self.delete(deleted)
+        self.wait_for_hook(deleted, f"waiting for {down.name}")
+        self.kubelet.unschedulable = set()
+        self.wait(lambda: old not in self.uids(5), "the restart")
+
+
 class Disasters(PodsTest):
     def test_a_full_disk_does_not_hide_a_lost_majority(self):
         self.helm("install", settings={"reserve_bytes": "1000000Gi"})

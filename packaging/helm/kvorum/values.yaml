@@ -66,6 +66,11 @@ service:
 spread:
   zones: preferred
   machines: preferred
+# Where a node reads the label topology.kubernetes.io/zone for its --zone:
+#   pod   Kubernetes 1.35 and later copy the label to the pod. With earlier ones, there is no zone.
+#   node  works with all versions, and adds a ClusterRole that may read Node objects.
+#   none  for fewer than three zones, with which `KV.KEYSPACE ALTER main replicas=3` is refused.
+zoneFrom: pod
 nodeSelector: {}
 nodeAffinity: {}
 tolerations: []

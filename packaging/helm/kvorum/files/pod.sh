@@ -48,14 +48,14 @@ read_replicas() {
 # Zero replicas stop the cluster, and remove no member.
 is_surplus() { [ "$replicas" -gt 0 ] && [ "$1" -ge "$replicas" ]; }
 
-# read_members HOST sets `members` to one line "ORDINAL ID LINK STATE ROLE" for each member that is
-# a pod of this StatefulSet, or to the error. `remove` then uses the same host.
+# read_members HOST sets `members` to one line "ORDINAL ID LINK STATE ROLE [ZONE]" for each member
+# that is a pod of this StatefulSet, or to the error. `remove` then uses the same host.
 read_members() {
   asked=$1
   members=$(kvorum members -h "$asked" 2>&1) || return
   members=$(echo "$members" | awk -v pod="^$STATEFUL_SET-[0-9]+[.]${KVORUM_HOST#*.}:" '
     $2 ~ pod && $3 != "lost" {
-      sub(/[.].*/, "", $2); sub(/.*-/, "", $2); print $2, $1, $5, $3, $4
+      sub(/[.].*/, "", $2); sub(/.*-/, "", $2); print $2, $1, $5, $3, $4, $6
     }')
 }
 
@@ -83,6 +83,19 @@ pause() {
   wait $!
 }
 
+# A start without the zone would move replicas, so the volume keeps it in case the API server fails.
+read_zone() {
+  saved=$KVORUM_DATA.zone
+  until api "api/v1/nodes/$MACHINE_NAME"; do
+    log "cannot read the zone of $MACHINE_NAME: the API server's status is $status"
+    read -r KVORUM_ZONE 2>/dev/null <"$saved" && return
+    pause 1
+  done
+  KVORUM_ZONE=$(printf '%s\n' "$reply" |
+    sed -n 's|.*"labels":{[^}]*"topology.kubernetes.io/zone":"\([^"]*\)".*|\1|p')
+  echo "$KVORUM_ZONE" >"$saved"
+}
+
 # `kubectl scale` does not change the list of peers. A removed node joins again only if the list
 # names it, and an empty node needs other members in it, even if the cluster began with one node.
 start() {
@@ -100,6 +113,8 @@ start() {
       pause 1
     done
   fi
+  [ -z "${MACHINE_NAME:-}" ] || read_zone
+  export KVORUM_ZONE
   exec kvorum server
 }
 
@@ -156,12 +171,30 @@ read_members_anywhere() {
   return 1
 }
 
+# Prints the most voters that the members' zones allow. From three zones on, none has half of them.
+voter_limit() {
+  echo "$members" | awk -v most=$max_voters '
+    $4 == "active" && ++nodes[$6 ~ /^-?$/ ? "#" NR : $6] <= 2 { seats++ }
+    END {
+      for (zone in nodes) { zones++; named += zone !~ /^#/ }
+      print (named < 3 || seats >= most ? most : zones)
+    }'
+}
+
 # Sets `voters` to the ordinals of the reachable voters, and `needed` to the size of a majority.
 # Without a member list, the replicas and the surplus pods count, and `size` does not shrink.
+# `placement` gets the lines of INFO topology about placed partitions.
 read_voters() {
+  placement=
   if read_members_anywhere; then
     voters=$(echo "$members" | awk '$3 == "up" && $5 == "voter" { print $1 }')
     size=$(echo "$members" | awk '$4 != "joining"' | wc -l)
+    limit=$(voter_limit)
+    voting=$(echo "$members" | awk '$5 == "voter"' | wc -l)
+    limit=$((voting > limit ? voting : limit))
+    size=$((size < limit ? size : limit))
+    placement=$(kvorum cli -h "$asked" INFO topology) || return
+    placement=$(echo "$placement" | grep '^placement')
   else
     voters=$(for ordinal in $(seq 0 $((replicas + max_voters - 1))); do
       if [ "$ordinal" -lt "$replicas" ] || resolves "$(pod_host "$ordinal")"; then
@@ -224,6 +257,24 @@ can_stand_in() {
   esac
 }
 
+# Whether the pods with these ordinals are a majority of each placed partition of this node. During
+# a move, that must hold for both the old and the new replicas.
+covers_placement() {
+  ids=$(echo "$members" | awk -v pods=" $1 " 'index(pods, " " $1 " ") { printf "+%s", $2 }')
+  echo "$placement" | awk -F '[,=]' -v own="$(own_id)" -v ready="$ids+" '
+    function lacks_majority(list,  nodes, i, margin) {
+      split(list, nodes, "+")
+      for (i in nodes) if (nodes[i] != "-") margin += index(ready, "+" nodes[i] "+") ? 1 : -1
+      return index("+" list "+", "+" own "+") && margin <= 0
+    }
+    NF {
+      sub(/\r/, "")
+      for (i = 1; i < NF; i += 2) field[$i] = $(i + 1)
+      if (lacks_majority(field["resident"] "+" field["leaving"]) ||
+          lacks_majority(field["resident"] "+" field["arriving"])) exit 1
+    }'
+}
+
 # Whether the other voters have a majority without this node. One or two nodes never have.
 is_dispensable() {
   if [ -z "$own_turn" ] && api "$namespace_path/pods/$POD_NAME"; then
@@ -231,19 +282,24 @@ is_dispensable() {
     own_turn="${own_turn:-never} $own_ordinal"
     sleep 1 # deletion times are whole seconds, so another pod may still get the same one
   fi
-  read_voters
+  missing=" the placement"
+  read_voters || return
   [ "$size" -gt 2 ] || return 0
   others=0
+  stand_ins=
   missing=
   for voter in $(seq 0 $((replicas - 1))) $(echo "$voters" | awk -v n="$replicas" '$1 >= n'); do
     [ "$voter" != "$own_ordinal" ] || continue
-    if ! is_ahead "$voter" && echo "$voters" | grep -qx "$voter" && can_stand_in "$voter"; then
-      others=$((others + 1))
+    votes=$(echo "$voters" | grep -cx "$voter")
+    if ! is_ahead "$voter" && { [ "$votes" != 0 ] || [ -n "$placement" ]; } &&
+      can_stand_in "$voter"; then
+      others=$((others + votes))
+      stand_ins="$stand_ins $voter"
     else
       missing="$missing $STATEFUL_SET-$voter"
     fi
   done
-  [ "$others" -ge "$needed" ]
+  [ "$others" -ge "$needed" ] && { [ -z "$placement" ] || covers_placement "$stand_ins"; }
 }
 
 lacks_majority() {

@@ -11,7 +11,7 @@
 {{- if and .Values.tls.mutual (not (include "kvorum.tlsSecret" .)) }}
 {{- fail "tls.mutual needs tls.existingSecret or tls.issuerRef" }}
 {{- end }}
-{{- $managed := "^(bind.*|config|data|host|init|join|no_bootstrap|node|peers|redis_cluster|sentinel|(http_|peer_|probe_|redis_cluster_|sentinel_)?port|(peer_secret|requirepass|password)(_file)?|tls(_ca|_certificate|_clients_prove|_key)?)$" }}
+{{- $managed := "^(bind.*|config|data|host|init|join|no_bootstrap|node|peers|redis_cluster|sentinel|zone|(http_|peer_|probe_|redis_cluster_|sentinel_)?port|(peer_secret|requirepass|password)(_file)?|tls(_ca|_certificate|_clients_prove|_key)?)$" }}
 {{- range $key, $_ := .Values.settings }}
 {{- if regexMatch $managed $key }}
 {{- fail (printf "settings.%s is managed by the chart; see values.yaml" $key) }}

@@ -52,6 +52,13 @@ spec:
               valueFrom: {configMapKeyRef: {name: {{ $name }}-peers, key: peers}}
             - name: KVORUM_NO_BOOTSTRAP
               valueFrom: {configMapKeyRef: {name: {{ $name }}-state, key: bootstrapped, optional: true}}
+            {{- if eq .Values.zoneFrom "pod" }}
+            - name: KVORUM_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- else if eq .Values.zoneFrom "node" }}
+            - name: MACHINE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            {{- end }}
             {{- if .Values.restore }}
             - {name: AWAIT_RESTORE, value: "true"}
             {{- end }}
