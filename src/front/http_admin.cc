@@ -21,7 +21,8 @@ class AdminExchange final : public StatusExchange {
       case Kind::kStatus:
         return std::vector<Words>{{"KV.STATUS"}};
       case Kind::kMetrics:
-        return std::vector<Words>{{"INFO", "default", "levels", "staleness"}, {"KV.STATUS"}};
+        return std::vector<Words>{{"INFO", "default", "levels", "staleness", "topology"},
+                                  {"KV.STATUS"}};
       case Kind::kReady:
       case Kind::kReadyReads:
       case Kind::kReadyWrites:

@@ -30,17 +30,18 @@ class ClusterExchange final : public StatusExchange {
                                      json_text(bracketed(node.host)), node.http_port));
     }
     return json_response(
-        200, fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
-                         R"("links":{},"faults":{},"keyspaces":{},"staleness":{},"memory":{},)"
-                         R"("status":{}}})"
-                         "\n",
-                         options_.cluster.value(), options_.faults, fmt::join(consoles, ","),
-                         records_json(info(), status::kNodeRecord),
-                         records_json(info(), status::kLinkRecord),
-                         records_json(info(), status::kFaultRecord),
-                         records_json(info(), status::kKeyspaceRecord),
-                         records_json(info(), status::kStalenessRecord),
-                         section_json(info(), "Memory"), status_json(node_status())));
+        200,
+        fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
+                    R"("links":{},"faults":{},"keyspaces":{},"staleness":{},"memory":{},)"
+                    R"("placement":{},"status":{}}})"
+                    "\n",
+                    options_.cluster.value(), options_.faults, fmt::join(consoles, ","),
+                    records_json(info(), status::kNodeRecord),
+                    records_json(info(), status::kLinkRecord),
+                    records_json(info(), status::kFaultRecord),
+                    records_json(info(), status::kKeyspaceRecord),
+                    records_json(info(), status::kStalenessRecord), section_json(info(), "Memory"),
+                    records_json(info(), status::kPlacementRecord), status_json(node_status())));
   }
 
   const HttpOptions& options_;

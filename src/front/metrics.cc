@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "model/members.h"
 #include "model/status/text.h"
 
 namespace kvorum::front {
@@ -143,6 +144,17 @@ constexpr Source kPartition[] = {
     {"verified", "kvorum_partition_verified_index", "Last digest check passed", MetricType::Gauge},
     {"scans", "kvorum_partition_scans_total", "Completed background scans", MetricType::Counter},
     {"repairs", "kvorum_partition_repairs_total", "Completed repairs", MetricType::Counter},
+};
+
+// Every node reports all partitions of a placed keyspace, also those that it does not hold.
+constexpr Source kPlacementMetrics[] = {
+    {"first_slot", "kvorum_placement_first_slot", "First hash slot", MetricType::Gauge},
+    {"last_slot", "kvorum_placement_last_slot", "Last hash slot", MetricType::Gauge},
+    {"leader", "kvorum_placement_leader", "Id of the leader known to this node; 0: none",
+     MetricType::Gauge},
+    {"keys", "kvorum_placement_keys", "Keys, as last reported by the leader", MetricType::Gauge},
+    {"bytes", "kvorum_placement_bytes", "Size of keys and values, as last reported by the leader",
+     MetricType::Gauge},
 };
 
 constexpr Source kPeer[] = {
@@ -331,6 +343,32 @@ void add_staleness(const status::Fields& record, Families& families) {
       std::move(metric));
 }
 
+void add_placement(const status::Fields& record, Families& families) {
+  const Labels partition{{"keyspace", label_value(record, "keyspace")},
+                         {"partition", label_value(record, "partition")}};
+  families.add_all(kPlacementMetrics, record, partition);
+  for (const auto* state : {"resident", "arriving", "leaving"}) {
+    auto nodes = label_value(record, state);
+    std::ranges::replace(nodes, '+', ',');
+    for (const auto node : split_nodes(nodes).value_or(std::vector<NodeId>())) {
+      auto labels = partition;
+      labels.insert(labels.end(), {{"replica", std::to_string(node.value())}, {"state", state}});
+      families.add(
+          {nullptr, "kvorum_placement_replica",
+           "Always 1; that node's replica is resident, arriving or leaving", MetricType::Gauge},
+          1, std::move(labels));
+    }
+  }
+}
+
+void add_zone(const status::Fields& record, Families& families) {
+  if (const auto zone = label_value(record, "zone"); !zone.empty()) {
+    families.add({nullptr, "kvorum_member_zone", "Always 1; the labels name a member and its zone",
+                  MetricType::Gauge},
+                 1, {{"member", label_value(record, "id")}, {"zone", zone}});
+  }
+}
+
 }  // namespace
 
 std::string metrics_text(const status::Info& info, const status::NodeStatus& node) {
@@ -344,6 +382,10 @@ std::string metrics_text(const status::Info& info, const status::NodeStatus& nod
     for (const auto& record : section.records) {
       if (record.kind == status::kStalenessRecord) {
         add_staleness(record.fields, families);
+      } else if (record.kind == status::kPlacementRecord) {
+        add_placement(record.fields, families);
+      } else if (record.kind == status::kNodeRecord) {
+        add_zone(record.fields, families);
       } else if (record.kind == status::kLevelRecord) {
         families.add_all(kLevelMetrics, record.fields,
                          {{"level", label_value(record.fields, "level")},

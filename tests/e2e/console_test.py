@@ -15,6 +15,7 @@ import unittest
 from harness import Cluster, run, wait_for
 
 from http_test import ask
+from zoned_nodes import ZonedNodes
 
 from selenium import webdriver
 from selenium.common.exceptions import WebDriverException
@@ -451,6 +452,42 @@ class Console(unittest.TestCase):
         self.cluster.restart(3)
         self.expect("#health", "healthy")
         self.expect("#notices", "^$")
+
+    def test_a_node_without_a_replica_shows_the_placement(self):
+        self.open()
+        self.assertFalse(self.find("#placement").is_displayed())
+        self.cluster.stop()
+        self.cluster = ZonedNodes(partitions=1)
+        self.addCleanup(self.cluster.destroy)
+        self.cluster.bootstrap()
+        for key in range(100):
+            self.cluster.ask(1, "SET", key, "v" * 50_000)
+        self.cluster.place()
+        self.cluster.add("east")
+        self.cluster.members("wait", 4)
+        self.open(4)
+        self.expect("#node-list [data-node='4']", "zoneeastholds0 of 1")
+        self.expect("#placement td", "1", "0–16383", "node [123]", "100", "MiB",
+                    r"^1 \(east\) 2 \(west\) 3 \(north\) $")
+        self.expect("#key-note", "Only the Cluster port")
+        self.assertFalse(self.find("#write").is_displayed())
+        self.fill(known="db1")
+        self.request("#write", "OK", key="k", value="v")
+        self.fill(known="main")
+        self.click("#tabs [data-tab=keys]")
+        self.expect("#browser-note", "Only the Cluster port")
+        self.shoot("placed-keys")
+        self.click("#tabs [data-tab=policies]")
+        self.expect("#keyspaces-list tbody tr:first-child", "linearizable.*replicas=3")
+        self.shoot("placed-policies")
+        self.click("#tabs [data-tab=cluster]")
+        self.cluster.ask(1, "CONFIG", "SET", "replica-move-rate", "64kb")
+        self.cluster.members("remove", 1, "--no-wait")
+        self.expect("#placement .warn", r"1 \(east\) leaving", r"4 \(east\) arriving")
+        self.shoot("placed-move")
+        self.cluster.kill(2)
+        self.cluster.kill(3)
+        self.expect("#placement .bad", "none", "2 .* unreachable", "3 .* unreachable")
 
     def test_cluster_start_prints_the_address(self):
         self.cluster.stop()

@@ -10,6 +10,7 @@ import urllib.error
 import urllib.request
 
 from harness import BINARY, ClusterTest, RespError, run, wait_for
+from zoned_nodes import ZonedNodes
 
 DOCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs")
 
@@ -28,6 +29,40 @@ def table_words(page, heading):
 
 def documented_metrics():
     return set(re.findall(r"`((?:kvorum|process)_\w+)", read("reference/metrics.md")))
+
+
+def placement_metrics():
+    return {word for word in table_words("reference/metrics.md", "Metrics of placement")
+            if word.startswith("kvorum_")}
+
+
+class Zones(unittest.TestCase):
+    def test_metrics_and_the_member_list_show_zones_and_moves(self):
+        cluster = ZonedNodes(partitions=2)
+        self.addCleanup(cluster.destroy)
+        cluster.bootstrap()
+        for key in "bd":  # one in each partition
+            cluster.ask(1, "SET", key, "v" * 200_000)
+        cluster.place()
+        cluster.ask(1, "CONFIG", "SET", "replica-move-rate", "64kb")
+        cluster.add("east")
+
+        def metrics():
+            with urllib.request.urlopen(f"http://127.0.0.1:{cluster.port(4) + 2000}/metrics",
+                                        timeout=15) as answer:
+                return answer.read().decode()
+        wait_for(lambda: 'replica="4",state="arriving"} 1' in metrics(), "a move")
+        waited = cluster.members("wait", 4)
+        self.assertNotIn("no vote", waited.stderr)
+        self.assertRegex(waited.stdout, r"link +zone\n(.*\n){3}4 .* learner +up +east\n")
+        wait_for(lambda: metrics().count('state="resident"') == 6, "the end of the move")
+        text = metrics()
+        self.assertLessEqual(placement_metrics(), set(re.findall(r"^# TYPE (\w+)", text, re.M)))
+        for line in ('member_zone{member="2",zone="west"} 1',
+                     'placement_last_slot{keyspace="main",partition="2"} 16383',
+                     'placement_keys{keyspace="main",partition="1"} 1',
+                     'placement_keys{keyspace="main",partition="2"} 1'):
+            self.assertIn(f"kvorum_{line}\n", text)
 
 
 class Page(ClusterTest):
@@ -82,8 +117,8 @@ class Page(ClusterTest):
         with self.assertRaises(RespError):
             self.cluster.ask(leader, "GET")
         names = set(re.findall(r"^# TYPE (\w+)", self.http(leader, "/metrics")[1], re.M))
-        self.assertEqual(names,
-                         documented_metrics() - {"kvorum_tls_certificate_expiry_timestamp_seconds"})
+        self.assertEqual(names, documented_metrics() - placement_metrics()
+                         - {"kvorum_tls_certificate_expiry_timestamp_seconds"})
 
     def metric(self, node, name):
         text = self.http(node, "/metrics")[1]

@@ -49,12 +49,14 @@ Error error_of_reply(const wire::Reply& reply) {
 }
 
 std::string progress_text(const MemberTable& table) {
+  // Zones can keep a node a learner, even in a small cluster.
+  const bool all_vote = table.members.size() <= kMaxVoters && !table.has_zones();
   std::string text;
   for (const auto& member : table.members) {
     if (member.state != "active") {
       text += fmt::format("node {} is {}{}; ", member.id.value(), member.state,
                           member.up || member.state == "lost" ? "" : " and down");
-    } else if (member.role != "voter" && table.members.size() <= kMaxVoters) {
+    } else if (member.role != "voter" && all_vote) {
       text += fmt::format("node {} has no vote yet; ", member.id.value());
     }
   }
@@ -91,6 +93,10 @@ const MemberTable::Row* MemberTable::find(NodeId id) const {
   return found == members.end() ? nullptr : &*found;
 }
 
+bool MemberTable::has_zones() const {
+  return !std::ranges::all_of(members, std::ranges::empty, &Row::zone);
+}
+
 Result<wire::Reply> Admin::call(const std::vector<std::string>& args) {
   auto reply =
       client_.call(std::vector<ByteView>(args.begin(), args.end()), client::Repeat::kHarmless);
@@ -117,6 +123,7 @@ Result<MemberTable> Admin::members() {
            field_of(row, "state").text,
            field_of(row, "role").text,
            field_of(row, "link").text == "up"});
+      table.members.back().zone = field_of(row, "zone").text;
       if (auto announced = parse_endpoint(field_of(row, "announced").text, 0, "announced")) {
         table.members.back().announced = std::move(*announced);
       }

@@ -25,6 +25,7 @@ struct MemberTable {
     std::string role;
     bool up = false;
     std::optional<client::Endpoint> announced = std::nullopt;
+    std::string zone = {};
 
     // The announced address first, because the caller may be outside the nodes' network.
     std::vector<client::Endpoint> endpoints() const;
@@ -52,6 +53,7 @@ struct MemberTable {
   std::vector<Move> moves;
 
   const Row* find(NodeId id) const;
+  bool has_zones() const;
 };
 
 class Admin {

@@ -27,9 +27,16 @@ struct MembersFlags {
 
 void print_members(const MemberTable& table) {
   lab::TextRows rows = {{"node", "address", "state", "role", "link"}};
+  const bool has_zones = table.has_zones();
+  if (has_zones) {
+    rows.back().emplace_back("zone");
+  }
   for (const auto& member : table.members) {
     rows.push_back({fmt::to_string(member.id.value()), printable(member.address.client_text()),
                     member.state, member.role, member.up ? "up" : "down"});
+    if (has_zones) {
+      rows.back().push_back(member.zone.empty() ? "-" : printable(member.zone));
+    }
   }
   fmt::print("{}", lab::text_table(rows, {{}, {}, {.min_width = 8}, {.min_width = 7}}));
   for (const auto& member : table.members) {

@@ -6,7 +6,7 @@ import {
   byId, duration, fieldsOf, html, onButton, onSubmit, plural, render, size, table,
 } from "./dom.js";
 import { openKey } from "./key_view.js";
-import { bindKeyspaceField, showKeyspaceField } from "./keyspace_field.js";
+import { bindKeyspaceField, placedNote, showKeyspaceField } from "./keyspace_field.js";
 
 /** @import { ApiError } from "./api.js" */
 /**
@@ -27,6 +27,8 @@ let search = null;
 let starts = [];  // the cursors of the pages up to the one that is shown
 /** @type {?Page} */
 let page = null;
+/** @type {?Cluster} */
+let cluster = null;
 
 /** @type {(ms?: number) => string} */
 function ttlOf(ms) {
@@ -55,7 +57,7 @@ const isOnlyPage = () => starts.length === 1 && page.cursor === null;
 function pageNote() {
   const count = plural(page.keys.size, "key");
   if (page.error) {
-    return html("span.error", describeError(page.error));
+    return placedNote(cluster, search.keyspace) || html("span.error", describeError(page.error));
   }
   if (page.isLoading) {
     return `Searching, ${count} so far…`;
@@ -77,7 +79,8 @@ function showPage() {
   render(byId("browser-note"), page && pageNote());
   byId("stop-search").hidden = !page?.isLoading;
   byId("previous-page").toggleAttribute("disabled", starts.length < 2);
-  byId("next-page").toggleAttribute("disabled", !page?.cursor);
+  byId("next-page").toggleAttribute("disabled",
+    !page?.cursor || Boolean(placedNote(cluster, search.keyspace)));
 }
 
 // Each request examines a limited number of keys, so a sparse match takes many of them.
@@ -120,8 +123,9 @@ export function showBrowser() {
   }
 }
 
-/** @type {(cluster: ?Cluster) => void} */
-export function showBrowserForm(cluster) {
+/** @type {(latest: ?Cluster) => void} */
+export function showBrowserForm(latest) {
+  cluster = latest;
   showKeyspaceField(fields, cluster?.keyspaces ?? []);
 }
 

@@ -1,7 +1,7 @@
-// The nodes, and the ordered partitions of this page's node.
+// The nodes, the placement, and the ordered partitions of this page's node.
 
 import { consoleUrl } from "./api.js";
-import { badge, byId, durations, html, plural, render, table } from "./dom.js";
+import { badge, byId, durations, html, plural, render, size, stackingTable, table } from "./dom.js";
 
 /** @type {Record<string, string>} */
 const ALARMS = {
@@ -18,6 +18,11 @@ const ALARMS = {
 const alarmsOf = (node) => (node.alarms ?? "none").split("+").filter((name) => name !== "none");
 /** @type {(node: ClusterNode) => boolean} */
 const isReady = (node) => node.reads === "ready" && node.writes === "ready";
+
+/** @type {(list: string) => number[]} */
+const idsOf = (list) => (list === "-" ? [] : list.split("+").map(Number));
+/** @type {(partition: PlacedPartition) => number[]} */
+const holdersOf = ({ resident, leaving }) => [resident, leaving].flatMap(idsOf);
 
 // Before cluster version 6, nodes send no reports, and only their links are known.
 /** @type {(cluster: Cluster, node: ClusterNode) => boolean} */
@@ -63,17 +68,22 @@ function nodeTile(cluster, node) {
   /** @type {(state: Content, ...body: Content[]) => HTMLElement} */
   const tile = (state, ...body) =>
     html("article.tile", { "data-node": node.id }, html("h3", name, state), body);
+  const zone = node.zone && [html("dt", "zone"), html("dd", node.zone)];
   if (!node.reporting) {
     return isLinked(cluster, node)
       ? tile(badge("good", "connected"), html("p.hint", "Reports begin at cluster version 6."))
-      : tile(badge("bad", "unreachable"),
+      : tile(badge("bad", "unreachable"), zone && html("dl", zone),
         html("p.hint", `Node ${cluster.home} has no recent report from this node.`));
   }
   const reason = node.writes === "ready" ? node.reads : node.writes;
   const peer = cluster.status.peers.find((one) => one.peer === node.id);
   const lag = Math.max(node.lag, peer?.lag ?? 0);
+  const held = cluster.placement.filter((one) => holdersOf(one).includes(node.id));
   return tile(badge(isReady(node) ? "good" : "bad", reason),
-    html("dl", html("dt", "leads"), html("dd", plural(node.leads, "partition")),
+    html("dl", zone,
+      cluster.placement.length > 0 && [html("dt", "holds"),
+        html("dd", `${held.length} of ${cluster.placement.length} placed`)],
+      html("dt", "leads"), html("dd", plural(node.leads, "partition")),
       html("dt", "lag"), html("dd", `${lag} ${lag === 1 ? "entry" : "entries"}`),
       requests(node, "read"), requests(node, "write")),
     alarmsOf(node).map((alarm) => badge("bad", ALARMS[alarm] ?? alarm)));
@@ -90,6 +100,38 @@ function partitionRow(cluster, partition) {
     partition.term, partition.commit, partition.applied, partition.keys,
     badge(partition.alarm ? "bad" : "good", partition.integrity),
   ].map((cell) => html("td", cell)));
+}
+
+/** @type {(cluster: Cluster, id: number, move?: string) => Content} */
+function replicaBadge(cluster, id, move) {
+  const node = cluster.nodes.find((one) => one.id === id);
+  const parts = [id, node?.zone && `(${node.zone})`, move, !node?.reporting && "unreachable"];
+  const tone = !node?.reporting ? "bad" : move ? "warn" : "";
+  return [badge(tone, parts.filter(Boolean).join(" ")), " "];
+}
+
+/** @type {(cluster: Cluster, placed: PlacedPartition) => HTMLElement} */
+function placementRow(cluster, placed) {
+  return html("tr", [
+    placed.partition, `${placed.first_slot}–${placed.last_slot}`,
+    placed.leader ? `node ${placed.leader}` : badge("bad", "none"),
+    placed.keys?.toLocaleString("en") ?? "?", placed.bytes === undefined ? "?" : size(placed.bytes),
+    [idsOf(placed.resident).map((id) => replicaBadge(cluster, id)),
+      idsOf(placed.leaving).map((id) => replicaBadge(cluster, id, "leaving")),
+      idsOf(placed.arriving).map((id) => replicaBadge(cluster, id, "arriving"))],
+  ].map((cell) => html("td", cell)));
+}
+
+/** @type {(cluster: Cluster) => void} */
+export function showPlacement(cluster) {
+  const keyspace = cluster.keyspaces.find(({ replicas }) => replicas);
+  const moves = cluster.placement.filter(({ arriving, leaving }) =>
+    [arriving, leaving].flatMap(idsOf).length > 0).length;
+  render(byId("placement-note"), keyspace && `${keyspace.name} has replicas=${keyspace.replicas}`,
+    moves > 0 && `, ${plural(moves, "partition")} moving`);
+  render(byId("placement-list"), keyspace && stackingTable(
+    ["Partition", "Slots", "Leader", "Keys", "Size", "Nodes"],
+    cluster.placement.map((placed) => placementRow(cluster, placed))));
 }
 
 /** @type {(cluster: Cluster) => void} */

@@ -3,7 +3,7 @@
 import { adviceLoader, bindAdvice } from "./advice_view.js";
 import { loadCluster, poller as pollerOf, setLogin } from "./api.js";
 import { bindBrowser, resetBrowser, showBrowser, showBrowserForm } from "./browser_view.js";
-import { consoleLink, health, showNodes } from "./cluster_view.js";
+import { consoleLink, health, showNodes, showPlacement } from "./cluster_view.js";
 import { byId, fieldsOf, html, render } from "./dom.js";
 import { bindInspector, inspect, resetInspector, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
@@ -79,6 +79,7 @@ function showCluster(cluster) {
   showHealth(...health(cluster));
   render(byId("notices"));
   showNodes(cluster);
+  showPlacement(cluster);
   showLinks(cluster);
   showStaleness(cluster);
   showResources(cluster);

@@ -70,7 +70,7 @@ function isUnused({ name, level, transition }) {
 function keyspaceTable(all) {
   keyspaces = all;
   showForms();
-  const inheriting = all.find(({ core, level }) => core === "ordered" && !level);
+  const inheriting = all.find((one) => one.core === "ordered" && !one.level && !one.replicas);
   if (inheriting && nodeDefault === null) {
     loadNodeDefault(utf8(inheriting.name)).then(() => {
       if (!byId("keyspace-policies").hidden && keyspaces.length > 0) {
@@ -91,7 +91,8 @@ function keyspaceTable(all) {
         html("td", levelInEffect(keyspace)),
         html("td", core, core === "leaderless" &&
           [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`,
-            conditions && ` conditions=${conditions}`)]),
+            conditions && ` conditions=${conditions}`)],
+        keyspace.replicas && [" ", html("small", `replicas=${keyspace.replicas}`)]),
         html("td", rowButton("Edit", name, { "data-keyspace": name })));
     }));
 }

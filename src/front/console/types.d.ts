@@ -3,6 +3,7 @@
 interface ClusterNode {
   id: number;
   reporting: number;
+  zone?: string;
   reads?: string;
   writes?: string;
   leads?: number;
@@ -30,6 +31,21 @@ interface Keyspace {
   core: "ordered" | "leaderless";
   first_partition: number;
   partitions: number;
+  replicas?: number;  // if it is placed
+}
+
+// The lists of nodes are ids joined by "+", or "-" for none.
+interface PlacedPartition {
+  keyspace: string;
+  partition: number;
+  first_slot: number;
+  last_slot: number;
+  leader: number;
+  resident: string;
+  arriving: string;
+  leaving: string;
+  keys?: number;
+  bytes?: number;
 }
 
 interface Reading {
@@ -63,6 +79,7 @@ interface Cluster {
   links: { from: number; to: number; up: number; rtt_usec?: number }[];
   faults: { node: number; rule: string }[];
   keyspaces: Keyspace[];
+  placement: PlacedPartition[];
   staleness: Reading[];
   memory: { used_memory_logical: number; maxmemory: number; maxmemory_policy: string };
   status: {
@@ -134,6 +151,7 @@ interface KeyspacePolicy {
   core: "ordered" | "leaderless";
   level?: string;
   transition?: string;
+  replicas?: number;
   n?: number;
   w?: number;
   r?: number;
