@@ -34,16 +34,21 @@ sigset_t held_set() {
 }
 
 // An ordered keyspace serves `quorum` as linearizable, so the question fits both cores.
+// A placed keyspace refuses it on this port.
+bool serves_main(const NodeConfig& node, const status::Readiness& reported) {
+  const auto read = ask_node(node, {"KV.AT", "quorum", "GET", status::kProbeKey});
+  return read || (read.error().detail.starts_with("REFUSED") && reported.serves_reads());
+}
+
 Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   const auto ready = ask_node(node, {"KV.READY"});
   if (!ready || readiness == Readiness::kAnswers) {
     return ready.map([](const auto&) { return true; });
   }
-  return ask_node(node, {"KV.STATUS"}).map([&node](const std::string& text) {
+  return ask_node(node, {"KV.STATUS"}).map([&](const std::string& text) {
     const auto state = status::decode_status(text);
     return std::ranges::all_of(state.peers, &status::Peer::is_up) &&
-           (state.node.role == "learner" ||
-            ask_node(node, {"KV.AT", "quorum", "GET", status::kProbeKey}).has_value());
+           (state.node.role == "learner" || serves_main(node, status::decode_readiness(*ready)));
   });
 }
 
