@@ -197,13 +197,13 @@ void Raft::Core::pace_move(Peer& peer, std::size_t bytes) {
   }
 }
 
-// In a placed group, a voter receives its demotion only once that is committed. If it alone had the
+// A voter receives its demotion only once that is committed. If it alone had the
 // entry, it would neither stand nor vote for the others, who may need its vote (thesis, 4.2.2).
 bool Raft::Core::has_entries_for(const Peer& peer) const {
   if (peer.next > log_.last() || !peer.may_send(options_)) {
     return false;
   }
-  return config().placement == 0 || config_index() <= log_.commit() || is_voter(peer.node) ||
+  return config_index() <= log_.commit() || is_voter(peer.node) ||
          !std::ranges::binary_search(configs_.front().second.voters, peer.node);
 }
 
