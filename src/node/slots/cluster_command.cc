@@ -159,13 +159,15 @@ std::string SlotReport::info() const {
     epoch = std::max(epoch, shard.epoch);
     own_epoch = has_node(nodes_of(shard), context_.options.self) ? shard.epoch : own_epoch;
   }
+  const auto failed = std::min(assigned, context_.slots.failed_slots());
+  reachable = std::min(reachable, assigned - failed);
   return fmt::format(
       "cluster_state:{}\r\ncluster_slots_assigned:{}\r\ncluster_slots_ok:{}\r\n"
-      "cluster_slots_pfail:{}\r\ncluster_slots_fail:0\r\ncluster_known_nodes:{}\r\n"
+      "cluster_slots_pfail:{}\r\ncluster_slots_fail:{}\r\ncluster_known_nodes:{}\r\n"
       "cluster_size:{}\r\ncluster_current_epoch:{}\r\ncluster_my_epoch:{}\r\n",
       assigned == kSlotCount && !context_.slots.lacks_leaders() ? "ok" : "fail", assigned,
-      reachable, assigned - reachable, std::max<std::size_t>(known, 1), shards_.size(),
-      epoch.value(), own_epoch.value());
+      reachable, assigned - reachable - failed, failed, std::max<std::size_t>(known, 1),
+      shards_.size(), epoch.value(), own_epoch.value());
 }
 
 // Some clients replace their whole map with an incomplete one. After an error they ask another

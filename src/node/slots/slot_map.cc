@@ -38,10 +38,14 @@ NodeId SlotMap::owner(PartitionId id) const {
       leader = reported->leader;
     }
   }
-  if (!leader || port_of(leader) != 0) {
+  // A placed partition may stay without a majority, and clients need a whole map for the others.
+  const bool needs_owner =
+      !leader && metadata_.is_placed(id) &&
+      runtime_.now().mono - runtime_.started() > 3 * GroupDirectory::kReportInterval;
+  if (leader ? port_of(leader) != 0 : !needs_owner) {
     return leader;
   }
-  // The leader has no Cluster port. Redirects to the lowest id cannot form a cycle.
+  // No leader with a Cluster port is known. Redirects to the lowest id cannot form a cycle.
   const auto& nodes = membership_.nodes();
   const auto first = std::ranges::find_if(nodes, [&](NodeId node) {
     return is_listed(node) && metadata_.residence(id, node) == Residence::kResident;
@@ -76,6 +80,17 @@ bool SlotMap::lacks_leaders() const {
   const auto ids = partitions_of(*main);
   return std::all_of(ids.begin(), ids.end(),
                      [this](PartitionId id) { return !groups_.leadership(id).leader; });
+}
+
+std::uint32_t SlotMap::failed_slots() const {
+  std::uint32_t count = 0;
+  if (const auto* main = metadata_.placed()) {
+    for (const auto id : partitions_of(*main)) {
+      count +=
+          groups_.leadership(id).leader ? 0 : first_slot(*main, id.next()) - first_slot(*main, id);
+    }
+  }
+  return count;
 }
 
 std::vector<Shard> SlotMap::shards() const {

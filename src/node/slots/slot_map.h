@@ -64,6 +64,8 @@ class SlotMap {
   bool owns_applied_entry(PartitionId id) const;
   // Whether no partition of an ordered `main` has a leader, as far as this node knows.
   bool lacks_leaders() const;
+  // Of the partitions of a placed `main` that have no leader.
+  std::uint32_t failed_slots() const;
 
   // Ordered by their first slots, and without the partitions that have no owner.
   std::vector<Shard> shards() const;

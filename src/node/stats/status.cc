@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/meta.h"
+#include "model/partitions.h"
 #include "node/ordered/partition.h"
 #include "node/stats/certificate_expiry.h"
 
@@ -129,6 +130,16 @@ std::vector<std::string> Status::notes() const {
           "is none, start the nodes that are down, or run KV.REPAIR KEEP {0} on one node whose "
           "data is right",
           id.value()));
+    }
+  }
+  if (const auto* placed = deps_.metadata.placed()) {
+    for (const auto id : partitions_of(*placed)) {
+      if (!deps_.groups.leadership(id).leader) {
+        notes.push_back(
+            fmt::format("slots {}-{} are unavailable: partition {}, on {}, has no known leader",
+                        first_slot(*placed, id), first_slot(*placed, id.next()) - 1, id.value(),
+                        name_nodes(placed->placement.holders(placed->ordinal(id)))));
+      }
     }
   }
   if (const auto warning = certificate_warning(deps_.sessions.connections().certificate_expiry(),

@@ -15,6 +15,7 @@
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
 #include "node/members/members_command.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/voter_recovery.h"
 #include "node/resources/disk_budget.h"
@@ -43,6 +44,7 @@ class Status {
     const Fencing& fencing;
     const MembersCommand& members;
     Sessions& sessions;
+    const GroupDirectory& groups;
   };
 
   explicit Status(const Deps& deps) : deps_(deps) {}

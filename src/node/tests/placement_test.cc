@@ -97,6 +97,23 @@ TEST_F(PlacedKeyspaceTest, RemovalNeedsTheMajorityOfEachPartition) {
               HasSubstr("needs a majority of partition"));
 }
 
+TEST_F(PlacedKeyspaceTest, ReportsSlotsWithoutAMajorityAndServesTheOthers) {
+  start(6);
+  place();
+  const auto held = holders(1);
+  const auto at = outsider(1);
+  for (const auto id : {held[0], held[1], at}) {
+    cluster->crash(id);
+  }
+  cluster->run_for(2s);
+  cluster->start(at);
+  cluster->run_for(4s);
+  EXPECT_THAT(cluster->ask(at, "KV.STATUS"), HasSubstr("slots 0-4095 are unavailable"));
+  EXPECT_THAT(client(at).ask("CLUSTER INFO"), HasSubstr("cluster_slots_fail:8192"));
+  EXPECT_THAT(client(at).ask("CLUSTER SLOTS"), StartsWith("[[0 4095"));
+  EXPECT_EQ(client(leader(2)).ask("INCR c"), "1");
+}
+
 TEST_F(PlacedKeyspaceTest, LevelsCountTheReplicas) {
   start(5);
   EXPECT_EQ(ask("KV.AT w=3 SET b 1"), "OK");
