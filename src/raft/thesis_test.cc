@@ -66,6 +66,17 @@ TEST(Section6, AConfigurationRulesFromWhenItIsInTheLogAndIsTakenBackWithIt) {
   EXPECT_EQ(cluster.raft(1).config(), config_of({1, 2, 3}));
 }
 
+TEST(Section6, AnUncommittedDemotionDoesNotPreventAnElection) {
+  Cluster cluster({.voters = {1, 2, 3, 4}});
+  cluster.elect(1);
+  cluster.cut(1, 2);
+  cluster.cut(1, 3);
+  ASSERT_TRUE(cluster.propose_config(1, config_of({1, 2, 3}, {4})));
+  cluster.settle();
+  cluster.crash(1);
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.leader() > 1; }));
+}
+
 TEST(Section6, AJointDecisionNeedsBothMajorities) {
   Cluster cluster({.voters = {1, 2, 3, 4, 5}});
   for (auto& [id, node] : cluster.nodes()) {
