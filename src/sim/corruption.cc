@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "raft/raft.h"
 #include "sim/chance.h"
 #include "sim/cluster_request.h"
 #include "sim/errors.h"
@@ -20,6 +21,24 @@ void Corruption::start() {
     cluster_.events().after(draw_exponential(random_, options.corrupt_ms * 1ms),
                             [this] { attempt(); });
   }
+}
+
+// With a lost disk as well, no digest may have a majority. Then the operator has to choose a
+// replica. Otherwise, the command is refused.
+void Corruption::on_faults_end() {
+  stop();
+  if (!victim_) {
+    return;
+  }
+  cluster_.events().after(15s, [this] {
+    for (const auto& [id, server] : cluster_.servers()) {
+      const auto* group = server->running() ? server->node().group(partition_) : nullptr;
+      if (id != victim_ && group != nullptr && group->votes()) {
+        return caller_.call({id}, {"KV.REPAIR", "KEEP", fmt::to_string(partition_.value())},
+                            [](const wire::Reply&) {});
+      }
+    }
+  });
 }
 
 void Corruption::report(Outcome& outcome) {
@@ -45,6 +64,7 @@ void Corruption::attempt() {
       cluster_list_keys(ordered_partitions(cluster_.options()))[partition_.value() - 1] + "victim";
   // The key is written only once, because another write would undo the damage.
   caller_.call({leader}, {"SET", key, "1", "NX"}, [=, this](const wire::Reply&) {
+    victim_ = node;
     cluster_.allow_divergence(partition_);
     caller_.call({node}, {"KV.FAULT", "CORRUPT", fmt::to_string(partition_.value()), key},
                  [this](const wire::Reply& reply) {

@@ -12,7 +12,7 @@ class Corruption final : public Load {
   explicit Corruption(Caller& cluster_port);
 
   void start() override;
-  void on_faults_end() override { stop(); }
+  void on_faults_end() override;
   void report(Outcome& outcome) override;
 
  private:
@@ -23,6 +23,7 @@ class Corruption final : public Load {
   Cluster& cluster_;
   Prng random_;
   PartitionId partition_;
+  NodeId victim_;
   bool has_struck_ = false;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "node/cluster/membership.h"
 #include "sim/chance.h"
