@@ -174,9 +174,14 @@ Result<void> check_zones_remain(const KeyspaceTable& table, const MemberList& be
 }
 
 // A leader that has not heard of the placement would make a new node a voter.
-Result<void> check_no_first_placement(const KeyspaceTable& table) {
+Result<void> check_no_first_placement(const KeyspaceTable& table, const ClusterView& view) {
+  const auto has_heard = [&view](PartitionId id) {
+    return view.groups.contains(id) && view.groups.at(id).config.placement != 0;
+  };
   for (const auto& keyspace : table.keyspaces) {
-    if (keyspace.is_placed() && keyspace.placement.complete == 0) {
+    const auto ids = partitions_of(keyspace);
+    if (keyspace.is_placed() && keyspace.placement.complete == 0 &&
+        !std::all_of(ids.begin(), ids.end(), has_heard)) {
       return fail(ErrorCode::kBusy, "one change at a time: keyspace '{}' is still being placed",
                   keyspace.name);
     }
@@ -291,7 +296,7 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
   }
   return check_network(list, applicant, view.self)
       .and_then([&] { return check_no_other_change(list, id); })
-      .and_then([&] { return check_no_first_placement(table); })
+      .and_then([&] { return check_no_first_placement(table, view); })
       .map([&] {
         list.members.insert(std::ranges::lower_bound(list.members, id, {}, &ClusterMember::id),
                             {id, applicant.address, MemberState::kJoining});
