@@ -23,7 +23,7 @@ list(APPEND everyday command_line help_examples)
 list(APPEND everyday merge_clients merge_data local_conditions)
 list(APPEND more backup restore_partitions merge merge_expiry merge_faults)
 list(APPEND everyday redis_cluster)
-list(APPEND more redis_cluster_clients)
+list(APPEND more redis_cluster_clients placement zones)
 
 foreach(name build passed)
   add_test(NAME tools/${name}
@@ -65,7 +65,8 @@ e2e_sample(merge_expiry renewal)
 e2e_sample(members adds_and_removes_a_node continues_from_the_best_log)
 e2e_sample(peers wait_for_all_and_then_restart never_bootstraps_again)
 
-set_tests_properties(e2e/hosts e2e/names PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
+set_tests_properties(e2e/hosts e2e/names e2e/zones
+                     PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
 set_tests_properties(e2e/dashboard PROPERTIES SKIP_RETURN_CODE 77)  # no Prometheus
 set_tests_properties(e2e/upgrade PROPERTIES SKIP_REGULAR_EXPRESSION "names no older program")
 

@@ -16,6 +16,7 @@ import tempfile
 import unittest
 
 from harness import CLUSTER_VERSION, Cluster, free_base_port, run, wait_for
+from placement_harness import place_and_move
 
 DATA = os.path.join(os.path.dirname(__file__), "../released")
 READ = {"string": ["GET"], "hash": ["HGETALL"], "set": ["SMEMBERS"], "list": ["LRANGE", 0, -1],
@@ -82,11 +83,15 @@ def contents(connection, keyspace):
     """How many keys it has, and a checksum of them with their values."""
     connection.ask("SELECT", keyspace)
     connection.ask("KV.LEVEL", "READ", "quorum")
-    rows, cursor = {}, None
+    found, cursor = [], None
     while cursor != "0":
         cursor, keys = connection.ask("SCAN", cursor or "0", "COUNT", 500)
-        for key in keys:
-            rows[text(key)] = read_value(connection, key)
+        found += keys
+    return summary(connection, found)
+
+
+def summary(connection, keys):
+    rows = {text(key): read_value(connection, key) for key in keys}
     return len(rows), hashlib.sha256(json.dumps(rows, sort_keys=True).encode()).hexdigest()
 
 
@@ -131,6 +136,16 @@ class Released(unittest.TestCase):
             cluster.restart_all()
             with cluster.connect(1) as connection:
                 self.assertEqual(contents(connection, "main"), held["keyspaces"]["main"])
+
+    def test_its_data_can_be_placed_and_moved(self):
+        for version, held in HELD.items():
+            cluster = Stored(version)
+            self.addCleanup(cluster.destroy)
+            keys = cluster.ask(1, "KEYS", "*")
+            with place_and_move(cluster) as connection:
+                self.assertEqual(summary(connection, keys), held["keyspaces"]["main"], version)
+                self.assertEqual(connection.ask("PEXPIRETIME", "ttl"), held["deadline"])
+            cluster.stop()
 
 
 if __name__ == "__main__":

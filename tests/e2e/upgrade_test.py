@@ -10,7 +10,8 @@ import threading
 import unittest
 
 from cluster_test import Writer
-from harness import BINARY, CLUSTER_VERSION, Cluster, RespError, run, wait_for
+from harness import BINARY, CLUSTER_VERSION, Cluster, RespError, encode, run, wait_for
+from placement_harness import place_and_move
 
 RELEASED = os.environ.get("KVORUM_RELEASED")
 
@@ -80,9 +81,15 @@ class Upgrade(unittest.TestCase):
             writer.stop()
         for node in (1, 2, 3):
             with self.cluster.connect(node) as connection:
-                lost = [key for writer in self.writers for key, value in writer.acknowledged.items()
-                        if connection.ask("GET", key) != value]
-            self.assertEqual(lost, [])
+                self.check_writes(connection)
+
+    def check_writes(self, connection):
+        written = [pair for writer in self.writers for pair in writer.acknowledged.items()]
+        for first in range(0, len(written), 500):
+            batch = written[first:first + 500]
+            connection.send_raw(b"".join(encode("GET", key) for key, _ in batch))
+            for key, value in batch:
+                self.assertEqual(connection.read(), value, key)
 
     def check_scripts(self):
         for runner in self.runners:
@@ -132,6 +139,8 @@ class Upgrade(unittest.TestCase):
         else:
             self.cluster_command(RELEASED, "restart", 3)
             self.check_merged_value(3)
+        with place_and_move(self.cluster) as connection:
+            self.check_writes(connection)
 
     def check_merging(self):
         with self.cluster.connect(3) as connection:
