@@ -90,7 +90,7 @@ bool is_move_complete(const Keyspace& keyspace, PartitionId id, const ClusterVie
     const auto report = view.placement_reports.find(node);
     return report == view.placement_reports.end() || report->second.disk_room == 0 ||
            (report->second.placement == placement.number &&
-            std::ranges::count(report->second.draining, id) == 0);
+            std::ranges::count(report->second.unready, id) == 0);
   };
   return (group->second.config.voters == placement.replicas[i] || KVORUM_MUTANT(kEarlyDeletion)) &&
          std::ranges::all_of(nodes_except(placement.others[i], placement.replicas[i]), is_drained);

@@ -31,7 +31,7 @@ OrderedModule::OrderedModule(const Deps& deps)
       write_replies({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata,
                      deps.auth.authorizer, watches}),
       reconfigurer({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
-                    deps.cluster.version, deps.partitions}),
+                    deps.cluster.version, deps.partitions, groups}),
       balancer({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions,
                 reconfigurer, groups}),
       leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,

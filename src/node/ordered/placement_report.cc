@@ -21,8 +21,8 @@ Bytes PlacementReport::encode() const {
   for (const auto& [id, bytes] : arriving) {
     put(id.value(), bytes);
   }
-  put(draining.size());
-  for (const auto id : draining) {
+  put(unready.size());
+  for (const auto id : unready) {
     put(id.value());
   }
   return out;
@@ -56,7 +56,7 @@ std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
     group.old_libraries = reader.bytes();
   });
   each_partition([&](PartitionId id) { report.arriving[id] = reader.varint(); });
-  each_partition([&](PartitionId id) { report.draining.push_back(id); });
+  each_partition([&](PartitionId id) { report.unready.push_back(id); });
   return valid && reader.done() ? std::optional(std::move(report)) : std::nullopt;
 }
 

@@ -37,7 +37,8 @@ struct PlacementReport {
   std::uint64_t disk_room = UINT64_MAX;
   std::map<PartitionId, GroupReport> led;
   std::map<PartitionId, std::uint64_t> arriving;  // with the bytes received
-  std::vector<PartitionId> draining;  // leaving replicas whose writes are not answered yet
+  // Arriving replicas that have not applied their log, and leaving ones with unanswered writes.
+  std::vector<PartitionId> unready;
 
   Bytes encode() const;
   static std::optional<PlacementReport> decode(ByteView bytes);

@@ -10,8 +10,6 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::uint64_t kMaxVoterLag = 256;  // entries
-
 raft::Config demoted(raft::Config config, NodeId node) {
   config.disks.erase(node);
   std::erase(config.voters, node);
@@ -68,7 +66,7 @@ void Reconfigurer::propose_next(Partition& partition) {
   }
   const auto peers = group.progress();
   auto next = with_learners(group.config());
-  next = next ? next : with_voter(group, peers);
+  next = next ? next : with_voter(partition, peers);
   next = next ? next : without_voter(partition, peers);
   if (next) {
     partition.mutable_raft().propose(EntryType::kConfig, share(raft::encode(*next)), NodeId(),
@@ -79,6 +77,13 @@ void Reconfigurer::propose_next(Partition& partition) {
 bool Reconfigurer::answers(const raft::Progress& peer) const {
   return deps_.membership.is_up(peer.node) && !peer.lost_data &&
          deps_.runtime.now().mono - peer.last_heard < deps_.runtime.options().election_timeout;
+}
+
+bool Reconfigurer::has_applied(PartitionId id, NodeId node) const {
+  const auto* report = deps_.groups.report_of(node);
+  return deps_.metadata.residence(id, node) != Residence::kArriving ||
+         (report != nullptr && report->arriving.contains(id) &&
+          std::ranges::count(report->unready, id) == 0);
 }
 
 bool Reconfigurer::is_caught_up(const raft::Raft& group, const raft::Progress& peer) const {
@@ -103,8 +108,9 @@ std::optional<raft::Config> Reconfigurer::with_learners(const raft::Config& conf
   return next;
 }
 
-std::optional<raft::Config> Reconfigurer::with_voter(const raft::Raft& group,
+std::optional<raft::Config> Reconfigurer::with_voter(const Partition& partition,
                                                      const Peers& peers) const {
+  const auto& group = partition.raft();
   const auto& config = group.config();
   for (const auto& peer : peers) {
     const auto disk = deps_.metadata.disk_of(peer.node);
@@ -116,7 +122,8 @@ std::optional<raft::Config> Reconfigurer::with_voter(const raft::Raft& group,
     if (peer.voter && (named ? named : first->second) != disk) {
       return demoted(config, peer.node);  // it returns with its new disk
     }
-    if (!peer.voter && is_caught_up(group, peer) && !KVORUM_MUTANT(kKeepLearner)) {
+    if (!peer.voter && is_caught_up(group, peer) && has_applied(partition.id(), peer.node) &&
+        !KVORUM_MUTANT(kKeepLearner)) {
       return promoted(config, peer.node, disk);
     }
   }

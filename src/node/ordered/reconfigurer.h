@@ -9,6 +9,7 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/version_gate.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "raft/raft.h"
@@ -17,12 +18,15 @@ namespace kvorum::node {
 
 class Reconfigurer {
  public:
+  static constexpr std::uint64_t kMaxVoterLag = 256;  // entries
+
   struct Deps {
     Runtime& runtime;
     const Membership& membership;
     const Metadata& metadata;
     const VersionGate& version;
     Partitions& partitions;
+    const GroupDirectory& groups;
   };
 
   explicit Reconfigurer(const Deps& deps) : deps_(deps) {}
@@ -39,8 +43,10 @@ class Reconfigurer {
   void choose_target(PartitionId id);
   void propose_next(Partition& partition);
   std::optional<raft::Config> with_learners(const raft::Config& config) const;
-  std::optional<raft::Config> with_voter(const raft::Raft& group, const Peers& peers) const;
+  std::optional<raft::Config> with_voter(const Partition& partition, const Peers& peers) const;
   std::optional<raft::Config> without_voter(Partition& partition, const Peers& peers) const;
+  // False while a replica that is moved to the node has not applied what it has received.
+  bool has_applied(PartitionId id, NodeId node) const;
   bool answers(const raft::Progress& peer) const;
 
   Deps deps_;

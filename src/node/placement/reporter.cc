@@ -5,9 +5,16 @@
 #include "kv/scripts.h"
 #include "kv/storage/table.h"
 #include "node/ordered/partition.h"
+#include "node/ordered/reconfigurer.h"
 
 namespace kvorum::node {
 namespace {
+
+bool is_still_applying(const Partition& partition) {
+  return partition.residence() == Residence::kArriving &&
+         (!partition.raft().leader() || partition.applied_config().placement == 0 ||
+          partition.lag() > Reconfigurer::kMaxVoterLag);
+}
 
 // Without maxmemory, sizes can wait for the next periodic report.
 bool differs_in_state(const PlacementReport& a, const PlacementReport& b, bool with_sizes) {
@@ -17,7 +24,7 @@ bool differs_in_state(const PlacementReport& a, const PlacementReport& b, bool w
         std::tie(entry.first, group.term, group.config, group.fence, group.flushed_at),
         with_sizes ? group.bytes : 0);
   };
-  return a.placement != b.placement || a.draining != b.draining ||
+  return a.placement != b.placement || a.unready != b.unready ||
          (a.key_room == 0) != (b.key_room == 0) || a.arriving.size() != b.arriving.size() ||
          !std::ranges::equal(a.led, b.led, {}, state, state);
 }
@@ -88,8 +95,9 @@ PlacementReport PlacementReporter::collect(const Keyspace& keyspace) const {
     }
     if (partition->residence() == Residence::kArriving) {
       own.arriving[id] = partition->logical_bytes();
-    } else if (deps_.retirement.is_draining(*partition)) {
-      own.draining.push_back(id);
+    }
+    if (is_still_applying(*partition) || deps_.retirement.is_draining(*partition)) {
+      own.unready.push_back(id);
     }
   }
   return own;

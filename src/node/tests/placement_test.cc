@@ -1,4 +1,6 @@
+#include "node/backup/messages.h"
 #include "node/members/spread.h"
+#include "node/ordered/marker_gate.h"
 #include "node/ordered/placement_report.h"
 #include "node/tests/placement_fixture.h"
 
@@ -176,6 +178,26 @@ TEST_F(PlacedKeyspaceTest, MovesOnePartitionAtATimeAtTheSetRate) {
   EXPECT_GT(cluster->now().mono - began, 4s);  // three partitions of about 100 KB
 }
 
+TEST_F(PlacedKeyspaceTest, AReplicaVotesOnlyOnceItHasAppliedItsLog) {
+  start(3, [](Options& options) { options.main.partitions = 1; });
+  place();
+  // A node that has seen only one marker of a backup pauses there.
+  const BackupMarker marker{1, 2, BackupMarker::kMaxPause};
+  cluster->node(leader(1)).node->step(
+      BackupMessage{.partitions = {PartitionId(1)}, .body = marker.encode()}.to_query(
+          NodeId(2), NodeId(leader(1))),
+      cluster->now());
+  for (int i = 1; i <= 300; ++i) {
+    ASSERT_EQ(ask("INCR b"), std::to_string(i));
+  }
+  join(4);
+  settle();
+  ASSERT_EQ(cluster->ask(1, "KV.MEMBERS REMOVE 3"), "OK");
+  ASSERT_TRUE(
+      cluster->run_until([this] { return group(4, 1) != nullptr && group(4, 1)->votes(); }));
+  EXPECT_EQ(cluster->node(4).node->machine(PartitionId(1))->get("b"), "300");
+}
+
 TEST_F(PlacedKeyspaceTest, WaitsForSpaceOnTheReceiver) {
   std::uint64_t free = 1;
   start(3, [&free](Options& options) {
@@ -265,7 +287,7 @@ TEST(PlacementReportTest, DecodesOnlyWholeReports) {
   group.config.voters = {NodeId(1)};
   group.config.placement = 9;
   report.arriving[PartitionId(2)] = 77;
-  report.draining = {PartitionId(5)};
+  report.unready = {PartitionId(5)};
   const auto bytes = report.encode();
   EXPECT_EQ(PlacementReport::decode(bytes), report);
   for (std::size_t size = 0; size < bytes.size(); ++size) {
