@@ -53,6 +53,9 @@ PubSubModule::PubSubModule(const Deps& deps)
 void PubSubModule::on_disconnect(Session& session) {
   subscriptions.remove_all(session);
   logged.on_disconnect(session.id);
+  if (subscriptions.clients() == 0) {
+    relayed.tick();  // releases the held messages
+  }
   tracking.disable(session);
 }
 
