@@ -20,8 +20,10 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
   const auto config =
       first_configuration(deps_.membership.founders(), deps_.metadata.keyspace_of(id));
   auto earlier = tombstones_.of(id);
-  // A restored group never had `config`, so its empty replicas must not elect one another.
-  if (!earlier.last_index &&
+  // A restored group never had `config`, so its empty replicas must not elect one another. During
+  // the first placement, a new group may still need its leaving voters for its first election.
+  if (const auto* placed = deps_.metadata.placed();
+      placed != nullptr && placed->placement.complete != 0 && !earlier.last_index &&
       deps_.metadata.residence(id, deps_.runtime.self()) != Residence::kResident) {
     earlier.last_index = Index(1);
   }
