@@ -158,9 +158,9 @@ void Watch::check_stamp(const Server& server, PartitionId id, const Entry& entry
   const auto& log = logs_[{server.id(), id}];
   const auto& entries = groups_[id].entries;
   const auto before = entries.find({entry.index.prev(), log.at(entry.index.prev())});
-  // A recovery's first entry in a group that never had a leader comes before any time is known.
+  // A recovery's first entry in a group that never had a leader has at best an estimated time.
   if (before == entries.end() || log.started > before->second.at ||
-      (entry.index == Index(2) && before->second.stamp < WallMs(Clock::kEpochMs / 2))) {
+      (entry.index == Index(2) && before->second.config.voters.size() == 1)) {
     return;
   }
   // A survivor that has restarted writes the recovery's configuration before it knows the time.
