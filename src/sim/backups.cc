@@ -103,6 +103,9 @@ Result<void> Backups::verify(BackupFile& file) const {
   });
   return file.each_frame([&](const node::BackupFrame& frame) {
     file.has_warning = file.has_warning || std::holds_alternative<node::BackupWarning>(frame);
+    if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
+      file.replicas = header->keyspaces.keyspaces.front().placement.wanted_n;
+    }
     return checker.add(frame);
   });
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include "model/status/decode.h"
@@ -31,10 +32,30 @@ constexpr std::int64_t kLimitMargin = 2000;
 constexpr const char* kLongTtl = "8640000";  // seconds
 constexpr Duration kCachePause = 40ms;
 constexpr Duration kLimitPause = 400ms;
+constexpr Duration kSizeReportDelay = 200ms;
 
 // From the reply to INFO memory.
 std::int64_t logical_size(const wire::Reply& info) {
   return status::decode_info(info.text).used_memory_logical.value_or(0);
+}
+
+// With placement, each node adds the reported sizes to those of its replicas.
+void check_sizes_agree(Caller& caller) {
+  std::set<std::int64_t> sizes;
+  const auto agree = [&] {
+    caller.run_for(kSizeReportDelay);
+    sizes.clear();
+    for (const auto& [node, server] : caller.cluster().servers()) {
+      if (server->in_service()) {
+        sizes.insert(logical_size(caller.insist({node}, {"INFO", "memory"})));
+      }
+    }
+    return sizes.size() == 1;
+  };
+  if (!caller.run_until(10s, agree)) {
+    caller.cluster().fail(Failure::kSafety, "maxmemory counts all partitions",
+                          fmt::format("the nodes count {} bytes", fmt::join(sizes, ", ")));
+  }
 }
 
 }  // namespace
@@ -101,7 +122,7 @@ void CacheLoad::use_key(Client& client) {
       args.insert(args.end(), {"EX", kLongTtl});
     }
   }
-  caller_.record({caller_.any_node(random_), kExtraKeyspace}, args,
+  caller_.record({caller_.any_node(random_), is_placed() ? "main" : kExtraKeyspace}, args,
                  [=, this, &client](HistoryRecord record, const wire::Reply& reply) {
                    record.op = op;
                    record.key = key;
@@ -128,7 +149,7 @@ void CacheLoad::use_once(Client& client) {
   } else if (client.opened) {
     args = {"KV.ONCE", id, fmt::to_string(++client.sequence), "INCR", "paid" + id};
   }
-  const auto on_reply = [=, this, &client](const wire::Reply& reply) {
+  const auto on_reply = [=, this, &client](const HistoryRecord&, const wire::Reply& reply) {
     const bool is_current = id == fmt::to_string(client.once_id);
     if (is_current && retries) {
       ++retries_;
@@ -145,7 +166,9 @@ void CacheLoad::use_once(Client& client) {
     }
     finish(client, reply);
   };
-  caller_.call({caller_.any_node(random_)}, args, on_reply);
+  // In a placed keyspace, KV.ONCE OPEN would have to go to every master.
+  caller_.record({caller_.any_node(random_), is_placed() ? kExtraKeyspace : "main"}, args,
+                 on_reply);
 }
 
 void CacheLoad::finish(Client& client, const wire::Reply& reply) {
@@ -161,6 +184,7 @@ void CacheLoad::check_limit(NodeId node) {
   auto& cluster = caller_.cluster();
   checking_ = true;
   caller_.run_until(10s, [&] { return caller_.idle() && cluster.unrest().empty(); });
+  is_placed() ? check_sizes_agree(caller_) : void();
   const auto size = [&] { return logical_size(caller_.insist({node}, {"INFO", "memory"})); };
   const auto limit = size() + kLimitMargin;
   caller_.insist({node}, limit_command(limit));
@@ -171,6 +195,7 @@ void CacheLoad::check_limit(NodeId node) {
       cluster.fail(Failure::kSafety, "eviction makes room",
                    fmt::format("under {}, SET was answered -{}", policy_, reply.text));
     }
+    is_placed() ? caller_.run_for(kSizeReportDelay) : void();
   }
   // The last write may exceed the limit.
   if (const auto used = size(); used > limit + 2 * kCacheValueBytes) {
@@ -181,7 +206,10 @@ void CacheLoad::check_limit(NodeId node) {
 }
 
 void CacheLoad::check() {
-  for (const auto& read : irregular_reads(loss_.weaken(history_))) {
+  const auto locate = [this](const HistoryRecord& record) {
+    return partition_in_main(caller_.cluster().options(), record.key);
+  };
+  for (const auto& read : irregular_reads(loss_.weaken(history_, locate))) {
     if (!read.value && (policy_.starts_with("allkeys") ||
                         (policy_.starts_with("volatile") && read.key.starts_with("cached")))) {
       ++evictions_;

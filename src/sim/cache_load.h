@@ -45,6 +45,7 @@ class CacheLoad final : public Load {
     std::int64_t first_reply = 0;
   };
 
+  bool is_placed() const { return caller_.cluster().options().placed != 0; }
   void move_limit();
   void act(Client& client);
   void use_key(Client& client);

@@ -9,6 +9,7 @@
 
 #include "base/shown_text.h"
 #include "sim/errors.h"
+#include "sim/slot_map.h"
 #include "wire/resp.h"
 
 namespace kvorum::sim {
@@ -18,6 +19,7 @@ constexpr Duration kAwaitTimeout = 10s;
 constexpr Duration kInsistTimeout = 30s;
 constexpr Duration kKeepAliveInterval = 1s;
 constexpr Duration kPollInterval = 10ms;
+constexpr int kMaxRedirects = 4;
 
 constexpr std::array<ErrorCode, 12> kUnavailableCodes = {
     ErrorCode::kUnknown,  ErrorCode::kIo,       ErrorCode::kNoKeyspace, ErrorCode::kDiskFull,
@@ -64,11 +66,15 @@ NodeId Caller::any_node(Prng& random) {
 }
 
 std::uint64_t Caller::open(NodeId node, Done on_push) {
+  return open_port(node, door_, std::move(on_push));
+}
+
+std::uint64_t Caller::open_port(NodeId node, node::Door door, Done on_push) {
   const auto conn = next_conn_;
   if (!cluster_.connect(node, conn,
                         {[this, conn](ByteView bytes) { on_received(conn, bytes); },
                          [this, conn] { on_closed(conn); }},
-                        door_)) {
+                        door)) {
     return 0;
   }
   connections_[conn].on_push = std::move(on_push);
@@ -120,10 +126,24 @@ void Caller::close(std::uint64_t conn) {
 }
 
 void Caller::call(const Target& target, const Args& args, const Done& done, Duration timeout) {
-  const auto conn = open(target.node);
-  const auto finish = [this, conn, done](const wire::Reply& reply) {
+  route(target, args, timeout, [done](NodeId, const wire::Reply& reply) { done(reply); });
+}
+
+void Caller::route(const Target& target, const Args& args, Duration timeout, const Served& done,
+                   int redirects) {
+  const auto conn = open_port(target.node, redirects > 0 ? node::Door::kCluster : door_, nullptr);
+  const auto finish = [=, this](const wire::Reply& reply) {
     close(conn);
-    done(reply);
+    const auto next = redirects > 0 ? redirect_target(reply.text, cluster_.options().nodes)
+                      : needs_cluster_port(reply) ? std::optional(target.node)
+                                                  : std::nullopt;
+    if (next && redirects < kMaxRedirects) {
+      return route({*next}, args, timeout, done, redirects + 1);
+    }
+    if (next || (redirects > 0 && has_code(reply, ErrorCode::kClusterDown))) {
+      return done(target.node, error_reply("NOLEADER no owner was found"));
+    }
+    done(target.node, reply);
   };
   if (target.keyspace == "main") {
     return send(conn, args, timeout, finish);
@@ -138,9 +158,9 @@ void Caller::call(const Target& target, const Args& args, const Done& done, Dura
 }
 
 void Caller::record(const Target& target, const Args& args, const Recorded& done) {
-  call(target, args, [=, this, start = cluster_.now()](const wire::Reply& reply) {
+  route(target, args, 1s, [=, this, start = cluster_.now()](NodeId node, const wire::Reply& reply) {
     HistoryRecord record;
-    record.node = target.node.value();
+    record.node = node.value();
     record.start_ns = start.time_since_epoch().count();
     record.end_ns = cluster_.now().time_since_epoch().count();
     record.ended = !reply.is_error()                      ? Ended::kOk

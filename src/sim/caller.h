@@ -28,6 +28,11 @@ struct Target {
 // Whether the reply is an error that a fault or a limit can cause.
 bool is_unavailable(const wire::Reply& reply);
 
+// The port that serves `main` throughout the run.
+inline node::Door port_of_main(const Options& options) {
+  return options.placed != 0 ? node::Door::kCluster : node::Door::kLogin;
+}
+
 // Every command gets a reply: -UNKNOWN if its connection is lost or times out, -IO if it is
 // refused, and -NOKEYSPACE if the node does not know the keyspace.
 class Caller {
@@ -55,7 +60,7 @@ class Caller {
   void send_all(std::uint64_t conn, std::span<const Args> commands, Duration timeout,
                 const Done& done);
   void close(std::uint64_t conn);
-  // On a connection of its own.
+  // On a connection of its own. If `main` is placed, it goes on to the Cluster port of the owner.
   void call(const Target& target, const Args& args, const Done& done, Duration timeout = 1s);
   // The same, for a workload: `done` gets a record with the node, the times and the outcome.
   void record(const Target& target, const Args& args, const Recorded& done);
@@ -77,6 +82,11 @@ class Caller {
     std::uint64_t answered = 0;
   };
 
+  using Served = std::function<void(NodeId, const wire::Reply&)>;
+
+  std::uint64_t open_port(NodeId node, node::Door door, Done on_push);
+  void route(const Target& target, const Args& args, Duration timeout, const Served& done,
+             int redirects = 0);
   void watch(std::uint64_t conn, std::uint64_t replies, Duration timeout);
   void on_received(std::uint64_t conn, ByteView bytes);
   void on_closed(std::uint64_t conn);

@@ -130,7 +130,7 @@ void Cluster::learn_partitions(const KeyspaceTable& table) {
   }
 }
 
-Instant Cluster::on_recovery(const KeyspaceTable& table) {
+std::map<PartitionId, Instant> Cluster::on_recovery(const KeyspaceTable& table) {
   table_ = table;
   table_written_ = {};
   learn_partitions(table_);
@@ -139,7 +139,9 @@ Instant Cluster::on_recovery(const KeyspaceTable& table) {
 
 void Cluster::on_restored(const KeyspaceTable& table) {
   learn_partitions(table);
-  watch_.on_restored(*servers_.begin()->second);
+  for (const auto& [id, server] : servers_) {
+    watch_.on_restored(*server);
+  }
 }
 
 void Cluster::exited(NodeId node, bool disk_damaged) {

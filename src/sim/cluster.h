@@ -93,8 +93,8 @@ class Cluster final : private Hosts, private ServerHost {
   std::string unrest() const;
 
   // The survivors of a lost majority are about to continue from what they have. Returns when the
-  // first entry that they lack was committed, or the maximum if there is none.
-  Instant on_recovery(const KeyspaceTable& table);
+  // first entry that they lack was committed, for each partition that has one.
+  std::map<PartitionId, Instant> on_recovery(const KeyspaceTable& table);
   // The disks were filled from a backup with these keyspaces.
   void on_restored(const KeyspaceTable& table);
 

@@ -138,7 +138,8 @@ void ClusterLoad::check_histories(NodeId node) {
     for (const auto& element : read_list(node, i).elements) {
       elements.push_back(element.text);
     }
-    if (const auto why = check_list_history(loss_.weaken(histories_[list]), elements);
+    const auto locate = [i](const HistoryRecord&) { return PartitionId(i + 1); };
+    if (const auto why = check_list_history(loss_.weaken(histories_[list], locate), elements);
         !why.empty()) {
       cluster_.fail(Failure::kSafety, "cluster clients get their levels",
                     fmt::format("in {}, {}", list, why));

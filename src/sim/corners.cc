@@ -162,6 +162,28 @@ constexpr Corner kCommonCorners[] = {
     {"late-tables",
      "placed=1 nodes=7 member_ms=50 partitions=6 cluster_clients=1 request_timeout_ms=500 "
      "late_table_ms=1500 clog_ms=100 fault_for_ms=1000 faults_end_ms=12000"},
+    // Leaders of placed partitions change while their messages are on the way.
+    {"placed-messages",
+     "placed=2 nodes=6 partitions=1 subscribers=8 request_timeout_ms=500 clog_ms=50 cut_ms=400 "
+     "crash_ms=500 fault_for_ms=500 faults_end_ms=30000"},
+    // Functions change through nodes that lack the partitions in which they are called.
+    {"placed-catalog",
+     "placed=2 nodes=6 partitions=4 catalog_clients=3 late_table_ms=500 clog_ms=200 "
+     "fault_for_ms=200 faults_end_ms=6000"},
+    // No node has all the data that counts toward the limit.
+    {"placed-eviction",
+     "placed=2 nodes=7 member_ms=10000 partitions=4 eviction=2 faults_end_ms=4000"},
+    // A backup's markers and partitions are on different nodes.
+    {"placed-backups",
+     "placed=2 nodes=7 member_ms=5000 partitions=4 backup_ms=50 clog_ms=50 fault_for_ms=200 "
+     "faults_end_ms=6000"},
+    // Some partitions lose all their replicas.
+    {"placed-recovery",
+     "placed=2 nodes=5 member_ms=5000 partitions=10 lose_majority_ms=3000 faults_end_ms=4000"},
+    // Zones of different sizes fail while nodes join and leave.
+    {"zones",
+     "placed=2 nodes=8 spares=2 zones=3 partitions=4 free_clients=1 free_operations=100 "
+     "zone_ms=2000 fault_for_ms=500 faults_end_ms=6000"},
     // A volatile policy has to make room.
     {"eviction", "clients=2 operations=300 think_us=30000 eviction=2 faults_end_ms=5000"},
     // All disks are replaced, one after another.

@@ -20,7 +20,8 @@ constexpr Duration kLeaseTimeout = 250ms;  // as in `kvorum recover`
 bool has_majority(const std::vector<node::Survey>& surveys, const node::RecoveryPlan& plan) {
   const auto voters = node::newest_table(surveys).members.voters();
   const auto survives = [&plan](NodeId node) { return has_node(plan.survivors, node); };
-  return plan.heirs.empty() && 2 * std::ranges::count_if(voters, survives) > std::ssize(voters);
+  return plan.heirs.empty() && !node::has_interrupted_recovery(surveys) &&
+         2 * std::ranges::count_if(voters, survives) > std::ssize(voters);
 }
 
 bool is_recovered(const node::Survey& survey, Formation id) {
@@ -164,6 +165,37 @@ void Disaster::interrupt(const node::RecoveryPlan& plan) {
   }
 }
 
+void Disaster::record_loss(const KeyspaceTable& table) {
+  lost_table_ = table.version < cluster_.table().version;
+  const auto lost = cluster_.on_recovery(table);
+  ++counts_[lost.empty() ? "recoveries without loss" : "recoveries with loss"];
+  loss_.recovered_at = cluster_.now();
+  for (const auto& [id, since] : lost) {
+    if (cluster_.placement(id) != nullptr) {
+      loss_.placed_since[id] = since;
+    } else {
+      loss_.since = std::min(loss_.since, since);
+    }
+  }
+}
+
+void Disaster::check_emptied(const node::RecoveryPlan& plan) {
+  counts_["partitions emptied"] += plan.emptied.size();
+  for (const auto& lost : loss_.placed_since) {
+    const auto id = lost.first;
+    const auto is_complete = [&](NodeId node) {
+      const auto& server = *cluster_.servers().at(node);
+      const auto* group = server.running() ? server.node().group(id) : nullptr;
+      return group != nullptr && group->last_index() && group->votes();
+    };
+    if (std::ranges::none_of(plan.survivors, is_complete) &&
+        std::ranges::count(plan.emptied, id) == 0) {
+      cluster_.fail(Failure::kSafety, "a recovery names the partitions that it empties",
+                    fmt::format("no survivor has a complete replica of partition {}", id.value()));
+    }
+  }
+}
+
 void Disaster::run_tool(const node::RecoveryPlan& plan) {
   const Formation formation(random_.next() | 1);
   const auto id = fmt::format("{:016x}", formation.value());
@@ -172,10 +204,8 @@ void Disaster::run_tool(const node::RecoveryPlan& plan) {
     return give_up("cannot prepare");
   }
   caller_.run_for(kLeaseTimeout);
-  const auto table = node::newest_table(frozen);
-  lost_table_ = table.version < cluster_.table().version;
-  loss_.since = cluster_.on_recovery(table);
-  ++counts_[loss_.since == Instant::max() ? "recoveries without loss" : "recoveries with loss"];
+  record_loss(node::newest_table(frozen));
+  check_emptied(node::RecoveryPlan::of(frozen));
   if (run_step({"COMMIT", id, node::RecoveryPlan::of(frozen).encode()}).empty()) {
     return give_up("cannot commit");
   }

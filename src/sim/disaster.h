@@ -42,6 +42,8 @@ class Disaster {
   Surveys settled_survey();
   void interrupt(const node::RecoveryPlan& plan);
   void run_tool(const node::RecoveryPlan& plan);
+  void record_loss(const KeyspaceTable& table);
+  void check_emptied(const node::RecoveryPlan& plan);
   void give_up(const char* step);
 
   Caller& caller_;

@@ -17,15 +17,8 @@ constexpr Duration kFeatureTime = 8s;  // also if the other clients finish soone
 constexpr std::uint32_t kFirstRestoredReader = 2'000'000;
 
 void adapt_to_placement(Options& options) {
-  // A placed keyspace refuses these features.
-  options.subscribers = options.catalog_clients = options.eviction = 0;
-  options.backup_ms = options.lose_majority_ms = 0;
-  // Only the Cluster port serves it.
-  options.clients = options.consumers = 0;
+  options.clients = 0;  // they do not use the Cluster port
   options.cluster_clients = std::max<std::int64_t>(options.cluster_clients, 1);
-  // The operator places it.
-  options.member_ms = options.member_ms > 0 ? options.member_ms : 1'000;
-  options.other_list = options.unmount_ms = 0;
 }
 
 }  // namespace
@@ -33,6 +26,11 @@ void adapt_to_placement(Options& options) {
 Options without_conflicts(Options options) {
   if (options.placed != 0) {
     adapt_to_placement(options);
+  }
+  // The operator places `main`, and zones change the voters as it would.
+  if (options.placed != 0 || options.zones > 0) {
+    options.member_ms = options.member_ms > 0 ? options.member_ms : 1'000;
+    options.other_list = options.unmount_ms = 0;
   }
   if (options.lose_majority_ms > 0 || evicts_any_key(options)) {
     options.consumers = options.subscribers = 0;
@@ -42,6 +40,10 @@ Options without_conflicts(Options options) {
   }
   if (evicts_any_key(options)) {
     options.cluster_clients = 0;
+  }
+  // A recovery may leave too few healthy replicas for a repair.
+  if (options.lose_majority_ms > 0) {
+    options.corrupt_ms = 0;
   }
   // A disk that returns can be older than a policy that its empty stand-in has confirmed.
   if (options.unmount_ms > 0 || evicts_any_key(options)) {
@@ -63,7 +65,7 @@ Features::Features(Cluster& cluster, Nemesis& nemesis, Operator& members, Trace:
       policies_(caller_),
       replacement_(caller_, nemesis, members) {
   const auto add = [this](Load& load, bool is_on) { is_on ? loads_.push_back(&load) : void(); };
-  add(ledger_, copies_data(options_) && options_.placed == 0 && !evicts_any_key(options_));
+  add(ledger_, copies_data(options_) && !evicts_any_key(options_));
   add(backups_, options_.backup_ms > 0);
   add(cache_, options_.eviction > 0);
   add(catalog_, options_.catalog_clients > 0);
@@ -108,14 +110,11 @@ void Features::check(const OnRestored& on_restored) {
   const auto node = caller_.any_node(random);
   policies_.check();
   caller_.run_until(10s, [this] { return caller_.idle(); });
-  if (options_.placed != 0) {
-    return;  // the other checks use `main` on the ordinary port
-  }
   if (options_.eviction > 0) {
     cache_.check_limit(node);
     cache_.check();
   }
-  const auto contents = Ledger::read(caller_, node);
+  const auto contents = ledger_.read(caller_, node);
   check_ledger(contents);
   if (options_.backup_ms > 0) {
     backups_.take_last();
@@ -150,7 +149,7 @@ void Features::check_restore(const BackupFile& file, const Ledger::Contents& sur
   auto& caller = restored.caller();
   auto& copy = caller.cluster();
   const NodeId node(static_cast<std::uint32_t>(copy.servers().size()));
-  const auto contents = Ledger::read(caller, node);
+  const auto contents = ledger_.read(caller, node);
   if (contents.entries != file.entries) {
     copy.fail(Failure::kSafety, "a restore serves the backup",
               fmt::format("it has {} entries, and the backup {}", contents.entries.size(),

@@ -47,6 +47,19 @@ TEST(FeaturesTest, BackupsAreTakenUnderFaultsAndRestored) {
   EXPECT_EQ(counts["restores"], 2U);
 }
 
+TEST(FeaturesTest, APlacedKeyspaceHasAllFeatures) {
+  auto counts = run_seeds(
+      1, "corner=zones subscribers=3 consumers=2 catalog_clients=1 eviction=2 backup_ms=500");
+  for (const char* name : {"replicas deleted", "zone failure", "messages delivered",
+                           "jobs delivered", "catalog calls", "restores"}) {
+    EXPECT_GT(counts[name], 0U) << name;
+  }
+}
+
+TEST(FeaturesTest, ARecoveryEmptiesPartitionsWithoutASurvivor) {
+  EXPECT_GT(run_seeds(4, "corner=placed-recovery")["partitions emptied"], 0U);
+}
+
 TEST(FeaturesTest, SeriesAreAppliedOrDiscardedUnderFaults) {
   auto counts =
       run_seeds(8,

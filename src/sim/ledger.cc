@@ -46,6 +46,8 @@ void Ledger::write() {
   if (is_note) {
     target.keyspace = kNotesKeyspace;
     args.insert(args.begin(), {"KV.AT", "all"});
+  } else if (target.keyspace == "main") {
+    in_main_[begun.key] = partition_in_main(cluster.options(), begun.key);
   }
   caller_.record(target, args, [&, this, index](HistoryRecord record, const wire::Reply& reply) {
     record.op = HistoryOp::kPut;
@@ -70,8 +72,29 @@ std::vector<std::string> Ledger::entry_keys() const {
   return keys;
 }
 
-Ledger::Contents Ledger::read(Caller& caller, NodeId node) {
+// On the Cluster port, KEYS covers only the node's own partitions.
+std::set<std::string> Ledger::read_placed(Caller& caller, NodeId node) const {
+  std::map<PartitionId, Caller::Args> commands;
+  for (const auto& [key, id] : in_main_) {
+    commands.try_emplace(id, Caller::Args{"MGET"}).first->second.push_back(key);
+  }
+  std::set<std::string> found;
+  for (const auto& [id, args] : commands) {
+    const auto values = caller.insist({node}, args).elements;
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      if (!values[i].is_nil()) {
+        found.insert(args.at(i + 1));
+      }
+    }
+  }
+  return found;
+}
+
+Ledger::Contents Ledger::read(Caller& caller, NodeId node) const {
   Contents contents;
+  if (caller.cluster().options().placed != 0) {
+    contents.entries = read_placed(caller, node);
+  }
   for (const char* keyspace : {"main", kExtraKeyspace}) {
     for (const auto& key : caller.insist({node, keyspace}, {"KEYS", "entry*"}).elements) {
       contents.entries.insert(key.text);
@@ -85,7 +108,10 @@ Ledger::Contents Ledger::read(Caller& caller, NodeId node) {
 
 void Ledger::check_entries(const std::set<std::string>& found, Instant start, Instant end,
                            const Loss& loss, const std::string& copy) const {
-  const auto entries = end < loss.at ? entries_ : loss.weaken(entries_);
+  const auto locate = [this](const HistoryRecord& entry) {
+    return in_main_.contains(entry.key) ? in_main_.at(entry.key) : PartitionId();
+  };
+  const auto entries = end < loss.at ? entries_ : loss.weaken(entries_, locate);
   const HistoryRecord* latest = nullptr;
   for (const auto& entry : entries) {
     latest = found.contains(entry.key) ? &entry : latest;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -29,7 +30,7 @@ class Ledger final : public Load {
   // Of all writes that have begun.
   std::vector<std::string> entry_keys() const;
 
-  static Contents read(Caller& caller, NodeId node);
+  Contents read(Caller& caller, NodeId node) const;
   // Checks the entries of a copy that was taken between these times.
   void check_entries(const std::set<std::string>& found, Instant start, Instant end,
                      const Loss& loss, const std::string& copy) const;
@@ -38,11 +39,13 @@ class Ledger final : public Load {
 
  private:
   void write();
+  std::set<std::string> read_placed(Caller& caller, NodeId node) const;
 
   Caller& caller_;
   Prng random_;
   std::vector<HistoryRecord> entries_;
   std::vector<HistoryRecord> notes_;
+  std::map<std::string, PartitionId> in_main_;
   int hurried_ = 0;
 };
 

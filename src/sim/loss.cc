@@ -4,8 +4,13 @@
 
 namespace kvorum::sim {
 
-std::vector<HistoryRecord> Loss::weaken(std::vector<HistoryRecord> history) const {
-  const auto in_doubt = [this](const HistoryRecord& record) {
+std::vector<HistoryRecord> Loss::weaken(std::vector<HistoryRecord> history,
+                                        const Locate& locate) const {
+  const auto in_doubt = [&](const HistoryRecord& record) {
+    if (locate && placed_since.contains(locate(record))) {
+      return Instant(Duration(record.end_ns)) >= placed_since.at(locate(record)) &&
+             Instant(Duration(record.start_ns)) < recovered_at;
+    }
     return has_node(nodes, NodeId(record.node)) && Instant(Duration(record.end_ns)) >= since;
   };
   std::erase_if(history, [&](const HistoryRecord& record) {

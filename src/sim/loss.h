@@ -1,6 +1,8 @@
 // What a recovery from a lost majority may have lost.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <vector>
 
 #include "base/ids.h"
@@ -15,9 +17,17 @@ struct Loss {
   std::vector<NodeId> nodes;
   Instant at = Instant::max();     // when they were destroyed
   Instant since = Instant::max();  // the maximum if no committed entry was lost
+  // The same for each placed partition, which `since` omits. A survivor may have deleted the
+  // replica that it replied from, so the replies of all nodes are in doubt until the recovery.
+  std::map<PartitionId, Instant> placed_since = {};
+  Instant recovered_at = {};
+
+  // Returns the partition of a record in `main`.
+  using Locate = std::function<PartitionId(const HistoryRecord&)>;
 
   // Removes the reads that are in doubt, and gives such writes an unknown outcome.
-  std::vector<HistoryRecord> weaken(std::vector<HistoryRecord> history) const;
+  std::vector<HistoryRecord> weaken(std::vector<HistoryRecord> history,
+                                    const Locate& locate = nullptr) const;
 };
 
 }  // namespace kvorum::sim

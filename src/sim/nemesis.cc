@@ -33,6 +33,7 @@ Nemesis::Nemesis(Cluster& cluster, std::function<bool()> allows_disk_loss)
 
 void Nemesis::begin() {
   every(options_.crash_ms, "crash", &Nemesis::crash);
+  every(options_.zone_ms, "zone failure", &Nemesis::fail_zone);
   every(options_.stop_ms, "stop", &Nemesis::stop);
   every(options_.pause_ms, "pause", &Nemesis::freeze);
   every(options_.slow_ms, "slow", &Nemesis::slow);
@@ -155,6 +156,18 @@ void Nemesis::crash(Prng& prng) {
     count(power ? "power cut" : "kill", server.id());
     take_down(server, power);
     restart_later(server.id(), lasts(prng));
+  }
+}
+
+void Nemesis::fail_zone(Prng& prng) {
+  const auto node = victim(prng).id();
+  const auto duration = lasts(prng);
+  count("zone failure", node);
+  for (auto& [id, server] : servers_) {
+    if (server->running() && zone_of(options_, id) == zone_of(options_, node)) {
+      take_down(*server, true);
+      restart_later(id, duration);
+    }
   }
 }
 

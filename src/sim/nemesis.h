@@ -64,6 +64,7 @@ class Nemesis {
   void restart_later(NodeId node, Duration after);
   void take_down(Server& server, bool power);
   void crash(Prng& prng);
+  void fail_zone(Prng& prng);
   void stop(Prng& prng);
   void freeze(Prng& prng);
   void slow(Prng& prng);

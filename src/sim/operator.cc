@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "sim/chance.h"
+#include "sim/errors.h"
 
 namespace kvorum::sim {
 namespace {
@@ -46,6 +47,11 @@ Operator::Operator(Cluster& cluster, Test all_whole)
       all_whole_(std::move(all_whole)),
       prng_(chance_of(cluster.options().seed, "operator")),
       next_spare_(founders_of(cluster.options()) + 1) {}
+
+void Operator::place_main() {
+  const Step step{Step::Kind::kReplicas, NodeId(), kMinPlacedReplicas};
+  caller_.run_until(10s, [&] { return !caller_.await({NodeId(1)}, step.command()).is_error(); });
+}
 
 void Operator::start() {
   if (cluster_.options().member_ms > 0) {
@@ -179,6 +185,11 @@ void Operator::retry() {
 
 void Operator::on_reply(const wire::Reply& reply) {
   caller_.close(conn_);
+  if (lacks_zones(reply) && steps_.front().kind != Step::Kind::kForce) {
+    ++counts_["changes refused for zones"];
+    steps_.pop_front();
+    return steps_.empty() ? void() : retry();
+  }
   if (reply.is_error()) {
     return retry();
   }

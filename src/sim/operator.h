@@ -1,7 +1,8 @@
 // Changes the membership during a run, through KV.MEMBERS as an administrator would: adds spare
 // machines, removes members, and replaces those that it has destroyed. It repeats each command
-// until it succeeds. Like the nemesis, it never costs the cluster a majority of its disks.
-// With `placed`, it also changes the number of replicas of `main`, and the rate of their moves.
+// until it succeeds or zones forbid it. Like the nemesis, it never costs the cluster a majority of
+// its disks. With `placed`, it also changes the number of replicas of `main`, and the rate of their
+// moves.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +26,7 @@ class Operator final : public Load {
   // `all_whole`: no member is without its disk or its vote.
   Operator(Cluster& cluster, Test all_whole);
 
+  void place_main();  // runs the simulation
   void start() override;
   void on_faults_end() override { stop(); }
   std::string unfinished() const override {

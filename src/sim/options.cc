@@ -6,8 +6,10 @@
 #include <optional>
 #include <vector>
 
+#include "base/checksum.h"
 #include "base/parse.h"
 #include "base/units.h"
+#include "sim/chance.h"
 #include "sim/corners.h"
 
 namespace kvorum::sim {
@@ -20,7 +22,9 @@ constexpr OptionInfo kTable[] = {
     {"nodes", &Options::nodes, 1, 30, "Machines in the cluster, spares included"},
     {"spares", &Options::spares, 0, 29, "Machines that are not members at first"},
     {"member_ms", &Options::member_ms, 0, kHour, "Mean time between membership changes"},
-    {"placed", &Options::placed, 0, 1, "1: a preview cluster, in which main gets replicas="},
+    {"placed", &Options::placed, 0, 2, "main gets replicas=; 1: under faults, 2: before them"},
+    {"preview", &Options::preview, 0, 1, "1: the nodes run with --preview"},
+    {"zones", &Options::zones, 0, 30, "Zones that the machines are in"},
     {"partitions", &Options::partitions, 1, 64, "Raft groups of the keyspace main"},
     {"election_ms", &Options::election_ms, 10, 60'000, "Raft's election timeout"},
     {"heartbeat_ms", &Options::heartbeat_ms, 1, 10'000, "Raft's heartbeat interval"},
@@ -129,6 +133,7 @@ constexpr OptionInfo kTable[] = {
     {"pause_ms", &Options::pause_ms, 0, kHour, "Mean time between process pauses"},
     {"slow_ms", &Options::slow_ms, 0, kHour, "Mean time between slowdowns of a node"},
     {"cut_ms", &Options::cut_ms, 0, kHour, "Mean time between network partitions"},
+    {"zone_ms", &Options::zone_ms, 0, kHour, "Mean time between power failures of a whole zone"},
     {"clog_ms", &Options::clog_ms, 0, kHour, "Mean time between periods of congested links"},
     {"late_table_ms", &Options::late_table_ms, 0, kHour,
      "Mean time between periods in which a node gets group 0's log late"},
@@ -179,6 +184,22 @@ std::uint32_t founders_of(const Options& options) {
 
 NodeAddress address_of(NodeId node) { return {fmt::format("node{}", node.value()), 7001, 8001}; }
 
+// Each zone has one of the first nodes, and the others are distributed unevenly.
+std::string zone_of(const Options& options, NodeId node) {
+  if (options.zones == 0) {
+    return {};
+  }
+  const auto any = 1 + chance_of(options.seed, "zone", node.value()).below(bound_of(options.zones));
+  return fmt::format("zone{}", node.value() <= options.zones ? node.value() : any);
+}
+
+PartitionId partition_in_main(const Options& options, ByteView key) {
+  Keyspace main;
+  main.first_partition = PartitionId(1);
+  main.partitions = ordered_partitions(options);
+  return main.partition_of(slot_of(key));
+}
+
 std::uint32_t ordered_partitions(const Options& options) {
   if (options.main) {
     return options.main->leaderless() ? 0 : options.main->partitions;
@@ -191,6 +212,10 @@ std::span<const OptionInfo> option_table() { return kTable; }
 Result<void> set(Options& options, std::string_view assignment) {
   if (assignment == "load=merge") {
     options = draw_merge_run(options.seed);
+    return {};
+  }
+  if (assignment == "load=placed") {
+    options = draw_placed_run(options.seed);
     return {};
   }
   const auto equals = assignment.find('=');

@@ -23,6 +23,8 @@ struct Options {
   std::int64_t spares = 0;
   std::int64_t member_ms = 0;
   std::int64_t placed = 0;
+  std::int64_t preview = 0;
+  std::int64_t zones = 0;
   std::int64_t partitions = 1;
   std::int64_t election_ms = 300;
   std::int64_t heartbeat_ms = 50;
@@ -118,6 +120,7 @@ struct Options {
   std::int64_t pause_ms = 0;
   std::int64_t slow_ms = 0;
   std::int64_t cut_ms = 0;
+  std::int64_t zone_ms = 0;
   std::int64_t clog_ms = 0;
   std::int64_t late_table_ms = 0;
   std::int64_t disk_slow_ms = 0;
@@ -146,12 +149,14 @@ std::span<const OptionInfo> option_table();
 // The nodes that the cluster begins with are the first so many.
 std::uint32_t founders_of(const Options& options);
 NodeAddress address_of(NodeId node);
+std::string zone_of(const Options& options, NodeId node);  // empty without zones
 inline std::uint16_t cluster_port_of(NodeId node) {
   return static_cast<std::uint16_t>(6000 + node.value());
 }
 
 // Of `main`; 0 if it is leaderless.
 std::uint32_t ordered_partitions(const Options& options);
+PartitionId partition_in_main(const Options& options, ByteView key);
 
 // Whether the run has backups, disk replacements or a recovery, which a ledger checks.
 inline bool copies_data(const Options& options) {
@@ -162,9 +167,11 @@ inline bool copies_data(const Options& options) {
 Options draw(std::uint64_t seed);
 // A short run of the merge load alone, with membership changes.
 Options draw_merge_run(std::uint64_t seed);
+// A short run with a placed keyspace and several features.
+Options draw_placed_run(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
-// "load=merge" replaces all options with a run of that load alone, drawn from the same seed.
+// "load=merge" and "load=placed" replace all options with such a run, drawn from the same seed.
 // "corner=NAME" replaces them with those of a corner case (sim/corners.h).
 Result<void> set(Options& options, std::string_view assignment);
 

@@ -53,7 +53,7 @@ void PlacementProbes::on_iteration(const Server& server) {
 
 void PlacementProbes::check() {
   for (const auto& [id, server] : cluster_.servers()) {
-    if (cluster_.options().placed == 0 && server->running() &&
+    if (cluster_.options().preview == 0 && server->running() &&
         server->hello().version == kPreviewVersion) {
       cluster_.fail(Failure::kSafety, "the preview version needs --preview",
                     fmt::format("node {} is at version {}", id.value(), kPreviewVersion));

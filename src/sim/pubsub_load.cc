@@ -7,6 +7,7 @@
 
 #include "base/parse.h"
 #include "sim/chance.h"
+#include "sim/slot_map.h"
 
 namespace kvorum::sim {
 namespace {
@@ -30,7 +31,9 @@ void PubSubLoad::act(Client& client) {
                           [this, &client] { act(client); });
   const auto& conn = client.conn;
   if (!caller_.is_open(conn.id)) {
-    return stopping_ ? void() : connect(client);
+    const NodeId node(1 +
+                      static_cast<std::uint32_t>(client.random.below(bound_of(options_.nodes))));
+    return stopping_ ? void() : connect(client, node);
   }
   if (conn.awaited > 0 || stopping_ || conn.cached) {
     return cluster_.request(conn.id, {});  // like TCP keepalive
@@ -38,14 +41,14 @@ void PubSubLoad::act(Client& client) {
   client.publishes ? publish(client) : send(client, {{"GET", kCachedKey}});
 }
 
-void PubSubLoad::connect(Client& client) {
+void PubSubLoad::connect(Client& client, NodeId node) {
   auto& random = client.random;
-  const NodeId node(1 + static_cast<std::uint32_t>(random.below(bound_of(options_.nodes))));
   client.conn = {};
   client.conn.id =
       caller_.open(node, [this, &client](const wire::Reply& push) { on_push(client.conn, push); });
   last_conn_ = std::max(last_conn_, client.conn.id);
   if (client.conn.id != 0 && !client.publishes) {
+    options_.placed != 0 ? send(client, {{"READONLY"}}) : void();
     send(client,
          {{"HELLO", "3"},
           random.chance(1, 2) ? Args{"CLIENT", "TRACKING", "ON"}
@@ -63,6 +66,10 @@ void PubSubLoad::publish(Client& client) {
   const auto key = fmt::format("route{}", client.random.below(4));  // selects the partition
   client.conn.message = messages_.size();
   messages_.push_back({client.conn.id, form <= 2});
+  if (auto& message = messages_.back(); message.logged && options_.placed != 0) {
+    message.placed_in = partition_in_main(options_, key);
+    message.follows = last_acknowledged_[*message.placed_in];
+  }
   if (form == 1) {
     send(client, {{"MULTI"}, {"DEL", key}, {"PUBLISH", "news", text}, {"EXEC"}});
   } else if (form == 2) {
@@ -81,7 +88,11 @@ void PubSubLoad::send(Client& client, const std::vector<Args>& commands) {
                        on_subscriber_reply(client.conn, reply);
                      } else if (client.conn.awaited == 0 && caller_.is_open(client.conn.id)) {
                        on_published(client.conn, reply);
-                       if (!stopping_ && client.random.chance(1, 2)) {
+                       const auto owner = redirect_target(reply.text, options_.nodes);
+                       if (owner && client.random.chance(1, 2)) {
+                         caller_.close(client.conn.id);
+                         connect(client, *owner);
+                       } else if (!stopping_ && client.random.chance(1, 2)) {
                          publish(client);
                        }
                      }
@@ -98,6 +109,9 @@ void PubSubLoad::on_published(Connection& conn, const wire::Reply& reply) {
   messages_[*number].acknowledged = !result.is_error();
   messages_[*number].later_conns = result.is_error() ? UINT64_MAX : last_conn_ + 1;
   messages_[*number].refused = result.is_error() && !result.text.starts_with("UNKNOWN");
+  if (const auto partition = messages_[*number].placed_in; partition && !result.is_error()) {
+    last_acknowledged_[*partition] = number;
+  }
   check_refused(*number);
 }
 
@@ -109,7 +123,12 @@ void PubSubLoad::on_push(Connection& conn, const wire::Reply& push) {
   if (number >= messages_.size() || !conn.first) {
     return fail("a client got a message that it should not get");
   }
-  if (conn.id >= messages_[number].later_conns) {
+  if (const auto earlier = messages_[number].follows;
+      earlier >= conn.first && !conn.received.contains(*earlier)) {
+    return fail(fmt::format("a subscriber got message {} without {} of the same partition", number,
+                            *earlier));
+  }
+  if (conn.id >= messages_[number].later_conns && !messages_[number].placed_in) {
     return fail(fmt::format("a subscriber got message {} from before its SUBSCRIBE", number));
   }
   if (!conn.received.emplace(number, ++delivered_).second) {
@@ -163,8 +182,11 @@ std::string PubSubLoad::lack_of(const Connection& conn) const {
     if (found == conn.received.end()) {
       return fmt::format("a subscriber lacks message {} and is still connected", number);
     }
-    if (alive && std::exchange(last_arrival[message.conn], found->second) > found->second) {
+    if (alive && last_arrival[message.conn] > found->second) {
       return fmt::format("message {} overtook an earlier one of its publisher", number);
+    }
+    if (!message.placed_in) {
+      last_arrival[message.conn] = found->second;
     }
   }
   return {};

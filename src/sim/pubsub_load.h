@@ -3,6 +3,9 @@
 // No subscriber may get a message twice, one whose PUBLISH was refused, or one that was
 // acknowledged before it subscribed. At the end, those that were not disconnected must have every
 // acknowledged message in its publisher's order, and no outdated counter.
+//
+// With placement, a logged message may be late. But it must follow the earlier ones of its
+// partition without a gap, also for a subscriber that is disconnected afterwards.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +24,9 @@ namespace kvorum::sim {
 class PubSubLoad final : public Load {
  public:
   explicit PubSubLoad(Cluster& cluster)
-      : cluster_(cluster), options_(cluster.options()), caller_(cluster, kFirstPubSubConn) {}
+      : cluster_(cluster),
+        options_(cluster.options()),
+        caller_(cluster, kFirstPubSubConn, port_of_main(options_)) {}
 
   void start() override;
   std::string unfinished() const override;
@@ -37,6 +42,8 @@ class PubSubLoad final : public Load {
     bool refused = false;
     bool delivered = false;
     std::uint64_t later_conns = UINT64_MAX;  // those from this id on began after its reply
+    std::optional<PartitionId> placed_in = {};
+    std::optional<std::size_t> follows = {};  // was acknowledged there before this one was sent
   };
   struct Connection {
     std::uint64_t id = 0;
@@ -53,7 +60,7 @@ class PubSubLoad final : public Load {
   };
 
   void act(Client& client);
-  void connect(Client& client);
+  void connect(Client& client, NodeId node);
   void publish(Client& client);
   void send(Client& client, const std::vector<Args>& commands);
   void on_published(Connection& conn, const wire::Reply& reply);
@@ -68,6 +75,7 @@ class PubSubLoad final : public Load {
   Caller caller_;
   std::deque<Client> clients_;
   std::vector<Message> messages_;
+  std::map<PartitionId, std::optional<std::size_t>> last_acknowledged_;
   std::int64_t counter_ = 0;  // the highest acknowledged value
   std::uint64_t last_conn_ = 0;
   std::uint64_t delivered_ = 0;

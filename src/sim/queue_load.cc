@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sim/chance.h"
+#include "sim/slot_map.h"
 
 namespace kvorum::sim {
 namespace {
@@ -15,9 +16,9 @@ constexpr std::uint32_t kJobQueues = 2;
 constexpr Duration kProducerPause = 250ms;  // mean, between bursts
 constexpr Duration kConsumerPause = 100ms;  // mean
 constexpr std::array<std::uint64_t, 5> kBlockTimeoutsMs = {0, 0, 1, 50, 1000};
-constexpr std::array<ByteView, 10> kQueueErrors = {"UNKNOWN", "NOLEADER", "TIMEOUT", "LOADING",
-                                                   "REFUSED", "DISKFULL", "BUSY",    "OOM",
-                                                   "NOGROUP", "BUSYGROUP"};
+constexpr std::array<ByteView, 12> kQueueErrors = {
+    "UNKNOWN", "NOLEADER", "TIMEOUT", "LOADING",   "REFUSED", "DISKFULL",
+    "BUSY",    "OOM",      "NOGROUP", "BUSYGROUP", "MOVED",   "CLUSTERDOWN"};
 
 }  // namespace
 
@@ -126,6 +127,11 @@ void QueueLoad::finish(Client& client, const wire::Reply& reply) {
   client.record.end_ns = cluster_.now().time_since_epoch().count();
   if (!std::exchange(client.creates_group, code == "NOGROUP")) {
     record(client, jobs);
+  }
+  if (const auto owner = redirect_target(error, options_.nodes)) {
+    caller_.close(client.conn);
+    client.node = *owner;
+    client.conn = caller_.open(*owner);
   }
   const bool produces = client.task == Task::kProduce;
   const bool at_once = ok && ((stopping_ && !produces) || client.random.chance(2, 3));

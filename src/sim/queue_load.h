@@ -19,7 +19,9 @@ namespace kvorum::sim {
 class QueueLoad final : public Load {
  public:
   explicit QueueLoad(Cluster& cluster)
-      : cluster_(cluster), options_(cluster.options()), caller_(cluster, kFirstQueueConn) {}
+      : cluster_(cluster),
+        options_(cluster.options()),
+        caller_(cluster, kFirstQueueConn, port_of_main(options_)) {}
 
   void start() override;
   std::string unfinished() const override;

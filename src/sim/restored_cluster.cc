@@ -2,12 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <variant>
 #include <vector>
 
 #include "node/backup/restorer.h"
 #include "sim/chance.h"
+#include "sim/zone_check.h"
 
 namespace kvorum::sim {
 namespace {
@@ -16,7 +18,10 @@ Options restored_options(const Options& original) {
   auto random = chance_of(original.seed, "restore");
   Options options;
   options.seed = random.next();
-  options.nodes = 1 + static_cast<std::int64_t>(random.below(4));
+  options.nodes = 1 + static_cast<std::int64_t>(random.below(original.placed != 0 ? 6 : 4));
+  options.placed = original.placed;
+  options.preview = original.preview;
+  options.zones = original.zones;
   options.partitions = original.partitions;
   options.max_value_kb = original.max_value_kb;
   options.memory_budget = random.chance(1, 3) ? 1 : 0;
@@ -53,27 +58,38 @@ Result<void> RestoredCluster::fill_disks(const BackupFile& file) {
   });
 }
 
+void RestoredCluster::check_replicas(const BackupFile& file) {
+  const auto nodes = cluster_.servers().size();
+  for (const auto& [partition, digest] : file.digests) {
+    std::size_t found = 0;
+    for (const auto& [id, server] : cluster_.servers()) {
+      const auto* machine = server->node().machine(partition);
+      found += machine != nullptr && machine->digest() == digest ? 1 : 0;
+    }
+    const bool is_placed = file.replicas > 0 && partition.value() <= cluster_.options().partitions;
+    if (const auto wanted = is_placed ? std::min(file.replicas, nodes) : nodes; found != wanted) {
+      cluster_.fail(Failure::kSafety, "a restore serves the backup",
+                    fmt::format("{} nodes instead of {} begin with the data of partition {}", found,
+                                wanted, partition.value()));
+    }
+  }
+}
+
 void RestoredCluster::boot(const BackupFile& file) {
   if (const auto filled = fill_disks(file); !filled) {
     return cluster_.fail(Failure::kSafety, "a backup is intact", filled.error().detail);
   }
   for (const auto& [id, server] : cluster_.servers()) {
     cluster_.start(id);
-    for (const auto& [partition, digest] : file.digests) {
-      const auto* machine = server->node().machine(partition);
-      if (machine == nullptr || machine->digest() != digest) {
-        cluster_.fail(Failure::kSafety, "a restore serves the backup",
-                      fmt::format("node {} begins with other data in partition {}", id.value(),
-                                  partition.value()));
-      }
-    }
   }
+  check_replicas(file);
   const auto rests = [this] {
     return cluster_.members().version != 0 && cluster_.unrest().empty();
   };
   if (!caller_.run_until(30s, rests)) {
     cluster_.fail(Failure::kLiveness, "not converged", cluster_.unrest());
   }
+  check_zones(caller_);
 }
 
 }  // namespace kvorum::sim

@@ -18,6 +18,7 @@ class RestoredCluster final : private Audience {
 
  private:
   Result<void> fill_disks(const BackupFile& file);
+  void check_replicas(const BackupFile& file);
 
   Cluster cluster_;
   Caller caller_{cluster_};

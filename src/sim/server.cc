@@ -34,8 +34,10 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
     options.members.emplace_back(id);
   }
   options.addresses[self] = address_of(self);
-  options.redis_cluster_port = from.cluster_clients > 0 ? cluster_port_of(self) : std::uint16_t{0};
-  options.preview = from.placed != 0;
+  options.redis_cluster_port =
+      from.cluster_clients > 0 || from.placed != 0 ? cluster_port_of(self) : std::uint16_t{0};
+  options.preview = from.preview != 0;
+  options.zone = zone_of(from, self);
   options.faults = from.corrupt_ms > 0;
   options.main.partitions = static_cast<std::uint32_t>(from.partitions);
   options.main = from.main.value_or(options.main);

@@ -24,6 +24,7 @@
 #include "sim/queue_load.h"
 #include "sim/versions.h"
 #include "sim/workload.h"
+#include "sim/zone_check.h"
 
 namespace kvorum::sim {
 namespace {
@@ -166,6 +167,9 @@ Outcome World::run() {
     form_apart();
   }
   start_all();
+  if (options_.placed == 2) {
+    operator_.place_main();
+  }
   free_load_.on_refusal(
       [this](const FreeRefusal& refusal) { versions_.refused(refusal, cluster_.now()); });
   std::ranges::for_each(loads_, &Load::start);
@@ -201,6 +205,7 @@ Outcome World::run() {
     cluster_.fail(Failure::kLiveness, "not converged",
                   workload_.idle() ? unrest() : "the final reads of all keys are not answered");
   }
+  check_zones(features_.caller());
   features_.check([this](Caller& caller, const BackupFile& file) {
     tracks_merges() ? merges_.check_restored(caller, file) : void();
   });

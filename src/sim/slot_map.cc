@@ -51,11 +51,14 @@ Result<SlotMap> SlotMap::parse(const wire::Reply& reply, std::int64_t nodes) {
   return map;
 }
 
-std::optional<NodeId> redirect_target(ByteView error, Slot slot, std::int64_t nodes) {
+std::optional<NodeId> redirect_target(ByteView error, std::int64_t nodes) {
   const auto port = parse_number<std::int64_t>(error.substr(error.rfind(':') + 1));
-  return port && error.starts_with(fmt::format("MOVED {} ", slot.value()))
-             ? node_at_port(*port, nodes)
-             : std::nullopt;
+  return port && error.starts_with("MOVED ") ? node_at_port(*port, nodes) : std::nullopt;
+}
+
+std::optional<NodeId> redirect_target(ByteView error, Slot slot, std::int64_t nodes) {
+  return error.starts_with(fmt::format("MOVED {} ", slot.value())) ? redirect_target(error, nodes)
+                                                                   : std::nullopt;
 }
 
 }  // namespace kvorum::sim

@@ -24,7 +24,9 @@ struct SlotMap {
   std::set<NodeId> replicas;
 };
 
-// The node in "MOVED slot host:port". Empty if the error names another slot, or no node.
+// The node in "MOVED slot host:port". Empty if the error names no node.
+std::optional<NodeId> redirect_target(ByteView error, std::int64_t nodes);
+// Also empty if it names another slot.
 std::optional<NodeId> redirect_target(ByteView error, Slot slot, std::int64_t nodes);
 
 }  // namespace kvorum::sim

@@ -267,6 +267,11 @@ void draw_cluster_clients(Options& options) {
   }
 }
 
+void draw_zones(Draw& draw, Options& options) {
+  options.zones = draw.maybe(40, {3, 3, 4});
+  options.zone_ms = options.zones > 0 ? draw.of({2'000, 5'000}) : 0;
+}
+
 // For some of the seeds that have cluster clients.
 void draw_placement(Options& options) {
   Draw draw(chance_of(options.seed, "placement"));
@@ -280,6 +285,8 @@ void draw_placement(Options& options) {
   options.late_table_ms = draw.maybe(50, {500, 2'000});
   options.corrupt_ms = draw.maybe(30, {4'000});
   options.faults_end_ms = 20'000;
+  options.preview = draw.maybe(10, {1});
+  draw_zones(draw, options);
 }
 
 }  // namespace
@@ -323,6 +330,39 @@ Options draw_merge_run(std::uint64_t seed) {
       options.fence_ms = 1'000;
     }
   }
+  return options;
+}
+
+Options draw_placed_run(std::uint64_t seed) {
+  Options options;
+  options.seed = seed;
+  Draw draw(chance_of(seed, "placed run"));
+  options.placed = draw.of({1, 2, 2, 2});
+  options.preview = draw.maybe(10, {1});
+  options.keys = 1;
+  options.partitions = draw.of({1, 3, 4});
+  options.spares = draw.of({0, 1, 2});
+  options.nodes = options.spares + draw.of({4, 5, 6});
+  options.member_ms = draw.of({300, 1'500});
+  options.request_timeout_ms = 1'000;
+  options.checkpoint_ms = draw.of({500, 5'000});
+  options.log_keep_kb = draw.of({1, 16, 65'536});
+  options.delay_mean_us = draw.of({100, 2'000});
+  options.disk_mean_us = draw.of({200, 5'000});
+  options.vote_again_ms = 200;
+  draw_faults(draw, options);
+  options.faults_end_ms = 7'000;
+  options.disk_full_ms = draw.maybe(15, {3'000});
+  options.late_table_ms = draw.maybe(30, {2'000});
+  options.corrupt_ms = draw.maybe(10, {3'000});
+  draw_memory(draw, options);
+  draw_zones(draw, options);
+  options.subscribers = draw.maybe(70, {5});
+  options.consumers = draw.maybe(40, {4});
+  options.catalog_clients = draw.maybe(40, {2});
+  options.eviction = draw.maybe(30, {1, 1, 2, 3, 4, 5, 6, 7, 8});
+  options.backup_ms = draw.maybe(40, {500});
+  options.lose_majority_ms = draw.maybe(35, {2'000, 4'500});
   return options;
 }
 

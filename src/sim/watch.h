@@ -48,8 +48,8 @@ class Watch {
   // watch_recovery.cc
   void on_restored(const Server& server);  // before the first start
   // Forgets the committed entries that the nodes in service lack. Returns when the first of them
-  // was committed, or the maximum if there is none.
-  Instant on_recovery();
+  // was committed, for each partition that has any.
+  std::map<PartitionId, Instant> on_recovery();
   // Of the keys, if a replica was seen in that state.
   std::optional<std::uint64_t> digest_at(PartitionId id, Index index, WallMs log_time) const;
 

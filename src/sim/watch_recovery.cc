@@ -8,15 +8,18 @@ namespace kvorum::sim {
 
 void Watch::on_restored(const Server& server) {
   for (const auto id : partitions_) {
-    const auto extent = server.store().log(id);
-    groups_[id].decided.resize(extent->base.value(), {extent->base_term});
+    if (const auto extent = server.store().log(id); extent->base) {
+      groups_[id].decided.resize(extent->base.value(), {extent->base_term});
+    }
   }
 }
 
-Instant Watch::on_recovery() {
-  auto since = Instant::max();
+std::map<PartitionId, Instant> Watch::on_recovery() {
+  std::map<PartitionId, Instant> since;
   for (const auto id : partitions_) {
-    since = std::min(since, forget_lost_entries(id));
+    if (const auto first = forget_lost_entries(id); first != Instant::max()) {
+      since[id] = first;
+    }
   }
   return since;
 }
@@ -39,6 +42,10 @@ Instant Watch::forget_lost_entries(PartitionId id) {
     ++kept;
   }
   const auto since = kept < group.decided.size() ? group.decided[kept].at : Instant::max();
+  if (kept < group.decided.size()) {
+    group.config = {};
+    group.deciders.clear();
+  }
   group.decided.resize(kept);
   // The survivors may use terms, and even the partition's number, that only lost nodes have seen.
   std::erase_if(group.leaders,
@@ -54,7 +61,8 @@ Instant Watch::forget_lost_entries(PartitionId id) {
 
 std::optional<std::uint64_t> Watch::digest_at(PartitionId id, Index index, WallMs log_time) const {
   const auto group = groups_.find(id);
-  if (group == groups_.end() || !index || index.value() > group->second.decided.size()) {
+  if (group == groups_.end() || id == corrupted_ || !index ||
+      index.value() > group->second.decided.size()) {
     return std::nullopt;
   }
   const auto& state = group->second.decided[index.value() - 1];
