@@ -154,10 +154,20 @@ void Disaster::give_up(const char* step) {
       fmt::format("the recovery through node {} {} ({})", survivor_.value(), step, last_error_));
 }
 
+// A write that began on a slow disk can outlast the fault and the request's timeout.
+Disaster::Surveys Disaster::prepare(const std::string& id, const node::RecoveryPlan& plan) {
+  Surveys surveys;
+  caller_.run_until(kToolTimeout, [&] {
+    surveys = run_step({"PREPARE", id, join_nodes(plan.survivors)});
+    return !last_error_.ends_with("silent") || cluster_.options().disk_slow_ms == 0;
+  });
+  return surveys;
+}
+
 // The tool is stopped between its steps, and perhaps a survivor restarts.
 void Disaster::interrupt(const node::RecoveryPlan& plan) {
   ++counts_["recoveries interrupted"];
-  run_step({"PREPARE", fmt::format("{:016x}", random_.next() | 1), join_nodes(plan.survivors)});
+  prepare(fmt::format("{:016x}", random_.next() | 1), plan);
   if (random_.chance(1, 2)) {
     const auto node = caller_.any_node(random_);
     cluster_.kill(node);
@@ -199,7 +209,7 @@ void Disaster::check_emptied(const node::RecoveryPlan& plan) {
 void Disaster::run_tool(const node::RecoveryPlan& plan) {
   const Formation formation(random_.next() | 1);
   const auto id = fmt::format("{:016x}", formation.value());
-  const auto frozen = run_step({"PREPARE", id, join_nodes(plan.survivors)});
+  const auto frozen = prepare(id, plan);
   if (frozen.empty()) {
     return give_up("cannot prepare");
   }

@@ -40,6 +40,7 @@ class Disaster {
   // Empty if the step failed.
   Surveys run_step(Caller::Args args);
   Surveys settled_survey();
+  Surveys prepare(const std::string& id, const node::RecoveryPlan& plan);
   void interrupt(const node::RecoveryPlan& plan);
   void run_tool(const node::RecoveryPlan& plan);
   void record_loss(const KeyspaceTable& table);
