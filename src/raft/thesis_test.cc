@@ -48,6 +48,10 @@ TEST(Section6, AConfigurationNamesDisksOfItsVoters) {
   ASSERT_TRUE(decode(encode(plain), back));
   EXPECT_EQ(back, plain);
   EXPECT_TRUE(encode(config).starts_with(encode(plain))) << "without any, nothing is added";
+  EXPECT_FALSE(decode(encode(config) + '\0', back)) << "no placement has this number";
+  config.placement = 9;
+  ASSERT_TRUE(decode(encode(config), back));
+  EXPECT_EQ(back, config);
   EXPECT_FALSE(decode(encode(config) + "x", back));
   config.disks = {{NodeId(4), Incarnation(7)}};
   EXPECT_FALSE(decode(encode(config), back)) << "a learner's";

@@ -99,7 +99,8 @@ struct FlagLabel {
 };
 
 constexpr FlagLabel kHelpSections[] = {
-    {"kvorum server", "Membership", "--init --without --join --host --port --peers --no-bootstrap"},
+    {"kvorum server", "Membership",
+     "--init --without --join --host --port --peers --no-bootstrap --zone"},
     {"kvorum server", "Resources", "--store --memory-budget --io-threads"},
     {"kvorum server", "Listeners",
      "--memcached --three-byte --sentinel --redis-cluster --probe-port --bind --bind-peers "
@@ -138,6 +139,7 @@ constexpr FlagLabel kValueNames[] = {
     {"", "HOST:PORT", "--join --feed"},
     {"", "ADDRESS", "--announce"},
     {"", "LIST", "--peers"},
+    {"", "NAME", "--zone"},
     {"", "URL", "--url --target"},
     {"", "ORIGIN", "--http-origin"},
     {"", "ID", "--node --without"},

@@ -56,16 +56,18 @@ Result<NodeConfig> node_with_default_ports(NodeId id, const client::Endpoint& ad
 }
 
 // What a node keeps of a cluster's settings. All others come from its environment at each start.
-std::string lasting_settings(const ClusterConfig& cluster, std::vector<NodeConfig> nodes) {
+std::string lasting_settings(const ClusterConfig& cluster, const std::vector<NodeConfig>& nodes) {
   auto text = fmt::format(
       "# Written by `kvorum server --peers`. Variables override these settings.\n"
       "cluster = \"{:016x}\"\ndatabases = {}\nmax_value_bytes = {}\nsentinel_name = \"{}\"\n",
       cluster.cluster.value(), cluster.databases, cluster.max_value_bytes, cluster.sentinel_name);
-  for (auto& node : nodes) {
+  for (const auto& node : nodes) {
+    auto lasting = node;
     for (const auto& kind : kDiscoveryPorts) {
-      node.*kind.field = 0;
+      auto& port = lasting.*kind.field;
+      port = 0;
     }
-    text += format_node(node);
+    text += format_node(lasting);
   }
   return text;
 }

@@ -187,7 +187,7 @@ TEST_F(LanesTest, DisconnectingReleasesTheLanes) {
   cluster->node(1).node->disconnect(user.conn());
   EXPECT_EQ(held_bytes(), 0U);
   cluster->deaf.clear();
-  cluster->run_for(200ms);
+  cluster->run_for(1s);  // the leader resends the entry after an election timeout
   EXPECT_EQ(cluster->ask(1, "GET a"), "\"1\"");
 }
 
