@@ -44,7 +44,7 @@ def stable_owners(cluster: PlacedCluster, nodes: tuple[int, ...]) -> list[int]:
     owners: list[int] = []
     while (latest := cluster.owners(nodes)) != owners:
         owners = latest
-        time.sleep(3)
+        time.sleep(7)  # a leader keeps a partition for at least 5 s
     return owners
 
 
@@ -114,10 +114,10 @@ def measure(size: int, flags: argparse.Namespace) -> Largest:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--keys", type=int, default=900_000)
+    parser.add_argument("--keys", type=int, default=360_000)
     parser.add_argument("--value-bytes", type=int, default=256)
-    parser.add_argument("--writes", type=int, default=126_000, help="per round")
-    parser.add_argument("--rate", type=int, default=25_000, help="SETs per second in the cluster")
+    parser.add_argument("--writes", type=int, default=36_000, help="per round")
+    parser.add_argument("--rate", type=int, default=10_000, help="SETs per second in the cluster")
     parser.add_argument("--rounds", type=int, default=3)
     flags = parser.parse_args()
     if min(vars(flags).values()) <= 0:
