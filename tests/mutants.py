@@ -18,7 +18,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 VIOLATION, NOT_CONVERGED = 1, 4
-CORNER_SEEDS = 40  # tried before the default seeds
+CORNER_SEEDS = 150  # tried before the default seeds
 
 
 def run(program, mutant, seed, out, settings):
