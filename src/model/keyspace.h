@@ -59,10 +59,13 @@ struct Keyspace {
   std::vector<NodeId> voters;
   std::vector<NodeId> learners;
   Placement placement;  // an ordered keyspace without one is on all nodes
-                        // The rest: leaderless ones alone.
-  std::uint8_t n = 3;   // replicas of each partition
-  std::uint8_t w = 1;   // acks of a write that names no number, and the least of any
-  std::uint8_t r = 1;   // answers of a read that names no number
+                        // scope=partition: commands are atomic, and pipelines ordered, only within
+                        // a partition.
+  bool partition_scope = false;
+  // The rest: leaderless ones alone.
+  std::uint8_t n = 3;  // replicas of each partition
+  std::uint8_t w = 1;  // acks of a write that names no number, and the least of any
+  std::uint8_t r = 1;  // answers of a read that names no number
   Conflict conflict = Conflict::kLww;
   std::uint32_t flush_ms = 100;   // between writes to disk; 0: an ack means a synced disk
   bool causal = false;            // each write tells what its session had seen
@@ -135,12 +138,12 @@ std::optional<KeyspaceTable> decode_keyspaces(ByteView value);
 
 // KV.KEYSPACE CREATE's words behind the name: [ordered|leaderless] [n=3] [w=1] [r=1]
 // [conflict=lww|siblings|lexical|merge] [partitions=12] [durability=fsync|interval:100ms]
-// [level=L] [conditions=local|refused] [id=N]. The caller checks that the keyspace provides the
-// level.
+// [level=L] [conditions=local|refused] [scope=keyspace|partition] [id=N]. The caller checks that
+// the keyspace provides the level.
 Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& words,
                                 std::size_t members);
 // Applies the options of KV.KEYSPACE ALTER: [level=L|default] [w=] [r=] [durability=]
-// [conditions=]. After an error, the keyspace may be partly changed.
+// [conditions=] [scope=]. After an error, the keyspace may be partly changed.
 Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> options);
 
 }  // namespace kvorum

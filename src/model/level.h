@@ -85,7 +85,8 @@ struct Receipt {
                               // local read; acks or answers of a leaderless keyspace
   std::int64_t age_ms = -1;   // bound on a read's age where one is known
   bool durable = false;       // on a majority's disks; leaderless: on those of `replicas`
-  std::uint64_t client = 0;   // request id: (client, seq), 0 for reads
+  bool divided = false;  // among partitions by scope=partition; the rest describes the first part
+  std::uint64_t client = 0;  // request id: (client, seq), 0 for reads
   std::uint64_t seq = 0;
   Outcome outcome = Outcome::kDefinite;
   NodeId node;  // that answered

@@ -31,6 +31,7 @@ enum class PeerOp : std::uint8_t {
   kStaleness = 111,   // node/staleness/probe.h
   kTransition = 116,  // node/transitions/message.h
   kPlacement = 121,   // node/ordered/placement_report.h
+  kLanes = 122,       // node/forwarding/lane_links.h
 };
 
 // Encoded like a Command without flags. It borrows its arguments.
