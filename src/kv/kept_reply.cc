@@ -216,4 +216,30 @@ bool replay(ByteView recorded, ReplyWriter& reply) {
   return replay_all(recorded, nobody) && replay_all(recorded, reply);
 }
 
+ByteView take_recorded_value(Reader& reader) {
+  const auto start = reader.rest();
+  NoReply nobody;
+  for (std::size_t left = 1; left > 0; --left) {
+    auto ahead = reader;
+    const auto tag = ahead.fixed<char>();
+    if (tag == '2' || tag == 'p') {
+      left += 2;
+    } else if (tag == '*' || tag == '~' || tag == '&' || tag == 'm' || tag == '%') {
+      left += std::min<std::size_t>(ahead.varint(), start.size()) * (tag == '%' ? 2 : 1);
+    }
+    if (!replay_one(reader, nobody)) {
+      reader.fail();
+      return {};
+    }
+  }
+  return start.substr(0, start.size() - reader.rest().size());
+}
+
+std::size_t take_recorded_array(Reader& reader) {
+  if (reader.fixed<char>() != '*') {
+    reader.fail();
+  }
+  return reader.varint();
+}
+
 }  // namespace kvorum::kv

@@ -74,6 +74,11 @@ class PartialReplay {
   std::size_t written_ = 0;  // of that element, if it is a bulk string
 };
 
+// Both make the reader fail if the bytes are malformed. The first takes one whole value, and the
+// second only the head of an array, whose length it returns.
+ByteView take_recorded_value(Reader& reader);
+std::size_t take_recorded_array(Reader& reader);
+
 inline bool is_recorded_error(ByteView recorded) { return recorded.starts_with('-'); }
 // The reply must be one error that this process has recorded.
 inline Error recorded_error(ByteView recorded) {

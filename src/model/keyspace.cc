@@ -24,6 +24,7 @@ constexpr std::uint32_t kLeaderlessPartitions = 12;
 constexpr ByteView kCausalWord = "level=causal";
 constexpr ByteView kLevelOption = "level=";
 constexpr ByteView kLocalConditionsLine = "+conditions local";
+constexpr ByteView kPartitionScopeLine = "+scope partition";
 
 bool is_name(ByteView name) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
@@ -121,6 +122,9 @@ bool decode_addition(ByteView line, Keyspace& keyspace) {
 
 // The lines of a keyspace's policies start with '+', as no other line does.
 void encode_policies(const Keyspace& keyspace, Bytes& out) {
+  if (keyspace.partition_scope) {
+    out += fmt::format("{}\n", kPartitionScopeLine);
+  }
   if (keyspace.local_conditions) {
     out += fmt::format("{}\n", kLocalConditionsLine);
   }
@@ -142,6 +146,10 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
 }
 
 bool decode_policy(ByteView line, Keyspace& keyspace) {
+  if (line == kPartitionScopeLine) {
+    keyspace.partition_scope = true;
+    return true;
+  }
   if (line == kLocalConditionsLine) {
     keyspace.local_conditions = true;
     return true;
@@ -188,6 +196,11 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
     reason = fmt::format("id must be between 1 and {}", Keyspace::kMaxChosenId);
     keyspace.id = KeyspaceId(parse_number<std::uint32_t>(value).value_or(0));
     return keyspace.id != KeyspaceId(0) && keyspace.id.value() <= Keyspace::kMaxChosenId;
+  }
+  if (name == "scope" && !keyspace.leaderless()) {
+    reason = "use keyspace or partition";
+    keyspace.partition_scope = value == "partition";
+    return keyspace.partition_scope || value == "keyspace";
   }
   if (!keyspace.leaderless()) {
     return false;
@@ -521,8 +534,8 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
     if (name == "n" || name == "conflict" || name == "partitions" || name == "id" ||
         name == "ordered" || name == "leaderless") {
       return fail(ErrorCode::kGeneric,
-                  "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, durability "
-                  "and conditions",
+                  "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, "
+                  "durability, conditions, replicas and scope",
                   name);
     }
     if (auto taken =

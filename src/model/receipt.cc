@@ -82,6 +82,9 @@ boost::container::small_vector<ReceiptField, 18> fields_of(const Receipt& receip
                         ? "none"
                         : fmt::format(FMT_COMPILE("{:016x}:{}"), receipt.client, receipt.seq));
   }
+  if (receipt.divided) {
+    text("scope", "partition");
+  }
   if (receipt.tag != 0) {
     number("tag", receipt.tag);
   }

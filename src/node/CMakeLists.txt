@@ -89,6 +89,9 @@ kvorum_library(node
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
           stats/rate_history.cc stats/topology.cc
           dispatch/slot_router.cc lanes/lane.cc lanes/lane_request.cc lanes/lanes.cc
+          dispatch/forward_router.cc dispatch/hosted_admission.cc forwarding/division.cc
+          forwarding/forwarded_request.cc forwarding/host_selector.cc forwarding/hosted_lane.cc
+          forwarding/lane_links.cc forwarding/module.cc forwarding/remote_lane.cc
           slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc
           members/replica_moves.cc members/spread.cc ordered/group_directory.cc
           ordered/placement_report.cc ordered/tombstones.cc placement/module.cc

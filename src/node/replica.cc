@@ -56,7 +56,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, cluster_,
                  auth_, ordered_, blocking_, leaderless_, query_, pubsub_, eviction_,
-                 advisor_.sampler, cluster_port_, lanes_}),
+                 advisor_.sampler, cluster_port_, lanes_, forwarding_}),
       staleness_({runtime_, partitions_, cluster_, leaderless_.replica}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
               auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
@@ -133,6 +133,7 @@ void Replica::disconnect(ConnId conn) {
     pubsub_.on_disconnect(*session);
     auth_.quotas.on_disconnect(*session);
     lanes_.on_disconnect(conn);
+    forwarding_.remote.on_disconnect(conn);
     sessions_.close(*session);
     failover_.on_disconnect(conn);
     backup_.on_disconnect(conn);
@@ -141,8 +142,8 @@ void Replica::disconnect(ConnId conn) {
 
 bool Replica::is_blocking(ConnId conn) const {
   const auto& session = sessions_.at(conn);
-  return is_blocked(session) || (!session.queue.empty() &&
-                                 session.queue.front().request->kind == Request::Kind::kBlocking);
+  return is_blocked(session) ||
+         (!session.queue.empty() && session.queue.front().request->is_blocking());
 }
 
 bool Replica::is_authenticated(ConnId conn) const {
@@ -232,6 +233,7 @@ void Replica::peer_down(NodeId peer, Now now) {
   cluster_.membership.on_peer_down(peer, now.mono);
   memory_.set_peer_key_limit(peer, 0);
   pubsub_.relay.on_link(peer, false);
+  forwarding_.links.on_peer_down(peer);
   leaderless_.replica.peer(peer, false, Incarnation(), cluster_.clock.now());
   for (const auto conn : cluster_.queries.lost(peer)) {
     runtime_.wake(conn);
@@ -372,6 +374,7 @@ void Replica::sweep() {
   pipeline_.cancel_overdue();
   cluster_port_.tick();
   lanes_.close_idle();
+  forwarding_.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
   scans_.begin_round();
@@ -451,6 +454,7 @@ void Replica::begin_shutdown(Now now) {
     leaderless_.coordinator.flush();
     leaderless_.replica.stop();
     blocking_.waiters.begin_shutdown();
+    forwarding_.hosted.begin_shutdown();
     dispatch_.replica_waits.begin_shutdown();
     ordered_.leadership.transfer_all();
   });
@@ -458,7 +462,8 @@ void Replica::begin_shutdown(Now now) {
 
 bool Replica::idle() const {
   return shutdown_delay() == 0s && !ordered_.leadership.leads_others() &&
-         leaderless_.replica.stopped() && sessions_.idle() && blocking_.waiters.empty();
+         leaderless_.replica.stopped() && sessions_.idle() && blocking_.waiters.empty() &&
+         forwarding_.hosted.empty();
 }
 
 const raft::Raft* Replica::group(PartitionId id) const {
@@ -522,7 +527,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   eviction_.drain();
   pipeline_.advance_woken();
   backup_.drain(out);
-  return leaderless_.coordinator.holds() || runtime_.has_woken() ||
+  return forwarding_.drain() || leaderless_.coordinator.holds() || runtime_.has_woken() ||
          blocking_.scheduler.needs_drain() || pubsub_.has_pending() ||
          partitions_.ready().any(
              [](const Partition& partition) { return partition.needs_drain(); });

@@ -20,6 +20,7 @@
 #include "node/dispatch/module.h"
 #include "node/eviction/module.h"
 #include "node/failover/module.h"
+#include "node/forwarding/module.h"
 #include "node/lanes/lanes.h"
 #include "node/leaderless/module.h"
 #include "node/members/module.h"
@@ -137,6 +138,8 @@ class Replica final : public Node {
   TransitionsModule transitions_;
   EvictionModule eviction_;
   AdvisorModule advisor_;
+  ForwardingModule forwarding_{{runtime_, sessions_, pipeline_, memory_, partitions_, cluster_,
+                                auth_.authorizer, ordered_.groups, eviction_.access}};
   DispatchModule dispatch_;
   StalenessModule staleness_;
   StatsModule stats_;

@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 
+#include "dynamo/core.h"
 #include "sim/free_load.h"
 #include "sim/options.h"
 #include "sim/server.h"

@@ -165,7 +165,8 @@ void Sampler::sample(const Session& session, const Command& command, Request& re
     return;
   }
   const bool is_leaderless = request.kind == Request::Kind::kLeaderless;
-  if ((!is_leaderless && request.kind != Request::Kind::kOrderedRead) ||
+  if ((!is_leaderless && request.kind != Request::Kind::kOrderedRead &&
+       (request.kind != Request::Kind::kForwarded || command.op == Op::kWatch)) ||
       is_transaction(command.op) || is_script(command)) {
     return;  // no policy changes its level
   }

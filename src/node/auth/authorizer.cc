@@ -57,6 +57,20 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
   return tl::unexpected(denial_error(denial, session.login.user->name));
 }
 
+Result<void> Authorizer::authorize_hosted(const Session& lane, const Parsed& parsed,
+                                          Args args) const {
+  const auto* const user = deps_.users.current().find(lane.hosted->user());
+  if (!deps_.users.directory().is_known()) {
+    return tl::unexpected(users_unknown());
+  }
+  if (user == nullptr || !user->on) {
+    return fail(ErrorCode::kNoAuth);
+  }
+  const auto denial = denial_for(*user, lane.keyspace, parsed, args);
+  return denial.reason == Denial::Reason::kNone ? Result<void>()
+                                                : tl::unexpected(denial_error(denial, user->name));
+}
+
 Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
                               Args args) const {
   if (parsed.spec->group == Group::kScript && !user.may_do_all() &&
@@ -98,6 +112,9 @@ kv::MakeTranslate Authorizer::script_translator() {
 }
 
 void Authorizer::log_script_denials(const Session& caller) {
+  if (!refused_.empty() && caller.hosted != nullptr) {
+    return caller.hosted->on_script_denials(take_script_denials());
+  }
   for (auto& [reason, object] : refused_) {
     const auto& session = caller.lane != nullptr ? caller.lane->connection() : caller;
     if (session.login.user == nullptr) {

@@ -45,6 +45,8 @@ class Authorizer {
   }
   // Every command of a client passes here, whatever prefix it has.
   Result<void> authorize(Session& session, const Parsed& parsed, Args args);
+  // Checks a forwarded command again, after it has been blocked.
+  Result<void> authorize_hosted(const Session& lane, const Parsed& parsed, Args args) const;
   // Until all nodes can check permissions inside scripts, only unrestricted users may run them.
   Denial denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
                     Args args) const;

@@ -58,13 +58,19 @@ Result<void> BlockingRequest::start(Session& session, const Command&) {
   if (!session.account->has_room(waiting_bytes_)) {
     return tl::unexpected(deps_.sessions.memory().refuse());
   }
-  waiter_ = &deps_.waiters.start(session.id, target_, std::move(command_));
+  waiter_ = &deps_.waiters.start(session.id, target_, std::move(command_),
+                                 std::exchange(session.blocked_before, {}));
   return {};
 }
 
 bool BlockingRequest::ready(Session& session) {
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
+  }
+  if (successor_ == nullptr && waiter_->error && waiter_->error->code == ErrorCode::kMoved &&
+      session.door != Door::kCluster) {
+    start_redirect(session);
+    return false;
   }
   if (successor_ == nullptr && waiter_->read != nullptr && reads != nullptr) {
     reads->outdated = true;
@@ -107,7 +113,7 @@ void BlockingRequest::reply(Session& session) {
       deps_.sessions.reply_receipt(session.receipt, writer);
     }
   }
-  discount_wait(session);
+  session.discount_wait(deps_.runtime.now().mono);
   deps_.waiters.release(*waiter_, !waiter_->error);
   waiter_ = nullptr;
 }
@@ -122,7 +128,7 @@ std::optional<Error> BlockingRequest::on_keyspace_dropped(Session& session, bool
     return deps_.keyspaces.missing();
   }
   const bool nothing_done = waiter_->is_waiting();
-  discount_wait(session);
+  session.discount_wait(deps_.runtime.now().mono);
   deps_.waiters.release(*waiter_, false);
   return nothing_done ? deps_.keyspaces.missing()
                       : Error{ErrorCode::kUnknown,
@@ -146,7 +152,7 @@ void BlockingRequest::start_read(Session& session) {
   successor_ = std::make_unique<ConfirmedRead>(deps_.reads, terms_, target_, session,
                                                waiter_->command->command());
   deps_.waiters.release(*std::exchange(waiter_, nullptr), true);
-  discount_wait(session);
+  session.discount_wait(deps_.runtime.now().mono);
   timeout.reset();
 }
 
@@ -160,7 +166,7 @@ void BlockingRequest::start_streaming(Session& session) {
       deps_.runtime, deps_.sessions, terms_,
       read != nullptr ? SharedBytes(read, &read->result.reply) : share(std::move(waiter_->reply)));
   deps_.waiters.release(*std::exchange(waiter_, nullptr), true);
-  discount_wait(session);
+  session.discount_wait(deps_.runtime.now().mono);
 }
 
 void BlockingRequest::fill_receipt(Session& session) const {
@@ -194,10 +200,13 @@ void BlockingRequest::fill_receipt(Session& session) const {
   }
 }
 
-void BlockingRequest::discount_wait(Session& session) const {
-  for (auto& pending : session.queue) {
-    pending.arrived = deps_.runtime.now().mono;
-  }
+void BlockingRequest::start_redirect(Session& session) {
+  const auto command = waiter_->command->command();  // with the stream IDs that it has resolved
+  saved_command = encoded(command);
+  redirect = slot_of_any_key(command);
+  session.blocked_before = deps_.runtime.now().mono - waiter_->arrived;
+  session.discount_wait(deps_.runtime.now().mono);
+  deps_.waiters.release(*std::exchange(waiter_, nullptr), false);
 }
 
 }  // namespace kvorum::node

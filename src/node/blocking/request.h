@@ -52,8 +52,8 @@ class BlockingRequest final : public DataRequest {
   void start_read(Session& session);
   void start_streaming(Session& session);
   void fill_receipt(Session& session) const;
-  // Keeps the wait out of the slow log and the latency statistics.
-  void discount_wait(Session& session) const;
+  // Outside the Cluster port, a wait that ends with kMoved continues on another node.
+  void start_redirect(Session& session);
 
   const Deps& deps_;
   Partition& target_;

@@ -20,14 +20,15 @@ bool has_write(const Waiter& waiter) {
 
 }  // namespace
 
-Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command) {
+Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
+                       Duration blocked_before) {
   auto& waiter = waiters_[next_id_];
   waiter.id = next_id_++;
   waiter.conn = conn;
   waiter.partition = replica.id();
   waiter.replica = &replica;
   waiter.command = std::move(command);
-  waiter.arrived = deps_.runtime.now().mono;
+  waiter.arrived = deps_.runtime.now().mono - blocked_before;
   const std::chrono::milliseconds timeout(waiter.command->timeout_ms());
   if (timeout > 0ms && timeout <= kLongestWait) {
     waiter.deadline = waiter.arrived + timeout;
@@ -183,6 +184,9 @@ void Waiters::block(Waiter& waiter) {
 }
 
 void Waiters::close(Waiter& waiter) {
+  if (is_lane(waiter.conn)) {
+    return finish(waiter, Error{ErrorCode::kMoved, {}});
+  }
   enter(waiter, Waiter::Phase::kBlocked, Instant::max());
   deps_.scheduler.remove(waiter.partition, waiter.id);
   deps_.sessions.connections().close_after_replies(waiter.conn);
@@ -223,7 +227,9 @@ Result<void> Waiters::authorize(const Waiter& waiter) const {
   const auto& spec = cmd::spec_of(command);
   std::vector<ByteView> args{spec.name};
   args.insert(args.end(), command.args.begin(), command.args.end());
-  return deps_.authorizer.authorize(session, {Handler::kData, command, &spec}, args);
+  const Parsed parsed{Handler::kData, command, &spec};
+  return session.hosted != nullptr ? deps_.authorizer.authorize_hosted(session, parsed, args)
+                                   : deps_.authorizer.authorize(session, parsed, args);
 }
 
 void Waiters::pop(Waiter& waiter, const Command& command) {

@@ -78,7 +78,8 @@ class Waiters final : public WriteListener {
   explicit Waiters(const Deps& deps) : deps_(deps) {}
 
   // The connection is woken when the waiter has a result. The waiter lives until release().
-  Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command);
+  Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
+                Duration blocked_before);
   // Ends the wait with the error, or else as a timeout. False if it does not wait any more.
   bool interrupt(Waiter& waiter, std::optional<Error> error);
   // Elements that were not `delivered` are put back.

@@ -28,13 +28,17 @@ void reply_keyspace(const Keyspace& keyspace, ReplyWriter& reply) {
   };
   const bool has_level = keyspace.causal || keyspace.level;
   reply.map((keyspace.leaderless() ? 10 : 4) + (has_level ? 1 : 0) + (keyspace.transition ? 1 : 0) +
-            (keyspace.local_conditions ? 1 : 0) + (keyspace.is_placed() ? 1 : 0));
+            (keyspace.local_conditions ? 1 : 0) + (keyspace.is_placed() ? 1 : 0) +
+            (keyspace.partition_scope ? 1 : 0));
   text("name", keyspace.name);
   number("id", keyspace.id.value());
   text("core", keyspace.leaderless() ? "leaderless" : "ordered");
   number("partitions", keyspace.partitions);
   if (keyspace.is_placed()) {
     number("replicas", keyspace.placement.wanted_n);
+  }
+  if (keyspace.partition_scope) {
+    text("scope", "partition");
   }
   if (keyspace.leaderless()) {
     number("n", keyspace.n);
@@ -127,6 +131,10 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
       return fail(ErrorCode::kRefused,
                   "conflict=merge is not available until all nodes run this version");
     }
+    if (keyspace->partition_scope && !version_.allows(kForwardingSince)) {
+      return fail(ErrorCode::kRefused,
+                  "scope=partition is not available until all nodes run this version");
+    }
     if (keyspace->local_conditions && !version_.allows(kLocalConditionsSince)) {
       return fail(ErrorCode::kRefused,
                   "conditions=local is not available until all nodes run this version");
@@ -170,11 +178,12 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
     return;
   }
   if (word != "DESCRIBE" || args.size() != 3) {
-    return reply.error({ErrorCode::kGeneric,
-                        "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | CREATE name "
-                        "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
-                        "[partitions=] [durability=] [level=] | ALTER name [level=] [w=] [r=] "
-                        "[durability=] [conditions=] [replicas=]"});
+    return reply.error(
+        {ErrorCode::kGeneric,
+         "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | CREATE name "
+         "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
+         "[partitions=] [durability=] [level=] [scope=] | ALTER name [level=] [w=] [r=] "
+         "[durability=] [conditions=] [replicas=] [scope=]"});
   }
   const auto* keyspace = metadata_.keyspaces().find(args[2]);
   keyspace != nullptr ? reply_keyspace(*keyspace, reply)

@@ -310,15 +310,16 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
   pending.request = std::move(routed);
   auto& request = *pending.request;
   if (deps_.eviction.access.is_on() && request.partition) {
-    deps_.eviction.access.on_command(session, *request.partition, *pending.brief.spec, command);
+    deps_.eviction.access.on_command(*request.partition, command,
+                                     AccessTracker::touches(session, *pending.brief.spec));
   }
   deps_.eviction.limit.on_dispatched(command, request);
   deps_.router.attach_script(session, command, request);
   if (pending.is_once) {
-    deps_.once_refusals.name_known_refusal(command, request);
+    deps_.once_refusals.name_known_refusal(command, request.partition);
   }
   deps_.sampler.on_command(session, command, request);
-  if (request.kind == Request::Kind::kOrderedWrite) {
+  if (request.kind == Request::Kind::kOrderedWrite || request.kind == Request::Kind::kForwarded) {
     if (is_transaction(command.op)) {
       deps_.transactions.move_if_long(command, request);
     } else if (pending.is_once) {

@@ -12,9 +12,9 @@ DispatchModule::DispatchModule(const Deps& deps)
               deps.cluster.keyspaces, deps.ordered.quarantine, deps.ordered.reads,
               deps.ordered.writes, deps.ordered.kills, deps.blocking.requests,
               deps.ordered.script_changes, deps.leaderless.fencing, deps.leaderless.operations,
-              deps.query.scatter_reads, levels}),
-      script_redirects(
-          {deps.cluster.version, deps.cluster.keyspaces, deps.ordered, deps.eviction.limit}),
+              deps.query.scatter_reads, levels,
+              ForwardRouter(deps.forwarding.requests, deps.partitions)}),
+      script_redirects({deps.cluster.version, deps.cluster.keyspaces, router, deps.eviction.limit}),
       slot_router(deps.sessions, router, deps.cluster_port, deps.lanes),
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer,
               deps.cluster.value_limit),
@@ -23,6 +23,7 @@ DispatchModule::DispatchModule(const Deps& deps)
       once(deps.runtime, deps.cluster.version, builder, transactions),
       once_refusals({deps.sessions, deps.cluster.version, deps.cluster.keyspaces, deps.auth.users,
                      router, deps.partitions}),
+      hosted({deps.cluster.keyspaces, router, once_refusals, deps.eviction, deps.pubsub.hooks}),
       pause(deps.runtime, deps.partitions),
       busy(deps.partitions),
       feed(deps.runtime, deps.sessions, deps.cluster.metadata),
@@ -57,6 +58,7 @@ DispatchModule::DispatchModule(const Deps& deps)
   auto& handlers = deps.handlers;
   deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));
   deps.pipeline.on_redirect(std::bind_front(&ScriptRedirects::follow, &script_redirects));
+  deps.forwarding.hosted.set_admission(hosted);
   consistency_commands.bind(handlers);
   replica_waits.bind(handlers);
   client_commands.bind(handlers);

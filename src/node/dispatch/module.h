@@ -9,6 +9,7 @@
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/consistency_commands.h"
 #include "node/dispatch/dispatcher.h"
+#include "node/dispatch/hosted_admission.h"
 #include "node/dispatch/levels.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
@@ -16,6 +17,7 @@
 #include "node/dispatch/router.h"
 #include "node/dispatch/script_redirects.h"
 #include "node/dispatch/transaction_builder.h"
+#include "node/forwarding/module.h"
 #include "node/leaderless/module.h"
 #include "node/ordered/module.h"
 #include "node/ordered/partitions.h"
@@ -49,6 +51,7 @@ struct DispatchModule {
     Sampler& sampler;
     ClusterPort& cluster_port;
     Lanes& lanes;
+    ForwardingModule& forwarding;
   };
 
   explicit DispatchModule(const Deps& deps);
@@ -62,6 +65,7 @@ struct DispatchModule {
   TransactionBuilder transactions;
   OnceBuilder once;
   OnceRefusals once_refusals;
+  HostedAdmission hosted;
   ClientPause pause;
   BusyScripts busy;
   CommandFeed feed;

@@ -70,7 +70,7 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
     if (may_log(session, args, error)) {
       auto command = logged_refusal(session, *numbers, error);
       if (auto request = deps_.router.route_to(slot, session, command, around.receipt)) {
-        name_known_refusal(command, **request, true);
+        name_known_refusal(command, (*request)->partition, true);
         return Replacement{std::move(*request), std::move(command)};
       }
     }
@@ -86,8 +86,9 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
   return Replacement{std::make_unique<Refusal>(deps_.sessions, std::move(unknown))};
 }
 
-void OnceRefusals::name_known_refusal(Command& command, const Request& routed, bool is_refusal) {
-  const auto* partition = routed.partition ? deps_.partitions.find(*routed.partition) : nullptr;
+void OnceRefusals::name_known_refusal(Command& command, std::optional<PartitionId> id,
+                                      bool is_refusal) {
+  const auto* partition = id ? deps_.partitions.find(*id) : nullptr;
   if (partition == nullptr || !deps_.version.allows(kReplaceableRefusalsSince)) {
     return;
   }

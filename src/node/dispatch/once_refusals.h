@@ -43,7 +43,7 @@ class OnceRefusals {
                                      const Transaction* executed);
   // Lets a routed KV.ONCE write replace the refusal that this node has applied for its number. The
   // command then borrows from this object until the next call.
-  void name_known_refusal(Command& command, const Request& routed, bool is_refusal = false);
+  void name_known_refusal(Command& command, std::optional<PartitionId> id, bool is_refusal = false);
 
  private:
   bool may_log(const Session& session, Args once, const Error& error) const;

@@ -94,9 +94,7 @@ class ReplicaWaits::WaitRequest final : public Request {
   void reply(Session& session) override {
     auto& writer = owner_.deps_.sessions.reply(session);
     error_ ? writer.error(*error_) : owner_.reply_counts(*wait_, writer);
-    for (auto& pending : session.queue) {  // waiting does not count as latency
-      pending.arrived = owner_.deps_.runtime.now().mono;
-    }
+    session.discount_wait(owner_.deps_.runtime.now().mono);
     on_disconnect(session);
   }
 

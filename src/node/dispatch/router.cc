@@ -12,19 +12,25 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "model/transaction.h"
-#include "node/cluster/keyspace_change.h"
 #include "node/commands/arguments.h"
 #include "node/dispatch/function_stats.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/merge_commands.h"
 #include "node/leaderless/node_scripts.h"
 #include "node/session/walk.h"
-#include "node/slots/slot_map.h"
 
 namespace kvorum::node {
 namespace {
 
-// Of the command's keys, all in one; of one without keys the first of `only`, or of all.
+bool is_plain_call(const Command& command) {
+  constexpr auto kSpecial =
+      cmd::kBlocking | cmd::kRunsScript | cmd::kUndeclaredKeys | cmd::kAllPartitions;
+  return cmd::is_call(command.op) && !command.args.empty() &&
+         (cmd::spec_of(command).flags & kSpecial) == 0;
+}
+
+}  // namespace
+
 Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& command,
                                   std::span<const PartitionId> only) {
   if (command.op == Op::kScan) {
@@ -61,31 +67,18 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
   return partition.value_or(only.empty() ? keyspace.first_partition : only.front());
 }
 
-Result<void> check_placement(const Session& session, const Keyspace& keyspace,
-                             const Command& command, const Metadata& metadata) {
-  if (!keyspace.is_placed()) {
-    const auto* placed = metadata.placed();
-    const bool flushes_placed = command.op == Op::kFlush && command.number != 0 &&
-                                placed != nullptr && flushes_all(keyspace, *placed);
-    return flushes_placed ? metadata.check_unplaced("FLUSHALL") : Result<void>();
-  }
-  if (session.door != Door::kCluster) {
-    return tl::unexpected(needs_cluster_port(keyspace));
-  }
-  return {};
-}
-
-bool is_plain_call(const Command& command) {
-  constexpr auto kSpecial =
-      cmd::kBlocking | cmd::kRunsScript | cmd::kUndeclaredKeys | cmd::kAllPartitions;
-  return cmd::is_call(command.op) && !command.args.empty() &&
-         (cmd::spec_of(command).flags & kSpecial) == 0;
-}
-
-}  // namespace
-
 bool covers_everything(Op op) {
   return cmd::spec_of(op).has(cmd::kAllPartitions) || opens_or_closes_client(op);
+}
+
+inline Result<void> Router::check_room(const Keyspace& keyspace, const Command& command) const {
+  if (is_write(command.op) && !deps_.disk.accepts(command)) {
+    return fail(ErrorCode::kDiskFull);
+  }
+  if (is_write(command.op) && !deps_.key_limit.accepts(keyspace, command)) {
+    return tl::unexpected(deps_.key_limit.refusal());
+  }
+  return {};
 }
 
 Result<RequestPtr> Router::route(const Session& session, const Command& command, Wrappers&& around,
@@ -107,12 +100,6 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   if (const auto& group0 = deps_.ordered_writes.partitions.group0(); !group0.serves()) {
     return tl::unexpected(Quarantine::refusal(group0));
   }
-  if (keyspace->is_placed() || command.op == Op::kFlush) {
-    if (auto allowed = check_placement(session, *keyspace, command, deps_.ordered_writes.metadata);
-        !allowed) {
-      return tl::unexpected(std::move(allowed.error()));
-    }
-  }
   const bool write = is_write(command.op);
   Terms terms;
   terms.with_receipt = around.receipt;
@@ -122,19 +109,45 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
     deps_.levels.count_refusal(class_of(terms.asked.value_or(Level{}), write));
     return tl::unexpected(std::move(chosen.error()));
   }
-  if (write && !deps_.disk.accepts(command)) {
-    return fail(ErrorCode::kDiskFull);
-  }
-  if (write && !deps_.key_limit.accepts(*keyspace, command)) {
-    return tl::unexpected(deps_.key_limit.refusal());
-  }
-  if (keyspace->leaderless()) {
-    return route_leaderless(*keyspace, command, terms, std::move(around), std::move(mixed));
-  }
-  if (around.context) {
+  if (around.context && !keyspace->leaderless()) {
     return fail(ErrorCode::kGeneric, "KV.CONTEXT is for leaderless keyspaces");
   }
-  return route_ordered(*keyspace, command, terms, only);
+  std::vector<PartitionId> local;
+  if (!keyspace->leaderless() && (ForwardRouter::applies(session, *keyspace) ||
+                                  (command.op == Op::kFlush && command.number != 0))) {
+    terms.met = command.op == Op::kWatch ? Level{} : terms.met;
+    if (auto forwarded = deps_.forwarding.route(session, *keyspace, command, terms, local);
+        !forwarded || *forwarded != nullptr) {
+      return forwarded;
+    }
+    only = local;
+  }
+  if (auto fits = check_room(*keyspace, command); !fits) {
+    return tl::unexpected(std::move(fits.error()));
+  }
+  return keyspace->leaderless()
+             ? route_leaderless(*keyspace, command, terms, std::move(around), std::move(mixed))
+             : route_ordered(*keyspace, command, terms, only);
+}
+
+Result<RequestPtr> Router::route_in(const Session& session, const Keyspace& keyspace,
+                                    const Command& command, const Terms& terms) const {
+  if (ForwardRouter::applies(session, keyspace)) {
+    if (auto forwarded = deps_.forwarding.route_in(session, keyspace, command, terms);
+        !forwarded || *forwarded != nullptr) {
+      return forwarded;
+    }
+  }
+  return route_here(keyspace, command, terms);
+}
+
+Result<RequestPtr> Router::route_here(const Keyspace& keyspace, const Command& command,
+                                      Terms terms) const {
+  if (auto fits = check_room(keyspace, command); !fits) {
+    return tl::unexpected(std::move(fits.error()));
+  }
+  const PartitionId only[] = {terms.partition};
+  return route_ordered(keyspace, command, terms, only);
 }
 
 RequestPtr Router::route_plain(const Session& session, const Command& command) const {
@@ -170,9 +183,15 @@ inline RequestPtr Router::make_plain(const Session& session, const Keyspace& key
                                      const Command& command, const Terms& terms) const {
   const bool write = is_write(command.op);
   const auto& partitions = deps_.ordered_writes.partitions;
+  if (partitions.group0().integrity().quarantined()) {
+    return nullptr;
+  }
+  if (ForwardRouter::applies(session, keyspace) &&
+      deps_.forwarding.uses_lane(session, keyspace, terms.partition)) [[unlikely]] {
+    return deps_.forwarding.route_in(session, keyspace, command, terms).value_or(nullptr);
+  }
   auto* const target = partitions.find(terms.partition);
-  if (target == nullptr || !target->serves() || partitions.group0().integrity().quarantined() ||
-      (keyspace.is_placed() && session.door != Door::kCluster) ||
+  if (target == nullptr || !target->serves() ||
       (write && (!deps_.disk.accepts(command) || !deps_.key_limit.accepts(keyspace, command)))) {
     return nullptr;
   }
@@ -192,19 +211,9 @@ Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& ses
   terms.met = Level{.kind = LevelKind::kLinearizable};
   terms.partition = slot ? keyspace->partition_of(*slot) : keyspace->first_partition;
   terms.with_receipt = with_receipt;
-  const auto target = deps_.quarantine.check(kMetaPartition).and_then([&] {
-    return deps_.quarantine.replica(terms.partition);
+  return deps_.quarantine.check(kMetaPartition).and_then([&] {
+    return route_in(session, *keyspace, command, terms);
   });
-  if (!target) {
-    return tl::unexpected(target.error());
-  }
-  if (!is_write(command.op)) {
-    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, **target);
-  }
-  if (!deps_.disk.accepts(command)) {
-    return fail(ErrorCode::kDiskFull);
-  }
-  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, **target);
 }
 
 Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command& command,
@@ -230,6 +239,10 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
   }
   const auto target = deps_.quarantine.replica(*partition);
   auto covered = everywhere ? deps_.quarantine.replicas(keyspace, only) : PartitionScope();
+  if (changes_scripts(command.op) && !kv::legacy::ignores_script_catalog(command) &&
+      (keyspace.is_placed() || (target && covered))) {
+    return std::make_unique<ScriptChange>(deps_.script_changes, terms);
+  }
   if (!target || !covered) {
     return tl::unexpected(target ? covered.error() : target.error());
   }
@@ -243,9 +256,7 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
     return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, **target,
                                     std::move(*covered));
   }
-  if (!kv::legacy::ignores_script_catalog(command) && changes_scripts(command.op)) {
-    return std::make_unique<ScriptChange>(deps_.script_changes, terms);
-  }
+
   using Scope = OrderedWrite::Scope;
   const auto scope = all_databases ? Scope::kAllDatabases
                      : everywhere  ? Scope::kKeyspace

@@ -9,6 +9,7 @@
 #include "node/blocking/request.h"
 #include "node/cluster/keyspaces.h"
 #include "node/commands/prefixes.h"
+#include "node/dispatch/forward_router.h"
 #include "node/dispatch/key_limit.h"
 #include "node/dispatch/levels.h"
 #include "node/leaderless/fencing.h"
@@ -41,6 +42,7 @@ class Router {
     const LeaderlessOperation::Deps& operations;
     const ScatterRead::Deps& scatter_reads;
     Levels& levels;
+    ForwardRouter forwarding;
   };
 
   explicit Router(const Deps& deps) : deps_(deps) {}
@@ -59,6 +61,13 @@ class Router {
   // partition, or without a slot in the first. The keyspace must not be leaderless.
   Result<RequestPtr> route_to(std::optional<Slot> slot, const Session& session,
                               const Command& command, bool with_receipt) const;
+  // For a command whose partition and level are decided.
+  Result<RequestPtr> route_in(const Session& session, const Keyspace& keyspace,
+                              const Command& command, const Terms& terms) const;
+  // The same in this node's replica.
+  Result<RequestPtr> route_here(const Keyspace& keyspace, const Command& command,
+                                Terms terms) const;
+
   void attach_script(const Session& session, Command& command, const Request& routed) const {
     if (command.op == Op::kCall && routed.partition) {
       deps_.script_changes.directory.attach_text(session, command, *routed.partition);
@@ -67,6 +76,8 @@ class Router {
 
  private:
   BlockPool& pool() const { return deps_.ordered_writes.sessions.pool(); }
+  // Refuses a write for which this node lacks disk space or memory.
+  Result<void> check_room(const Keyspace& keyspace, const Command& command) const;
   RequestPtr make_plain(const Session& session, const Keyspace& keyspace, const Command& command,
                         const Terms& terms) const;
   Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command, Terms& terms,
@@ -80,5 +91,8 @@ class Router {
 
 // Whether the operation concerns all partitions of its keyspace.
 bool covers_everything(Op op);
+// Of the command's keys, all in one; of one without keys the first of `only`, or of all.
+Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& command,
+                                  std::span<const PartitionId> only);
 
 }  // namespace kvorum::node

@@ -22,7 +22,7 @@ bool is_keyless_script(const Command& command) {
 
 void ScriptRedirects::mark_if_keyless(const Session& session, Command& command,
                                       Request& routed) const {
-  if (routed.partition && deps_.keyspaces.of(session)->partitions > 1 &&
+  if ((routed.partition || routed.is_forwarded()) && deps_.keyspaces.of(session)->partitions > 1 &&
       session.door != Door::kCluster && deps_.version.allows(kScriptRedirectsSince) &&
       is_keyless_script(command)) {
     command.flags |= kMayRedirect;
@@ -33,29 +33,26 @@ void ScriptRedirects::mark_if_keyless(const Session& session, Command& command,
 Result<RequestPtr> ScriptRedirects::follow(const Session& session,
                                            const Request& redirected) const {
   const auto* keyspace = deps_.keyspaces.of(session);
-  if (keyspace == nullptr) {
+  if (keyspace == nullptr || !keyspace->has(redirected.receipt().partition)) {
     return tl::unexpected(deps_.keyspaces.missing());
   }
-  const auto& ordered = deps_.ordered;
+
   auto terms = static_cast<const DataRequest&>(redirected).terms();
   terms.partition = keyspace->partition_of(*redirected.redirect);
-  const auto target = ordered.quarantine.replica(terms.partition);
-  if (!target) {
-    return tl::unexpected(target.error());
-  }
   auto command = decoded(redirected.saved_command);
   command.flags &= ~std::uint32_t{kMayRedirect};
-  RequestPtr request;
-  if (is_write(command.op)) {
-    request = std::make_unique<OrderedWrite>(ordered.writes, terms, **target);
-  } else {
-    request = std::make_unique<OrderedRead>(ordered.reads, terms, **target);
-  }
-  request->timeout = redirected.timeout;
-  deps_.memory_limit.on_dispatched(command, *request);
-  ordered.script_changes.directory.attach_text(session, command, terms.partition);
-  encode(command, request->saved_command);
-  return request;
+  return deps_.router.route_in(session, *keyspace, command, terms).map([&](RequestPtr&& request) {
+    if (redirected.may_redirect) {
+      request->timeout = redirected.timeout;
+    }
+    if (redirected.reads != nullptr) {
+      request->reads = std::make_unique<Request::Reads>(*redirected.reads);
+    }
+    deps_.memory_limit.on_dispatched(command, *request);
+    deps_.router.attach_script(session, command, *request);
+    encode(command, request->saved_command);
+    return std::move(request);
+  });
 }
 
 }  // namespace kvorum::node

@@ -9,8 +9,8 @@
 #include "model/command.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/version_gate.h"
+#include "node/dispatch/router.h"
 #include "node/eviction/memory_limit.h"
-#include "node/ordered/module.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
 
@@ -21,7 +21,7 @@ class ScriptRedirects {
   struct Deps {
     const VersionGate& version;
     const Keyspaces& keyspaces;
-    const OrderedModule& ordered;
+    const Router& router;
     MemoryLimit& memory_limit;
   };
 
@@ -33,7 +33,8 @@ class ScriptRedirects {
       mark_if_keyless(session, command, routed);
     }
   }
-  // Returns the request that replaces a redirected one. It cannot be redirected again.
+  // Returns the request that replaces a redirected one: a script, which cannot be redirected
+  // again, or a blocking command whose replica has left.
   Result<RequestPtr> follow(const Session& session, const Request& redirected) const;
 
  private:

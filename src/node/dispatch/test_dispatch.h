@@ -21,9 +21,11 @@ struct DispatchFixture : QueryFixture {
       {runtime, sessions, pipeline, handlers, partitions, cluster, ordered, cluster_port.slots()}};
   EvictionModule eviction{{runtime, partitions, cluster, ordered}};
   AdvisorModule advisor{{runtime, sessions, handlers, partitions, cluster, leaderless}};
+  ForwardingModule forwarding{{runtime, sessions, pipeline, memory, partitions, cluster,
+                               auth.authorizer, ordered.groups, eviction.access}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, memory, partitions, cluster,
                            auth, ordered, blocking, leaderless, query, pubsub, eviction,
-                           advisor.sampler, cluster_port, lanes}};
+                           advisor.sampler, cluster_port, lanes, forwarding}};
 };
 
 }  // namespace kvorum::node

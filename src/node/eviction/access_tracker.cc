@@ -59,9 +59,8 @@ AccessTable::Access AccessTracker::find(PartitionId partition, ByteView key) con
   return table_->find(access_hash(partition, key), runtime_.now().mono);
 }
 
-void AccessTracker::on_command(const Session& session, PartitionId partition,
-                               const CommandSpec& spec, Command& command) {
-  if (spec.name == "object") {
+void AccessTracker::on_command(PartitionId partition, Command& command, bool is_use) {
+  if (cmd::spec_of(command).name == "object") {
     const auto [idle, frequency] = find(partition, command.args[1]);
     const bool asks_frequency = same_word(command.args[0], "FREQ");
     if (!asks_frequency || table_->counts_uses()) {
@@ -71,7 +70,7 @@ void AccessTracker::on_command(const Session& session, PartitionId partition,
     return;
   }
   const bool reads = !is_write(command.op) || is_transaction(command.op) || is_script(command);
-  if (!reads || spec.has(cmd::kNoTouch) || (session.client.no_touch && spec.name != "touch")) {
+  if (!reads || !is_use) {
     return;
   }
   each_key(command, [&](ByteView key) {

@@ -24,8 +24,11 @@ class AccessTracker final : public KeyObserver {
   void expect(std::size_t keys) { table_->expect(keys); }
   AccessTable::Access find(PartitionId partition, ByteView key) const;
   // Records what the command reads. OBJECT IDLETIME and FREQ get their reply attached instead.
-  void on_command(const Session& session, PartitionId partition, const CommandSpec& spec,
-                  Command& command);
+  void on_command(PartitionId partition, Command& command, bool is_use);
+  // Whether the session's command counts as a use of the keys that it reads.
+  static bool touches(const Session& session, const CommandSpec& spec) {
+    return !spec.has(cmd::kNoTouch) && (!session.client.no_touch || spec.name == "touch");
+  }
 
   // Returns false if the query is not for this class.
   bool on_query(const Query& query);

@@ -11,12 +11,10 @@ namespace kvorum::node {
 namespace {
 
 // The leader decides on scripts.
-bool adds_data(const Transaction& transaction) {
-  return transaction.state == Transaction::State::kOpen &&
-         !each_command({.op = Op::kExec, .args = {"", transaction.commands}},
-                       [](const Command& one) {
-                         return is_script(one) || !cmd::spec_of(one).has(cmd::kDenyOom);
-                       });
+bool adds_data(ByteView commands) {
+  return !each_command({.op = Op::kExec, .args = {"", commands}}, [](const Command& one) {
+    return is_script(one) || !cmd::spec_of(one).has(cmd::kDenyOom);
+  });
 }
 
 }  // namespace
@@ -117,19 +115,36 @@ void MemoryLimit::on_dispatched(const Command& command, Request& request) {
 }
 
 // The leader decides on a script when it sees the script's first write.
-Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec& spec, Args args) {
-  const bool is_exec = spec.handler == Handler::kExec;
+Result<bool> MemoryLimit::admits(const Session& session, const CommandSpec& spec,
+                                 std::optional<ByteView> queued) const {
   const bool may_write_in_script = spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
-  const bool adds = is_exec ? adds_data(session.transaction) : spec.has(cmd::kDenyOom);
+  const bool adds = queued ? adds_data(*queued) : spec.has(cmd::kDenyOom);
   if (may_write_in_script ? is_exhausted() : !adds) {
-    return nullptr;
+    return true;
   }
   if (is_exhausted()) {
-    return is_exec ? fail(ErrorCode::kExecAbort, "Transaction discarded because of: {}",
-                          to_string(Error{ErrorCode::kOom, {}}))
-                   : fail(ErrorCode::kOom);
+    return queued ? fail(ErrorCode::kExecAbort, "Transaction discarded because of: {}",
+                         to_string(Error{ErrorCode::kOom, {}}))
+                  : fail(ErrorCode::kOom);
   }
-  return session.queue.empty() && !must_wait() ? nullptr : gate_.hold(args);
+  return session.queue.empty() && !must_wait();
+}
+
+Result<bool> MemoryLimit::admits(const Session& lane, const Command& command) const {
+  if (is_once(command.op)) {
+    return admits(lane, decoded(command.args[0]));
+  }
+  return admits(lane, cmd::spec_of(command),
+                is_transaction(command.op) ? std::optional(command.args[1]) : std::nullopt);
+}
+
+Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec& spec, Args args) {
+  const auto& transaction = session.transaction;
+  const bool executes =
+      spec.handler == Handler::kExec && transaction.state == Transaction::State::kOpen;
+  return admits(session, spec,
+                executes ? std::optional<ByteView>(transaction.commands) : std::nullopt)
+      .map([&](bool proceeds) { return proceeds ? nullptr : gate_.hold(args); });
 }
 
 }  // namespace kvorum::node

@@ -67,6 +67,8 @@ class MemoryLimit {
   // proceed, a request that holds it until keys are evicted or earlier writes are applied, or the
   // error kOom.
   Result<RequestPtr> admit(const Session& session, const CommandSpec& spec, Args args);
+  // The same for a forwarded command: false if it has to wait.
+  Result<bool> admits(const Session& lane, const Command& command) const;
 
  private:
   // A limit in which no key fits is reached even without data. Applications test OOM that way.
@@ -75,6 +77,9 @@ class MemoryLimit {
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
   }
+  // `queued` has the commands of the transaction, if this is its EXEC.
+  Result<bool> admits(const Session& session, const CommandSpec& spec,
+                      std::optional<ByteView> queued) const;
   std::size_t candidates(std::size_t keys, std::size_t expiring) const;
   void measure_all();
   void measure(const Partition& partition);

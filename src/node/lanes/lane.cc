@@ -10,11 +10,6 @@
 #include "node/lanes/lane_request.h"
 
 namespace kvorum::node {
-namespace {
-
-constexpr std::size_t kEmptyDequeBytes = 576;
-
-}  // namespace
 
 Lane::Lane(LaneSet& set)
     : set_(set),

@@ -97,9 +97,7 @@ void LaneRequest::reply(Session& connection) {
   const bool takes_position = receipt_.path != Path::kNone &&
                               (access == Access::kWrite || receipt_.met.kind != LevelKind::kPrefix);
   if (set_.has_overlap()) {
-    // Any of the lanes may have run last, so the next sequential read needs a ReadIndex round.
-    connection.seen_partition = kMetaPartition;
-    connection.seen_index = Index(1);
+    connection.see_several_partitions();
   } else if (connection.seen_partition == target_) {
     connection.seen_index = std::max(connection.seen_index, seen_index_);
   } else if (takes_position) {

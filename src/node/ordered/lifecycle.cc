@@ -79,7 +79,7 @@ void PartitionLifecycle::close_dropped() {
   const auto uses_dropped = [this](const Pending& pending) {
     return deps_.metadata.is_dropped(pending.request->receipt().partition);
   };
-  for (auto* session : deps_.sessions.select([&](const Session& one) {
+  for (auto* session : deps_.sessions.select_with_hosted([&](const Session& one) {
          return deps_.metadata.keyspaces().find(one.keyspace) == nullptr ||
                 std::any_of(one.queue.begin(), one.queue.end(), uses_dropped);
        })) {

@@ -565,14 +565,10 @@ bool WatchRequest::ready(Session& session) {
 }
 
 void WatchRequest::abort_exec(Session& session) const {
-  auto& watched = session.transaction.watched;
-  if (watched.empty()) {  // EXEC derives its partition from the key
-    const auto key = command().args[0];
-    const auto* keyspace = deps_.keyspaces.of(session);
-    const auto id = keyspace == nullptr ? terms_.partition : keyspace->partition_of(slot_of(key));
-    watched.push_back({Bytes(key), id, {}, {}});
-  }
-  watched.front().version = Watched::kChanged;
+  const auto key = command().args[0];
+  const auto* keyspace = deps_.keyspaces.of(session);
+  Watches::abort_exec(
+      session, key, keyspace == nullptr ? terms_.partition : keyspace->partition_of(slot_of(key)));
 }
 
 std::optional<Error> WatchRequest::on_keyspace_dropped(Session& session, bool started) {

@@ -61,25 +61,30 @@ bool Watches::prepare(const Session& session, const PartitionScope& scope, const
 
 void Watches::watch(Session& session, const PartitionScope& scope, const Command& command,
                     ReplyWriter& reply) {
-  const auto* keyspace = keyspaces_.of(session);
+  std::vector<Watched> found;
+  found.reserve(command.args.size());
+  for (const auto key : command.args) {
+    const auto id = keyspaces_.of(session)->partition_of(slot_of(key));
+    const auto& machine = scope.at(id).machine();
+    found.push_back({Bytes(key), id, machine.version_of(key), machine.applied()});
+  }
+  const auto added = add(session, std::move(found));
+  added ? reply.status("OK") : reply.error(added.error());
+}
+
+Result<void> Watches::add(Session& session, std::vector<Watched> found) {
   auto& watched = session.transaction.watched;
   auto& charge = session.transaction.watched_charge;
   std::size_t bytes = 0;
-  for (const auto key : command.args) {
-    bytes += watch_bytes(key);
+  for (const auto& one : found) {
+    bytes += watch_bytes(one.key);
   }
   if (!session.account->has_room(bytes)) {
-    if (watched.empty()) {
-      const auto key = command.args[0];
-      watched.push_back({Bytes(key), keyspace->partition_of(slot_of(key)), {}, {}});
-    }
-    watched.front().version = Watched::kChanged;  // EXEC must abort
-    return reply.error(session.account->memory().refuse());
+    abort_exec(session, found.front().key, found.front().partition);
+    return tl::unexpected(session.account->memory().refuse());
   }
   charge = {*session.account, MemoryKind::kTransactions, charge.bytes()};
-  for (const auto key : command.args) {
-    const auto id = keyspace->partition_of(slot_of(key));
-    const auto& machine = scope.at(id).machine();
+  for (auto& next : found) {
     if (watched.size() == watched.capacity()) {
       remove_repeated(watched);
       charge.set(0);
@@ -87,10 +92,18 @@ void Watches::watch(Session& session, const PartitionScope& scope, const Command
         charge.add(watch_bytes(one.key));
       }
     }
-    watched.push_back({Bytes(key), id, machine.version_of(key), machine.applied()});
-    charge.add(watch_bytes(key));
+    charge.add(watch_bytes(next.key));
+    watched.push_back(std::move(next));
   }
-  reply.status("OK");
+  return {};
+}
+
+void Watches::abort_exec(Session& session, ByteView key, PartitionId partition) {
+  auto& watched = session.transaction.watched;
+  if (watched.empty()) {
+    watched.push_back({Bytes(key), partition, {}, {}});
+  }
+  watched.front().version = Watched::kChanged;
 }
 
 void Watches::check(Session& session) {

@@ -23,6 +23,10 @@ class Watches {
   // WATCH: once all that its connection asked before is answered, and these rows are new.
   void watch(Session& session, const PartitionScope& scope, const Command& command,
              ReplyWriter& reply);
+  // Fails, and makes EXEC abort, if client memory is short.
+  static Result<void> add(Session& session, std::vector<Watched> found);
+  // For a WATCH that has failed. EXEC derives its partition from the key.
+  static void abort_exec(Session& session, ByteView key, PartitionId partition);
   // Marks the keys that have changed. Called whenever the session is about to see data. With
   // deletion tracking it does nothing, because EXEC then detects every change.
   void check(Session& session);

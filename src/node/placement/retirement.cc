@@ -13,7 +13,8 @@ void Retirement::advance(const Keyspace& keyspace, store::Batch& batch) {
     auto* const partition = deps_.partitions.find(id);
     const auto residence = partition != nullptr ? partition->residence() : Residence::kResident;
     if (residence != Residence::kNone &&
-        (residence != Residence::kLeaving || deps_.port.slots().owns(id))) {
+        (residence != Residence::kLeaving || partition->raft().role() == raft::Role::kLeader ||
+         (keyspace.id == KeyspaceId() && deps_.port.slots().owns(id)))) {
       retiring_.erase(id);
       continue;
     }
@@ -31,8 +32,11 @@ void Retirement::advance(const Keyspace& keyspace, store::Batch& batch) {
       retiring_.erase(id);
     }
   }
+  std::erase_if(retiring_, [this](const auto& entry) {
+    return deps_.partitions.find(entry.first) == nullptr;
+  });
   if (!retiring_.empty()) {
-    redirect_blocked(keyspace);
+    redirect_blocked();
   }
 }
 
@@ -41,16 +45,16 @@ bool Retirement::is_draining(const Partition& partition) const {
          !is_overdue(partition.id());
 }
 
-void Retirement::redirect_blocked(const Keyspace& keyspace) const {
+void Retirement::redirect_blocked() const {
   const auto is_stranded = [this](const Session& session) {
     const auto* request =
         session.queue.empty() ? nullptr : session.queue.front().as<BlockingRequest>();
     return request != nullptr && retiring_.contains(request->terms().partition);
   };
-  for (auto* const session : deps_.sessions.select(is_stranded)) {
+  for (auto* const session : deps_.sessions.select_with_hosted(is_stranded)) {
     auto& request = *session->queue.front().as<BlockingRequest>();
     if (session->door != Door::kCluster) {
-      request.unblock(needs_cluster_port(keyspace));
+      request.unblock(Error{ErrorCode::kMoved, {}});
     } else if (const auto slot = request.waiting_slot()) {
       const auto owner = deps_.port.check_owner(*session, *slot);
       request.unblock(owner ? no_owner() : owner.error());
@@ -59,13 +63,13 @@ void Retirement::redirect_blocked(const Keyspace& keyspace) const {
 }
 
 bool Retirement::release_requests(PartitionId id) const {
-  const auto users = deps_.sessions.select([id](const Session& session) {
+  const auto users = deps_.sessions.select_with_hosted([id](const Session& session) {
     return std::any_of(session.queue.begin(), session.queue.end(),
                        [id](const Pending& pending) { return pending.request->uses(id); });
   });
   if (is_overdue(id)) {
     for (const auto* const session : users) {
-      deps_.sessions.connections().cut(session->id);
+      deps_.sessions.cut(*session);
     }
   }
   return users.empty();

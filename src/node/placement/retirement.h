@@ -29,7 +29,7 @@ class Retirement {
   bool is_draining(const Partition& partition) const;
 
  private:
-  void redirect_blocked(const Keyspace& keyspace) const;
+  void redirect_blocked() const;
   // Returns whether no request uses the replica. Clients that keep it for too long are
   // disconnected.
   bool release_requests(PartitionId id) const;

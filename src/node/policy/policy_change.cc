@@ -100,6 +100,10 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
   if (auto altered = alter_keyspace(keyspace, options); !altered) {
     return tl::unexpected(std::move(altered.error()));
   }
+  if (keyspace.partition_scope && !version_.allows(kForwardingSince)) {
+    return fail(ErrorCode::kRefused,
+                "scope=partition is not available until all nodes run this version");
+  }
   if (keyspace.local_conditions && !version_.allows(kLocalConditionsSince)) {
     return fail(ErrorCode::kRefused,
                 "conditions=local is not available until all nodes run this version");

@@ -91,7 +91,7 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
   if (tracked || deps_.requests.logged.reports_misses()) {
     add_read_keys(command, keys);
   }
-  if (!request.partition && request.kind != Request::Kind::kBlocking) {
+  if (!request.partition && request.kind != Request::Kind::kBlocking && !request.is_forwarded()) {
     return tracked && !keys.empty() ? deps_.tracking_commands.check_keyspace(session)
                                     : Result<void>();
   }
@@ -101,7 +101,9 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
   if (may_publish(command)) {
     auto& relay = deps_.requests.relay;
     // Group 0 publishes nothing, so it stands for a partition that is not known yet.
-    const auto partition = request.may_redirect ? kMetaPartition : request.partition;
+    const auto partition = request.may_redirect     ? kMetaPartition
+                           : request.is_forwarded() ? request.receipt().partition
+                                                    : request.partition;
     const auto previous = std::exchange(session.pubsub.published_in, partition);
     if (previous && (previous != partition || request.may_redirect) && relay.has_subscribers() &&
         session.door != Door::kCluster && deps_.version.allows(kPubSubSince)) {
@@ -113,7 +115,21 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
   return {};
 }
 
+void PubSubHooks::prepare_hosted(const Command& command, Request& request) const {
+  if (deps_.requests.logged.reports_misses()) {
+    std::vector<ByteView> keys;
+    add_read_keys(command, keys);
+    request.reads = std::make_unique<Request::Reads>(Request::Reads{pack(keys)});
+  }
+}
+
 void PubSubHooks::on_replied(const Session& session, const Request& request) {
+  if (request.is_forwarded()) {  // this node may not see the next change, so it invalidates now
+    if (request.reads->tracked) {
+      deps_.tracking.on_read(session, std::nullopt, unpack(request.reads->keys), true);
+    }
+    return;
+  }
   const auto* partition = deps_.requests.partitions.find(request.receipt().partition);
   if (partition == nullptr) {
     return;

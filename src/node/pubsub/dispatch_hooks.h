@@ -40,6 +40,8 @@ class PubSubHooks {
   }
   // For a data command, before it is queued.
   Result<void> prepare(Session& session, const Command& command, Request& request);
+  // The same on the host of a forwarded command, which reports its key misses.
+  void prepare_hosted(const Command& command, Request& request) const;
   // For a request with `reads`, after its reply.
   void on_replied(const Session& session, const Request& request);
 

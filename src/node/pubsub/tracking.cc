@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "kv/kept_reply.h"
 #include "model/meta.h"
+#include "model/partitions.h"
 #include "node/commands/database_rights.h"
 
 namespace kvorum::node {
@@ -77,12 +78,15 @@ std::vector<ByteView> Tracking::prefixes_of(const Session& session) const {
   return {client->second.prefixes.begin(), client->second.prefixes.end()};
 }
 
-void Tracking::on_read(const Session& session, PartitionId partition, Args keys, bool outdated) {
+void Tracking::on_read(const Session& session, std::optional<PartitionId> partition, Args keys,
+                       bool outdated) {
   const auto found = clients_.find(session.id);
   if (found == clients_.end()) {
     return;
   }
-  monitored_.insert(partition);
+  if (partition) {
+    monitored_.insert(*partition);
+  }
   const auto& prefixes = found->second.prefixes;
   const auto written = std::exchange(found->second.written, {});
   for (const auto key : keys) {
@@ -109,7 +113,25 @@ void Tracking::trim() {
   table_charge_.set(table_.memory_bytes());
 }
 
+bool Tracking::sees_all_writes(const Session& session) const {
+  const auto* const keyspace = metadata_.keyspaces().find(session.keyspace);
+  if (keyspace == nullptr || !keyspace->is_placed() || session.door == Door::kCluster) {
+    return true;
+  }
+  const auto ids = partitions_of(*keyspace);
+  return std::all_of(ids.begin(), ids.end(), [this](PartitionId id) {
+    const auto* const replica = partitions_.find(id);
+    return replica != nullptr && replica->follows_log();
+  });
+}
+
 void Tracking::check_lag(LagMonitor& monitor, Instant now) {
+  for (const auto& [conn, client] : clients_) {
+    if (!client.prefixes.empty() && !sees_all_writes(sessions_.at(conn))) {
+      outdated_clients_.insert(conn);
+      sessions_.connections().cut(conn);
+    }
+  }
   bool lost = std::any_of(monitored_.begin(), monitored_.end(),
                           [this](PartitionId id) { return partitions_.find(id) == nullptr; });
   for (const auto& [id, partition] : partitions_) {

@@ -37,11 +37,14 @@ class Tracking final : public KeyObserver {
 
   // Call it when the reply has been written, so that no invalidation overtakes it. `outdated`: the
   // partition has changed since the reply was computed.
-  void on_read(const Session& session, PartitionId partition, Args keys, bool outdated);
+  void on_read(const Session& session, std::optional<PartitionId> partition, Args keys,
+               bool outdated);
   void check_lag(LagMonitor& monitor, Instant now);
   // Invalidates everything for the clients whose database rules have changed, because they get
   // no invalidations from a database while they may not use it.
   void on_users_changed();
+  // Whether this node applies every write of the session's keyspace, as BCAST requires.
+  bool sees_all_writes(const Session& session) const;
   void flush();
   bool has_pending() const {
     return pending_bytes_ > 0 || invalidate_all_ || !outdated_clients_.empty();

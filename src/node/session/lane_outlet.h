@@ -13,6 +13,9 @@ namespace kvorum::node {
 inline constexpr ConnId::rep kLaneBit = ConnId::rep{1} << 62;
 inline bool is_lane(ConnId id) { return (id.value() & kLaneBit) != 0; }
 
+// What a lane's empty queue allocates.
+inline constexpr std::size_t kEmptyDequeBytes = 576;
+
 class LaneOutlet {
  public:
   virtual ~LaneOutlet() = default;
@@ -22,6 +25,16 @@ class LaneOutlet {
   virtual bool has_room() = 0;
   virtual bool has_memory(std::size_t reply_bytes) = 0;
   virtual void on_finished(const Request& request) = 0;
+};
+
+// For a lane whose connection is on another node (forwarding/hosted_lane.h). It also finishes a
+// request that has Request::redirect, without a reply.
+class HostedOutlet : public LaneOutlet {
+ public:
+  virtual ByteView user() const = 0;
+  virtual void on_script_denials(ByteView denials) = 0;
+  // As Connections::cut().
+  virtual void cut() = 0;
 };
 
 }  // namespace kvorum::node

@@ -140,7 +140,8 @@ bool Pipeline::cancel_first(Session& session) {
 }
 
 void Pipeline::cancel_overdue() {
-  for (auto* session : sessions_.select([this](const Session& one) { return is_overdue(one); })) {
+  for (auto* session :
+       sessions_.select_with_hosted([this](const Session& one) { return is_overdue(one); })) {
     while (is_overdue(*session) && cancel_first(*session)) {
     }
     advance(*session);
@@ -260,11 +261,15 @@ void Pipeline::start_next(Session& session) {
 
 void Pipeline::redirect_first(Session& session) {
   CHECK(session.started == 1, "a request has started behind one that may be redirected");
+  if (session.hosted != nullptr) {
+    return pop(session);  // its origin routes it again
+  }
   auto& first = session.queue.front();
   if (auto next = on_redirect_(session, *first.request)) {
     first.request = std::move(*next);
   } else {
     first.request = std::make_unique<Refusal>(sessions_, first.failure(next.error()));
+    session.blocked_before = {};
   }
   first.started = false;
   session.started = session.up_to_write = 0;
@@ -286,7 +291,8 @@ bool Pipeline::is_overdue(const Session& session) const {
   const auto& first = session.queue.front();
   const auto waited = runtime_.now().mono - std::max(first.arrived, session.stalled);
   return waited >= first.request->timeout.value_or(runtime_.options().request_timeout) &&
-         sessions_.connections().has_room(session.id);
+         (session.hosted != nullptr ? session.hosted->has_room()
+                                    : sessions_.connections().has_room(session.id));
 }
 
 void Pipeline::readmit_deferred(Session& session) {

@@ -43,6 +43,8 @@ class Request {
     kStreamedReply,
     kLane,
     kBlocking,
+    kForwardedBlocking,
+    kForwarded,
     kLeaderless,
     kMetadataChange
   };
@@ -101,6 +103,9 @@ class Request {
   bool is_immediate() const {
     return kind == Kind::kImmediate || kind == Kind::kTransactionPart || kind == Kind::kDeferred;
   }
+
+  bool is_blocking() const { return kind == Kind::kBlocking || kind == Kind::kForwardedBlocking; }
+  bool is_forwarded() const { return kind == Kind::kForwarded || kind == Kind::kForwardedBlocking; }
 
   const Kind kind;
   const Access access;

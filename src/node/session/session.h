@@ -10,6 +10,7 @@
 #include "dynamo/token.h"
 #include "dynamo/version.h"
 #include "model/level.h"
+#include "model/meta.h"
 #include "node/options.h"
 #include "node/session/connections.h"
 #include "node/session/lane_outlet.h"
@@ -80,6 +81,18 @@ struct Session {
 
   explicit Session(BlockPool& pool) : queue(PoolAllocator<Pending>(pool)) {}
 
+  // Any of them may have been used last, so the next sequential read needs a ReadIndex round.
+  void see_several_partitions() {
+    seen_partition = kMetaPartition;
+    seen_index = Index(1);
+  }
+  // Keeps a blocking command's wait out of timeouts, the slow log and the latency statistics.
+  void discount_wait(Instant now) {
+    for (auto& pending : queue) {
+      pending.arrived = now;
+    }
+  }
+
   ConnId id;
   AccountPtr account;
   Charges charges;
@@ -121,7 +134,9 @@ struct Session {
   bool ends = false;                      // the connection closes once the queue is empty
   bool has_filters = false;  // it has one of the next two, or a request has had a Pending::filter
   std::unique_ptr<PortFilter> port_filter;
-  LaneOutlet* lane = nullptr;  // set if the session is a lane
+  LaneOutlet* lane = nullptr;      // set if the session is a lane
+  HostedOutlet* hosted = nullptr;  // the same, if it was forwarded to this node
+  Duration blocked_before{};       // how long a redirected blocking command has waited
   HeldPushes pushes;
 };
 

@@ -37,7 +37,7 @@ void Sessions::close(Session& session) {
   }
   const auto id = session.id;
   last_found_ = nullptr;
-  all_.erase(id);
+  hosted_.erase(id) > 0 ? lanes_.erase(id) : all_.erase(id);
 }
 
 Session& Sessions::open_lane(const Session& connection, LaneOutlet& outlet) {
@@ -48,6 +48,16 @@ Session& Sessions::open_lane(const Session& connection, LaneOutlet& outlet) {
   lane->keyspace = connection.keyspace;
   lane->has_filters = true;
   lane->lane = &outlet;
+  return *lane;
+}
+
+Session& Sessions::open_hosted(HostedOutlet& outlet) {
+  last_lane_ = last_lane_.next();
+  auto& lane = lanes_[last_lane_] =
+      make_session(last_lane_, memory().open_account(), MemoryKind::kRequests);
+  lane->has_filters = true;
+  lane->lane = lane->hosted = &outlet;
+  hosted_[lane->id] = lane.get();
   return *lane;
 }
 
@@ -71,6 +81,17 @@ std::vector<Session*> Sessions::select(const std::function<bool(const Session&)>
     }
   }
   std::sort(found.begin(), found.end(), [](auto* a, auto* b) { return a->id < b->id; });
+  return found;
+}
+
+std::vector<Session*> Sessions::select_with_hosted(
+    const std::function<bool(const Session&)>& matches) const {
+  auto found = select(matches);
+  for (const auto& [id, lane] : hosted_) {
+    if (matches(*lane)) {
+      found.push_back(lane);
+    }
+  }
   return found;
 }
 

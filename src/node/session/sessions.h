@@ -3,6 +3,7 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -27,6 +28,12 @@ class Sessions {
   // A lane shares its connection's account. Only find() and at() return lanes.
   Session& open_lane(const Session& connection, LaneOutlet& outlet);
   void close_lane(const Session& lane);
+  // A hosted lane has its own account, and ends with close().
+  Session& open_hosted(HostedOutlet& outlet);
+  // For a connection or a hosted lane.
+  void cut(const Session& session) const {
+    session.hosted != nullptr ? session.hosted->cut() : connections_.cut(session.id);
+  }
 
   Session* find(ConnId conn) const {
     return last_found_ != nullptr && last_found_->id == conn ? last_found_ : look_up(conn);
@@ -41,6 +48,8 @@ class Sessions {
   auto end() const { return all_.end(); }
   // The matching sessions, ordered by id.
   std::vector<Session*> select(const std::function<bool(const Session&)>& matches) const;
+  std::vector<Session*> select_with_hosted(
+      const std::function<bool(const Session&)>& matches) const;
   bool idle() const;
 
   Connections& connections() const { return connections_; }
@@ -73,6 +82,7 @@ class Sessions {
   BlockPool pool_;  // outlives the sessions and their requests
   boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> all_;
   boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> lanes_;
+  std::map<ConnId, Session*> hosted_;  // among the lanes
   ConnId last_lane_{kLaneBit};
   mutable Session* last_found_ = nullptr;  // a client's pipelined requests come in a row
   bool paused_ = false;

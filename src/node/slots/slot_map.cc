@@ -14,13 +14,6 @@ Error no_owner() {
   return {ErrorCode::kClusterDown, "a partition has no known leader yet; nothing was done"};
 }
 
-Error needs_cluster_port(const Keyspace& keyspace) {
-  return {ErrorCode::kRefused,
-          fmt::format("keyspace '{}' has replicas={}, so only the Cluster "
-                      "port serves it; use a Redis Cluster client, such as redis-cli -c",
-                      keyspace.name, keyspace.placement.wanted_n)};
-}
-
 bool SlotMap::is_sharded() const {
   const auto* main = keyspace();
   return main != nullptr && !main->leaderless() && (main->partitions > 1 || main->is_placed());

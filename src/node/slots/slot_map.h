@@ -97,7 +97,5 @@ class SlotMap {
 };
 
 Error no_owner();
-// For a data command of a placed keyspace on another port.
-Error needs_cluster_port(const Keyspace& keyspace);
 
 }  // namespace kvorum::node

@@ -17,14 +17,14 @@ void Statistics::on_finished(const Session& session, const Pending& pending) {
   if (pending.row != nullptr && pending.rejected) {
     commands_.on_rejected(*pending.row);
   } else if (pending.row != nullptr) {
-    const bool may_have_blocked = request.kind == Request::Kind::kBlocking;
+    const bool may_have_blocked = request.is_blocking();
     commands_.on_answered(*pending.row, may_have_blocked ? runtime_.now().mono : pending.arrived,
                           failed);
   }
   if (const auto level = request.level_class) {
     levels_.on_request(*level);
     // A request that is answered on arrival never enters the queue.
-    if (!session.queue.empty() && request.kind != Request::Kind::kBlocking) {
+    if (!session.queue.empty() && !request.is_blocking()) {
       levels_.on_wait(*level, runtime_.now().mono - pending.arrived);
     }
     if (failed) {

@@ -1,0 +1,58 @@
+// Divides a command among partitions, and merges the replies of the parts.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "base/bytes.h"
+#include "model/command.h"
+#include "model/keyspace.h"
+
+namespace kvorum::node {
+
+// Whether scope=partition can divide a command whose keys are in several partitions.
+bool is_divisible(const Keyspace& keyspace, const Command& command);
+
+// The error for the whole command, if the recorded reply of one of its parts is an error.
+std::optional<Error> first_failure(std::span<const ByteView> replies, bool writes);
+
+class Division {
+ public:
+  struct Part {
+    PartitionId partition;
+    Bytes command;  // encoded
+  };
+
+  // For WATCH, and for a divisible command. The first part has the first key.
+  std::vector<Part> divide_keys(const Keyspace& keyspace, const Command& command);
+  // For a command that concerns all keys.
+  std::vector<Part> repeat(std::span<const PartitionId> partitions, const Command& command);
+
+  // From the recorded reply of each part, none of them an error. Empty if one is malformed.
+  std::optional<Bytes> merge(std::span<const ByteView> replies) const;
+  std::size_t memory_bytes() const;
+
+ private:
+  using PartNumber = std::uint32_t;
+
+  // The command, or one of the transaction's.
+  struct Step {
+    Op op;
+    std::vector<PartNumber> parts = {};   // ascending
+    std::vector<PartNumber> owners = {};  // of each key of MGET
+  };
+
+  // Appends the command's pieces to the parts.
+  void add_step(const Keyspace& keyspace, const Command& command, std::vector<Part>& parts);
+  // `replies` is indexed by part.
+  bool merge_step(const Step& step, std::span<const ByteView> replies, Bytes& out) const;
+
+  std::vector<Step> steps_;
+  std::map<PartitionId, PartNumber> numbers_;
+  bool is_transaction_ = false;
+  std::uint64_t draw_ = 0;  // of RANDOMKEY
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,340 @@
+#include "node/forwarding/forwarded_request.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "model/partitions.h"
+#include "node/cluster/keyspace_change.h"
+#include "node/commands/arguments.h"
+#include "node/ordered/streamed_reply.h"
+
+namespace kvorum::node {
+namespace {
+
+Request::Access access_of(Op op) {
+  return op == Op::kWatch ? Request::Access::kNone
+         : is_write(op)   ? Request::Access::kWrite
+                          : Request::Access::kRead;
+}
+
+Error malformed_reply() { return {ErrorCode::kUnknown, "another node sent a malformed reply"}; }
+
+bool has_valid_reply(const RemoteCall& call) {
+  Reader reader(call.body());
+  kv::take_recorded_value(reader);
+  return reader.done();
+}
+
+}  // namespace
+
+std::vector<PartitionId> covered_partitions(const KeyspaceTable& table, const Keyspace& keyspace,
+                                            const Command& command) {
+  const auto own = partitions_of(keyspace);
+  std::vector<PartitionId> covered(own.begin(), own.end());
+  for (const auto& other : table.keyspaces) {
+    if (command.op == Op::kFlush && command.number != 0 && other.id != keyspace.id &&
+        flushes_all(keyspace, other)) {
+      const auto ids = partitions_of(other);
+      covered.insert(covered.end(), ids.begin(), ids.end());
+    }
+  }
+  if (KVORUM_MUTANT(kSkippedPartition) && covered.size() > 1) {
+    covered.pop_back();
+  }
+  return covered;
+}
+
+ForwardedRequest::ForwardedRequest(const Deps& deps, const Terms& terms, const Keyspace& keyspace,
+                                   Op op, Form form)
+    : DataRequest(form == Form::kBlocking ? Kind::kForwardedBlocking : Kind::kForwarded,
+                  access_of(op), terms),
+      deps_(deps),
+      op_(op),
+      form_(form),
+      has_partition_scope_(keyspace.partition_scope && keyspace.partitions > 1) {}
+
+PartitionId ForwardedRequest::pipeline_id() const {
+  constexpr PartitionId::rep kForwardedBit = PartitionId::rep{1} << 31;
+  return PartitionId(kForwardedBit | (has_partition_scope_ ? 0 : terms_.partition.value()));
+}
+
+bool ForwardedRequest::is_overdue(const Session& session) const {
+  return deps_.runtime.now().mono - std::max(session.queue.front().arrived, session.stalled) >=
+         deps_.runtime.options().request_timeout;
+}
+
+Result<void> ForwardedRequest::start(Session& session, const Command& command) {
+  auto& pending = session.queue[session.started - 1];
+  if (form_ == Form::kByKeys || form_ == Form::kEverywhere) {
+    divide(session, command, pending.charge);
+    Bytes().swap(saved_command);
+  } else {
+    auto& call = calls_.emplace_back();
+    call.partition = terms_.partition;
+    saved_command.empty() ? encode(command, call.command) : call.command.swap(saved_command);
+  }
+  pending.charge.add(calls_.size() * sizeof(RemoteCall));
+  overlaps_ = calls_.size() > 1 || (has_partition_scope_ && session.started > 1);
+  const bool touches = deps_.access.is_on() && pending.brief.spec != nullptr &&
+                       AccessTracker::touches(session, *pending.brief.spec);
+  const auto& met = terms_.met;
+  for (auto& call : calls_) {
+    call.head = {
+        0,        0,     met.bound_ms, met.bound_versions,
+        met.kind, met.w, met.r,        static_cast<std::uint8_t>(touches ? CallHead::kTouches : 0)};
+    call.writes = access == Access::kWrite;
+    call.blocks = form_ == Form::kBlocking;
+    deps_.lanes.lane_of(session, call.partition).submit(call);
+  }
+  if (session.started == 1 && pending.arrived <= session.timed_out_at && is_overdue(session)) {
+    cancel(session);  // it has waited behind a request that timed out
+  } else if (is_pipelined()) {
+    session.started_in = pipeline_id();
+  }
+  return {};
+}
+
+void ForwardedRequest::divide(const Session& session, const Command& command, Charge& charge) {
+  const auto& keyspaces = deps_.cluster.keyspaces;
+  const auto& keyspace = *keyspaces.of(session);
+  division_ = std::make_unique<Division>();
+  auto parts =
+      form_ == Form::kByKeys
+          ? division_->divide_keys(keyspace, command)
+          : division_->repeat(covered_partitions(keyspaces.table(), keyspace, command), command);
+  charge.add(division_->memory_bytes());
+  calls_.resize(parts.size());
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    calls_[i].partition = parts[i].partition;
+    calls_[i].command = std::move(parts[i].command);
+    charge.add(form_ == Form::kEverywhere ? calls_[i].command.size() : 0);
+  }
+}
+
+bool ForwardedRequest::ready(Session& session) {
+  if (reply_.empty()) {
+    if (redirect || !receive(session)) {
+      return false;
+    }
+    calls_.front().result.type == ReplyHead::Type::kRedirect ? follow_redirect(session)
+                                                             : conclude(session);
+  }
+  if (reply_.size() <= kReplyPartBytes) {
+    return !redirect;
+  }
+  if (!deps_.sessions.has_room(session)) {
+    return false;
+  }
+  auto& writer = deps_.sessions.reply(session);
+  if (!unsent_) {
+    unsent_.emplace(reply_);
+    if (terms_.with_receipt && !has_failed_) {
+      auto ahead = session.receipt;
+      ahead.node = deps_.runtime.self();
+      writer.receipt_ahead(ahead);
+      writer.array(2);
+    }
+  }
+  unsent_->write_part(kReplyPartBytes, writer);
+  if (unsent_->remaining_bytes() > 0) {
+    deps_.runtime.yield(session.id);
+  }
+  return unsent_->remaining_bytes() == 0;
+}
+
+bool ForwardedRequest::receive(Session& session) {
+  if (session.ends) {
+    unblock(Error{ErrorCode::kNoAuth, {}});
+  }
+  if (calls_.size() > 1 && access == Access::kRead) {
+    std::size_t bytes = 0;
+    for (const auto& call : calls_) {
+      bytes += call.result.body_bytes;
+    }
+    for (auto& call : calls_) {
+      call.is_unwanted = call.is_unwanted || deps_.memory.is_too_long(bytes);
+    }
+  }
+  bool is_done = true;
+  for (auto& call : calls_) {
+    is_done = is_done && call.is_done;
+    if (!call.is_done && call.lane->is_full() && deps_.sessions.has_room(session) &&
+        deps_.sessions.has_memory(session, LaneStream::kWindowBytes)) {
+      call.lane->release();
+    }
+  }
+  return is_done;
+}
+
+void ForwardedRequest::follow_redirect(Session& session) {
+  const auto& call = calls_.front();
+  Reader body(call.body());
+  Reader appendix(call.appendix());
+  const auto slot = appendix.varint();
+  const Duration blocked(static_cast<Duration::rep>(appendix.varint()));
+  if (Command command; !(may_redirect || call.blocks) || !decode(body, command) ||
+                       command.op != op_ || !appendix.done() || slot >= kSlotCount) {
+    return fail_with(session, malformed_reply());
+  }
+  saved_command = call.body();
+  redirect = Slot(static_cast<Slot::rep>(slot));
+  session.blocked_before = blocked;
+  session.stalled = deps_.runtime.now().mono;
+  call.lane->finish(call);
+}
+
+void ForwardedRequest::conclude(Session& session) {
+  const auto& first = calls_.front();
+  if (first.is_unwanted) {
+    return fail_with(session, MemoryBudget::too_long());
+  }
+  if (!std::ranges::all_of(calls_, has_valid_reply)) {
+    return fail_with(session, malformed_reply());
+  }
+  adopt_position(session);
+  reply_ = first.body();
+  if (calls_.size() > 1) {
+    merge();
+  }
+  if (kv::is_recorded_error(reply_) && (calls_.size() > 1 || first.result.path == Path::kNone)) {
+    return fail_with(session, kv::recorded_error(reply_));
+  }
+  fill_receipt(session.receipt);
+  if (first.result.hit != ReplyHead::Hit::kUnknown) {
+    hit = first.result.hit == ReplyHead::Hit::kYes;
+  }
+  if (op_ == Op::kWatch) {
+    return adopt_watches(session);
+  }
+  for (const auto& call : calls_) {
+    if (call.result.appendix_bytes > 0) {
+      deps_.authorizer.log_script_denials(session, call.appendix());
+    }
+  }
+}
+
+void ForwardedRequest::merge() {
+  std::vector<ByteView> replies(calls_.size());
+  std::ranges::transform(calls_, replies.begin(), &RemoteCall::body);
+  const auto error = first_failure(replies, access == Access::kWrite);
+  auto whole = error ? std::nullopt : division_->merge(replies);
+  reply_ = merged_ = whole ? std::move(*whole) : record_error(error.value_or(malformed_reply()));
+}
+
+void ForwardedRequest::fail_with(Session& session, const Error& error) {
+  const auto failure = session.queue.front().failure(error);
+  has_failed_ = true;
+  reply_ = merged_ = record_error(failure);
+  begin_receipt(session.receipt);
+  session.receipt.outcome = outcome_of(failure.code);
+  if (form_ != Form::kBlocking && is_overdue(session)) {
+    session.timed_out_at = deps_.runtime.now().mono;
+  }
+  if (op_ == Op::kWatch) {
+    Watches::abort_exec(session, decoded(calls_.front().command).args[0], calls_.front().partition);
+  }
+}
+
+void ForwardedRequest::adopt_position(Session& session) const {
+  for (const auto& call : calls_) {
+    if (call.result.written_index != 0) {
+      session.writes.add({call.partition}, {call.result.written_index, call.result.written_acks});
+    }
+  }
+  const auto& first = calls_.front();
+  const Index seen(first.result.seen_index);
+  if (overlaps_) {
+    session.see_several_partitions();
+  } else if (session.seen_partition == first.partition) {
+    session.seen_index = std::max(session.seen_index, seen);
+  } else if (seen) {
+    session.seen_partition = first.partition;
+    session.seen_index = seen;
+  }
+}
+
+void ForwardedRequest::adopt_watches(Session& session) {
+  std::vector<Watched> found;
+  for (const auto& call : calls_) {
+    Reader reader(call.appendix());
+    do {
+      found.push_back({Bytes(reader.bytes()), call.partition, Version{reader.varint()},
+                       Index(reader.varint())});
+    } while (reader.ok() && !reader.done());
+    if (!reader.ok()) {
+      return fail_with(session, malformed_reply());
+    }
+  }
+  if (const auto added = Watches::add(session, std::move(found)); !added) {
+    fail_with(session, added.error());
+  }
+}
+
+void ForwardedRequest::fill_receipt(Receipt& receipt) const {
+  const auto& result = calls_.front().result;
+  begin_receipt(receipt);
+  receipt.path = result.path;
+  receipt.index = Index(result.index);
+  receipt.version = Version{result.version};
+  receipt.tag = result.tag;
+  receipt.term = Term(result.term);
+  receipt.replicas = result.replicas;
+  receipt.durable = result.durable != 0;
+  receipt.client = result.client;
+  receipt.seq = result.seq;
+  receipt.divided = form_ == Form::kByKeys && op_ != Op::kWatch;
+  for (const auto& call : calls_) {
+    receipt.age_ms = std::max<std::int64_t>(receipt.age_ms, call.result.age_ms);
+  }
+}
+
+void ForwardedRequest::reply(Session& session) {
+  auto& writer = deps_.sessions.reply(session);
+  const bool with_receipt = terms_.with_receipt && !has_failed_;
+  if (with_receipt && !unsent_) {
+    writer.array(2);
+  }
+  unsent_ ? unsent_->write_rest(writer) : kv::replay_own(reply_, writer);
+  if (with_receipt) {
+    deps_.sessions.reply_receipt(session.receipt, writer);
+  }
+  for (const auto& call : calls_) {
+    call.lane->finish(call);
+  }
+  if (form_ == Form::kBlocking) {
+    session.discount_wait(deps_.runtime.now().mono);
+  }
+}
+
+std::optional<Error> ForwardedRequest::cancel(Session&) {
+  for (auto& call : calls_) {
+    if (!call.is_done) {
+      call.lane->withdraw();
+    }
+  }
+  return std::nullopt;
+}
+
+// The hosts answer the calls that they have.
+std::optional<Error> ForwardedRequest::on_keyspace_dropped(Session& session, bool started) {
+  if (started) {
+    return std::nullopt;
+  }
+  if (op_ == Op::kWatch) {
+    Watches::abort_exec(session, decoded(saved_command).args[0], terms_.partition);
+  }
+  return deps_.cluster.keyspaces.missing();
+}
+
+bool ForwardedRequest::unblock(const std::optional<Error>& error) {
+  if (!is_blocked()) {
+    return false;
+  }
+  is_unblocked_ = true;
+  Bytes recorded;
+  error ? kv::ReplyRecorder(recorded).error(*error) : kv::ReplyRecorder(recorded).nil_array();
+  calls_.front().lane->unblock(std::move(recorded));
+  return true;
+}
+
+}  // namespace kvorum::node

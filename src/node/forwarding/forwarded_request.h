@@ -1,0 +1,94 @@
+// A data command that runs in remote lanes: in one, or divided among several.
+#pragma once
+
+#include <boost/container/small_vector.hpp>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "node/auth/authorizer.h"
+#include "node/eviction/access_tracker.h"
+#include "node/forwarding/division.h"
+#include "node/forwarding/remote_lane.h"
+#include "node/ordered/watches.h"
+#include "node/resources/memory_budget.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class ForwardedRequest final : public DataRequest {
+ public:
+  enum class Form : std::uint8_t {
+    kSingle,    // in the partition of its terms
+    kBlocking,  // the same
+    kByKeys,
+    kEverywhere,
+  };
+
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    const MemoryBudget& memory;
+    const ClusterModule& cluster;
+    Authorizer& authorizer;
+    const AccessTracker& access;
+    RemoteLanes& lanes;
+  };
+
+  ForwardedRequest(const Deps& deps, const Terms& terms, const Keyspace& keyspace, Op op,
+                   Form form);
+
+  bool may_follow(Session& session, const Request&) override {
+    return is_pipelined() && session.started_in == pipeline_id();
+  }
+  Result<void> start(Session& session, const Command& command) override;
+  bool ready(Session& session) override;
+  void reply(Session& session) override;
+  std::optional<Error> cancel(Session& session) override;
+  std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+  bool is_streaming() const override { return unsent_.has_value(); }
+  std::size_t held_bytes() const override { return merged_.size(); }
+  bool is_blocked() const override {
+    return form_ == Form::kBlocking && !calls_.empty() && !calls_.front().is_done && !is_unblocked_;
+  }
+  bool unblock(const std::optional<Error>& error) override;
+
+ private:
+  bool is_pipelined() const {
+    return (form_ == Form::kSingle || form_ == Form::kByKeys) && op_ != Op::kWatch && !may_redirect;
+  }
+  // For Session::started_in, where it differs from every real partition.
+  PartitionId pipeline_id() const;
+  bool is_overdue(const Session& session) const;
+  void divide(const Session& session, const Command& command, Charge& charge);
+  // Returns whether all calls are done.
+  bool receive(Session& session);
+  // Decides on the reply, and passes the results of the calls to the session.
+  void conclude(Session& session);
+  void merge();
+  void fail_with(Session& session, const Error& error);
+  void follow_redirect(Session& session);
+  void adopt_position(Session& session) const;
+  void adopt_watches(Session& session);
+  void fill_receipt(Receipt& receipt) const;
+
+  const Deps& deps_;
+  Op op_;
+  Form form_;
+  bool has_partition_scope_;
+  bool overlaps_ = false;  // with calls to other partitions, possibly
+  bool is_unblocked_ = false;
+  bool has_failed_ = false;
+  boost::container::small_vector<RemoteCall, 1> calls_;
+  std::unique_ptr<Division> division_;
+  Bytes merged_;
+  ByteView reply_;  // recorded; empty until it is decided
+  std::optional<kv::PartialReplay> unsent_;
+};
+
+// The partitions of a command that concerns all keys.
+std::vector<PartitionId> covered_partitions(const KeyspaceTable& table, const Keyspace& keyspace,
+                                            const Command& command);
+
+}  // namespace kvorum::node

@@ -1,0 +1,40 @@
+// Chooses the node that runs the commands of a partition.
+#pragma once
+
+#include <map>
+#include <utility>
+
+#include "node/cluster/module.h"
+#include "node/ordered/group_directory.h"
+#include "node/ordered/partition.h"
+#include "node/ordered/partitions.h"
+
+namespace kvorum::node {
+
+// Whether new requests may use the replica. One that is moving in or out takes them only as leader.
+inline bool takes_requests(const Partition* replica) {
+  return replica != nullptr && replica->serves() &&
+         (replica->is_resident() || replica->raft().role() == raft::Role::kLeader);
+}
+
+class HostSelector {
+ public:
+  HostSelector(const Runtime& runtime, const ClusterModule& cluster, const Partitions& partitions,
+               const GroupDirectory& groups)
+      : runtime_(runtime), cluster_(cluster), partitions_(partitions), groups_(groups) {}
+
+  // This node, else the leader, else another replica, which waits for the election. 0: none.
+  NodeId choose(PartitionId id) const;
+  // The node is not chosen for a moment.
+  void avoid(PartitionId id, NodeId node);
+  void tick();
+
+ private:
+  const Runtime& runtime_;
+  const ClusterModule& cluster_;
+  const Partitions& partitions_;
+  const GroupDirectory& groups_;
+  std::map<std::pair<PartitionId, NodeId>, Instant> avoided_;  // until then
+};
+
+}  // namespace kvorum::node

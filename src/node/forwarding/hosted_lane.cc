@@ -1,0 +1,347 @@
+#include "node/forwarding/hosted_lane.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "kv/opcodes.h"
+#include "node/commands/arguments.h"
+#include "node/forwarding/host_selector.h"
+#include "node/session/immediate.h"
+
+namespace kvorum::node {
+namespace {
+
+// With so many bytes of requests in progress, a lane starts no further one.
+constexpr std::size_t kMaxHostedRequestBytes = std::size_t{4} << 20;
+// A buffer up to this size is reused.
+constexpr std::size_t kKeptBufferBytes = std::size_t{8} << 10;
+
+ReplyHead describe_result(const Session& session, PartitionId partition) {
+  const auto& receipt = session.receipt;
+  ReplyHead head{.seen_index = session.seen_partition == partition ? session.seen_index.value() : 0,
+                 .index = receipt.index.value(),
+                 .version = receipt.version.packed,
+                 .term = receipt.term.value(),
+                 .client = receipt.client,
+                 .seq = receipt.seq,
+                 .age_ms = static_cast<std::int32_t>(receipt.age_ms),
+                 .tag = receipt.tag,
+                 .path = receipt.path,
+                 .replicas = receipt.replicas,
+                 .durable = static_cast<std::uint8_t>(receipt.durable)};
+  if (const auto& sources = session.writes.sources(); !sources.empty()) {
+    head.written_index = sources.begin()->second.position;
+    head.written_acks = static_cast<std::uint8_t>(sources.begin()->second.acks);
+  }
+  return head;
+}
+
+}  // namespace
+
+HostedLane::HostedLane(HostedLanes& all)
+    : all_(all),
+      session_(all.deps_.sessions.open_hosted(*this)),
+      active_at_(all.deps_.runtime.now().mono),
+      input_charge_(*session_.account, MemoryKind::kInput),
+      output_charge_(*session_.account, MemoryKind::kOutput) {
+  session_.charges.fixed.add(sizeof(HostedLane) + kEmptyDequeBytes);
+}
+
+void HostedLane::consume(ByteView bytes) {
+  active_at_ = all_.deps_.runtime.now().mono;
+  input_ += bytes;
+  admit_calls();
+}
+
+void HostedLane::admit_calls() {
+  ByteView rest = input_;
+  std::size_t incomplete_bytes = 0;
+  bool proceeds = true;
+  while (proceeds && !returned_ && !is_cut_ && rest.size() >= sizeof(CallHead)) {
+    Reader reader(rest);
+    const auto head = reader.fixed<CallHead>();
+    const auto context = reader.take(head.context_bytes);
+    const auto command = reader.take(head.command_bytes);
+    if (!reader.ok()) {
+      incomplete_bytes = sizeof head + head.context_bytes + head.command_bytes;
+      break;
+    }
+    proceeds = admit(head, context, command);
+    rest = proceeds ? reader.rest() : rest;
+  }
+  if (const auto taken = input_.size() - rest.size(); taken > 0) {
+    input_.capacity() > kKeptBufferBytes ? Bytes(rest).swap(input_) : void(input_.erase(0, taken));
+  }
+  if (!proceeds || !make_room(incomplete_bytes)) {
+    all_.paused_.insert(session_.id);
+  } else if (!returned_) {
+    release();
+  }
+  charge_buffers();
+}
+
+bool HostedLane::make_room(std::size_t record_bytes) {
+  const auto needed = record_bytes + kWindowBytes;  // the last piece may bring further calls
+  if (record_bytes <= kWindowBytes || needed <= input_.capacity()) {
+    return true;
+  }
+  if (!all_.grant(session_, needed)) {
+    return false;
+  }
+  input_.reserve(needed);
+  return true;
+}
+
+bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded) {
+  const auto& deps = all_.deps_;
+  const auto now = deps.runtime.now().mono;
+  if ((head.flags & CallHead::kUnblocks) != 0) {
+    unblock_reply_ = open_calls_ > 0 ? encoded : ByteView();
+    try_unblock();
+    return true;
+  }
+  auto& account = *session_.account;
+  if (!has_room() ||
+      (open_calls_ > 0 && (account.bytes(MemoryKind::kRequests) >= kMaxHostedRequestBytes ||
+                           (account.is_under_pressure() && !account.is_small())))) {
+    return false;
+  }
+  Command command;
+  if (Reader reader(encoded); (!context.empty() && !adopt_context(context)) ||
+                              partition_ == kMetaPartition || head.level > LevelKind::kLease ||
+                              !decode(reader, command) || !kv::is_supported(command)) {
+    cut();
+    return true;
+  }
+  const auto* const keyspace = deps.cluster.keyspaces.of(session_);
+  if (keyspace == nullptr || !keyspace->has(partition_) ||
+      !takes_requests(deps.partitions.find(partition_)) ||
+      (peer() != deps.runtime.self() &&
+       (all_.is_stopping_ || !deps.partitions.group0().serves()))) {
+    return_calls({});
+    return true;
+  }
+  if (is_once(command.op) && all_.admission_->needs_confirmation(command, partition_)) {
+    return_calls(node::encoded(command));
+    return true;
+  }
+  Terms terms;
+  terms.met = {head.level, head.bound_ms, head.bound_versions, head.w, head.r};
+  terms.partition = partition_;
+  auto request =
+      all_.admission_->admit(session_, command, terms, (head.flags & CallHead::kTouches) != 0);
+  if (!request || *request != nullptr) {
+    held_since_.reset();
+  } else if (const auto since = held_since_.value_or(now);
+             now - since < deps.runtime.options().request_timeout) {
+    held_since_ = since;
+    return false;
+  } else {
+    request = fail(ErrorCode::kOom);
+  }
+  ++open_calls_;
+  deps.runtime.pacer().on_request();
+  deps.pipeline.enqueue(
+      session_,
+      {.request = request ? std::move(*request)
+                          : RequestPtr(std::make_unique<Refusal>(deps.sessions, request.error())),
+       .arrived = now,
+       .charge = {account, MemoryKind::kRequests, request_bytes(command)}},
+      command);
+  return true;
+}
+
+bool HostedLane::adopt_context(ByteView context) {
+  Reader reader(context);
+  const PartitionId partition(static_cast<PartitionId::rep>(reader.varint()));
+  session_.seen_partition = PartitionId(static_cast<PartitionId::rep>(reader.varint()));
+  session_.seen_index = Index(reader.varint());
+  session_.blocked_before = Duration(static_cast<Duration::rep>(reader.varint()));
+  user_ = reader.bytes();
+  if (partition_ == kMetaPartition) {
+    partition_ = partition;
+    const auto* const keyspace = all_.deps_.cluster.metadata.keyspace_of(partition);
+    session_.keyspace = keyspace != nullptr ? keyspace->id : KeyspaceId();
+  }
+  return reader.done() && partition == partition_ && open_calls_ == 0;
+}
+
+// A pop that is in progress may find nothing, so this is repeated until the call ends.
+void HostedLane::try_unblock() {
+  if (NoReply nobody; !unblock_reply_.empty() && kv::replay(unblock_reply_, nobody)) {
+    session_.queue.front().request->unblock(kv::is_recorded_error(unblock_reply_)
+                                                ? std::optional(kv::recorded_error(unblock_reply_))
+                                                : std::nullopt);
+  }
+}
+
+void HostedLane::return_calls(Bytes replacement) {
+  if (open_calls_ > 0) {
+    returned_ = std::move(replacement);
+    return;
+  }
+  returned_.emplace();
+  body_ = std::move(replacement);
+  send({.type = ReplyHead::Type::kReturned});
+}
+
+bool HostedLane::has_memory(std::size_t reply_bytes) {
+  lacks_memory_ = !all_.grant(session_, reply_bytes);
+  return !lacks_memory_;
+}
+
+void HostedLane::on_finished(const Request& request) {
+  auto head = describe_result(session_, partition_);
+  session_.receipt.path = Path::kNone;
+  if (request.hit) {
+    head.hit = *request.hit ? ReplyHead::Hit::kYes : ReplyHead::Hit::kNo;
+  }
+  if (request.redirect) {
+    head.type = ReplyHead::Type::kRedirect;
+    body_ = request.saved_command;
+    appendix_.clear();
+    put_varint(appendix_, request.redirect->value());
+    put_varint(appendix_, static_cast<std::uint64_t>(session_.blocked_before.count()));
+  } else if (!session_.transaction.watched.empty()) {
+    const auto transaction = std::exchange(session_.transaction, {});
+    for (const auto& one : transaction.watched) {
+      put_bytes(appendix_, one.key);
+      put_varint(appendix_, one.version.packed);
+      put_varint(appendix_, one.watched_at.value());
+    }
+  }
+  send(head);
+  unblock_reply_.clear();
+  if (--open_calls_ == 0 && returned_) {
+    return_calls(std::move(*returned_));
+  }
+}
+
+void HostedLane::send(ReplyHead head) {
+  head.body_bytes = body_.size();
+  head.appendix_bytes = appendix_.size();
+  if (unsent_bytes_ == 0) {
+    active_at_ = all_.deps_.runtime.now().mono;
+  }
+  unsent_bytes_ += sizeof head + body_.size() + appendix_.size();
+  if (output_.empty() || output_.back().size() >= kWindowBytes) {
+    output_.emplace_back();
+  }
+  put_fixed(output_.back(), head);
+  if (body_.capacity() > kKeptBufferBytes) {
+    output_.push_back(std::exchange(body_, {}));
+    output_.emplace_back();
+  } else {
+    output_.back() += body_;
+    body_.clear();
+  }
+  if (!appendix_.empty()) {
+    output_.back() += std::exchange(appendix_, {});
+  }
+  charge_buffers();
+  request_send();
+}
+
+void HostedLane::produce(Bytes& frame, std::size_t room) {
+  auto& runtime = all_.deps_.runtime;
+  const bool had_room = has_room();
+  while (room > 0 && unsent_bytes_ > 0) {
+    auto& first = output_.front();
+    const auto part = ByteView(first).substr(output_offset_, room);
+    frame += part;
+    room -= part.size();
+    unsent_bytes_ -= part.size();
+    output_offset_ += part.size();
+    active_at_ = runtime.now().mono;
+    if (output_offset_ == first.size()) {
+      output_offset_ = 0;
+      output_.size() == 1 && first.capacity() <= kKeptBufferBytes ? first.clear()
+                                                                  : output_.pop_front();
+    }
+  }
+  charge_buffers();
+  if (!had_room && has_room()) {
+    session_.stalled = runtime.now().mono;
+    runtime.wake(session_.id);
+  }
+}
+
+void HostedLane::charge_buffers() {
+  input_charge_.set(input_.capacity() + user_.size());
+  output_charge_.set(body_.capacity() + std::max(unsent_bytes_ + output_offset_,
+                                                 output_.empty() ? 0 : output_.front().capacity()));
+}
+
+void HostedLane::cut() {
+  close();
+  is_cut_ = true;
+  if (!KVORUM_MUTANT(kLostCancellation) || !is_blocked(session_)) {
+    all_.cut_.insert(session_.id);
+  }
+}
+
+// At once, so that a blocked call takes no further element.
+void HostedLane::on_broken() {
+  cut();
+  all_.close_cut();
+}
+
+void HostedLane::tick() {
+  auto& runtime = all_.deps_.runtime;
+  try_unblock();
+  if (std::exchange(lacks_memory_, false)) {
+    runtime.wake(session_.id);
+  }
+  const auto& account = *session_.account;
+  const bool is_stalled =
+      (unsent_bytes_ > 0 || (!input_.empty() && open_calls_ == 0 && !held_since_)) &&
+      runtime.now().mono - active_at_ >= runtime.options().request_timeout;
+  if (is_stalled && !is_cut_ && account.is_under_pressure() && !account.is_small()) {
+    runtime.log(LogLevel::kWarn, fmt::format("a lane of node {} is closed: it is stalled with {} "
+                                             "bytes, and maxmemory-clients is reached",
+                                             peer().value(), account.bytes()));
+    account.memory().count_eviction();
+    cut();
+  }
+}
+
+LaneStream& HostedLanes::accept() {
+  auto lane = std::make_unique<HostedLane>(*this);
+  auto& slot = lanes_[lane->session().id];
+  slot = std::move(lane);
+  return *slot;
+}
+
+void HostedLanes::tick() {
+  for (const auto& [id, lane] : lanes_) {
+    lane->tick();
+  }
+}
+
+void HostedLanes::close_cut() {
+  for (const auto id : std::exchange(cut_, {})) {
+    deps_.sessions.close(lanes_.at(id)->session());
+    lanes_.erase(id);
+    paused_.erase(id);
+  }
+}
+
+void HostedLanes::drain() {
+  close_cut();
+  for (const auto id : std::exchange(paused_, {})) {
+    lanes_.at(id)->admit_calls();
+  }
+}
+
+bool HostedLanes::grant(const Session& lane, std::size_t bytes) {
+  if (lane.account->has_room(bytes)) {
+    return true;
+  }
+  const auto* const holder = deps_.sessions.find(overdrawn_);
+  if (holder == nullptr || holder->account->bytes() <= 2 * LaneStream::kWindowBytes) {
+    overdrawn_ = lane.id;
+  }
+  return overdrawn_ == lane.id;
+}
+
+}  // namespace kvorum::node

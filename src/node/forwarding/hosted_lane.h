@@ -1,0 +1,129 @@
+// The host's end of a lane: a session whose requests come from another node's client.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "node/forwarding/lane_links.h"
+#include "node/forwarding/messages.h"
+#include "node/ordered/partitions.h"
+#include "node/session/pipeline.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class HostedLanes;
+
+class HostedLane final : public LaneStream, public HostedOutlet {
+ public:
+  explicit HostedLane(HostedLanes& all);
+
+  Session& session() const { return session_; }
+  // Starts the calls that have arrived, as far as the limits allow.
+  void admit_calls();
+  void tick();
+
+  // HostedOutlet
+  const Session& connection() const override { return session_; }
+  ReplyWriter& reply() override { return recorder_; }
+  bool has_room() override { return unsent_bytes_ < kWindowBytes; }
+  bool has_memory(std::size_t reply_bytes) override;
+  void on_finished(const Request& request) override;
+  ByteView user() const override { return user_; }
+  void on_script_denials(ByteView denials) override { appendix_ += denials; }
+  void cut() override;
+
+ private:
+  void produce(Bytes& frame, std::size_t room) override;
+  void consume(ByteView bytes) override;
+  void on_broken() override;
+
+  // These two return false if the record has to wait.
+  bool make_room(std::size_t record_bytes);
+  bool admit(const CallHead& head, ByteView context, ByteView encoded);
+  bool adopt_context(ByteView context);
+  void try_unblock();
+  // Hands this call and all later ones back to the origin, once the earlier ones are answered.
+  void return_calls(Bytes replacement);
+  // With `body_` and `appendix_`.
+  void send(ReplyHead head);
+  void charge_buffers();
+
+  HostedLanes& all_;
+  Session& session_;
+  PartitionId partition_;
+  Bytes user_;
+  Bytes input_;
+  std::size_t open_calls_ = 0;
+  std::optional<Instant> held_since_;  // by maxmemory
+  Bytes unblock_reply_;
+  std::optional<Bytes> returned_;
+  bool is_cut_ = false;
+  bool lacks_memory_ = false;
+  Bytes body_;
+  kv::ReplyRecorder recorder_{body_};
+  Bytes appendix_;
+  std::deque<Bytes> output_;
+  std::size_t output_offset_ = 0;  // in the first buffer
+  std::size_t unsent_bytes_ = 0;
+  Instant active_at_;
+  Charge input_charge_;
+  Charge output_charge_;
+};
+
+// What dispatch/ does for a call on its host.
+class CallAdmission {
+ public:
+  virtual ~CallAdmission() = default;
+  // Returns the call's request, or null if it has to wait for eviction.
+  virtual Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms,
+                                   bool touches) = 0;
+  // Changes a KV.ONCE write that may run only if its origin still waits for it. Returns whether it
+  // did.
+  virtual bool needs_confirmation(Command& once, PartitionId partition) = 0;
+};
+
+class HostedLanes {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    const ClusterModule& cluster;
+    const Partitions& partitions;
+  };
+
+  explicit HostedLanes(const Deps& deps) : deps_(deps) {}
+  HostedLanes(const HostedLanes&) = delete;  // its lanes refer to it
+
+  void set_admission(CallAdmission& admission) { admission_ = &admission; }
+  LaneStream& accept();
+  bool empty() const { return lanes_.empty(); }
+  void begin_shutdown() { is_stopping_ = true; }
+  bool is_stopping() const { return is_stopping_; }
+  // Every 100 ms.
+  void tick();
+  // Closes the lanes that were cut, and resumes the paused ones.
+  void drain();
+
+ private:
+  friend class HostedLane;
+
+  // One lane at a time may exceed the limit on client memory, as one connection may.
+  bool grant(const Session& lane, std::size_t bytes);
+  void close_cut();
+
+  Deps deps_;
+  CallAdmission* admission_ = nullptr;
+  std::map<ConnId, std::unique_ptr<HostedLane>> lanes_;
+  std::set<ConnId> paused_;
+  std::set<ConnId> cut_;
+  ConnId overdrawn_;
+  bool is_stopping_ = false;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,77 @@
+// The records of a lane's two streams. Their heads are sent as they lie in memory, little-endian.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <type_traits>
+
+#include "base/bytes.h"
+#include "kv/kept_reply.h"
+#include "model/level.h"
+
+namespace kvorum::node {
+
+// From the origin. The context and the encoded command follow. Only a call to an idle lane has a
+// context: partition, session position (partition, index), nanoseconds already blocked, user.
+struct CallHead {
+  enum Flag : std::uint8_t {
+    kTouches = 1,   // eviction counts it as a use of its keys
+    kUnblocks = 2,  // not a call: in place of a command, the recorded reply for the blocked one
+  };
+
+  std::uint32_t context_bytes = 0;
+  std::uint32_t command_bytes = 0;
+  std::int32_t bound_ms = 0;
+  std::int32_t bound_versions = 0;
+  LevelKind level = LevelKind::kLinearizable;
+  std::uint8_t w = 0;
+  std::uint8_t r = 0;
+  std::uint8_t flags = 0;
+};
+
+// From the host, for the oldest open call. The body and the appendix follow.
+struct ReplyHead {
+  enum class Type : std::uint8_t {
+    // The body is the recorded reply. The appendix has the keys that WATCH found (key, version,
+    // index), or a script's ACL denials.
+    kReply,
+    // The call had no effect, and must be routed again. The body is its command, and the appendix
+    // has its slot and the nanoseconds that it was blocked.
+    kRedirect,
+    // Neither this call nor any later one will run in this stream. A body replaces its command.
+    kReturned,
+  };
+  enum class Hit : std::uint8_t { kUnknown, kYes, kNo };
+
+  std::uint64_t body_bytes = 0;
+  std::uint64_t appendix_bytes = 0;
+  std::uint64_t seen_index = 0;     // 0 if the session's position is in another partition
+  std::uint64_t written_index = 0;  // of the lane's last write
+  // Fields of the receipt.
+  std::uint64_t index = 0;
+  std::uint64_t version = 0;
+  std::uint64_t term = 0;
+  std::uint64_t client = 0;
+  std::uint64_t seq = 0;
+  std::int32_t age_ms = -1;
+  std::uint32_t tag = 0;
+  Path path = Path::kNone;  // the call has failed
+  std::uint8_t replicas = 0;
+  std::uint8_t durable = 0;
+
+  std::uint8_t written_acks = 0;
+  Hit hit = Hit::kUnknown;
+  Type type = Type::kReply;
+  std::array<std::uint8_t, 2> padding{};
+};
+
+static_assert(std::has_unique_object_representations_v<CallHead> && sizeof(CallHead) == 20);
+static_assert(std::has_unique_object_representations_v<ReplyHead> && sizeof(ReplyHead) == 88);
+
+inline Bytes record_error(const Error& error) {
+  Bytes recorded;
+  kv::ReplyRecorder(recorded).error(error);
+  return recorded;
+}
+
+}  // namespace kvorum::node

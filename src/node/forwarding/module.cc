@@ -1,0 +1,30 @@
+#include "node/forwarding/module.h"
+
+namespace kvorum::node {
+
+ForwardingModule::ForwardingModule(const Deps& deps)
+    : links(deps.runtime, deps.cluster, [this]() -> LaneStream& { return hosted.accept(); }),
+      hosts(deps.runtime, deps.cluster, deps.partitions, deps.groups),
+      remote({deps.runtime, deps.cluster, links, hosts}),
+      hosted({deps.runtime, deps.sessions, deps.pipeline, deps.cluster, deps.partitions}),
+      requests{deps.runtime,    deps.sessions, deps.memory, deps.cluster,
+               deps.authorizer, deps.access,   remote} {}
+
+void ForwardingModule::tick() {
+  hosts.tick();
+  remote.tick();
+  hosted.tick();
+  links.tick();
+  if (!hosted.is_stopping()) {
+    return;
+  }
+  // Blocked clients reconnect elsewhere, as those of Waiters do.
+  auto& sessions = requests.sessions;
+  for (const auto* session : sessions.select(is_blocked)) {
+    if (session->queue.front().request->is_forwarded()) {
+      sessions.connections().close_after_replies(session->id);
+    }
+  }
+}
+
+}  // namespace kvorum::node

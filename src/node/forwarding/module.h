@@ -1,0 +1,45 @@
+// Builds the parts of forwarding/ (docs/internals/forwarding.md).
+#pragma once
+
+#include "node/auth/module.h"
+#include "node/forwarding/forwarded_request.h"
+#include "node/forwarding/hosted_lane.h"
+
+namespace kvorum::node {
+
+class ForwardingModule {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    const MemoryBudget& memory;
+    const Partitions& partitions;
+    ClusterModule& cluster;
+    Authorizer& authorizer;
+    const GroupDirectory& groups;
+    const AccessTracker& access;
+  };
+
+  explicit ForwardingModule(const Deps& deps);
+  ForwardingModule(const ForwardingModule&) = delete;  // its parts refer to one another
+
+  // Every 100 ms.
+  void tick();
+  // After the sessions have advanced. Returns whether that made more work.
+  bool drain() {
+    if (links.empty() && hosted.empty()) {
+      return false;
+    }
+    hosted.drain();
+    return links.drain();
+  }
+
+  LaneLinks links;
+  HostSelector hosts;
+  RemoteLanes remote;
+  HostedLanes hosted;
+  ForwardedRequest::Deps requests;
+};
+
+}  // namespace kvorum::node

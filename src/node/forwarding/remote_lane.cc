@@ -1,0 +1,270 @@
+#include "node/forwarding/remote_lane.h"
+
+#include <algorithm>
+#include <cstring>
+#include <vector>
+
+#include "base/mutant.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::uint64_t kMaxForwardedReplyBytes = std::uint64_t{1} << 40;
+
+bool is_valid(const ReplyHead& head) {
+  return head.type <= ReplyHead::Type::kReturned && head.path <= Path::kLease &&
+         std::max(head.body_bytes, head.appendix_bytes) < kMaxForwardedReplyBytes;
+}
+
+ByteView take_up_to(ByteView& bytes, std::size_t count) {
+  const auto taken = bytes.substr(0, count);
+  bytes.remove_prefix(taken.size());
+  return taken;
+}
+
+}  // namespace
+
+RemoteLane::RemoteLane(const Deps& deps, Session& connection, PartitionId partition)
+    : deps_(deps),
+      connection_(connection),
+      partition_(partition),
+      fixed_(*connection.account, MemoryKind::kRequests, sizeof(RemoteLane) + kEmptyDequeBytes),
+      replies_(*connection.account, MemoryKind::kOutput) {}
+
+void RemoteLane::submit(RemoteCall& call) {
+  if (unfinished_++ == 0) {  // otherwise the lane knows more of its partition than the connection
+    seen_partition_ = connection_.seen_partition;
+    seen_index_ = connection_.seen_index;
+    blocked_before_ = std::exchange(connection_.blocked_before, {});
+    needs_context_ = true;
+  }
+  call.lane = this;
+  open_.push_back(&call);
+  open_.size() == 1 ? connect() : request_send();
+}
+
+void RemoteLane::finish(const RemoteCall& call) {
+  --unfinished_;
+  replies_.subtract(call.received.size());
+  if (!is_full()) {
+    release();
+  }
+}
+
+void RemoteLane::withdraw() {
+  if (sent_ == 0 && unsent_command_.empty()) {
+    answer(record_error(
+        {ErrorCode::kNoLeader,
+         fmt::format("no replica of partition {} was reached in time; nothing was done",
+                     partition_.value())}));
+  }
+}
+
+void RemoteLane::unblock(Bytes reply) {
+  if (sent_ == 0 && unsent_command_.empty()) {
+    return answer(std::move(reply));
+  }
+  unblock_reply_ = std::move(reply);
+  needs_unblock_ = true;
+  request_send();
+}
+
+void RemoteLane::tick() {
+  if (!open_.empty() && !peer()) {
+    connect();
+  } else if (KVORUM_MUTANT(kBusyLaneMoves) && !open_.empty() &&
+             deps_.hosts.choose(partition_) != peer()) {
+    restart();
+  }
+}
+
+// No call is at a host.
+void RemoteLane::connect() {
+  host_ = deps_.hosts.choose(partition_);
+  if (host_ != peer()) {
+    host_ ? deps_.links.open(*this, host_) : close();
+    needs_context_ = true;
+    unsent_head_.clear();
+  }
+  request_send();
+  while (!host_ && !open_.empty() && deps_.cluster.metadata.is_dropped(partition_)) {
+    answer(record_error(deps_.cluster.keyspaces.missing()));
+  }
+}
+
+void RemoteLane::produce(Bytes& frame, std::size_t room) {
+  for (const auto end = frame.size() + room; frame.size() < end;) {
+    if (!unsent_head_.empty()) {
+      const auto count = std::min(unsent_head_.size(), end - frame.size());
+      frame.append(unsent_head_.data(), count);
+      unsent_head_.erase(0, count);
+    } else if (!unsent_command_.empty()) {
+      frame += take_up_to(unsent_command_, end - frame.size());
+      sent_ += unsent_command_.empty() ? 1 : 0;
+    } else if (sent_ < open_.size()) {
+      put_head(*open_[sent_]);
+    } else if (std::exchange(needs_unblock_, false)) {
+      put_fixed(unsent_head_,
+                CallHead{.command_bytes = static_cast<std::uint32_t>(unblock_reply_.size()),
+                         .flags = CallHead::kUnblocks});
+      unsent_head_ += unblock_reply_;
+    } else {
+      return;
+    }
+  }
+}
+
+void RemoteLane::put_head(RemoteCall& call) {
+  Bytes context;
+  if (std::exchange(needs_context_, false)) {
+    const auto* const user = connection_.login.user;
+    put_varint(context, partition_.value());
+    put_varint(context, seen_partition_.value());
+    put_varint(context, seen_index_.value());
+    put_varint(context, static_cast<std::uint64_t>(blocked_before_.count()));
+    put_bytes(context, user != nullptr ? ByteView(user->name) : ByteView());
+  }
+  call.head.context_bytes = static_cast<std::uint32_t>(context.size());
+  call.head.command_bytes = static_cast<std::uint32_t>(call.command.size());
+  put_fixed(unsent_head_, call.head);
+  if (!context.empty()) {
+    unsent_head_ += context;
+  }
+  unsent_command_ = call.command;
+}
+
+void RemoteLane::consume(ByteView bytes) {
+  deps_.runtime.wake(connection_.id);
+  while (!bytes.empty()) {
+    if (sent_ == 0 || !receive(bytes)) {
+      close();
+      return on_broken();
+    }
+  }
+  if (!is_full()) {
+    release();
+  }
+}
+
+bool RemoteLane::receive(ByteView& bytes) {
+  auto& call = *open_.front();
+  auto& head = call.result;
+  if (received_bytes_ < sizeof head) {
+    const auto part = take_up_to(bytes, sizeof head - received_bytes_);
+    std::memcpy(reinterpret_cast<char*>(&head) + received_bytes_, part.data(), part.size());
+    received_bytes_ += part.size();
+    if (received_bytes_ < sizeof head || !is_valid(head)) {
+      return received_bytes_ < sizeof head;
+    }
+  }
+  const auto size = head.body_bytes + head.appendix_bytes;
+  const auto part = take_up_to(bytes, sizeof head + size - received_bytes_);
+  received_bytes_ += part.size();
+  if (!call.is_unwanted) {
+    if (part.size() < size) {
+      call.received.reserve(std::min<std::size_t>(size, kMaxCommandBytes));
+    }
+    call.received += part;
+    replies_.add(part.size());
+  }
+  if (received_bytes_ == sizeof head + size) {
+    received_bytes_ = 0;
+    on_answered(call);
+  }
+  return true;
+}
+
+void RemoteLane::on_answered(RemoteCall& call) {
+  if (call.result.type == ReplyHead::Type::kReturned) {
+    call.received.empty() ? deps_.hosts.avoid(partition_, host_) : void(call.command = call.body());
+    return restart();
+  }
+  if (call.result.type == ReplyHead::Type::kRedirect && !unblock_reply_.empty()) {
+    return restart();
+  }
+  if (call.result.seen_index != 0) {
+    seen_partition_ = partition_;
+    seen_index_ = Index(call.result.seen_index);
+  }
+  call.is_done = true;
+  open_.pop_front();
+  --sent_;
+  unblock_reply_.clear();
+  needs_unblock_ = false;
+}
+
+void RemoteLane::on_broken() {
+  // A repeated read would see the writes behind it, and a blocked one could miss stream entries.
+  auto lost = KVORUM_MUTANT(kResentWrite) ? 0 : sent_;
+  while (lost > 0 && !open_[lost - 1]->writes && !open_[lost - 1]->blocks) {
+    --lost;
+  }
+  for (; lost > 0; --lost) {
+    const bool writes = open_.front()->writes;
+    answer(record_error(
+        {writes ? ErrorCode::kUnknown : ErrorCode::kTimeout,
+         fmt::format("the link to node {} broke before it replied{}", host_.value(),
+                     writes ? ": the write may take effect, now or later, or never" : "")}));
+  }
+  deps_.hosts.avoid(partition_, host_);
+  restart();
+}
+
+void RemoteLane::discard_received(RemoteCall& call) {
+  replies_.subtract(std::exchange(call.received, {}).size());
+  call.result = {};
+}
+
+void RemoteLane::answer(Bytes reply) {
+  auto& call = *open_.front();
+  open_.pop_front();
+  discard_received(call);
+  replies_.add(reply.size());
+  call.result.body_bytes = reply.size();
+  call.received = std::move(reply);
+  call.is_done = true;
+  deps_.runtime.wake(connection_.id);
+}
+
+void RemoteLane::restart() {
+  close();
+  sent_ = received_bytes_ = 0;
+  unsent_command_ = {};
+  needs_unblock_ = false;
+  if (auto reply = std::exchange(unblock_reply_, {}); !reply.empty() && !open_.empty()) {
+    answer(std::move(reply));
+  }
+  if (!open_.empty()) {
+    discard_received(*open_.front());
+    connect();
+  }
+}
+
+RemoteLane& RemoteLanes::lane_of(Session& connection, PartitionId partition) {
+  auto& lane = lanes_[connection.id][partition];
+  if (lane == nullptr) {
+    lane = std::make_unique<RemoteLane>(deps_, connection, partition);
+  }
+  return *lane;
+}
+
+void RemoteLanes::tick() {
+  std::vector<ConnId> conns;
+  conns.reserve(lanes_.size());
+  for (const auto& [conn, lanes] : lanes_) {
+    conns.push_back(conn);
+  }
+  std::ranges::sort(conns);  // the order of the frames must not depend on hashes
+  for (const auto conn : conns) {
+    auto& lanes = lanes_.at(conn);
+    for (auto entry = lanes.begin(); entry != lanes.end();) {
+      entry->second->tick();
+      entry = entry->second->is_idle() ? lanes.erase(entry) : std::next(entry);
+    }
+    if (lanes.empty()) {
+      lanes_.erase(conn);
+    }
+  }
+}
+
+}  // namespace kvorum::node
