@@ -155,7 +155,7 @@ void BackupCut::tell_sources(BackupMessage::Type type) const {
 
 // A node sees the markers only of its own replicas.
 void BackupCut::announce_commit() const {
-  if (deps_.metadata.placed() == nullptr) {
+  if (deps_.metadata.placed_keyspaces().empty()) {
     return;
   }
   for (const auto node : deps_.membership.connected_nodes()) {

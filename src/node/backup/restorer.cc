@@ -135,10 +135,9 @@ void Restorer::fit_placement(Keyspace& keyspace) {
   placement.number = placement.complete = 1;
   placement.wanted_n = static_cast<std::uint8_t>(n);
   placement.replicas.resize(keyspace.partitions);
-  std::size_t next = 0;
   for (auto& set : placement.replicas) {
     while (set.size() < n) {
-      set.push_back(members_[next++ % members_.size()]);
+      set.push_back(members_[placed_replicas_++ % members_.size()]);
     }
     std::ranges::sort(set);
   }

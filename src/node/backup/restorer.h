@@ -59,6 +59,7 @@ class Restorer {
   BackupHeader header_;                 // with the keyspaces of the new cluster
   Generation generation_;               // of the current ordered partition
   std::optional<kv::Divider> divider_;  // if the plan divides that partition
+  std::size_t placed_replicas_ = 0;
   std::uint64_t last_dot_ = 0;
   std::vector<std::string> changes_;
 };

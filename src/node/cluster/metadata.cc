@@ -116,24 +116,26 @@ std::map<NodeId, Incarnation> Metadata::later_disks() const {
   return disks;
 }
 
-const Keyspace* Metadata::placed() const {
-  const auto* main = keyspaces_.find(KeyspaceId());
-  return main != nullptr && main->is_placed() ? main : nullptr;
+std::vector<const Keyspace*> Metadata::placed_keyspaces() const {
+  std::vector<const Keyspace*> placed;
+  for (const auto& keyspace : keyspaces_.keyspaces) {
+    if (keyspace.is_placed()) {
+      placed.push_back(&keyspace);
+    }
+  }
+  return placed;
+}
+
+bool Metadata::is_placed(PartitionId id) const {
+  const auto* keyspace = keyspace_of(id);
+  return keyspace != nullptr && keyspace->is_placed();
 }
 
 Residence Metadata::residence(PartitionId id, NodeId node) const {
-  const auto* keyspace = placed();
-  return keyspace != nullptr && keyspace->has(id)
+  const auto* keyspace = keyspace_of(id);
+  return keyspace != nullptr && keyspace->is_placed()
              ? keyspace->placement.residence(keyspace->ordinal(id), node)
              : Residence::kResident;
-}
-
-Result<void> Metadata::check_unplaced(ByteView feature) const {
-  if (const auto* keyspace = placed()) {
-    return fail(ErrorCode::kRefused, "{} is not available, because keyspace '{}' has replicas={}",
-                feature, keyspace->name, keyspace->placement.wanted_n);
-  }
-  return {};
 }
 
 }  // namespace kvorum::node

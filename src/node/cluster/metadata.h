@@ -45,12 +45,9 @@ class Metadata {
     return keyspace.is_placed() && !KVORUM_MUTANT(kCountAllVoters) ? keyspace.placement.min_voters()
                                                                    : voters_.size();
   }
-  // Null if no keyspace is placed. Only `main` can be.
-  const Keyspace* placed() const;
-  bool is_placed(PartitionId id) const { return placed() != nullptr && placed()->has(id); }
+  std::vector<const Keyspace*> placed_keyspaces() const;
+  bool is_placed(PartitionId id) const;
   Residence residence(PartitionId id, NodeId node) const;
-  // Refuses a feature that placed keyspaces lack.
-  Result<void> check_unplaced(ByteView feature) const;
   // The first incarnation of each node.
   const std::map<NodeId, Incarnation>& registered() const { return registered_; }
   // That is to vote for the node; 0: none is known yet.

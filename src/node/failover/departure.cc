@@ -53,7 +53,7 @@ void Departure::advance() {
   const auto now = runtime_.now().mono;
   const auto target = primary_.alternative_to(runtime_.self());
   if (phase_ == Phase::kHandover && target) {
-    if (monitor_.is_active() && primary_.node() == runtime_.self() && now < deadline_) {
+    if (monitor_.is_active() && primary_.is_primary(runtime_.self()) && now < deadline_) {
       return;
     }
     notify(target);

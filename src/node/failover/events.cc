@@ -82,8 +82,9 @@ void SentinelEvents::announce_changes() {
   for (const auto node : membership_.nodes()) {
     announce_node(node);
   }
+  announce_keyspaces();
   if (previous == current) {
-    return announce_switch();
+    return announce_switches();
   }
   if (announced_[previous].down) {
     publish("+odown", instance(previous));
@@ -91,27 +92,48 @@ void SentinelEvents::announce_changes() {
   publish("+new-epoch", [this](const ClientView&) { return std::to_string(primary_.epoch()); });
   publish("+failover-end", instance(previous));
   announced_primary_ = current;
-  pending_switch_ = {pending_switch_ ? pending_switch_->from : previous, runtime_.now().mono};
+  begin_switch(runtime_.options().sentinel_name, previous);
+}
+
+void SentinelEvents::announce_keyspaces() {
+  if (announced_keyspaces_ == primary_.of_keyspaces()) {
+    return;
+  }
+  for (const auto& [name, previous] :
+       std::exchange(announced_keyspaces_, primary_.of_keyspaces())) {
+    if (const auto current = primary_.node(name); current && current != previous) {
+      begin_switch(name, previous);
+    }
+  }
+}
+
+void SentinelEvents::begin_switch(const Bytes& name, NodeId from) {
+  pending_switches_.try_emplace(name, Switch{from, {}}).first->second.at = runtime_.now().mono;
   // node-redis reacts to this event, and not to +switch-master.
   for (const auto node : membership_.nodes()) {
-    if (node != current) {
-      publish("+slave", instance(node));
+    if (node != primary_.node(name)) {
+      publish("+slave", instance(node, name, primary_.node(name)));
     }
   }
 }
 
 // Waits until the lookups that were held during the failover have been answered. ioredis with
 // failoverDetector closes for good if this event arrives during its lookup.
-void SentinelEvents::announce_switch() {
-  if (pending_switch_ && runtime_.now().mono >= pending_switch_->at + 3 * monitor_.interval()) {
-    const auto text = [this](const ClientView& view) {
-      return fmt::format("{} {} {}", runtime_.options().sentinel_name,
-                         event_address(view, pending_switch_->from),
-                         event_address(view, announced_primary_));
+void SentinelEvents::announce_switches() {
+  const auto is_due = [this](const auto& pending) {
+    return runtime_.now().mono >= pending.second.at + 3 * monitor_.interval();
+  };
+  for (const auto& pending : pending_switches_) {
+    const auto to = primary_.node(pending.first);
+    const auto text = [&](const ClientView& view) {
+      return fmt::format("{} {} {}", pending.first, event_address(view, pending.second.from),
+                         event_address(view, to));
     };
-    publish("+switch-master", text, pending_switch_->at);
-    pending_switch_.reset();
+    if (to && is_due(pending)) {
+      publish("+switch-master", text, pending.second.at);
+    }
   }
+  std::erase_if(pending_switches_, is_due);
 }
 
 void SentinelEvents::announce_node(NodeId node) {
@@ -168,13 +190,15 @@ void SentinelEvents::publish(ByteView channel, const EventText& text, Instant ha
 }
 
 SentinelEvents::EventText SentinelEvents::instance(NodeId node) const {
-  return [this, node](const ClientView& view) {
-    const auto& name = runtime_.options().sentinel_name;
-    return node == announced_primary_
+  return instance(node, runtime_.options().sentinel_name, announced_primary_);
+}
+
+SentinelEvents::EventText SentinelEvents::instance(NodeId node, ByteView name, NodeId primary) {
+  return [=](const ClientView& view) {
+    return node == primary
                ? fmt::format("master {} {}", name, event_address(view, node))
                : fmt::format("slave {} {} @ {} {}", view.address(node).client_text(),
-                             event_address(view, node), name,
-                             event_address(view, announced_primary_));
+                             event_address(view, node), name, event_address(view, primary));
   };
 }
 

@@ -62,10 +62,13 @@ class SentinelEvents {
   void update_charge(ConnId conn);
   void confirm(ConnId conn, ByteView action, std::optional<ByteView> name, std::size_t count);
   void publish(ByteView channel, const EventText& text, Instant happened = Instant::max());
-  void announce_switch();
+  void announce_switches();
+  void announce_keyspaces();
+  void begin_switch(const Bytes& name, NodeId from);
   void announce_node(NodeId node);
   // Sentinel's notation for an instance in an event.
   EventText instance(NodeId node) const;
+  static EventText instance(NodeId node, ByteView name, NodeId primary);
 
   Runtime& runtime_;
   Sessions& sessions_;
@@ -75,7 +78,8 @@ class SentinelEvents {
   std::map<ConnId, Subscriber> subscribers_;
   std::map<ConnId, Charge> charges_;  // of the subscribers
   NodeId announced_primary_;
-  std::optional<Switch> pending_switch_;
+  Primary::ByName announced_keyspaces_;
+  std::map<Bytes, Switch> pending_switches_;  // by master name
   std::map<NodeId, Announced> announced_;
 };
 

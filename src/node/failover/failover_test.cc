@@ -137,7 +137,7 @@ TEST_F(FailoverTest, ReplacesAnUnavailablePrimaryOnlyWithAReadyNode) {
   ready = false;
   peers[2] = peers[3] = NodeHealth::kUnavailable;
   run(3s);
-  EXPECT_TRUE(primary.is_usable());
+  EXPECT_TRUE(primary.is_usable(primary.node()));
   ready = true;
   run(1s);
   EXPECT_EQ(primary.node(), NodeId(1));

@@ -1,9 +1,11 @@
 #include "node/failover/module.h"
 
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "node/failover/client_view.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -86,7 +88,7 @@ bool FailoverModule::on_query(const Query& query) {
 }
 
 void FailoverModule::on_metadata() {
-  changed_ = true;
+  changed_ = has_new_metadata_ = true;
   if (monitor_.is_active()) {
     deps_.runtime.continue_at_once();
   }
@@ -106,6 +108,9 @@ void FailoverModule::begin_shutdown(std::function<void()> done) {
 void FailoverModule::drain() {
   if (monitor_.is_active() && (changed_ || monitor_.is_send_due())) {
     changed_ = false;
+    if (std::exchange(has_new_metadata_, false)) {
+      primary_.set_holders(holders());
+    }
     primary_.refresh(main_leader());
     monitor_.set_state(ByteView(deps_.readiness.state(true)) == "ready", departure_.has_begun(),
                        primary_.epoch());
@@ -116,6 +121,25 @@ void FailoverModule::drain() {
     stranded_.check();
   }
   departure_.advance();
+}
+
+// The configured master name stands for `main`, unless another placed keyspace has that name.
+Primary::Holders FailoverModule::holders() const {
+  Primary::Holders all;
+  if (!deps_.cluster.version.allows(kForwardingSince)) {
+    return all;
+  }
+  for (const auto* keyspace : deps_.cluster.metadata.placed_keyspaces()) {
+    std::set<NodeId> nodes;
+    for (std::size_t i = 0; i < keyspace->partitions; ++i) {
+      const auto resident = keyspace->placement.holders(i, Residence::kResident);
+      nodes.insert(resident.begin(), resident.end());
+    }
+    const auto& name =
+        keyspace->id == KeyspaceId() ? deps_.runtime.options().sentinel_name : keyspace->name;
+    all[name].assign(nodes.begin(), nodes.end());
+  }
+  return all;
 }
 
 NodeId FailoverModule::main_leader() const {

@@ -53,6 +53,7 @@ class FailoverModule {
 
  private:
   NodeId main_leader() const;
+  Primary::Holders holders() const;
 
   Deps deps_;
   NodeMonitor monitor_;
@@ -63,6 +64,7 @@ class FailoverModule {
   StrandedClients stranded_;
   Departure departure_;
   bool changed_ = false;
+  bool has_new_metadata_ = true;
 };
 
 }  // namespace kvorum::node

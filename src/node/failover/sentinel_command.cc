@@ -25,7 +25,7 @@ constexpr SentinelSubcommand kSentinelSubcommands[] = {
     {"get-master-addr-by-name", true, true, "Return the host and port of the primary."},
     {"help", false, false, "Print this help."},
     {"master", true, true, "Describe the primary."},
-    {"masters", false, true, "Describe the primary, as a list of one."},
+    {"masters", false, true, "Describe the primary of each master name."},
     {"myid", false, false, "Return the ID of this node."},
     {"replicas", true, true, "Describe the nodes other than the primary."},
     {"sentinels", true, false, "Describe the Sentinel ports of the other nodes."},
@@ -75,7 +75,12 @@ void reply_sentinel_help(ReplyWriter& reply) {
 bool SentinelCommand::needs_primary(Args args) const {
   const auto subcommand = find_sentinel_subcommand(args);
   return subcommand && subcommand->needs_primary &&
-         (!subcommand->takes_name || args[2] == runtime_.options().sentinel_name);
+         (!subcommand->takes_name || primary_.has_name(args[2]));
+}
+
+bool SentinelCommand::is_confirmed(Args args, std::uint64_t round) const {
+  const auto confirms = [&](ByteView name) { return primary_.is_confirmed(name, round); };
+  return args.size() > 2 ? confirms(args[2]) : std::ranges::all_of(primary_.names(), confirms);
 }
 
 // Without a primary, each subcommand replies in the way that makes its clients try the next node.
@@ -93,33 +98,37 @@ void SentinelCommand::run(const ClientView& view, Args args, bool confirmed, Rep
     return reply.bulk(sentinel_id(options.cluster, options.self));
   }
   if (subcommand->name == "masters") {
-    reply.array(confirmed ? 1 : 0);
-    return confirmed ? write(master(view), reply) : void();
+    const auto names = confirmed ? primary_.names() : std::vector<ByteView>();
+    reply.array(names.size());
+    for (const auto name : names) {
+      write(master(view, name), reply);
+    }
+    return;
   }
   if (subcommand->name == "get-master-addr-by-name" && !confirmed) {
     return reply.nil_array();
   }
-  if (args[2] != options.sentinel_name) {
+  if (!primary_.has_name(args[2])) {
     return refuse(reply, "No such master with that name");
   }
-  run_named(view, subcommand->name, confirmed, reply);
+  run_named(view, subcommand->name, args[2], confirmed, reply);
 }
 
-void SentinelCommand::run_named(const ClientView& view, ByteView subcommand, bool confirmed,
-                                ReplyWriter& reply) {
+void SentinelCommand::run_named(const ClientView& view, ByteView subcommand, ByteView name,
+                                bool confirmed, ReplyWriter& reply) {
   if (subcommand == "sentinels") {
     write_all(other_sentinels(view), reply);
   } else if (!confirmed) {
     reply.error(no_primary());
   } else if (subcommand == "get-master-addr-by-name") {
-    const auto endpoint = view.address(primary_.node());
+    const auto endpoint = view.address(primary_.node(name));
     reply.array(2);
     reply.bulk(endpoint.host);
     reply.bulk(std::to_string(endpoint.client_port));
   } else if (subcommand == "master") {
-    write(master(view), reply);
+    write(master(view, name), reply);
   } else if (subcommand == "failover") {
-    const auto started = primary_.fail_over();
+    const auto started = primary_.fail_over(name);
     started ? reply.status("OK") : reply.error(started.error());
   } else if (subcommand == "ckquorum") {
     const auto& nodes = cluster_.membership.nodes();
@@ -130,9 +139,9 @@ void SentinelCommand::run_named(const ClientView& view, ByteView subcommand, boo
   } else if (subcommand == "slaves") {
     // Predis reads from these nodes unless they are disconnected, and gives up because their ROLE
     // is master. redis-py does not check the role, and ignores this flag.
-    write_all(replicas(view, "slave,disconnected"), reply);
+    write_all(replicas(view, primary_.node(name), "slave,disconnected"), reply);
   } else {
-    write_all(replicas(view, "slave"), reply);
+    write_all(replicas(view, primary_.node(name), "slave"), reply);
   }
 }
 
@@ -153,14 +162,17 @@ std::string SentinelCommand::info(const ClientView& view, Args sections) const {
         options.sentinel_port, (runtime_.now().mono - runtime_.started()) / 1s);
   }
   if (wanted("sentinel")) {
-    const bool known = primary_.node() && !monitor_.is_isolated();
-    text += fmt::format("{}# Sentinel\r\nsentinel_masters:{:d}\r\nsentinel_tilt:0\r\n",
-                        text.empty() ? "" : "\r\n", known);
-    if (known) {
-      text += fmt::format("master0:name={},status={},address={},slaves={},sentinels={}\r\n",
-                          options.sentinel_name, primary_.is_usable() ? "ok" : "sdown",
-                          view.address(primary_.node()).client_text(),
-                          replicas(view, "slave").size(), other_sentinels(view).size() + 1);
+    auto names = primary_.names();
+    std::erase_if(names,
+                  [this](ByteView name) { return !primary_.node(name) || monitor_.is_isolated(); });
+    text += fmt::format("{}# Sentinel\r\nsentinel_masters:{}\r\nsentinel_tilt:0\r\n",
+                        text.empty() ? "" : "\r\n", names.size());
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      const auto node = primary_.node(names[i]);
+      text += fmt::format("master{}:name={},status={},address={},slaves={},sentinels={}\r\n", i,
+                          names[i], primary_.is_usable(node) ? "ok" : "sdown",
+                          view.address(node).client_text(), replicas(view, node, "slave").size(),
+                          other_sentinels(view).size() + 1);
     }
   }
   return text;
@@ -184,11 +196,10 @@ SentinelCommand::Fields SentinelCommand::instance(NodeId node, std::string name,
           {"down-after-milliseconds", std::to_string(monitor_.down_after() / 1ms)}};
 }
 
-SentinelCommand::Fields SentinelCommand::master(const ClientView& view) const {
-  const auto& options = runtime_.options();
-  const auto node = primary_.node();
+SentinelCommand::Fields SentinelCommand::master(const ClientView& view, ByteView name) const {
+  const auto node = primary_.node(name);
   const auto address = view.address(node);
-  auto fields = instance(node, options.sentinel_name, address.host, address.client_port, "master");
+  auto fields = instance(node, Bytes(name), address.host, address.client_port, "master");
   fields.emplace_back("role-reported", "master");
   fields.emplace_back("config-epoch", std::to_string(primary_.epoch()));
   fields.emplace_back("num-slaves", std::to_string(cluster_.membership.nodes().size() - 1));
@@ -198,10 +209,11 @@ SentinelCommand::Fields SentinelCommand::master(const ClientView& view) const {
 }
 
 std::vector<SentinelCommand::Fields> SentinelCommand::replicas(const ClientView& view,
+                                                               NodeId primary,
                                                                const char* healthy_flags) const {
   std::vector<Fields> all;
   for (const auto node : cluster_.membership.nodes()) {
-    if (node == primary_.node()) {
+    if (node == primary) {
       continue;
     }
     const bool down = monitor_.health(node) >= NodeHealth::kUnavailable;
@@ -210,8 +222,8 @@ std::vector<SentinelCommand::Fields> SentinelCommand::replicas(const ClientView&
         all.emplace_back(instance(node, address.client_text(), address.host, address.client_port,
                                   down ? "s_down,slave,disconnected" : healthy_flags));
     fields.emplace_back("master-link-status", down ? "err" : "ok");
-    fields.emplace_back("master-host", view.address(primary_.node()).host);
-    fields.emplace_back("master-port", std::to_string(view.address(primary_.node()).client_port));
+    fields.emplace_back("master-host", view.address(primary).host);
+    fields.emplace_back("master-port", std::to_string(view.address(primary).client_port));
   }
   return all;
 }

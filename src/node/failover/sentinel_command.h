@@ -26,6 +26,8 @@ class SentinelCommand {
   }
   // Whether the reply depends on a confirmed primary.
   bool needs_primary(Args args) const;
+  // Whether each primary in the reply has answered that probe.
+  bool is_confirmed(Args args, std::uint64_t round) const;
   void run(const ClientView& view, Args args, bool confirmed, ReplyWriter& reply);
   std::string info(const ClientView& view, Args sections) const;
 
@@ -33,13 +35,15 @@ class SentinelCommand {
   using Fields = std::vector<std::pair<ByteView, std::string>>;
 
   // The subcommands that take the master's name.
-  void run_named(const ClientView& view, ByteView subcommand, bool confirmed, ReplyWriter& reply);
+  void run_named(const ClientView& view, ByteView subcommand, ByteView name, bool confirmed,
+                 ReplyWriter& reply);
   Error no_primary() const;
   std::size_t quorum() const { return cluster_.metadata.voters().size() / 2 + 1; }
   Fields instance(NodeId node, std::string name, std::string host, std::uint16_t port,
                   std::string flags) const;
-  Fields master(const ClientView& view) const;
-  std::vector<Fields> replicas(const ClientView& view, const char* healthy_flags) const;
+  Fields master(const ClientView& view, ByteView name) const;
+  std::vector<Fields> replicas(const ClientView& view, NodeId primary,
+                               const char* healthy_flags) const;
   std::vector<Fields> other_sentinels(const ClientView& view) const;
   static void write(const Fields& fields, ReplyWriter& reply);
   static void write_all(const std::vector<Fields>& instances, ReplyWriter& reply);

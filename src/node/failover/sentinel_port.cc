@@ -65,7 +65,9 @@ class SentinelPort::PortRequest final : public Request {
   void on_disconnect(Session& session) override { port_.waiting_.erase(session.id); }
 
  private:
-  bool is_confirmed() const { return round_ && port_.deps_.primary.is_confirmed(*round_); }
+  bool is_confirmed() const {
+    return round_ && port_.deps_.command.is_confirmed(unpack(packed_), *round_);
+  }
 
   SentinelPort& port_;
   Bytes packed_;
@@ -139,8 +141,11 @@ void SentinelPort::run(const Session& session, Args args, bool confirmed) {
   } else if (name == "role") {
     reply.array(2);
     reply.bulk("sentinel");
-    reply.array(1);
-    reply.bulk(deps_.runtime.options().sentinel_name);
+    const auto masters = deps_.primary.names();
+    reply.array(masters.size());
+    for (const auto master : masters) {
+      reply.bulk(master);
+    }
   } else {
     deps_.command.run(view_of(session), args, confirmed, reply);
   }

@@ -7,7 +7,7 @@ namespace kvorum::node {
 void StrandedClients::check() {
   const auto self = runtime_.self();
   const auto now = runtime_.now().mono;
-  was_advertised_ = was_advertised_ || (primary_.node() == self && monitor_.has_clients());
+  was_advertised_ = was_advertised_ || (monitor_.has_clients() && primary_.is_primary(self));
   if (!monitor_.is_isolated() &&
       (monitor_.health(self) != NodeHealth::kUnavailable || !primary_.alternative_to(self))) {
     return close_at_.reset();

@@ -20,9 +20,10 @@ struct ClusterView {
   std::vector<std::vector<NodeId>> configurations;
   bool groups_settled = false;  // all are open here, and their configurations committed
   std::map<NodeId, MemberReport> reports;
-  // Of a placed keyspace.
+  // Of placed keyspaces.
   std::map<PartitionId, GroupReport> groups;
   std::map<NodeId, PlacementReport> placement_reports;  // recent ones
+  std::map<PartitionId, std::uint64_t> sizes;           // in bytes, from reports and local replicas
 };
 
 }  // namespace kvorum::node

@@ -79,10 +79,9 @@ void MemberController::lead(KeyspaceTable& table) {
   for (auto& keyspace : table.keyspaces) {
     if (keyspace.leaderless()) {
       advance_placement(keyspace, table.members, view);
-    } else if (keyspace.is_placed()) {
-      advance_replica_moves(keyspace, table.members, view);
     }
   }
+  advance_replica_moves(table, view);
 }
 
 void MemberController::propose(KeyspaceTable& table) {

@@ -106,9 +106,9 @@ std::string awaited(const MoveProgress& progress, const ClusterView& view) {
 }
 
 status::Rebalancing describe_move(const Keyspace& keyspace, const MemberList& list,
-                                  const ClusterView& view) {
+                                  const ReplicaPlan& plan, const ClusterView& view) {
   if (keyspace.is_placed()) {
-    const auto progress = replica_progress(keyspace, list, view);
+    const auto progress = replica_progress(keyspace, plan, view);
     return {keyspace.name, phase_name(keyspace), progress.done, progress.total,
             join_nodes(progress.receivers)};
   }
@@ -117,9 +117,9 @@ status::Rebalancing describe_move(const Keyspace& keyspace, const MemberList& li
           awaited(progress, view)};
 }
 
-void reply_move(const Keyspace& keyspace, const MemberList& list, const ClusterView& view,
-                ReplyWriter& reply) {
-  const auto move = describe_move(keyspace, list, view);
+void reply_move(const Keyspace& keyspace, const MemberList& list, const ReplicaPlan& plan,
+                const ClusterView& view, ReplyWriter& reply) {
+  const auto move = describe_move(keyspace, list, plan, view);
   reply.map(keyspace.is_placed() ? 8 : 5);
   put_field(reply, "keyspace", move.keyspace);
   put_field(reply, "phase", move.phase);
@@ -127,7 +127,7 @@ void reply_move(const Keyspace& keyspace, const MemberList& list, const ClusterV
   put_field(reply, "total", move.total);
   put_field(reply, "waiting-for", move.waiting_for);
   if (keyspace.is_placed()) {
-    const auto progress = replica_progress(keyspace, list, view);
+    const auto progress = replica_progress(keyspace, plan, view);
     put_field(reply, "done-bytes", progress.done_bytes);
     put_field(reply, "total-bytes", progress.total_bytes);
     put_field(reply, "obstacle", progress.obstacle);
@@ -208,11 +208,13 @@ void MembersCommand::list(ReplyWriter& reply) const {
   auto table = cluster_.metadata.keyspaces();
   store_founders(table, cluster_.membership);
   const auto& list = table.members;
-  const auto* placed = cluster_.metadata.placed();
-  const bool settled =
-      !is_changing(table) && (placed == nullptr || has_wanted_voters(*placed, view)) &&
-      view.groups_settled && view.voteless.empty() && view.configurations.size() == 1 &&
-      view.configurations.front() == list.voters();
+  const auto is_in_place = [&view](const Keyspace& one) {
+    return !one.is_placed() || has_wanted_voters(one, view);
+  };
+  const bool settled = !is_changing(table) && std::ranges::all_of(table.keyspaces, is_in_place) &&
+                       view.groups_settled && view.voteless.empty() &&
+                       view.configurations.size() == 1 &&
+                       view.configurations.front() == list.voters();
   reply.map(6);
   put_field(reply, "node", view.self.value());
   put_field(reply, "bootstrap-id", fmt::format("{:016x}", cluster_.bootstrap.formation().value()));
@@ -242,10 +244,11 @@ void MembersCommand::list(ReplyWriter& reply) const {
     }
   }
   const auto moving = unsettled_keyspaces(table);
+  const auto plan = plan_replicas(table, view);
   reply.bulk("rebalancing");
   reply.array(moving.size());
   for (const auto* keyspace : moving) {
-    reply_move(*keyspace, list, view, reply);
+    reply_move(*keyspace, list, plan, view, reply);
   }
 }
 
@@ -260,8 +263,9 @@ void MembersCommand::fill_status(status::NodeStatus& result) const {
     }
   }
   const auto view = observer_.view();
+  const auto plan = plan_replicas(table, view);
   for (const auto* keyspace : unsettled_keyspaces(table)) {
-    result.rebalancing.push_back(describe_move(*keyspace, table.members, view));
+    result.rebalancing.push_back(describe_move(*keyspace, table.members, plan, view));
   }
 }
 

@@ -102,6 +102,9 @@ ClusterView ClusterObserver::view() const {
   }
   view.groups_settled = has_all_groups();
   for (const auto& [id, partition] : deps_.partitions) {
+    if (partition->follows_log()) {
+      view.sizes[id] = partition->logical_bytes();
+    }
     if (deps_.cluster.metadata.is_placed(id)) {
       continue;
     }
@@ -114,6 +117,7 @@ ClusterView ClusterObserver::view() const {
   }
   view.groups = deps_.groups.all();
   for (const auto& [id, group] : view.groups) {
+    view.sizes[id] = group.bytes;
     add_voteless(group.config, view);
   }
   for (const auto node : view.up) {

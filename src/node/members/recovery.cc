@@ -15,10 +15,11 @@ namespace kvorum::node {
 
 namespace {
 
-// A replica that was copied here is complete once its log has its promotion.
+// A replica that was copied here is complete once its log has its promotion. A damaged one never
+// is.
 bool is_partial_replica(const Partition& partition) {
   const auto& config = partition.raft().config();
-  return !partition.raft().votes() ||
+  return !partition.raft().votes() || partition.integrity().is_damaged() ||
          (partition.residence() == Residence::kArriving && config.placement == 0);
 }
 

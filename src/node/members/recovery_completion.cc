@@ -23,13 +23,17 @@ constexpr Duration kCoordinatorTimeout = 10s;
 void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
   const auto self = deps_.runtime.self();
   const auto now = deps_.runtime.now();
+  discarded_.clear();
   for (const auto& [group, heir] : plan.heirs) {
     if (heir == self && plan.holders.contains(group)) {
-      const auto opened = deps_.lifecycle.open(group, *store::open_mem());
-      CHECK(opened.has_value(), "{}", to_string(opened.error()));
+      open(group);
     }
     auto* partition = deps_.partitions.find(group);
-    if (partition != nullptr && heir == self) {
+    if (partition != nullptr && partition->integrity().is_damaged() &&
+        std::ranges::binary_search(plan.emptied, group) &&
+        plan.holders.at(group) == std::vector{self}) {
+      discarded_.insert(group);
+    } else if (partition != nullptr && heir == self) {
       take_over(*partition, plan);
     } else if (partition != nullptr) {
       partition->mutable_raft().skip(plan.term.prev(), partition->log_now(now));
@@ -42,6 +46,9 @@ void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
 
 void RecoveryCompletion::tick() {
   auto& cluster = deps_.cluster;
+  if (pending_ && !discarded_.empty()) {
+    return replace_discarded(pending_->plan);
+  }
   if (!pending_ || cluster.metadata.keyspaces().members.recovery == pending_->id) {
     return pending_.reset();
   }
@@ -62,6 +69,25 @@ void RecoveryCompletion::tick() {
   } else if (const auto possible = cluster.version.possible_without(pending.plan.lost);
              possible >= kMembershipSince) {
     cluster.version.propose(possible, ConnId());
+  }
+}
+
+void RecoveryCompletion::open(PartitionId id) const {
+  const auto opened = deps_.lifecycle.open(id, *store::open_mem());
+  CHECK(opened.has_value(), "{}", to_string(opened.error()));
+}
+
+void RecoveryCompletion::replace_discarded(const RecoveryPlan& plan) {
+  std::erase_if(discarded_,
+                [this](PartitionId id) { return deps_.cluster.metadata.is_dropped(id); });
+  for (const auto id : std::exchange(discarded_, {})) {
+    open(id);
+    if (auto& partition = *deps_.partitions.find(id); partition.integrity().is_damaged()) {
+      partition.set_residence(Residence::kNone);
+      discarded_.insert(id);
+    } else {
+      take_over(partition, plan);
+    }
   }
 }
 
@@ -114,8 +140,10 @@ void RecoveryCompletion::propose_members(const Pending& pending) const {
   adopt_newer_list(table.members, deps_.cluster.membership.list());
   keep_survivors(table.members, pending.plan.survivors, deps_.observer.view());
   table.members.recovery = pending.id;
-  if (auto& main = table.keyspaces.front(); main.is_placed() || pending.plan.placement != 0) {
-    recover_placement(main, pending.plan);
+  for (auto& keyspace : table.keyspaces) {
+    if (keyspace.is_placed() || pending.plan.holders.contains(keyspace.first_partition)) {
+      recover_placement(keyspace, pending.plan);
+    }
   }
   const auto id = fmt::format("{:016x}", pending.id.value());
   deps_.partitions.propose({.op = Op::kSet, .args = {kFormationRowKey, id}}, ConnId());

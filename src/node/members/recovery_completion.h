@@ -8,6 +8,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 
 #include "node/cluster/module.h"
 #include "node/members/observer.h"
@@ -33,6 +34,8 @@ class RecoveryCompletion {
   // Takes over the groups of which the plan makes this node the heir.
   void begin(Formation id, RecoveryPlan plan);
   bool is_pending() const { return pending_.has_value(); }
+  // Damaged last replicas. Once one is deleted, this node takes over its partition, empty.
+  const std::set<PartitionId>& discarded() const { return discarded_; }
   void tick();
 
  private:
@@ -42,6 +45,8 @@ class RecoveryCompletion {
     Instant record_at;  // when this node starts to propose the member list
   };
 
+  void open(PartitionId id) const;
+  void replace_discarded(const RecoveryPlan& plan);
   void take_over(Partition& partition, const RecoveryPlan& plan) const;
   void take_over_new_groups(const RecoveryPlan& plan) const;
   void propose_disks(const RecoveryPlan& plan) const;
@@ -49,6 +54,7 @@ class RecoveryCompletion {
 
   Deps deps_;
   std::optional<Pending> pending_;
+  std::set<PartitionId> discarded_;
 };
 
 }  // namespace kvorum::node

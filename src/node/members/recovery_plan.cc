@@ -69,7 +69,6 @@ void plan_placed_partition(const std::vector<Survey>& surveys, const Keyspace& k
           group->second.placement < keyspace.placement.number &&
           keyspace.placement.residence(keyspace.ordinal(id), survey.node) == Residence::kNone;
       is_whole = is_whole || (!group->second.is_partial && !is_released);
-      plan.placement = std::max(plan.placement, group->second.placement);
     }
   }
   std::ranges::sort(holders);
@@ -79,6 +78,17 @@ void plan_placed_partition(const std::vector<Survey>& surveys, const Keyspace& k
   if (!is_whole && plan.heirs.contains(id) && !KVORUM_MUTANT(kSilentlyEmptied)) {
     plan.emptied.push_back(id);
   }
+}
+
+// The logs of a keyspace may have a newer placement than any surviving table.
+std::uint64_t logged_placement(const std::vector<Survey>& surveys, const Keyspace& keyspace) {
+  std::uint64_t highest = 0;
+  for (const auto& survey : surveys) {
+    for (const auto& [id, group] : survey.groups) {
+      highest = keyspace.has(id) ? std::max(highest, group.placement) : highest;
+    }
+  }
+  return highest;
 }
 
 const Survey& newest_list_holder(const std::vector<Survey>& surveys) {
@@ -162,11 +172,8 @@ KeyspaceTable newest_table(const std::vector<Survey>& surveys) {
 
 bool has_interrupted_recovery(const std::vector<Survey>& surveys) {
   const auto table = newest_table(surveys);
-  const auto stored = table.keyspaces.empty() ? 0 : table.keyspaces.front().placement.number;
-  return std::ranges::any_of(surveys, [stored](const Survey& survey) {
-    return std::ranges::any_of(survey.groups, [stored](const auto& one) {
-      return one.second.placement > stored + kPlacementGap / 2;
-    });
+  return std::ranges::any_of(table.keyspaces, [&surveys](const Keyspace& keyspace) {
+    return logged_placement(surveys, keyspace) > keyspace.placement.number + kPlacementGap / 2;
   });
 }
 
@@ -201,14 +208,16 @@ RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
     }
     plan.first_unopened = std::max(plan.first_unopened, PartitionId(id.value() + 1));
   }
-  if (const auto* main = table.find(KeyspaceId());
-      main != nullptr && std::ranges::any_of(surveys, &Survey::knows_placement)) {
-    plan.placement = main->placement.number;
-    for (const auto id : partitions_of(*main)) {
-      plan_placed_partition(surveys, *main, id, plan);
+  for (const auto& keyspace : table.keyspaces) {
+    const auto number = std::max(keyspace.placement.number, logged_placement(surveys, keyspace));
+    if (!keyspace.leaderless() && number != 0) {
+      plan.placement = std::max(plan.placement, number + kPlacementGap);
+      for (const auto id : partitions_of(keyspace)) {
+        plan_placed_partition(surveys, keyspace, id, plan);
+      }
     }
-    plan.placement += kPlacementGap;
   }
+  std::ranges::sort(plan.emptied);
   return plan;
 }
 

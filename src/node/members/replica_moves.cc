@@ -8,74 +8,10 @@
 #include "base/mutant.h"
 #include "model/partitions.h"
 #include "node/members/member_plan.h"
-#include "node/members/spread.h"
 #include "node/members/zones.h"
 
 namespace kvorum::node {
 namespace {
-
-std::vector<NodeId> nodes_except(std::vector<NodeId> nodes, const std::vector<NodeId>& others) {
-  std::erase_if(nodes, [&](NodeId node) { return has_node(others, node); });
-  return nodes;
-}
-
-// Why the node cannot receive the partition, or the rest of it. Empty if it can.
-std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
-                               const ClusterView& view) {
-  const auto report = view.placement_reports.find(node);
-  const auto group = view.groups.find(id);
-  if (report == view.placement_reports.end()) {
-    return fmt::format("node {} {}", node.value(),
-                       has_node(view.up, node) ? "has not reported yet" : "is down");
-  }
-  if (!report->second.has_cluster_port) {
-    return fmt::format("node {} has no Cluster port", node.value());
-  }
-  if (group == view.groups.end() || !has_node(view.up, group->second.leader)) {
-    return fmt::format("partition {} has no leader", id.value());
-  }
-  // The partition may grow while it is copied.
-  const auto needed = [has_begun](std::uint64_t bytes) {
-    return has_begun ? 0 : bytes + bytes / 4;
-  };
-  const bool lacks_disk = report->second.disk_room <= needed(group->second.bytes);
-  if (lacks_disk || report->second.key_room <= needed(group->second.key_bytes)) {
-    return fmt::format("node {} has too little {} for partition {}", node.value(),
-                       lacks_disk ? "disk space" : "memory", id.value());
-  }
-  return {};
-}
-
-// A partition that has lost a replica does not wait for the best node, if another can take it.
-Placement::Sets planned_replicas(const Keyspace& keyspace, const MemberList& list,
-                                 const ClusterView& view) {
-  const auto& placement = keyspace.placement;
-  const auto active = list.in_state(MemberState::kActive);
-  auto able = active;
-  for (const auto id : partitions_of(keyspace)) {
-    const auto& set = placement.replicas[keyspace.ordinal(id)];
-    if (!nodes_except(set, active).empty()) {
-      std::erase_if(able, [&](NodeId node) {
-        return !has_node(set, node) && !receiving_obstacle(node, id, false, view).empty();
-      });
-    }
-  }
-  auto domains = zones_of(list);
-  for (const auto node : active) {
-    domains.try_emplace(node, list.find(node)->address.host);
-  }
-  const auto spread = [&](const std::vector<NodeId>& full) {
-    return spread_replicas(placement.replicas,
-                           std::min<std::size_t>(placement.wanted_n, active.size()), active, full,
-                           domains);
-  };
-  auto avoiding = spread(nodes_except(active, able));
-  auto sets = avoiding ? std::move(*avoiding) : spread({}).value_or(placement.replicas);
-  for (auto& set : sets) {
-    std::ranges::sort(set);
-  }
-  return sets;
-}
 
 // Once a configuration with this number is committed, no leader follows an older placement.
 bool is_move_complete(const Keyspace& keyspace, PartitionId id, const ClusterView& view) {
@@ -89,7 +25,7 @@ bool is_move_complete(const Keyspace& keyspace, PartitionId id, const ClusterVie
   const auto is_drained = [&](NodeId node) {
     const auto report = view.placement_reports.find(node);
     return report == view.placement_reports.end() || report->second.disk_room == 0 ||
-           (report->second.placement == placement.number &&
+           (report->second.placement_of(keyspace) == placement.number &&
             std::ranges::count(report->second.unready, id) == 0);
   };
   return (group->second.config.voters == placement.replicas[i] || KVORUM_MUTANT(kEarlyDeletion)) &&
@@ -106,37 +42,75 @@ void retarget(Placement& placement, std::size_t i, const std::vector<NodeId>& wa
   placement.replicas[i] = wanted;
 }
 
-// Each node receives one partition at a time. Those that have lost a replica come first.
-void begin_replica_moves(Keyspace& keyspace, const Placement::Sets& plan, const MemberList& list,
-                         const ClusterView& view) {
+void end_replica_moves(Keyspace& keyspace, const ClusterView& view) {
   auto& placement = keyspace.placement;
-  const auto active = list.in_state(MemberState::kActive);
+  placement.phase = MovePhase::kCopy;
+  placement.others.resize(keyspace.partitions);
+  for (const auto id : partitions_of(keyspace)) {
+    if (is_move_complete(keyspace, id, view)) {
+      placement.others[keyspace.ordinal(id)].clear();
+    }
+  }
+}
+
+std::set<NodeId> receiving_nodes(const std::vector<Keyspace*>& placed,
+                                 const std::vector<NodeId>& active) {
   std::set<NodeId> receiving;
-  for (std::size_t i = 0; i < plan.size(); ++i) {
-    for (const auto node : placement.replicas[i]) {
+  for (const auto* keyspace : placed) {
+    for (std::size_t i = 0; i < keyspace->partitions; ++i) {
       // A move to a node that is being removed has to be planned again, and must not block that.
-      if (placement.residence(i, node) == Residence::kArriving &&
-          nodes_except(placement.replicas[i], active).empty()) {
-        receiving.insert(node);
+      if (nodes_except(keyspace->placement.replicas[i], active).empty()) {
+        const auto arriving = keyspace->placement.holders(i, Residence::kArriving);
+        receiving.insert(arriving.begin(), arriving.end());
       }
     }
   }
+  return receiving;
+}
+
+// Each node receives one partition at a time. Those that have lost a replica come first.
+void begin_replica_moves(const std::vector<Keyspace*>& placed, const ReplicaPlan& plan,
+                         const std::vector<NodeId>& active, const ClusterView& view) {
+  auto receiving = receiving_nodes(placed, active);
+  std::set<KeyspaceId> changed;
   for (const bool is_urgent : {true, false}) {
-    for (const auto id : partitions_of(keyspace)) {
-      const auto i = keyspace.ordinal(id);
-      const bool is_due = is_urgent ? !nodes_except(placement.replicas[i], active).empty()
-                                    : !placement.is_moving(i);
-      const auto receivers = nodes_except(plan[i], placement.holders(i));
-      const auto can_receive = [&](NodeId node) {
-        return !receiving.contains(node) && receiving_obstacle(node, id, false, view).empty();
-      };
-      if (is_due && plan[i] != placement.replicas[i] &&
-          std::ranges::all_of(receivers, can_receive)) {
-        retarget(placement, i, plan[i]);
-        receiving.insert(receivers.begin(), receivers.end());
+    for (auto* const keyspace : placed) {
+      auto& placement = keyspace->placement;
+      for (const auto id : partitions_of(*keyspace)) {
+        const auto i = keyspace->ordinal(id);
+        const auto& wanted = plan.replicas.at(keyspace->id)[i];
+        const bool is_due = is_urgent ? !nodes_except(placement.replicas[i], active).empty()
+                                      : !placement.is_moving(i);
+        const auto receivers = nodes_except(wanted, placement.holders(i));
+        const auto can_receive = [&](NodeId node) {
+          return !receiving.contains(node) && receiving_obstacle(node, id, false, view).empty();
+        };
+        if (is_due && wanted != placement.replicas[i] &&
+            std::ranges::all_of(receivers, can_receive)) {
+          retarget(placement, i, wanted);
+          placement.number += changed.insert(keyspace->id).second ? 1 : 0;
+          receiving.insert(receivers.begin(), receivers.end());
+        }
       }
     }
   }
+}
+
+std::vector<Keyspace*> placed_in(KeyspaceTable& table) {
+  std::vector<Keyspace*> placed;
+  for (auto& keyspace : table.keyspaces) {
+    if (keyspace.is_placed()) {
+      placed.push_back(&keyspace);
+    }
+  }
+  return placed;
+}
+
+// Placed keyspaces move independently of one another.
+bool blocks_replicas_change(KeyspaceTable table, KeyspaceId id) {
+  std::erase_if(table.keyspaces,
+                [id](const Keyspace& one) { return one.is_placed() && one.id != id; });
+  return is_changing(table);
 }
 
 }  // namespace
@@ -147,9 +121,12 @@ Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t repli
   auto& placement = keyspace.placement;
   const auto active = table.members.in_state(MemberState::kActive);
   if (placement.wanted_n == replicas) {
+    if (const auto placed = placed_in(table); placed.size() > 1) {
+      std::ranges::for_each(placed, [](Keyspace* one) { one->placement.nodes.clear(); });
+    }
     return {};
   }
-  if (is_changing(table)) {
+  if (blocks_replicas_change(table, id)) {
     return fail(
         ErrorCode::kBusy,
         "one change at a time: nodes or replicas are still changing; run `kvorum members wait`");
@@ -177,30 +154,29 @@ Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t repli
     placement.number = 1;
     placement.phase = MovePhase::kCopy;
     placement.others = placement.replicas = Placement::Sets(keyspace.partitions, active);
-    placement.replicas = planned_replicas(keyspace, table.members, view);
+    placement.replicas = plan_replicas(table, view).replicas.at(id);
   }
   return {};
 }
 
-void advance_replica_moves(Keyspace& keyspace, const MemberList& list, const ClusterView& view) {
-  auto& placement = keyspace.placement;
-  placement.phase = MovePhase::kCopy;
-  placement.others.resize(keyspace.partitions);
-  for (const auto id : partitions_of(keyspace)) {
-    if (is_move_complete(keyspace, id, view)) {
-      placement.others[keyspace.ordinal(id)].clear();
-    }
+void advance_replica_moves(KeyspaceTable& table, const ClusterView& view) {
+  const auto placed = placed_in(table);
+  const auto active = table.members.in_state(MemberState::kActive);
+  for (auto* const keyspace : placed) {
+    end_replica_moves(*keyspace, view);
   }
-  const auto before = placement.replicas;
-  const auto plan = planned_replicas(keyspace, list, view);
-  begin_replica_moves(keyspace, plan, list, view);
-  placement.number += placement.replicas != before ? 1 : 0;
-  placement.nodes =
-      placement.replicas == plan ? list.in_state(MemberState::kActive) : std::vector<NodeId>();
-  if (std::ranges::all_of(placement.others, std::ranges::empty)) {
-    placement.phase = MovePhase::kStable;
-    placement.others.clear();
-    placement.complete = placement.number;
+  const auto plan = plan_replicas(table, view);
+  begin_replica_moves(placed, plan, active, view);
+  for (auto* const keyspace : placed) {
+    auto& placement = keyspace->placement;
+    const bool is_planned = placement.replicas == plan.replicas.at(keyspace->id) &&
+                            (!plan.awaits_sizes || placement.nodes == active);
+    placement.nodes = is_planned ? active : std::vector<NodeId>();
+    if (std::ranges::all_of(placement.others, std::ranges::empty)) {
+      placement.phase = MovePhase::kStable;
+      placement.others.clear();
+      placement.complete = placement.number;
+    }
   }
 }
 
@@ -233,14 +209,13 @@ bool has_wanted_voters(const Keyspace& keyspace, const ClusterView& view) {
   });
 }
 
-ReplicaProgress replica_progress(const Keyspace& keyspace, const MemberList& list,
+ReplicaProgress replica_progress(const Keyspace& keyspace, const ReplicaPlan& plan,
                                  const ClusterView& view) {
-  const auto plan = planned_replicas(keyspace, list, view);
   ReplicaProgress progress;
   std::set<NodeId> receivers;
   for (const auto id : partitions_of(keyspace)) {
     const auto bytes = view.groups.contains(id) ? view.groups.at(id).bytes : 0;
-    for (const auto node : plan[keyspace.ordinal(id)]) {
+    for (const auto node : plan.replicas.at(keyspace.id)[keyspace.ordinal(id)]) {
       const auto residence = keyspace.placement.residence(keyspace.ordinal(id), node);
       ++progress.total;
       progress.total_bytes += bytes;

@@ -8,14 +8,16 @@
 #include "model/keyspace.h"
 #include "node/members/cluster_view.h"
 #include "node/members/recovery_plan.h"
+#include "node/members/replica_plan.h"
 
 namespace kvorum::node {
 
-// For KV.KEYSPACE ALTER with replicas=. The table must have a member list.
+// For KV.KEYSPACE ALTER with replicas=. The table must have a member list. With an unchanged
+// count, it rebalances all placed keyspaces.
 Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t replicas,
                           const ClusterView& view);
 // Ends the moves that are complete, and begins those that the nodes are ready for.
-void advance_replica_moves(Keyspace& keyspace, const MemberList& list, const ClusterView& view);
+void advance_replica_moves(KeyspaceTable& table, const ClusterView& view);
 // For a recovery: each partition stays on the survivors that have it, and grows from there.
 void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan);
 // Whether every partition has reported exactly its wanted voters.
@@ -30,7 +32,7 @@ struct ReplicaProgress {
   std::vector<NodeId> receivers;
   std::string obstacle;  // why a move cannot continue; empty if all can
 };
-ReplicaProgress replica_progress(const Keyspace& keyspace, const MemberList& list,
+ReplicaProgress replica_progress(const Keyspace& keyspace, const ReplicaPlan& plan,
                                  const ClusterView& view);
 
 }  // namespace kvorum::node

@@ -13,11 +13,12 @@ class Spreader {
   using Nodes = std::vector<NodeId>;
 
   Spreader(Placement::Sets& sets, std::size_t n, const Nodes& nodes, const Nodes& full,
-           const FailureDomains& domains)
+           const FailureDomains& domains, NodeLoads other_loads)
       : sets_(sets),
         n_(n),
         open_(nodes),
         domains_(domains),
+        other_loads_(std::move(other_loads)),
         per_domain_(std::max<std::size_t>((n - 1) / 2, 1)) {
     std::erase_if(open_, [&](NodeId node) { return has_node(full, node); });
     while (per_domain_ < n && fitting(nodes).size() < n) {
@@ -31,9 +32,9 @@ class Spreader {
 
   // Returns false if there are too few nodes.
   bool resize(Nodes& set) {
-    const auto load_of = [this](NodeId node) { return load_[node]; };
+    const auto load_of = [this](NodeId node) { return rank(node); };
     const auto excess = [&](NodeId node) {
-      return std::pair(neighbors(set, node) > per_domain_, load_[node]);
+      return std::pair(neighbors(set, node) > per_domain_, rank(node));
     };
     while (set.size() > n_ || fitting(set).size() < set.size()) {
       const auto most = std::ranges::max_element(set, {}, excess);
@@ -53,7 +54,7 @@ class Spreader {
 
   // Takes one replica from a node that holds many to one that holds few, if that helps.
   bool shift_one() {
-    const auto load_of = [this](NodeId node) { return load_[node]; };
+    const auto load_of = [this](NodeId node) { return rank(node); };
     auto givers = open_;
     auto takers = open_;
     std::ranges::stable_sort(givers, std::greater(), load_of);
@@ -69,6 +70,9 @@ class Spreader {
   }
 
  private:
+  std::pair<std::size_t, std::uint64_t> rank(NodeId node) {
+    return {load_[node], other_loads_[node]};
+  }
   bool share_domain(NodeId a, NodeId b) const {
     return a == b ||
            (domains_.contains(a) && domains_.contains(b) && domains_.at(a) == domains_.at(b));
@@ -108,6 +112,7 @@ class Spreader {
   std::size_t n_;
   Nodes open_;
   const FailureDomains& domains_;
+  NodeLoads other_loads_;
   std::size_t per_domain_;  // replicas of one partition, at most
   std::map<NodeId, std::size_t> load_;
 };
@@ -117,8 +122,9 @@ class Spreader {
 std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
                                                const std::vector<NodeId>& nodes,
                                                const std::vector<NodeId>& full,
-                                               const FailureDomains& domains) {
-  Spreader spreader(sets, n, nodes, full, domains);
+                                               const FailureDomains& domains,
+                                               const NodeLoads& other_loads) {
+  Spreader spreader(sets, n, nodes, full, domains, other_loads);
   for (auto& set : sets) {
     if (!spreader.resize(set)) {
       return std::nullopt;

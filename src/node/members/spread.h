@@ -12,13 +12,16 @@ namespace kvorum::node {
 
 // Nodes with the same name fail together. One that is not listed shares its domain with no other.
 using FailureDomains = std::map<NodeId, std::string>;
+using NodeLoads = std::map<NodeId, std::uint64_t>;
 
 // Gives each partition `n` of `nodes`, so that all hold about as many and few partitions move. No
 // domain gets a majority of a partition, if that can be avoided. `full` nodes keep what they have
-// and get no more. Nothing: there are too few others.
+// and get no more. Nothing: there are too few others. `other_loads` decides between nodes that
+// hold equally many.
 std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
                                                const std::vector<NodeId>& nodes,
                                                const std::vector<NodeId>& full,
-                                               const FailureDomains& domains = {});
+                                               const FailureDomains& domains = {},
+                                               const NodeLoads& other_loads = {});
 
 }  // namespace kvorum::node

@@ -13,12 +13,22 @@ void GroupDirectory::on_report(NodeId from, PlacementReport report) {
       known = group;
     }
   }
+  on_change();
+  nodes_[from] = {std::move(report), runtime_.now().mono};
+  std::erase_if(nodes_, [this](const auto& entry) { return !membership_.contains(entry.first); });
+}
+
+void GroupDirectory::forget_dropped(const Metadata& metadata) {
+  if (std::erase_if(groups_, [&](const auto& one) { return metadata.is_dropped(one.first); }) > 0) {
+    on_change();
+  }
+}
+
+void GroupDirectory::on_change() {
   ++revision_;
   for (const auto conn : std::exchange(waiters_, {})) {
     runtime_.wake(conn);
   }
-  nodes_[from] = {std::move(report), runtime_.now().mono};
-  std::erase_if(nodes_, [this](const auto& entry) { return !membership_.contains(entry.first); });
 }
 
 GroupDirectory::Leadership GroupDirectory::leadership(PartitionId id) const {

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/placement_report.h"
 #include "node/runtime.h"
@@ -24,6 +25,7 @@ class GroupDirectory {
       : runtime_(runtime), membership_(membership), partitions_(partitions) {}
 
   void on_report(NodeId from, PlacementReport report);
+  void forget_dropped(const Metadata& metadata);
   Leadership leadership(PartitionId id) const;
   // The newest report of any leader, however old. Null if there has been none.
   const GroupReport* find(PartitionId id) const;
@@ -40,6 +42,8 @@ class GroupDirectory {
     PlacementReport report;
     Instant at;
   };
+
+  void on_change();
 
   Runtime& runtime_;
   const Membership& membership_;

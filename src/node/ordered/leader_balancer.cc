@@ -21,26 +21,30 @@ void LeaderBalancer::pin(const Partition& partition) {
 void LeaderBalancer::tick() {
   std::erase_if(tenures_,
                 [this](const auto& entry) { return deps_.metadata.is_dropped(entry.first); });
+  std::vector<PartitionId> singles;
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     if (!keyspace.leaderless() && keyspace.partitions > 1) {
-      balance(keyspace);
+      const auto ids = partitions_of(keyspace);
+      balance({ids.begin(), ids.end()}, keyspace.is_placed());
+    } else if (keyspace.is_placed()) {
+      singles.push_back(keyspace.first_partition);
     }
   }
+  balance(singles, true);
 }
 
-void LeaderBalancer::balance(const Keyspace& keyspace) {
+void LeaderBalancer::balance(const std::vector<PartitionId>& ids, bool is_placed) {
   const auto self = deps_.runtime.self();
   const auto now = deps_.runtime.now().mono;
   std::map<NodeId, std::size_t> led;
-  for (const auto node :
-       keyspace.is_placed() ? deps_.membership.nodes() : deps_.metadata.voters()) {
+  for (const auto node : is_placed ? deps_.membership.nodes() : deps_.metadata.voters()) {
     if (node == self || (deps_.membership.is_up(node) &&
                          deps_.membership.peers().at(node).up_since + kSettleTime <= now)) {
       led[node] = 0;
     }
   }
   bool all_led = true;
-  for (const auto id : partitions_of(keyspace)) {
+  for (const auto id : ids) {
     const auto group = deps_.groups.leadership(id);
     if (auto& tenure = tenures_[id]; std::exchange(tenure.term, group.term) != group.term) {
       tenure.since = now;
@@ -51,14 +55,14 @@ void LeaderBalancer::balance(const Keyspace& keyspace) {
       ++leader->second;
     }
   }
-  if (all_led && keyspace.is_placed()) {
-    return balance_placed(keyspace, led);
+  if (all_led && is_placed) {
+    return balance_placed(ids, led);
   }
   const auto count = [](const auto& entry) { return entry.second; };
   if (!all_led || std::ranges::max_element(led, {}, count)->first != self) {
     return;
   }
-  for (const auto id : partitions_of(keyspace)) {
+  for (const auto id : ids) {
     auto& [target, fewest] = *std::ranges::min_element(led, {}, count);
     if (led[self] > fewest + 1 && transfer(id, target)) {
       --led[self];
@@ -68,10 +72,11 @@ void LeaderBalancer::balance(const Keyspace& keyspace) {
 }
 
 // One transfer at a time, because the other leaders decide on the same counts.
-void LeaderBalancer::balance_placed(const Keyspace& keyspace,
+void LeaderBalancer::balance_placed(const std::vector<PartitionId>& ids,
                                     const std::map<NodeId, std::size_t>& led) {
   std::set<std::tuple<std::size_t, PartitionId, NodeId>> choices;
-  for (const auto id : partitions_of(keyspace)) {
+  for (const auto id : ids) {
+    const auto& keyspace = *deps_.metadata.keyspace_of(id);
     const auto i = keyspace.ordinal(id);
     for (const auto node : keyspace.placement.replicas[i]) {
       if (!keyspace.placement.is_moving(i) && led.contains(node) &&

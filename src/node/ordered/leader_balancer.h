@@ -1,9 +1,11 @@
 // Spreads the leaders of each ordered keyspace evenly over the voters. The node that leads most of
 // a keyspace's partitions gives some to the one that leads fewest. In a placed keyspace, those two
-// may share no partition, so each leader compares itself with its followers.
+// may share no partition, so each leader compares itself with its followers. All placed
+// keyspaces with one partition are balanced together.
 #pragma once
 
 #include <map>
+#include <vector>
 
 #include "model/keyspace.h"
 #include "node/cluster/membership.h"
@@ -39,8 +41,9 @@ class LeaderBalancer {
     Term pinned_through;
   };
 
-  void balance(const Keyspace& keyspace);
-  void balance_placed(const Keyspace& keyspace, const std::map<NodeId, std::size_t>& led);
+  void balance(const std::vector<PartitionId>& ids, bool is_placed);
+  void balance_placed(const std::vector<PartitionId>& ids,
+                      const std::map<NodeId, std::size_t>& led);
   bool transfer(PartitionId id, NodeId target);
 
   Deps deps_;

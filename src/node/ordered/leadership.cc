@@ -13,9 +13,34 @@
 #include "model/peer_command.h"
 #include "node/options.h"
 #include "node/ordered/partition.h"
+#include "node/version.h"
 #include "raft/raft.h"
 
 namespace kvorum::node {
+
+Result<PartitionScope> Leadership::candidates(const Keyspace& keyspace) const {
+  if (!keyspace.is_placed()) {
+    return deps_.quarantine.replicas(keyspace);
+  }
+  if (!deps_.version.allows(kForwardingSince)) {
+    return fail(ErrorCode::kRefused,
+                "KV.LEAD is not available, because keyspace '{}' has replicas={}", keyspace.name,
+                keyspace.placement.wanted_n);
+  }
+  std::vector<PartitionId> voting;
+  for (const auto& [id, replica] : deps_.partitions) {
+    if (keyspace.has(id) && replica->is_resident() && replica->raft().votes()) {
+      voting.push_back(id);
+    }
+  }
+  if (voting.empty()) {
+    return fail(
+        ErrorCode::kRefused,
+        "this node has no voting replica of keyspace '{}'; KV.WHERE lists the nodes of a key",
+        keyspace.name);
+  }
+  return deps_.quarantine.replicas(keyspace, voting);
+}
 
 Result<void> Leadership::request_keyspace(const Session& session) {
   if (deps_.keyspaces.of(session) == nullptr) {
@@ -25,10 +50,7 @@ Result<void> Leadership::request_keyspace(const Session& session) {
   if (keyspace.leaderless()) {
     return fail(ErrorCode::kRefused, "a leaderless keyspace has no leader");
   }
-  if (keyspace.is_placed()) {
-    return deps_.metadata.check_unplaced("KV.LEAD");
-  }
-  const auto replicas = deps_.quarantine.replicas(keyspace);
+  const auto replicas = candidates(keyspace);
   if (!replicas) {
     return tl::unexpected(replicas.error());
   }

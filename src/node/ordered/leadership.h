@@ -11,6 +11,7 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/peer_request.h"
 #include "node/cluster/queries.h"
+#include "node/cluster/version_gate.h"
 #include "node/ordered/leader_balancer.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
@@ -31,6 +32,7 @@ class Leadership {
     Partitions& partitions;
     const Quarantine& quarantine;
     LeaderBalancer& balancer;
+    const VersionGate& version;
   };
 
   explicit Leadership(const Deps& deps) : deps_(deps) {}
@@ -46,6 +48,9 @@ class Leadership {
   bool leads_others() const;
 
  private:
+  // The replicas that KV.LEAD applies to.
+  Result<PartitionScope> candidates(const Keyspace& keyspace) const;
+
   Deps deps_;
 };
 

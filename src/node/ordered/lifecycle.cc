@@ -17,13 +17,12 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
     return {};
   }
   auto partition = std::make_unique<Partition>(id, deps_.partition_deps);
-  const auto config =
-      first_configuration(deps_.membership.founders(), deps_.metadata.keyspace_of(id));
+  const auto* keyspace = deps_.metadata.keyspace_of(id);
+  const auto config = first_configuration(deps_.membership.founders(), keyspace);
   auto earlier = tombstones_.of(id);
   // A restored group never had `config`, so its empty replicas must not elect one another. During
   // the first placement, a new group may still need its leaving voters for its first election.
-  if (const auto* placed = deps_.metadata.placed();
-      placed != nullptr && placed->placement.complete != 0 && !earlier.last_index &&
+  if (keyspace != nullptr && keyspace->placement.complete != 0 && !earlier.last_index &&
       deps_.metadata.residence(id, deps_.runtime.self()) != Residence::kResident) {
     earlier.last_index = Index(1);
   }
@@ -95,12 +94,16 @@ void PartitionLifecycle::close_dropped() {
   for (const auto id : dropped_) {
     deps_.partitions.remove(id);
   }
+  const auto is_dropped = [this](PartitionId id) { return deps_.metadata.is_dropped(id); };
+  std::erase_if(deleted_, is_dropped);
+  tombstones_.erase_if(is_dropped);
 }
 
 void PartitionLifecycle::persist(store::Batch& batch) {
   for (const auto id : std::exchange(dropped_, {})) {
     batch.operations.push_back(store::DropPartition{id});
   }
+  tombstones_.persist(batch);
 }
 
 void PartitionLifecycle::delete_replica(Partition& partition, store::Batch& batch) {

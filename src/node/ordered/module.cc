@@ -36,7 +36,7 @@ OrderedModule::OrderedModule(const Deps& deps)
                 reconfigurer, groups}),
       leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
                   deps.cluster.queries, deps.cluster.keyspaces, deps.partitions, quarantine,
-                  balancer}),
+                  balancer, deps.cluster.version}),
       voter_recovery({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.meta,
                       deps.cluster.version, deps.partitions}),
       marker_gate(deps.runtime),

@@ -5,11 +5,19 @@
 
 namespace kvorum::node {
 
+std::uint64_t PlacementReport::placement_of(const Keyspace& keyspace) const {
+  if (keyspace.id == KeyspaceId()) {
+    return placement;
+  }
+  const auto found = other_placements.find(keyspace.first_partition);
+  return found == other_placements.end() ? 0 : found->second;
+}
+
 Bytes PlacementReport::encode() const {
   Bytes out;
   const auto put = [&out](auto... numbers) { (put_varint(out, numbers), ...); };
   put_fixed(out, PeerOp::kPlacement);
-  put(placement, has_cluster_port ? 1U : 0U, key_room, disk_room, led.size());
+  put(placement, can_serve ? 1U : 0U, key_room, disk_room, led.size());
   for (const auto& [id, group] : led) {
     put(id.value(), group.leader.value(), group.term.value(), group.applied.value(), group.bytes,
         group.key_bytes, group.keys, group.expiring_keys, static_cast<std::uint64_t>(group.fence),
@@ -25,6 +33,12 @@ Bytes PlacementReport::encode() const {
   for (const auto id : unready) {
     put(id.value());
   }
+  if (!other_placements.empty()) {
+    put(other_placements.size());
+    for (const auto& [id, number] : other_placements) {
+      put(id.value(), number);
+    }
+  }
   return out;
 }
 
@@ -38,7 +52,7 @@ std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
   bool valid = reader.fixed<PeerOp>() == PeerOp::kPlacement;
   PlacementReport report;
   report.placement = reader.varint();
-  report.has_cluster_port = reader.varint() != 0;
+  report.can_serve = reader.varint() != 0;
   report.key_room = reader.varint();
   report.disk_room = reader.varint();
   each_partition([&](PartitionId id) {
@@ -57,6 +71,9 @@ std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
   });
   each_partition([&](PartitionId id) { report.arriving[id] = reader.varint(); });
   each_partition([&](PartitionId id) { report.unready.push_back(id); });
+  if (!reader.rest().empty()) {
+    each_partition([&](PartitionId id) { report.other_placements[id] = reader.varint(); });
+  }
   return valid && reader.done() ? std::optional(std::move(report)) : std::nullopt;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "model/keyspace.h"
 #include "raft/message.h"
 
 namespace kvorum::node {
@@ -30,8 +31,11 @@ struct GroupReport {
 };
 
 struct PlacementReport {
-  std::uint64_t placement = 0;  // the number that the node knows
-  bool has_cluster_port = true;
+  std::uint64_t placement = 0;  // the number that the node knows for `main`
+  // Those of the other keyspaces, by first partition. Encoded only if there are any, and so never
+  // before kForwardingSince.
+  std::map<PartitionId, std::uint64_t> other_placements;
+  bool can_serve = true;  // before kForwardingSince, that needs the Cluster port
 
   std::uint64_t key_room = UINT64_MAX;  // bytes
   std::uint64_t disk_room = UINT64_MAX;
@@ -40,6 +44,7 @@ struct PlacementReport {
   // Arriving replicas that have not applied their log, and leaving ones with unanswered writes.
   std::vector<PartitionId> unready;
 
+  std::uint64_t placement_of(const Keyspace& keyspace) const;
   Bytes encode() const;
   static std::optional<PlacementReport> decode(ByteView bytes);
   friend bool operator==(const PlacementReport&, const PlacementReport&) = default;

@@ -41,7 +41,8 @@ void Reconfigurer::tick() {
 }
 
 void Reconfigurer::choose_target(PartitionId id) {
-  if (const auto* keyspace = deps_.metadata.placed(); keyspace != nullptr && keyspace->has(id)) {
+  if (const auto* keyspace = deps_.metadata.keyspace_of(id);
+      keyspace != nullptr && keyspace->is_placed()) {
     const auto& placement = keyspace->placement;
     voters_ = placement.replicas[keyspace->ordinal(id)];
     holders_ = placement.holders(keyspace->ordinal(id));

@@ -58,7 +58,7 @@ Result<void> ScriptChange::start(Session& session, const Command& command) {
 // This node has to know all libraries of version 5. It also refuses the change, instead of leaving
 // it half done, if a partition is unavailable.
 Result<void> ScriptChange::start_read_rounds(const Session& session) {
-  if (const auto* placed = deps_.metadata.placed()) {
+  for (const auto* placed : deps_.metadata.placed_keyspaces()) {
     for (const auto id : partitions_of(*placed)) {
       if (!scripts_.groups.leadership(id).leader) {
         return tl::unexpected(deps_.health.no_leader());
@@ -338,8 +338,10 @@ void ScriptChange::propose_fences() {
       unfenced_.push_back(id);
     }
   }
-  if (const auto* placed = deps_.metadata.placed();
-      placed != nullptr && !KVORUM_MUTANT(kSkipPlacedFence)) {
+  if (KVORUM_MUTANT(kSkipPlacedFence)) {
+    return;
+  }
+  for (const auto* placed : deps_.metadata.placed_keyspaces()) {
     const auto ids = partitions_of(*placed);  // their leaders propose the fences
     unfenced_.insert(unfenced_.end(), ids.begin(), ids.end());
   }

@@ -34,6 +34,17 @@ raft::Tombstone Tombstones::of(PartitionId id) const {
 
 void Tombstones::put(PartitionId id, const raft::Tombstone& tombstone, store::Batch& batch) {
   all_[id] = tombstone;
+  write(batch);
+}
+
+void Tombstones::erase_if(const std::function<bool(PartitionId)>& is_dropped) {
+  if (std::erase_if(all_, [&](const auto& entry) { return is_dropped(entry.first); }) > 0) {
+    is_dirty_ = true;
+  }
+}
+
+void Tombstones::write(store::Batch& batch) {
+  is_dirty_ = false;
   Bytes record;
   for (const auto& [partition, one] : all_) {
     put_fixed(record, partition.value());

@@ -1,6 +1,7 @@
 #include "node/placement/catalog_fences.h"
 
 #include "kv/scripts.h"
+#include "model/partitions.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -8,8 +9,9 @@ namespace kvorum::node {
 bool CatalogFences::raise(const Keyspace& keyspace) {
   const auto& catalog = directory_.catalog().catalog_state();
   bool is_pending = false;
-  for (const auto& [id, partition] : partitions_) {
-    if (!keyspace.has(id) || partition->raft().role() != raft::Role::kLeader) {
+  for (const auto id : partitions_of(keyspace)) {
+    auto* const partition = partitions_.find(id);
+    if (partition == nullptr || partition->raft().role() != raft::Role::kLeader) {
       continue;
     }
     const auto flushed_at = id.value() < catalog.flushed_below ? catalog.flushed_at : 0;
@@ -24,6 +26,11 @@ bool CatalogFences::raise(const Keyspace& keyspace) {
     }
   }
   return is_pending;
+}
+
+void CatalogFences::forget_closed() {
+  std::erase_if(proposed_,
+                [this](const auto& one) { return partitions_.find(one.first) == nullptr; });
 }
 
 }  // namespace kvorum::node

@@ -16,6 +16,7 @@ class CatalogFences {
 
   // Returns whether a fence is still to be applied.
   bool raise(const Keyspace& keyspace);
+  void forget_closed();
 
  private:
   const Partitions& partitions_;

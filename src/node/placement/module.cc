@@ -16,6 +16,14 @@ Result<Bytes> normalize_move_rate(ByteView text) {
   });
 }
 
+// Makes Retirement delete this replica and no other, whatever placement its log has.
+Keyspace with_only_partition(Keyspace keyspace, PartitionId id) {
+  keyspace.first_partition = id;
+  keyspace.partitions = 1;
+  keyspace.placement.number = UINT64_MAX;
+  return keyspace;
+}
+
 }  // namespace
 
 PlacementModule::PlacementModule(const Deps& deps)
@@ -38,13 +46,20 @@ PlacementModule::PlacementModule(const Deps& deps)
 
 void PlacementModule::advance(store::Batch& batch) {
   is_due_ = false;
-  if (const auto* keyspace = metadata_.placed()) {
+  const auto placed = metadata_.placed_keyspaces();
+  for (const auto* keyspace : placed) {
     if (!members_.is_recovering()) {  // a released replica may be the last one
       retirement_.advance(*keyspace, batch);
     }
-    reporter_.report(*keyspace);
-    is_due_ = fences_.raise(*keyspace);  // a client waits for the report of each fence
+    is_due_ = fences_.raise(*keyspace) || is_due_;  // a client waits for the report of each fence
   }
+  for (const auto id : members_.completion.discarded()) {
+    if (const auto* keyspace = metadata_.keyspace_of(id)) {
+      retirement_.advance(with_only_partition(*keyspace, id), batch);
+    }
+  }
+  fences_.forget_closed();
+  reporter_.report(placed);
 }
 
 }  // namespace kvorum::node

@@ -48,10 +48,12 @@ Result<void> ReplicasChange::check_supported(const Keyspace& keyspace) const {
   if (keyspace.leaderless()) {
     return fail(ErrorCode::kGeneric, "replicas= is for ordered keyspaces; a leaderless one has n=");
   }
+  if (cluster_.version.allows(kForwardingSince)) {
+    return {};
+  }
   if (keyspace.id != KeyspaceId()) {
-    return fail(
-        ErrorCode::kRefused,
-        "only keyspace 'main' can have replicas=, because the Cluster port serves no other");
+    return fail(ErrorCode::kRefused,
+                "only keyspace 'main' can have replicas= until all nodes run this version");
   }
   for (const auto node : deps_.membership.nodes()) {
     const bool lacks_port =

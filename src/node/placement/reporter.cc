@@ -6,6 +6,7 @@
 #include "kv/storage/table.h"
 #include "node/ordered/partition.h"
 #include "node/ordered/reconfigurer.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -24,20 +25,27 @@ bool differs_in_state(const PlacementReport& a, const PlacementReport& b, bool w
         std::tie(entry.first, group.term, group.config, group.fence, group.flushed_at),
         with_sizes ? group.bytes : 0);
   };
-  return a.placement != b.placement || a.unready != b.unready ||
-         (a.key_room == 0) != (b.key_room == 0) || a.arriving.size() != b.arriving.size() ||
+  return a.placement != b.placement || a.other_placements != b.other_placements ||
+         a.unready != b.unready || (a.key_room == 0) != (b.key_room == 0) ||
+         a.arriving.size() != b.arriving.size() ||
          !std::ranges::equal(a.led, b.led, {}, state, state);
 }
 
 }  // namespace
 
-void PlacementReporter::report(const Keyspace& keyspace) {
+void PlacementReporter::report(const std::vector<const Keyspace*>& placed) {
+  deps_.groups.forget_dropped(deps_.cluster.metadata);
+  if (placed.empty()) {
+    return deps_.memory.set_peer_keys_full(false);
+  }
   const auto peers = deps_.cluster.membership.connected_nodes();
   deps_.memory.set_peer_keys_full(std::ranges::any_of(peers, [&](NodeId node) {
     const auto* theirs = deps_.groups.report_of(node);
-    return theirs != nullptr && theirs->key_room == 0 && keyspace.placement.names(node);
+    return theirs != nullptr && theirs->key_room == 0 &&
+           std::ranges::any_of(placed,
+                               [node](const Keyspace* one) { return one->placement.names(node); });
   }));
-  auto own = collect(keyspace);
+  auto own = collect(placed);
   const auto now = deps_.runtime.now().mono;
   if (now < send_at_ && !differs_in_state(own, sent_, deps_.limit.bytes() != 0)) {
     return;
@@ -49,7 +57,7 @@ void PlacementReporter::report(const Keyspace& keyspace) {
   }
   const auto encoded = own.encode();
   for (const auto node : peers) {
-    deps_.cluster.queries.tell({deps_.runtime.self(), node, 0, keyspace.id, {}, encoded});
+    deps_.cluster.queries.tell({deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
   }
   deps_.groups.on_report(deps_.runtime.self(), own);
   sent_ = std::move(own);
@@ -61,19 +69,26 @@ bool PlacementReporter::on_query(const Query& query) {
   if (!received) {
     return false;
   }
+  std::erase_if(received->led,
+                [this](const auto& one) { return deps_.cluster.metadata.is_dropped(one.first); });
   deps_.groups.on_report(query.from, std::move(*received));
   return true;
 }
 
-PlacementReport PlacementReporter::collect(const Keyspace& keyspace) const {
+PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& placed) const {
   PlacementReport own;
-  own.placement = keyspace.placement.number;
-  own.has_cluster_port = deps_.runtime.options().redis_cluster_port != 0;
+  for (const auto* keyspace : placed) {
+    auto& number = keyspace->id == KeyspaceId() ? own.placement
+                                                : own.other_placements[keyspace->first_partition];
+    number = keyspace->placement.number;
+  }
+  own.can_serve = deps_.runtime.options().redis_cluster_port != 0 ||
+                  deps_.cluster.version.allows(kForwardingSince);
   if (const auto limit = deps_.memory.key_limit(); limit != 0) {
     own.key_room = limit - std::min(limit, deps_.memory.key_bytes());
   }
   for (const auto& [id, partition] : deps_.partitions) {
-    if (!keyspace.has(id)) {
+    if (!deps_.cluster.metadata.is_placed(id)) {
       continue;
     }
     const auto& machine = partition->machine();

@@ -25,12 +25,12 @@ class PlacementReporter {
 
   explicit PlacementReporter(const Deps& deps) : deps_(deps) {}
 
-  void report(const Keyspace& keyspace);
+  void report(const std::vector<const Keyspace*>& placed);
   void on_peer_up() { send_at_ = Instant::min(); }
   bool on_query(const Query& query);
 
  private:
-  PlacementReport collect(const Keyspace& keyspace) const;
+  PlacementReport collect(const std::vector<const Keyspace*>& placed) const;
 
   Deps deps_;
   PlacementReport sent_;

@@ -77,10 +77,11 @@ bool SlotMap::lacks_leaders() const {
 
 std::uint32_t SlotMap::failed_slots() const {
   std::uint32_t count = 0;
-  if (const auto* main = metadata_.placed()) {
+  if (const auto* main = keyspace(); is_placed()) {
     for (const auto id : partitions_of(*main)) {
-      count +=
-          groups_.leadership(id).leader ? 0 : first_slot(*main, id.next()) - first_slot(*main, id);
+      count += groups_.leadership(id).leader && owner(id)
+                   ? 0
+                   : first_slot(*main, id.next()) - first_slot(*main, id);
     }
   }
   return count;

@@ -50,7 +50,7 @@ class SlotMap {
   // Whether `main` is placed, or has several ordered partitions. If not, every node covers all of
   // its keys.
   bool is_sharded() const;
-  bool is_placed() const { return metadata_.placed() != nullptr; }
+  bool is_placed() const { return keyspace() != nullptr && keyspace()->is_placed(); }
   // Whether this node has a whole replica, and keeps it.
   bool has_replica(PartitionId id) const {
     return metadata_.residence(id, runtime_.self()) == Residence::kResident;
@@ -64,7 +64,7 @@ class SlotMap {
   bool owns_applied_entry(PartitionId id) const;
   // Whether no partition of an ordered `main` has a leader, as far as this node knows.
   bool lacks_leaders() const;
-  // Of the partitions of a placed `main` that have no leader.
+  // Of the partitions of a placed `main` that have no leader, or no replica with this port.
   std::uint32_t failed_slots() const;
 
   // Ordered by their first slots, and without the partitions that have no owner.

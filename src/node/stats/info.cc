@@ -309,13 +309,19 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     std::size_t keys = 0;
     std::size_t expiring_hashes = 0;
+    std::size_t remote_expiring = 0;
     Expiring expiring;
     for (const auto id : partitions_of(keyspace)) {
       if (sample.cluster_client != nullptr &&
           (keyspace.id != KeyspaceId() || (deps_.slots.is_sharded() && !deps_.slots.owns(id)))) {
         continue;
       }
-      if (const auto* partition = deps_.partitions.find(id)) {
+      const auto* partition = deps_.partitions.find(id);
+      const auto* reported = deps_.groups.find(id);
+      if (reported != nullptr && (partition == nullptr || !partition->follows_log())) {
+        keys += reported->keys;
+        remote_expiring += reported->expiring_keys;
+      } else if (partition != nullptr) {
         keys += partition->machine().size();
         expiring.add(partition->machine().expiring());
         expiring_hashes += partition->machine().expiring_hashes();
@@ -326,7 +332,7 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
     }
     if (keys > 0) {
       status::Fields fields{{"keys", keys},
-                            {"expires", expiring.rows()},
+                            {"expires", expiring.rows() + remote_expiring},
                             {"avg_ttl", expiring.mean_ms(deps_.clock.now().wall)}};
       // Some parsers written for Redis 7.2 reject a fourth field, so it appears only when needed.
       if (expiring_hashes > 0) {

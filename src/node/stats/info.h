@@ -56,6 +56,7 @@ class Info {
     const Saves& saves;
     const VersionGate& version;
     const SlotMap& slots;
+    const GroupDirectory& groups;
   };
 
   explicit Info(const Deps& deps) : deps_(deps) {}

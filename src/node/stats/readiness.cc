@@ -49,10 +49,10 @@ const char* Readiness::state(bool write) const {
 }
 
 const char* Readiness::redundancy() const {
-  const auto* placed = KVORUM_MUTANT(kReadyWithoutPlacedVote) ? nullptr : deps_.metadata.placed();
   const auto lacks_vote = [&](const Partition& one) {
     const bool should_vote =
-        (placed != nullptr && placed->has(one.id())) || deps_.metadata.votes(deps_.runtime.self());
+        (deps_.metadata.is_placed(one.id()) && !KVORUM_MUTANT(kReadyWithoutPlacedVote)) ||
+        deps_.metadata.votes(deps_.runtime.self());
     return should_vote && one.is_resident() && !one.raft().has_committed_vote();
   };
   if (deps_.partitions.any(lacks_vote)) {

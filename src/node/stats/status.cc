@@ -7,6 +7,7 @@
 
 #include "model/meta.h"
 #include "model/partitions.h"
+#include "node/cluster/forming.h"
 #include "node/ordered/partition.h"
 #include "node/stats/certificate_expiry.h"
 
@@ -20,7 +21,8 @@ status::NodeStatus Status::collect() const {
   const auto& shown = data == deps_.partitions.end() ? deps_.partitions.group0() : *data->second;
   status::NodeStatus result;
   result.node = describe_node(shown);
-  if (deps_.metadata.placed() != nullptr) {
+  const bool is_main_placed = main != nullptr && main->is_placed();
+  if (is_main_placed) {
     result.node.keys = 0;
   }
   result.partitions.reserve(deps_.partitions.size());
@@ -34,7 +36,7 @@ status::NodeStatus Status::collect() const {
     line.applied = partition->machine().applied().value();
     line.last = group.last_index().value();
     line.keys = partition->machine().size();
-    result.node.keys += deps_.metadata.is_placed(id) ? line.keys : 0;
+    result.node.keys += is_main_placed && main->has(id) ? line.keys : 0;
     line.digest = fmt::format("{:016x}", partition->machine().digest());
     partition->integrity().fill_status(line);
   }
@@ -132,13 +134,15 @@ std::vector<std::string> Status::notes() const {
           id.value()));
     }
   }
-  if (const auto* placed = deps_.metadata.placed()) {
+  for (const auto* placed : deps_.metadata.placed_keyspaces()) {
+    const auto where =
+        placed->id == KeyspaceId() ? "" : fmt::format(" of keyspace '{}'", placed->name);
     for (const auto id : partitions_of(*placed)) {
       if (!deps_.groups.leadership(id).leader) {
         notes.push_back(
-            fmt::format("slots {}-{} are unavailable: partition {}, on {}, has no known leader",
-                        first_slot(*placed, id), first_slot(*placed, id.next()) - 1, id.value(),
-                        name_nodes(placed->placement.holders(placed->ordinal(id)))));
+            fmt::format("slots {}-{}{} are unavailable: partition {}, on {}, has no known leader",
+                        first_slot(*placed, id), first_slot(*placed, id.next()) - 1, where,
+                        id.value(), name_nodes(placed->placement.holders(placed->ordinal(id)))));
       }
     }
   }

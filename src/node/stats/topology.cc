@@ -56,7 +56,7 @@ void Topology::fill(status::Section& section) const {
     }
   }
   add_keyspaces(section);
-  if (const auto* placed = deps_.cluster.metadata.placed()) {
+  for (const auto* placed : deps_.cluster.metadata.placed_keyspaces()) {
     add_placement(*placed, section);
   }
 }

@@ -1,5 +1,3 @@
-#include "node/backup/restorer.h"
-#include "node/members/recovery_plan.h"
 #include "node/tests/placement_fixture.h"
 
 namespace kvorum::node {
@@ -11,17 +9,6 @@ using testing::StartsWith;
 
 class PlacedFeaturesTest : public PlacementFixture {
  protected:
-  static void in_three_zones(Options& options) {
-    options.zone = fmt::format("z{}", (options.self.value() - 1) / 2 % 3);
-  }
-  std::string call(std::uint32_t at, const std::vector<std::string>& args, ConnId conn = {}) {
-    conn = conn ? conn : cluster->connect(at, Door::kCluster);
-    const auto& replies = cluster->replies(at, conn);
-    const auto before = replies.size();
-    cluster->send(at, conn, args);
-    return cluster->run_until([&] { return replies.size() > before; }) ? replies.back()
-                                                                       : "no reply";
-  }
   bool is_closed(std::uint32_t at, const TestClient& one) {
     return cluster->node(at).connections->closed.contains(one.conn());
   }
@@ -34,56 +21,6 @@ class PlacedFeaturesTest : public PlacementFixture {
       keys += std::stoi(client(at).ask("DBSIZE"));
     }
     return keys;
-  }
-
-  Bytes download(std::uint32_t at) {
-    const auto conn = cluster->connect(at);
-    Bytes file;
-    auto piece = call(at, {"KV.BACKUP", "START"}, conn);
-    for (; piece.starts_with('"'); piece = call(at, {"KV.BACKUP", "NEXT"}, conn)) {
-      file += piece.substr(1, piece.size() - 2);
-    }
-    EXPECT_EQ(piece, "nil");
-    return file;
-  }
-  void restore(ByteView file) {
-    std::vector<NodeId> members;
-    std::map<NodeId, store::Store*> stores;
-    for (const auto id : nodes) {
-      cluster->wipe(id);
-      stores[members.emplace_back(id)] = cluster->node(id).store.get();
-    }
-    Restorer restorer(members, stores);
-    BackupDecoder decoder;
-    decoder.feed(file);
-    for (auto frame = decoder.next(); frame && *frame; frame = decoder.next()) {
-      ASSERT_TRUE(restorer.add(**frame));
-    }
-    ASSERT_TRUE(decoder.finish() && restorer.finish());
-    restart_all();
-    settle();
-  }
-
-  RecoveryPlan recover_without(const std::vector<std::uint32_t>& lost) {
-    for (const auto id : lost) {
-      cluster->crash(id);
-      nodes.erase(id);
-    }
-    cluster->run_for(2s);
-    const std::vector<NodeId> survivors(nodes.begin(), nodes.end());
-    const auto reply = call(any(), {"KV.RECOVER", "PREPARE", "ab", join_nodes(survivors)});
-    std::vector<Survey> surveys;
-    for (auto rest = ByteView(reply).substr(2, reply.size() - 4); !rest.empty();) {
-      const auto end = std::min(rest.find("\" \""), rest.size());
-      surveys.push_back(Survey::decode(rest.substr(0, end)).value());
-      rest.remove_prefix(std::min(end + 3, rest.size()));
-    }
-    auto plan = RecoveryPlan::of(surveys);
-    EXPECT_EQ(RecoveryPlan::decode(plan.encode()), plan);
-    EXPECT_THAT(call(any(), {"KV.RECOVER", "COMMIT", "ab", plan.encode()}), StartsWith("["));
-    cluster->run_for(3s);
-    settle();
-    return plan;
   }
 };
 

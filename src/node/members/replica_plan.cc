@@ -1,0 +1,203 @@
+#include "node/members/replica_plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "model/partitions.h"
+#include "node/members/spread.h"
+#include "node/members/zones.h"
+
+namespace kvorum::node {
+namespace {
+
+// Added to each size, so that empty partitions spread by their count.
+constexpr std::uint64_t kEmptyPartitionWeight = std::uint64_t{64} << 10;
+constexpr std::uint64_t kToleratedImbalancePercent = 10;
+
+class ReplicaPlanner {
+ public:
+  ReplicaPlanner(const KeyspaceTable& table, const ClusterView& view)
+      : view_(view),
+        active_(table.members.in_state(MemberState::kActive)),
+        domains_(zones_of(table.members)) {
+    for (const auto node : active_) {
+      domains_.try_emplace(node, table.members.find(node)->address.host);
+    }
+    for (const auto& keyspace : table.keyspaces) {
+      if (keyspace.is_placed()) {
+        drafts_.push_back({keyspace, keyspace.placement.replicas, avoided_nodes(keyspace)});
+        update_loads(drafts_.back(), std::plus());
+      }
+    }
+  }
+
+  ReplicaPlan run() {
+    ReplicaPlan plan;
+    const bool uses_sizes = drafts_.size() > 1;
+    for (auto& draft : drafts_) {
+      spread(draft);
+      for (const auto id : partitions_of(draft.keyspace)) {
+        plan.awaits_sizes = plan.awaits_sizes || (uses_sizes && !view_.sizes.contains(id));
+      }
+    }
+    while (uses_sizes && !plan.awaits_sizes && shift_one()) {
+    }
+    for (auto& draft : drafts_) {
+      std::ranges::for_each(draft.sets, std::ranges::sort);
+      plan.replicas[draft.keyspace.id] = std::move(draft.sets);
+    }
+    return plan;
+  }
+
+ private:
+  using Nodes = std::vector<NodeId>;
+  struct Draft {
+    const Keyspace& keyspace;
+    Placement::Sets sets;
+    Nodes avoided;
+
+    auto count_on(NodeId node) const {
+      return std::ranges::count_if(sets, [node](const Nodes& set) { return has_node(set, node); });
+    }
+  };
+
+  std::uint64_t weight_of(PartitionId id) const {
+    return kEmptyPartitionWeight + (view_.sizes.contains(id) ? view_.sizes.at(id) : 0);
+  }
+
+  template <class Operation>
+  void update_loads(const Draft& draft, Operation operation) {
+    for (const auto id : partitions_of(draft.keyspace)) {
+      for (const auto node : draft.sets[draft.keyspace.ordinal(id)]) {
+        loads_[node] = operation(loads_[node], weight_of(id));
+      }
+    }
+  }
+
+  // A partition that has lost a replica does not wait for the best node, if another can take it.
+  Nodes avoided_nodes(const Keyspace& keyspace) const {
+    auto able = active_;
+    for (const auto id : partitions_of(keyspace)) {
+      const auto& set = keyspace.placement.replicas[keyspace.ordinal(id)];
+      if (!nodes_except(set, active_).empty()) {
+        std::erase_if(able, [&](NodeId node) {
+          return !has_node(set, node) && !receiving_obstacle(node, id, false, view_).empty();
+        });
+      }
+    }
+    return nodes_except(active_, able);
+  }
+
+  void spread(Draft& draft) {
+    const auto n = std::min<std::size_t>(draft.keyspace.placement.wanted_n, active_.size());
+    update_loads(draft, std::minus());
+    for (const auto& avoided : {draft.avoided, Nodes()}) {
+      if (auto sets = spread_replicas(draft.sets, n, active_, avoided, domains_, loads_)) {
+        draft.sets = std::move(*sets);
+        break;
+      }
+    }
+    update_loads(draft, std::plus());
+  }
+
+  // Each shift lowers the sum of the squared loads, so their number is finite.
+  bool shift_one() {
+    auto nodes = active_;
+    std::ranges::stable_sort(nodes, {}, [this](NodeId node) { return loads_[node]; });
+    for (auto from = nodes.rbegin(); from != nodes.rend(); ++from) {
+      const auto limit = loads_[*from] / 100 * (100 - kToleratedImbalancePercent);
+      for (const auto to : nodes) {
+        if (loads_[to] < limit && shift(*from, to)) {
+          return true;
+        }
+      }
+    }
+    return false;
+  }
+
+  // Moves the replica that brings the two loads closest. Each keyspace stays as evenly spread.
+  bool shift(NodeId from, NodeId to) {
+    const auto gap = loads_[from] - loads_[to];
+    const auto gain = [gap](std::uint64_t weight) { return std::min(weight, gap - weight); };
+    Nodes* best = nullptr;
+    std::uint64_t best_weight = 0;
+    for (auto& draft : drafts_) {
+      if (draft.keyspace.placement.nodes == active_ || has_node(draft.avoided, to) ||
+          draft.count_on(from) <= draft.count_on(to)) {
+        continue;
+      }
+      for (const auto id : partitions_of(draft.keyspace)) {
+        auto& set = draft.sets[draft.keyspace.ordinal(id)];
+        const auto weight = weight_of(id);
+        if (weight + weight / 4 < gap && gain(weight) > gain(best_weight) &&
+            may_replace(set, from, to)) {
+          best = &set;
+          best_weight = weight;
+        }
+      }
+    }
+    if (best != nullptr) {
+      std::ranges::replace(*best, from, to);
+      loads_[from] -= best_weight;
+      loads_[to] += best_weight;
+    }
+    return best != nullptr;
+  }
+
+  // The receiver's domain must keep a minority, or get no more replicas than the other one had.
+  bool may_replace(const Nodes& set, NodeId from, NodeId to) const {
+    const auto neighbors = [&](NodeId node) {
+      return std::ranges::count_if(set, [&](NodeId other) {
+        return other != from && domains_.at(other) == domains_.at(node);
+      });
+    };
+    return has_node(set, from) && !has_node(set, to) &&
+           (neighbors(to) < (std::ssize(set) - 1) / 2 || neighbors(to) <= neighbors(from));
+  }
+
+  const ClusterView& view_;
+  Nodes active_;
+  FailureDomains domains_;
+  std::vector<Draft> drafts_;
+  NodeLoads loads_;
+};
+
+}  // namespace
+
+ReplicaPlan plan_replicas(const KeyspaceTable& table, const ClusterView& view) {
+  return ReplicaPlanner(table, view).run();
+}
+
+std::vector<NodeId> nodes_except(std::vector<NodeId> nodes, const std::vector<NodeId>& others) {
+  std::erase_if(nodes, [&](NodeId node) { return has_node(others, node); });
+  return nodes;
+}
+
+std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
+                               const ClusterView& view) {
+  const auto report = view.placement_reports.find(node);
+  const auto group = view.groups.find(id);
+  if (report == view.placement_reports.end()) {
+    return fmt::format("node {} {}", node.value(),
+                       has_node(view.up, node) ? "has not reported yet" : "is down");
+  }
+  if (!report->second.can_serve) {
+    return fmt::format("node {} has no Cluster port", node.value());
+  }
+  if (group == view.groups.end() || !has_node(view.up, group->second.leader)) {
+    return fmt::format("partition {} has no leader", id.value());
+  }
+  // The partition may grow while it is copied.
+  const auto needed = [has_begun](std::uint64_t bytes) {
+    return has_begun ? 0 : bytes + bytes / 4;
+  };
+  const bool lacks_disk = report->second.disk_room <= needed(group->second.bytes);
+  if (lacks_disk || report->second.key_room <= needed(group->second.key_bytes)) {
+    return fmt::format("node {} has too little {} for partition {}", node.value(),
+                       lacks_disk ? "disk space" : "memory", id.value());
+  }
+  return {};
+}
+
+}  // namespace kvorum::node

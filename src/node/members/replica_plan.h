@@ -1,0 +1,26 @@
+// Chooses the nodes of all placed keyspaces together (docs/internals/placement.md).
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "model/keyspace.h"
+#include "node/members/cluster_view.h"
+
+namespace kvorum::node {
+
+struct ReplicaPlan {
+  std::map<KeyspaceId, Placement::Sets> replicas;
+  bool awaits_sizes = false;  // it is not balanced by size yet
+};
+
+// Only keyspaces that have not been planned for the active nodes move because of their size.
+ReplicaPlan plan_replicas(const KeyspaceTable& table, const ClusterView& view);
+
+// Why the node cannot receive the partition, or the rest of it. Empty if it can.
+std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
+                               const ClusterView& view);
+
+std::vector<NodeId> nodes_except(std::vector<NodeId> nodes, const std::vector<NodeId>& others);
+
+}  // namespace kvorum::node
