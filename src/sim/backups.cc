@@ -104,7 +104,7 @@ Result<void> Backups::verify(BackupFile& file) const {
   return file.each_frame([&](const node::BackupFrame& frame) {
     file.has_warning = file.has_warning || std::holds_alternative<node::BackupWarning>(frame);
     if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
-      file.replicas = header->keyspaces.keyspaces.front().placement.wanted_n;
+      file.table = header->keyspaces;
     }
     return checker.add(frame);
   });

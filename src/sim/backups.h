@@ -23,7 +23,7 @@ struct BackupFile {
   Bytes bytes = {};
   std::set<std::string> entries = {};  // of the ledger
   std::map<PartitionId, std::uint64_t> digests = {};
-  std::size_t replicas = 0;  // of `main`, if it is placed
+  KeyspaceTable table = {};
   bool has_warning = false;
   Instant end = {};
 

@@ -39,15 +39,19 @@ bool is_message(const wire::Reply& reply) {
          !reply.elements.at(0).text.ends_with("subscribe");
 }
 
+}  // namespace
+
 Caller::Args create_command(const std::string& keyspace) {
   if (keyspace == kNotesKeyspace) {
     return {"KV.KEYSPACE", "CREATE", keyspace, "leaderless", "durability=fsync", "partitions=2"};
   }
+  if (keyspace == kScopedKeyspace) {
+    return {"KV.KEYSPACE", "CREATE",          keyspace,
+            "ordered",     "scope=partition", fmt::format("partitions={}", kScopedPartitions)};
+  }
   return {"KV.KEYSPACE", "CREATE", keyspace, "ordered",
           keyspace == kExtraKeyspace ? "partitions=2" : "partitions=1"};
 }
-
-}  // namespace
 
 bool is_unavailable(const wire::Reply& reply) {
   return std::ranges::any_of(kUnavailableCodes,
@@ -56,12 +60,7 @@ bool is_unavailable(const wire::Reply& reply) {
 }
 
 NodeId Caller::any_node(Prng& random) {
-  std::vector<NodeId> nodes;
-  for (const auto& [id, server] : cluster_.servers()) {
-    if (server->in_service()) {
-      nodes.push_back(id);
-    }
-  }
+  const auto nodes = cluster_.nodes_in_service();
   return nodes.empty() ? NodeId(1) : nodes[random.below(nodes.size())];
 }
 
@@ -134,9 +133,10 @@ void Caller::route(const Target& target, const Args& args, Duration timeout, con
   const auto conn = open_port(target.node, redirects > 0 ? node::Door::kCluster : door_, nullptr);
   const auto finish = [=, this](const wire::Reply& reply) {
     close(conn);
-    const auto next = redirects > 0 ? redirect_target(reply.text, cluster_.options().nodes)
-                      : needs_cluster_port(reply) ? std::optional(target.node)
-                                                  : std::nullopt;
+    const bool changes_port = redirects_clients(cluster_.options()) && needs_cluster_port(reply);
+    const auto next = redirects > 0  ? redirect_target(reply.text, cluster_.options().nodes)
+                      : changes_port ? std::optional(target.node)
+                                     : std::nullopt;
     if (next && redirects < kMaxRedirects) {
       return route({*next}, args, timeout, done, redirects + 1);
     }
@@ -199,6 +199,18 @@ wire::Reply Caller::await(const Target& target, const Args& args) {
   while (!answer && cluster_.step()) {
   }
   return answer.value_or(error_reply("UNKNOWN the run has failed"));
+}
+
+wire::Reply Caller::await_last(NodeId node, const std::vector<Args>& commands) {
+  std::vector<wire::Reply> replies;
+  const auto conn = open(node);
+  send_all(conn, commands, kAwaitTimeout,
+           [&replies](const wire::Reply& reply) { replies.push_back(reply); });
+  while (replies.size() < commands.size() && cluster_.step()) {
+  }
+  close(conn);
+  return replies.size() == commands.size() ? replies.back()
+                                           : error_reply("UNKNOWN the run has failed");
 }
 
 wire::Reply Caller::insist(const Target& target, const Args& args) {

@@ -17,8 +17,12 @@
 namespace kvorum::sim {
 
 // Keyspaces that Caller::record() creates on first use. All others that it creates are ordered.
-inline constexpr const char* kExtraKeyspace = "extra";  // two partitions
-inline constexpr const char* kNotesKeyspace = "notes";  // leaderless
+inline constexpr const char* kExtraKeyspace = "extra";    // two partitions
+inline constexpr const char* kNotesKeyspace = "notes";    // leaderless
+inline constexpr const char* kScopedKeyspace = "scoped";  // scope=partition
+inline constexpr std::uint32_t kScopedPartitions = 4;
+
+std::vector<std::string> create_command(const std::string& keyspace);
 
 struct Target {
   NodeId node;
@@ -30,7 +34,7 @@ bool is_unavailable(const wire::Reply& reply);
 
 // The port that serves `main` throughout the run.
 inline node::Door port_of_main(const Options& options) {
-  return options.placed != 0 ? node::Door::kCluster : node::Door::kLogin;
+  return redirects_clients(options) ? node::Door::kCluster : node::Door::kLogin;
 }
 
 // Every command gets a reply: -UNKNOWN if its connection is lost or times out, -IO if it is
@@ -60,7 +64,7 @@ class Caller {
   void send_all(std::uint64_t conn, std::span<const Args> commands, Duration timeout,
                 const Done& done);
   void close(std::uint64_t conn);
-  // On a connection of its own. If `main` is placed, it goes on to the Cluster port of the owner.
+  // On a connection of its own. With redirects_clients(), it goes on to the owner's Cluster port.
   void call(const Target& target, const Args& args, const Done& done, Duration timeout = 1s);
   // The same, for a workload: `done` gets a record with the node, the times and the outcome.
   void record(const Target& target, const Args& args, const Recorded& done);
@@ -70,6 +74,8 @@ class Caller {
   bool run_until(Duration timeout, const std::function<bool()>& done);
   void run_for(Duration duration);
   wire::Reply await(const Target& target, const Args& args);
+  // Sends a pipeline on a connection of its own, and returns the last reply.
+  wire::Reply await_last(NodeId node, const std::vector<Args>& commands);
   // Repeats the command while the cluster is unavailable, and fails the run if it stays so. Returns
   // -OOM and -NOKEYSPACE at once.
   wire::Reply insist(const Target& target, const Args& args);

@@ -165,6 +165,16 @@ std::optional<NodeId> Cluster::leader(PartitionId partition) const {
   return leader;
 }
 
+std::vector<NodeId> Cluster::nodes_in_service() const {
+  std::vector<NodeId> nodes;
+  for (const auto& [id, server] : servers_) {
+    if (server->in_service()) {
+      nodes.push_back(id);
+    }
+  }
+  return nodes;
+}
+
 void Cluster::fail(Failure failure, const char* kind, const std::string& why) {
   if (failure_ == Failure::kNone) {
     failure_ = failure;
@@ -210,6 +220,13 @@ void Cluster::disconnect(std::uint64_t conn) {
              [this, node = route.node, conn] { servers_.at(node)->disconnect(ConnId(conn)); });
 }
 
+void Cluster::close_all_connections() {
+  for (const auto& [conn, route] : routes_) {
+    servers_.at(route.node)->disconnect(ConnId(conn));
+    hang_up(ConnId(conn));
+  }
+}
+
 void Cluster::reply(ConnId conn, Bytes bytes) {
   const auto found = routes_.find(conn.value());
   if (found == routes_.end()) {
@@ -243,13 +260,18 @@ void Cluster::hang_up(ConnId conn) {
 }
 
 const Placement* Cluster::placement(PartitionId id) const {
-  const auto* main = table_.find(KeyspaceId());
-  return main != nullptr && main->is_placed() && main->has(id) ? &main->placement : nullptr;
+  const auto* keyspace = placed_keyspace(table_, id);
+  return keyspace != nullptr ? &keyspace->placement : nullptr;
+}
+
+PartitionId Cluster::partition_of(ByteView keyspace, ByteView key) const {
+  const auto* found = table_.find(keyspace);
+  return found != nullptr ? found->partition_of(slot_of(key)) : PartitionId();
 }
 
 bool Cluster::votes(NodeId node, PartitionId id) const {
-  if (const auto* placed = placement(id)) {
-    return has_node(placed->replicas[id.value() - 1], node);
+  if (const auto* placed = placed_keyspace(table_, id)) {
+    return has_node(placed->placement.replicas[placed->ordinal(id)], node);
   }
   return members().version == 0 ? node.value() <= kMaxVoters : has_node(members().voters(), node);
 }
@@ -299,9 +321,10 @@ std::string Cluster::unrest(PartitionId id) const {
       return fmt::format("node {} has {} vote in partition {}", node.value(),
                          group->votes() ? "a" : "no", id.value());
     }
-    if (const auto* placed = placement(id);
-        placed != nullptr && (group->config().voters != placed->replicas[id.value() - 1] ||
-                              !group->config().learners.empty())) {
+    if (const auto* placed = placed_keyspace(table_, id);
+        placed != nullptr &&
+        (group->config().voters != placed->placement.replicas[placed->ordinal(id)] ||
+         !group->config().learners.empty())) {
       return fmt::format("partition {} has other members than its placement", id.value());
     }
     leaders += group->role() == raft::Role::kLeader ? 1 : 0;

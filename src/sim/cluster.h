@@ -63,6 +63,7 @@ class Cluster final : private Hosts, private ServerHost {
                node::Door door = node::Door::kLogin);  // false: refused
   void request(std::uint64_t conn, Bytes bytes);
   void disconnect(std::uint64_t conn);
+  void close_all_connections();  // notifies both ends
 
   // Of nodes. Those that are up already stay so, and those that are down.
   void start(NodeId node);
@@ -82,12 +83,14 @@ class Cluster final : private Hosts, private ServerHost {
 
   // Of the newest term that somebody leads.
   std::optional<NodeId> leader(PartitionId partition) const;
+  std::vector<NodeId> nodes_in_service() const;
   // The newest list that any node has applied.
   const MemberList& members() const { return table_.members; }
   const KeyspaceTable& table() const { return table_; }
   const std::vector<PartitionId>& partitions() const { return partitions_; }  // ordered ones
   // By that table. Null unless the partition's keyspace is placed.
   const Placement* placement(PartitionId id) const;
+  PartitionId partition_of(ByteView keyspace, ByteView key) const;  // 0: no such keyspace
   bool votes(NodeId node, PartitionId id) const;
   // Why it is not at rest; empty: all nodes run, and those of a group have applied the same.
   std::string unrest() const;

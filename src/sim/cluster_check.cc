@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/machine.h"
+#include "sim/census.h"
 #include "sim/cluster_load.h"
 #include "sim/list_history.h"
 #include "sim/slot_map.h"
@@ -13,57 +14,8 @@
 namespace kvorum::sim {
 namespace {
 
-// Even at rest, keys expire and leaders are rebalanced. So a check may be repeated.
-constexpr int kAttemptsAtRest = 10;
-constexpr Duration kPauseAtRest = 1s;
 constexpr Duration kLastPipelineTimeout = 60s;
 constexpr std::uint64_t kLastPipelineDepth = 200;
-constexpr int kMaxScanCalls = 10'000;
-
-struct KeyCensus {
-  void add(Caller& caller, NodeId node) {
-    size += caller.await({node}, {"DBSIZE"}).integer;
-    for (const auto& key : caller.await({node}, {"KEYS", "*"}).elements) {
-      listed.insert(key.text);
-    }
-    std::set<std::string> own;  // one scan may repeat a key
-    std::string cursor = "0";
-    for (int calls = 0; calls == 0 || (cursor != "0" && calls < kMaxScanCalls); ++calls) {
-      const auto page = caller.await({node}, {"SCAN", cursor, "COUNT", "20"});
-      if (page.elements.size() != 2) {
-        return;
-      }
-      cursor = page.elements[0].text;
-      for (const auto& key : page.elements[1].elements) {
-        own.insert(key.text);
-      }
-    }
-    if (cursor == "0") {
-      scanned.insert(own.begin(), own.end());
-    }
-  }
-  std::string text() const {
-    return fmt::format("DBSIZE {}, KEYS {} and SCAN {}", size, listed.size(), scanned.size());
-  }
-  bool operator==(const KeyCensus&) const = default;
-
-  std::int64_t size = 0;
-  std::multiset<std::string> listed;
-  std::multiset<std::string> scanned;
-};
-
-// Returns the last complaint of `attempt`, or an empty string once it has none.
-std::string repeat_at_rest(Caller& caller, const std::function<std::string()>& attempt) {
-  std::string complaint;
-  for (int i = 0; i < kAttemptsAtRest && caller.cluster().failure() == Failure::kNone; ++i) {
-    complaint = attempt();
-    if (complaint.empty()) {
-      break;
-    }
-    caller.run_for(kPauseAtRest);
-  }
-  return complaint;
-}
 
 }  // namespace
 
@@ -80,6 +32,9 @@ void ClusterLoad::check() {
     disconnect(client);
   }
   check_histories(node);
+  if (clients_.front().is_ordinary) {
+    return;  // the nodes have no Cluster port
+  }
   if (const auto why = repeat_at_rest(caller_, [&] { return compare_masters(node); });
       !why.empty()) {
     cluster_.fail(Failure::kSafety, "the masters divide the keyspace", why);
@@ -95,8 +50,7 @@ void ClusterLoad::check_pipeline(Client& client) {
     return client.error;
   });
   if (!error.empty()) {
-    cluster_.fail(Failure::kLiveness, "not converged",
-                  "without faults, pipelines on the Cluster port fail: " + error);
+    cluster_.fail(Failure::kLiveness, "not converged", "without faults, pipelines fail: " + error);
   }
 }
 
@@ -117,7 +71,7 @@ void ClusterLoad::check_memory() {
 
 wire::Reply ClusterLoad::read_list(NodeId node, std::uint32_t ordinal) {
   const Caller::Args args{"LRANGE", lists_[ordinal], "0", "-1"};
-  if (!is_placed()) {
+  if (!redirects_clients(cluster_.options())) {
     return ordinary_.insist({node}, args);
   }
   wire::Reply reply;
@@ -185,15 +139,14 @@ std::string ClusterLoad::compare_masters(NodeId node) {
   }
   KeyCensus whole;
   if (!is_placed()) {
-    whole.add(ordinary_, node);
+    whole.add(ordinary_, {node});
   }
   KeyCensus parts;
   for (const auto master : masters) {
-    parts.add(caller_, master);
+    parts.add(caller_, {master});
   }
   if (is_placed()) {
-    return std::cmp_equal(parts.size, stored) && parts.listed.size() == stored &&
-                   parts.scanned == parts.listed
+    return parts.counts(stored)
                ? ""
                : fmt::format("they report {}, and store {} keys", parts.text(), stored);
   }

@@ -30,6 +30,11 @@ void ClusterLoad::start() {
     clients_.push_back({chance_of(options.seed, "cluster client", i), i % 2 == 1});
     next(clients_.back());
   }
+  for (std::uint64_t i = 0; i < bound_of(options.pipeline_clients) && !lists_.empty(); ++i) {
+    clients_.push_back(
+        {.random = chance_of(options.seed, "pipeline client", i), .is_ordinary = true});
+    next(clients_.back());
+  }
 }
 
 bool ClusterLoad::idle() const { return std::ranges::all_of(clients_, &Client::is_done); }
@@ -38,7 +43,7 @@ std::string ClusterLoad::unfinished() const {
   for (const auto& client : clients_) {
     if (!client.sent.empty()) {
       const auto& [node, requests] = *client.sent.begin();
-      return fmt::format("node {} does not answer {} for {} on the Cluster port", node.value(),
+      return fmt::format("node {} does not answer {} for {} in a pipeline", node.value(),
                          requests.front().commands.back().front(), requests.front().list);
     }
   }
@@ -65,7 +70,7 @@ void ClusterLoad::next(Client& client) {
 void ClusterLoad::open_once_id(Client& client) {
   const auto id = fmt::to_string(next_once_id_++);
   std::set nodes{caller_.any_node(client.random)};
-  if (is_placed()) {  // each master opens the id in its own partitions
+  if (is_placed() && !client.is_ordinary) {  // each master opens the id in its own partitions
     nodes.clear();
     for (const auto& [list, owner] : client.owners) {
       nodes.insert(owner);
@@ -73,11 +78,12 @@ void ClusterLoad::open_once_id(Client& client) {
   }
   const auto missing = std::make_shared<std::size_t>(nodes.size());
   for (const auto node : nodes) {
-    caller_.call({node}, {"KV.ONCE", "OPEN", id}, [&client, id, missing](const wire::Reply& reply) {
-      if (!reply.is_error() && --*missing == 0) {
-        client.once_id = id;
-      }
-    });
+    caller_of(client).call({node}, {"KV.ONCE", "OPEN", id},
+                           [&client, id, missing](const wire::Reply& reply) {
+                             if (!reply.is_error() && --*missing == 0) {
+                               client.once_id = id;
+                             }
+                           });
   }
 }
 
@@ -102,8 +108,12 @@ ClusterLoad::Kind ClusterLoad::any_kind(Client& client, const std::string& list,
 
 void ClusterLoad::begin_pipeline(Client& client, std::uint64_t depth, bool has_large_replies) {
   const auto answered_below = client.sequence + 1;
+  std::size_t partition = 0;
   for (std::uint64_t i = 0; i < depth; ++i) {
-    const auto partition = client.random.below(lists_.size());
+    // On the ordinary port, a change of partition waits for the earlier requests.
+    if (!client.is_ordinary || i == 0 || client.random.chance(1, 10)) {
+      partition = client.random.below(lists_.size());
+    }
     auto& request = client.unsent.emplace_back();
     request.id = fmt::to_string(next_id_++);
     request.list = lists_[partition];
@@ -122,7 +132,7 @@ void ClusterLoad::begin_pipeline(Client& client, std::uint64_t depth, bool has_l
 }
 
 void ClusterLoad::refresh_map(Client& client) {
-  if (!client.needs_map) {
+  if (!client.needs_map || client.is_ordinary) {
     return send(client);
   }
   const auto node = caller_.any_node(client.random);
@@ -144,14 +154,14 @@ void ClusterLoad::refresh_map(Client& client) {
 
 std::uint64_t ClusterLoad::connection(Client& client, NodeId node) {
   auto& conn = client.conns[node];
-  if (!caller_.is_open(conn)) {
-    conn = caller_.open(node);
+  if (auto& port = caller_of(client); !port.is_open(conn)) {
+    conn = port.open(node);
     const auto ignore = [](const wire::Reply&) {};
     if (client.random.chance(1, 2)) {
-      caller_.send(conn, {"HELLO", "3"}, Caller::kNoTimeout, ignore);
+      port.send(conn, {"HELLO", "3"}, Caller::kNoTimeout, ignore);
     }
     if (client.reads_replicas) {
-      caller_.send(conn, {"READONLY"}, Caller::kNoTimeout, ignore);
+      port.send(conn, {"READONLY"}, Caller::kNoTimeout, ignore);
     }
   }
   return conn;
@@ -164,7 +174,7 @@ void ClusterLoad::send(Client& client) {
   for (auto& request : std::exchange(client.unsent, {})) {
     // A few requests go astray, as they would with an outdated map.
     const bool to_replica = random.chance(1, client.reads_replicas && request.reads() ? 2 : 50);
-    const auto node = to_replica ? replica : client.owners.at(request.list);
+    const auto node = to_replica || client.is_ordinary ? replica : client.owners.at(request.list);
     packets[node].insert(packets[node].end(), request.commands.begin(), request.commands.end());
     request.replies.clear();
     client.sent[node].push_back(std::move(request));
@@ -174,7 +184,7 @@ void ClusterLoad::send(Client& client) {
     const Duration timeout = stopping_ || random.chance(2, 3) ? Caller::kNoTimeout
                              : random.chance(1, 5)            ? draw_exponential(random, 2ms)
                                                               : cluster_.options().give_up_ms * 1ms;
-    caller_.send_all(
+    caller_of(client).send_all(
         connection(client, node), commands, timeout,
         [this, &client, from = node](const wire::Reply& reply) { on_reply(client, from, reply); });
   }
@@ -188,7 +198,10 @@ void ClusterLoad::on_reply(Client& client, NodeId node, const wire::Reply& reply
     return;
   }
   const auto& result = request.result();
-  if (!request.replies_fit() || has_code(result, ErrorCode::kNoLeader)) {
+  const bool is_of_other_port = client.is_ordinary ? has_code(result, ErrorCode::kMoved) ||
+                                                         has_code(result, ErrorCode::kClusterDown)
+                                                   : has_code(result, ErrorCode::kNoLeader);
+  if (!request.replies_fit() || is_of_other_port) {
     cluster_.fail(Failure::kSafety, "replies belong to their requests",
                   fmt::format("node {} answered {} with '{}' ({} elements)", node.value(),
                               shown(fmt::format("{}", fmt::join(request.commands.back(), " "))),
@@ -197,6 +210,9 @@ void ClusterLoad::on_reply(Client& client, NodeId node, const wire::Reply& reply
   record(client, node, request);
   if (!result.is_error()) {
     ++counts_["cluster requests served"];
+    if (client.is_ordinary && !cluster_.votes(node, cluster_.partition_of("main", request.list))) {
+      ++counts_["requests forwarded"];
+    }
     counts_["cluster large replies"] += request.kind == Kind::kLargeRead ? 1 : 0;
     counts_["cluster repeated writes"] += request.unknown_since ? 1 : 0;
     if (request.kind == Kind::kSetString) {
@@ -279,7 +295,7 @@ void ClusterLoad::end_attempt(Client& client) {
 
 void ClusterLoad::disconnect(Client& client) {
   for (const auto& [node, conn] : std::exchange(client.conns, {})) {
-    caller_.close(conn);
+    caller_of(client).close(conn);
   }
 }
 

@@ -1,5 +1,6 @@
 // Clients of the Cluster port. Like the stock libraries, each divides a pipeline among the owners
-// in its slot map, and resends what gets -MOVED or -CLUSTERDOWN.
+// in its slot map, and resends what gets -MOVED or -CLUSTERDOWN. `pipeline_clients` send the same
+// requests to the ordinary port of any one node, which must never redirect them.
 //
 // Every slot map is complete and gives each node one role. Every request gets its own reply, unless
 // its connection closes. Each partition's history meets its levels (sim/list_history.h). At rest,
@@ -26,7 +27,7 @@ class ClusterLoad final : public Load {
   ClusterLoad(Caller& ordinary, const Loss& loss)
       : cluster_(ordinary.cluster()), ordinary_(ordinary), loss_(loss) {}
 
-  Caller& caller() { return caller_; }
+  Caller& caller() { return cluster_.options().forwarding != 0 ? ordinary_ : caller_; }
   void start() override;
   bool idle() const override;
   void on_faults_end() override { stopping_ = is_placed(); }
@@ -40,6 +41,7 @@ class ClusterLoad final : public Load {
   struct Client {
     Prng random;
     bool reads_replicas = false;
+    bool is_ordinary = false;
     std::map<std::string, NodeId> owners = {};  // by list
     bool needs_map = true;
     std::map<NodeId, std::uint64_t> conns = {};
@@ -57,6 +59,7 @@ class ClusterLoad final : public Load {
   };
 
   bool is_placed() const { return cluster_.options().placed != 0; }
+  Caller& caller_of(const Client& client) { return client.is_ordinary ? ordinary_ : caller_; }
   void next(Client& client);
   void open_once_id(Client& client);
   Kind any_kind(Client& client, const std::string& list, bool has_large_replies) const;

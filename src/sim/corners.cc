@@ -180,6 +180,27 @@ constexpr Corner kCommonCorners[] = {
     // Some partitions lose all their replicas.
     {"placed-recovery",
      "placed=2 nodes=5 member_ms=5000 partitions=10 lose_majority_ms=3000 faults_end_ms=4000"},
+    // Links break, and leaders and replicas move, under forwarded pipelines.
+    {"forwarding",
+     "forwarding=1 nodes=6 member_ms=500 partitions=2 pipeline_clients=6 clients=8 keys=4 "
+     "operations=1500 think_us=50000 pipeline=4 exec_percent=20 script_percent=20 other_percent=10 "
+     "request_timeout_ms=1000 delay_mean_us=1000 disk_mean_us=1000 loss_ppm=1000 crash_ms=3000 "
+     "stop_ms=1500 cut_ms=1500 clog_ms=100 fault_for_ms=400 faults_end_ms=8000"},
+    // Sessions with weak reads move between nodes with and without a replica.
+    {"forwarded-levels",
+     "forwarding=1 nodes=6 member_ms=300 clients=12 keys=2 operations=3000 think_us=20000 "
+     "weak_percent=70 lease_percent=50 token_percent=60 policy_ms=200 request_timeout_ms=500 "
+     "pause_ms=1500 cut_ms=300 clog_ms=200 fault_for_ms=500 faults_end_ms=8000"},
+    // Consumers block, and subscribers track keys, at nodes without a replica.
+    {"forwarded-queues",
+     "forwarding=1 nodes=6 member_ms=500 clients=1 operations=60 think_us=100000 consumers=8 "
+     "subscribers=4 request_timeout_ms=500 duplicate_ppm=10000 crash_ms=2000 stop_ms=1500 "
+     "cut_ms=1000 fault_for_ms=500 faults_end_ms=6000"},
+    // Divided commands reach only some of their partitions.
+    {"partition-scope",
+     "forwarding=1 nodes=6 member_ms=3000 clients=1 operations=60 think_us=100000 scope_clients=6 "
+     "request_timeout_ms=300 delay_mean_us=1000 crash_ms=700 cut_ms=500 disk_full_ms=2000 "
+     "fault_for_ms=1000 faults_end_ms=6000"},
     // Zones of different sizes fail while nodes join and leave.
     {"zones",
      "placed=2 nodes=8 spares=2 zones=3 partitions=4 free_clients=1 free_operations=100 "

@@ -9,9 +9,9 @@
 
 namespace kvorum::sim {
 
-Corruption::Corruption(Caller& cluster_port)
-    : caller_(cluster_port),
-      cluster_(cluster_port.cluster()),
+Corruption::Corruption(Caller& caller)
+    : caller_(caller),
+      cluster_(caller.cluster()),
       random_(chance_of(cluster_.options().seed, "corruption")) {}
 
 void Corruption::start() {

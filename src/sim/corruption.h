@@ -9,7 +9,7 @@ namespace kvorum::sim {
 
 class Corruption final : public Load {
  public:
-  explicit Corruption(Caller& cluster_port);
+  explicit Corruption(Caller& caller);
 
   void start() override;
   void on_faults_end() override;

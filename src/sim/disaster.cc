@@ -47,15 +47,7 @@ bool Disaster::choose_survivor() {
          nemesis_.is_whole(*cluster_.servers().at(survivor_));
 }
 
-std::vector<NodeId> Disaster::survivors() {
-  std::vector<NodeId> nodes;
-  for (const auto& [id, server] : cluster_.servers()) {
-    if (server->in_service()) {
-      nodes.push_back(id);
-    }
-  }
-  return nodes;
-}
+std::vector<NodeId> Disaster::survivors() { return cluster_.nodes_in_service(); }
 
 std::vector<NodeId> Disaster::choose_victims() {
   const auto voters = cluster_.members().voters();

@@ -24,7 +24,13 @@ void adapt_to_placement(Options& options) {
 }  // namespace
 
 Options without_conflicts(Options options) {
-  if (options.placed != 0) {
+  if (options.forwarding != 0 || options.scope_clients > 0) {
+    options.preview = 1;  // while node::kForwardingSince is the preview version
+  }
+  if (options.forwarding != 0 && options.placed == 0) {
+    options.placed = 2;
+  }
+  if (redirects_clients(options)) {
     adapt_to_placement(options);
   }
   // The operator places `main`, and zones change the voters as it would.
@@ -39,7 +45,7 @@ Options without_conflicts(Options options) {
     options.unmount_ms = 0;
   }
   if (evicts_any_key(options)) {
-    options.cluster_clients = 0;
+    options.cluster_clients = options.pipeline_clients = options.scope_clients = 0;
   }
   // A recovery may leave too few healthy replicas for a repair.
   if (options.lose_majority_ms > 0) {
@@ -91,7 +97,9 @@ Instant Features::run(Instant faults_end, const std::function<void()>& on_disast
     cache_.forget_replies();
     disaster_.recover();
     catalog_.pause_changes(false);
-    policies_.resume(disaster_.loss().since != Instant::max() || disaster_.lost_table());
+    const auto* tiered = cluster_.table().find(ByteView(kTieredKeyspace));
+    policies_.resume(loss().since != Instant::max() || disaster_.lost_table() ||
+                     (tiered != nullptr && loss().affects_placed(*tiered)));
     replacement_.resume();
     faults_end += cluster_.now() - began;
     end += cluster_.now() - began;
@@ -187,7 +195,9 @@ std::vector<HistoryRecord> Features::adjust(std::vector<HistoryRecord> history) 
     return {};
   }
   history.insert(history.end(), restored_reads_.begin(), restored_reads_.end());
-  return disaster_.loss().weaken(std::move(history));
+  return disaster_.loss().weaken(std::move(history), [this](const HistoryRecord& record) {
+    return partition_in_main(options_, record.key);
+  });
 }
 
 std::map<std::string, std::uint64_t> Features::counts() const {

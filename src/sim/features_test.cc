@@ -56,6 +56,21 @@ TEST(FeaturesTest, APlacedKeyspaceHasAllFeatures) {
   }
 }
 
+TEST(FeaturesTest, NodesWithoutAReplicaServeAllClients) {
+  auto counts =
+      run_seeds(1, "corner=forwarded-queues pipeline_clients=1 catalog_clients=1 backup_ms=500");
+  for (const char* name : {"requests forwarded", "messages delivered", "jobs delivered",
+                           "catalog calls", "restores"}) {
+    EXPECT_GT(counts[name], 0U) << name;
+  }
+}
+
+TEST(FeaturesTest, DividedWritesAreInterruptedByFaults) {
+  auto counts = run_seeds(2, "corner=partition-scope");
+  EXPECT_GT(counts["divided commands"], 0U);
+  EXPECT_GT(counts["partial writes"], 0U);
+}
+
 TEST(FeaturesTest, ARecoveryEmptiesPartitionsWithoutASurvivor) {
   EXPECT_GT(run_seeds(4, "corner=placed-recovery")["partitions emptied"], 0U);
 }

@@ -92,7 +92,7 @@ std::set<std::string> Ledger::read_placed(Caller& caller, NodeId node) const {
 
 Ledger::Contents Ledger::read(Caller& caller, NodeId node) const {
   Contents contents;
-  if (caller.cluster().options().placed != 0) {
+  if (redirects_clients(caller.cluster().options())) {
     contents.entries = read_placed(caller, node);
   }
   for (const char* keyspace : {"main", kExtraKeyspace}) {
@@ -109,7 +109,8 @@ Ledger::Contents Ledger::read(Caller& caller, NodeId node) const {
 void Ledger::check_entries(const std::set<std::string>& found, Instant start, Instant end,
                            const Loss& loss, const std::string& copy) const {
   const auto locate = [this](const HistoryRecord& entry) {
-    return in_main_.contains(entry.key) ? in_main_.at(entry.key) : PartitionId();
+    return in_main_.contains(entry.key) ? in_main_.at(entry.key)
+                                        : caller_.cluster().partition_of(kExtraKeyspace, entry.key);
   };
   const auto entries = end < loss.at ? entries_ : loss.weaken(entries_, locate);
   const HistoryRecord* latest = nullptr;

@@ -1,8 +1,15 @@
 #include "sim/loss.h"
 
+#include <algorithm>
+
 #include "model/members.h"
 
 namespace kvorum::sim {
+
+bool Loss::affects_placed(const Keyspace& keyspace) const {
+  return std::ranges::any_of(placed_since,
+                             [&](const auto& lost) { return keyspace.has(lost.first); });
+}
 
 std::vector<HistoryRecord> Loss::weaken(std::vector<HistoryRecord> history,
                                         const Locate& locate) const {

@@ -8,6 +8,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "model/history.h"
+#include "model/keyspace.h"
 
 namespace kvorum::sim {
 
@@ -22,7 +23,9 @@ struct Loss {
   std::map<PartitionId, Instant> placed_since = {};
   Instant recovered_at = {};
 
-  // Returns the partition of a record in `main`.
+  bool affects_placed(const Keyspace& keyspace) const;
+
+  // Returns the partition of a record.
   using Locate = std::function<PartitionId(const HistoryRecord&)>;
 
   // Removes the reads that are in doubt, and gives such writes an unknown outcome.

@@ -26,7 +26,7 @@ Caller::Args Operator::Step::command() const {
     case Kind::kForce:
       return {"KV.MEMBERS", "REMOVE", id, "FORCE"};
     case Kind::kReplicas:
-      return {"KV.KEYSPACE", "ALTER", "main", fmt::format("replicas={}", value)};
+      return {"KV.KEYSPACE", "ALTER", keyspace, fmt::format("replicas={}", value)};
     case Kind::kMoveRate:
       return {"CONFIG", "SET", "replica-move-rate", fmt::to_string(value)};
     case Kind::kAdd:
@@ -48,9 +48,21 @@ Operator::Operator(Cluster& cluster, Test all_whole)
       prng_(chance_of(cluster.options().seed, "operator")),
       next_spare_(founders_of(cluster.options()) + 1) {}
 
-void Operator::place_main() {
-  const Step step{Step::Kind::kReplicas, NodeId(), kMinPlacedReplicas};
-  caller_.run_until(10s, [&] { return !caller_.await({NodeId(1)}, step.command()).is_error(); });
+void Operator::place_keyspaces() {
+  const auto run = [this](const Caller::Args& args) {
+    caller_.run_until(10s, [&] { return !caller_.await({NodeId(1)}, args).is_error(); });
+  };
+  std::vector<std::string> names{"main"};
+  if (const auto& options = cluster_.options(); options.forwarding != 0) {
+    names.emplace_back(options.scope_clients > 0 ? kScopedKeyspace : kExtraKeyspace);
+    caller_.run_until(10s, [&] {
+      caller_.await({NodeId(1)}, create_command(names.back()));
+      return cluster_.table().find(ByteView(names.back())) != nullptr;
+    });
+  }
+  for (const auto& name : names) {
+    run(Step{Step::Kind::kReplicas, NodeId(), kMinPlacedReplicas, name}.command());
+  }
 }
 
 void Operator::start() {
@@ -123,11 +135,18 @@ void Operator::plan() {
   if (active.empty() || active.size() != list.members.size()) {
     return;
   }
-  const auto* placement = cluster_.placement(PartitionId(1));
-  const std::size_t replicas = placement != nullptr ? placement->wanted_n : 1;
-  if (cluster_.options().placed != 0 && active.size() >= kMinPlacedReplicas &&
-      prng_.chance(placement != nullptr ? 4 : 7, 8)) {
-    return plan_replicas(replicas, active.size());
+  if (cluster_.options().placed != 0 && active.size() >= kMinPlacedReplicas) {
+    if (const auto& keyspace = choose_keyspace(); prng_.chance(keyspace.is_placed() ? 4 : 7, 8)) {
+      return plan_replicas(keyspace, active.size());
+    }
+  }
+  std::size_t replicas = 1;
+  bool is_first_placement = false;
+  for (const auto& keyspace : cluster_.table().keyspaces) {
+    if (keyspace.is_placed()) {
+      replicas = std::max<std::size_t>(replicas, keyspace.placement.wanted_n);
+      is_first_placement = is_first_placement || keyspace.placement.complete == 0;
+    }
   }
   const bool has_spare = next_spare_.value() <= cluster_.servers().size();
   const bool may_remove = active.size() > replicas && all_whole_();
@@ -145,20 +164,33 @@ void Operator::plan() {
   if (adds) {
     const Step add{Step::Kind::kAdd, std::exchange(next_spare_, next_spare_.next())};
     // No node can join during the first placement, which may be waiting for the destroyed one.
-    const bool may_go_first = placement == nullptr || placement->complete != 0;
-    prng_.chance(1, 2) && may_go_first ? steps_.push_front(add) : steps_.push_back(add);
+    prng_.chance(1, 2) && !is_first_placement ? steps_.push_front(add) : steps_.push_back(add);
   }
 }
 
+// Prefers `main`, and those that are not placed yet.
+const Keyspace& Operator::choose_keyspace() {
+  const auto& all = cluster_.table().keyspaces;
+  if (cluster_.options().forwarding != 0 && all.front().is_placed()) {
+    for (const auto& keyspace : all) {
+      if (!keyspace.leaderless() && prng_.chance(keyspace.is_placed() ? 1 : 3, 4)) {
+        return keyspace;
+      }
+    }
+  }
+  return all.front();
+}
+
 // Alternates between three replicas and more, so that deleted ones return.
-void Operator::plan_replicas(std::size_t current, std::size_t nodes) {
+void Operator::plan_replicas(const Keyspace& keyspace, std::size_t nodes) {
+  const std::size_t current = keyspace.placement.wanted_n;
   if (prng_.chance(1, 4)) {
     steps_.push_back({Step::Kind::kMoveRate, NodeId(), prng_.below(2) * kSlowMoveRate});
   }
   const auto more = current == kMinPlacedReplicas || prng_.chance(1, 5) ? 1 + prng_.below(2) : 0;
   if (const auto wanted = std::min<std::size_t>(kMinPlacedReplicas + more, nodes);
       wanted != current) {
-    steps_.push_back({Step::Kind::kReplicas, NodeId(), wanted});
+    steps_.push_back({Step::Kind::kReplicas, NodeId(), wanted, keyspace.name});
   }
 }
 

@@ -2,7 +2,7 @@
 // machines, removes members, and replaces those that it has destroyed. It repeats each command
 // until it succeeds or zones forbid it. Like the nemesis, it never costs the cluster a majority of
 // its disks. With `placed`, it also changes the number of replicas of `main`, and the rate of their
-// moves.
+// moves. With `forwarding`, it does so for every ordered keyspace.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ class Operator final : public Load {
   // `all_whole`: no member is without its disk or its vote.
   Operator(Cluster& cluster, Test all_whole);
 
-  void place_main();  // runs the simulation
+  void place_keyspaces();  // runs the simulation
   void start() override;
   void on_faults_end() override { stop(); }
   std::string unfinished() const override {
@@ -47,6 +47,7 @@ class Operator final : public Load {
     Kind kind = Kind::kAdd;
     NodeId node;
     std::uint64_t value = 0;
+    std::string keyspace = {};
 
     bool removes() const { return kind == Kind::kRemove || kind == Kind::kForce; }
     Caller::Args command() const;
@@ -54,7 +55,8 @@ class Operator final : public Load {
 
   void wait();
   void plan();
-  void plan_replicas(std::size_t current, std::size_t nodes);
+  const Keyspace& choose_keyspace();
+  void plan_replicas(const Keyspace& keyspace, std::size_t nodes);
   bool has_three_voters() const;
   void send();
   void retry();

@@ -23,6 +23,8 @@ constexpr OptionInfo kTable[] = {
     {"spares", &Options::spares, 0, 29, "Machines that are not members at first"},
     {"member_ms", &Options::member_ms, 0, kHour, "Mean time between membership changes"},
     {"placed", &Options::placed, 0, 2, "main gets replicas=; 1: under faults, 2: before them"},
+    {"forwarding", &Options::forwarding, 0, 1,
+     "1: all ordered keyspaces are placed, and clients use any node"},
     {"preview", &Options::preview, 0, 1, "1: the nodes run with --preview"},
     {"zones", &Options::zones, 0, 30, "Zones that the machines are in"},
     {"partitions", &Options::partitions, 1, 64, "Raft groups of the keyspace main"},
@@ -80,6 +82,10 @@ constexpr OptionInfo kTable[] = {
     {"subscribers", &Options::subscribers, 0, 4096,
      "Pub/sub clients, which also use client-side caching"},
     {"cluster_clients", &Options::cluster_clients, 0, 4096, "Clients of the Cluster port"},
+    {"pipeline_clients", &Options::pipeline_clients, 0, 4096,
+     "Clients that send the same pipelines to the ordinary port"},
+    {"scope_clients", &Options::scope_clients, 0, 4096,
+     "Clients of a keyspace with scope=partition"},
     {"free_clients", &Options::free_clients, 0, 4096, "Clients of leaderless keyspaces"},
     {"free_operations", &Options::free_operations, 0, 100 * kMillion,
      "Requests of the leaderless clients"},
@@ -216,6 +222,10 @@ Result<void> set(Options& options, std::string_view assignment) {
   }
   if (assignment == "load=placed") {
     options = draw_placed_run(options.seed);
+    return {};
+  }
+  if (assignment == "load=forwarded") {
+    options = draw_forwarded_run(options.seed);
     return {};
   }
   const auto equals = assignment.find('=');

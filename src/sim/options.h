@@ -23,6 +23,7 @@ struct Options {
   std::int64_t spares = 0;
   std::int64_t member_ms = 0;
   std::int64_t placed = 0;
+  std::int64_t forwarding = 0;
   std::int64_t preview = 0;
   std::int64_t zones = 0;
   std::int64_t partitions = 1;
@@ -68,8 +69,12 @@ struct Options {
   std::int64_t consumers = 0;
   std::int64_t subscribers = 0;
 
-  // Clients of the Cluster port (sim/cluster_load.h).
+  // Deep pipelines on the Cluster port, and on the ordinary one (sim/cluster_load.h).
   std::int64_t cluster_clients = 0;
+  std::int64_t pipeline_clients = 0;
+
+  // Clients of a keyspace with scope=partition (sim/scope_load.h).
+  std::int64_t scope_clients = 0;
 
   // The load on leaderless keyspaces, by clients of their own.
   std::int64_t free_clients = 0;
@@ -163,15 +168,22 @@ inline bool copies_data(const Options& options) {
   return options.backup_ms > 0 || options.replace_ms > 0 || options.lose_majority_ms > 0;
 }
 
+// Whether all clients of `main` use the Cluster port once it is placed.
+inline bool redirects_clients(const Options& options) {
+  return options.placed != 0 && options.forwarding == 0;
+}
+
 // The swarm's draw for this seed.
 Options draw(std::uint64_t seed);
 // A short run of the merge load alone, with membership changes.
 Options draw_merge_run(std::uint64_t seed);
 // A short run with a placed keyspace and several features.
 Options draw_placed_run(std::uint64_t seed);
+// The same with clients of the ordinary port.
+Options draw_forwarded_run(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
-// "load=merge" and "load=placed" replace all options with such a run, drawn from the same seed.
+// "load=merge", "load=placed" and "load=forwarded" replace all options with such a run of the seed.
 // "corner=NAME" replaces them with those of a corner case (sim/corners.h).
 Result<void> set(Options& options, std::string_view assignment);
 

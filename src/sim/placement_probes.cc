@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "model/partitions.h"
 #include "model/status/decode.h"
 #include "raft/raft.h"
 #include "sim/chance.h"
@@ -14,12 +15,15 @@ namespace {
 constexpr Duration kProbePause = 100ms;  // mean
 
 bool lacks_placed_vote(const Server& server) {
-  const auto placement = server.placement();
-  for (std::uint32_t i = 0; i < placement.replicas.size(); ++i) {
-    const auto* group = server.node().group(PartitionId(i + 1));
-    if (placement.residence(i, server.id()) == Residence::kResident &&
-        (group == nullptr || !group->votes())) {
-      return true;
+  for (const auto& keyspace : server.table().keyspaces) {
+    for (const auto id : partitions_of(keyspace)) {
+      if (!keyspace.is_placed() ||
+          keyspace.placement.residence(keyspace.ordinal(id), server.id()) != Residence::kResident) {
+        continue;
+      }
+      if (const auto* group = server.node().group(id); group == nullptr || !group->votes()) {
+        return true;
+      }
     }
   }
   return false;
@@ -27,9 +31,9 @@ bool lacks_placed_vote(const Server& server) {
 
 }  // namespace
 
-PlacementProbes::PlacementProbes(Caller& cluster_port)
-    : caller_(cluster_port),
-      cluster_(cluster_port.cluster()),
+PlacementProbes::PlacementProbes(Caller& caller)
+    : caller_(caller),
+      cluster_(caller.cluster()),
       random_(chance_of(cluster_.options().seed, "placement probes")) {}
 
 void PlacementProbes::start() {
@@ -82,18 +86,20 @@ void PlacementProbes::probe_readiness(const Server& server) {
 void PlacementProbes::probe_level() {
   const auto lists = cluster_list_keys(ordered_partitions(cluster_.options()));
   const auto i = static_cast<std::uint32_t>(random_.below(lists.size()));
-  const auto leader = cluster_.leader(PartitionId(i + 1));
-  if (!leader) {
+  const auto asked = cluster_.options().forwarding != 0 ? caller_.any_node(random_)
+                                                        : cluster_.leader(PartitionId(i + 1));
+  if (!asked || !cluster_.running(*asked)) {
     return;
   }
   const bool asks_three = random_.chance(1, 2);
   const auto must_refuse = [i, asks_three](const Server& server) {
-    const auto sets = asks_three ? server.placement().replicas : Placement::Sets();
+    const auto sets =
+        asks_three ? server.placement(PartitionId(i + 1)).replicas : Placement::Sets();
     return !sets.empty() && sets[i].size() == 3;
   };
-  ask(*cluster_.servers().at(*leader),
+  ask(*cluster_.servers().at(*asked),
       {"KV.AT", asks_three ? "w=3" : "w=2", "SET", lists[i] + "expiring", "1", "PX", "500"},
-      must_refuse, [this, node = *leader](const wire::Reply& reply) {
+      must_refuse, [this, node = *asked](const wire::Reply& reply) {
         counts_["levels refused"] += has_code(reply, ErrorCode::kLevel) ? 1 : 0;
         if (!reply.is_error()) {
           cluster_.fail(Failure::kSafety, "levels count the replicas",

@@ -15,7 +15,7 @@ namespace kvorum::sim {
 
 class PlacementProbes final : public Load {
  public:
-  explicit PlacementProbes(Caller& cluster_port);
+  explicit PlacementProbes(Caller& caller);
 
   void start() override;
   void on_iteration(const Server& server);

@@ -48,7 +48,7 @@ void PubSubLoad::connect(Client& client, NodeId node) {
       caller_.open(node, [this, &client](const wire::Reply& push) { on_push(client.conn, push); });
   last_conn_ = std::max(last_conn_, client.conn.id);
   if (client.conn.id != 0 && !client.publishes) {
-    options_.placed != 0 ? send(client, {{"READONLY"}}) : void();
+    redirects_clients(options_) ? send(client, {{"READONLY"}}) : void();
     send(client,
          {{"HELLO", "3"},
           random.chance(1, 2) ? Args{"CLIENT", "TRACKING", "ON"}

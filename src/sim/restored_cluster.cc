@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <map>
-#include <variant>
 #include <vector>
 
 #include "node/backup/restorer.h"
@@ -20,6 +19,7 @@ Options restored_options(const Options& original) {
   options.seed = random.next();
   options.nodes = 1 + static_cast<std::int64_t>(random.below(original.placed != 0 ? 6 : 4));
   options.placed = original.placed;
+  options.forwarding = original.forwarding;
   options.preview = original.preview;
   options.zones = original.zones;
   options.partitions = original.partitions;
@@ -46,15 +46,9 @@ Result<void> RestoredCluster::fill_disks(const BackupFile& file) {
     stores[id] = &server->store_for_restore();
   }
   node::Restorer restorer(members, stores);
-  KeyspaceTable table;
-  const auto add = [&](const node::BackupFrame& frame) {
-    if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
-      table = header->keyspaces;
-    }
-    return restorer.add(frame);
-  };
+  const auto add = [&](const node::BackupFrame& frame) { return restorer.add(frame); };
   return file.each_frame(add).and_then([&] { return restorer.finish(); }).map([&] {
-    cluster_.on_restored(table);
+    cluster_.on_restored(file.table);
   });
 }
 
@@ -66,8 +60,9 @@ void RestoredCluster::check_replicas(const BackupFile& file) {
       const auto* machine = server->node().machine(partition);
       found += machine != nullptr && machine->digest() == digest ? 1 : 0;
     }
-    const bool is_placed = file.replicas > 0 && partition.value() <= cluster_.options().partitions;
-    if (const auto wanted = is_placed ? std::min(file.replicas, nodes) : nodes; found != wanted) {
+    const auto* placed = placed_keyspace(file.table, partition);
+    const std::size_t replicas = placed != nullptr ? placed->placement.wanted_n : nodes;
+    if (const auto wanted = std::min(replicas, nodes); found != wanted) {
       cluster_.fail(Failure::kSafety, "a restore serves the backup",
                     fmt::format("{} nodes instead of {} begin with the data of partition {}", found,
                                 wanted, partition.value()));

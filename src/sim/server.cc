@@ -34,8 +34,9 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
     options.members.emplace_back(id);
   }
   options.addresses[self] = address_of(self);
-  options.redis_cluster_port =
-      from.cluster_clients > 0 || from.placed != 0 ? cluster_port_of(self) : std::uint16_t{0};
+  options.redis_cluster_port = from.cluster_clients > 0 || redirects_clients(from)
+                                   ? cluster_port_of(self)
+                                   : std::uint16_t{0};
   options.preview = from.preview != 0;
   options.zone = zone_of(from, self);
   options.faults = from.corrupt_ms > 0;
@@ -76,6 +77,12 @@ bool has_suspended_work(const node::Node& node, const Options& options) {
 }
 
 }  // namespace
+
+const Keyspace* placed_keyspace(const KeyspaceTable& table, PartitionId id) {
+  const auto found =
+      std::ranges::find_if(table.keyspaces, [id](const Keyspace& one) { return one.has(id); });
+  return found != table.keyspaces.end() && found->is_placed() ? &*found : nullptr;
+}
 
 Server::Chances::Chances(std::uint64_t seed, NodeId id)
     : incarnations(chance_of(seed, "incarnation", id.value())),
@@ -246,11 +253,15 @@ void Server::set_clock_rate(std::uint32_t percent) {
   }
 }
 
-Placement Server::placement() const {
-  const auto table =
-      decode_keyspaces(node_->machine(kMetaPartition)->get(kKeyspacesRowKey).value_or(Bytes()));
-  const auto* main = table ? table->find(KeyspaceId()) : nullptr;
-  return main != nullptr ? main->placement : Placement();
+KeyspaceTable Server::table() const {
+  return decode_keyspaces(node_->machine(kMetaPartition)->get(kKeyspacesRowKey).value_or(Bytes()))
+      .value_or(KeyspaceTable());
+}
+
+Placement Server::placement(PartitionId id) const {
+  const auto applied = table();
+  const auto* keyspace = placed_keyspace(applied, id);
+  return keyspace != nullptr ? keyspace->placement : Placement();
 }
 
 PeerHello Server::hello() const {
@@ -411,7 +422,7 @@ void Server::feed(Input& input, Now now) {
     node_->step(late->from, kMetaPartition, late->message, now);
   } else if (const auto* opened = std::get_if<Connect>(&input)) {
     conns_.emplace(opened->conn, std::make_unique<Conn>());
-    if (opened->door == node::Door::kCluster) {
+    if (opened->door == node::Door::kCluster || options_.forwarding != 0) {
       conns_.at(opened->conn)->account = memory().open_account();
     }
     node_->connect(opened->conn, "client", opened->door, now);

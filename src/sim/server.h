@@ -25,6 +25,9 @@ namespace kvorum::sim {
 
 using node::ConnId;
 
+// Null unless the partition's keyspace is placed.
+const Keyspace* placed_keyspace(const KeyspaceTable& table, PartitionId id);
+
 // Who a server tells what happens.
 class ServerHost {
  public:
@@ -95,8 +98,9 @@ class Server final : private node::Connections {
   const SimStore& store() const { return *store_; }
   // Before wipe() or unmount(); null: there was none.
   const SimStore* lost_store() const { return shelved_ ? shelved_.get() : lost_.get(); }
-  // Of `main`, as this node has applied it.
-  Placement placement() const;
+  // As this node has applied them.
+  KeyspaceTable table() const;
+  Placement placement(PartitionId id) const;
   PeerHello hello() const;
   // Shows it the handshake of the peer. False: it objects.
   bool meet(const Server& peer);
@@ -107,8 +111,10 @@ class Server final : private node::Connections {
   void connect(ConnId conn, node::Door door = node::Door::kLogin);
   void request(ConnId conn, Bytes bytes);
   void disconnect(ConnId conn);
-  // What the requests and replies of a connection to the Cluster port occupy.
+  // What the requests and replies of a connection with an account occupy.
   std::size_t transient_bytes(ConnId conn) const;
+  // For its own clients, and for those whose commands other nodes forward to it.
+  std::size_t client_bytes();
 
  private:
   struct PeerUp {
@@ -155,7 +161,7 @@ class Server final : private node::Connections {
     wire::RequestParser parser;
     bool closing = false;
     bool awaits_room = false;
-    node::AccountPtr account;  // only on the Cluster port
+    node::AccountPtr account;  // only on the Cluster port, or with forwarding
   };
 
   // node::Connections

@@ -44,7 +44,7 @@ void Server::close_after_replies(ConnId conn) {
   touched_.push_back(conn);
 }
 
-// Clients of the ordinary port read their replies at once.
+// Clients without an account read their replies at once.
 bool Server::has_room(ConnId conn) {
   const auto found = conns_.find(conn);
   if (found == conns_.end() || !found->second->account ||
@@ -64,7 +64,13 @@ node::AccountPtr Server::open_account(ConnId conn) {
 
 std::size_t Server::transient_bytes(ConnId conn) const {
   const auto found = conns_.find(conn);
-  return found == conns_.end() ? 0 : found->second->account->transient_bytes();
+  return found == conns_.end() || !found->second->account
+             ? 0
+             : found->second->account->transient_bytes();
+}
+
+std::size_t Server::client_bytes() {
+  return memory().used() - memory().used(node::MemoryKind::kPeerSubscriptions);
 }
 
 void Server::feed_request(ConnId conn, ByteView bytes, Now now) {
@@ -106,9 +112,10 @@ void Server::close(ConnId conn) {
     CHECK(left == 0, "node {} holds {} bytes for a closed connection", id_.value(), left);
   }
   conns_.erase(conn);
-  const auto held = memory().used() - memory().used(node::MemoryKind::kPeerSubscriptions);
-  CHECK(!conns_.empty() || held == 0, "node {} has no clients, and holds {} bytes for them",
-        id_.value(), held);
+  // With placement, the node may serve the clients of others. check_client_memory() covers that.
+  const auto held = client_bytes();
+  CHECK(!conns_.empty() || options_.placed != 0 || held == 0,
+        "node {} has no clients, and holds {} bytes for them", id_.value(), held);
 }
 
 }  // namespace kvorum::sim

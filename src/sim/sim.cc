@@ -14,6 +14,7 @@
 #include "sim/cluster_load.h"
 #include "sim/corruption.h"
 #include "sim/features.h"
+#include "sim/forwarding_check.h"
 #include "sim/free_load.h"
 #include "sim/leases.h"
 #include "sim/merge_load.h"
@@ -22,6 +23,7 @@
 #include "sim/placement_probes.h"
 #include "sim/pubsub_load.h"
 #include "sim/queue_load.h"
+#include "sim/scope_load.h"
 #include "sim/versions.h"
 #include "sim/workload.h"
 #include "sim/zone_check.h"
@@ -107,11 +109,12 @@ class World final : private Audience {
   ClusterLoad cluster_load_;
   PlacementProbes probes_{cluster_load_.caller()};
   Corruption corruption_{cluster_load_.caller()};
+  ScopeLoad scope_load_{features_.caller(), features_.loss()};
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{&workload_, &queues_,    &pubsub_,   &free_load_,
-                                  &merges_,   &leases_,    &operator_, &cluster_load_,
-                                  &probes_,   &corruption_};
+  const std::vector<Load*> loads_{&workload_, &queues_,     &pubsub_,    &free_load_,
+                                  &merges_,   &leases_,     &operator_,  &cluster_load_,
+                                  &probes_,   &corruption_, &scope_load_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -168,7 +171,7 @@ Outcome World::run() {
   }
   start_all();
   if (options_.placed == 2) {
-    operator_.place_main();
+    operator_.place_keyspaces();
   }
   free_load_.on_refusal(
       [this](const FreeRefusal& refusal) { versions_.refused(refusal, cluster_.now()); });
@@ -198,7 +201,7 @@ Outcome World::run() {
   for (auto* load : loads_) {
     cluster_.failure() == Failure::kNone ? load->check() : void();
   }
-  if (options_.placed == 0) {
+  if (!redirects_clients(options_)) {
     workload_.read_finally();
   }
   if (!run_until(cluster_.now() + kPatience, rests)) {
@@ -209,6 +212,12 @@ Outcome World::run() {
   features_.check([this](Caller& caller, const BackupFile& file) {
     tracks_merges() ? merges_.check_restored(caller, file) : void();
   });
+  if (options_.forwarding != 0) {
+    check_forwarding(features_.caller());
+  }
+  if (options_.placed != 0) {
+    check_client_memory(features_.caller());
+  }
   Outcome outcome;
   tell(outcome);
   return outcome;
@@ -223,6 +232,7 @@ void World::tell(Outcome& outcome) {
     load->report(outcome);
   }
   outcome.history = features_.adjust(std::move(outcome.history));
+  std::ranges::move(scope_load_.history(), std::back_inserter(outcome.history));
   auto more = free_load_.take_history([this](const HistoryRecord& write, std::optional<Dot> dot) {
     return versions_.lost_at(write, dot);
   });

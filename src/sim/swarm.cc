@@ -289,6 +289,25 @@ void draw_placement(Options& options) {
   draw_zones(draw, options);
 }
 
+// The ordinary clients last until the faults end.
+void draw_forwarded_clients(Draw& draw, Options& options) {
+  options.forwarding = 1;
+  options.pipeline_clients = draw.maybe(60, {2});
+  options.scope_clients = draw.maybe(50, {3});
+  options.operations = std::min<std::int64_t>(options.operations, 2'000);
+  options.think_us = 1'000 * options.faults_end_ms * options.clients / options.operations;
+}
+
+void draw_forwarding(Options& options) {
+  Draw draw(chance_of(options.seed, "forwarding"));
+  options.scope_clients = draw.maybe(5, {3});
+  if (founders_of(options) > kMinPlacedReplicas && options.unmount_ms == 0 &&
+      draw.maybe(30, {1}) != 0) {
+    options.placed = draw.of({1, 2, 2});
+    draw_forwarded_clients(draw, options);
+  }
+}
+
 }  // namespace
 
 Options draw_merge_run(std::uint64_t seed) {
@@ -366,6 +385,22 @@ Options draw_placed_run(std::uint64_t seed) {
   return options;
 }
 
+Options draw_forwarded_run(std::uint64_t seed) {
+  auto options = draw_placed_run(seed);
+  Draw draw(chance_of(seed, "forwarded run"));
+  draw_load(draw, options);
+  draw_forwarded_clients(draw, options);
+  options.cluster_clients = draw.maybe(20, {1});
+  options.exec_percent = draw.maybe(60, {10, 40});
+  options.script_percent = draw.maybe(60, {5, 30});
+  options.list_percent = draw.maybe(30, {5, 30});
+  options.lease_percent = draw.maybe(30, {50});
+  options.policy_ms = draw.maybe(30, {200});
+  options.slice_us = draw.of({10, 2000});
+  options.part_bytes = draw.of({64, 1 << 20});
+  return options;
+}
+
 Options draw(std::uint64_t seed) {
   Draw memory(chance_of(seed, "memory options"));
   if (auto corner = corner_of(seed)) {
@@ -426,6 +461,7 @@ Options draw(std::uint64_t seed) {
   }
   draw_cluster_clients(options);
   draw_placement(options);
+  draw_forwarding(options);
   return options;
 }
 

@@ -95,7 +95,7 @@ void Watch::check_deletion(const Server& server, PartitionId id) {
     return report(fmt::format("and leaves entry {} on a minority", group.decided.size()));
   }
   const auto followed = logs_[{server.id(), id}].placement;
-  if (const auto known = server.placement().number; known < followed) {
+  if (const auto known = server.placement(id).number; known < followed) {
     report(fmt::format("by placement {}, although its log has placement {}", known, followed));
   }
 }

@@ -1,0 +1,15 @@
+// The last checks of a run with placed keyspaces. They need a cluster at rest.
+#pragma once
+
+#include "sim/caller.h"
+
+namespace kvorum::sim {
+
+// Through every node, keyspace-wide commands cover all partitions, and a script has its user's
+// permissions. A blocked pop ends with its connection. Flushes the placed keyspaces.
+void check_forwarding(Caller& caller);
+
+// Closes all connections. No node may then hold memory for clients.
+void check_client_memory(Caller& caller);
+
+}  // namespace kvorum::sim
