@@ -55,7 +55,9 @@ void announce_partitions(const node::PartitionPlan& plan) {
         "  - transactions, including their watched keys\n"
         "  - scripts and functions, including the keys that they do not declare\n"
         "KEYS, SCAN, DBSIZE, RANDOMKEY and FLUSHDB will not be atomic, and will fail in "
-        "transactions.\n",
+        "transactions.\n"
+        "For a cache, KV.KEYSPACE ALTER name scope=partition allows MGET, MSET, DEL, UNLINK,\n"
+        "EXISTS and TOUCH across partitions, but not atomically.\n",
         stderr);
   }
 }

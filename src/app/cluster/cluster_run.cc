@@ -34,7 +34,7 @@ sigset_t held_set() {
 }
 
 // An ordered keyspace serves `quorum` as linearizable, so the question fits both cores.
-// A placed keyspace refuses it on this port.
+// Before kForwardingSince, a placed keyspace refuses it on this port.
 bool serves_main(const NodeConfig& node, const status::Readiness& reported) {
   const auto read = ask_node(node, {"KV.AT", "quorum", "GET", status::kProbeKey});
   return read || (read.error().detail.starts_with("REFUSED") && reported.serves_reads());

@@ -9,6 +9,7 @@
 #include "model/status/decode.h"
 #include "node/commands/commands.h"
 #include "node/leaderless/merge_interpreter.h"
+#include "node/version.h"
 
 namespace kvorum::app::importer {
 namespace {
@@ -142,10 +143,10 @@ tl::unexpected<Error> not_empty(const std::string& what) {
 Result<void> TargetInfo::check_databases(const std::set<std::uint64_t>& numbers,
                                          bool may_create) const {
   for (const auto number : numbers) {
-    if (placed.contains(number)) {
+    if (!forwards && placed.contains(number)) {
       return fail(
           ErrorCode::kConfig,
-          "database {} of the target has replicas=; import first, and set replicas= afterwards",
+          "database {} of the target has replicas=; first upgrade all its nodes to 0.6.0 or later",
           number);
     }
     if (databases.contains(number)) {
@@ -227,6 +228,7 @@ Result<TargetInfo> inspect_target(Target& target, const Destinations& destinatio
                                            *version >= kLongStringsSince ? kLongestRedisString : 0);
           info.evicted_keys = evicted_keys(target);
           info.has_xnack = *version >= kXnackSince;
+          info.forwards = *version >= node::kForwardingSince;
           return std::move(info);
         });
       });

@@ -24,14 +24,15 @@ struct Scope {
 struct TargetInfo {
   // The numbered or mapped ones that are ordered or have conflict=merge.
   std::set<std::uint64_t> databases;
-  std::set<std::uint64_t> placed;
   std::set<std::uint64_t> merging;                 // the latter
   std::map<std::uint64_t, std::string> keyspaces;  // the names of all, by number
+  std::set<std::uint64_t> placed;
   DatabaseMap mapping;
   std::uint64_t max_value_bytes = 0;
   std::uint64_t max_string_bytes = 0;  // that SETRANGE can reach
   std::uint64_t evicted_keys = 0;      // before the import
   bool has_xnack = false;
+  bool forwards = false;  // otherwise only the Cluster port serves placed databases
 
   // Whether the databases exist, or with `may_create` can be created. Errors are kConfig.
   Result<void> check_databases(const std::set<std::uint64_t>& numbers, bool may_create) const;

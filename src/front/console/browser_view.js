@@ -6,7 +6,7 @@ import {
   byId, duration, fieldsOf, html, onButton, onSubmit, plural, render, size, table,
 } from "./dom.js";
 import { openKey } from "./key_view.js";
-import { bindKeyspaceField, placedNote, showKeyspaceField } from "./keyspace_field.js";
+import { bindKeyspaceField, showKeyspaceField } from "./keyspace_field.js";
 
 /** @import { ApiError } from "./api.js" */
 /**
@@ -27,8 +27,6 @@ let search = null;
 let starts = [];  // the cursors of the pages up to the one that is shown
 /** @type {?Page} */
 let page = null;
-/** @type {?Cluster} */
-let cluster = null;
 
 /** @type {(ms?: number) => string} */
 function ttlOf(ms) {
@@ -57,7 +55,7 @@ const isOnlyPage = () => starts.length === 1 && page.cursor === null;
 function pageNote() {
   const count = plural(page.keys.size, "key");
   if (page.error) {
-    return placedNote(cluster, search.keyspace) || html("span.error", describeError(page.error));
+    return html("span.error", describeError(page.error));
   }
   if (page.isLoading) {
     return `Searching, ${count} so far…`;
@@ -79,8 +77,7 @@ function showPage() {
   render(byId("browser-note"), page && pageNote());
   byId("stop-search").hidden = !page?.isLoading;
   byId("previous-page").toggleAttribute("disabled", starts.length < 2);
-  byId("next-page").toggleAttribute("disabled",
-    !page?.cursor || Boolean(placedNote(cluster, search.keyspace)));
+  byId("next-page").toggleAttribute("disabled", !page?.cursor);
 }
 
 // Each request examines a limited number of keys, so a sparse match takes many of them.
@@ -125,8 +122,7 @@ export function showBrowser() {
 
 /** @type {(latest: ?Cluster) => void} */
 export function showBrowserForm(latest) {
-  cluster = latest;
-  showKeyspaceField(fields, cluster?.keyspaces ?? []);
+  showKeyspaceField(fields, latest?.keyspaces ?? []);
 }
 
 // Removes what the previous user has read.

@@ -113,7 +113,7 @@ function replicaBadge(cluster, id, move) {
 /** @type {(cluster: Cluster, placed: PlacedPartition) => HTMLElement} */
 function placementRow(cluster, placed) {
   return html("tr", [
-    placed.partition, `${placed.first_slot}–${placed.last_slot}`,
+    placed.keyspace, placed.partition, `${placed.first_slot}–${placed.last_slot}`,
     placed.leader ? `node ${placed.leader}` : badge("bad", "none"),
     placed.keys?.toLocaleString("en") ?? "?", placed.bytes === undefined ? "?" : size(placed.bytes),
     [idsOf(placed.resident).map((id) => replicaBadge(cluster, id)),
@@ -124,13 +124,13 @@ function placementRow(cluster, placed) {
 
 /** @type {(cluster: Cluster) => void} */
 export function showPlacement(cluster) {
-  const keyspace = cluster.keyspaces.find(({ replicas }) => replicas);
+  const count = cluster.keyspaces.filter(({ replicas }) => replicas).length;
   const moves = cluster.placement.filter(({ arriving, leaving }) =>
     [arriving, leaving].flatMap(idsOf).length > 0).length;
-  render(byId("placement-note"), keyspace && `${keyspace.name} has replicas=${keyspace.replicas}`,
+  render(byId("placement-note"), plural(count, "placed keyspace"),
     moves > 0 && `, ${plural(moves, "partition")} moving`);
-  render(byId("placement-list"), keyspace && stackingTable(
-    ["Partition", "Slots", "Leader", "Keys", "Size", "Nodes"],
+  render(byId("placement-list"), count > 0 && stackingTable(
+    ["Keyspace", "Partition", "Slots", "Leader", "Keys", "Size", "Nodes"],
     cluster.placement.map((placed) => placementRow(cluster, placed))));
 }
 

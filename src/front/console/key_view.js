@@ -7,7 +7,7 @@ import {
 import {
   badge, byId, duration, fieldsOf, html, onSubmit, plural, render, setOptions,
 } from "./dom.js";
-import { bindKeyspaceField, levelsOf, placedNote, showKeyspaceField } from "./keyspace_field.js";
+import { bindKeyspaceField, levelsOf, showKeyspaceField } from "./keyspace_field.js";
 import { isOnOpenTab, saveInUrl, savedInUrl } from "./tabs.js";
 import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 
@@ -197,10 +197,6 @@ async function refresh(query, isCurrent) {
 export async function inspect() {
   const mine = (watch = {});
   const query = queryOf(target());
-  const note = placedNote(cluster, keyFields.keyspace.value);
-  if (note) {
-    return clearReplicas(note);
-  }
   if (target().key === "") {
     return clearReplicas("Enter a key to see it on each replica. Inspecting repairs nothing.");
   }
@@ -284,7 +280,6 @@ export function showKeyForms(latest) {
   byId("custom-label").hidden = requestFields.level.value !== "other";
   const nodes = cluster ? [cluster.home, ...directNodes(cluster).keys()] : [];
   setOptions(requestFields.via, nodes.map((node) => [node, `node ${node}`]));
-  byId("request-form").hidden = Boolean(placedNote(cluster, keyFields.keyspace.value));
   byId("via-label").hidden = nodes.length < 2;
 }
 

@@ -12,12 +12,6 @@ const LEVELS = {
 /** @type {(keyspace?: {core: "ordered" | "leaderless"}) => string[]} */
 export const levelsOf = (keyspace) => LEVELS[keyspace?.core] ?? Object.values(LEVELS).flat();
 
-// Why the console cannot show the keys of this keyspace, if it is placed.
-/** @type {(cluster: ?Cluster, name: string) => string | false} */
-export const placedNote = (cluster, name) =>
-  Boolean(cluster?.keyspaces.find((one) => one.name === name)?.replicas) &&
-  `Only the Cluster port serves ${name}, because it is placed. Use redis-cli -c for its keys.`;
-
 // The numbered databases come last.
 /** @type {<T extends {name: string}>(keyspaces: T[]) => T[]} */
 export function namedFirst(keyspaces) {

@@ -59,10 +59,11 @@ function levelInEffect({ core, level, w, r }) {
 
 // A numbered database without settings whose partitions on this node have no keys.
 /** @type {(keyspace: KeyspacePolicy) => boolean} */
-function isUnused({ name, level, transition }) {
+function isUnused({ name, level, transition, replicas, scope }) {
   const { first_partition: first, partitions } =
     cluster?.keyspaces.find((one) => one.name === name) ?? {};
-  return /^db\d+$/.test(name) && !level && !transition && !cluster?.status.partitions.some(
+  const hasSettings = level || transition || replicas || scope === "partition";
+  return /^db\d+$/.test(name) && !hasSettings && !cluster?.status.partitions.some(
     ({ partition, keys }) => partition >= first && partition < first + partitions && keys > 0);
 }
 
@@ -70,7 +71,7 @@ function isUnused({ name, level, transition }) {
 function keyspaceTable(all) {
   keyspaces = all;
   showForms();
-  const inheriting = all.find((one) => one.core === "ordered" && !one.level && !one.replicas);
+  const inheriting = all.find((one) => one.core === "ordered" && !one.level);
   if (inheriting && nodeDefault === null) {
     loadNodeDefault(utf8(inheriting.name)).then(() => {
       if (!byId("keyspace-policies").hidden && keyspaces.length > 0) {
@@ -92,7 +93,8 @@ function keyspaceTable(all) {
         html("td", core, core === "leaderless" &&
           [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`,
             conditions && ` conditions=${conditions}`)],
-        keyspace.replicas && [" ", html("small", `replicas=${keyspace.replicas}`)]),
+        keyspace.replicas && [" ", html("small", `replicas=${keyspace.replicas}`)],
+        keyspace.scope === "partition" && [" ", html("small", "scope=partition")]),
         html("td", rowButton("Edit", name, { "data-keyspace": name })));
     }));
 }

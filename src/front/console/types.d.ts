@@ -152,6 +152,7 @@ interface KeyspacePolicy {
   level?: string;
   transition?: string;
   replicas?: number;
+  scope?: "keyspace" | "partition";
   n?: number;
   w?: number;
   r?: number;

@@ -128,10 +128,10 @@ void Restorer::fit_placement(Keyspace& keyspace) {
                                    keyspace.name, wanted));
     return;
   }
-  changes_.push_back(
-      fmt::format("keyspace '{}' has replicas={}{}, and every node needs the Cluster port "
-                  "(--redis-cluster) to serve it",
-                  keyspace.name, n, n < wanted ? fmt::format(" instead of {}", wanted) : ""));
+  if (n < wanted) {
+    changes_.push_back(
+        fmt::format("keyspace '{}' has replicas={} instead of {}", keyspace.name, n, wanted));
+  }
   placement.number = placement.complete = 1;
   placement.wanted_n = static_cast<std::uint8_t>(n);
   placement.replicas.resize(keyspace.partitions);
