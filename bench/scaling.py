@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import systems  # first: it puts tests/e2e on the path
 from harness import Connection, encode
-from placement_harness import PlacedCluster, place
+from placement_harness import PlacedCluster, place, stored_keys
 from redis_cluster_harness import slot_of
 
 SIZES = (3, 6, 9)
@@ -108,7 +108,7 @@ def measure(size: int, flags: argparse.Namespace) -> Largest:
         memory = "".join(cluster.ask(node, "INFO", "memory") for node in nodes)
         resident, dataset = (max(map(int, re.findall(rf"used_memory_{name}:(\d+)", memory))) / 1e6
                              for name in ("rss", "dataset"))
-        keys = max(map(cluster.stored_keys, nodes))
+        keys = max(stored_keys(cluster, node) for node in nodes)
     return Largest(keys, resident, dataset, cpu * 1e6)
 
 

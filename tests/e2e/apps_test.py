@@ -3,6 +3,7 @@
 import os
 import unittest
 
+from forwarding_harness import WithoutReplica
 from queue_harness import ApplicationTest
 
 BACKLOG = int(os.environ.get("KVORUM_BACKLOG", 20_000))
@@ -32,6 +33,10 @@ class Applications(ApplicationTest):
 
     def test_socket_io(self):
         self.run_to_end("socket_io.js", *self.ports)
+
+
+class Forwarded(WithoutReplica, Applications):
+    pass
 
 
 if __name__ == "__main__":

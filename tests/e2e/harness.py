@@ -213,6 +213,13 @@ class Cluster:
         line = self.ask(node, "KV.STATUS").splitlines()[0]
         return dict(word.split(":", 1) for word in line.split() if ":" in word)
 
+    def replicas(self):
+        """The nodes that hold `main`."""
+        return range(1, self.nodes + 1)
+
+    def digests(self):
+        return {self.ask(node, "KV.DIGEST") for node in self.replicas()}
+
     def leader(self, among=None):
         def find():
             for node in among or range(1, self.nodes + 1):
@@ -264,9 +271,10 @@ class Cluster:
 class ClusterTest(unittest.TestCase):
     """A test case with a cluster of its own."""
 
+    cluster_type = Cluster
     nodes = 3
     extra = ()
 
     def setUp(self):
-        self.cluster = Cluster(self.nodes, *self.extra)
+        self.cluster = self.cluster_type(self.nodes, *self.extra)
         self.addCleanup(self.cluster.destroy)

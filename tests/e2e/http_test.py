@@ -30,7 +30,7 @@ class Answer:
 
 def ask(cluster, node, method, path, body=None, headers=None):
     """One request on a connection of its own."""
-    connection = http.client.HTTPConnection("127.0.0.1", cluster.base + 2000 + node - 1, timeout=20)
+    connection = http.client.HTTPConnection("127.0.0.1", cluster.port(node) + 2000, timeout=20)
     try:
         connection.request(method, path, body, headers or {})
         return Answer(connection.getresponse())
@@ -44,7 +44,7 @@ class HttpTest(ClusterTest):
 
     def raw(self, node, data=b""):
         """A socket that has sent these bytes."""
-        sock = socket.create_connection(("127.0.0.1", self.cluster.base + 2000 + node - 1), 20)
+        sock = socket.create_connection(("127.0.0.1", self.cluster.port(node) + 2000), 20)
         self.addCleanup(sock.close)
         sock.sendall(data)
         return sock

@@ -31,9 +31,12 @@ def read_raw(file):
 class ImportTest(unittest.TestCase):
     """The tests of a class share a cluster."""
 
+    cluster_type = Cluster
+    nodes = 3
+
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(3, "--databases", 3)
+        cls.cluster = cls.cluster_type(cls.nodes, "--databases", 3)
         cls.addClassCleanup(cls.cluster.destroy)
         cls.file = pathlib.Path(cls.cluster.dir) / "dump.rdb"
 

@@ -24,7 +24,7 @@ class LargeWrites(ClusterTest):
                  "the version")
 
     def assert_replicas_agree(self):
-        self.assertEqual(len({self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}), 1)
+        self.assertEqual(len(self.cluster.digests()), 1)
 
     def test_a_script_moves_and_returns_80_mb(self):
         client = self.cluster.connect(self.node, timeout=120)

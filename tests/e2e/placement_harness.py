@@ -22,8 +22,10 @@ def settle(cluster: Cluster, node: int = 1) -> None:
     run("members", "-p", cluster.port(node), "wait")
 
 
-def place(cluster: Cluster) -> None:
-    wait_for(lambda: cluster.ask(1, *PLACE), "replicas=3")
+def place(cluster: Cluster, *keyspaces: str) -> None:
+    for name in keyspaces or ["main"]:
+        wait_for(lambda n=name: cluster.ask(1, "KV.KEYSPACE", "ALTER", n, "replicas=3"),
+                 "replicas=3")
     settle(cluster)
 
 
@@ -56,6 +58,12 @@ def placement(topology):
             for first, last, nodes in rows}
 
 
+def stored_keys(cluster: Cluster, node: int) -> int:
+    """The keys in the node's replicas of ordered partitions."""
+    return sum(map(int, re.findall(r"^partition:[1-9].* keys:(\d+)",
+                                   cluster.ask(node, "KV.STATUS"), re.M)))
+
+
 class PlacedCluster(PartitionedCluster):
     """Call place() on it once its cleanup is registered."""
 
@@ -74,11 +82,6 @@ class PlacedCluster(PartitionedCluster):
             return True
         wait_for(attempt, "the keys to be written")
 
-    def stored_keys(self, node: int) -> int:
-        """The keys in the node's replicas of ordered partitions."""
-        return sum(map(int, re.findall(r"^partition:[1-9].* keys:(\d+)",
-                                       self.ask(node, "KV.STATUS"), re.M)))
-
 
 class NotExecuted(OSError):
     """The command was not sent, or was refused."""
@@ -86,6 +89,8 @@ class NotExecuted(OSError):
 
 class ClusterClient:
     """Follows redirections. Unlike stock clients, it never resends a command that may have run."""
+
+    REFUSALS = ("CLUSTERDOWN", "LOADING")
 
     def __init__(self, addresses, timeout=15.0):
         self.addresses, self.timeout = addresses, timeout
@@ -122,7 +127,7 @@ class ClusterClient:
                 return reply
             except RespError as error:
                 code, *details = str(error).split()
-                if code in ("CLUSTERDOWN", "LOADING"):
+                if code in self.REFUSALS:
                     raise NotExecuted(error) from error
                 if code != "MOVED":
                     raise
@@ -163,9 +168,12 @@ class Workload:
         for thread in self.threads:
             thread.join()
 
+    def connect(self):
+        return ClusterClient(self.addresses, timeout=2)
+
     def run(self, times):
         name = next(self.numbers)
-        with ClusterClient(self.addresses, timeout=2) as client:
+        with self.connect() as client:
             while not self.stopping.wait(0.01):
                 tag = self.tags[len(times) % len(self.tags)]
                 key = f"{{{tag}}}{int(time.monotonic() / self.KEY_SECONDS)}"
@@ -195,12 +203,12 @@ class Workload:
             self.history.append(entry)
         return entry["ok"]
 
-    def await_progress(self):
-        goals = [len(times) + 2 * len(self.tags) for times in self.successes]
+    def await_progress(self, rounds=2):
+        goals = [len(times) + rounds * len(self.tags) for times in self.successes]
         wait_for(lambda: all(len(times) >= goal for times, goal in zip(self.successes, goals)),
                  "replies from every partition")
 
-    def check(self):
+    def check(self, model="linearizable"):
         """Stops, reads every key once more, and returns the checker's verdict, which must be ok."""
         self.stop()
         with ClusterClient(self.addresses) as client:
@@ -210,6 +218,6 @@ class Workload:
         with tempfile.NamedTemporaryFile("w", suffix=".jsonl") as file:
             file.writelines(json.dumps(entry) + "\n" for entry in self.history)
             file.flush()
-            verdict = run("check", file.name).stdout
+            verdict = run("check", "--model", model, file.name).stdout
         assert not self.unexpected, self.unexpected
         return verdict.split(": ", 1)[1].strip()

@@ -9,7 +9,7 @@ import unittest
 from harness import BINARY, RespError, run, wait_for
 from hosts import fields
 from placement_harness import (ClusterClient, PlacedCluster, Workload, add_node, place, placement,
-                               settle)
+                               settle, stored_keys)
 from redis_cluster_harness import ListWriter, slot_of
 from redis_source import Redis
 from upgrade_test import RELEASED
@@ -63,7 +63,7 @@ class PlacementTest(unittest.TestCase):
         """Waits until each key is on exactly three nodes. No client may be adding keys."""
         def share():
             keys = sum(self.cluster.ask_cluster_port(node, "DBSIZE") for node in nodes)
-            stored = list(map(self.cluster.stored_keys, nodes))
+            stored = [stored_keys(self.cluster, node) for node in nodes]
             return keys and sum(stored) == 3 * keys and max(stored) / keys
         return wait_for(share, "three replicas of each key")
 

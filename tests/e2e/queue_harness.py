@@ -31,6 +31,9 @@ def command_for(file):
 
 
 class ApplicationTest(unittest.TestCase):
+    cluster_type = Cluster
+    nodes = 3
+
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.start_servers()
@@ -41,7 +44,7 @@ class ApplicationTest(unittest.TestCase):
             self.spawn(["redis-server", "--bind", "127.0.0.1", "--port", str(self.ports[0])])
             wait_for(lambda: Connection(self.ports[0]), "Redis").close()
         else:
-            cluster = Cluster()
+            cluster = self.cluster = self.cluster_type(self.nodes)
             self.addCleanup(cluster.destroy)
             self.ports = [cluster.port(node) for node in (1, 2, 3)]
 

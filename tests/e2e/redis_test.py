@@ -140,8 +140,7 @@ class Comparison(BesideRedis):
                 for args, mine, right in zip(batch, *replies, strict=True):
                     self.assertEqual(streams.comparable(args, self.neutral(mine), old_redis),
                                      streams.comparable(args, self.neutral(right), old_redis), args)
-        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
-        self.assertEqual(len(digests), 1)
+        self.assertEqual(len(self.cluster.digests()), 1)
 
 
 class SameAsRedis(Comparison):
@@ -153,8 +152,7 @@ class SameAsRedis(Comparison):
                            list(commands.TEMPLATES)):
                 with self.subTest(protocol=protocol, groups=groups):
                     self.compare(protocol, groups, COUNT // 18)
-        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
-        self.assertEqual(len(digests), 1)
+        self.assertEqual(len(self.cluster.digests()), 1)
 
     def test_blocking_commands(self):
         for protocol in ("2", "3"):
@@ -167,8 +165,7 @@ class SameAsRedis(Comparison):
                        ["zset", "set", "sort"]):
             with self.subTest(groups=groups):
                 self.compare("3", groups, COUNT // 8, long=True)
-        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
-        self.assertEqual(len(digests), 1)
+        self.assertEqual(len(self.cluster.digests()), 1)
 
     @needs_redis_7_0
     def test_streams(self):

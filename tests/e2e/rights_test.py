@@ -56,7 +56,8 @@ class Rights(ClusterTest):
 
     def closed_rows(self):
         """All that the user may not write, with versions and deadlines."""
-        return [row for row in self.admin.ask("KV.DUMP") if row[0].startswith(("ro:", "out:"))]
+        rows = self.cluster.ask(self.cluster.replicas()[0], "KV.DUMP")
+        return [row for row in rows if row[0].startswith(("ro:", "out:"))]
 
     def line(self, rng):
         """A random command on keys of all areas, in whatever may stand around it."""
@@ -96,7 +97,7 @@ class Rights(ClusterTest):
         self.admin.ask("ACL", "SETUSER", "bob", "reset", *RULES, *rules)
         before = self.closed_rows()
         allowed = 0
-        web = http.client.HTTPConnection("127.0.0.1", self.cluster.base + 2000)
+        web = http.client.HTTPConnection("127.0.0.1", self.cluster.port(1) + 2000)
         self.addCleanup(web.close)
         with self.cluster.connect(1) as bob:
             bob.ask("AUTH", "bob", "pw")

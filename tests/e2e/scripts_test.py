@@ -31,7 +31,7 @@ class RealScripts(ClusterTest):
             end
             return {redis.call('LLEN', 'waiting'), redis.call('BITCOUNT', 'bloom')}""")
         self.assertEqual(counts, [1000, 1001])
-        self.assertEqual(len({self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}), 1)
+        self.assertEqual(len(self.cluster.digests()), 1)
 
     def test_a_bitmap_of_512_mib_takes_only_its_touched_pages(self):
         self.addCleanup(self.cluster.ask, self.node, "DEL", "wide")

@@ -65,9 +65,6 @@ class FailoverCluster(Cluster):
 
 
 class SentinelCluster(FailoverCluster):
-    def __init__(self) -> None:
-        super().__init__(len(NODES))
-
     def start(self, *extra: str) -> None:
         super().start("--sentinel", self.sentinel_port(1), *extra)
 
