@@ -46,8 +46,9 @@ class ForwardingCluster(FailoverCluster):
 
     def leader(self, among: tuple[int, ...] = (1,)) -> int:
         positions = {node_id: node for node, node_id in self.ids.items()}
-        return wait_for(lambda: positions.get(fields(self.ask(among[0], "KV.WHERE", "k"))["leader"]),
-                        "a leader")
+        return wait_for(
+            lambda: positions.get(fields(self.ask(among[0], "KV.WHERE", "k"))["leader"]),
+            "a leader")
 
 
 class WithoutReplica:

@@ -94,6 +94,17 @@ class Sentinel(SixNodes):
         counts = list(writer.counts)
         self.assertEqual(counts, sorted(set(counts)), "an increment was lost")
 
+    def test_each_placed_database_is_a_master_name(self):
+        cluster = self.cluster
+        cluster.ask(1, "KV.KEYSPACE", "CREATE", "db2")
+        place(cluster, "main", "db2")
+        sentinel = redis.Sentinel([("127.0.0.1", cluster.sentinel_port(1))])
+        wait_for(lambda: "db2" in sentinel.sentinels[0].sentinel_masters(), "the master name")
+        self.enterContext(sentinel.master_for("db2", db=2)).set("k", "v")
+        nodes = {cluster.port(node): node for node in NODES}
+        wait_for(lambda: stored_keys(cluster, nodes[sentinel.discover_master("db2")[1]]),
+                 "a primary that has the key")
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
