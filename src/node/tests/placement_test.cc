@@ -231,15 +231,16 @@ TEST_F(PlacedKeyspaceTest, RefusesBadChanges) {
   EXPECT_EQ(table(), before);
 }
 
-TEST_F(PlacedKeyspaceTest, RefusesWhatItLacks) {
-  start(3);
+TEST_F(PlacedKeyspaceTest, Version11DoesNotForward) {
+  start(4);
   place();
-  for (const auto* line : {"GET b", "LPUSH b 1", "KV.LEAD"}) {
-    EXPECT_THAT(cluster->ask(1, line), HasSubstr("has replicas=3")) << line;
+  EXPECT_EQ(cluster->ask(leader(1), "SET b 1"), "OK");
+  for (const auto* line :
+       {"GET b", "LPUSH b 1", "FLUSHALL", "KV.KEYSPACE ALTER main scope=partition",
+        "KV.KEYSPACE CREATE x scope=partition"}) {
+    EXPECT_THAT(cluster->ask(outsider(1), line), HasSubstr("until all nodes run this version"))
+        << line;
   }
-
-  EXPECT_THAT(TestClient(*cluster, 1, "1").packet({"FLUSHALL", "SET k v"}),
-              ElementsAre(HasSubstr("has replicas=3"), "OK"));
 }
 
 TEST_F(PlacedKeyspaceTest, PreviewVersionNeedsTheFlagOnEveryNode) {

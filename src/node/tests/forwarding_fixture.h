@@ -1,0 +1,45 @@
+// For tests: six nodes with a placed `main`. Node `origin` lacks partition 1, which has the key b.
+#pragma once
+
+#include "node/tests/placement_fixture.h"
+
+namespace kvorum::node {
+
+class ForwardingFixture : public PlacementFixture {
+ protected:
+  void SetUp() override {
+    start(6, [](Options& options) { options.preview = true; });
+    place();
+    cluster->run_for(12s);  // the leaders are balanced
+    origin = outsider(1);
+  }
+  TestClient plain(std::uint32_t at) { return {*cluster, at, "0"}; }
+  TextConnections& connections(std::uint32_t at) { return *cluster->node(at).connections; }
+  std::size_t held_bytes(std::uint32_t at) {
+    const auto& memory = connections(at).memory();
+    return memory.used(MemoryKind::kInput) + memory.used(MemoryKind::kRequests) +
+           memory.used(MemoryKind::kOutput);
+  }
+  void expect_nothing_held() {
+    cluster->run_for(500ms);
+    for (const auto at : nodes) {
+      EXPECT_EQ(held_bytes(at), 0U) << at;
+    }
+  }
+  // Waits until the client has so many replies, besides that of SELECT.
+  std::string await(const TestClient& waiting, std::size_t replies = 1) {
+    return cluster->run_until([&] { return waiting.count() > replies; }) ? waiting.last()
+                                                                         : "no reply";
+  }
+  TestClient blocked_in(std::uint32_t at, const std::string& line) {
+    auto waiting = plain(at);
+    waiting.send(line);
+    cluster->run_for(200ms);
+    EXPECT_EQ(waiting.count(), 1U) << waiting.last();
+    return waiting;
+  }
+
+  std::uint32_t origin = 0;
+};
+
+}  // namespace kvorum::node

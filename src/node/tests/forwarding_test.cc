@@ -1,0 +1,214 @@
+#include "node/tests/forwarding_fixture.h"
+
+namespace kvorum::node::forwarding_test {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::StartsWith;
+
+class ForwardingTest : public ForwardingFixture {};
+
+TEST_F(ForwardingTest, PipelinesKeepTheirOrderAtEveryNode) {
+  for (const auto at : nodes) {
+    EXPECT_THAT(
+        plain(at).packet({"SET b 1", "GET b", "INCR b", "SET c x", "KV.AT sequential GET b",
+                          "MULTI", "INCR b", "CLIENT GETNAME", "EXEC", "LPUSH b 1", "MGET b c"}),
+        ElementsAre("OK", "\"1\"", "2", "OK", "\"2\"", "OK", "QUEUED", "QUEUED", "[3 nil]",
+                    StartsWith("-WRONGTYPE"), StartsWith("-CROSSSLOT")));
+  }
+  expect_nothing_held();
+}
+
+TEST_F(ForwardingTest, ReceiptsTokensAndWaitDescribeTheWrite) {
+  auto writer = plain(origin);
+  const auto reply = writer.ask("KV.RECEIPT SET b 1");
+  const auto index = group(leader(1), 1)->commit().value();
+  EXPECT_THAT(reply,
+              testing::AllOf(StartsWith("[OK"), HasSubstr(fmt::format("\"index\" {}", index)),
+                             HasSubstr("disk-quorum")));
+  EXPECT_THAT(writer.ask("KV.SESSION"), testing::EndsWith(fmt::format("{:x}\"", index)));
+  EXPECT_EQ(writer.ask("WAIT 5 100"), "2");
+}
+
+TEST_F(ForwardingTest, KeyspaceWideCommandsCoverAllPartitions) {
+  auto one = plain(origin);
+  TestClient other(*cluster, origin, "1");
+  one.packet({"SET a 1", "SET b 1", "SET c 1", "SET d 1"});
+  EXPECT_THAT(one.packet({"DBSIZE", "KEYS *", "KV.ONCE OPEN 7", "KV.ONCE 7 1 INCR b",
+                          "KV.ONCE 7 1 INCR b", "KV.ONCE 7 2 INCR a"}),
+              ElementsAre("4", R"(["b" "c" "d" "a"])", "7", "2", "2", "2"));
+  EXPECT_THAT(other.packet({"SET k v", "FLUSHALL", "DBSIZE"}), ElementsAre("OK", "OK", "0"));
+  EXPECT_THAT(one.packet({"RANDOMKEY", "SET b 1", "RANDOMKEY", "SCAN 0"}),
+              ElementsAre("nil", "OK", "\"b\"", HasSubstr("[\"b\"]")));
+}
+
+TEST_F(ForwardingTest, WatchSeesChangesAndDeletions) {
+  auto one = plain(origin);
+  const auto exec = [&] { return one.packet({"MULTI", "SET b mine", "EXEC"}).back(); };
+  EXPECT_EQ(one.ask("WATCH b {b}2"), "OK");
+  plain(leader(1)).packet({"SET {b}2 1", "DEL {b}2"});
+  EXPECT_EQ(exec(), "nil");
+  one.ask("WATCH b");
+  EXPECT_EQ(exec(), "[OK]");
+  EXPECT_EQ(one.ask("WATCH b c"), "OK");
+  EXPECT_THAT(exec(), StartsWith("-CROSSSLOT"));
+}
+
+TEST_F(ForwardingTest, AScriptWithoutKeysFindsItsPartition) {
+  for (const auto at : nodes) {
+    EXPECT_EQ(cluster->ask(at, "EVAL return(redis.call('incr','a')) 0"), std::to_string(at));
+    EXPECT_EQ(cluster->ask(at, "EVAL_RO return(redis.call('exists','a')) 0"), "1");
+  }
+  const auto sha = cluster->ask(origin, "SCRIPT LOAD return(5)").substr(1, 40);
+  EXPECT_EQ(cluster->ask(origin, "EVALSHA " + sha + " 1 b"), "5");
+  expect_nothing_held();
+}
+
+TEST_F(ForwardingTest, CommandsHaveThePermissionsOfTheirUser) {
+  ASSERT_EQ(cluster->ask(origin, "ACL SETUSER u on >p ~b +@all"), "OK");
+  auto user = plain(origin);
+  EXPECT_THAT(user.packet({"AUTH u p", "GET {b}2", "EVAL return(redis.call('set','{b}3',1)) 1 b"}),
+              ElementsAre("OK", StartsWith("-NOPERM"), StartsWith("-")));
+  EXPECT_THAT(cluster->ask(origin, "ACL LOG"), HasSubstr("{b}3"));
+  user.send("BLPOP b 0");
+  cluster->run_for(200ms);
+  plain(origin).packet({"ACL SETUSER u resetkeys", "RPUSH b x"});
+  EXPECT_THAT(await(user, 4), StartsWith("-NOPERM"));
+  EXPECT_EQ(cluster->ask(origin, "EXISTS b {b}3"), "1");
+}
+
+TEST_F(ForwardingTest, ABrokenLinkMakesSentWritesUnknownAndRepeatsReads) {
+  auto one = plain(origin);
+  const auto host = leader(1);
+  cluster->delays[{NodeId(host), NodeId(origin)}] = 300ms;
+  for (const auto* line : {"GET b", "INCR b", "GET b"}) {
+    one.send(line);
+  }
+  cluster->run_for(100ms);
+  cluster->cut(origin, host);
+  await(one, 3);
+  EXPECT_THAT(cluster->replies(origin, one.conn()),
+              ElementsAre("OK", StartsWith("-TIMEOUT"), StartsWith("-UNKNOWN"), "\"1\""));
+  EXPECT_EQ(one.ask("INCR b"), "2");
+  expect_nothing_held();
+}
+
+TEST_F(ForwardingTest, WithoutAReplicaAPipelineFailsWithinOneTimeout) {
+  auto one = plain(origin);
+  for (const auto at : holders(1)) {
+    cluster->cut(origin, at);
+  }
+  const auto began = cluster->now().mono;
+  EXPECT_THAT(one.packet({"SET b 1", "GET b", "KV.ONCE 1 1 INCR b", "WATCH b"}),
+              ElementsAre(StartsWith("-NOLEADER"), StartsWith("-NOLEADER"), StartsWith("-UNKNOWN"),
+                          StartsWith("-NOLEADER")));
+  EXPECT_LT(cluster->now().mono - began, 6s);
+  cluster->heal();
+  EXPECT_THAT(one.packet({"MULTI", "SET b 1", "EXEC", "GET b"}),
+              ElementsAre("OK", "QUEUED", "nil", "nil"));
+}
+
+TEST_F(ForwardingTest, BlockedClientsAreServedUnblockedAndCancelled) {
+  auto gone = blocked_in(origin, "BLPOP b 0");
+  auto unblocked = blocked_in(origin, "BLPOP b 0");
+  auto served = blocked_in(origin, "BLPOP b 0");
+  cluster->run_for(12s);
+  cluster->node(origin).node->disconnect(gone.conn());
+  EXPECT_EQ(cluster->ask(origin, fmt::format("CLIENT UNBLOCK {} ERROR", unblocked.conn().value())),
+            "1");
+  EXPECT_THAT(await(unblocked), StartsWith("-UNBLOCKED"));
+  cluster->ask(origin, "RPUSH b x y");
+  EXPECT_EQ(await(served), R"(["b" "x"])");
+  EXPECT_THAT(served.packet({"BLPOP b 1", "BLPOP b 1"}), ElementsAre(R"(["b" "y"])", "nil"));
+  expect_nothing_held();
+}
+
+TEST_F(ForwardingTest, ABlockedClientKeepsItsDeadlineWhenItsHostStops) {
+  const auto began = cluster->now().mono;
+  auto expiring = blocked_in(origin, "BLPOP b 4");
+  auto reader = blocked_in(origin, "XREAD BLOCK 0 STREAMS {b}s $");
+  cluster->run_for(2s);
+  const auto host = leader(1);
+  cluster->node(host).node->begin_shutdown(cluster->now());
+  EXPECT_EQ(cluster->ask(origin, "XADD {b}s 1-1 f v"), "\"1-1\"");
+  ASSERT_TRUE(cluster->run_until([&] { return cluster->node(host).node->idle(); }));
+  cluster->crash(host);
+  EXPECT_THAT(await(reader), HasSubstr("1-1"));
+  EXPECT_EQ(await(expiring), "nil");
+  EXPECT_LT(cluster->now().mono - began, 5s);
+}
+
+TEST_F(ForwardingTest, BlockedClientsOutlastTheirReplica) {
+  place(5);
+  std::vector<TestClient> waiting;
+  for (const auto at : nodes) {
+    waiting.push_back(blocked_in(at, "BLPOP b 0"));
+  }
+  place(3);
+  expect_replicas(3);
+  cluster->ask(origin, "RPUSH b x x x x x x");
+  for (const auto& one : waiting) {
+    EXPECT_EQ(await(one), R"(["b" "x"])");
+  }
+}
+
+TEST_F(ForwardingTest, AClientThatDoesNotReadHoldsLittleOnBothNodes) {
+  constexpr std::size_t kValueBytes = std::size_t{1} << 20;
+  const std::string value(kValueBytes, 'v');
+  auto one = plain(origin);
+  ASSERT_EQ(one.ask("SET b " + value), "OK");
+  connections(origin).full.insert(one.conn());
+  for (int i = 0; i < 20; ++i) {
+    one.send("GET b");
+  }
+  cluster->run_for(12s);
+  for (const auto at : {origin, leader(1)}) {
+    EXPECT_GT(held_bytes(at), kValueBytes / 16);
+    EXPECT_LT(held_bytes(at), 3 * kValueBytes);
+  }
+  connections(origin).full.clear();
+  cluster->node(origin).node->room(one.conn(), cluster->now());
+  await(one, 21);
+  EXPECT_EQ(std::ranges::count(cluster->replies(origin, one.conn()), '"' + value + '"'), 20);
+  expect_nothing_held();
+}
+
+TEST_F(ForwardingTest, TheHostEnforcesMaxmemoryWithinAPipeline) {
+  auto one = plain(origin);
+  one.packet({"KV.ONCE OPEN 7", "CONFIG SET maxmemory 10000"});
+  std::vector<std::string> lines(100);
+  std::ranges::generate(lines, [i = 0]() mutable {
+    return fmt::format("SET {{b}}{} {}", i++, std::string(1000, 'v'));
+  });
+  EXPECT_THAT(one.packet(lines).back(), StartsWith("-OOM"));
+  EXPECT_LE(std::stoi(one.ask("DBSIZE")), 11);
+  cluster->run_for(1s);
+  EXPECT_THAT(one.ask("KV.ONCE 7 1 INCR b"), StartsWith("-OOM"));
+  one.ask("CONFIG SET maxmemory 0");
+  EXPECT_EQ(one.ask("KV.ONCE 7 1 INCR b"), "1");
+}
+
+TEST_F(ForwardingTest, ATrackedReadIsInvalidatedAtOnce) {
+  auto one = plain(origin);
+  EXPECT_THAT(one.packet({"HELLO 3", "CLIENT TRACKING ON BCAST", "CLIENT TRACKING ON"}),
+              ElementsAre(testing::_, HasSubstr("BCAST needs"), "OK"));
+  one.send("GET b");
+  EXPECT_EQ(await(one, 5), R"(["invalidate" ["b"]])");
+}
+
+TEST_F(ForwardingTest, DroppingTheKeyspaceEndsItsForwardedRequests) {
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE ALTER db1 replicas=3"), "OK");
+  settle();
+  TestClient one(*cluster, outsider(kPartitions + 1), "1");
+  one.send("BLPOP b 0");
+  one.send("DBSIZE");
+  cluster->run_for(200ms);
+  cluster->ask(origin, "KV.KEYSPACE DROP db1");
+  EXPECT_THAT(await(one, 2), StartsWith("-NOKEYSPACE"));
+  expect_nothing_held();
+}
+
+}  // namespace
+
+}  // namespace kvorum::node::forwarding_test

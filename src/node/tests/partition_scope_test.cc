@@ -1,0 +1,87 @@
+#include "node/tests/forwarding_fixture.h"
+
+namespace kvorum::node::partition_scope_test {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::StartsWith;
+
+class PartitionScopeTest : public ForwardingFixture {
+ protected:
+  void SetUp() override {
+    ForwardingFixture::SetUp();
+    ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE ALTER main scope=partition"), "OK");
+  }
+};
+
+TEST_F(PartitionScopeTest, DividesCommandsWithAndWithoutPlacement) {
+  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE CREATE cache partitions=12 scope=partition"), "OK");
+  restart_all();
+  for (const auto* keyspace : {"main", "cache"}) {
+    EXPECT_THAT(TestClient(*cluster, origin, keyspace)
+                    .packet({"MSET a 1 b 2 c 3 a 4", "INCR b", "MGET c d a b a", "EXISTS a a d b",
+                             "TOUCH a b", "UNLINK a d", "DEL a b c", "KV.RECEIPT MGET a b"}),
+                ElementsAre("OK", "3", R"(["3" nil "4" "3" "4"])", "3", "2", "1", "2",
+                            HasSubstr(R"("scope" "partition")")));
+  }
+  expect_nothing_held();
+}
+
+TEST_F(PartitionScopeTest, DividesTransactionsOfIndependentKeys) {
+  EXPECT_THAT(plain(origin)
+                  .packet({"MULTI", "PING", "MSET a 1 b 2", "EXPIRE b 100", "HSET c f v",
+                           "HGETALL c", "MGET b a", "DEL a d", "INCR c", "EXEC"})
+                  .back(),
+              StartsWith(R"([PONG OK 1 1 ["f" "v"] ["2" "1"] 1 -WRONGTYPE)"));
+}
+
+TEST_F(PartitionScopeTest, EverythingElseStaysInOnePartition) {
+  const std::vector<std::vector<std::string>> cases = {
+      {"MSETNX a 1 b 2"},
+      {"RENAME a b"},
+      {"KV.ONCE OPEN 1", "KV.ONCE 1 1 MSET a 1 b 2"},
+      {"WATCH a", "MULTI", "MSET a 1 b 2", "EXEC"},
+      {"MULTI", "SET a 1", "RENAME a b", "EXEC"},
+      {"MULTI", "MSET a 1 b 2", "PUBLISH x y", "EXEC"},
+      {"KV.KEYSPACE ALTER main scope=keyspace", "MSET a 1 b 2"}};
+  EXPECT_THAT(client(origin).ask("MGET a b"), StartsWith("-CROSSSLOT"));
+  for (const auto& lines : cases) {
+    EXPECT_THAT(plain(origin).packet(lines).back(), StartsWith("-CROSSSLOT")) << lines.front();
+  }
+  EXPECT_EQ(cluster->ask(origin, "DBSIZE"), "0");
+  EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE ALTER main scope=x"),
+              HasSubstr("use keyspace or partition"));
+  EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE CREATE x leaderless scope=partition"),
+              HasSubstr("not a valid option"));
+}
+
+TEST_F(PartitionScopeTest, APartlyExecutedWriteIsUnknown) {
+  auto one = plain(origin);
+  for (const auto at : holders(1)) {
+    cluster->cut(origin, at);
+  }
+  cluster->run_for(3s);
+  EXPECT_THAT(one.ask("MSET b 1 a 1 c 1 d 1"), StartsWith("-UNKNOWN"));
+  EXPECT_THAT(one.ask("MGET b a c d"), StartsWith("-NOLEADER"));
+  cluster->heal();
+  cluster->run_for(3s);
+  EXPECT_THAT(one.ask("MGET b a c d"), testing::AllOf(StartsWith("[nil"), HasSubstr("\"1\"")));
+}
+
+TEST_F(PartitionScopeTest, APipelineAcrossPartitionsSharesLogEntries) {
+  const auto before = group(leader(1), 1)->commit().value();
+  std::vector<std::string> lines(400);
+  std::ranges::generate(lines,
+                        [i = 0]() mutable { return fmt::format("INCR {}", "abcd"[i++ % 4]); });
+  const auto replies = plain(leader(1)).packet(lines);
+  ASSERT_EQ(replies.size(), lines.size());
+  for (std::size_t i = 0; i < replies.size(); ++i) {
+    EXPECT_EQ(replies[i], std::to_string(i / 4 + 1));
+  }
+  EXPECT_LT(group(leader(1), 1)->commit().value() - before, 5U);
+}
+
+}  // namespace
+
+}  // namespace kvorum::node::partition_scope_test
