@@ -17,11 +17,18 @@ std::size_t ClientMemory::small_bytes() const {
 
 std::size_t ClientMemory::counted() const {
   const auto fixed = used(MemoryKind::kConnections) + used(MemoryKind::kPeerSubscriptions);
-  const auto overdraft = overdrawn_ != nullptr ? overdrawn_->transient_bytes() : 0;
+  const auto overdraft = (overdrawn_ != nullptr ? overdrawn_->transient_bytes() : 0) +
+                         (hosted_overdrawn_ != nullptr ? hosted_overdrawn_->transient_bytes() : 0);
   return used_ - overdraft - fixed + std::min(fixed, limit_ / 2);
 }
 
 void ClientMemory::set_overdraft(AccountPtr account) { overdrawn_ = std::move(account); }
+
+void ClientMemory::settle_hosted_overdraft() {
+  if (hosted_overdrawn_ != nullptr && hosted_overdrawn_->has_room(0)) {
+    hosted_overdrawn_ = nullptr;
+  }
+}
 
 Error ClientMemory::refuse() {
   ++refusals_;
@@ -43,8 +50,20 @@ std::size_t ClientAccount::transient_bytes() const {
 }
 
 bool ClientAccount::fits(std::size_t more) const {
-  const auto overdraft = memory_.overdrawn_ == this ? transient_bytes() : 0;
+  const auto overdraft =
+      memory_.overdrawn_ == this || memory_.hosted_overdrawn_ == this ? transient_bytes() : 0;
   return memory_.counted() + overdraft + more <= memory_.soft_limit();
+}
+
+bool ClientAccount::has_hosted_room(std::size_t more) {
+  if (has_room(more)) {
+    return true;
+  }
+  memory_.settle_hosted_overdraft();
+  if (memory_.hosted_overdrawn_ == nullptr) {
+    memory_.hosted_overdrawn_ = this;
+  }
+  return memory_.hosted_overdrawn_ == this;
 }
 
 }  // namespace kvorum::node

@@ -89,6 +89,8 @@ class ClientMemory {
   // The input, requests and output of one account at a time do not count. So a value may be larger
   // than the limit, and connections that wait for memory cannot deadlock. Null: of none.
   void set_overdraft(AccountPtr account);
+  // Ends the overdraft of a hosted lane that no longer needs it.
+  void settle_hosted_overdraft();
 
   // Counts a refused request, and returns its error.
   Error refuse();
@@ -109,6 +111,7 @@ class ClientMemory {
   std::uint64_t evictions_ = 0;
   AccountPtr shared_;
   AccountPtr overdrawn_;
+  AccountPtr hosted_overdrawn_;
 };
 
 class ClientAccount
@@ -132,6 +135,8 @@ class ClientAccount
   bool fits(std::size_t more) const;
   // Whether the connection may take so much more: it fits, or the connection remains small.
   bool has_room(std::size_t more) const { return fits(more) || is_small(more); }
+  // The same for a hosted lane. These have an overdraft of their own, which it takes if it is free.
+  bool has_hosted_room(std::size_t more);
   bool is_small(std::size_t more = 0) const { return bytes() + more <= memory_.small_bytes(); }
 
   bool evict_last = false;  // CLIENT NO-EVICT

@@ -246,6 +246,7 @@ void Replica::moving(NodeId peer, Instant since, Now now) {
     partition->moving(peer, since, now);
   }
   failover_.on_transfer(peer);
+  forwarding_.links.on_transfer(peer);
 }
 
 void Replica::step(NodeId from, PartitionId id, const raft::Message& message, Now now) {

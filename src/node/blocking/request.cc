@@ -100,7 +100,7 @@ void BlockingRequest::reply(Session& session) {
     return successor_->reply(session);
   }
   auto& writer = deps_.sessions.reply(session);
-  fill_receipt(session);
+  report_result(session);
   if (waiter_->error) {
     writer.error(*waiter_->error);
   } else {
@@ -157,7 +157,7 @@ void BlockingRequest::start_read(Session& session) {
 }
 
 void BlockingRequest::start_streaming(Session& session) {
-  fill_receipt(session);
+  report_result(session);
   if (terms_.with_receipt) {
     deps_.sessions.reply(session).array(2);
   }
@@ -169,12 +169,15 @@ void BlockingRequest::start_streaming(Session& session) {
   session.discount_wait(deps_.runtime.now().mono);
 }
 
-void BlockingRequest::fill_receipt(Session& session) const {
+void BlockingRequest::report_result(Session& session) const {
   auto& filled = session.receipt;
   filled = receipt();
   if (waiter_->error) {
     filled.outcome = outcome_of(waiter_->error->code);
     return;
+  }
+  if (session.hosted != nullptr) {
+    session.hosted->on_popped(waiter_->command->put_back(waiter_->reply));
   }
   filled.durable = deps_.runtime.options().durable;
   if (const auto& applied = waiter_->applied) {

@@ -51,7 +51,8 @@ class BlockingRequest final : public DataRequest {
  private:
   void start_read(Session& session);
   void start_streaming(Session& session);
-  void fill_receipt(Session& session) const;
+  // Tells the session all but the reply.
+  void report_result(Session& session) const;
   // Outside the Cluster port, a wait that ends with kMoved continues on another node.
   void start_redirect(Session& session);
 

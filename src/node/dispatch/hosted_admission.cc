@@ -6,6 +6,23 @@ namespace kvorum::node {
 
 Result<RequestPtr> HostedAdmission::admit(Session& lane, Command& command, const Terms& terms,
                                           bool touches) {
+  auto routed = route(lane, command, terms, touches);
+  if (routed || !is_once(command.op)) {
+    return routed;
+  }
+  // As in OnceRefusals, an earlier attempt may have stored a reply.
+  unknown_ = unknown_outcome(routed.error()).detail;
+  command = {.op = Op::kOnceReply,
+             .number = command.number,
+             .number2 = command.number2,
+             .args = {once_user(command), unknown_}};
+  auto lookup = terms;
+  lookup.met = Level{};
+  return route(lane, command, lookup, false);
+}
+
+Result<RequestPtr> HostedAdmission::route(Session& lane, Command& command, const Terms& terms,
+                                          bool touches) {
   auto& eviction = deps_.eviction;
   if (eviction.limit.is_reached()) {
     if (const auto proceeds = eviction.limit.admits(lane, command); !proceeds || !*proceeds) {

@@ -27,7 +27,10 @@ class HostedAdmission final : public CallAdmission {
   bool needs_confirmation(Command& once, PartitionId partition) override;
 
  private:
+  Result<RequestPtr> route(Session& lane, Command& command, const Terms& terms, bool touches);
+
   Deps deps_;
+  Bytes unknown_;  // the error text of the last lookup
 };
 
 }  // namespace kvorum::node

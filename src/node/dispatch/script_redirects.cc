@@ -38,10 +38,14 @@ Result<RequestPtr> ScriptRedirects::follow(const Session& session,
   }
 
   auto terms = static_cast<const DataRequest&>(redirected).terms();
-  terms.partition = keyspace->partition_of(*redirected.redirect);
+
   auto command = decoded(redirected.saved_command);
-  command.flags &= ~std::uint32_t{kMayRedirect};
+  if (redirected.redirect) {
+    terms.partition = keyspace->partition_of(*redirected.redirect);
+    command.flags &= ~std::uint32_t{kMayRedirect};
+  }
   return deps_.router.route_in(session, *keyspace, command, terms).map([&](RequestPtr&& request) {
+    request->may_redirect = command.has(kMayRedirect);
     if (redirected.may_redirect) {
       request->timeout = redirected.timeout;
     }

@@ -34,7 +34,7 @@ class ScriptRedirects {
     }
   }
   // Returns the request that replaces a redirected one: a script, which cannot be redirected
-  // again, or a blocking command whose replica has left.
+  // again, or a command whose replica has left.
   Result<RequestPtr> follow(const Session& session, const Request& redirected) const;
 
  private:

@@ -119,6 +119,10 @@ bool ForwardedRequest::ready(Session& session) {
     calls_.front().result.type == ReplyHead::Type::kRedirect ? follow_redirect(session)
                                                              : conclude(session);
   }
+  if (is_unblocked_ && has_failed_ && kv::recorded_error(reply_).code == ErrorCode::kMoved) {
+    deps_.sessions.connections().close_after_replies(session.id);
+    return false;
+  }
   if (reply_.size() <= kReplyPartBytes) {
     return !redirect;
   }

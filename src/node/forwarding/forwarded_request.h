@@ -52,6 +52,7 @@ class ForwardedRequest final : public DataRequest {
   bool is_blocked() const override {
     return form_ == Form::kBlocking && !calls_.empty() && !calls_.front().is_done && !is_unblocked_;
   }
+  // With kMoved, the connection is closed in place of the reply.
   bool unblock(const std::optional<Error>& error) override;
 
  private:

@@ -49,6 +49,8 @@ HostedLane::HostedLane(HostedLanes& all)
 
 void HostedLane::consume(ByteView bytes) {
   active_at_ = all_.deps_.runtime.now().mono;
+  put_back_.clear();
+  put_back_charge_ = {};
   input_ += bytes;
   admit_calls();
 }
@@ -85,7 +87,7 @@ bool HostedLane::make_room(std::size_t record_bytes) {
   if (record_bytes <= kWindowBytes || needed <= input_.capacity()) {
     return true;
   }
-  if (!all_.grant(session_, needed)) {
+  if (!session_.account->has_hosted_room(needed)) {
     return false;
   }
   input_.reserve(needed);
@@ -128,8 +130,10 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
   Terms terms;
   terms.met = {head.level, head.bound_ms, head.bound_versions, head.w, head.r};
   terms.partition = partition_;
-  auto request =
-      all_.admission_->admit(session_, command, terms, (head.flags & CallHead::kTouches) != 0);
+  const bool is_throttled = is_write(command.op) && deps.sessions.is_throttled();
+  auto request = is_throttled ? Result<RequestPtr>()
+                              : all_.admission_->admit(session_, command, terms,
+                                                       (head.flags & CallHead::kTouches) != 0);
   if (!request || *request != nullptr) {
     held_since_.reset();
   } else if (const auto since = held_since_.value_or(now);
@@ -137,7 +141,7 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     held_since_ = since;
     return false;
   } else {
-    request = fail(ErrorCode::kOom);
+    request = fail(is_throttled ? ErrorCode::kBusy : ErrorCode::kOom);
   }
   ++open_calls_;
   deps.runtime.pacer().on_request();
@@ -185,8 +189,23 @@ void HostedLane::return_calls(Bytes replacement) {
   send({.type = ReplyHead::Type::kReturned});
 }
 
+void HostedLane::on_popped(std::vector<Bytes> put_back) {
+  put_back_ = std::move(put_back);
+  put_back_charge_ = {*session_.account, MemoryKind::kRequests};
+  for (const auto& command : put_back_) {
+    put_back_charge_.add(sizeof(Bytes) + command.size());
+  }
+}
+
+bool HostedLane::has_room() {
+  if (!body_.empty()) {
+    charge_buffers();  // a long reply is recorded in parts
+  }
+  return unsent_bytes_ < kWindowBytes;
+}
+
 bool HostedLane::has_memory(std::size_t reply_bytes) {
-  lacks_memory_ = !all_.grant(session_, reply_bytes);
+  lacks_memory_ = !session_.account->has_hosted_room(reply_bytes);
   return !lacks_memory_;
 }
 
@@ -281,7 +300,12 @@ void HostedLane::cut() {
 }
 
 // At once, so that a blocked call takes no further element.
-void HostedLane::on_broken() {
+void HostedLane::on_broken(bool is_abandoned) {
+  if (auto* const replica = is_abandoned ? all_.deps_.partitions.find(partition_) : nullptr) {
+    for (const auto& command : put_back_) {
+      replica->outbox().push(decoded(command), ConnId());
+    }
+  }
   cut();
   all_.close_cut();
 }
@@ -313,6 +337,7 @@ LaneStream& HostedLanes::accept() {
 }
 
 void HostedLanes::tick() {
+  deps_.sessions.memory().settle_hosted_overdraft();
   for (const auto& [id, lane] : lanes_) {
     lane->tick();
   }
@@ -331,17 +356,6 @@ void HostedLanes::drain() {
   for (const auto id : std::exchange(paused_, {})) {
     lanes_.at(id)->admit_calls();
   }
-}
-
-bool HostedLanes::grant(const Session& lane, std::size_t bytes) {
-  if (lane.account->has_room(bytes)) {
-    return true;
-  }
-  const auto* const holder = deps_.sessions.find(overdrawn_);
-  if (holder == nullptr || holder->account->bytes() <= 2 * LaneStream::kWindowBytes) {
-    overdrawn_ = lane.id;
-  }
-  return overdrawn_ == lane.id;
 }
 
 }  // namespace kvorum::node

@@ -30,17 +30,18 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   // HostedOutlet
   const Session& connection() const override { return session_; }
   ReplyWriter& reply() override { return recorder_; }
-  bool has_room() override { return unsent_bytes_ < kWindowBytes; }
+  bool has_room() override;
   bool has_memory(std::size_t reply_bytes) override;
   void on_finished(const Request& request) override;
   ByteView user() const override { return user_; }
   void on_script_denials(ByteView denials) override { appendix_ += denials; }
+  void on_popped(std::vector<Bytes> put_back) override;
   void cut() override;
 
  private:
   void produce(Bytes& frame, std::size_t room) override;
   void consume(ByteView bytes) override;
-  void on_broken() override;
+  void on_broken(bool is_abandoned) override;
 
   // These two return false if the record has to wait.
   bool make_room(std::size_t record_bytes);
@@ -59,8 +60,10 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   Bytes user_;
   Bytes input_;
   std::size_t open_calls_ = 0;
-  std::optional<Instant> held_since_;  // by maxmemory
+  std::optional<Instant> held_since_;  // by maxmemory, or by full outboxes
   Bytes unblock_reply_;
+  std::vector<Bytes> put_back_;  // for the last call
+  Charge put_back_charge_;
   std::optional<Bytes> returned_;
   bool is_cut_ = false;
   bool lacks_memory_ = false;
@@ -113,8 +116,6 @@ class HostedLanes {
  private:
   friend class HostedLane;
 
-  // One lane at a time may exceed the limit on client memory, as one connection may.
-  bool grant(const Session& lane, std::size_t bytes);
   void close_cut();
 
   Deps deps_;
@@ -122,7 +123,7 @@ class HostedLanes {
   std::map<ConnId, std::unique_ptr<HostedLane>> lanes_;
   std::set<ConnId> paused_;
   std::set<ConnId> cut_;
-  ConnId overdrawn_;
+
   bool is_stopping_ = false;
 };
 

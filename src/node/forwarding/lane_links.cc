@@ -13,7 +13,7 @@ constexpr std::size_t kLinkWindowBytes = std::size_t{4} << 20;
 constexpr std::size_t kFullFrameBytes = std::size_t{256} << 10;
 
 enum FrameFlag : std::uint8_t { kFromHost = 1, kResets = 2 };
-enum class ChunkType : std::uint8_t { kData, kOpen, kClose };
+enum class ChunkType : std::uint8_t { kData, kOpen, kClose, kAbandon };
 
 Bytes begin_lane_frame(bool is_host, LaneLink::Epoch epoch, bool resets) {
   Bytes frame;
@@ -46,10 +46,11 @@ void LaneStream::release() {
   }
 }
 
-void LaneStream::close() {
+void LaneStream::close(bool abandons) {
   if (auto* const link = std::exchange(link_, nullptr)) {
     link->streams.erase(id_);
-    link->closed.push_back(id_);
+    put_fixed(link->closes, abandons ? ChunkType::kAbandon : ChunkType::kClose);
+    put_varint(link->closes, id_);
     link->needs_frame = true;
   }
 }
@@ -86,12 +87,20 @@ void LaneLinks::on_peer_down(NodeId peer) {
   break_link({peer, true});
 }
 
+void LaneLinks::on_transfer(NodeId peer) {
+  for (const bool is_host : {false, true}) {
+    if (const auto found = links_.find({peer, is_host}); found != links_.end()) {
+      found->second.heard_at = runtime_.now().mono;
+    }
+  }
+}
+
 void LaneLinks::tick() {
   const auto silent_since = runtime_.now().mono - runtime_.options().request_timeout;
   std::vector<Key> ended;
   for (auto& [key, link] : links_) {
     link.needs_frame = true;  // it shows that this node is alive, and that no frame is missing
-    if ((link.streams.empty() && !link.is_host) ||
+    if ((link.streams.empty() && link.closes.empty() && !link.is_host) ||
         (link.peer != runtime_.self() && link.heard_at <= silent_since)) {
       ended.push_back(key);
     }
@@ -120,10 +129,7 @@ Bytes LaneLinks::next_frame(LaneLink& link) {
   put_varint(frame, link.sent_frames++);
   put_varint(frame, std::exchange(link.unreported_bytes, 0));
   link.needs_frame = false;
-  for (const auto id : std::exchange(link.closed, {})) {
-    put_fixed(frame, ChunkType::kClose);
-    put_varint(frame, id);
-  }
+  frame += std::exchange(link.closes, {});
   while (has_chunks(link) && frame.size() < kFullFrameBytes) {
     const auto found = link.streams.find(link.due.front());
     link.due.pop_front();
@@ -207,10 +213,10 @@ LaneLink* LaneLinks::link_for(Key key, LaneLink::Epoch epoch) {
 bool LaneLinks::receive_chunk(LaneLink& link, Reader& reader) {
   const auto type = reader.fixed<ChunkType>();
   const auto id = reader.varint();
-  const bool closes = type == ChunkType::kClose;
+  const bool closes = type >= ChunkType::kClose;
   const auto released = closes ? 0 : reader.varint();
   const auto bytes = closes ? ByteView() : reader.take(reader.fixed<std::uint32_t>());
-  if (!reader.ok() || type > ChunkType::kClose || released > LaneStream::kWindowBytes) {
+  if (!reader.ok() || type > ChunkType::kAbandon || released > LaneStream::kWindowBytes) {
     return false;
   }
   if (type == ChunkType::kOpen && link.is_host && !link.streams.contains(id)) {
@@ -224,7 +230,7 @@ bool LaneLinks::receive_chunk(LaneLink& link, Reader& reader) {
   if (closes) {
     link.streams.erase(found);
     stream.link_ = nullptr;
-    stream.on_broken();
+    stream.on_broken(type == ChunkType::kAbandon);
     return true;
   }
   if (stream.room_ == 0 && released > 0) {
@@ -247,7 +253,7 @@ void LaneLinks::break_link(Key key) {
   send(link.peer, begin_lane_frame(link.is_host, link.epoch, true));
   for (const auto& [id, stream] : link.streams) {
     stream->link_ = nullptr;
-    stream->on_broken();
+    stream->on_broken(false);
   }
 }
 

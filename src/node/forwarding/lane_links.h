@@ -37,8 +37,8 @@ class LaneStream {
   }
   // Lets the other end send as much again as it has sent so far.
   void release();
-  // The other end gets on_broken().
-  void close();
+  // The other end gets on_broken(). `abandons`: the last reply has not reached its client.
+  void close(bool abandons = false);
 
  private:
   friend class LaneLinks;
@@ -47,7 +47,7 @@ class LaneStream {
   virtual void produce(Bytes& frame, std::size_t room) = 0;
   // These two may close, reopen or destroy the stream. It is closed before on_broken().
   virtual void consume(ByteView bytes) = 0;
-  virtual void on_broken() = 0;
+  virtual void on_broken(bool is_abandoned) = 0;
 
   void schedule();
 
@@ -76,7 +76,7 @@ struct LaneLink {
   bool needs_frame = false;  // even an empty one
   std::map<std::uint64_t, LaneStream*> streams = {};
   std::deque<std::uint64_t> due = {};
-  std::vector<std::uint64_t> closed = {};
+  Bytes closes = {};  // unsent chunks
 };
 
 // Must outlive its streams. A node can be its own host.
@@ -92,6 +92,8 @@ class LaneLinks {
 
   bool on_query(const Query& query) { return receive(query.from, query.command); }
   void on_peer_down(NodeId peer);
+  // A long transfer progresses, behind which frames may wait.
+  void on_transfer(NodeId peer);
   // Every 100 ms.
   void tick();
   // Returns whether this node has sent itself a frame.

@@ -19,10 +19,10 @@ void ForwardingModule::tick() {
     return;
   }
   // Blocked clients reconnect elsewhere, as those of Waiters do.
-  auto& sessions = requests.sessions;
-  for (const auto* session : sessions.select(is_blocked)) {
-    if (session->queue.front().request->is_forwarded()) {
-      sessions.connections().close_after_replies(session->id);
+
+  for (const auto* session : requests.sessions.select(is_blocked)) {
+    if (auto& request = *session->queue.front().request; request.is_forwarded()) {
+      request.unblock(Error{ErrorCode::kMoved, {}});
     }
   }
 }

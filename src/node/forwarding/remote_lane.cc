@@ -45,6 +45,7 @@ void RemoteLane::submit(RemoteCall& call) {
 
 void RemoteLane::finish(const RemoteCall& call) {
   --unfinished_;
+  awaits_elements_ = false;
   replies_.subtract(call.received.size());
   if (!is_full()) {
     release();
@@ -52,7 +53,7 @@ void RemoteLane::finish(const RemoteCall& call) {
 }
 
 void RemoteLane::withdraw() {
-  if (sent_ == 0 && unsent_command_.empty()) {
+  if (!is_at_host()) {
     answer(record_error(
         {ErrorCode::kNoLeader,
          fmt::format("no replica of partition {} was reached in time; nothing was done",
@@ -61,7 +62,7 @@ void RemoteLane::withdraw() {
 }
 
 void RemoteLane::unblock(Bytes reply) {
-  if (sent_ == 0 && unsent_command_.empty()) {
+  if (!is_at_host()) {
     return answer(std::move(reply));
   }
   unblock_reply_ = std::move(reply);
@@ -70,16 +71,20 @@ void RemoteLane::unblock(Bytes reply) {
 }
 
 void RemoteLane::tick() {
-  if (!open_.empty() && !peer()) {
+  if (is_at_host()) {
+    const auto best = deps_.hosts.choose(partition_);
+    is_draining_ = is_draining_ || (best && best != host_);
+    if (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves)) {
+      restart();
+    }
+  } else if (!open_.empty()) {
     connect();
-  } else if (KVORUM_MUTANT(kBusyLaneMoves) && !open_.empty() &&
-             deps_.hosts.choose(partition_) != peer()) {
-    restart();
   }
 }
 
 // No call is at a host.
 void RemoteLane::connect() {
+  is_draining_ = false;
   host_ = deps_.hosts.choose(partition_);
   if (host_ != peer()) {
     host_ ? deps_.links.open(*this, host_) : close();
@@ -100,8 +105,10 @@ void RemoteLane::produce(Bytes& frame, std::size_t room) {
       unsent_head_.erase(0, count);
     } else if (!unsent_command_.empty()) {
       frame += take_up_to(unsent_command_, end - frame.size());
-      sent_ += unsent_command_.empty() ? 1 : 0;
-    } else if (sent_ < open_.size()) {
+      if (unsent_command_.empty()) {
+        awaits_elements_ = open_[sent_++]->blocks;
+      }
+    } else if (sent_ < open_.size() && !is_draining_) {
       put_head(*open_[sent_]);
     } else if (std::exchange(needs_unblock_, false)) {
       put_fixed(unsent_head_,
@@ -138,7 +145,7 @@ void RemoteLane::consume(ByteView bytes) {
   while (!bytes.empty()) {
     if (sent_ == 0 || !receive(bytes)) {
       close();
-      return on_broken();
+      return on_broken(false);
     }
   }
   if (!is_full()) {
@@ -191,9 +198,12 @@ void RemoteLane::on_answered(RemoteCall& call) {
   --sent_;
   unblock_reply_.clear();
   needs_unblock_ = false;
+  if (is_draining_ && !is_at_host() && !open_.empty()) {
+    connect();
+  }
 }
 
-void RemoteLane::on_broken() {
+void RemoteLane::on_broken(bool) {
   // A repeated read would see the writes behind it, and a blocked one could miss stream entries.
   auto lost = KVORUM_MUTANT(kResentWrite) ? 0 : sent_;
   while (lost > 0 && !open_[lost - 1]->writes && !open_[lost - 1]->blocks) {
@@ -230,7 +240,7 @@ void RemoteLane::restart() {
   close();
   sent_ = received_bytes_ = 0;
   unsent_command_ = {};
-  needs_unblock_ = false;
+  needs_unblock_ = awaits_elements_ = false;
   if (auto reply = std::exchange(unblock_reply_, {}); !reply.empty() && !open_.empty()) {
     answer(std::move(reply));
   }

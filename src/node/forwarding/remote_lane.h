@@ -42,6 +42,8 @@ class RemoteLane final : public LaneStream {
 
   RemoteLane(const Deps& deps, Session& connection, PartitionId partition);
 
+  ~RemoteLane() override { close(awaits_elements_); }
+
   // The connection is woken when the call is done. The call must exist until finish().
   void submit(RemoteCall& call);
   void finish(const RemoteCall& call);
@@ -55,14 +57,15 @@ class RemoteLane final : public LaneStream {
   void withdraw();
   // Ends the wait of the only call with this recorded reply, unless it has been served already.
   void unblock(Bytes reply);
-  // Looks for a host if it needs one.
+  // Looks for a better host.
   void tick();
 
  private:
   void produce(Bytes& frame, std::size_t room) override;
   void consume(ByteView bytes) override;
-  void on_broken() override;
+  void on_broken(bool) override;
 
+  bool is_at_host() const { return sent_ > 0 || !unsent_command_.empty(); }
   void connect();
   void put_head(RemoteCall& call);
   // Takes the bytes that belong to the next reply. Returns false if they are malformed.
@@ -87,6 +90,9 @@ class RemoteLane final : public LaneStream {
   Bytes unsent_head_;     // of the record that is being sent
   ByteView unsent_command_;
   bool needs_context_ = true;
+  bool is_draining_ = false;      // it sends no further call, because there is a better host
+  bool awaits_elements_ = false;  // its last call blocks, is sent, and is not finished
+
   Bytes unblock_reply_;
   bool needs_unblock_ = false;
   std::size_t received_bytes_ = 0;  // of the next reply, with its head

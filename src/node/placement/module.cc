@@ -30,8 +30,8 @@ PlacementModule::PlacementModule(const Deps& deps)
     : metadata_(deps.cluster.metadata),
       members_(deps.members),
       fences_(deps.partitions, deps.ordered.script_directory),
-      retirement_({deps.runtime, deps.sessions, deps.partitions, deps.ordered.lifecycle,
-                   deps.transfers, deps.port}),
+      retirement_({deps.runtime, deps.sessions, deps.pipeline, deps.partitions,
+                   deps.ordered.lifecycle, deps.transfers, deps.port}),
       reporter_({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                  deps.ordered.groups, retirement_, deps.limit}) {
   auto& cluster = deps.cluster;

@@ -14,6 +14,7 @@ class PlacementModule {
   struct Deps {
     Runtime& runtime;
     Sessions& sessions;
+    Pipeline& pipeline;
     const DiskBudget& disk;
     MemoryBudget& memory;
     Partitions& partitions;

@@ -37,6 +37,7 @@ void Retirement::advance(const Keyspace& keyspace, store::Batch& batch) {
   });
   if (!retiring_.empty()) {
     redirect_blocked();
+    reroute_queued();
   }
 }
 
@@ -58,6 +59,21 @@ void Retirement::redirect_blocked() const {
     } else if (const auto slot = request.waiting_slot()) {
       const auto owner = deps_.port.check_owner(*session, *slot);
       request.unblock(owner ? no_owner() : owner.error());
+    }
+  }
+}
+
+void Retirement::reroute_queued() const {
+  const auto has_queued = [](const Session& session) {
+    return session.started < session.queue.size() && session.door != Door::kCluster;
+  };
+  for (auto* const session : deps_.sessions.select(has_queued)) {
+    for (auto i = session->started; i < session->queue.size(); ++i) {
+      const auto& request = *session->queue[i].request;
+      if ((request.partition || request.kind == Request::Kind::kBlocking) &&
+          retiring_.contains(request.receipt().partition)) {
+        deps_.pipeline.reroute(*session, session->queue[i]);
+      }
     }
   }
 }

@@ -6,6 +6,7 @@
 
 #include "node/ordered/lifecycle.h"
 #include "node/ordered/transfer_queue.h"
+#include "node/session/pipeline.h"
 #include "node/slots/cluster_port.h"
 
 namespace kvorum::node {
@@ -15,6 +16,7 @@ class Retirement {
   struct Deps {
     Runtime& runtime;
     Sessions& sessions;
+    Pipeline& pipeline;
     Partitions& partitions;
     PartitionLifecycle& lifecycle;
     TransferQueue& transfers;
@@ -30,6 +32,7 @@ class Retirement {
 
  private:
   void redirect_blocked() const;
+  void reroute_queued() const;
   // Returns whether no request uses the replica. Clients that keep it for too long are
   // disconnected.
   bool release_requests(PartitionId id) const;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <vector>
 
 #include "model/reply.h"
 #include "node/options.h"
@@ -33,6 +34,8 @@ class HostedOutlet : public LaneOutlet {
  public:
   virtual ByteView user() const = 0;
   virtual void on_script_denials(ByteView denials) = 0;
+  // The encoded commands that undo a blocking pop, should its client turn out to be gone.
+  virtual void on_popped(std::vector<Bytes> put_back) = 0;
   // As Connections::cut().
   virtual void cut() = 0;
 };

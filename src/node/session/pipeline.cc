@@ -259,18 +259,22 @@ void Pipeline::start_next(Session& session) {
   start(session, next, saved.empty() ? Command() : decoded(saved));
 }
 
+void Pipeline::reroute(Session& session, Pending& pending) {
+  if (auto next = on_redirect_(session, *pending.request)) {
+    pending.request = std::move(*next);
+  } else {
+    pending.request = std::make_unique<Refusal>(sessions_, pending.failure(next.error()));
+    session.blocked_before = {};
+  }
+}
+
 void Pipeline::redirect_first(Session& session) {
   CHECK(session.started == 1, "a request has started behind one that may be redirected");
   if (session.hosted != nullptr) {
     return pop(session);  // its origin routes it again
   }
   auto& first = session.queue.front();
-  if (auto next = on_redirect_(session, *first.request)) {
-    first.request = std::move(*next);
-  } else {
-    first.request = std::make_unique<Refusal>(sessions_, first.failure(next.error()));
-    session.blocked_before = {};
-  }
+  reroute(session, first);
   first.started = false;
   session.started = session.up_to_write = 0;
   session.owed -= std::exchange(first.owed, 0);

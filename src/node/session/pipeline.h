@@ -27,7 +27,7 @@ class Pipeline {
   using Readmit = std::function<void(Session&, Pending&&)>;
   // Called after the reply of a request that has Request::reads.
   using OnReads = std::function<void(const Session&, const Request&)>;
-  // Returns the replacement of a request that has Request::redirect.
+  // Returns the replacement of a request for reroute().
   using OnRedirect = std::function<Result<RequestPtr>(const Session&, const Request&)>;
 
   Pipeline(Runtime& runtime, Sessions& sessions, RequestObserver& observer)
@@ -58,6 +58,8 @@ class Pipeline {
   // Refuses the requests that have not started, and closes the connection after the rest.
   void close_with(Session& session, const Error& error);
   void on_keyspace_dropped(Session& session);
+  // Replaces a request of one partition that has not started, or has Request::redirect.
+  void reroute(Session& session, Pending& pending);
 
   // Sends a message that answers no request, between two replies.
   void push(Session& session, const PushMessage& message);

@@ -127,6 +127,9 @@ void Sessions::throttle(std::size_t waiting_bytes) {
   const bool full = waiting_bytes > (paused_ ? limit / 2 : limit);
   if (full != std::exchange(paused_, full)) {
     connections_.pause(full);
+    if (!full && !hosted_.empty()) {
+      runtime_.continue_at_once();
+    }
   }
 }
 

@@ -71,6 +71,7 @@ class Sessions {
 
   // Pauses reading from all clients while too many bytes of writes wait to be applied.
   void throttle(std::size_t waiting_bytes);
+  bool is_throttled() const { return paused_; }
 
  private:
   std::unique_ptr<Session> make_session(ConnId id, AccountPtr account, MemoryKind fixed_kind);

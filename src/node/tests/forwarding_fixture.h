@@ -10,10 +10,23 @@ class ForwardingFixture : public PlacementFixture {
   void SetUp() override {
     start(6, [](Options& options) { options.preview = true; });
     place();
-    cluster->run_for(12s);  // the leaders are balanced
+
     origin = outsider(1);
   }
   TestClient plain(std::uint32_t at) { return {*cluster, at, "0"}; }
+  // Cuts `origin` off from the replicas of partition 1, and tells it so.
+  void lose_replicas() {
+    for (const auto at : holders(1)) {
+      cluster->cut(origin, at);
+      cluster->node(origin).node->peer_down(NodeId(at), cluster->now());
+    }
+  }
+  void regain_replicas() {
+    cluster->heal();
+    for (const auto at : holders(1)) {
+      cluster->node(origin).node->peer_up(cluster->hello(NodeId(at)), cluster->now());
+    }
+  }
   TextConnections& connections(std::uint32_t at) { return *cluster->node(at).connections; }
   std::size_t held_bytes(std::uint32_t at) {
     const auto& memory = connections(at).memory();

@@ -23,7 +23,8 @@ TEST_F(ForwardingTest, PipelinesKeepTheirOrderAtEveryNode) {
 TEST_F(ForwardingTest, ReceiptsTokensAndWaitDescribeTheWrite) {
   auto writer = plain(origin);
   const auto reply = writer.ask("KV.RECEIPT SET b 1");
-  const auto index = group(leader(1), 1)->commit().value();
+  const auto index =
+      cluster->node(leader(1)).node->machine(PartitionId(1))->version_of("b").index().value();
   EXPECT_THAT(reply,
               testing::AllOf(StartsWith("[OK"), HasSubstr(fmt::format("\"index\" {}", index)),
                              HasSubstr("disk-quorum")));
@@ -96,15 +97,13 @@ TEST_F(ForwardingTest, ABrokenLinkMakesSentWritesUnknownAndRepeatsReads) {
 
 TEST_F(ForwardingTest, WithoutAReplicaAPipelineFailsWithinOneTimeout) {
   auto one = plain(origin);
-  for (const auto at : holders(1)) {
-    cluster->cut(origin, at);
-  }
+  lose_replicas();
   const auto began = cluster->now().mono;
   EXPECT_THAT(one.packet({"SET b 1", "GET b", "KV.ONCE 1 1 INCR b", "WATCH b"}),
               ElementsAre(StartsWith("-NOLEADER"), StartsWith("-NOLEADER"), StartsWith("-UNKNOWN"),
                           StartsWith("-NOLEADER")));
   EXPECT_LT(cluster->now().mono - began, 6s);
-  cluster->heal();
+  regain_replicas();
   EXPECT_THAT(one.packet({"MULTI", "SET b 1", "EXEC", "GET b"}),
               ElementsAre("OK", "QUEUED", "nil", "nil"));
 }
@@ -113,7 +112,7 @@ TEST_F(ForwardingTest, BlockedClientsAreServedUnblockedAndCancelled) {
   auto gone = blocked_in(origin, "BLPOP b 0");
   auto unblocked = blocked_in(origin, "BLPOP b 0");
   auto served = blocked_in(origin, "BLPOP b 0");
-  cluster->run_for(12s);
+  cluster->run_for(6s);
   cluster->node(origin).node->disconnect(gone.conn());
   EXPECT_EQ(cluster->ask(origin, fmt::format("CLIENT UNBLOCK {} ERROR", unblocked.conn().value())),
             "1");
@@ -122,6 +121,47 @@ TEST_F(ForwardingTest, BlockedClientsAreServedUnblockedAndCancelled) {
   EXPECT_EQ(await(served), R"(["b" "x"])");
   EXPECT_THAT(served.packet({"BLPOP b 1", "BLPOP b 1"}), ElementsAre(R"(["b" "y"])", "nil"));
   expect_nothing_held();
+}
+
+TEST_F(ForwardingTest, AnElementOnItsWayToAClosedConnectionIsPutBack) {
+  auto gone = blocked_in(origin, "BLPOP b 0");
+  cluster->delays[{NodeId(leader(1)), NodeId(origin)}] = 200ms;
+  cluster->ask(leader(1), "RPUSH b x");
+  cluster->run_for(50ms);
+  EXPECT_EQ(cluster->ask(leader(1), "LLEN b"), "0");
+  cluster->node(origin).node->disconnect(gone.conn());
+  cluster->run_for(50ms);
+  auto served = plain(origin);
+  EXPECT_EQ(served.ask("BLPOP b 1"), R"(["b" "x"])");
+  cluster->node(origin).node->disconnect(served.conn());
+  cluster->run_for(50ms);
+  EXPECT_EQ(cluster->ask(leader(1), "LLEN b"), "0");
+}
+
+TEST_F(ForwardingTest, AStoppingNodeDeliversWhatWasPoppedAndClosesTheRest) {
+  auto served = blocked_in(origin, "BLPOP b 0");
+  auto closed = blocked_in(origin, "BLPOP b 0");
+  cluster->delays[{NodeId(leader(1)), NodeId(origin)}] = 200ms;
+  cluster->ask(leader(1), "RPUSH b x");
+  cluster->node(origin).node->begin_shutdown(cluster->now());
+  EXPECT_EQ(await(served), R"(["b" "x"])");
+  cluster->run_for(1s);
+  EXPECT_THAT(connections(origin).closed, ElementsAre(closed.conn()));
+  EXPECT_EQ(closed.count(), 1U);
+}
+
+TEST_F(ForwardingTest, ABusyLaneLeavesAHostWithoutQuorum) {
+  auto one = plain(origin);
+  const auto host = leader(1);
+  for (const auto at : holders(1)) {
+    cluster->cut(host, at);
+  }
+  for (int i = 0; i < 100; ++i) {
+    one.send("SET b 1");
+    cluster->run_for(100ms);
+  }
+  EXPECT_EQ(one.count(), 101U);
+  EXPECT_EQ(one.last(), "OK");
 }
 
 TEST_F(ForwardingTest, ABlockedClientKeepsItsDeadlineWhenItsHostStops) {
@@ -144,13 +184,15 @@ TEST_F(ForwardingTest, BlockedClientsOutlastTheirReplica) {
   std::vector<TestClient> waiting;
   for (const auto at : nodes) {
     waiting.push_back(blocked_in(at, "BLPOP b 0"));
+    waiting.back().send("INCR {b}n");
   }
   place(3);
   expect_replicas(3);
   cluster->ask(origin, "RPUSH b x x x x x x");
   for (const auto& one : waiting) {
-    EXPECT_EQ(await(one), R"(["b" "x"])");
+    await(one, 2);
   }
+  EXPECT_THAT(plain(origin).packet({"LLEN b", "GET {b}n"}), ElementsAre("0", "\"6\""));
 }
 
 TEST_F(ForwardingTest, AClientThatDoesNotReadHoldsLittleOnBothNodes) {
@@ -162,7 +204,7 @@ TEST_F(ForwardingTest, AClientThatDoesNotReadHoldsLittleOnBothNodes) {
   for (int i = 0; i < 20; ++i) {
     one.send("GET b");
   }
-  cluster->run_for(12s);
+  cluster->run_for(6s);
   for (const auto at : {origin, leader(1)}) {
     EXPECT_GT(held_bytes(at), kValueBytes / 16);
     EXPECT_LT(held_bytes(at), 3 * kValueBytes);

@@ -58,13 +58,11 @@ TEST_F(PartitionScopeTest, EverythingElseStaysInOnePartition) {
 
 TEST_F(PartitionScopeTest, APartlyExecutedWriteIsUnknown) {
   auto one = plain(origin);
-  for (const auto at : holders(1)) {
-    cluster->cut(origin, at);
-  }
+  lose_replicas();
   cluster->run_for(3s);
   EXPECT_THAT(one.ask("MSET b 1 a 1 c 1 d 1"), StartsWith("-UNKNOWN"));
   EXPECT_THAT(one.ask("MGET b a c d"), StartsWith("-NOLEADER"));
-  cluster->heal();
+  regain_replicas();
   cluster->run_for(3s);
   EXPECT_THAT(one.ask("MGET b a c d"), testing::AllOf(StartsWith("[nil"), HasSubstr("\"1\"")));
 }
