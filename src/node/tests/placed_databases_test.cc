@@ -83,7 +83,7 @@ TEST_F(PlacedDatabasesTest, DatabasesFollowJoiningAndLeavingNodes) {
 
 TEST_F(PlacedDatabasesTest, SmallDatabasesAvoidALargeOne) {
   start_with(6, 4);
-  ASSERT_EQ(ask_in(0, 1, "SETRANGE large 499999 x"), "500000");
+  ASSERT_EQ(ask_in(0, 1, "SET large " + std::string(500'000, 'x')), "OK");
   place_databases(0, 3);
   for (const auto id : {2U, 3U, 4U}) {
     EXPECT_THAT(holders(id), Not(Contains(testing::AnyOfArray(holders(1)))));
