@@ -51,7 +51,7 @@ inline constexpr std::uint32_t kLocalConditionsSince = 9;
 inline constexpr std::uint32_t kScriptRedirectsSince = 10;
 inline constexpr std::uint32_t kPlacementSince = 11;  // replicas= and zones
 // Forwarding, replicas= in all ordered keyspaces, and scope=partition.
-inline constexpr std::uint32_t kForwardingSince = kPreviewVersion;
+inline constexpr std::uint32_t kForwardingSince = 12;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

@@ -24,9 +24,6 @@ void adapt_to_placement(Options& options) {
 }  // namespace
 
 Options without_conflicts(Options options) {
-  if (options.forwarding != 0 || options.scope_clients > 0) {
-    options.preview = 1;  // while node::kForwardingSince is the preview version
-  }
   if (options.forwarding != 0 && options.placed == 0) {
     options.placed = 2;
   }

@@ -8,7 +8,7 @@ namespace kvorum::node {
 class ForwardingFixture : public PlacementFixture {
  protected:
   void SetUp() override {
-    start(6, [](Options& options) { options.preview = true; });
+    start(6);
     place();
 
     origin = outsider(1);

@@ -15,7 +15,6 @@ class PlacedDatabasesTest : public PlacementFixture {
   // Each database gets the key k.
   void start_with(std::uint32_t node_count, std::uint32_t databases) {
     start(node_count, [databases](Options& options) {
-      options.preview = true;
       options.main.partitions = 1;
       options.databases = databases;
       options.redis_cluster_port = 0;

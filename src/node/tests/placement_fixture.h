@@ -20,7 +20,8 @@ class PlacementFixture : public testing::Test {
   static constexpr std::uint32_t kPartitions = 4;
   static constexpr int kKeys = 40;
 
-  void start(std::uint32_t count, const std::function<void(Options&)>& tune = {}) {
+  void start(std::uint32_t count, const std::function<void(Options&)>& tune = {},
+             std::uint32_t version = kNewestVersion) {
     cluster = std::make_unique<TestCluster>(count, 1, [=](Options& options) {
       options.main.partitions = kPartitions;
       options.databases = 2;
@@ -35,6 +36,11 @@ class PlacementFixture : public testing::Test {
     });
     for (std::uint32_t id = 1; id <= count; ++id) {
       nodes.insert(id);
+    }
+    if (version != kNewestVersion) {
+      cluster->old_programs = nodes;
+      cluster->old_version = version;
+      restart_all();
     }
     cluster->wait_leader();
     cluster->run_for(2s);

@@ -224,20 +224,19 @@ TEST_F(PlacedKeyspaceTest, RefusesBadChanges) {
   for (const auto& [options, cause] : {std::pair{"main replicas=4", "only 3 nodes"},
                                        {"main replicas=2", "between 3 and 5"},
                                        {"main replicas=x", "between 3 and 5"},
-                                       {"main replicas=3 level=prefix", "other options"},
-                                       {"db1 replicas=3", "only keyspace 'main'"}}) {
+                                       {"main replicas=3 level=prefix", "other options"}}) {
     EXPECT_THAT(cluster->ask(1, std::string("KV.KEYSPACE ALTER ") + options), HasSubstr(cause));
   }
   EXPECT_EQ(table(), before);
 }
 
 TEST_F(PlacedKeyspaceTest, Version11DoesNotForward) {
-  start(4);
+  start(4, {}, kPlacementSince);
   place();
   EXPECT_EQ(cluster->ask(leader(1), "SET b 1"), "OK");
   for (const auto* line :
-       {"GET b", "LPUSH b 1", "FLUSHALL", "KV.KEYSPACE ALTER main scope=partition",
-        "KV.KEYSPACE CREATE x scope=partition"}) {
+       {"GET b", "LPUSH b 1", "FLUSHALL", "KV.KEYSPACE ALTER db1 replicas=3",
+        "KV.KEYSPACE ALTER main scope=partition", "KV.KEYSPACE CREATE x scope=partition"}) {
     EXPECT_THAT(cluster->ask(outsider(1), line), HasSubstr("until all nodes run this version"))
         << line;
   }
