@@ -21,7 +21,7 @@ class Redis(WithoutReplica, redis_test.SameAsRedis):
 
 
 class Clients(WithoutReplica, clients_test.StockClients):
-    pass
+    test_djangos_cache_counts_each_increment = None  # fronts_test has configured Django
 
 
 class Blocking(WithoutReplica, blocking_test.Blocking):
