@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "base/parse.h"
@@ -214,6 +215,23 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
 std::uint64_t evicted_keys(Target& target) {
   const auto info = target.call({"INFO", "stats"});
   return info ? status::decode_info(info->text).evicted_keys.value_or(0) : 0;
+}
+
+bool may_have_evicted_elsewhere(Target& target, const TargetInfo& info) {
+  constexpr Duration kSizeReportDelay = 1500ms;
+  constexpr std::int64_t kFullPercent = 90;
+  if (info.placed.empty()) {
+    return false;
+  }
+  const auto config = target.call({"CONFIG", "GET", "maxmemory*"}).value_or(wire::Reply());
+  const auto limit = parse_number<std::int64_t>(field_of(config, "maxmemory").text).value_or(0);
+  if (limit == 0 || field_of(config, "maxmemory-policy").text == "noeviction") {
+    return false;
+  }
+  std::this_thread::sleep_for(kSizeReportDelay);
+  const auto memory = target.call({"INFO", "memory"});
+  return memory && status::decode_info(memory->text).used_memory_logical.value_or(0) >=
+                       limit / 100 * kFullPercent;
 }
 
 Result<TargetInfo> inspect_target(Target& target, const Destinations& destinations) {
