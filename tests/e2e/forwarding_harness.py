@@ -1,14 +1,11 @@
 """A cluster whose first nodes have no replica, so that other tests can run through them."""
 
-import os
 import re
 
 from harness import wait_for
 from hosts import fields
 from placement_harness import place
 from sentinel_harness import FailoverCluster
-
-os.environ["E2E_PREVIEW"] = "1"
 
 
 class ForwardingCluster(FailoverCluster):

@@ -18,7 +18,7 @@ import unittest
 # Where Debian puts what tools/packages.txt installs; another Python may come first.
 sys.path.append("/usr/lib/python3/dist-packages")
 
-CLUSTER_VERSION = "11"  # the newest one that the program supports
+CLUSTER_VERSION = "12"  # the newest one that the program supports
 BINARY = os.environ.get("KVORUM_BIN", "build/release/src/app/kvorum")
 DEADLINE = 60.0  # generous: a condition that holds ends the wait at once
 

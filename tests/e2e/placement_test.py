@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import unittest
 
-from harness import BINARY, RespError, run, wait_for
+from harness import BINARY, run, wait_for
 from hosts import fields
 from placement_harness import (ClusterClient, PlacedCluster, Workload, add_node, place, placement,
                                settle, stored_keys)
@@ -188,8 +188,7 @@ class Backup(PlacementTest):
             self.expect_cut(self.client([1]).read, writer, acknowledged)
             self.assertEqual(len(placement(cluster.ask(1, "INFO", "topology"))), partitions)
             self.assertLess(self.fullest_share(range(1, nodes + 1)), 3 / nodes + 0.1)
-            with self.assertRaisesRegex(RespError, "has replicas=3"):
-                cluster.ask(1, "GET", "key0")
+            self.assertEqual(self.lost_keys(self.enterContext(cluster.connect(1)).ask), [])
 
 
 @unittest.skipUnless(RELEASED, "KVORUM_RELEASED names no older program")

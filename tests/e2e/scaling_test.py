@@ -3,7 +3,6 @@
 import subprocess
 import unittest
 
-import forwarding_harness  # noqa: F401 (preview)
 from harness import ClusterTest, RespError, wait_for
 from placement_harness import place, placement, stored_keys
 from queue_harness import command_for

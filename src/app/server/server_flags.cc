@@ -116,7 +116,7 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
   add_memory_budget(server, flags.memory_budget_bytes);
   add_io_threads_flag(server, flags.io_threads);
   server->add_flag("--faults", flags.faults, "Allow KV.FAULT");
-  server->add_flag("--preview", flags.preview)->envname("E2E_PREVIEW")->group("");  // docs/internals/cluster.md
+  server->add_flag("--preview", flags.preview)->group("");  // docs/internals/cluster.md
   server->add_option("--trace", flags.trace)->group("");    // for `kvorum run` alone
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     add_port_flag(server, kProtocols[i].flag, kProtocols[i].serves, flags.more_ports[i]);
