@@ -203,6 +203,7 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
     return keyspace.partition_scope || value == "keyspace";
   }
   if (!keyspace.leaderless()) {
+    reason = name == "replicas" ? "create it first, and then use KV.KEYSPACE ALTER" : "";
     return false;
   }
   if (name == "conditions") {

@@ -71,6 +71,9 @@ boost::container::small_vector<ReceiptField, 18> fields_of(const Receipt& receip
       text("conditions", "local");
     }
   } else {
+    if (receipt.coordinator && receipt.coordinator != receipt.node) {
+      number("forwarded-to", receipt.coordinator.value());
+    }
     number("partition", receipt.partition.value());
     number("term", receipt.term.value());
     number("index", receipt.index.value());

@@ -278,6 +278,7 @@ void ForwardedRequest::fill_receipt(Receipt& receipt) const {
   const auto& result = calls_.front().result;
   begin_receipt(receipt);
   receipt.path = result.path;
+  receipt.coordinator = calls_.front().host;
   receipt.index = Index(result.index);
   receipt.version = Version{result.version};
   receipt.tag = result.tag;

@@ -193,6 +193,7 @@ void RemoteLane::on_answered(RemoteCall& call) {
     seen_partition_ = partition_;
     seen_index_ = Index(call.result.seen_index);
   }
+  call.host = host_;
   call.is_done = true;
   open_.pop_front();
   --sent_;

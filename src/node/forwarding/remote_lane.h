@@ -20,6 +20,7 @@ struct RemoteCall {
   ByteView appendix() const { return ByteView(received).substr(result.body_bytes); }
 
   PartitionId partition;
+  NodeId host;  // that has answered
   Bytes command;
   CallHead head;
   RemoteLane* lane = nullptr;

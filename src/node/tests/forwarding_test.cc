@@ -27,7 +27,8 @@ TEST_F(ForwardingTest, ReceiptsTokensAndWaitDescribeTheWrite) {
       cluster->node(leader(1)).node->machine(PartitionId(1))->version_of("b").index().value();
   EXPECT_THAT(reply,
               testing::AllOf(StartsWith("[OK"), HasSubstr(fmt::format("\"index\" {}", index)),
-                             HasSubstr("disk-quorum")));
+                             HasSubstr("disk-quorum"),
+                             HasSubstr(fmt::format("\"forwarded-to\" {}", leader(1)))));
   EXPECT_THAT(writer.ask("KV.SESSION"), testing::EndsWith(fmt::format("{:x}\"", index)));
   EXPECT_EQ(writer.ask("WAIT 5 100"), "2");
 }
