@@ -211,7 +211,8 @@ Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
   fmt::print("{}", describe_recovery(*shown, plan));
   if (!plan.emptied.empty() && !flags.empty_lost) {
     return fail(ErrorCode::kGeneric,
-                "{} partition(s) have no surviving replica. Start one of their nodes, restore a "
+                "{} partition(s) have no surviving replica, or only a quarantined one, which would "
+                "be deleted. Start one of their nodes, restore a "
                 "backup, or add --empty-lost-partitions; nothing was changed",
                 plan.emptied.size());
   }

@@ -128,7 +128,12 @@ void Primary::supervise() {
   }
 }
 
-Result<void> Primary::fail_over(ByteView name) { return replace({name}); }
+Result<void> Primary::fail_over(ByteView name) {
+  if (ready_holder(name, NodeId(), {}) && !ready_holder(name, node(name), {})) {
+    return fail(ErrorCode::kGeneric, "no other node with a replica is ready to become the primary");
+  }
+  return replace({name});
+}
 
 Result<void> Primary::replace(const std::vector<ByteView>& replaced) {
   auto next = of_keyspaces_;

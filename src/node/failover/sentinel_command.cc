@@ -78,14 +78,23 @@ bool SentinelCommand::needs_primary(Args args) const {
          (!subcommand->takes_name || primary_.has_name(args[2]));
 }
 
-bool SentinelCommand::is_confirmed(Args args, std::uint64_t round) const {
-  const auto confirms = [&](ByteView name) { return primary_.is_confirmed(name, round); };
-  return args.size() > 2 ? confirms(args[2]) : std::ranges::all_of(primary_.names(), confirms);
+// MASTERS waits through the failover of any keyspace, because redis-py looks its name up there.
+bool SentinelCommand::can_reply(Args args, std::uint64_t round) const {
+  if (args.size() > 2) {
+    return primary_.is_confirmed(args[2], round);
+  }
+  return std::ranges::all_of(primary_.names(), [&](ByteView name) {
+    const auto node = primary_.node(name);
+    return primary_.is_confirmed(name, round) ||
+           (name != runtime_.options().sentinel_name && !primary_.is_usable(node) &&
+            !primary_.alternative_to(node));
+  });
 }
 
 // Without a primary, each subcommand replies in the way that makes its clients try the next node.
 // The flag s_down would not: node-redis keeps asking the first Sentinel that returns no error.
-void SentinelCommand::run(const ClientView& view, Args args, bool confirmed, ReplyWriter& reply) {
+void SentinelCommand::run(const ClientView& view, Args args, std::optional<std::uint64_t> round,
+                          ReplyWriter& reply) {
   const auto& options = runtime_.options();
   const auto subcommand = find_sentinel_subcommand(args);
   if (!subcommand) {
@@ -97,14 +106,19 @@ void SentinelCommand::run(const ClientView& view, Args args, bool confirmed, Rep
   if (subcommand->name == "myid") {
     return reply.bulk(sentinel_id(options.cluster, options.self));
   }
+  const auto is_unconfirmed = [&](ByteView name) {
+    return !round || !primary_.is_confirmed(name, *round);
+  };
   if (subcommand->name == "masters") {
-    const auto names = confirmed ? primary_.names() : std::vector<ByteView>();
+    auto names = primary_.names();
+    std::erase_if(names, is_unconfirmed);
     reply.array(names.size());
     for (const auto name : names) {
       write(master(view, name), reply);
     }
     return;
   }
+  const bool confirmed = !is_unconfirmed(args[2]);
   if (subcommand->name == "get-master-addr-by-name" && !confirmed) {
     return reply.nil_array();
   }

@@ -1,6 +1,7 @@
 // The replies to SENTINEL, and to INFO on the Sentinel port.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,9 +27,10 @@ class SentinelCommand {
   }
   // Whether the reply depends on a confirmed primary.
   bool needs_primary(Args args) const;
-  // Whether each primary in the reply has answered that probe.
-  bool is_confirmed(Args args, std::uint64_t round) const;
-  void run(const ClientView& view, Args args, bool confirmed, ReplyWriter& reply);
+  // Whether each primary that the reply waits for has answered that probe.
+  bool can_reply(Args args, std::uint64_t round) const;
+  void run(const ClientView& view, Args args, std::optional<std::uint64_t> round,
+           ReplyWriter& reply);
   std::string info(const ClientView& view, Args sections) const;
 
  private:

@@ -48,7 +48,8 @@ class SentinelPort::PortRequest final : public Request {
   }
 
   bool ready(Session& session) override {
-    if (!round_ || is_confirmed() || port_.deps_.monitor.is_isolated()) {
+    if (!round_ || is_overdue_ || port_.deps_.command.can_reply(unpack(packed_), *round_) ||
+        port_.deps_.monitor.is_isolated()) {
       return true;
     }
     port_.waiting_.insert(session.id);
@@ -56,22 +57,19 @@ class SentinelPort::PortRequest final : public Request {
   }
   void reply(Session& session) override {
     port_.waiting_.erase(session.id);
-    port_.run(session, unpack(packed_), is_confirmed());
+    port_.run(session, unpack(packed_), round_);
   }
   std::optional<Error> cancel(Session&) override {
-    round_.reset();
+    is_overdue_ = true;
     return std::nullopt;
   }
   void on_disconnect(Session& session) override { port_.waiting_.erase(session.id); }
 
  private:
-  bool is_confirmed() const {
-    return round_ && port_.deps_.command.is_confirmed(unpack(packed_), *round_);
-  }
-
   SentinelPort& port_;
   Bytes packed_;
   std::optional<std::uint64_t> round_;
+  bool is_overdue_ = false;
 };
 
 RequestPtr SentinelPort::make_request(Session& session, Args args) {
@@ -118,7 +116,7 @@ ClientView SentinelPort::view_of(const Session& session) const {
   return deps_.command.view_from(deps_.sessions.connections().socket(session.id).local_address);
 }
 
-void SentinelPort::run(const Session& session, Args args, bool confirmed) {
+void SentinelPort::run(const Session& session, Args args, std::optional<std::uint64_t> round) {
   const auto name = lower(args[0]);
   if (name.ends_with("unsubscribe")) {
     return deps_.events.unsubscribe(session.id, name.starts_with('p'), args.subspan(1));
@@ -147,7 +145,7 @@ void SentinelPort::run(const Session& session, Args args, bool confirmed) {
       reply.bulk(master);
     }
   } else {
-    deps_.command.run(view_of(session), args, confirmed, reply);
+    deps_.command.run(view_of(session), args, round, reply);
   }
 }
 

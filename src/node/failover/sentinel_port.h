@@ -1,6 +1,7 @@
 // Requests on the Sentinel port, which has a command set of its own and reaches no data.
 #pragma once
 
+#include <optional>
 #include <set>
 
 #include "node/auth/authorizer.h"
@@ -39,7 +40,7 @@ class SentinelPort {
 
   Result<void> check(Session& session, Args args);
   ClientView view_of(const Session& session) const;
-  void run(const Session& session, Args args, bool confirmed);
+  void run(const Session& session, Args args, std::optional<std::uint64_t> round);
 
   Deps deps_;
   std::set<ConnId> waiting_;

@@ -244,7 +244,7 @@ void MembersCommand::list(ReplyWriter& reply) const {
     }
   }
   const auto moving = unsettled_keyspaces(table);
-  const auto plan = plan_replicas(table, view);
+  const auto plan = moving.empty() ? ReplicaPlan() : plan_replicas(table, view);
   reply.bulk("rebalancing");
   reply.array(moving.size());
   for (const auto* keyspace : moving) {

@@ -15,11 +15,11 @@ namespace kvorum::node {
 
 namespace {
 
-// A replica that was copied here is complete once its log has its promotion. A damaged one never
-// is.
+// A replica that was copied here is complete once its log has its promotion. A quarantined one
+// applies nothing. Other damage may be in memory only, and does not count.
 bool is_partial_replica(const Partition& partition) {
   const auto& config = partition.raft().config();
-  return !partition.raft().votes() || partition.integrity().is_damaged() ||
+  return !partition.raft().votes() || partition.integrity().quarantined() ||
          (partition.residence() == Residence::kArriving && config.placement == 0);
 }
 

@@ -29,7 +29,7 @@ void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
       open(group);
     }
     auto* partition = deps_.partitions.find(group);
-    if (partition != nullptr && partition->integrity().is_damaged() &&
+    if (partition != nullptr && partition->integrity().quarantined() &&
         std::ranges::binary_search(plan.emptied, group) &&
         plan.holders.at(group) == std::vector{self}) {
       discarded_.insert(group);
@@ -82,7 +82,7 @@ void RecoveryCompletion::replace_discarded(const RecoveryPlan& plan) {
                 [this](PartitionId id) { return deps_.cluster.metadata.is_dropped(id); });
   for (const auto id : std::exchange(discarded_, {})) {
     open(id);
-    if (auto& partition = *deps_.partitions.find(id); partition.integrity().is_damaged()) {
+    if (auto& partition = *deps_.partitions.find(id); partition.integrity().quarantined()) {
       partition.set_residence(Residence::kNone);
       discarded_.insert(id);
     } else {

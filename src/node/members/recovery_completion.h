@@ -34,7 +34,7 @@ class RecoveryCompletion {
   // Takes over the groups of which the plan makes this node the heir.
   void begin(Formation id, RecoveryPlan plan);
   bool is_pending() const { return pending_.has_value(); }
-  // Damaged last replicas. Once one is deleted, this node takes over its partition, empty.
+  // Quarantined last replicas. Once one is deleted, this node takes over its partition, empty.
   const std::set<PartitionId>& discarded() const { return discarded_; }
   void tick();
 

@@ -45,7 +45,7 @@ bool keeps_majority(const std::vector<Survey>& surveys, const Survey& holder, Pa
 const Survey* best_log(const std::vector<Survey>& surveys, PartitionId id, bool must_vote) {
   const auto rank = [id](const Survey& one) {
     const auto& group = one.groups.at(id);
-    return std::tuple(group.last_term, group.last_index, group.votes);
+    return std::tuple(group.last_term, group.last_index, group.votes, !group.is_partial);
   };
   const Survey* best = nullptr;
   for (const auto& survey : surveys) {

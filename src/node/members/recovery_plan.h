@@ -20,7 +20,7 @@ struct Survey {
     std::vector<NodeId> voters;
     // Only with a placed keyspace.
     std::uint64_t placement = 0;
-    bool is_partial = false;  // it is still being copied to this node, or is damaged
+    bool is_partial = false;  // it is still being copied to this node, or is quarantined
 
     friend bool operator==(const Group&, const Group&) = default;
   };

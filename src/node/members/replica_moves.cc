@@ -106,6 +106,20 @@ std::vector<Keyspace*> placed_in(KeyspaceTable& table) {
   return placed;
 }
 
+Result<void> request_rebalancing(KeyspaceTable& table, const ClusterView& view) {
+  const auto placed = placed_in(table);
+  if (placed.size() == 1) {
+    return {};
+  }
+  const auto down = nodes_except(table.members.in_state(MemberState::kActive), view.up);
+  if (!down.empty()) {
+    return fail(ErrorCode::kBusy, "rebalancing needs all nodes, and {} cannot be reached",
+                name_nodes(down));
+  }
+  std::ranges::for_each(placed, [](Keyspace* one) { one->placement.nodes.clear(); });
+  return {};
+}
+
 // Placed keyspaces move independently of one another.
 bool blocks_replicas_change(KeyspaceTable table, KeyspaceId id) {
   std::erase_if(table.keyspaces,
@@ -121,10 +135,7 @@ Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t repli
   auto& placement = keyspace.placement;
   const auto active = table.members.in_state(MemberState::kActive);
   if (placement.wanted_n == replicas) {
-    if (const auto placed = placed_in(table); placed.size() > 1) {
-      std::ranges::for_each(placed, [](Keyspace* one) { one->placement.nodes.clear(); });
-    }
-    return {};
+    return request_rebalancing(table, view);
   }
   if (blocks_replicas_change(table, id)) {
     return fail(

@@ -15,6 +15,15 @@ namespace {
 constexpr std::uint64_t kEmptyPartitionWeight = std::uint64_t{64} << 10;
 constexpr std::uint64_t kToleratedImbalancePercent = 10;
 
+// What the receiver lacks for the partition, which may grow while it is copied. Null: nothing.
+const char* lacking_resource(const PlacementReport& receiver, const GroupReport& group) {
+  const auto needed = [](std::uint64_t bytes) { return bytes + bytes / 4; };
+  if (receiver.disk_room <= needed(group.bytes)) {
+    return "disk space";
+  }
+  return receiver.key_room <= needed(group.key_bytes) ? "memory" : nullptr;
+}
+
 class ReplicaPlanner {
  public:
   ReplicaPlanner(const KeyspaceTable& table, const ClusterView& view)
@@ -131,7 +140,8 @@ class ReplicaPlanner {
         auto& set = draft.sets[draft.keyspace.ordinal(id)];
         const auto weight = weight_of(id);
         if (weight + weight / 4 < gap && gain(weight) > gain(best_weight) &&
-            may_replace(set, from, to)) {
+            may_replace(set, from, to) && !lacks_room(to, id) &&
+            !is_survivor(draft.keyspace, id, from)) {
           best = &set;
           best_weight = weight;
         }
@@ -143,6 +153,17 @@ class ReplicaPlanner {
       loads_[to] += best_weight;
     }
     return best != nullptr;
+  }
+
+  bool lacks_room(NodeId node, PartitionId id) const {
+    return view_.placement_reports.contains(node) && view_.groups.contains(id) &&
+           lacking_resource(view_.placement_reports.at(node), view_.groups.at(id)) != nullptr;
+  }
+
+  // A partition that has lost a replica keeps the others, or it would wait for more receivers.
+  bool is_survivor(const Keyspace& keyspace, PartitionId id, NodeId node) const {
+    const auto& set = keyspace.placement.replicas[keyspace.ordinal(id)];
+    return has_node(set, node) && !nodes_except(set, active_).empty();
   }
 
   // The receiver's domain must keep a minority, or get no more replicas than the other one had.
@@ -188,14 +209,10 @@ std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
   if (group == view.groups.end() || !has_node(view.up, group->second.leader)) {
     return fmt::format("partition {} has no leader", id.value());
   }
-  // The partition may grow while it is copied.
-  const auto needed = [has_begun](std::uint64_t bytes) {
-    return has_begun ? 0 : bytes + bytes / 4;
-  };
-  const bool lacks_disk = report->second.disk_room <= needed(group->second.bytes);
-  if (lacks_disk || report->second.key_room <= needed(group->second.key_bytes)) {
-    return fmt::format("node {} has too little {} for partition {}", node.value(),
-                       lacks_disk ? "disk space" : "memory", id.value());
+  if (const auto* lack =
+          lacking_resource(report->second, has_begun ? GroupReport() : group->second)) {
+    return fmt::format("node {} has too little {} for partition {}", node.value(), lack,
+                       id.value());
   }
   return {};
 }

@@ -132,6 +132,29 @@ TEST_F(ReplicaPlanTest, RebalancesGrownKeyspacesOnlyOnRequest) {
   EXPECT_EQ(settle(), 0U);
 }
 
+TEST_F(ReplicaPlanTest, PlansNoImpossibleMoves) {
+  add_nodes(3);
+  place(4, kGiB);
+  settle();
+  add_nodes(1);
+  view.placement_reports[NodeId(4)].disk_room = 0;
+  EXPECT_EQ(settle(), 0U);
+  view.up.pop_back();
+  EXPECT_FALSE(set_replicas(table, KeyspaceId(), 3, view));
+}
+
+TEST_F(ReplicaPlanTest, APartitionThatLostAReplicaKeepsTheOthers) {
+  add_nodes(3);
+  place(4, kGiB);
+  settle();
+  add_nodes(4);
+  table.members.members.front().state = MemberState::kLost;
+  report_completion();
+  for (const auto& [id, sets] : plan_replicas(table, view).replicas) {
+    EXPECT_THAT(sets.front(), testing::IsSupersetOf({NodeId(2), NodeId(3)}));
+  }
+}
+
 TEST_F(ReplicaPlanTest, WaitsForAllSizes) {
   add_nodes(3);
   place(4, kGiB);

@@ -302,7 +302,8 @@ void Integrity::request_check(const raft::Raft& raft, const kv::Machine& machine
 }
 
 void Integrity::start_repair(const kv::Machine& machine, Instant now) {
-  auto sources = voters_.empty() ? deps_.membership.nodes() : voters_;
+  // After a recovery, this replica may be the only voter.
+  auto sources = voters_.size() > 1 ? voters_ : deps_.membership.nodes();
   std::erase(sources, deps_.runtime.self());
   std::rotate(sources.begin(), std::ranges::find(sources, witness_), sources.end());
   // Transfer ids must differ from those of earlier repairs and earlier runs of this node.

@@ -34,7 +34,6 @@ class Integrity {
 
   // A quarantined replica applies nothing and serves no client.
   bool quarantined() const { return quarantined_; }
-  bool is_damaged() const { return quarantined_ || damaged_; }
   bool has_alarm() const { return quarantined_ || damaged_ || no_majority_; }
   bool is_fetching() const { return scan_.is_fetching(); }
   // The replica is deleted in this batch, so a later one must not start in quarantine.

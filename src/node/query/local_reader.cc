@@ -10,8 +10,13 @@
 namespace kvorum::node {
 
 bool LocalReader::holds(const Keyspace& keyspace, PartitionId partition) const {
-  return keyspace.leaderless() ? leaderless_.core().has_data(partition)
-                               : partitions_.find(partition) != nullptr;
+  if (keyspace.leaderless()) {
+    return leaderless_.core().has_data(partition);
+  }
+  // An arriving replica may still be empty.
+  const auto* replica = partitions_.find(partition);
+  return replica != nullptr &&
+         (replica->follows_log() || replica->raft().role() == raft::Role::kLeader);
 }
 
 Result<void> LocalReader::check_held(const Keyspace& keyspace,

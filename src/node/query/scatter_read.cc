@@ -147,9 +147,13 @@ std::optional<Error> ScatterRead::on_keyspace_dropped(Session& session, bool sta
 }
 
 std::vector<NodeId> ScatterRead::holders(const Keyspace& keyspace, PartitionId partition) const {
-  return keyspace.leaderless() || keyspace.is_placed()
-             ? keyspace.replicas(partition, deps_.membership.founders())
-             : deps_.membership.nodes();
+  if (keyspace.is_placed()) {
+    const auto i = keyspace.ordinal(partition);
+    return keyspace.placement.is_moving(i) ? keyspace.placement.others[i]
+                                           : keyspace.placement.replicas[i];
+  }
+  return keyspace.leaderless() ? keyspace.replicas(partition, deps_.membership.founders())
+                               : deps_.membership.nodes();
 }
 
 Result<void> ScatterRead::ask_partitions(ConnId conn, const Keyspace& keyspace,

@@ -75,10 +75,16 @@ const char* Readiness::redundancy() const {
 // because a DNS cache has its old address. The two could not form a majority without the leader.
 bool Readiness::lacks_first_link() const {
   const auto& peers = deps_.membership.peers();
-  return std::ranges::any_of(deps_.metadata.voters(), [&](NodeId voter) {
+  const auto is_unlinked = [&](NodeId voter) {
     const bool was_linked = peers.contains(voter) && peers.at(voter).hello.node == voter;
     return voter != deps_.runtime.self() && !was_linked && may_be_running(voter);
-  });
+  };
+  return std::ranges::any_of(deps_.metadata.voters(), is_unlinked) ||
+         deps_.partitions.any([&](const Partition& one) {
+           const auto& config = one.raft().config();
+           return config.placement != 0 && one.is_resident() &&
+                  std::ranges::any_of(config.voters, is_unlinked);
+         });
 }
 
 // The reports of the followers count too, because this node may be the leader.

@@ -49,6 +49,12 @@ class PlacedDatabasesTest : public PlacementFixture {
     }
     EXPECT_THAT(held, testing::Each(testing::Pair(testing::_, count)));
   }
+  void quarantine(std::uint32_t damaged) {
+    ASSERT_EQ(cluster->ask(damaged, "KV.FAULT CORRUPT 2 k"), "OK");
+    ASSERT_TRUE(cluster->run_until(
+        [&] { return cluster->node(damaged).notes.find("is quarantined") != std::string::npos; },
+        60s));
+  }
   std::string sentinel(std::uint32_t at, const std::string& line) {
     return call(at, words("SENTINEL " + line), cluster->connect(at, Door::kSentinel));
   }
@@ -180,15 +186,22 @@ TEST_F(PlacedDatabasesTest, RecoveryEmptiesAQuarantinedLastReplica) {
   auto lost = holders(2);
   const auto damaged = lost[lost.front() == leader(2) ? 1 : 0];
   std::erase(lost, damaged);
-  ASSERT_EQ(cluster->ask(damaged, "KV.FAULT CORRUPT 2 k"), "OK");
-  ASSERT_TRUE(cluster->run_until(
-      [&] { return cluster->node(damaged).notes.find("is quarantined") != std::string::npos; },
-      60s));
+  quarantine(damaged);
   EXPECT_THAT(recover_without(lost).emptied, ElementsAre(PartitionId(2)));
   restart_all();
   EXPECT_EQ(group(damaged, 2)->config().voters.size(), 3U);
   EXPECT_EQ(cluster->node(damaged).node->machine(PartitionId(2))->size(), 0U);
   EXPECT_THAT(cluster->ask(damaged, "KV.STATUS"), Not(HasSubstr("quarantined")));
+}
+
+TEST_F(PlacedDatabasesTest, RecoveryRepairsAQuarantinedReplicaFromAnotherSurvivor) {
+  start_with(6, 2);
+  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE ALTER db1 replicas=5"), "OK");
+  settle();
+  const auto all = holders(2);
+  quarantine(all.front());
+  EXPECT_THAT(recover_without({all.begin() + 2, all.end()}).emptied, ElementsAre());
+  EXPECT_TRUE(cluster->run_until([this] { return copies_of_key(2) == 3; }, 120s));
 }
 
 TEST_F(PlacedDatabasesTest, SentinelNamesAReplicaOfEachDatabase) {
