@@ -61,6 +61,7 @@ class Client {
   void set_prelude(std::vector<Bytes> requests) { prelude_ = std::move(requests); }
   // While on, a connection that is gone stays gone: what was said on it means nothing on another.
   void stay(bool on) { stays_ = on; }
+  bool stays() const { return stays_; }
 
  private:
   Result<Connection> open();

@@ -3,7 +3,7 @@
 import subprocess
 import unittest
 
-from harness import ClusterTest, RespError, wait_for
+from harness import ClusterTest, RespError, run, wait_for
 from placement_harness import place, placement, stored_keys
 from queue_harness import command_for
 from redis_cluster_harness import key_per_partition
@@ -71,6 +71,18 @@ class Cache(SixNodes):
         first, second = key_per_partition("key", 2)
         for command in (("RENAME", first, second), ("MSETNX", first, 1, second, 2)):
             self.assertRaisesRegex(RespError, "^CROSSSLOT", cluster.ask, 1, *command)
+
+    def test_the_shell_writes_across_partitions(self):
+        def shell(*lines):
+            return run("cli", "-p", self.cluster.port(1), input="\n".join(lines), check=False)
+
+        transaction = ("MULTI", "INCR a", "INCR b", "EXEC")
+        writes = ("MSET a 1 b 2 c 3 d 4", "DEL c d", *transaction)
+        self.assertEqual(shell(*writes).stderr.count("CROSSSLOT"), 3)
+        self.cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", "scope=partition")
+        self.assertEqual(shell(*writes).stderr, "")
+        self.assertIn("CROSSSLOT", shell("WATCH a", *transaction).stderr)
+        self.assertEqual(self.cluster.ask(2, "MGET", *"abcd"), ["2", "3", None, None])
 
 
 class Sentinel(SixNodes):

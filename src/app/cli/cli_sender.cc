@@ -7,6 +7,7 @@
 
 #include "app/cli/cli_words.h"
 #include "base/ascii.h"
+#include "client/error_reply.h"
 #include "node/commands/command_table.h"
 #include "node/session/transaction.h"
 #include "wire/resp.h"
@@ -22,6 +23,14 @@ constexpr ByteView kOpen[] = {"KV.ONCE", "OPEN"};
 bool logs_in(node::Handler verb, std::span<const ByteView> args) {
   return (verb == node::Handler::kAuth || verb == node::Handler::kHello) &&
          std::any_of(args.begin(), args.end(), [](ByteView arg) { return same_word(arg, "AUTH"); });
+}
+
+std::vector<ByteView> views_of_queued(const std::vector<Bytes>& args) {
+  return {args.begin(), args.end()};
+}
+
+bool is_divisible_write(std::span<const ByteView> args) {
+  return same_word(args[0], "MSET") || same_word(args[0], "DEL") || same_word(args[0], "UNLINK");
 }
 
 }  // namespace
@@ -69,7 +78,7 @@ Result<wire::Reply> CliSender::send(std::span<const ByteView> args) {
 Result<wire::Reply> CliSender::queue(std::span<const ByteView> args) {
   auto reply = call(args, client::Repeat::kHarmless, true);
   if (reply && reply->text == "QUEUED") {
-    wire::append_request(args, transaction_.emplace_back());
+    transaction_.emplace_back(args.begin(), args.end());
     set_prelude();
   } else {
     client_.stay(core_ == Core::kOrdered);
@@ -113,7 +122,25 @@ Result<wire::Reply> CliSender::send_numbered(std::span<const ByteView> args) {
   if (unknown) {
     core_ = Core::kUnknown;
   }
+  // After WATCH, or a command that was not queued, the transaction cannot be sent again.
+  const bool may_divide = transaction_.empty() ? is_divisible_write(args) : !client_.stays();
+  if (may_divide && reply && client::has_error_code(*reply, ErrorCode::kCrossSlot)) {
+    return resend_without_id(args);
+  }
   return reply;
+}
+
+// scope=partition divides only writes that have no request id.
+Result<wire::Reply> CliSender::resend_without_id(std::span<const ByteView> args) {
+  for (const auto& queued : transaction_) {
+    client_.stay(true);  // a new connection would queue the commands twice
+    auto reply = call(views_of_queued(queued), client::Repeat::kHarmless, false);
+    if (!reply || reply->is_error()) {
+      client_.go_to(client_.endpoint());  // discards what is queued
+      return reply;
+    }
+  }
+  return call(args, client::Repeat::kNever, true);
 }
 
 Result<wire::Reply> CliSender::call(std::span<const ByteView> args, client::Repeat repeat,
@@ -139,7 +166,7 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
     return;
   }
   if (verb == node::Handler::kMulti) {
-    wire::append_request(args, transaction_.emplace_back());
+    transaction_.emplace_back(args.begin(), args.end());
   } else if (verb == node::Handler::kWatch) {
     return client_.stay(true);
   } else if (verb == node::Handler::kReset && done) {
@@ -175,7 +202,9 @@ void CliSender::set_prelude() {
   if (!login_.empty()) {
     prelude.insert(prelude.begin(), login_);
   }
-  prelude.insert(prelude.end(), transaction_.begin(), transaction_.end());
+  for (const auto& queued : transaction_) {
+    wire::append_request(views_of_queued(queued), prelude.emplace_back());
+  }
   client_.set_prelude(std::move(prelude));
 }
 

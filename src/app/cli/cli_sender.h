@@ -48,6 +48,7 @@ class CliSender {
 
   Result<wire::Reply> call(std::span<const ByteView> args, client::Repeat repeat, bool is_users);
   Result<wire::Reply> send_numbered(std::span<const ByteView> args);
+  Result<wire::Reply> resend_without_id(std::span<const ByteView> args);
   Result<wire::Reply> queue(std::span<const ByteView> args);
   void set_prelude();
   void remember_settings(std::span<const ByteView> args, bool done);
@@ -61,7 +62,7 @@ class CliSender {
   Bytes login_;   // the last successful AUTH
   Bytes select_;  // the last successful SELECT and KV.LEVEL, to begin a new connection with
   std::vector<Bytes> levels_;
-  std::vector<Bytes> transaction_;  // MULTI and what followed, until something ends it
+  std::vector<std::vector<Bytes>> transaction_;  // MULTI and what followed, until something ends it
   // Of the keyspace that is selected.
   Core core_ = Core::kUnknown;
   Bytes id_;  // kOrdered: from KV.ONCE OPEN
