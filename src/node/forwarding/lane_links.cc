@@ -32,6 +32,8 @@ bool has_chunks(const LaneLink& link) {
 
 NodeId LaneStream::peer() const { return link_ != nullptr ? link_->peer : NodeId(); }
 
+Instant LaneStream::heard_at() const { return link_->heard_at; }
+
 void LaneStream::schedule() {
   if (link_ != nullptr) {
     is_due_ = true;

@@ -28,7 +28,8 @@ class LaneStream {
   virtual ~LaneStream() { close(); }
 
  protected:
-  NodeId peer() const;  // 0 while it is closed
+  NodeId peer() const;       // 0 while it is closed
+  Instant heard_at() const;  // of the peer; it must be open
   // Has produce() called as soon as the windows allow.
   void request_send() {
     if (!is_due_) {

@@ -11,6 +11,9 @@ namespace {
 
 constexpr std::uint64_t kMaxForwardedReplyBytes = std::uint64_t{1} << 40;
 
+// A lane waits no longer for a silent host if there is a better one.
+constexpr Duration kReplacedHostSilence = 1s;
+
 bool is_valid(const ReplyHead& head) {
   return head.type <= ReplyHead::Type::kReturned && head.path <= Path::kLease &&
          std::max(head.body_bytes, head.appendix_bytes) < kMaxForwardedReplyBytes;
@@ -76,6 +79,8 @@ void RemoteLane::tick() {
     is_draining_ = is_draining_ || (best && best != host_);
     if (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves)) {
       restart();
+    } else if (is_draining_ && deps_.runtime.now().mono - heard_at() >= kReplacedHostSilence) {
+      on_broken(false);
     }
   } else if (!open_.empty()) {
     connect();
@@ -144,7 +149,6 @@ void RemoteLane::consume(ByteView bytes) {
   deps_.runtime.wake(connection_.id);
   while (!bytes.empty()) {
     if (sent_ == 0 || !receive(bytes)) {
-      close();
       return on_broken(false);
     }
   }

@@ -151,6 +151,14 @@ TEST_F(ForwardingTest, AStoppingNodeDeliversWhatWasPoppedAndClosesTheRest) {
   EXPECT_EQ(closed.count(), 1U);
 }
 
+TEST_F(ForwardingTest, ALaneLeavesASilentHostSoonAfterTheElection) {
+  auto one = plain(origin);
+  cluster->isolate(leader(1));
+  const auto began = cluster->now().mono;
+  EXPECT_THAT(one.packet({"SET b 1", "GET b"}), ElementsAre(StartsWith("-UNKNOWN"), "nil"));
+  EXPECT_LT(cluster->now().mono - began, 3s);
+}
+
 TEST_F(ForwardingTest, ABusyLaneLeavesAHostWithoutQuorum) {
   auto one = plain(origin);
   const auto host = leader(1);
