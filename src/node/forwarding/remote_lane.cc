@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <vector>
 
 #include "base/mutant.h"
 
@@ -256,29 +255,23 @@ void RemoteLane::restart() {
 }
 
 RemoteLane& RemoteLanes::lane_of(Session& connection, PartitionId partition) {
-  auto& lane = lanes_[connection.id][partition];
-  if (lane == nullptr) {
-    lane = std::make_unique<RemoteLane>(deps_, connection, partition);
+  if (const std::pair key(connection.id, partition); last_ == lanes_.end() || last_->first != key) {
+    last_ = lanes_.try_emplace(key, deps_, connection, partition).first;
   }
-  return *lane;
+  return last_->second;
+}
+
+void RemoteLanes::on_disconnect(ConnId conn) {
+  last_ = lanes_.end();
+  lanes_.erase(lanes_.lower_bound({conn, PartitionId()}),
+               lanes_.lower_bound({conn.next(), PartitionId()}));
 }
 
 void RemoteLanes::tick() {
-  std::vector<ConnId> conns;
-  conns.reserve(lanes_.size());
-  for (const auto& [conn, lanes] : lanes_) {
-    conns.push_back(conn);
-  }
-  std::ranges::sort(conns);  // the order of the frames must not depend on hashes
-  for (const auto conn : conns) {
-    auto& lanes = lanes_.at(conn);
-    for (auto entry = lanes.begin(); entry != lanes.end();) {
-      entry->second->tick();
-      entry = entry->second->is_idle() ? lanes.erase(entry) : std::next(entry);
-    }
-    if (lanes.empty()) {
-      lanes_.erase(conn);
-    }
+  last_ = lanes_.end();
+  std::erase_if(lanes_, [](const auto& entry) { return entry.second.is_idle(); });
+  for (auto& [key, lane] : lanes_) {
+    lane.tick();
   }
 }
 

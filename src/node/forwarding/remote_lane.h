@@ -1,10 +1,9 @@
 // The origin's end of a lane: the commands of one connection for one partition, in order.
 #pragma once
 
-#include <boost/container/flat_map.hpp>
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <deque>
-#include <memory>
+#include <map>
+#include <utility>
 
 #include "node/forwarding/host_selector.h"
 #include "node/forwarding/lane_links.h"
@@ -109,15 +108,16 @@ class RemoteLanes {
 
   // Opens it if necessary.
   RemoteLane& lane_of(Session& connection, PartitionId partition);
-  void on_disconnect(ConnId conn) { lanes_.erase(conn); }
+  void on_disconnect(ConnId conn);
   // Every 100 ms. Closes the idle lanes.
   void tick();
 
  private:
-  using ByPartition = boost::container::flat_map<PartitionId, std::unique_ptr<RemoteLane>>;
+  using Table = std::map<std::pair<ConnId, PartitionId>, RemoteLane>;
 
   RemoteLane::Deps deps_;
-  boost::unordered_flat_map<ConnId, ByPartition> lanes_;
+  Table lanes_;
+  Table::iterator last_ = lanes_.end();  // a client's pipelined requests come in a row
 };
 
 }  // namespace kvorum::node

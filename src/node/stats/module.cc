@@ -73,6 +73,10 @@ StatsModule::StatsModule(const Deps& deps)
                       deps.dispatch.feed) {
   define_settings(deps);
   deps.staleness.summarize_with([this] { return topology.summarize(); });
+  bind(deps);
+}
+
+void StatsModule::bind(const Deps& deps) {
   auto& handlers = deps.handlers;
   saves.bind(handlers);
   handlers.on_reply(Handler::kInfo, [this](Session& session, Args args, ReplyWriter& reply) {

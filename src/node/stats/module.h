@@ -56,6 +56,9 @@ struct StatsModule {
   Status status;
   ConfigCommand config;
   ScriptNodeCommands script_commands;
+
+ private:
+  void bind(const Deps& deps);
 };
 
 }  // namespace kvorum::node
