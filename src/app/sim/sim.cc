@@ -290,7 +290,7 @@ std::string simulator_options_help() {
   return text +
          fmt::format(
              "\n--set load=merge generates all options anew, for the conflict=merge load alone.\n"
-             "--set load=placed does so for a placed keyspace, and load=forwarded with forwarding.\n"
+             "--set load=placed does so with placement, and load=forwarded with forwarding too.\n"
              "--set corner=NAME replaces them with one of these corner cases: {}",
              fmt::join(sim::corner_names(), ", "));
 }
