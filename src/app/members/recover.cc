@@ -198,6 +198,23 @@ std::string join_target(Admin& admin, const MemberList& list) {
              : printable(list.find(active.front())->address.client_text());
 }
 
+// A quarantined replica cannot lead other survivors, and is deleted only if it is the last one.
+Result<void> check_heirs(const std::vector<node::Survey>& surveys, const node::RecoveryPlan& plan) {
+  for (const auto& survey : surveys) {
+    for (const auto& [id, group] : survey.groups) {
+      if (group.votes && group.is_partial && std::ranges::count(plan.emptied, id) > 0 &&
+          plan.heirs.contains(id) && plan.heirs.at(id) == survey.node &&
+          plan.holders.at(id).size() > 1) {
+        return fail(ErrorCode::kGeneric,
+                    "the replicas of partition {} on nodes {} are all quarantined or incomplete. "
+                    "Restore a backup, or stop all but one of these nodes; nothing was changed",
+                    id.value(), join_nodes(plan.holders.at(id)));
+      }
+    }
+  }
+  return {};
+}
+
 // Returns the new member list.
 Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
   const auto shown = admin.members().and_then([&](const MemberTable&) {
@@ -209,6 +226,9 @@ Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
   }
   const auto plan = node::RecoveryPlan::of(*shown);
   fmt::print("{}", describe_recovery(*shown, plan));
+  if (auto possible = check_heirs(*shown, plan); !possible) {
+    return tl::unexpected(std::move(possible.error()));
+  }
   if (!plan.emptied.empty() && !flags.empty_lost) {
     return fail(ErrorCode::kGeneric,
                 "{} partition(s) have no surviving replica, or only a quarantined one, which would "
@@ -361,8 +381,9 @@ void add_recover_verb(CLI::App& app, int& exit_code) {
   data->remove_excludes(config);
   config->remove_excludes(data);
   auto* yes = verb->add_flag("--yes", flags->yes, "Do not ask for confirmation");
-  verb->add_flag("--empty-lost-partitions", flags->empty_lost,
-                 "Give up the data of placed partitions that have no surviving replica");
+  verb->add_flag(
+      "--empty-lost-partitions", flags->empty_lost,
+      "Give up the data of placed partitions with no surviving replica, or only a quarantined one");
   verb->add_flag("--reset-password", flags->reset_password,
                  "Give the user default all permissions and a new password: that of "
                  "KVORUM_PASSWORD, or a random one")

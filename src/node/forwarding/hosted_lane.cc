@@ -49,8 +49,7 @@ HostedLane::HostedLane(HostedLanes& all)
 
 void HostedLane::consume(ByteView bytes) {
   active_at_ = all_.deps_.runtime.now().mono;
-  put_back_.clear();
-  put_back_charge_ = {};
+
   input_ += bytes;
   admit_calls();
 }
@@ -102,6 +101,8 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     try_unblock();
     return true;
   }
+  put_back_.clear();  // a further call shows that the last reply was delivered
+  put_back_charge_ = {};
   auto& account = *session_.account;
   if (!has_room() ||
       (open_calls_ > 0 && (account.bytes(MemoryKind::kRequests) >= kMaxHostedRequestBytes ||

@@ -75,10 +75,13 @@ void RemoteLane::unblock(Bytes reply) {
 void RemoteLane::tick() {
   if (is_at_host()) {
     const auto best = deps_.hosts.choose(partition_);
-    is_draining_ = is_draining_ || (best && best != host_);
+    const bool is_replaced = best && best != host_;
+    is_draining_ = is_draining_ || is_replaced;
     if (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves)) {
       restart();
-    } else if (is_draining_ && deps_.runtime.now().mono - heard_at() >= kReplacedHostSilence) {
+    } else if (is_replaced && host_ != deps_.runtime.self() &&
+               deps_.runtime.now().mono - heard_at() >= kReplacedHostSilence) {
+      close(awaits_elements_);
       on_broken(false);
     }
   } else if (!open_.empty()) {
