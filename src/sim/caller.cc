@@ -19,7 +19,7 @@ constexpr Duration kAwaitTimeout = 10s;
 constexpr Duration kInsistTimeout = 30s;
 constexpr Duration kKeepAliveInterval = 1s;
 constexpr Duration kPollInterval = 10ms;
-constexpr int kMaxRedirects = 4;
+constexpr int kMaxRedirects = 3;
 
 constexpr std::array<ErrorCode, 12> kUnavailableCodes = {
     ErrorCode::kUnknown,  ErrorCode::kIo,       ErrorCode::kNoKeyspace, ErrorCode::kDiskFull,
@@ -37,6 +37,15 @@ wire::Reply error_reply(const char* text) {
 bool is_message(const wire::Reply& reply) {
   return reply.type == wire::Reply::Type::kPush &&
          !reply.elements.at(0).text.ends_with("subscribe");
+}
+
+bool goes_to_owner(const Cluster& cluster, const Target& target, const Caller::Args& args) {
+  constexpr auto kDataCommands =
+      std::to_array<ByteView>({"GET", "SET", "DEL", "MGET", "KEYS", "EVAL", "EVALSHA", "EVALSHA_RO",
+                               "FCALL", "FCALL_RO", "SCRIPT", "FUNCTION"});
+  return redirects_clients(cluster.options()) && target.keyspace == "main" &&
+         cluster.placement(PartitionId(1)) != nullptr &&
+         std::ranges::count(kDataCommands, ByteView(args.front())) > 0;
 }
 
 }  // namespace
@@ -130,17 +139,16 @@ void Caller::call(const Target& target, const Args& args, const Done& done, Dura
 
 void Caller::route(const Target& target, const Args& args, Duration timeout, const Served& done,
                    int redirects) {
-  const auto conn = open_port(target.node, redirects > 0 ? node::Door::kCluster : door_, nullptr);
+  const bool seeks_owner = door_ != node::Door::kCluster && goes_to_owner(cluster_, target, args);
+  const auto conn = open_port(target.node, seeks_owner ? node::Door::kCluster : door_, nullptr);
   const auto finish = [=, this](const wire::Reply& reply) {
     close(conn);
-    const bool changes_port = redirects_clients(cluster_.options()) && needs_cluster_port(reply);
-    const auto next = redirects > 0  ? redirect_target(reply.text, cluster_.options().nodes)
-                      : changes_port ? std::optional(target.node)
-                                     : std::nullopt;
+    const auto next =
+        seeks_owner ? redirect_target(reply.text, cluster_.options().nodes) : std::nullopt;
     if (next && redirects < kMaxRedirects) {
       return route({*next}, args, timeout, done, redirects + 1);
     }
-    if (next || (redirects > 0 && has_code(reply, ErrorCode::kClusterDown))) {
+    if (next || (seeks_owner && has_code(reply, ErrorCode::kClusterDown))) {
       return done(target.node, error_reply("NOLEADER no owner was found"));
     }
     done(target.node, reply);

@@ -64,7 +64,7 @@ class Caller {
   void send_all(std::uint64_t conn, std::span<const Args> commands, Duration timeout,
                 const Done& done);
   void close(std::uint64_t conn);
-  // On a connection of its own. With redirects_clients(), it goes on to the owner's Cluster port.
+  // On a connection of its own. With redirects_clients(), data commands use the Cluster port.
   void call(const Target& target, const Args& args, const Done& done, Duration timeout = 1s);
   // The same, for a workload: `done` gets a record with the node, the times and the outcome.
   void record(const Target& target, const Args& args, const Recorded& done);

@@ -16,11 +16,6 @@ inline bool has_code(const wire::Reply& reply, ErrorCode code) {
   return reply.is_error() && has_code(reply.text, code);
 }
 
-inline bool needs_cluster_port(const wire::Reply& reply) {
-  return has_code(reply, ErrorCode::kRefused) &&
-         reply.text.find("only the Cluster port") != Bytes::npos;
-}
-
 inline bool lacks_zones(const wire::Reply& reply) {
   return has_code(reply, ErrorCode::kRefused) && reply.text.find("too few zones") != Bytes::npos;
 }

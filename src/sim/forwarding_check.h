@@ -1,4 +1,4 @@
-// The last checks of a run with placed keyspaces. They need a cluster at rest.
+// The last checks of a run with forwarding. They need a cluster at rest.
 #pragma once
 
 #include "sim/caller.h"

@@ -173,6 +173,11 @@ inline bool redirects_clients(const Options& options) {
   return options.placed != 0 && options.forwarding == 0;
 }
 
+// Whether a node may run commands in lanes that outlive their client's connection.
+inline bool hosts_lanes(const Options& options) {
+  return options.placed != 0 || options.scope_clients > 0;
+}
+
 // The swarm's draw for this seed.
 Options draw(std::uint64_t seed);
 // A short run of the merge load alone, with membership changes.

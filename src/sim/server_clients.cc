@@ -112,9 +112,9 @@ void Server::close(ConnId conn) {
     CHECK(left == 0, "node {} holds {} bytes for a closed connection", id_.value(), left);
   }
   conns_.erase(conn);
-  // With placement, the node may serve the clients of others. check_client_memory() covers that.
+  // check_client_memory() covers the runs with hosted lanes.
   const auto held = client_bytes();
-  CHECK(!conns_.empty() || options_.placed != 0 || held == 0,
+  CHECK(!conns_.empty() || hosts_lanes(options_) || held == 0,
         "node {} has no clients, and holds {} bytes for them", id_.value(), held);
 }
 

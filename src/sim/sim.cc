@@ -215,7 +215,7 @@ Outcome World::run() {
   if (options_.forwarding != 0) {
     check_forwarding(features_.caller());
   }
-  if (options_.placed != 0) {
+  if (hosts_lanes(options_)) {
     check_client_memory(features_.caller());
   }
   Outcome outcome;
