@@ -28,9 +28,11 @@ std::string pair_key(std::size_t number, char which) {
 
 // Other loads need their keys.
 bool may_flush(const Options& options) {
-  return !copies_data(options) && options.consumers + options.subscribers +
-                                          options.cluster_clients + options.pipeline_clients ==
-                                      0;
+  const bool caches_in_main = options.placed != 0 && options.eviction > 0;
+  return !copies_data(options) && !caches_in_main &&
+         options.consumers + options.subscribers + options.cluster_clients +
+                 options.pipeline_clients ==
+             0;
 }
 
 std::optional<std::string> text_of(const wire::Reply& reply) {
