@@ -9,7 +9,8 @@ MembersModule::MembersModule(const Deps& deps)
                 deps.leaderless.replica}),
       controller({deps.runtime, deps.cluster, deps.partitions, observer}),
       command(deps.cluster, observer),
-      completion({deps.runtime, deps.cluster, deps.partitions, deps.ordered.lifecycle, observer}),
+      completion({deps.runtime, deps.cluster, deps.partitions, deps.ordered.lifecycle,
+                  deps.ordered.script_directory, observer}),
       recovery({deps.runtime, deps.cluster, deps.partitions, deps.ordered, completion}),
       rollback({deps.runtime, deps.cluster, deps.leaderless.replica}) {
   deps.cluster.query_router.add(PeerOp::kMembers, *this);

@@ -40,6 +40,7 @@ void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
     }
   }
   deps_.cluster.membership.await_recovery(id);
+  deps_.scripts.await_recovery(id);
   const bool defers = plan.coordinator && plan.coordinator != self;
   pending_ = Pending{id, std::move(plan), defers ? now.mono + kCoordinatorTimeout : now.mono};
 }

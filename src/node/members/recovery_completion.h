@@ -15,6 +15,7 @@
 #include "node/members/recovery_plan.h"
 #include "node/ordered/lifecycle.h"
 #include "node/ordered/partitions.h"
+#include "node/ordered/script_directory.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -26,6 +27,7 @@ class RecoveryCompletion {
     ClusterModule& cluster;
     Partitions& partitions;
     PartitionLifecycle& lifecycle;
+    ScriptDirectory& scripts;
     const ClusterObserver& observer;
   };
 

@@ -17,7 +17,8 @@ bool ScriptDirectory::covers(PartitionId partition) const {
     next_partition_ = PartitionId();
   } else if (partition >= next_partition_ && !group0.is_locked()) {
     const auto stored = group0.machine().get(kKeyspacesRowKey);
-    if (const auto table = stored ? decode_keyspaces(*stored) : std::nullopt) {
+    const auto table = stored ? decode_keyspaces(*stored) : std::nullopt;
+    if (table && (!awaited_recovery_ || table->members.recovery == awaited_recovery_)) {
       next_partition_ = table->next_partition;
     }
   }

@@ -22,6 +22,13 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   // On the leader of group 0: raises the catalog's revision to the highest fence. A recovery can
   // keep a fence and lose the change that it names, for which the partition would wait forever.
   void advance_catalog(const GroupDirectory& groups) const;
+  // A recovery can also lose a fence and keep its change. So nothing is looked up until this node
+  // has
+  // applied group 0's record of the recovery.
+  void await_recovery(Formation id) {
+    awaited_recovery_ = id;
+    next_partition_ = PartitionId();
+  }
   // Logs the current revision in a data partition, and drops its retired libraries.
   void propose_fence(Partition& target, std::int64_t flushed_at) const;
 
@@ -29,6 +36,7 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   const Partitions& partitions_;
   // From group 0's applied state. After a restart, Metadata can be ahead of that.
   mutable PartitionId next_partition_;
+  Formation awaited_recovery_;
 };
 
 }  // namespace kvorum::node

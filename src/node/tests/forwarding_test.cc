@@ -93,6 +93,8 @@ TEST_F(ForwardingTest, ABrokenLinkMakesSentWritesUnknownAndRepeatsReads) {
   EXPECT_THAT(cluster->replies(origin, one.conn()),
               ElementsAre("OK", StartsWith("-TIMEOUT"), StartsWith("-UNKNOWN"), "\"1\""));
   EXPECT_EQ(one.ask("INCR b"), "2");
+  cluster->run_for(5s);  // until the host notices the silence
+
   expect_nothing_held();
 }
 
