@@ -38,6 +38,8 @@ class ScriptDirectory {
   virtual const Scripts& catalog() const = 0;
   // Whether the catalog has all changes from before the partition was created, which left no fence.
   virtual bool covers(PartitionId partition) const = 0;
+  // Whether the scripts that `owner` has cached are found wherever the keyspace of `user` runs one.
+  virtual bool shares_cache(PartitionId owner, PartitionId user) const = 0;
   // Visits the data partitions until `visit` returns true.
   virtual void each_partition(const std::function<bool(const Scripts&)>& visit) const = 0;
 };

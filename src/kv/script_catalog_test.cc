@@ -114,6 +114,7 @@ TEST(ScriptCatalog, LoadedCodeIsLimitedOnlyByItsSizeAlsoAfterARestart) {
 
 struct TwoDatabases final : ScriptDirectory {
   const Scripts& catalog() const override { return group0.scripts(); }
+  bool shares_cache(PartitionId, PartitionId) const override { return true; }
   bool covers(PartitionId) const override { return true; }
   void each_partition(const std::function<bool(const Scripts&)>& visit) const override {
     if (!visit(first.scripts())) {

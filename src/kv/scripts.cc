@@ -191,19 +191,34 @@ void Scripts::search(Visit visit) const {
   }
 }
 
+// This node's replica of another partition may not have applied the last SCRIPT FLUSH yet.
+SharedBytes Scripts::find_in(const Scripts& other, ByteView id) const {
+  if (&other == this) {
+    return find(id);
+  }
+  const auto& catalog = directory_->catalog().catalog_;
+  const bool awaits_flush = other.catalog_.revision < catalog.flushed_at &&
+                            other.partition.value() < catalog.flushed_below;
+  return awaits_flush ? nullptr : other.find(id);
+}
+
 SharedBytes Scripts::resolve(ByteView id) const {
-  // This node's replica of another partition may not have applied the last SCRIPT FLUSH yet.
-  const auto awaits_flush = [this](const Scripts& other) {
-    const auto& catalog = directory_->catalog().catalog_;
-    return other.catalog_.revision < catalog.flushed_at &&
-           other.partition.value() < catalog.flushed_below;
-  };
   SharedBytes text;
   search([&](const Scripts& scripts) {
-    text = &scripts == this || !awaits_flush(scripts) ? scripts.find(id) : nullptr;
+    text = find_in(scripts, id);
     return text != nullptr;
   });
   return text;
+}
+
+bool Scripts::resolves_everywhere(ByteView id, bool is_new) const {
+  bool found = false;
+  search([&](const Scripts& scripts) {
+    found = ((is_new && &scripts == this) || find_in(scripts, id) != nullptr) &&
+            (directory_ == nullptr || directory_->shares_cache(scripts.partition, partition));
+    return found;
+  });
+  return found;
 }
 
 const Scripts::Library* Scripts::resolve_function(ByteView name) const {

@@ -74,6 +74,9 @@ class Scripts {
   // partitions. They require is_current(). Copy a library's fields before yielding.
   bool is_current() const;
   SharedBytes resolve(ByteView id) const;
+  // Whether it resolves in all partitions of this keyspace. `is_new`: this one is about to cache
+  // it.
+  bool resolves_everywhere(ByteView id, bool is_new) const;
   const Library* resolve_function(ByteView name) const;
   // The name of a function that resolves and differs at most in case; empty if there is none.
   Bytes resolve_function_name(ByteView name) const;
@@ -125,6 +128,7 @@ class Scripts {
   // Visits the partitions in the order of lookup, until `visit` returns true.
   template <class Visit>
   void search(Visit visit) const;
+  SharedBytes find_in(const Scripts& other, ByteView id) const;
   void erase_library(ByteView name);
   void add_text(const Bytes& id, Text text);
   void erase_text(ByteView id);

@@ -189,7 +189,8 @@ void Runner::report_known_scripts(const Command& command, Bytes& out) {
   reply.array(command.args.size());
   for (const auto id : command.args) {
     work::charge(kScriptSearchNs);
-    reply.integer(cached_scripts_.contains(lower(id)) || state_.scripts.resolve(id) ? 1 : 0);
+    const bool is_new = cached_scripts_.contains(lower(id));
+    reply.integer(state_.scripts.resolves_everywhere(id, is_new) ? 1 : 0);
   }
 }
 

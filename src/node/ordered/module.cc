@@ -15,7 +15,7 @@ namespace kvorum::node {
 OrderedModule::OrderedModule(const Deps& deps)
     : groups(deps.runtime, deps.cluster.membership, deps.partitions),
       quarantine(deps.partitions),
-      script_directory(deps.partitions),
+      script_directory(deps.partitions, deps.cluster.metadata),
       script_checker(deps.runtime),
       script_changes{deps.cluster.changes, deps.partitions, quarantine,
                      script_directory,     script_checker,  groups},

@@ -19,10 +19,17 @@ bool ScriptDirectory::covers(PartitionId partition) const {
     const auto stored = group0.machine().get(kKeyspacesRowKey);
     const auto table = stored ? decode_keyspaces(*stored) : std::nullopt;
     if (table && (!awaited_recovery_ || table->members.recovery == awaited_recovery_)) {
+      awaited_recovery_ = Formation();
       next_partition_ = table->next_partition;
     }
   }
   return partition < next_partition_;
+}
+
+bool ScriptDirectory::shares_cache(PartitionId owner, PartitionId user) const {
+  const auto* const keyspace = metadata_.keyspace_of(owner);
+  return keyspace == nullptr || !keyspace->is_placed() ||
+         (owner == user && keyspace->partitions == 1);
 }
 
 void ScriptDirectory::each_partition(const std::function<bool(const kv::Scripts&)>& visit) const {

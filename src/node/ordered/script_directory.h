@@ -10,10 +10,12 @@ namespace kvorum::node {
 
 class ScriptDirectory final : public kv::ScriptDirectory {
  public:
-  explicit ScriptDirectory(const Partitions& partitions) : partitions_(partitions) {}
+  ScriptDirectory(const Partitions& partitions, const Metadata& metadata)
+      : partitions_(partitions), metadata_(metadata) {}
 
   const kv::Scripts& catalog() const override { return partitions_.machine().scripts(); }
   bool covers(PartitionId partition) const override;
+  bool shares_cache(PartitionId owner, PartitionId user) const override;
   void each_partition(const std::function<bool(const kv::Scripts&)>& visit) const override;
 
   // Turns EVALSHA into EVAL if only another partition has cached the script: the leader of `target`
@@ -23,8 +25,7 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   // keep a fence and lose the change that it names, for which the partition would wait forever.
   void advance_catalog(const GroupDirectory& groups) const;
   // A recovery can also lose a fence and keep its change. So nothing is looked up until this node
-  // has
-  // applied group 0's record of the recovery.
+  // has applied group 0's record of the recovery.
   void await_recovery(Formation id) {
     awaited_recovery_ = id;
     next_partition_ = PartitionId();
@@ -34,9 +35,10 @@ class ScriptDirectory final : public kv::ScriptDirectory {
 
  private:
   const Partitions& partitions_;
+  const Metadata& metadata_;
   // From group 0's applied state. After a restart, Metadata can be ahead of that.
   mutable PartitionId next_partition_;
-  Formation awaited_recovery_;
+  mutable Formation awaited_recovery_;
 };
 
 }  // namespace kvorum::node

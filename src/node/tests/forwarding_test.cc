@@ -67,6 +67,18 @@ TEST_F(ForwardingTest, AScriptWithoutKeysFindsItsPartition) {
   expect_nothing_held();
 }
 
+TEST_F(ForwardingTest, AScriptThatExistsRunsInEveryPartition) {
+  const std::string id = "63143b6f8007b98c53ca2149822777b3566f9241";
+  auto one = plain(origin);
+  EXPECT_THAT(one.packet({"EVAL return 1 b", "EVALSHA " + id + " 1 b", "SCRIPT EXISTS " + id}),
+              ElementsAre("nil", "nil", "[0]"));
+  one.ask("SCRIPT LOAD return");
+  EXPECT_EQ(one.ask("SCRIPT EXISTS " + id), "[1]");
+  for (const auto* key : {"a", "b", "c", "d"}) {
+    EXPECT_EQ(one.packet({"MULTI", "EVALSHA " + id + " 1 " + key, "EXEC"}).back(), "[nil]") << key;
+  }
+}
+
 TEST_F(ForwardingTest, CommandsHaveThePermissionsOfTheirUser) {
   ASSERT_EQ(cluster->ask(origin, "ACL SETUSER u on >p ~b +@all"), "OK");
   auto user = plain(origin);
@@ -139,6 +151,20 @@ TEST_F(ForwardingTest, AnElementOnItsWayToAClosedConnectionIsPutBack) {
   cluster->node(origin).node->disconnect(served.conn());
   cluster->run_for(50ms);
   EXPECT_EQ(cluster->ask(leader(1), "LLEN b"), "0");
+}
+
+TEST_F(ForwardingTest, AnElementFromASilentHostIsPutBack) {
+  auto waiting = blocked_in(origin, "BLPOP b 0");
+  const auto host = leader(1);
+  const auto next = holders(1)[holders(1).front() == host ? 1 : 0];
+  cluster->delays[{NodeId(host), NodeId(origin)}] = 4s;
+  cluster->ask(host, "RPUSH b x");
+  cluster->run_for(50ms);
+  EXPECT_EQ(cluster->ask(host, "LLEN b"), "0");
+  ASSERT_EQ(cluster->ask(next, "KV.LEAD"), "OK");
+  EXPECT_THAT(await(waiting), StartsWith("-UNKNOWN"));
+  cluster->run_for(500ms);
+  EXPECT_EQ(cluster->ask(next, "LRANGE b 0 -1"), R"(["x"])");
 }
 
 TEST_F(ForwardingTest, AStoppingNodeDeliversWhatWasPoppedAndClosesTheRest) {
