@@ -80,7 +80,8 @@ kvorum_library(node
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           transitions/controller.cc transitions/message.cc transitions/module.cc
           transitions/participant.cc
-          eviction/access_table.cc eviction/access_tracker.cc eviction/evictor.cc
+          eviction/access_table.cc eviction/access_tracker.cc eviction/eviction_counter.cc
+          eviction/evictor.cc
           eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc eviction/policy.cc
           policy/policy_change.cc policy/policy_commands.cc
           dispatch/queued_node_commands.cc session/exec_reply.cc commands/key_specs_reply.cc

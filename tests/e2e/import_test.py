@@ -184,6 +184,20 @@ class Snapshots(ImportTest):
         self.file.write_bytes(rdb_file(b"".join(b"\0\5%05d\1v" % key for key in range(9000))))
         self.expect(1, "the target evicted them", self.file)
 
+    def test_evictions_are_counted_however_full_they_leave_the_target(self):
+        def write_file(keys):
+            value = b"\x80" + (900_000).to_bytes(4, "big") + bytes(900_000)
+            self.file.write_bytes(
+                rdb_file(b"".join(b"\0\5%05d" % key + value for key in range(keys))))
+
+        self.addCleanup(self.cluster.ask, 1, "CONFIG", "SET", "maxmemory", 0)
+        self.kvorum.ask("CONFIG", "SET", "maxmemory", 4_800_000, "maxmemory-policy", "allkeys-lru")
+        write_file(5)
+        self.expect(0, "5 keys", self.file)
+        self.kvorum.ask("CONFIG", "SET", "maxmemory", "5mb")
+        write_file(12)
+        self.expect(1, "the target evicted them", self.file, "--replace")
+
     def test_a_huge_collection_needs_little_memory_and_shows_progress(self):
         count = 800
         with self.file.open("wb") as file:

@@ -31,15 +31,8 @@ int Job::run() {
                         .and_then([this] { return plan_users(); })
                         .and_then([this] { return options_.follow ? copy_and_follow() : copy(); })
                         .and_then([this] { return copy_users(); });
-  const bool has_written = done && !options_.verify_only;
-  if (has_written && may_have_evicted_elsewhere(*target_, info_)) {
-    console_.omit("possibly some keys",
-                  "the target is at its maxmemory limit; --verify-only shows whether the target "
-                  "evicted them");
-  } else if (const auto evicted = has_written ? evicted_keys(*target_) : 0;
-             evicted > info_.evicted_keys) {
-    console_.omit(counted(evicted - info_.evicted_keys, "key"),
-                  "the target evicted them at its maxmemory limit");
+  if (const auto evicted = done && !options_.verify_only ? count_evictions(*target_, info_) : 0) {
+    console_.omit(counted(evicted, "key"), "the target evicted them at its maxmemory limit");
   }
   console_.clear();
   if (!done) {

@@ -34,6 +34,15 @@ Result<std::uint32_t> read_cluster_version(Target& target) {
   return version;
 }
 
+std::uint64_t evicted_keys(Target& target, const TargetInfo& info) {
+  constexpr Duration kReportDelay = 1200ms;  // of the leaders of remote partitions
+  if (!info.placed.empty()) {
+    std::this_thread::sleep_for(kReportDelay);
+  }
+  const auto stats = target.call({"INFO", "stats"});
+  return stats ? status::decode_info(stats->text).evicted_keys.value_or(0) : 0;
+}
+
 using Destinations = std::map<std::uint64_t, std::string>;
 
 bool names_keyspace(ByteView text, std::uint64_t number, ByteView name) {
@@ -212,26 +221,8 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
   return {};
 }
 
-std::uint64_t evicted_keys(Target& target) {
-  const auto info = target.call({"INFO", "stats"});
-  return info ? status::decode_info(info->text).evicted_keys.value_or(0) : 0;
-}
-
-bool may_have_evicted_elsewhere(Target& target, const TargetInfo& info) {
-  constexpr Duration kSizeReportDelay = 1500ms;
-  constexpr std::int64_t kFullPercent = 90;
-  if (info.placed.empty()) {
-    return false;
-  }
-  const auto config = target.call({"CONFIG", "GET", "maxmemory*"}).value_or(wire::Reply());
-  const auto limit = parse_number<std::int64_t>(field_of(config, "maxmemory").text).value_or(0);
-  if (limit == 0 || field_of(config, "maxmemory-policy").text == "noeviction") {
-    return false;
-  }
-  std::this_thread::sleep_for(kSizeReportDelay);
-  const auto memory = target.call({"INFO", "memory"});
-  return memory && status::decode_info(memory->text).used_memory_logical.value_or(0) >=
-                       limit / 100 * kFullPercent;
+std::uint64_t count_evictions(Target& target, const TargetInfo& info) {
+  return std::max(evicted_keys(target, info), info.evicted_keys) - info.evicted_keys;
 }
 
 Result<TargetInfo> inspect_target(Target& target, const Destinations& destinations) {
@@ -244,7 +235,7 @@ Result<TargetInfo> inspect_target(Target& target, const Destinations& destinatio
               parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0);
           info.max_string_bytes = std::max(info.max_value_bytes,
                                            *version >= kLongStringsSince ? kLongestRedisString : 0);
-          info.evicted_keys = evicted_keys(target);
+          info.evicted_keys = evicted_keys(target, info);
           info.has_xnack = *version >= kXnackSince;
           info.forwards = *version >= node::kForwardingSince;
           return std::move(info);

@@ -48,11 +48,8 @@ Result<TargetInfo> inspect_target(Target& target,
 Result<void> create_databases(Target& target, TargetInfo& info,
                               const std::set<std::uint64_t>& numbers, Console& console);
 
-// The target's count of evicted keys; 0 if it cannot be read.
-std::uint64_t evicted_keys(Target& target);
-// That count covers only the node's own replicas. Returns whether the target has placed databases,
-// and is about as full as eviction leaves it.
-bool may_have_evicted_elsewhere(Target& target, const TargetInfo& info);
+// The keys that the target has evicted since inspect_target(); 0 if that cannot be read.
+std::uint64_t count_evictions(Target& target, const TargetInfo& info);
 
 Result<void> check_empty(Target& target, const Scope& scope);
 // Keeps the keys of other slots.

@@ -192,11 +192,13 @@ void Evictor::drain() {
   }
 }
 
-void Evictor::before_write(PartitionId, const Command& command, const kv::Table& table) {
+void Evictor::before_write(PartitionId id, const Command& command, const kv::Table& table) {
   if (command.op == Op::kDel && command.has(kEvicts)) {
     const auto* const row = table.find(command.args[0]);
     const auto chosen = static_cast<std::uint64_t>(command.number2);
-    evicted_ += row != nullptr && row->version().packed == chosen ? 1 : 0;
+    if (row != nullptr && row->version().packed == chosen) {
+      counter_.on_applied(id);
+    }
   }
 }
 

@@ -11,6 +11,7 @@
 
 #include "kv/storage/rows.h"
 #include "node/eviction/access_tracker.h"
+#include "node/eviction/eviction_counter.h"
 #include "node/eviction/memory_limit.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
@@ -23,17 +24,19 @@ class Evictor final : public KeyObserver {
   static constexpr std::size_t kSamplesPerVictim = 10;
 
   Evictor(Runtime& runtime, Partitions& partitions, const MemoryLimit& limit,
-          const AccessTracker& access)
-      : runtime_(runtime), partitions_(partitions), limit_(limit), access_(access) {}
+          const AccessTracker& access, EvictionCounter& counter)
+      : runtime_(runtime),
+        partitions_(partitions),
+        limit_(limit),
+        access_(access),
+        counter_(counter) {}
 
   // Proposes the next slice of a batch. A batch begins when the last one is applied.
   void drain();
-  std::uint64_t evicted() const { return evicted_; }  // as this node has applied them
-  void reset_statistics() { evicted_ = 0; }
 
   // KeyObserver
   bool observes(PartitionId) const override { return limit_.bytes() != 0; }
-  void before_write(PartitionId, const Command& command, const kv::Table& table) override;
+  void before_write(PartitionId id, const Command& command, const kv::Table& table) override;
 
  private:
   struct Candidate {
@@ -64,12 +67,12 @@ class Evictor final : public KeyObserver {
   Partitions& partitions_;
   const MemoryLimit& limit_;
   const AccessTracker& access_;
+  EvictionCounter& counter_;
   std::map<PartitionId, std::uint64_t> pending_;  // Outbox::seals() when the batch was added
   Batch batch_;
   std::uint64_t quota_ = 0;  // for own_usage()
   Instant quota_until_ = Instant::min();
   std::size_t quota_partitions_ = 0;
-  std::uint64_t evicted_ = 0;
 };
 
 }  // namespace kvorum::node

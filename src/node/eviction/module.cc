@@ -10,7 +10,8 @@ namespace kvorum::node {
 EvictionModule::EvictionModule(const Deps& deps)
     : limit(deps.runtime, deps.partitions, deps.ordered.groups),
       access(deps.runtime, deps.cluster),
-      evictor(deps.runtime, deps.partitions, limit, access) {
+      counter(deps.partitions),
+      evictor(deps.runtime, deps.partitions, limit, access, counter) {
   deps.ordered.partition_deps.observers.push_back(&access);
   deps.ordered.partition_deps.observers.push_back(&evictor);
   deps.cluster.query_router.add(PeerOp::kKeysRead, access);

@@ -27,6 +27,7 @@ struct EvictionModule {
 
   MemoryLimit limit;
   AccessTracker access;
+  EvictionCounter counter;
   Evictor evictor;
 };
 

@@ -16,6 +16,12 @@ std::uint64_t PlacementReport::placement_of(const Keyspace& keyspace) const {
 Bytes PlacementReport::encode() const {
   Bytes out;
   const auto put = [&out](auto... numbers) { (put_varint(out, numbers), ...); };
+  const auto put_map = [&put](const std::map<PartitionId, std::uint64_t>& numbers) {
+    put(numbers.size());
+    for (const auto& [id, number] : numbers) {
+      put(id.value(), number);
+    }
+  };
   put_fixed(out, PeerOp::kPlacement);
   put(placement, can_serve ? 1U : 0U, key_room, disk_room, led.size());
   for (const auto& [id, group] : led) {
@@ -25,19 +31,16 @@ Bytes PlacementReport::encode() const {
     put_bytes(out, raft::encode(group.config));
     put_bytes(out, group.old_libraries);
   }
-  put(arriving.size());
-  for (const auto& [id, bytes] : arriving) {
-    put(id.value(), bytes);
-  }
+  put_map(arriving);
   put(unready.size());
   for (const auto id : unready) {
     put(id.value());
   }
-  if (!other_placements.empty()) {
-    put(other_placements.size());
-    for (const auto& [id, number] : other_placements) {
-      put(id.value(), number);
-    }
+  if (!other_placements.empty() || !evicted.empty()) {
+    put_map(other_placements);
+  }
+  if (!evicted.empty()) {
+    put_map(evicted);
   }
   return out;
 }
@@ -73,6 +76,9 @@ std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
   each_partition([&](PartitionId id) { report.unready.push_back(id); });
   if (!reader.rest().empty()) {
     each_partition([&](PartitionId id) { report.other_placements[id] = reader.varint(); });
+  }
+  if (!reader.rest().empty()) {
+    each_partition([&](PartitionId id) { report.evicted[id] = reader.varint(); });
   }
   return valid && reader.done() ? std::optional(std::move(report)) : std::nullopt;
 }

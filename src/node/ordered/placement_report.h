@@ -32,8 +32,8 @@ struct GroupReport {
 
 struct PlacementReport {
   std::uint64_t placement = 0;  // the number that the node knows for `main`
-  // Those of the other keyspaces, by first partition. Encoded only if there are any, and so never
-  // before kForwardingSince.
+  // Those of the other keyspaces, by first partition. Empty, and so not encoded, before
+  // kForwardingSince.
   std::map<PartitionId, std::uint64_t> other_placements;
   bool can_serve = true;  // before kForwardingSince, that needs the Cluster port
 
@@ -43,6 +43,9 @@ struct PlacementReport {
   std::map<PartitionId, std::uint64_t> arriving;  // with the bytes received
   // Arriving replicas that have not applied their log, and leaving ones with unanswered writes.
   std::vector<PartitionId> unready;
+  // The keys that this process has evicted as each partition's leader; empty before
+  // kForwardingSince.
+  std::map<PartitionId, std::uint64_t> evicted;
 
   std::uint64_t placement_of(const Keyspace& keyspace) const;
   Bytes encode() const;

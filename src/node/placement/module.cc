@@ -33,7 +33,7 @@ PlacementModule::PlacementModule(const Deps& deps)
       retirement_({deps.runtime, deps.sessions, deps.pipeline, deps.partitions,
                    deps.ordered.lifecycle, deps.transfers, deps.port}),
       reporter_({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
-                 deps.ordered.groups, retirement_, deps.limit}) {
+                 deps.ordered.groups, retirement_, deps.limit, deps.evictions}) {
   auto& cluster = deps.cluster;
   cluster.query_router.add(PeerOp::kPlacement, reporter_);
   cluster.keyspaces.on_place(

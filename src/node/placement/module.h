@@ -24,6 +24,7 @@ class PlacementModule {
     const ClusterPort& port;
     const MembersModule& members;
     const MemoryLimit& limit;
+    EvictionCounter& evictions;
   };
 
   explicit PlacementModule(const Deps& deps);

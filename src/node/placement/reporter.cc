@@ -71,6 +71,7 @@ bool PlacementReporter::on_query(const Query& query) {
   }
   std::erase_if(received->led,
                 [this](const auto& one) { return deps_.cluster.metadata.is_dropped(one.first); });
+  deps_.evictions.on_report(query.from, received->evicted);
   deps_.groups.on_report(query.from, std::move(*received));
   return true;
 }
@@ -84,6 +85,9 @@ PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& p
   }
   own.can_serve = deps_.runtime.options().redis_cluster_port != 0 ||
                   deps_.cluster.version.allows(kForwardingSince);
+  if (deps_.cluster.version.allows(kForwardingSince)) {
+    own.evicted = deps_.evictions.as_leader();
+  }
   if (const auto limit = deps_.memory.key_limit(); limit != 0) {
     own.key_room = limit - std::min(limit, deps_.memory.key_bytes());
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/cluster/module.h"
+#include "node/eviction/eviction_counter.h"
 #include "node/eviction/memory_limit.h"
 #include "node/ordered/group_directory.h"
 #include "node/placement/retirement.h"
@@ -21,6 +22,7 @@ class PlacementReporter {
     GroupDirectory& groups;
     const Retirement& retirement;
     const MemoryLimit& limit;
+    EvictionCounter& evictions;
   };
 
   explicit PlacementReporter(const Deps& deps) : deps_(deps) {}

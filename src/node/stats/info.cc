@@ -116,7 +116,7 @@ MemoryFigures Info::memory_figures() const {
 void Info::reset_statistics() {
   deps_.statistics.reset(expired_keys(), lazily_freed_objects(deps_.partitions));
   deps_.levels.reset_refusals();
-  deps_.eviction.evictor.reset_statistics();
+  deps_.eviction.counter.reset_total();
 }
 
 std::uint64_t Info::expired_keys() const {
@@ -234,7 +234,7 @@ void Info::add_stats(const Sample& sample, status::Section& out) const {
       {"total_net_output_bytes", clients.bytes_out},
       {"rejected_connections", clients.refused + deps_.quotas.rejected_connections()},
       {"expired_keys", expired},
-      {"evicted_keys", deps_.eviction.evictor.evicted()},
+      {"evicted_keys", deps_.eviction.counter.total()},
       {"keyspace_hits", counters.lookups.hits},
       {"keyspace_misses", counters.lookups.misses},
       {"total_error_replies", errors},

@@ -104,6 +104,11 @@ TEST_F(PlacedFeaturesTest, MaxmemoryCountsAllPartitions) {
   ASSERT_EQ(cluster->ask(1, "CONFIG SET maxmemory-policy allkeys-lru"), "OK");
   cluster->run_for(2s);
   EXPECT_THAT(count_keys(), testing::AllOf(testing::Ge(138), testing::Le(147)));
+  for (const auto at : nodes) {
+    EXPECT_THAT(cluster->ask(at, "INFO stats"),
+                testing::HasSubstr(fmt::format("evicted_keys:{}", 200 - count_keys())))
+        << at;
+  }
   EXPECT_EQ(ask("SET b 1"), "OK");
 }
 

@@ -1,0 +1,31 @@
+// Counts evicted keys: as this node applies their deletions, or as remote leaders report them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "node/ordered/partitions.h"
+
+namespace kvorum::node {
+
+class EvictionCounter {
+ public:
+  using Counts = std::map<PartitionId, std::uint64_t>;
+
+  explicit EvictionCounter(const Partitions& partitions) : partitions_(partitions) {}
+
+  void on_applied(PartitionId id);
+  // With another node's as_leader().
+  void on_report(NodeId from, const Counts& counts);
+  const Counts& as_leader() const { return as_leader_; }
+  std::uint64_t total() const { return total_; }
+  void reset_total() { total_ = 0; }
+
+ private:
+  const Partitions& partitions_;
+  std::uint64_t total_ = 0;
+  Counts as_leader_;
+  std::map<NodeId, Counts> reported_;
+};
+
+}  // namespace kvorum::node
