@@ -77,12 +77,23 @@ class Cache(SixNodes):
             return run("cli", "-p", self.cluster.port(1), input="\n".join(lines), check=False)
 
         transaction = ("MULTI", "INCR a", "INCR b", "EXEC")
-        writes = ("MSET a 1 b 2 c 3 d 4", "DEL c d", *transaction)
+        writes = ("MSET a 1 b 2 c 3 d 4", "KV.RECEIPT DEL c d", *transaction)
         self.assertEqual(shell(*writes).stderr.count("CROSSSLOT"), 3)
         self.cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", "scope=partition")
         self.assertEqual(shell(*writes).stderr, "")
         self.assertIn("CROSSSLOT", shell("WATCH a", *transaction).stderr)
         self.assertEqual(self.cluster.ask(2, "MGET", *"abcd"), ["2", "3", None, None])
+
+    def test_the_shell_writes_while_another_partition_is_down(self):
+        cluster = self.cluster
+        place(cluster)
+        holders = list(placement(cluster.ask(1, "INFO", "topology")).values())
+        key, alive = next((key, nodes) for key, nodes in zip(key_per_partition("key", 12), holders)
+                          if len(holders[0] - nodes) >= 2)
+        for node in sorted(holders[0] - alive)[:2]:
+            cluster.kill(node)
+        run("cli", "-p", cluster.port(min(alive)), input=f"SET {key} 1\nMULTI\nINCR {key}\nEXEC\n")
+        self.assertEqual(cluster.ask(max(alive), "GET", key), "2")
 
 
 class Sentinel(SixNodes):

@@ -29,7 +29,14 @@ std::vector<ByteView> views_of_queued(const std::vector<Bytes>& args) {
   return {args.begin(), args.end()};
 }
 
+bool is_outage(const wire::Reply& reply) {
+  return client::has_error_code(reply, ErrorCode::kUnknown) ||
+         client::has_error_code(reply, ErrorCode::kNoLeader) ||
+         client::has_error_code(reply, ErrorCode::kTimeout);
+}
+
 bool is_divisible_write(std::span<const ByteView> args) {
+  args = node::unwrapped(args);
   return same_word(args[0], "MSET") || same_word(args[0], "DEL") || same_word(args[0], "UNLINK");
 }
 
@@ -63,7 +70,8 @@ Result<wire::Reply> CliSender::send(std::span<const ByteView> args) {
       return std::move(*refused);
     }
     if (word.empty()) {
-      return *leaderless ? call(args, client::Repeat::kNever, true) : send_numbered(args);
+      return core_ == Core::kOrdered ? send_numbered(args)
+                                     : call(args, client::Repeat::kNever, true);
     }
   }
   const auto repeat = is_numbered(args)     ? client::Repeat::kNumbered
@@ -81,7 +89,7 @@ Result<wire::Reply> CliSender::queue(std::span<const ByteView> args) {
     transaction_.emplace_back(args.begin(), args.end());
     set_prelude();
   } else {
-    client_.stay(core_ == Core::kOrdered);
+    client_.stay(core_ != Core::kLeaderless);
   }
   return reply;
 }
@@ -103,6 +111,8 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
     id_used_ = now;
   } else if (reply->text.starts_with("REFUSED")) {
     core_ = Core::kLeaderless;
+  } else if (is_outage(*reply) && has_placement()) {
+    core_ = Core::kUnknown;  // an id needs all partitions, and the write only its own
   } else {
     if (reply->text.starts_with("UNKNOWN")) {  // whether there is an id now; the write was not sent
       reply->text = "TIMEOUT could not obtain a request id; nothing was done";
@@ -110,6 +120,12 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
     refused = std::move(*reply);
   }
   return core_ == Core::kLeaderless;
+}
+
+bool CliSender::has_placement() {
+  constexpr ByteView kTopology[] = {"INFO", "topology"};
+  const auto reply = call(kTopology, client::Repeat::kHarmless, false);
+  return reply && reply->text.find(",replicas=") != Bytes::npos;
 }
 
 Result<wire::Reply> CliSender::send_numbered(std::span<const ByteView> args) {

@@ -50,6 +50,8 @@ class CliSender {
   Result<wire::Reply> send_numbered(std::span<const ByteView> args);
   Result<wire::Reply> resend_without_id(std::span<const ByteView> args);
   Result<wire::Reply> queue(std::span<const ByteView> args);
+  // Whether partitions can fail independently.
+  bool has_placement();
   void set_prelude();
   void remember_settings(std::span<const ByteView> args, bool done);
   void tell_move(std::size_t connections_before, const client::Endpoint& before, bool repeated);
