@@ -139,16 +139,21 @@ bool has_leaderless_record(const wire::Reply& replica) {
   return !element_at(element_at(replica, 1), 3).is_nil();
 }
 
-// The version of the collection that this node stores; 0 if it has none.
+// The version of the collection that this node stores, or without a replica the newest one; 0 if
+// there is none.
 std::int64_t collection_version(const wire::Reply& replicas, NodeId node) {
+  std::int64_t newest = 0;
   for (const auto& replica : replicas.elements) {
     const auto& record = element_at(replica, 1);
-    if (element_at(replica, 0).integer == node.value() && !record.elements.empty() &&
-        record.elements[0].type != wire::Reply::Type::kBulk) {
-      return element_at(record, 1).integer;
+    const bool is_collection =
+        !record.elements.empty() && record.elements[0].type != wire::Reply::Type::kBulk;
+    const auto version = is_collection ? element_at(record, 1).integer : 0;
+    if (element_at(replica, 0).integer == node.value()) {
+      return version;
     }
+    newest = std::max(newest, version);
   }
-  return 0;
+  return newest;
 }
 
 class ReplicasExchange final : public Exchange {

@@ -70,6 +70,13 @@ class Tools(WithoutReplica, ClusterTest):
                          [301, "2"])
         self.assertRaisesRegex(RespError, "^REFUSED", self.cluster.ask, 1, "KV.DIGEST")
 
+    def test_the_key_inspector_names_the_type(self):
+        self.cluster.ask(1, "HSET", "hash", "f", "v")
+        self.addCleanup(self.cluster.ask, 1, "DEL", "hash")
+        shown = http_test.ask(self.cluster, 1, "GET", "/v1/replicas/hash").json()
+        self.assertIn("hash", [version["type"] for replica in shown["replicas"]
+                               for version in replica["versions"]])
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
