@@ -56,8 +56,8 @@ void announce_partitions(const node::PartitionPlan& plan) {
         "  - scripts and functions, including the keys that they do not declare\n"
         "KEYS, SCAN, DBSIZE, RANDOMKEY and FLUSHDB will not be atomic, and will fail in "
         "transactions.\n"
-        "For a cache, KV.KEYSPACE ALTER name scope=partition allows MGET, MSET, DEL, UNLINK,\n"
-        "EXISTS and TOUCH across partitions, but not atomically.\n",
+        "The exception is a keyspace with scope=partition (see KV.KEYSPACE ALTER), which allows\n"
+        "MGET, MSET, DEL, UNLINK, EXISTS and TOUCH across partitions, but not atomically.\n",
         stderr);
   }
 }

@@ -198,18 +198,27 @@ std::string join_target(Admin& admin, const MemberList& list) {
              : printable(list.find(active.front())->address.client_text());
 }
 
-// A quarantined replica cannot lead other survivors, and is deleted only if it is the last one.
+// A quarantined heir sends no snapshot to other survivors, and is deleted only if it is the last
+// replica.
 Result<void> check_heirs(const std::vector<node::Survey>& surveys, const node::RecoveryPlan& plan) {
   for (const auto& survey : surveys) {
     for (const auto& [id, group] : survey.groups) {
-      if (group.votes && group.is_partial && std::ranges::count(plan.emptied, id) > 0 &&
-          plan.heirs.contains(id) && plan.heirs.at(id) == survey.node &&
-          plan.holders.at(id).size() > 1) {
+      if (!group.votes || !group.is_partial || !plan.heirs.contains(id) ||
+          plan.heirs.at(id) != survey.node || !plan.holders.contains(id) ||
+          plan.holders.at(id).size() == 1) {
+        continue;
+      }
+      if (std::ranges::count(plan.emptied, id) > 0) {
         return fail(ErrorCode::kGeneric,
                     "the replicas of partition {} on nodes {} are all quarantined or incomplete. "
                     "Restore a backup, or stop all but one of these nodes; nothing was changed",
                     id.value(), join_nodes(plan.holders.at(id)));
       }
+      complain(kOk, fmt::format(
+                        "note: node {} has the longest log of partition {}, but is quarantined or "
+                        "incomplete. If it stays so, stop it and recover again, which loses the "
+                        "end of that log",
+                        survey.node.value(), id.value()));
     }
   }
   return {};
