@@ -289,6 +289,12 @@ void ScopeLoad::check() {
   const auto one = tags_.front() + "other";
   const auto two = tags_.back() + "other";
   const Caller::Args write{"MSET", one, "1", two, "1"};
+  require_at_rest(caller_, "scope=partition divides transactions", [&] {
+    const auto reply = caller_.await_last(
+        caller_.any_node(random_),
+        {{"SELECT", kScopedKeyspace}, {"MULTI"}, {"DEL", one}, {"DEL", two}, {"EXEC"}});
+    return reply.elements.size() == 2 ? "" : fmt::format("EXEC got '{}'", reply.text);
+  });
   expect_cross_slot({{"MSETNX", one, "1", two, "1"}});
   expect_cross_slot({{"EVAL", "return 1", "2", one, two}});
   expect_cross_slot({{"WATCH", one}, {"MULTI"}, write, {"EXEC"}});

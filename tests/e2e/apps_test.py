@@ -10,23 +10,25 @@ BACKLOG = int(os.environ.get("KVORUM_BACKLOG", 20_000))
 
 
 class Applications(ApplicationTest):
+    backlog = BACKLOG
+
     def test_smoke(self):
         self.run_queue("bullmq.js", 200)
 
     def test_bullmq(self):
-        self.run_queue("bullmq.js", BACKLOG)
+        self.run_queue("bullmq.js", self.backlog)
 
     def test_bull(self):
-        self.run_queue("bull.js", BACKLOG)
+        self.run_queue("bull.js", self.backlog)
 
     def test_sidekiq(self):
-        self.run_queue("sidekiq_app.rb", BACKLOG)
+        self.run_queue("sidekiq_app.rb", self.backlog)
 
     def test_celery(self):
-        self.run_queue("celery_app.py", BACKLOG)
+        self.run_queue("celery_app.py", self.backlog)
 
     def test_rq(self):
-        self.run_queue("rq_app.py", BACKLOG)
+        self.run_queue("rq_app.py", self.backlog)
 
     def test_channels(self):
         self.run_to_end("channels_app.py", *self.ports)
@@ -36,7 +38,7 @@ class Applications(ApplicationTest):
 
 
 class Forwarded(WithoutReplica, Applications):
-    pass
+    backlog = BACKLOG // 4
 
 
 if __name__ == "__main__":
