@@ -70,13 +70,19 @@ TEST(Produced, CausalIsWeakerThanSequential) {
 }
 
 // R + W > N on every request. Nodes hear the time with their leader's heartbeats. Where these are
-// rare and clocks drift, a later write at a slow clock loses against an earlier one that it has not
-// seen.
+// rare and clocks drift or jump, a later write at a slow clock loses against an earlier one that it
+// has not seen.
 TEST(Produced, OverlappingQuorumsAreNotLinearizable) {
   SKIP_UNLESS_LONG_RUN();
   int violations = 0;
   for (std::uint64_t seed = 1; violations == 0 && seed <= 100; ++seed) {
     auto options = calm(seed, 2);
+    options.nodes = 7;
+    options.free_clients = 6;
+    options.free_operations = 1000;
+    options.free_keys = 1;
+    options.offset_ms = 200;
+    options.clock_ms = 100;
     options.drift_ppm = 200'000;
     options.heartbeat_ms = 700;
     options.election_ms = 1600;
