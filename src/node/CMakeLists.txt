@@ -23,7 +23,7 @@ kvorum_library(node
           commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
           dispatch/command_builder.cc dispatch/busy_scripts.cc dispatch/function_stats.cc
-          dispatch/script_redirects.cc
+          dispatch/script_redirects.cc dispatch/script_sharing.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/key_limit.cc dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc

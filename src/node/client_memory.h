@@ -20,9 +20,9 @@ namespace kvorum::node {
 
 enum class MemoryKind : std::uint8_t {
   kConnections,  // the fixed cost of each
-  kNames,
-  kInput,     // incomplete requests, and pipelines that are not parsed yet
-  kRequests,  // queued, in progress or blocked
+  kNames,        // also the IDs of the scripts that it has sent
+  kInput,        // incomplete requests, and pipelines that are not parsed yet
+  kRequests,     // queued, in progress or blocked
   kTransactions,
   kOutput,
   kSubscriptions,

@@ -123,9 +123,10 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
 }
 
 bool CliSender::has_placement() {
-  constexpr ByteView kTopology[] = {"INFO", "topology"};
-  const auto reply = call(kTopology, client::Repeat::kHarmless, false);
-  return reply && reply->text.find(",replicas=") != Bytes::npos;
+  const ByteView describe[] = {"KV.KEYSPACE", "DESCRIBE",
+                               keyspace_.empty() ? ByteView("0") : keyspace_};
+  const auto reply = call(describe, client::Repeat::kHarmless, false);
+  return reply && !wire::field_of(*reply, "replicas").is_nil();
 }
 
 Result<wire::Reply> CliSender::send_numbered(std::span<const ByteView> args) {
@@ -187,7 +188,7 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
     return client_.stay(true);
   } else if (verb == node::Handler::kReset && done) {
     login_.clear();
-    select_.clear();
+    keyspace_.clear();
     levels_.clear();
     core_ = Core::kUnknown;
   } else if (logs_in(verb, args)) {
@@ -196,8 +197,7 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
     wire::append_request(args, login_);
     core_ = Core::kUnknown;
   } else if (verb == node::Handler::kSelect) {
-    select_.clear();
-    wire::append_request(args, select_);
+    keyspace_ = args.back();
     core_ = Core::kUnknown;
   } else if (verb == node::Handler::kKvLevel && args.size() > 1) {
     Bytes request;
@@ -212,8 +212,9 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
 
 void CliSender::set_prelude() {
   auto prelude = levels_;
-  if (!select_.empty()) {
-    prelude.insert(prelude.begin(), select_);
+  if (!keyspace_.empty()) {
+    const ByteView select[] = {"SELECT", keyspace_};
+    wire::append_request(select, *prelude.emplace(prelude.begin()));
   }
   if (!login_.empty()) {
     prelude.insert(prelude.begin(), login_);

@@ -50,7 +50,7 @@ class CliSender {
   Result<wire::Reply> send_numbered(std::span<const ByteView> args);
   Result<wire::Reply> resend_without_id(std::span<const ByteView> args);
   Result<wire::Reply> queue(std::span<const ByteView> args);
-  // Whether partitions can fail independently.
+  // Whether the selected keyspace's partitions can fail independently.
   bool has_placement();
   void set_prelude();
   void remember_settings(std::span<const ByteView> args, bool done);
@@ -61,8 +61,8 @@ class CliSender {
   std::vector<client::Endpoint> endpoints_;
   std::vector<std::uint32_t> node_ids_;
   std::function<void(const std::string&)> say_;
-  Bytes login_;   // the last successful AUTH
-  Bytes select_;  // the last successful SELECT and KV.LEVEL, to begin a new connection with
+  Bytes login_;     // the last successful AUTH
+  Bytes keyspace_;  // of the last successful SELECT and KV.LEVEL, to begin a new connection with
   std::vector<Bytes> levels_;
   std::vector<std::vector<Bytes>> transaction_;  // MULTI and what followed, until something ends it
   // Of the keyspace that is selected.

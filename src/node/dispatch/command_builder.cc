@@ -125,6 +125,9 @@ void CommandBuilder::complete(Session& session, Command& command) {
     command.number = static_cast<std::int64_t>(runtime_.random().next());
   } else if (const auto* keyspace = finds_keys(command) ? keyspaces_.of(session) : nullptr) {
     command.number2 = reach_of(*keyspace, runtime_.random().next());
+    if (ScriptSharing::applies(*keyspace) && is_script(command)) {
+      scripts_.prepare(session, *keyspace, command);
+    }
   } else if (command.op == Op::kAsk) {
     command.number2 = static_cast<std::int64_t>(runtime_.random().next());
   } else if (may_trim_stream(command)) {

@@ -8,6 +8,7 @@
 #include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
+#include "node/dispatch/script_sharing.h"
 #include "node/runtime.h"
 #include "node/session/session.h"
 
@@ -16,12 +17,13 @@ namespace kvorum::node {
 class CommandBuilder {
  public:
   CommandBuilder(Runtime& runtime, const VersionGate& version, const Keyspaces& keyspaces,
-                 Authorizer& authorizer, const ValueLimit& value_limit)
+                 Authorizer& authorizer, const ValueLimit& value_limit, ScriptSharing scripts)
       : runtime_(runtime),
         version_(version),
         keyspaces_(keyspaces),
         authorizer_(authorizer),
-        value_limit_(value_limit) {}
+        value_limit_(value_limit),
+        scripts_(std::move(scripts)) {}
 
   // Refuses what the user may not do, and what not all nodes can read yet.
   Result<Parsed> parse_checked(Session& session, Args args);
@@ -29,7 +31,7 @@ class CommandBuilder {
   // command as parse_checked(), and returns its row. Returns null for all other requests.
   const CommandSpec* parse_plain(const Session& session, Args args, Command& command) const;
   // Adds what only the node knows: a random number, and for a script the partitions of its
-  // keyspace and the permissions of its caller.
+  // keyspace, the permissions of its caller, and its text if the partition may lack that.
   void complete(Session& session, Command& command);
   // Attaches this node's limits for memory and values, so that all replicas apply the same ones.
   void limit(Command& command) const;
@@ -42,6 +44,7 @@ class CommandBuilder {
   const Keyspaces& keyspaces_;
   Authorizer& authorizer_;
   const ValueLimit& value_limit_;
+  ScriptSharing scripts_;
   const CommandSpec* get_ = find_command("get");
   const CommandSpec* set_ = find_command("set");
 };

@@ -298,6 +298,9 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
     }
   }
   deps_.builder.complete(session, command);
+  if (is_script(command)) {  // it may have got its text
+    pending.charge.set(std::max(pending.charge.bytes(), request_bytes(command)));
+  }
   pending.is_once = is_once(command.op);
   pending.setting = command.op == Op::kWatch;
   session.settings += pending.setting ? 1 : 0;

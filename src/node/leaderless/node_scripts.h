@@ -1,6 +1,6 @@
 // The scripts and functions that this node's clients can run in leaderless keyspaces. They are
 // those of its copy of the catalog (kv/script_catalog.h) and of a cache of its own, so an isolated
-// node keeps serving them.
+// node keeps serving them. ScriptSharing uses the same cache for ordered keyspaces.
 #pragma once
 
 #include <cstdint>
@@ -27,12 +27,12 @@ class NodeScripts {
   bool prepare_load(ByteView text);
   // Answers a command for which is_script_lookup() holds.
   void answer(const Command& command, WallMs now, ReplyWriter& reply);
-
- private:
-  kv::Scripts& cache();
   SharedBytes find(ByteView id);
   // Returns the text's SHA-1.
   Result<Bytes> keep(ByteView text);
+
+ private:
+  kv::Scripts& cache();
   void load(ByteView text, ReplyWriter& reply);
 
   const Options& options_;

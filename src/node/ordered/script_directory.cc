@@ -72,11 +72,8 @@ void ScriptDirectory::attach_text(const Session& session, Command& command,
   if (scripts.find(command.args[0]) != nullptr || !scripts.is_current()) {
     return;
   }
-  const auto may_flush = [](const Pending& ahead) {
-    return ahead.request->kind == Request::Kind::kMetadataChange;
-  };
   const auto text = scripts.resolve(command.args[0]);
-  if (text != nullptr && std::none_of(session.queue.begin(), session.queue.end(), may_flush)) {
+  if (text != nullptr && !may_flush_scripts(session)) {
     command.number = static_cast<std::int64_t>(Call::eval);
     command.args[0] = *text;
   }
@@ -92,6 +89,12 @@ void ScriptDirectory::propose_fence(Partition& target, std::int64_t flushed_at) 
       target.outbox().push({.op = Op::kDropLibraries, .args = {name}}, ConnId());
     }
   }
+}
+
+bool may_flush_scripts(const Session& session) {
+  return std::any_of(session.queue.begin(), session.queue.end(), [](const Pending& ahead) {
+    return ahead.request->kind == Request::Kind::kMetadataChange;
+  });
 }
 
 }  // namespace kvorum::node

@@ -41,4 +41,7 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   mutable Formation awaited_recovery_;
 };
 
+// Whether one of the queued requests may be SCRIPT FLUSH.
+bool may_flush_scripts(const Session& session);
+
 }  // namespace kvorum::node

@@ -138,6 +138,7 @@ struct Session {
   HostedOutlet* hosted = nullptr;  // the same, if it was forwarded to this node
   Duration blocked_before{};       // how long a redirected blocking command has waited
   HeldPushes pushes;
+  std::unique_ptr<SentScripts> sent_scripts;
 };
 
 inline bool is_blocked(const Session& session) {

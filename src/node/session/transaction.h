@@ -15,6 +15,7 @@
 #include "node/client_memory.h"
 #include "node/commands/commands.h"
 #include "node/session/request.h"
+#include "node/session/sent_scripts.h"
 
 namespace kvorum::node {
 
@@ -45,12 +46,14 @@ struct Transaction {
   Bytes absent_keys;
   std::optional<Slot> refused_slot;  // of a key of a command that is not in `commands`
   std::unique_ptr<Error> redirect;   // the -MOVED that one of its commands got
+  std::unique_ptr<SentScripts> sent_scripts;
 
   bool is_open() const { return state != State::kNone; }
   void refuse() { state = is_open() ? State::kRefused : State::kNone; }
   void release_charges() {
     commands_charge = {};
     watched_charge = {};
+    sent_scripts.reset();
   }
   // Remembers where a refused command's keys are: KV.ONCE has to find an earlier attempt there.
   void note_refused(std::span<const ByteView> args);

@@ -1,3 +1,4 @@
+#include "base/sha1.h"
 #include "node/tests/forwarding_fixture.h"
 
 namespace kvorum::node::forwarding_test {
@@ -77,6 +78,40 @@ TEST_F(ForwardingTest, AScriptThatExistsRunsInEveryPartition) {
   for (const auto* key : {"a", "b", "c", "d"}) {
     EXPECT_EQ(one.packet({"MULTI", "EVALSHA " + id + " 1 " + key, "EXEC"}).back(), "[nil]") << key;
   }
+}
+
+TEST_F(ForwardingTest, EvalshaFollowsEvalIntoEveryPartition) {
+  const std::vector<std::pair<std::string, std::string>> forms = {
+      {"EVAL", "EVALSHA"}, {"EVAL_RO", "EVALSHA_RO"}, {"EVAL", "KV.ONCE 7 1 EVALSHA"}};
+  auto one = plain(origin);
+  one.ask("KV.ONCE OPEN 7");
+  for (int n = 0; const auto& [by_text, by_id] : forms) {
+    const auto text = fmt::format("return({})", ++n);
+    std::vector lines{fmt::format("{} {} 1 b", by_text, text)};
+    for (const char key : ByteView("acdacd")) {
+      lines.push_back(fmt::format("{} {} 1 {}", by_id, sha1_hex(text), key));
+    }
+    EXPECT_THAT(one.packet(lines), testing::Each(std::to_string(n))) << by_id;
+  }
+  expect_nothing_held();
+}
+
+TEST_F(ForwardingTest, ATransactionCarriesAScriptOnceAndMayBeDiscarded) {
+  const auto text = "return(1)--" + std::string(20'000, 'x');
+  const auto call = "EVALSHA " + sha1_hex(text) + " 1 b";
+  auto one = plain(origin);
+  one.packet({"EVAL_RO " + text + " 1 a", "MULTI", call, call, call, call, call});
+  EXPECT_LT(connections(origin).memory().used(MemoryKind::kTransactions), 3 * text.size());
+  EXPECT_EQ(one.packet({"DISCARD", "MULTI", call, call, "EXEC"}).back(), "[1 1]");
+}
+
+TEST_F(ForwardingTest, ScriptFlushRemovesTheTextsThatNodesKeep) {
+  const auto call = "EVALSHA " + sha1_hex("return") + " 1 ";
+  auto one = plain(origin);
+  EXPECT_THAT(one.packet({"EVAL return 1 a", call + "b", "SCRIPT FLUSH", call + "c"}),
+              ElementsAre("nil", "nil", "OK", StartsWith("-NOSCRIPT")));
+  EXPECT_THAT(one.packet({call + "b", call + "d", "EVAL_RO return 1 a", call + "b"}),
+              ElementsAre(StartsWith("-NOSCRIPT"), StartsWith("-NOSCRIPT"), "nil", "nil"));
 }
 
 TEST_F(ForwardingTest, CommandsHaveThePermissionsOfTheirUser) {
