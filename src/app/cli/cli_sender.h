@@ -62,7 +62,7 @@ class CliSender {
   std::vector<std::uint32_t> node_ids_;
   std::function<void(const std::string&)> say_;
   Bytes login_;     // the last successful AUTH
-  Bytes keyspace_;  // of the last successful SELECT and KV.LEVEL, to begin a new connection with
+  Bytes keyspace_;  // of the last successful SELECT, to begin a new connection with
   std::vector<Bytes> levels_;
   std::vector<std::vector<Bytes>> transaction_;  // MULTI and what followed, until something ends it
   // Of the keyspace that is selected.

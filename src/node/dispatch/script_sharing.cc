@@ -3,7 +3,9 @@
 #include <memory>
 
 #include "base/ascii.h"
+#include "base/sha1.h"
 #include "node/leaderless/script_sources.h"
+#include "node/ordered/partition.h"
 #include "node/ordered/script_directory.h"
 
 namespace kvorum::node {
@@ -38,13 +40,19 @@ void ScriptSharing::prepare(Session& session, const Keyspace& keyspace, Command&
 
 // Clients repeat EVAL after NOSCRIPT, so other partitions may have lost the script too.
 void ScriptSharing::keep_text(Session& session, ByteView text) {
-  const auto id = cache_.keep(text);
-  if (!id || session.sent_scripts == nullptr) {
+  if (text.size() > kv::Scripts::kLongest) {
+    return;
+  }
+  const auto id = sha1_hex(text);
+  if (cache_.find(id) == nullptr) {
+    cache_.keep_unchecked(id, text);
+  }
+  if (session.sent_scripts == nullptr) {
     return;
   }
   auto& [entries, charge] = *session.sent_scripts;
-  for (auto at = entries.lower_bound({*id, PartitionId()});
-       at != entries.end() && at->first == *id;) {
+  for (auto at = entries.lower_bound({id, PartitionId()});
+       at != entries.end() && at->first == id;) {
     at = entries.erase(at);
     charge.subtract(kSentScriptBytes);
   }
@@ -52,14 +60,19 @@ void ScriptSharing::keep_text(Session& session, ByteView text) {
 
 void ScriptSharing::attach_text(Session& session, const Keyspace& keyspace, Command& script) {
   const auto slot = keyspace.partitions == 1 ? Slot() : slot_of_any_key(script);
-  SentScripts::Entry entry(lower(script.args[0]),
-                           slot ? keyspace.partition_of(*slot) : PartitionId());
+  const auto target = slot ? keyspace.partition_of(*slot) : PartitionId();
+  if (const auto* const replica = partitions_.find(target);
+      replica != nullptr && replica->machine().scripts().find(script.args[0]) != nullptr) {
+    return;
+  }
+  SentScripts::Entry entry(lower(script.args[0]), target);
   auto& transaction = session.transaction;
   if (was_sent(session.sent_scripts, entry) || was_sent(transaction.sent_scripts, entry)) {
     return;
   }
   attached_ = cache_.find(entry.first);
-  if (attached_ == nullptr || may_flush_scripts(session)) {
+  if (attached_ == nullptr || !directory_.covers(keyspace.first_partition) ||
+      may_flush_scripts(session) || !session.account->has_room(attached_->size())) {
     return;
   }
   const bool caches = static_cast<Call>(script.number) == Call::evalsha;

@@ -5,14 +5,16 @@
 #include "model/command.h"
 #include "model/keyspace.h"
 #include "node/leaderless/node_scripts.h"
+#include "node/ordered/partitions.h"
 #include "node/session/session.h"
 
 namespace kvorum::node {
 
 class ScriptSharing {
  public:
-  ScriptSharing(NodeScripts& cache, const kv::ScriptDirectory& directory)
-      : cache_(cache), directory_(directory) {}
+  ScriptSharing(const Options& options, MetadataGroup& meta, const Partitions& partitions,
+                const kv::ScriptDirectory& directory)
+      : cache_(options, meta), partitions_(partitions), directory_(directory) {}
 
   // Elsewhere, partitions run one after the other and find the text in each other's replicas.
   static bool applies(const Keyspace& keyspace) {
@@ -25,7 +27,8 @@ class ScriptSharing {
   void keep_text(Session& session, ByteView text);
   void attach_text(Session& session, const Keyspace& keyspace, Command& script);
 
-  NodeScripts& cache_;
+  NodeScripts cache_;
+  const Partitions& partitions_;
   const kv::ScriptDirectory& directory_;
   SharedBytes attached_;
 };

@@ -32,6 +32,12 @@ SharedBytes NodeScripts::find(ByteView id) {
   return scripts.resolve(id);
 }
 
+void NodeScripts::keep_unchecked(const Bytes& id, ByteView text) {
+  cache().keep(id, text, {++last_use_.packed});
+  cache().take_dirty(
+      false, [](ByteView) {}, [](ByteView, ByteView) {});  // it is never stored
+}
+
 Result<Bytes> NodeScripts::keep(ByteView text) {
   if (text.size() > kv::Scripts::kLongest) {
     return fail(ErrorCode::kTooLong, "a script in a leaderless keyspace may have at most {} bytes",
@@ -42,9 +48,7 @@ Result<Bytes> NodeScripts::keep(ByteView text) {
     if (auto error = script::check(id, text); !error.empty()) {
       return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
     }
-    cache().keep(id, text, {++last_use_.packed});
-    cache().take_dirty(
-        false, [](ByteView) {}, [](ByteView, ByteView) {});  // it is never stored
+    keep_unchecked(id, text);
   }
   return id;
 }

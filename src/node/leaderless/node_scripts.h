@@ -1,6 +1,6 @@
 // The scripts and functions that this node's clients can run in leaderless keyspaces. They are
 // those of its copy of the catalog (kv/script_catalog.h) and of a cache of its own, so an isolated
-// node keeps serving them. ScriptSharing uses the same cache for ordered keyspaces.
+// node keeps serving them. ScriptSharing has another instance for ordered keyspaces.
 #pragma once
 
 #include <cstdint>
@@ -28,11 +28,13 @@ class NodeScripts {
   // Answers a command for which is_script_lookup() holds.
   void answer(const Command& command, WallMs now, ReplyWriter& reply);
   SharedBytes find(ByteView id);
-  // Returns the text's SHA-1.
-  Result<Bytes> keep(ByteView text);
+  // Caches the text without compiling it.
+  void keep_unchecked(const Bytes& id, ByteView text);
 
  private:
   kv::Scripts& cache();
+  // Returns the text's SHA-1.
+  Result<Bytes> keep(ByteView text);
   void load(ByteView text, ReplyWriter& reply);
 
   const Options& options_;
