@@ -120,13 +120,23 @@ Glob::Glob(ByteView pattern)
   }
   words_ = (sets.size() + kWordBits - 1) / kWordBits;
   places_.resize(words_ * Set().size());
+  std::vector<std::uint64_t> wildcards(words_);  // set below, 64 places at a time
   for (std::size_t place = 0; place < sets.size(); ++place) {
     auto rest = sets[place];
+    if (rest.all()) {
+      wildcards[place / kWordBits] |= std::uint64_t{1} << place % kWordBits;
+      continue;
+    }
     for (std::size_t first = 0; rest.any(); first += kWordBits, rest >>= kWordBits) {
       for (auto bits = (rest & Set(UINT64_MAX)).to_ullong(); bits != 0; bits &= bits - 1) {
         const auto c = first + static_cast<std::size_t>(std::countr_zero(bits));
         places_[c * words_ + place / kWordBits] |= std::uint64_t{1} << place % kWordBits;
       }
+    }
+  }
+  for (std::size_t word = 0; word < words_; ++word) {
+    for (std::size_t c = 0; wildcards[word] != 0 && c < Set().size(); ++c) {
+      places_[c * words_ + word] |= wildcards[word];
     }
   }
 }
