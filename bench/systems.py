@@ -95,7 +95,12 @@ class Ours:
             os.close(process)
 
     def start(self, node):
-        self.cluster.restart(node)
+        """May return while the node still loads its data."""
+        try:
+            self.cluster.restart(node)
+        except AssertionError as error:
+            if "is not ready yet" not in str(error):
+                raise
 
     def serves(self, node):
         return len(self.cluster.ask(node, "GET", key(0)) or "") == len(VALUE)
