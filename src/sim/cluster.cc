@@ -68,6 +68,7 @@ void Cluster::destroy(NodeId node) {
     network_.crashed(node, true);
   }
   server.retire();
+  destroyed_.push_back(node);
   audience_.retired(server);
   events_.after(kClientKeepAlive, [this, node] {
     for (const auto& [conn, route] : routes_) {

@@ -69,7 +69,8 @@ class Cluster final : private Hosts, private ServerHost {
   void start(NodeId node);
   void kill(NodeId node);
   void destroy(NodeId node);  // for good
-  void stop(NodeId node);     // takes its time: over when it no longer runs
+  bool is_destroyed(NodeId node) const { return has_node(destroyed_, node); }
+  void stop(NodeId node);  // takes its time: over when it no longer runs
   void freeze(NodeId node, bool on);
   bool running(NodeId node) const override { return servers_.at(node)->running(); }
   void fault(const FaultCommand& command);  // a rule for links, or a clock rate
@@ -164,6 +165,7 @@ class Cluster final : private Hosts, private ServerHost {
   std::map<NodeId, std::unique_ptr<Server>> servers_;
   Network network_;
   Watch watch_;
+  std::vector<NodeId> destroyed_;
   std::map<std::uint64_t, Route> routes_;
   KeyspaceTable table_;
   Version table_written_;

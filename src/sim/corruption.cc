@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "raft/raft.h"
 #include "sim/chance.h"
 #include "sim/cluster_request.h"
@@ -34,10 +36,28 @@ void Corruption::on_faults_end() {
     for (const auto& [id, server] : cluster_.servers()) {
       const auto* group = server->running() ? server->node().group(partition_) : nullptr;
       if (id != victim_ && group != nullptr && group->votes()) {
-        return caller_.call({id}, {"KV.REPAIR", "KEEP", fmt::to_string(partition_.value())},
-                            [](const wire::Reply&) {});
+        return keep_replica(id);
       }
     }
+  });
+}
+
+void Corruption::keep_replica(NodeId node) {
+  const Caller::Args args{"KV.REPAIR", "KEEP", fmt::to_string(partition_.value())};
+  caller_.call({node}, args, [this, node](const wire::Reply& reply) {
+    if (!reply.is_error() && !lost_second_replica()) {
+      cluster_.fail(Failure::kLiveness, "a majority repairs a replica by itself",
+                    fmt::format("node {} accepts KV.REPAIR KEEP {}, although only the replica of "
+                                "node {} was damaged",
+                                node.value(), partition_.value(), victim_.value()));
+    }
+  });
+}
+
+bool Corruption::lost_second_replica() const {
+  return std::ranges::any_of(cluster_.watch().holders(partition_), [this](NodeId node) {
+    const auto& server = *cluster_.servers().at(node);
+    return node != victim_ && (server.wiped() || cluster_.is_destroyed(node));
   });
 }
 

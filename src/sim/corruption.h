@@ -18,6 +18,8 @@ class Corruption final : public Load {
  private:
   void attempt();
   void retry();
+  void keep_replica(NodeId node);
+  bool lost_second_replica() const;
 
   Caller& caller_;
   Cluster& cluster_;

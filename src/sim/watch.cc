@@ -117,6 +117,7 @@ void Watch::follow(const Server& server, const store::Operation& operation) {
 void Watch::append(const Server& server, const store::AppendLog& append) {
   auto& log = logs_[{server.id(), append.partition}];
   auto& entries = groups_[append.partition].entries;
+  groups_[append.partition].holders.insert(server.id());
   for (const auto& entry : append.entries) {
     if (entry.type == EntryType::kRows) {
       continue;  // a leaderless partition's, and nobody else's
@@ -158,9 +159,12 @@ void Watch::check_stamp(const Server& server, PartitionId id, const Entry& entry
   const auto& log = logs_[{server.id(), id}];
   const auto& entries = groups_[id].entries;
   const auto before = entries.find({entry.index.prev(), log.at(entry.index.prev())});
+  if (before == entries.end() || log.started > before->second.at) {
+    return;
+  }
   // A recovery's first entry in a group that never had a leader has at best an estimated time.
-  if (before == entries.end() || log.started > before->second.at ||
-      (entry.index == Index(2) && before->second.config.voters.size() == 1)) {
+  if (entry.index == Index(2) && before->second.at >= recovered_at_ &&
+      before->second.config.voters == std::vector{server.id()}) {
     return;
   }
   // A survivor that has restarted writes the recovery's configuration before it knows the time.

@@ -53,6 +53,9 @@ class Watch {
   // Of the keys, if a replica was seen in that state.
   std::optional<std::uint64_t> digest_at(PartitionId id, Index index, WallMs log_time) const;
 
+  // The nodes that have ever had entries of the partition.
+  const std::set<NodeId>& holders(PartitionId id) const { return groups_.at(id).holders; }
+
   std::uint64_t elections() const { return elections_; }
   std::uint64_t committed() const { return committed_; }
   std::uint64_t snapshots() const { return snapshots_; }
@@ -112,6 +115,7 @@ class Watch {
     raft::Config config;                             // the newest committed one
     std::vector<NodeId> deciders;  // the voters under which the last entry was committed
     std::map<std::pair<Term, NodeId>, std::pair<Term, Index>> candidates;  // with their log ends
+    std::set<NodeId> holders;
   };
 
   static bool on_disk(const store::Store& store, PartitionId id, Index index, Term term);
@@ -139,6 +143,7 @@ class Watch {
   std::set<PartitionId> partitions_;
   Fail fail_;
   Instant now_;
+  Instant recovered_at_ = Instant::max();
   std::map<PartitionId, Group> groups_;
   std::map<std::pair<NodeId, PartitionId>, Log> logs_;
   std::optional<PartitionId> corrupted_;

@@ -15,6 +15,7 @@ void Watch::on_restored(const Server& server) {
 }
 
 std::map<PartitionId, Instant> Watch::on_recovery() {
+  recovered_at_ = now_;
   std::map<PartitionId, Instant> since;
   for (const auto id : partitions_) {
     if (const auto first = forget_lost_entries(id); first != Instant::max()) {
