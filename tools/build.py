@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Runs Ninja in a build directory, and reports how long the build will still take.
+"""Runs Ninja in a build directory, longest batches first, and reports the remaining time.
 
 usage: build.py DIRECTORY JOBS [TARGET...]
 
-Unity batches differ tenfold in size, so the estimate weighs each by its source code.
+Unity batches differ tenfold in size, so each is weighed by its source code and its optimization.
 """
 
 import pathlib
@@ -15,42 +15,77 @@ import time
 
 STEP = re.compile(r"\[(\d+/\d+)\] (.*)")
 OBJECT = re.compile(r"Building CXX object (\S+)")
+COMPILATION = re.compile(r"^build (\S+): CXX_COMPILER.*\n(?:  .*\n)*", re.M)
+ERROR = re.compile(r"\berror\b")
+MANIFEST = "longest_first.ninja"
 HEADER_BYTES = 60_000  # parsing a batch's headers takes as long as compiling this much source
+COST_OF_LEVEL = {"0": 0.5, "1": 0.9}  # relative to -O2
+FIRST_SECONDS_PER_BYTE = 1e-4  # until a compilation has finished
+MAX_ERRORS = 20  # that are repeated at the end
 QUIET_SECONDS = 30  # between two reports where the output is not a terminal
 
 
-def weight_of(directory: pathlib.Path, output: str) -> int:
+def weight_of(directory: pathlib.Path, output: str, statement: str) -> float:
     batch = directory / output.removesuffix(".o")
     if "/Unity/" not in output or not batch.is_file():
         return HEADER_BYTES
     sources = re.findall(r'^#include "(.*)"', batch.read_text(), re.M)
-    return HEADER_BYTES + sum(pathlib.Path(source).stat().st_size for source in sources)
+    level = ["0", *re.findall(r" -O(\w)", statement)][-1]
+    size = sum(pathlib.Path(source).stat().st_size for source in sources)
+    return HEADER_BYTES + size * COST_OF_LEVEL.get(level, 1)
+
+
+def write_manifest(directory: pathlib.Path) -> dict[str, float]:
+    """Returns the weight of each object file. Of the steps that are ready, Ninja starts the one
+    that comes first in its manifest, so this copy has the compilations last and sorted."""
+    text = (directory / "build.ninja").read_text()
+    statements = {found[1]: found[0] for found in COMPILATION.finditer(text)}
+    weights = {name: weight_of(directory, name, statements[name]) for name in statements}
+    order = sorted(weights, key=lambda name: -weights[name])
+    defaults = re.findall(r"^default .*\n", text, re.M)  # these must follow what they name
+    others = re.sub(r"(?m)^default .*\n", "", COMPILATION.sub("", text))
+    (directory / MANIFEST).write_text("".join([others, *map(statements.__getitem__, order),
+                                               *defaults]))
+    return weights
 
 
 class Estimate:
-    """Extrapolates from the weight of the finished compilations. Times are in seconds."""
+    """Schedules the remaining compilations at the pace of the finished ones, in seconds."""
 
-    def __init__(self, weights: dict[str, int], jobs: int) -> None:
-        self.waiting = dict(weights)
-        self.jobs = jobs
-        self.done = 0
-        self.end: float | None = None
+    def __init__(self, weights: dict[str, float], jobs: int) -> None:
+        self.weights = weights
+        self.waiting = sorted(weights, key=lambda name: -weights[name])
+        self.started = dict.fromkeys(self.waiting[:jobs], 0.0)
+        del self.waiting[:jobs]
+        self.done_weight = self.done_seconds = 0.0
 
     def on_finished(self, output: str, elapsed: float) -> None:
-        if output not in self.waiting:
+        if output in self.waiting:  # it has overtaken one that had to wait for a header
+            overtaken, start = self.started.popitem()
+            self.waiting.remove(output)
+            self.waiting.insert(0, overtaken)
+        elif output in self.started:
+            start = self.started.pop(output)
+        else:
             return
-        self.done += self.waiting.pop(output)
-        left = sum(self.waiting.values())
-        # The other jobs are half done, on average.
-        begun = min(self.jobs - 1, len(self.waiting)) * left / max(len(self.waiting), 1) / 2
-        self.end = elapsed * (self.done + left) / (self.done + begun)
+        self.done_weight += self.weights[output]
+        self.done_seconds += elapsed - start
+        if self.waiting:
+            self.started[self.waiting.pop(0)] = elapsed
+
+    def seconds_left(self, elapsed: float) -> float:
+        pace = self.done_seconds / self.done_weight if self.done_weight else FIRST_SECONDS_PER_BYTE
+        # A compilation that is overdue is assumed to need another fifth of its time so far.
+        ends = [max(self.weights[name] * pace - (elapsed - start), (elapsed - start) / 5)
+                for name, start in self.started.items()]
+        for name in self.waiting:
+            ends[ends.index(min(ends))] += self.weights[name] * pace
+        return max(ends)
 
     def text(self, elapsed: float) -> str:
-        if not self.waiting:
+        if not self.started:
             return "linking"
-        if self.end is None:
-            return "estimating the time"
-        left = self.end - elapsed
+        left = self.seconds_left(elapsed)
         if left < 10:
             return "nearly done"
         if left < 90:
@@ -75,13 +110,19 @@ class Display:
     def message(self, line: str) -> None:
         print(self.erase + line, flush=True)
 
+    def clear(self) -> None:
+        print(self.erase, end="", flush=True)
+
 
 def build(directory: pathlib.Path, jobs: int, targets: list[str]) -> int:
-    command = ["env", "NINJA_STATUS=[%f/%t] ", "ninja", "-j", str(jobs), *targets]
+    weights = write_manifest(directory)
+    command = ["env", "NINJA_STATUS=[%f/%t] ", "ninja", "-f", MANIFEST, "-k", "0", "-j", str(jobs),
+               *targets]
     plan = subprocess.run([*command, "-n"], cwd=directory, capture_output=True, text=True,
                           check=False).stdout
-    estimate = Estimate({name: weight_of(directory, name) for name in OBJECT.findall(plan)}, jobs)
-    display, start, count = Display(), time.monotonic(), ""
+    estimate = Estimate({name: weights.get(name, HEADER_BYTES) for name in OBJECT.findall(plan)},
+                        jobs)
+    display, start, count, errors = Display(), time.monotonic(), "", []
     with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, bufsize=0) as ninja:
         assert ninja.stdout
         while True:
@@ -97,9 +138,13 @@ def build(directory: pathlib.Path, jobs: int, targets: list[str]) -> int:
                     estimate.on_finished(output, elapsed)
             elif line and not line.startswith("ninja: no work"):
                 display.message(line.rstrip("\n"))
+                if ERROR.search(line) and " -Werror" not in line:  # not the command line
+                    errors.append(line.rstrip("\n"))
             display.status(f"{count}{elapsed:.0f} s, {estimate.text(elapsed)}", elapsed)
     if ninja.returncode == 0:
         display.message(f"built in {time.monotonic() - start:.0f} s" if count else "up to date")
+    else:
+        display.message("\n".join(["the build failed:", *errors[:MAX_ERRORS]]))
     return ninja.returncode
 
 

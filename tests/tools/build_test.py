@@ -13,18 +13,32 @@ Estimate = runpy.run_path(SCRIPT)["Estimate"]
 
 
 class Estimates(unittest.TestCase):
-    def test_a_large_batch_counts_for_more_than_a_small_one(self):
-        for first, expected in (("small", "about 9 min left"), ("large", "nearly done")):
-            estimate = Estimate({"small": 1, "large": 9}, jobs=1)
-            self.assertEqual(estimate.text(5), "estimating the time")
-            estimate.on_finished(first, 60)
-            self.assertEqual(estimate.text(60), expected)
+    def test_the_rest_takes_as_long_as_its_weight_says(self):
+        estimate = Estimate({"small": 1, "large": 9, "medium": 8}, jobs=1)
+        estimate.on_finished("large", 540)
+        self.assertEqual(estimate.text(540), "about 9 min left")
 
     def test_the_estimate_counts_down_between_two_batches(self):
         estimate = Estimate({"a": 1, "b": 1}, jobs=1)
         estimate.on_finished("a", 60)
         self.assertEqual(estimate.text(60), "about 60 s left")
         self.assertEqual(estimate.text(100), "about 20 s left")
+
+    def test_the_last_batch_is_not_shared_among_the_cores(self):
+        estimate = Estimate({"a": 1, "b": 1, "c": 1}, jobs=2)
+        estimate.on_finished("a", 60)
+        estimate.on_finished("b", 60)
+        self.assertEqual(estimate.text(60), "about 60 s left")
+
+    def test_an_overdue_batch_is_not_nearly_done(self):
+        estimate = Estimate({"a": 1, "b": 1}, jobs=1)
+        estimate.on_finished("a", 60)
+        self.assertEqual(estimate.text(210), "about 30 s left")
+
+    def test_a_batch_may_finish_out_of_order(self):
+        estimate = Estimate({"a": 2, "b": 1}, jobs=1)
+        estimate.on_finished("b", 30)
+        self.assertEqual(estimate.text(30), "about 60 s left")
 
 
 class Runs(unittest.TestCase):
@@ -40,6 +54,20 @@ class Runs(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn("x.cc:1: error", done.stdout)
         self.assertNotIn("built in", done.stdout)
+
+    def test_the_longest_batch_starts_first_and_an_error_stops_no_other(self):
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (directory / "x/Unity").mkdir(parents=True)
+        rules = "rule CXX_COMPILER_x\n  command = echo $out >>order; false\n"
+        for name, size, flags in (("small", 10, "-O2"), ("test", 500, "-O2 -O0"),
+                                  ("large", 400, "-O2")):
+            (directory / name).write_text("x" * size)
+            (directory / "x/Unity" / name).write_text(f'#include "{directory / name}"\n')
+            rules += f"build x/Unity/{name}.o: CXX_COMPILER_x\n  FLAGS = {flags}\n"
+        (directory / "build.ninja").write_text(rules)
+        subprocess.run([sys.executable, SCRIPT, directory, "1"], capture_output=True, check=False)
+        self.assertEqual((directory / "order").read_text().split(),
+                         [f"x/Unity/{name}.o" for name in ("large", "test", "small")])
 
     def test_a_success_reports_its_time(self):
         done = self.build("touch out")
