@@ -151,6 +151,7 @@ void Caller::route(const Target& target, const Args& args, Duration timeout, con
     if (next || (seeks_owner && has_code(reply, ErrorCode::kClusterDown))) {
       return done(target.node, error_reply("NOLEADER no owner was found"));
     }
+    calls_at_owner_ += seeks_owner && !reply.is_error() ? 1 : 0;
     done(target.node, reply);
   };
   if (target.keyspace == "main") {

@@ -69,6 +69,8 @@ class Caller {
   // The same, for a workload: `done` gets a record with the node, the times and the outcome.
   void record(const Target& target, const Args& args, const Recorded& done);
   bool idle() const { return connections_.empty(); }
+  // Calls that succeeded on the Cluster port because of redirects_clients().
+  std::uint64_t calls_at_owner() const { return calls_at_owner_; }
 
   // These run the simulation, so no event may call them.
   bool run_until(Duration timeout, const std::function<bool()>& done);
@@ -101,6 +103,7 @@ class Caller {
   std::map<std::uint64_t, Connection> connections_;
   std::uint64_t next_conn_;
   node::Door door_;
+  std::uint64_t calls_at_owner_ = 0;
 };
 
 }  // namespace kvorum::sim

@@ -211,7 +211,7 @@ void ClusterLoad::on_reply(Client& client, NodeId node, const wire::Reply& reply
   if (!result.is_error()) {
     ++counts_["cluster requests served"];
     if (client.is_ordinary && !cluster_.votes(node, cluster_.partition_of("main", request.list))) {
-      ++counts_["requests forwarded"];
+      ++counts_["pipelines forwarded"];
     }
     counts_["cluster large replies"] += request.kind == Kind::kLargeRead ? 1 : 0;
     counts_["cluster repeated writes"] += request.unknown_since ? 1 : 0;

@@ -208,6 +208,7 @@ std::map<std::string, std::uint64_t> Features::counts() const {
                  {"retries of executed writes", cache_.retries()},
                  {"catalog changes", catalog_.changes()},
                  {"catalog calls", catalog_.hits()},
+                 {"calls at the owner", caller_.calls_at_owner()},
                  {"disks replaced", replacement_.replaced()}});
   std::erase_if(counts, [](const auto& count) { return count.second == 0; });
   return counts;

@@ -383,6 +383,10 @@ void Workload::finish(Client& client, Open& open, const wire::Reply* reply) {
   record.start_ns = open.sent.time_since_epoch().count();
   record.end_ns = events_.now().time_since_epoch().count();
   unknown_ += record.ended == Ended::kUnknown ? 1 : 0;
+  if (const auto partition = cluster_.partition_of("main", record.key);
+      record.ended == Ended::kOk && cluster_.placement(partition) != nullptr) {
+    forwarded_ += cluster_.votes(client.node, partition) ? 0 : 1;
+  }
   trace_.event(events_.now(), "finished", client.number, static_cast<std::uint64_t>(record.ended),
                static_cast<std::uint64_t>(record.op));
   if (record.final) {
@@ -422,6 +426,7 @@ void Workload::report(Outcome& outcome) {
   }
   std::ranges::move(history_, std::back_inserter(outcome.history));
   outcome.counts["requests"] = requests_;
+  outcome.counts["requests forwarded"] = forwarded_;
   outcome.counts["unknown outcomes"] = unknown_;
   outcome.counts["repeated writes"] = repeated_;
 }

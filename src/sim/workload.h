@@ -65,6 +65,7 @@ class Workload final : public Load {
   std::uint64_t requests_ = 0;
   std::uint64_t unknown_ = 0;
   std::uint64_t repeated_ = 0;
+  std::uint64_t forwarded_ = 0;  // served at a node without a replica
   bool calm_ = false;
 };
 
