@@ -359,7 +359,7 @@ TEST(SimPlay, TheScenariosOfTheRepository) {
     const auto scenario = parse_scenario(text, file.path().stem().string());
     ASSERT_TRUE(scenario.has_value()) << to_string(scenario.error());
     std::vector<bool> seen(scenario->expect.once.size());
-    const auto plays = std::max(scenario->repeat, is_long_run() ? 20U : 3U);
+    const auto plays = std::max(scenario->repeat, test_size(3U, 20U));
     for (std::uint64_t seed = 1; seed <= plays; ++seed) {
       SCOPED_TRACE(seed);
       const auto record = played(*scenario, seed);

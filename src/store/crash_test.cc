@@ -266,7 +266,7 @@ class Machine {
 TEST(Crash, KeepsWhatWasSyncedAndAPrefixOfTheRest) {
   Prng prng(1);
   int old_zeros = 0;
-  for (std::uint64_t seed = 1; seed <= (is_long_run() ? 15U : 5U); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test_size(5U, 15U); ++seed) {
     SCOPED_TRACE(seed);
     Machine machine(seed);
     for (int life = 0; life < 4; ++life) {
@@ -283,7 +283,7 @@ TEST(Crash, KeepsWhatWasSyncedAndAPrefixOfTheRest) {
 TEST(Crash, CutsOffTornTails) {
   Prng prng(2);
   int tails_cut = 0;
-  for (std::uint64_t seed = 1; seed <= (is_long_run() ? 25U : 8U); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test_size(8U, 25U); ++seed) {
     SCOPED_TRACE(seed);
     Machine machine(seed);
     for (int life = 0; life < 4; ++life) {
@@ -300,7 +300,7 @@ TEST(Crash, CutsOffTornTails) {
 // Lives long enough for old logs' entries to be moved, and the logs removed.
 TEST(Crash, KeepsEntriesThatMoved) {
   Prng prng(3);
-  for (std::uint64_t seed = 1; seed <= (is_long_run() ? 8U : 3U); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test_size(3U, 8U); ++seed) {
     SCOPED_TRACE(seed);
     Machine machine(seed, 12'000);
     for (int life = 0; life < 3; ++life) {
@@ -314,7 +314,7 @@ TEST(Crash, KeepsEntriesThatMoved) {
 
 // Each length of life cuts the power at another step of an ingestion.
 TEST(Crash, KeepsAnIngestedCheckpointWholeOrNotAtAll) {
-  for (std::uint64_t changes = 30; changes < 130; changes += is_long_run() ? 1 : 7) {
+  for (std::uint64_t changes = 30; changes < 130; changes += test_size(7, 1)) {
     SCOPED_TRACE(changes);
     Machine machine(changes / 50);
     machine.ingest_too();

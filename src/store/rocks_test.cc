@@ -517,7 +517,7 @@ TEST_F(FailingDisk, AStartThatMovesEntriesMayBeCutShort) {
   Prng prng(3);
   bool done = false;
   int cuts = 0;
-  for (std::uint64_t changes = 0; !done; changes += is_long_run() ? 3 : 7) {
+  for (std::uint64_t changes = 0; !done; changes += test_size(7, 3)) {
     SCOPED_TRACE(changes);
     options_.path = fmt::format("{}/moved{}", disk_->disk(), changes);
     options_.create = true;
