@@ -8,8 +8,8 @@ set(everyday cluster cut clients check leaderless http shell saved session text 
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
     client_memory memory_limit console
     released disk pipeline repair)
-list(APPEND everyday sentinel import import_files export)
-list(APPEND more sentinel_clients newer_servers import_cluster import_complete)
+list(APPEND everyday sentinel import import_files export newer_servers)
+list(APPEND more sentinel_clients import_cluster import_complete)
 list(APPEND everyday policies tools conformance)
 list(APPEND more members peers hosts links names cluster_start)
 list(APPEND everyday certificates resources)
@@ -26,9 +26,9 @@ list(APPEND everyday redis_cluster)
 list(APPEND more redis_cluster_clients placement zones)
 list(APPEND more forwarding forwarding_faults scaling)
 
-foreach(name build passed)
+foreach(name build passed phases run_seeds run_tests)
   add_test(NAME tools/${name}
-           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/${name}_test.py)
+           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/${name}_test.py -v)
 endforeach()
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
@@ -42,9 +42,11 @@ target_link_libraries(fuzz_replay PRIVATE kvorum_flags)
 # The test e2e/NAME, which runs e2e/FILE_test.py with the further arguments.
 function(e2e_test name file)
   add_test(NAME e2e/${name}
-           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${file}_test.py ${ARGN})
+           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${file}_test.py -v ${ARGN})
   set_tests_properties(e2e/${name} PROPERTIES TIMEOUT 900 COST 1  # long ones first
     ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1")
+  set_property(TEST e2e/${name} APPEND PROPERTY
+               ENVIRONMENT TEST_OUTPUT_DIR=${CMAKE_BINARY_DIR}/test-output/e2e/${name})
 endfunction()
 
 foreach(name ${everyday} ${more})
@@ -71,7 +73,6 @@ e2e_sample(peers wait_for_all_and_then_restart never_bootstraps_again)
 set_tests_properties(e2e/hosts e2e/names e2e/zones
                      PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
 set_tests_properties(e2e/dashboard PROPERTIES SKIP_RETURN_CODE 77)  # no Prometheus
-set_tests_properties(e2e/upgrade PROPERTIES SKIP_REGULAR_EXPRESSION "names no older program")
 
 # Once more with I/O threads, which a machine with few cores does not start by default.
 foreach(name blocking pubsub tls pipeline fronts client_memory)

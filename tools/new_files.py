@@ -3,13 +3,13 @@
 for shell scripts, and the type checkers mypy and tsc outside tests/.
 
 tools/older_files.txt names the files that are older than these checks. `./dev lint` generates the
-release build's headers first. What passed once is remembered in build/lint/ until the file, or a
-header of ours that it includes, changes.
+release build's headers first. A batch that clang-tidy has passed is remembered in
+~/.cache/kvorum/lint/, for every clone, until a file or a header of ours that it includes changes.
 """
 
-import argparse
 import collections
 import concurrent.futures
+import functools
 import hashlib
 import os
 import pathlib
@@ -17,14 +17,16 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 
 import script_linters
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-PASSED = ROOT / "build" / "lint"
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+PASSED = CACHE / "kvorum" / "lint"
 GENERATED = ROOT / "build" / "release" / "src"
 CLANG_TIDY = "clang-tidy-14"  # later versions have more checks under the same patterns
-CONFIGURATION = {".clang-tidy", "tools/older_files.txt", "tools/eslint.config.js"}  # of all files
+FLAGS = ["-xc++", "-std=c++20", "-Isrc", "-Wno-pragma-once-outside-header"]
 
 
 def tracked() -> list[str]:
@@ -42,10 +44,11 @@ def new_files(paths: list[str]) -> list[str]:
 
 
 def with_includes(path: str, seen: dict[str, bytes]) -> dict[str, bytes]:
-    """The file and every header of ours that it reaches."""
-    file = ROOT / path
-    if path not in seen and file.is_file():
-        seen[path] = file.read_bytes()
+    """The file and every header of ours that it reaches, generated ones included."""
+    if path not in seen:
+        generated = GENERATED.glob(f"*/generated/{path.removeprefix('src/')}")
+        file = ROOT / path if (ROOT / path).is_file() else next(generated, ROOT / path)
+        seen[path] = file.read_bytes() if file.is_file() else b""
         for include in re.findall(rb'^\s*#\s*include "([^"]+)"', seen[path], re.M):
             with_includes("src/" + include.decode(), seen)
     return seen
@@ -61,27 +64,35 @@ def batches(paths: list[str]) -> list[list[str]]:
     return list(found.values())
 
 
-def clang_tidy(batch: list[str], told: list[str]) -> str:
-    """What it says of these files and of those of `told` that they include; empty if nothing."""
+@functools.cache
+def linter_version() -> str:
+    """Without the line that names the processor."""
+    text = subprocess.check_output([CLANG_TIDY, "--version"], text=True)
+    return "".join(line for line in text.splitlines() if "version" in line)
+
+
+def clang_tidy(batch: list[str], checked: list[str]) -> str:
+    """Its findings in these files and in those of `checked` that they include; empty if none."""
     files: dict[str, bytes] = {}
     for path in batch:
         with_includes(path, files)
-    texts = [(ROOT / ".clang-tidy").read_bytes(), *files.values()]
-    mark = PASSED / hashlib.sha256(b"\0".join(texts)).hexdigest()
+    header_filter = f"({'|'.join(re.escape(path) for path in checked if path in files)})$"
+    key = repr((linter_version(), (ROOT / ".clang-tidy").read_text(), FLAGS, header_filter, files))
+    mark = PASSED / hashlib.sha256(key.encode()).hexdigest()
     if mark.exists():
         return ""
-    together = mark.with_suffix(".cc")
-    together.write_text("".join(f'#include "{ROOT / path}"  // NOLINT\n' for path in batch))
-    flags = ["-xc++", "-std=c++20", "-Isrc", "-Wno-pragma-once-outside-header"]
-    flags += [f"-I{folder}" for folder in sorted(GENERATED.glob("*/generated"))]
-    names = f"--header-filter=({'|'.join(map(re.escape, told))})$"
-    done = subprocess.run([CLANG_TIDY, "--quiet", names, together, "--", *flags], cwd=ROOT,
-                          text=True, capture_output=True, check=False)
-    together.unlink()
+    flags = FLAGS + [f"-I{folder}" for folder in sorted(GENERATED.glob("*/generated"))]
+    # Below the root, where clang-tidy finds its configuration.
+    with tempfile.NamedTemporaryFile("w", suffix=".cc", dir=ROOT / "build") as together:
+        together.writelines(f'#include "{ROOT / path}"  // NOLINT\n' for path in batch)
+        together.flush()
+        command = [CLANG_TIDY, "--quiet", f"--header-filter={header_filter}", together.name]
+        done = subprocess.run([*command, "--", *flags], cwd=ROOT, text=True, capture_output=True,
+                              check=False)
     if done.returncode == 0:
         mark.touch()
         return ""
-    return done.stdout or done.stderr
+    return done.stdout or done.stderr or f"{CLANG_TIDY} failed on {batch[0]}\n"
 
 
 def python_linters(paths: list[str]) -> list[str]:
@@ -97,25 +108,18 @@ def python_linters(paths: list[str]) -> list[str]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Runs the linters for new files.")
-    parser.add_argument("--only", nargs="*", metavar="PATH", help="check only these files")
-    only = parser.parse_args().only
     PASSED.mkdir(parents=True, exist_ok=True)
     new = new_files(tracked())
-    is_complete = only is None or not CONFIGURATION.isdisjoint(only)
-    chosen = new if is_complete else [path for path in new if path in only]
-    sources = [path for path in chosen if path.endswith((".cc", ".h"))]
+    sources = [path for path in new if path.endswith((".cc", ".h"))]
     if not shutil.which(CLANG_TIDY):
         print(f"new_files: C++ is not checked, because {CLANG_TIDY} is missing", file=sys.stderr)
         sources = []
+    longest_first = sorted(batches(sources), key=len, reverse=True)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        said = list(pool.map(lambda batch: clang_tidy(batch, sources), batches(sources)))
-    # A change of types shows in the files that use them, so a language is checked as a whole.
-    if any(path.endswith(".py") for path in chosen):
-        said += python_linters([path for path in new if path.endswith(".py")])
-    if any(path.endswith((".js", ".d.ts")) for path in chosen):
-        said += script_linters.javascript(new)
-    said += script_linters.shell(chosen)
+        said = list(pool.map(lambda batch: clang_tidy(batch, sources), longest_first))
+    said += python_linters([path for path in new if path.endswith(".py")])
+    said += script_linters.javascript(new)
+    said += script_linters.shell(new)
     found = [text for text in said if text]
     print("".join(found), end="")
     return 1 if found else 0

@@ -3,6 +3,8 @@
 # A record in build/passed/ is a list of the tree's files with their checksums.
 
 passed_directory=build/passed
+# One line per long group, with the commit on which it last passed.
+group_commits=tests/groups.txt
 
 record_of() { echo "$passed_directory/${1//[^A-Za-z0-9.]/-}"; }
 
@@ -13,7 +15,7 @@ tree_state() {
   git rev-parse --git-dir >/dev/null 2>&1 || return 0
   git ls-files -z --cached --others --exclude-standard | sort -zu |
     while IFS= read -r -d '' file; do
-      [ ! -f "$file" ] || printf '%s\0' "$file"
+      [[ ! -f $file || $file == "$group_commits" ]] || printf '%s\0' "$file"
     done | xargs -0 -r sha1sum
   env | sed -n 's/^KVORUM_/# &/p' | sort
 }
@@ -24,44 +26,52 @@ has_passed() {
   [ -s "$record" ] && [ "$(tree_state)" = "$(<"$record")" ]
 }
 
-# with_record GROUP COMMAND...: runs the command, which must end the shell if it fails. An edit
-# during the run leaves no record, since the run may have tested either version.
-with_record() {
-  local record before
-  record=$(record_of "$1")
-  before=$(tree_state)
-  if [ -s "$record" ]; then
-    # Until it passes again, the group is pending and comes first. Its files stay known.
-    echo '# not passed' >>"$record"
-    touch -d @0 "$record"
-  fi
-  "${@:2}"
-  if [[ -n $before && $(tree_state) == "$before" ]]; then
+# remember GROUP STATE: the group has passed, and began on that tree. An edit during the run leaves
+# no record, since the run may have tested either version.
+remember() {
+  if [[ -n $2 && $(tree_state) == "$2" ]]; then
     mkdir -p "$passed_directory"
-    echo "$before" >"$record"
+    echo "$2" >"$(record_of "$1")"
   fi
 }
 
-# Of these groups, those that have not passed on this tree, one per line. Groups that failed or
-# never ran come first, and then the one that passed longest ago.
-pending_groups() {
-  local group
-  for group in "$@"; do
-    has_passed "$group" ||
-      echo "$(date -r "$(record_of "$group")" +%s%N 2>/dev/null || echo 0) $group"
-  done | sort -sn | cut -d ' ' -f 2-
+# with_record GROUP COMMAND...: runs the command, which must end the shell if it fails.
+with_record() {
+  local before
+  before=$(tree_state)
+  rm -f "$(record_of "$1")"
+  "${@:2}"
+  remember "$1" "$before"
 }
 
-# The files that differ from those of a group's record. Without a record, the files that differ from
-# the commit with which this checkout began.
+# The files and variables that were changed, added or deleted since the group passed.
 changed_since() {
-  local record first
-  record=$(record_of "$1")
-  if [ -s "$record" ]; then
-    tree_state | { grep -vxFf "$record" || true; } | sed -n 's/^[0-9a-f]\{40\}  //p'
+  { tree_state && cat "$(record_of "$1")"; } | sort | uniq -u |
+    sed 's/^[0-9a-f]\{40\}  //' | sort -u
+}
+
+# Whether the group has passed on a tree that differs from this one only in pages and pictures.
+only_prose_changed() {
+  [ -s "$(record_of "$1")" ] && [ -z "$(changed_since "$1" | grep -vE '\.md$|^docs/images/')" ]
+}
+
+has_uncommitted_changes() { [ -n "$(git status --porcelain -- . ":!$group_commits")" ]; }
+
+# Each long group as `COMMITS NAME`, the most overdue first. COMMITS counts those since it passed,
+# and is `never` if this clone knows no such commit.
+group_ages() {
+  local commit group
+  grep -v '^#' $group_commits | while read -r commit group; do
+    echo "$(git rev-list --count "$commit..HEAD" 2>/dev/null || echo inf) $group"
+  done | sort -s -k 1,1gr | sed 's/^inf /never /'
+}
+
+# note_commit GROUP COMMIT: the long group has just run, and that commit was checked out before.
+note_commit() {
+  if has_passed "$1" && [ "$(git rev-parse HEAD)" = "$2" ] && ! has_uncommitted_changes; then
+    sed -i "s/^[^ #]* $1\$/${2:0:12} $1/" $group_commits
+    echo "$1: passed on ${2:0:12}; commit $group_commits"
   else
-    first=$(git reflog show --format=%H HEAD | tail -n 1)
-    git diff --name-only --diff-filter=d "${first:-HEAD}"
-    git ls-files --others --exclude-standard
+    echo "$1: $group_commits is unchanged, because the tree differs from its commit"
   fi
 }

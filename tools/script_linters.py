@@ -29,13 +29,6 @@ def shell(paths: list[str]) -> list[str]:
     return [findings("shellcheck", "--severity=warning", *scripts)] if scripts else []
 
 
-def install_node_packages() -> None:
-    installed = TOOLS / "node_modules" / ".package-lock.json"
-    wanted = TOOLS / "package-lock.json"
-    if not installed.exists() or installed.stat().st_mtime < wanted.stat().st_mtime:
-        subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=TOOLS, check=True)
-
-
 def programs(sources: list[str]) -> list[list[str]]:
     """The scripts that each page includes, and last the modules, which no page includes."""
     pages = [["src/" + name for name in re.findall(r"@include (\S+\.js)@", page.read_text())]
@@ -57,7 +50,8 @@ def javascript(paths: list[str]) -> list[str]:
     scripts = [path for path in paths if path.endswith(".js")]
     if not scripts:
         return []
-    install_node_packages()
+    if not NODE_BIN.exists():
+        return ["JavaScript is not checked: run ./dev setup lint to install its linters\n"]
     sources = [path for path in scripts if path.startswith("src/")]
     return [findings(NODE_BIN / "eslint", "--config", TOOLS / "eslint.config.js", *scripts),
             *(type_errors(files, sources) for files in programs(sources))]

@@ -1,69 +1,85 @@
 # shellcheck shell=bash disable=SC2154  # `./dev` sources this file, and sets its variables
 # The groups of `./dev test` (docs/internals/testing.md).
 
-# What `./dev test all` has beside the everyday tests and the linters.
-groups=(processes simulations fuzzed "sanitized parts" "sanitized clusters" mutants threads)
-test_results=build/release/everyday.xml
+simulated_loads=(default merge placed forwarded)
 
 # Without an argument: the everyday tests, which are the unit tests and the real processes that
 # matter most.
 cmd_test() {
-  local group
+  local group groups
+  begin_report
+  mapfile -t groups < <(group_ages | cut -d ' ' -f 2-)
   case ${1:-} in
-    '') cmd_test everyday ;;
-    all) run_pending everyday lint "${groups[@]}" ;;
-    commit)
-      group=${groups[0x$(git rev-parse --short=7 HEAD) % ${#groups[@]}]}
-      say "the additional test group for this commit: $group"
-      run_pending everyday lint "$group"
+    '' | everyday) everyday_phases ;;
+    all)
+      check_phases
+      for group in "${groups[@]}"; do
+        if has_passed "$group"; then
+          say "$group: has passed on this tree"
+        else
+          run_group "$group"
+        fi
+      done
       ;;
-    everyday | processes | simulations | sanitized | threads | fuzzed)
-      with_record "$*" "test_$1" "${@:2}"
-      ;;
-    lint) cmd_lint ;;
-    mutants) with_record "$*" cmd_mutants "${@:2}" ;;
-    containers) test_containers "${@:2}" ;;
-    *)
-      cmd_build "$1"
-      run_ctest "$@"
-      ;;
+    oldest) run_group "${groups[0]}" ;;
+    processes | simulations | sanitized | threads | fuzzed | mutants) run_group "$*" ;;
+    lint) lint_phases ;;
+    containers) phase containers "./dev test $*" test_containers "${@:2}" ;;
+    *) phase "$1" "./dev test $*" test_preset "$@" ;;
   esac
+  end_report
 }
 
-# Runs those of the groups that have not passed on this tree.
-run_pending() {
-  local pending group
-  mapfile -t pending < <(pending_groups "$@")
-  for group in "$@"; do
-    ! has_passed "$group" || say "$group: has passed on this tree"
-  done
-  for group in "${pending[@]}"; do
-    say "test group: $group"
-    # shellcheck disable=SC2086  # with its arguments
-    cmd_test $group
-  done
-}
-
-test_everyday() {
-  build_tests
-  run_everyday
-}
-
-run_everyday() {
-  if [ -n "${KVORUM_RELEASED:-}" ]; then
-    say "the rolling-upgrade test starts from $KVORUM_RELEASED"
-  else
-    say "skipping the rolling-upgrade test: set KVORUM_RELEASED to an earlier release's program"
+# A long group, with its arguments in the same word.
+run_group() {
+  local commit words
+  read -ra words <<<"$1"
+  commit=$(git rev-parse HEAD 2>/dev/null || true)
+  say "test group: $1"
+  phase "${1//\//-}" "./dev test $1" with_record "$1" "test_${words[0]}" "${words[@]:1}"
+  if ! has_failed "${1//\//-}" && grep -qx "[^ #]* $1" $group_commits; then
+    note_commit "$1" "$commit"
   fi
-  run_ctest release --label-exclude more --output-junit "$PWD/$test_results"
+}
+
+test_preset() {
+  if [ "$1" = release ]; then
+    install_test_packages
+    build_tests
+  else
+    cmd_build "$1"
+  fi
+  run_ctest "$@"
+}
+
+# What `./dev test` runs. With arguments, they select the tests instead.
+everyday_phases() {
+  cmd_setup build test
+  phase packages "./dev setup test" install_test_packages
+  phase build "./dev build" build_tests
+  if [ -n "${KVORUM_RELEASED:-}" ]; then
+    say "the rolling-upgrade test starts from ${KVORUM_RELEASED//:/ and from }"
+  fi
+  if ! has_failed build; then
+    [ $# -gt 0 ] || set -- --label-exclude more
+    phase tests "./dev test" run_ctest release "$@"
+  elif program_is_built; then
+    phase tests "./dev test" run_ctest release --label-exclude more --tests-regex '^(e2e|tools)/'
+  fi
+}
+
+# Also after a build in which only tests failed to compile.
+program_is_built() {
+  [[ $(ninja -C build/release -n kvorum 2>&1) == *"no work to do"* ]]
 }
 
 test_processes() {
+  install_test_packages
   build_tests
   run_ctest release --label-regex more
 }
 
-# A range of seeds, in blocks of 50 that are remembered separately.
+# A range of seeds with each load, in blocks of 50 that are remembered separately.
 test_simulations() {
   local first last block
   [[ ${1:-1..300} =~ ^([1-9][0-9]*)\.\.([1-9][0-9]*)$ ]] &&
@@ -81,9 +97,12 @@ test_simulations() {
 }
 
 simulate() {
+  local load result=0
   say "seeds $1"
-  # 3: nothing was found, but the checker ran out of time somewhere, which depends on the machine.
-  "$program" sim --seeds "$1" --out build/sim || [ $? = 3 ]
+  for load in "${simulated_loads[@]}"; do
+    python3 -B tools/run_seeds.py "$report" "$program" "$1" "$load" || result=1
+  done
+  return $result
 }
 
 test_fuzzed() {
@@ -126,8 +145,7 @@ test_containers() {
     command -v micromamba >/dev/null ||
       die "these tests need micromamba, to install tools/conda_packages.txt from conda-forge"
     say "installing tools/conda_packages.txt in $tools"
-    micromamba create -y -q -p "$tools" --override-channels -c conda-forge \
-      -f tools/conda_packages.txt
+    install_from_conda "$tools" -f tools/conda_packages.txt
     cp tools/conda_packages.txt "$tools/packages.txt"
   fi
   if [ -n "${KVORUM_BIN:-}" ]; then cmd_setup containers; else build_program containers; fi
@@ -159,6 +177,8 @@ compare_runs() {
     die "the same seeds ran differently on the two builds"
 }
 
+test_mutants() { cmd_mutants "$@"; }
+
 cmd_mutants() {
   cmd_setup build lint
   build_preset mutants kvorum
@@ -169,13 +189,11 @@ cmd_mutants() {
 }
 
 run_ctest() {
-  local preset=$1
-  shift
-  say "tests of the $preset build"
-  if [ "$preset" = tsan ] && command -v setarch >/dev/null; then
+  local prefix=()
+  say "tests of the $1 build"
+  if [ "$1" = tsan ] && command -v setarch >/dev/null; then
     # GCC 12's thread sanitizer cannot map its shadow memory where newer kernels randomise it.
-    setarch "$(uname -m)" -R ctest --preset "$preset" "$@"
-  else
-    ctest --preset "$preset" "$@"
+    prefix=(setarch "$(uname -m)" -R)
   fi
+  "${prefix[@]}" python3 -B tools/run_tests.py "$report" "$@"
 }

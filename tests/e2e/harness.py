@@ -1,8 +1,8 @@
 """Real kvorum processes for tests: a RESP client, a cluster in a temporary directory, waiting."""
 
 import contextlib
-import fcntl
 import functools
+import importlib
 import os
 import re
 import shutil
@@ -18,8 +18,14 @@ import unittest
 # Where Debian puts what tools/packages.txt installs; another Python may come first.
 sys.path.append("/usr/lib/python3/dist-packages")
 
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.append(os.path.join(ROOT, "tools"))
+importlib.import_module("test_output").observe()
+
 CLUSTER_VERSION = "12"  # the newest one that the program supports
 BINARY = os.environ.get("KVORUM_BIN", "build/release/src/app/kvorum")
+# The programs of earlier releases, newest first.
+RELEASES = [path for path in os.environ.get("KVORUM_RELEASED", "").split(":") if path]
 DEADLINE = 60.0  # generous: a condition that holds ends the wait at once
 
 
@@ -153,16 +159,17 @@ def needs_redis_7_0(test):
     return guarded
 
 
+def newer_server(name, variable):
+    """The program that the variable names, or the one that `./dev` has installed, or Debian's."""
+    installed = os.path.join(ROOT, "build", "servers", name, "bin", name)
+    return os.environ.get(variable, installed if os.path.exists(installed) else name)
+
+
 def node_clients():
-    """The folder tests/clients, with its npm packages installed."""
-    folder = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "clients")
-    with open(os.path.join(folder, "package.json")) as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # another test may be installing them
-        installed = os.path.join(folder, "node_modules", ".package-lock.json")
-        if (not os.path.exists(installed)
-                or os.path.getmtime(installed) < os.path.getmtime(lock.name)):
-            subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=folder,
-                           check=True)
+    """The folder tests/clients, with its npm packages."""
+    folder = os.path.join(ROOT, "tests", "clients")
+    if not os.path.exists(os.path.join(folder, "node_modules", ".package-lock.json")):
+        raise AssertionError("the npm packages are not installed: run ./dev setup test")
     return folder
 
 

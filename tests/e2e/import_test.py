@@ -11,7 +11,7 @@ import threading
 import unittest
 
 from harness import BINARY, Cluster, Connection, encode, free_base_port, run, wait_for
-from redis_source import LIBRARY, Redis, differences, fill, send_all
+from redis_source import LIBRARY, NEWER_PROGRAM, Redis, differences, fill, send_all
 
 
 def rdb_file(records, version=b"0010"):
@@ -327,7 +327,7 @@ class Following(ImportTest):
         self.assertEqual(differences(redis.client, self.kvorum), [])
 
     def test_idempotent_messages_and_released_entries_arrive(self):
-        redis = Redis(self)
+        redis = Redis(self, program=NEWER_PROGRAM)
         if not redis.has("XNACK"):
             self.skipTest("needs Redis 8.8")
 
@@ -355,9 +355,9 @@ class Following(ImportTest):
             self.assertNotEqual(add(self.kvorum, key, 0), expected[0])
 
     def test_a_restored_field_ttl_is_postponed_until_the_cutover(self):
-        redis = Redis(self)
+        redis = Redis(self, program=NEWER_PROGRAM)
         if not redis.has("HSETEX"):
-            self.skipTest("this server has no field TTLs")
+            self.skipTest("needs Redis 8.8")
         redis.ask("HSETEX", "h", "EX", 7200, "FIELDS", 1, "f", "v")
         process = self.follow(redis, "--verify")
         send_all(redis.client, [("RESTORE", "copy", 0, redis.ask("DUMP", "h")),
@@ -381,9 +381,9 @@ class Following(ImportTest):
         self.assertEqual(differences(redis.client, self.kvorum), [])
 
     def test_field_ttls_are_postponed_until_the_cutover(self):
-        redis = Redis(self)
+        redis = Redis(self, program=NEWER_PROGRAM)
         if not redis.has("HSETEX"):
-            self.skipTest("this server has no field TTLs")
+            self.skipTest("needs Redis 8.8")
         redis.ask("HSETEX", "h", "EX", 3600, "FIELDS", 2, "a", 1, "b", 2)
         process = self.follow(redis, "--verify")
         send_all(redis.client, [

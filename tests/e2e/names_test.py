@@ -111,6 +111,7 @@ if __name__ == "__main__":
     if not os.environ.get(INSIDE):
         unshare = ["unshare", "--map-root-user", "--net", "--mount"]
         if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode != 0:
+            print("skipped: this system does not allow user namespaces")
             sys.exit(77)
         os.environ[INSIDE] = "1"
         os.environ["PATH"] += ":/usr/sbin:/sbin"

@@ -1,9 +1,8 @@
 """The random comparison of redis_test.py, beside Valkey 9 and Redis 8 where they are installed.
 
-KVORUM_VALKEY and KVORUM_REDIS_SERVER name their programs if these are not on the PATH.
+KVORUM_VALKEY and KVORUM_REDIS_SERVER name other programs than those in build/servers/.
 """
 
-import os
 import re
 import shutil
 import subprocess
@@ -11,10 +10,11 @@ import unittest
 
 import redis_commands as commands
 import redis_streams as streams
+from harness import newer_server
 from redis_test import COUNT, Comparison
 
-VALKEY = os.environ.get("KVORUM_VALKEY", "valkey-server")
-REDIS_8 = os.environ.get("KVORUM_REDIS_SERVER", "redis-server")
+VALKEY = newer_server("valkey-server", "KVORUM_VALKEY")
+REDIS_8 = newer_server("redis-server", "KVORUM_REDIS_SERVER")
 # The parts of error messages in which the servers differ from each other.
 OTHER_WORDING = re.compile(
     r"Redis | script: .*|(?<=for each stream key an ID).*|"

@@ -8,11 +8,9 @@ import socket
 import subprocess
 import unittest
 
-from harness import RespError, run, wait_for
+from harness import RELEASES, RespError, run, wait_for
 from peers_harness import PeersTest
 from servers import ServersTest
-
-RELEASED = os.environ.get("KVORUM_RELEASED")
 
 
 class Bootstrap(PeersTest):
@@ -41,12 +39,12 @@ class Bootstrap(PeersTest):
         self.assertIn(f"max_value_bytes = {48 << 20}", pairs)
         self.assertEqual(self.ask(1, "KV.MEMBERS", "EMPTY"), pairs[1::2])
 
-    @unittest.skipUnless(RELEASED, "KVORUM_RELEASED names no older program")
+    @unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
     def test_nodes_of_an_older_build_bootstrap_with_this_one(self):
-        if b"--peers" not in subprocess.check_output([RELEASED, "server", "--help"]):
+        if b"--peers" not in subprocess.check_output([RELEASES[0], "server", "--help"]):
             self.skipTest("the older program has no --peers")
         self.start(1)
-        self.start(2, program=RELEASED)
+        self.start(2, program=RELEASES[0])
         self.start(3)
         self.wait_until_ready(1, 2, 3)
         self.assertEqual(self.members(2), {1: 1, 2: 2, 3: 3})

@@ -6,13 +6,12 @@ import shutil
 import subprocess
 import unittest
 
-from harness import BINARY, run, wait_for
+from harness import BINARY, RELEASES, run, wait_for
 from hosts import fields
 from placement_harness import (ClusterClient, PlacedCluster, Workload, add_node, place, placement,
                                settle, stored_keys)
 from redis_cluster_harness import ListWriter, slot_of
 from redis_source import Redis
-from upgrade_test import RELEASED
 
 PARTITIONS = 12
 VALUES = {f"key{number}": f"{number:01000}" for number in range(1200)}
@@ -191,16 +190,18 @@ class Backup(PlacementTest):
             self.assertEqual(self.lost_keys(self.enterContext(cluster.connect(1)).ask), [])
 
 
-@unittest.skipUnless(RELEASED, "KVORUM_RELEASED names no older program")
+@unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
 class OlderProgram(PlacementTest):
     def test_it_refuses_the_data_and_leaves_it_intact(self):
+        if b"--zone" in subprocess.check_output([RELEASES[-1], "server", "--help"]):
+            self.skipTest("the older program supports placement")
         cluster = self.start(3)
         version = cluster.status(3)["cluster-version"]
         cluster.kill(3)
         config = os.path.join(cluster.dir, "older.toml")
         with open(os.path.join(cluster.data, "cluster.toml")) as lines, open(config, "w") as older:
             older.writelines(line for line in lines if "redis_cluster_port" not in line)
-        done = subprocess.run([RELEASED, "server", "--node", "3", "--config", config,
+        done = subprocess.run([RELEASES[-1], "server", "--node", "3", "--config", config,
                                "--data", os.path.join(cluster.data, "node3")],
                               capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)

@@ -10,15 +10,16 @@ import subprocess
 import tempfile
 import time
 
-from harness import Connection, RespError, encode, free_base_port, wait_for
+from harness import Connection, RespError, encode, free_base_port, newer_server, wait_for
 
 PROGRAM = os.environ.get("KVORUM_REDIS_SERVER", "redis-server")
+NEWER_PROGRAM = newer_server("redis-server", "KVORUM_REDIS_SERVER")
 LIBRARY = "#!lua name=greet\nredis.register_function('hello', function() return 'hi' end)"
 DATABASES = (0, 2)
 
 
 class Redis:
-    def __init__(self, test, *flags, snapshot=None):
+    def __init__(self, test, *flags, snapshot=None, program=PROGRAM):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="kvorum-redis-"))
         test.addCleanup(shutil.rmtree, self.folder)
         if snapshot:
@@ -27,11 +28,11 @@ class Redis:
         self.url = f"redis://127.0.0.1:{self.port}"
         # With the default appendfsync, a slow disk keeps acknowledged writes out of the file.
         self.process = subprocess.Popen(
-            [PROGRAM, "--port", str(self.port), "--bind", "127.0.0.1", "--dir", self.folder,
+            [program, "--port", str(self.port), "--bind", "127.0.0.1", "--dir", self.folder,
              "--save", "", "--repl-diskless-sync-delay", "0", "--sanitize-dump-payload", "yes",
              "--hz", "100", "--appendfsync", "no", *map(str, flags)], stdout=subprocess.DEVNULL)
         test.addCleanup(self.kill)
-        self.client = test.enterContext(wait_for(lambda: Connection(self.port), PROGRAM))
+        self.client = test.enterContext(wait_for(lambda: Connection(self.port), program))
         self.ask = self.client.ask
         wait_for(lambda: self.ask("DBSIZE") >= 0, "the snapshot to load")
 

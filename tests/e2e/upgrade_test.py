@@ -1,6 +1,6 @@
 """A rolling change from an older program to this one and back, under load.
 
-Needs the older program: KVORUM_RELEASED=path/to/kvorum. Without it there is nothing to test.
+KVORUM_RELEASED lists the older programs, separated by colons. Without it there is nothing to test.
 """
 
 import os
@@ -10,10 +10,8 @@ import threading
 import unittest
 
 from cluster_test import Writer
-from harness import BINARY, CLUSTER_VERSION, Cluster, RespError, encode, run, wait_for
+from harness import BINARY, CLUSTER_VERSION, RELEASES, Cluster, RespError, encode, run, wait_for
 from placement_harness import place_and_move
-
-RELEASED = os.environ.get("KVORUM_RELEASED")
 
 VERSION = int(CLUSTER_VERSION)
 BACKUP_VERSION, MERGING_VERSION = 6, 7  # the first ones with these features
@@ -51,8 +49,13 @@ class ScriptRunner(threading.Thread):
                 pass
 
 
-@unittest.skipUnless(RELEASED, "KVORUM_RELEASED names no older program")
+@unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
 class Upgrade(unittest.TestCase):
+    released = None
+
+    def __str__(self):
+        return f"{super().__str__()} from {self.released}"
+
     def cluster_command(self, program, *words):
         done = subprocess.run([program, "cluster", *map(str, words), "--data", self.cluster.data],
                               capture_output=True, text=True, timeout=120)
@@ -65,7 +68,7 @@ class Upgrade(unittest.TestCase):
         for node in (1, 2, 3):
             shutil.rmtree(os.path.join(self.cluster.data, f"node{node}"))
         os.remove(os.path.join(self.cluster.data, "formed"))
-        self.cluster_command(RELEASED, "start", "--detach")
+        self.cluster_command(self.released, "start", "--detach")
         self.writers = [Writer(self.cluster, node, f"w{node}") for node in (1, 2, 3)]
         for writer in self.writers:
             writer.start()
@@ -123,7 +126,7 @@ class Upgrade(unittest.TestCase):
                     connection.ask(*command.split())
                 self.assertEqual(connection.ask("EXEC"), [1])
         for node in (2, 1):
-            self.change(node, RELEASED)
+            self.change(node, self.released)
         for node in (3, 1, 2):
             self.change(node, BINARY)
         wait_for(lambda: self.cluster.status(3)["cluster-version"] == CLUSTER_VERSION,
@@ -137,7 +140,7 @@ class Upgrade(unittest.TestCase):
                 self.check_older_program_refuses_backups()
             self.check_older_program_is_locked_out()
         else:
-            self.cluster_command(RELEASED, "restart", 3)
+            self.cluster_command(self.released, "restart", 3)
             self.check_merged_value(3)
         with place_and_move(self.cluster) as connection:
             self.check_writes(connection)
@@ -156,7 +159,7 @@ class Upgrade(unittest.TestCase):
     def check_older_program_refuses_backups(self):
         file = os.path.join(self.cluster.dir, "backup")
         run("backup", "-p", self.cluster.port(3), "--out", file)
-        done = subprocess.run([RELEASED, "restore", file, "--data", file + ".restored"],
+        done = subprocess.run([self.released, "restore", file, "--data", file + ".restored"],
                               capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(f"the backup has cluster version {VERSION}", done.stderr)
@@ -165,7 +168,8 @@ class Upgrade(unittest.TestCase):
         self.assertEqual(self.cluster.ask(3, "HSET", "hash", "field", "value"), 1)
         self.cluster.kill(3)
         done = subprocess.run(
-            [RELEASED, "server", "--node", "3", "--data", os.path.join(self.cluster.data, "node3"),
+            [self.released, "server", "--node", "3",
+             "--data", os.path.join(self.cluster.data, "node3"),
              "--config", os.path.join(self.cluster.data, "cluster.toml")],
             capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)
@@ -174,6 +178,16 @@ class Upgrade(unittest.TestCase):
                          f"the cluster version is {VERSION}, but this")
         self.cluster.restart(3)
         wait_for(lambda: self.cluster.ask(3, "HGET", "hash", "field") == "value", "the last write")
+
+
+def load_tests(loader, default_tests, _):
+    """Each test runs once from each older program."""
+    tests = unittest.TestSuite()
+    for released in RELEASES:
+        for test in loader.loadTestsFromTestCase(Upgrade):
+            test.released = released
+            tests.addTest(test)
+    return tests if RELEASES else default_tests
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import tempfile
 import time
 import unittest
 
-from harness import node_clients, run, wait_for
+from harness import run, wait_for
 from hosts import Host, enter_private_network, ip
 from placement_harness import PLACE, Workload, placement
 from queue_harness import command_for
@@ -160,7 +160,6 @@ class Zones(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    node_clients()  # the private network reaches no registry
     if not enter_private_network():
         print("skipped: this system does not allow user namespaces")
         sys.exit(77)

@@ -23,41 +23,51 @@ class Records(unittest.TestCase):
         self.assertEqual(done.returncode, exit_code, done.stderr)
         return done.stdout.splitlines()
 
-    def test_a_group_that_passed_is_not_pending(self):
-        self.shell("with_record 'one part' true")
-        self.assertEqual(self.shell("pending_groups 'one part' two"), ["two"])
-        self.assertEqual(self.shell("touch a build/other; pending_groups 'one part'"), [])
+    def passes(self, commands, group="one"):
+        return self.shell(f"{commands}; has_passed '{group}' && echo yes || echo no")[-1] == "yes"
 
-    def test_every_kind_of_change_makes_it_pending_again(self):
-        for change in ("echo 2 >a", "echo 1 >new", "rm b", "export KVORUM_RELEASED=other"):
+    def test_a_group_that_passed_is_remembered(self):
+        self.assertTrue(self.passes("with_record 'one part' true", "one part"))
+        self.assertTrue(self.passes("touch a build/other", "one part"))
+        self.assertFalse(self.passes("true", "two"))
+
+    def test_every_kind_of_change_needs_another_run(self):
+        for change in ("echo 2 >a", "echo 1 >new", "rm b", "export KVORUM_RELEASED=other",
+                       "echo 1 >page.md"):
             with self.subTest(change):
-                pending = self.shell(f"with_record one true; {change}; pending_groups one")
-                self.assertEqual(pending, ["one"])
+                self.assertFalse(self.passes(f"with_record one true; {change}"))
 
     def test_a_failure_removes_an_earlier_pass(self):
         self.shell("with_record one true; with_record one false", exit_code=1)
-        self.assertEqual(self.shell("pending_groups one"), ["one"])
-        self.assertEqual(self.shell("changed_since one"), [])
+        self.assertFalse(self.passes("true"))
 
     def test_an_edit_during_the_run_leaves_no_record(self):
-        self.shell("with_record one cp .gitignore a")
-        self.assertEqual(self.shell("pending_groups one"), ["one"])
-        self.assertEqual(self.shell("echo 1 >a; pending_groups one"), ["one"])
+        self.assertFalse(self.passes("with_record one cp .gitignore a"))
+        self.assertFalse(self.passes("echo 1 >a"))
 
     def test_nothing_is_remembered_without_git(self):
-        self.assertEqual(self.shell("rm -rf .git; with_record one true; pending_groups one"),
-                         ["one"])
+        self.assertFalse(self.passes("rm -rf .git; with_record one true"))
 
-    def test_the_group_that_passed_longest_ago_comes_first(self):
-        self.shell("with_record new true; with_record old true; touch -d 2020-01-01 build/*/old")
-        self.assertEqual(self.shell("echo 2 >a; pending_groups new old never"),
-                         ["never", "old", "new"])
+    def test_changes_include_deleted_files(self):
+        self.shell("with_record one true; echo 2 >a; rm b; echo 1 >new")
+        self.assertEqual(self.shell("changed_since one"), ["a", "b", "new"])
 
-    def test_changes_count_from_the_last_pass_or_from_the_first_commit(self):
-        self.shell(f"echo 2 >a; {COMMIT}; echo 1 >new")
-        self.assertEqual(self.shell("changed_since lint"), ["a", "new"])
-        self.assertEqual(self.shell("with_record lint true; changed_since lint"), [])
-        self.assertEqual(self.shell("echo 2 >b; rm a; changed_since lint"), ["b"])
+    def test_prose_is_told_apart_from_code(self):
+        self.shell("only_prose_changed one", exit_code=1)
+        self.shell("with_record one true; echo 1 >page.md; only_prose_changed one")
+        self.shell("export KVORUM_RELEASED=other; only_prose_changed one", exit_code=1)
+        self.shell("rm b; only_prose_changed one", exit_code=1)
+
+    def test_groups_are_listed_by_the_commits_since_they_passed(self):
+        self.shell("mkdir tests; printf '%s\\n' '# text' 'never new' 'never old part' 'never part' "
+                   f"'0123456789ab unknown' >tests/groups.txt; {COMMIT}")
+        run = "with_record '{0}' true; note_commit '{0}' $(git rev-parse HEAD)"
+        self.shell(f"{run.format('old part')}; {COMMIT}; echo 2 >a; {COMMIT}; {run.format('new')}")
+        self.assertEqual(self.shell("group_ages"),
+                         ["never part", "never unknown", "2 old part", "0 new"])
+        self.assertTrue(self.passes("true", "new"), "noting the commit has changed the tree")
+        self.shell(f"echo 3 >a; {run.format('part')}")
+        self.assertIn("never part", self.shell("group_ages"))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,102 @@
+#!/usr/bin/env python3
+"""Runs a range of simulator seeds with one load, and fails if they prove too little.
+
+usage: run_seeds.py REPORT PROGRAM A..B [LOAD]
+
+A seed whose history the checker could not decide is repeated with a larger budget.
+"""
+
+import pathlib
+import re
+import shlex
+import subprocess
+import sys
+
+from report import Report
+
+UNDECIDED = 3  # the exit code of `kvorum sim`
+LARGER_BUDGET = "60s"
+MAX_UNDECIDED_PERCENT = 2
+MIN_SEEDS_FOR_MARKS = 30
+# Coverage marks: counts of the simulator's summary that stay at 0 unless the load reaches its path.
+MARKS = {
+    "default": (
+        "requests", "repeated writes", "elections", "snapshots", "series", "leaderless requests",
+        "leaderless fetches", "versions acknowledged", "merge writes acknowledged",
+        "cluster requests served", "messages delivered", "jobs delivered", "members added",
+        "backups", "restores", "catalog calls", "evictions seen", "policy reads checked"),
+    "merge": (
+        "merge writes acknowledged", "merge quorum reads", "merge session reads",
+        "merge transactions", "merge deltas held", "merge keys folded", "merge replicas forgotten"),
+    "placed": (
+        "placement changes", "replicas deleted", "cluster requests served", "cluster redirects",
+        "calls at the owner", "catalog calls", "messages delivered", "jobs delivered", "restores"),
+    "forwarded": (
+        "placement changes", "replicas deleted", "requests forwarded", "pipelines forwarded",
+        "divided commands", "catalog calls", "messages delivered", "jobs delivered"),
+}
+COUNT = re.compile(r"^  (\w.*?) +(\d+)$", re.M)
+FINDING = re.compile(r"^seed \d+: (?!undecided).*\n  see it again: .*\n", re.M)
+
+
+class Sweep:
+    def __init__(self, report: Report, program: str, seeds: str, load: str) -> None:
+        self.report = report
+        self.seeds = seeds
+        self.load = load
+        self.command = [program, "sim", *([] if load == "default" else ["--set", f"load={load}"])]
+        first, last = map(int, seeds.split(".."))
+        self.count = last - first + 1
+        self.has_failed = False
+
+    def fail(self, why: str, output: str, options: list[str]) -> None:
+        self.has_failed = True
+        self.report.add_failure(f"seeds {self.seeds} of the {self.load} load: {why}",
+                                shlex.join(self.command + options), output)
+
+    def simulate(self, *options: str) -> tuple[int, str]:
+        done = subprocess.run([*self.command, *options, "--out", f"build/sim/{self.load}"],
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              errors="replace", check=False)
+        if done.returncode not in (0, UNDECIDED):
+            # The findings are repeated at the end, which is the part that the report shows.
+            self.fail(f"exit code {done.returncode}",
+                      COUNT.sub("", done.stdout) + "".join(FINDING.findall(done.stdout)),
+                      list(options))
+        return done.returncode, done.stdout
+
+    def run(self) -> int:
+        options = ["--seeds", self.seeds]
+        code, output = self.simulate(*options)
+        if self.has_failed:
+            return 1
+        repeated = re.findall(r"^seed (\d+): undecided", output, re.M)
+        if code == UNDECIDED and not repeated:  # the output of a single seed has another form
+            repeated = re.findall(r"^seed (\d+): ", output, re.M)
+        undecided = [seed for seed in repeated
+                     if self.simulate("--seed", seed, "--budget", LARGER_BUDGET)[0] == UNDECIDED]
+        if len(undecided) * 100 > self.count * MAX_UNDECIDED_PERCENT:
+            self.fail(f"more than {MAX_UNDECIDED_PERCENT}% are undecided",
+                      f"undecided seeds: {' '.join(undecided)}\n",
+                      [*options, "--budget", LARGER_BUDGET])
+        elif undecided:
+            self.report.add_note(f"undecided seeds of the {self.load} load: {' '.join(undecided)}")
+        reached = {name for name, count in COUNT.findall(output) if int(count) > 0}
+        missed = [mark for mark in MARKS[self.load] if mark not in reached]
+        if missed and self.count >= MIN_SEEDS_FOR_MARKS:
+            self.fail("a path was never reached", f"these counts are 0: {', '.join(missed)}\n",
+                      options)
+        print(f"{self.count} seeds of the {self.load} load: {len(repeated)} repeated with a larger "
+              f"budget, {len(undecided)} undecided")
+        return 1 if self.has_failed else 0
+
+
+def main(report: str, program: str, seeds: str, load: str = "default") -> int:
+    return Sweep(Report(pathlib.Path(report)), program, seeds, load).run()
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(*sys.argv[1:]))
+    except KeyboardInterrupt:
+        sys.exit(130)

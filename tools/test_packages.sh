@@ -1,0 +1,39 @@
+# shellcheck shell=bash
+# Installs what the tests need from npm and conda-forge. `./dev` sources this file.
+
+# Optional. Without them, the comparisons with the newest servers are skipped.
+newer_servers=(redis-server=8.8 valkey-server=9.1)
+
+install_test_packages() {
+  install_npm_packages tests/clients
+  install_newer_servers
+}
+
+# Those of the directory's package-lock.json, unless they are installed.
+install_npm_packages() {
+  local installed=$1/node_modules/.installed-lock.json log
+  cmp -s "$1/package-lock.json" "$installed" && return
+  say "installing the npm packages of $1"
+  log=$(cd "$1" && npm ci --no-audit --no-fund 2>&1) || die "npm ci failed in $1:"$'\n'"$log"
+  cp "$1/package-lock.json" "$installed"
+}
+
+install_from_conda() {
+  micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}"
+}
+
+# Each in build/servers/NAME, because both packages have a program named redis-server.
+install_newer_servers() {
+  local servers=$PWD/build/servers package
+  [ "$(cat "$servers/packages.txt" 2>/dev/null)" != "${newer_servers[*]}" ] || return 0
+  command -v micromamba >/dev/null || return 0
+  say "installing ${newer_servers[*]} from conda-forge"
+  rm -rf "$servers"
+  for package in "${newer_servers[@]}"; do
+    if ! install_from_conda "$servers/${package%=*}" "$package"; then
+      say "$package is not available, so its tests are skipped"
+      return
+    fi
+  done
+  echo "${newer_servers[*]}" >"$servers/packages.txt"
+}
