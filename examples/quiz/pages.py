@@ -16,6 +16,7 @@ FACTS = {"node": ["node", "version", "role", "leader"],
 NEW_ROWS = {"new": 4, "edit": 2}  # blank options offered by each form
 LEVELS = {"quorum": "a majority: every later read sees the answer",
           "one": "one: works during a network partition, but the two sides may differ"}
+TOKEN = re.compile(r"[0-9a-f-]{54}")  # as new_id() returns it
 BACK = re.compile(rf"/|/users|/scores|/next|/question/{ID}(/edit)?")
 
 
@@ -191,7 +192,7 @@ def form_page(form, error=""):
     body = fill("edit", title=title, action=f"{path}/edit" if known else path, text=form.text,
                 was=when(known, fill("edit.was", name="was", text=form.was_text)),
                 was_right=when(known, fill("edit.was", name="was-right", text=form.was_right)),
-                rows=join(shown), back=path if known else "/",
+                token=new_id(), rows=join(shown), back=path if known else "/",
                 delete=when(known, fill("edit.delete", id=form.id)))
     return Reply(title, body, 400 if error else 200, error=error)
 
@@ -250,11 +251,13 @@ def save(visit, id):
         kept = checked_rows(form.rows, form.right)
     except BadInput as error:
         return form_page(form, str(error))
-    question = visit.quiz.question(id) if form.known else Question(new_id(), "", "")
+    # New ids come from the form, so that a form that is sent twice writes the same keys twice.
+    token = visit.sent("token") if TOKEN.fullmatch(visit.sent("token")) else new_id()
+    question = visit.quiz.question(id) if form.known else Question(token, "", "")
     if not question:
         return lacking("question")
-    for row in kept:
-        option = Option(row.id if row.was is not None else new_id(), row.text)
+    for number, row in enumerate(kept):
+        option = Option(row.id if row.was is not None else f"{token}-{number}", row.text)
         if row.was != row.text:
             visit.quiz.put_option(question.id, option)
         if row.id == form.right:
@@ -312,16 +315,16 @@ def sign_out(visit):
 
 def scores(visit):
     names = {user.id: user.name for user in visit.quiz.users()}
-    tally = visit.quiz.scores.read(list(names))
-    order = sorted(tally, key=lambda id: (-tally[id][0], tally[id][1], names[id].casefold()))
+    tally = visit.quiz.scores(names)
+    order = sorted(tally, key=lambda id: (-tally[id][0], *tally[id][1:], names[id].casefold()))
     rows, place = [], 0
     for at, id in enumerate(order, 1):
         if at == 1 or tally[id] != tally[order[at - 2]]:
             place = at
-        good, count = tally[id]
+        good, count, attempts = tally[id]
         you = visit.user and visit.user.id == id
         rows.append(fill("scores.row", place=place, name=names[id], right=good, answers=count,
-                         you=when(you, fill("scores.you")),
+                         attempts=attempts, you=when(you, fill("scores.you")),
                          kind="you" if you else "other"))
     body = fill("scores", rows=join(rows), empty=when(not rows, fill("scores.empty")))
     return Reply("Scores", body)

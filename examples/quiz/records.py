@@ -8,19 +8,23 @@
 
 No transactions over several keys are needed: which option is right is part of
 the question's own value, so that two at once can't both be right; one who answers again overwrites
-one key. A user's first answer to a question also counts towards the score (scores.py).
+one key. Scores are computed from the answers. Each new or changed answer also counts as an attempt
+(scores.py).
 """
 
+import collections
 import itertools
 import json
 import pathlib
 import re
+import threading
 import time
 import unicodedata
 import uuid
+import weakref
 from dataclasses import dataclass
 
-from scores import Scores
+from scores import Attempts
 
 ID = r"[0-9A-Za-z-]{1,64}"
 MAX_QUESTION, MAX_OPTION, MAX_NAME = 300, 120, 40  # characters
@@ -52,6 +56,15 @@ class User:
 
 
 _count = itertools.count()
+_locks = weakref.WeakValueDictionary()
+_locks_guard = threading.Lock()
+
+
+def lock_of(*subject):
+    """Serializes this site's requests that read a key and then write it. A double click sends a
+    form twice, and the second request must see what the first has written."""
+    with _locks_guard:
+        return _locks.setdefault(subject, threading.Lock())
 
 
 def new_id():
@@ -98,7 +111,7 @@ class Quiz:
 
     def __init__(self, node):
         self.node = node
-        self.scores = Scores(node)
+        self.attempts = Attempts(node)
         self.written = 0
 
     def put(self, key, value):
@@ -157,16 +170,17 @@ class Quiz:
 
     def users(self):
         found = self.under("user", 1)
-        return [User(id, str(fields(found[id]).get("name", ""))) for id in by_age(found)]
+        users = [User(id, str(fields(value).get("name", ""))) for id, value in found.items()]
+        return sorted(users, key=lambda user: (user.name.casefold(), user.id))
 
     def user_named(self, name):
-        """That user, made if there is none. Two nodes that have not heard of one another may each
-        make one; then both stay, as two people of the same name do."""
+        """That user, made if there is none."""
         name = checked(name, MAX_NAME, "The name")
         for user in self.users():
             if user.name.casefold() == name.casefold():
                 return user
-        user = User(new_id(), name)
+        # The same id for the same name, so that two requests at once create one user.
+        user = User(uuid.uuid5(uuid.NAMESPACE_OID, name.casefold()).hex, name)
         self.put(f"user:{user.id}", {"name": user.name})
         return user
 
@@ -178,10 +192,25 @@ class Quiz:
         return self.node.get(f"answer:{user}:{question}")
 
     def put_answer(self, user, question, option):
-        is_first = self.answer(user, question.id) is None
-        self.put(f"answer:{user}:{question.id}", option)
-        if is_first:
-            self.scores.count(user, option == question.right)
+        with lock_of(user, question.id):
+            is_new = self.answer(user, question.id) != option
+            self.put(f"answer:{user}:{question.id}", option)
+        if is_new:
+            self.attempts.count(user)
+
+    def scores(self, users):
+        """{user: (right, answered, attempts)}. The first two follow from the current answers and
+        questions, as the marks on the other pages do."""
+        right_options = {question.id: question.right for question in self.questions()}
+        right, answered = collections.Counter(), collections.Counter()
+        for (user, question), option in self.answers().items():
+            if question in right_options:
+                answered[user] += 1
+                right[user] += option == right_options[question]
+        attempts = self.attempts.read()
+        # A node may have failed between an answer and its increment.
+        return {user: (right[user], answered[user], max(attempts.get(user, 0), answered[user]))
+                for user in users}
 
     # --- samples ---
 
@@ -189,7 +218,7 @@ class Quiz:
         """Puts the sample questions into a store that is new. The ids are fixed: two sites that do
         it at once write the same."""
         is_filled = self.node.get("quiz:filled") is not None
-        self.scores.prepare()
+        self.attempts.prepare()
         if is_filled:
             return
         if not self.node.prefix("question"):

@@ -1,17 +1,16 @@
-"""The scores: counters in a keyspace with conflict=merge, so that both sides of a network partition
-can count. HTTP has no increments, so this uses the Redis protocol.
+"""The attempts on the page of scores: counters in a keyspace with conflict=merge, so that both
+sides of a network partition can count. HTTP has no increments, so this uses the Redis protocol.
 
-One hash has the fields `<user>:right` and `<user>:wrong`.
+One hash has a field for each user.
 """
 
-import collections
 import socket
 from typing import BinaryIO
 
 from node import Node, NodeError
 
 KEYSPACE = "quiz-scores"
-KEY = "scores"
+KEY = "attempts"
 
 
 class ErrorReply(NodeError):
@@ -33,7 +32,7 @@ def read_reply(file: BinaryIO) -> list[str]:
     raise ValueError("not a Redis reply")
 
 
-class Scores:
+class Attempts:
     def __init__(self, node: Node) -> None:
         self.node = node
 
@@ -48,16 +47,13 @@ class Scores:
                 if "already exists" not in str(error):
                     raise
 
-    def count(self, user: str, is_right: bool) -> None:
-        field = f"{user}:{'right' if is_right else 'wrong'}"
-        self.ask(["SELECT", KEYSPACE], ["KV.AT", self.node.level, "HINCRBY", KEY, field, "1"])
+    def count(self, user: str) -> None:
+        self.ask(["SELECT", KEYSPACE], ["KV.AT", self.node.level, "HINCRBY", KEY, user, "1"])
 
-    def read(self, users: list[str]) -> dict[str, tuple[int, int]]:
-        """Each user's right answers, and all answers."""
+    def read(self) -> dict[str, int]:
+        """The attempts of each user who has any."""
         words = self.ask(["SELECT", KEYSPACE], ["KV.AT", self.node.level, "HGETALL", KEY])
-        counts = collections.Counter(dict(zip(words[::2], map(int, words[1::2]))))
-        return {user: (counts[f"{user}:right"], counts[f"{user}:right"] + counts[f"{user}:wrong"])
-                for user in users}
+        return dict(zip(words[::2], map(int, words[1::2])))
 
     def ask(self, *commands: list[str]) -> list[str]:
         """Returns the last reply. Never retries, because an increment could count twice."""

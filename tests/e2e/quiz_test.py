@@ -3,6 +3,7 @@
 Screenshots go to the folder that KVORUM_SCREENSHOTS names, else to build/quiz-screenshots.
 """
 
+import concurrent.futures
 import http.client
 import os
 import re
@@ -15,6 +16,7 @@ import unittest
 import urllib.parse
 
 from harness import Cluster, wait_for
+from http_test import ask
 
 from selenium import webdriver
 from selenium.common.exceptions import WebDriverException
@@ -344,6 +346,70 @@ class Pages(OnCluster):
         self.assertEqual(self.site.ask("GET", "/style.css")[0], 200)
 
 
+class Scores(OnCluster):
+    """Without a browser, so that two requests can be sent at once."""
+
+    def setUp(self):
+        self.cookie = f"quiz_node={address(self.cluster, 1)}"
+        self.page("/")
+
+    def page(self, path):
+        return self.site.ask("GET", path, Cookie=self.cookie)[1]
+
+    def post(self, path, form, times=1):
+        def send(_):
+            return self.site.ask("POST", path, urllib.parse.urlencode(form), Cookie=self.cookie,
+                                 Origin=self.site.url)[0]
+        with concurrent.futures.ThreadPoolExecutor(times) as pool:
+            self.assertEqual(set(pool.map(send, range(times))), {303})
+
+    def sign_in(self, name, times=1):
+        self.post("/users", {"name": name}, times)
+        [user] = wait_for(lambda: self.keys("user", name), "the user")
+        self.cookie += f"; quiz_user={user.split(':')[1]}:{name}"
+
+    def keys(self, prefix, text=""):
+        found = ask(self.cluster, 1, "GET", f"/get-prefix?key={prefix}")
+        return [key for key, value in found.json().items() if text in value and key.count(":")]
+
+    def expect(self, right, answered, attempts):
+        def agree():
+            row = re.search(r'<tr class="you">.*', self.page("/scores")).group()
+            marks = self.page("/")
+            shown = (*map(int, re.findall(r'"number">(\d+)', row)[1:]),
+                     marks.count("you were right"), marks.count("you were wrong"))
+            if shown != (right, answered, attempts, right, answered - right):
+                raise OSError(f"found {shown}")
+            return True
+        wait_for(agree, "the scores and the marks")
+
+    def test_a_form_that_is_sent_twice_takes_effect_once(self):
+        self.cluster.ask(1, "KV.FAULT", "delay", 1, "*", "30ms")
+        self.addCleanup(self.cluster.ask, 1, "KV.FAULT", "heal")
+        self.sign_in("Ann", times=2)
+        token = re.search(r'name="token" value="(.*?)"', self.page("/question/new")).group(1)
+        self.post("/question/new", {"token": token, "text": "Twice?", "right": "new-0",
+                                    "text-new-0": "No", "text-new-1": "Yes"}, times=2)
+        self.post(f"/question/{token}", {"option": f"{token}-0"}, times=2)
+        self.expect(1, 1, 1)
+        self.assertEqual([len(self.keys(*which)) for which in
+                          (("user", "Ann"), ("question", "Twice?"), (f"option:{token}",))],
+                         [1, 1, 2])
+
+    def test_scores_follow_changed_answers_and_questions(self):
+        self.sign_in("Bob")
+        right = ask(self.cluster, 1, "GET", "/get?key=question:1&level=quorum").json()["right"]
+        wrong = "1" if right == "0" else "0"
+        for option, counts in ((wrong, (0, 1, 1)), (right, (1, 1, 2)), (wrong, (0, 1, 3))):
+            self.post("/question/1", {"option": option})
+            self.expect(*counts)
+        self.post("/question/1/edit", {"text": "Q", "right": wrong, "text-0": "a", "was-0": "a",
+                                       "text-1": "b", "was-1": "b"})
+        self.expect(1, 1, 3)
+        self.post("/question/1/delete", {})
+        self.expect(0, 0, 3)
+
+
 class DeadNode(OnCluster):
     def test_a_dead_node_leads_to_the_settings_and_has_all_when_it_is_back(self):
         browser = self.browser()
@@ -363,7 +429,7 @@ class DeadNode(OnCluster):
         browser.go("/question/1")
         browser.see("your answer, right", "label.right")
         browser.answer("/question/2", "Six")
-        browser.answer("/question/2", "Six")  # only the first answer counts
+        browser.answer("/question/2", "Six")  # the same answer is no further attempt
         browser.answer("/question/3", "They are concurrent")
         missed = browser.add_question("Which node was away?", ["Two", "Three"], 0)
 
@@ -376,7 +442,7 @@ class DeadNode(OnCluster):
         browser.see("your answer, wrong", "label.wrong")
         browser.go("/scores")
         browser.see("2", "tr.you")
-        self.assertRegex(browser.text("tr.you"), r"Grace \(you\) 2 3\b")
+        self.assertRegex(browser.text("tr.you"), r"Grace \(you\) 2 3 3\b")
 
     def test_a_frozen_node_leads_to_the_settings_too(self):
         site = Site(self.cluster, timeout_s=1)
@@ -443,8 +509,8 @@ class Halves(OnCluster):
 
         def counts_both(browser):
             browser.go("/scores")
-            return re.search(r"Leslie \(you\) \d 2\b", browser.text("tr.you"))
-        wait_for(lambda: all(map(counts_both, answers)), "the answers of both sides in the score")
+            return re.search(r"Leslie \(you\) \d 1 2\b", browser.text("tr.you"))
+        wait_for(lambda: all(map(counts_both, answers)), "the attempts of both sides in the score")
 
     def test_with_a_majority_neither_side_takes_what_the_other_would_not_know(self):
         self.cut()
