@@ -17,6 +17,7 @@ kvorum_library(app
           members/member_wait.cc members/recovery_report.cc server/joiner.cc
           server/peer_list.cc server/peer_start.cc server/peer_plan.cc server/waiting_server.cc
           help/command.cc help/completion.cc help/help.cc help/help_pages.cc help/help_text.cc
+          cli/policy_hints.cc
           help/usage_errors.cc cli/shell_recorder.cc progress_line.cc run/run_json.cc
           init/certificates.cc init/init.cc
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc

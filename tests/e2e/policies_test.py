@@ -36,6 +36,19 @@ class Policies(ClusterTest):
                               ("KV.ADVISE", "[RESET]")):
             self.assertIn(form, self.cluster.ask(1, command, "HELP"))
 
+    def test_the_shell_says_what_became_of_a_final_star(self):
+        def shell(*command):
+            done = run("cli", "-p", self.cluster.port(2), "KV.POLICY", *command)
+            return done.stdout + done.stderr
+
+        self.assertRegex(shell("SET", "main", "cache:lock:*", "linearizable"),
+                         '^OK\nnote: the policy is stored as "cache:lock:"')
+        self.assertRegex(shell("DEL", "main", "cache:lock:*"), '0\nnote: .* "cache:lock:"')
+        self.assertNotIn("warning", shell("LIST"))
+        self.assertRegex(shell("SET", "main", "page:*", "prefix"), "^OK\nwarning: .* is literal")
+        self.assertRegex(shell("LIST"), r"warning: .*page:\*.* is literal")
+        self.assertEqual(shell("SET", "main", "page:", "prefix"), "OK\n")
+
     def test_other_protocols_follow_policies(self):
         self.cluster.ask(3, "SET", "cache:a", "1")
         self.cluster.ask(1, "KV.LEAD")

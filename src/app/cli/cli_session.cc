@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "app/cli/cli_words.h"
+#include "app/cli/policy_hints.h"
 #include "app/cli/shell_replies.h"
 #include "app/cli/shell_tables.h"
 #include "app/verbs.h"
@@ -77,7 +78,12 @@ LineResult CliSession::run_command(std::span<const ByteView> args, const std::st
   }
   const auto reply = send_recorded(args);
   const Style style{.colour = options_.colour, .lines = answers_text(args)};
-  return tell(reply, where, [&] { return format_reply(*reply, style); });
+  result = tell(reply, where, [&] { return format_reply(*reply, style); });
+  for (const auto& hint :
+       reply ? policy_hints(args, *reply, sender_) : std::vector<std::string>()) {
+    say(where + hint);
+  }
+  return result;
 }
 
 LineResult CliSession::run_plan(const Plan& plan, const std::string& where) {

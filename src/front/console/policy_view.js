@@ -99,18 +99,25 @@ function keyspaceTable(all) {
     }));
 }
 
+/** @type {(policy: PrefixPolicy) => boolean} */
+const hasLiteralStar = (policy) => bytesOf(policy, "prefix").endsWith("*");
+
 /** @type {(policies: PrefixPolicy[]) => Content} */
 function prefixTable(policies) {
   const rows = policies.map((policy) => {
     const prefix = formatName(bytesOf(policy, "prefix"));
     const data =
       { "data-keyspace": policy.keyspace, "data-prefix": prefix, "data-level": policy.level };
-    return html("tr", html("td", html("code", policy.keyspace)), html("td", html("code", prefix)),
+    return html("tr", html("td", html("code", policy.keyspace)),
+      html("td", html("code", prefix), hasLiteralStar(policy) && [" ", badge("warn", "literal *")]),
       levelCell(policy.level),
       html("td", rowButton("Edit", prefix, data), rowButton("Delete", prefix, data)));
   });
   return rows.length === 0 ? html("p.absent", "No prefix has a policy.")
-    : stackingTable(["Keyspace", "Prefix", "Level", ""], rows);
+    : [stackingTable(["Keyspace", "Prefix", "Level", ""], rows),
+      policies.some(hasLiteralStar) && html("p.notice.warn", html("strong", "Warning:"),
+        " A literal * is no wildcard, so its policy covers only keys that contain the *. To cover ",
+        "all keys with the prefix, set the policy without the *.")];
 }
 
 /** @type {(users: UserPolicy[]) => Content} */
@@ -137,6 +144,19 @@ function showResult(kind, tone, title, ...details) {
   render(byId(`${kind}-result`), html(`p.notice.${tone}`, html("strong", title), " ", details));
 }
 
+// Whether a policy that was just set has kept the final * of its prefix.
+/** @type {(query: Record<string, string>) => Promise<boolean>} */
+async function hasKeptStar({ keyspace, prefix }) {
+  if (!prefix?.endsWith("*")) {
+    return false;
+  }
+  /** @type {{prefixes: PrefixPolicy[]}} */
+  const { prefixes } = await call("", "v1/policies/prefixes")
+    .catch(/** @returns {{prefixes: PrefixPolicy[]}} */ () => ({ prefixes: [] }));
+  return prefixes.some((one) =>
+    utf8(one.keyspace) === keyspace && bytesOf(one, "prefix") === prefix);
+}
+
 // A change may take seconds, because a stronger level has to reach every node.
 /** @type {(kind: string, method: string, query: Record<string, string>, what: string) =>
  *    Promise<void>} */
@@ -147,10 +167,14 @@ async function change(kind, method, query, what) {
   /** @type {?ApiError} */
   const error = await call("", `v1/policies/${kind}?${queryOf(query)}`, { method })
     .catch((failure) => failure);
+  const isLiteral = !error && method === "PUT" && await hasKeptStar(query);
   if (changes.get(kind) !== mine) {
     return;
   }
-  if (!error) {
+  if (isLiteral) {
+    showResult(kind, "warn", "Stored with a literal *.", what, " It covers only keys that contain ",
+      "the *, which is dropped only if that weakens no key's level.");
+  } else if (!error) {
     showResult(kind, "good", "Done.", what);
   } else if (error.definite) {
     showResult(kind, "bad", "Nothing changed.", describeError(error));

@@ -139,10 +139,24 @@ Result<bool> PolicyChange::set_prefix(Keyspace& keyspace, ByteView prefix,
     return tl::unexpected(met.error());
   }
   const auto before = keyspace;
-  keyspace.prefixes.set(prefix, *level);
+  // A final * is meant as a wildcard. Earlier releases took it literally, so it stays where a
+  // script that was written for them would otherwise weaken reads.
+  auto stored = prefix;
+  if (prefix.size() > 1 && prefix.ends_with('*')) {
+    const auto stem = prefix.substr(0, prefix.size() - 1);
+    auto widened = before;
+    widened.prefixes.set(stem, *level);
+    if (!may_weaken(before, widened, stem)) {
+      keyspace.prefixes.erase(prefix);
+      stored = stem;
+    }
+  }
+  keyspace.prefixes.set(stored, *level);
   return check_remaining_nodes(keyspace, deps_.metadata.keyspaces().members,
                                std::max(level->w, level->r))
-      .map([&] { return may_strengthen(before, keyspace, prefix); });
+      .map([&] {
+        return may_strengthen(before, keyspace, stored) || may_strengthen(before, keyspace, prefix);
+      });
 }
 
 bool PolicyChange::delete_prefix(Keyspace& keyspace, ByteView prefix) {
@@ -153,28 +167,45 @@ bool PolicyChange::delete_prefix(Keyspace& keyspace, ByteView prefix) {
 
 bool PolicyChange::may_strengthen(const Keyspace& before, const Keyspace& after,
                                   ByteView prefix) const {
-  const auto strengthens_kind = [&](const std::optional<Level>& users_level, bool write) {
-    const auto met_in = [&](const Keyspace& keyspace) {
-      const auto* policy = keyspace.prefixes.match(prefix);
-      const auto level = policy != nullptr ? policy->level : users_level;
-      if (level && keyspace.leaderless() && names_one_count(*level) &&
-          version_.allows(kInheritedCountsSince)) {
-        const LevelSources sources{.user = users_level ? &*users_level : nullptr};
-        return provided_with_inherited_count(keyspace, *level, sources, write)
-            .map([](const InheritedLevel& inherited) { return inherited.met; });
+  return !std::ranges::equal(levels_under(before, prefix), levels_under(after, prefix),
+                             [](const Result<Level>& earlier, const Result<Level>& later) {
+                               // A refusal is never too weak.
+                               return !earlier || (later && covers(*earlier, *later));
+                             });
+}
+
+bool PolicyChange::may_weaken(const Keyspace& before, const Keyspace& after,
+                              ByteView prefix) const {
+  return !std::ranges::equal(levels_under(before, prefix), levels_under(after, prefix),
+                             [](const Result<Level>& earlier, const Result<Level>& later) {
+                               // A refused request had no level to lose.
+                               return !earlier || (later && covers(*later, *earlier));
+                             });
+}
+
+std::vector<Result<Level>> PolicyChange::levels_under(const Keyspace& keyspace,
+                                                      ByteView prefix) const {
+  const auto* policy = keyspace.prefixes.match(prefix);
+  const auto met = [&](const std::optional<Level>& users_level, bool write) {
+    const auto level = policy != nullptr ? policy->level : users_level;
+    if (level && keyspace.leaderless() && names_one_count(*level) &&
+        version_.allows(kInheritedCountsSince)) {
+      const LevelSources sources{.user = users_level ? &*users_level : nullptr};
+      return provided_with_inherited_count(keyspace, *level, sources, write)
+          .map([](const InheritedLevel& inherited) { return inherited.met; });
+    }
+    return provided(keyspace, level);
+  };
+  std::vector<Result<Level>> levels;
+  for (const bool write : {false, true}) {
+    levels.push_back(met(std::nullopt, write));
+    for (const auto& [name, user] : users_.directory().applied().all) {
+      if (user.level) {
+        levels.push_back(met(user.level, write));
       }
-      return provided(keyspace, level);
-    };
-    const auto earlier = met_in(before);
-    const auto later = met_in(after);
-    return earlier && (!later || !covers(*earlier, *later));  // a refusal is never too weak
-  };
-  const auto strengthens = [&](const std::optional<Level>& users_level) {
-    return strengthens_kind(users_level, false) || strengthens_kind(users_level, true);
-  };
-  return strengthens(std::nullopt) ||
-         std::ranges::any_of(users_.directory().applied().all,
-                             [&](const auto& user) { return strengthens(user.second.level); });
+    }
+  }
+  return levels;
 }
 
 Result<Level> PolicyChange::provided(const Keyspace& keyspace,

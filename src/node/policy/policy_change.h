@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "model/command.h"
 #include "model/keyspace.h"
@@ -42,6 +43,10 @@ class PolicyChange final : public MetadataChange {
   bool delete_prefix(Keyspace& keyspace, ByteView prefix);
   // Whether a key with this prefix may get a guarantee in `after` that it lacks in `before`.
   bool may_strengthen(const Keyspace& before, const Keyspace& after, ByteView prefix) const;
+  // Whether it may lose one that it has in `before`.
+  bool may_weaken(const Keyspace& before, const Keyspace& after, ByteView prefix) const;
+  // What such a key gets: for reads and for writes, without a user's level and with each user's.
+  std::vector<Result<Level>> levels_under(const Keyspace& keyspace, ByteView prefix) const;
   // What a read at `level` gets, or without one a read at the keyspace's default.
   Result<Level> provided(const Keyspace& keyspace, const std::optional<Level>& level) const;
   bool is_in_transition() const;

@@ -151,6 +151,18 @@ std::vector<std::string> Status::notes() const {
       !warning.empty()) {
     notes.emplace_back(warning);
   }
+  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    // The note omits the prefix, which is as private as a key.
+    if (std::ranges::any_of(keyspace.prefixes.all(), [](const PrefixPolicy& policy) {
+          return policy.prefix.ends_with('*');
+        })) {
+      notes.push_back(fmt::format(
+          "a policy of keyspace '{0}' has a prefix that ends with a literal *, so it covers only "
+          "keys that contain the *. Find it with KV.POLICY LIST {0}, set it without the *, and "
+          "delete the old one",
+          keyspace.name));
+    }
+  }
   for (const auto warning : deps_.users.security_warnings()) {
     notes.emplace_back(warning);
   }
