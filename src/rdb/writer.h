@@ -14,6 +14,9 @@ namespace kvorum::rdb {
 inline constexpr ByteView kFileSignature = "REDIS0010";
 // Names data that an export may lack. Redis logs a property whose name begins with a percent sign.
 inline constexpr ByteView kWarningProperty = "%kvorum-warning";
+// With the name of a keyspace appended, it says that an export omits that keyspace. Its value is
+// empty, so that no release of `kvorum import` takes it for data that it cannot import.
+inline constexpr ByteView kOmittedProperty = "%kvorum-omitted-keyspace:";
 
 void put_length(Bytes& out, std::uint64_t length);
 void put_string(Bytes& out, ByteView text);

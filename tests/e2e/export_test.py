@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import unittest
 
@@ -64,6 +65,53 @@ class Export(ClusterTest):
             with self.assertRaisesRegex(RespError, "already taking a backup"):
                 self.cluster.ask(2, "KV.BACKUP", "START")
         wait_for(lambda: self.cluster.ask(2, "KV.BACKUP", "START"), "the export to be cancelled")
+
+    def test_export_names_omitted_keyspaces_and_includes_mapped_ones(self):
+        file = pathlib.Path(self.cluster.dir) / "export.rdb"
+        port = ("-p", self.cluster.port(1))
+        options = {"orders": ("partitions=2",), "counts": ("leaderless", "conflict=merge"),
+                   "carts": ("leaderless", "conflict=siblings")}
+        for name, more in options.items():
+            self.kvorum.ask("KV.KEYSPACE", "CREATE", name, *more)
+        for name in ("main", "db2", "fast", *options):
+            self.kvorum.ask("SELECT", name)
+            self.kvorum.ask("SET", "k", name, "PXAT", 1 << 45)
+        _, fields = self.kvorum.ask("KV.RECEIPT", "GET", "k")
+        for value in ("sibling", "newer"):
+            self.kvorum.ask("KV.CONTEXT", fields[fields.index("context") + 1],
+                            "SET", "k", value, "PXAT", 1 << 45)
+
+        said = run("export", file, *port).stderr
+        self.assertEqual(set(re.findall(r"keyspace '(\w+)' is omitted", said)), {"fast", *options})
+        self.assertIn("Exported 2 keys", said)
+        self.assertIn("no differences", run("import", file, "--verify-only", *port).stdout)
+        self.assertEqual(Redis(self, snapshot=file).ask("GET", "k"), "main")
+
+        def export(*mappings, **more):
+            return run("export", file, *port, *(f"--map-db={one}" for one in mappings), **more)
+
+        # db1 is empty, so it yields its number.
+        said = export("orders=1", "db2=7", "counts=2", "fast=3", "carts=4").stderr
+        self.assertNotIn("omitted", said)
+        self.assertIn("'carts' has 1 key with siblings", said)
+        redis = Redis(self, snapshot=file)
+        for number, value in ((0, "main"), (1, "orders"), (2, "counts"), (3, "fast"), (4, "newer"),
+                              (7, "db2")):
+            redis.ask("SELECT", number)
+            self.assertEqual((redis.ask("GET", "k"), redis.ask("PEXPIRETIME", "k")),
+                             (value, 1 << 45))
+
+        before = file.read_bytes()
+        for mappings, code, error in ((["orders=2"], 1, "database 2 is in use by 'db2'"),
+                                      (["orders=5", "fast=5"], 1, "both mapped to database 5"),
+                                      (["orders=5", "orders=6"], 1, "mapped twice"),
+                                      (["nothing=5"], 1, "no keyspace nothing"),
+                                      (["orders"], 2, "KEYSPACE=NUMBER"),
+                                      (["orders=-1"], 2, "KEYSPACE=NUMBER")):
+            done = export(*mappings, check=False)
+            self.assertEqual(done.returncode, code, mappings)
+            self.assertIn(error, done.stderr)
+        self.assertEqual(file.read_bytes(), before)
 
     def test_export_writes_field_ttls_for_redis_or_valkey(self):
         file = pathlib.Path(self.cluster.dir) / "export.rdb"

@@ -1,11 +1,17 @@
 // kvorum export
+#include <fmt/format.h>
+
 #include <CLI/CLI.hpp>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "app/address_flags.h"
 #include "app/backup/output_file.h"
 #include "app/import/replica_link.h"
 #include "app/verbs.h"
+#include "base/parse.h"
+#include "base/shown_text.h"
 #include "rdb/valkey_writer.h"
 #include "rdb/writer.h"
 
@@ -17,15 +23,28 @@ constexpr Duration kExportConnectTimeout = 10s;
 struct ExportFlags {
   std::string out;
   std::string server = "redis";
+  std::vector<std::string> mappings;
   ClusterAddress address;
 };
 
-Result<importer::Snapshot> fetch_export(const client::Endpoint& endpoint,
-                                        importer::Console& console) {
-  return client::Connection::open(endpoint, kExportConnectTimeout)
-      .and_then([&console](client::Connection connection) {
+Result<void> check_export_mappings(const std::vector<std::string>& mappings) {
+  for (const ByteView mapping : mappings) {
+    const auto equals = mapping.rfind('=');
+    if (equals == 0 || equals == ByteView::npos ||
+        parse_number<std::int32_t>(mapping.substr(equals + 1)).value_or(-1) < 0) {
+      return fail(ErrorCode::kConfig,
+                  "--map-db: {} must have the form KEYSPACE=NUMBER, such as orders=5",
+                  shown(mapping));
+    }
+  }
+  return {};
+}
+
+Result<importer::Snapshot> fetch_export(const ExportFlags& flags, importer::Console& console) {
+  return client::Connection::open(flags.address.endpoint, kExportConnectTimeout)
+      .and_then([&](client::Connection connection) {
         return importer::ReplicaLink(std::move(connection))
-            .fetch_export([&console](std::uint64_t done, std::uint64_t total) {
+            .fetch_export(flags.mappings, [&console](std::uint64_t done, std::uint64_t total) {
               console.progress("Downloading", done, total);
               return console.check_interrupted();
             });
@@ -45,6 +64,10 @@ Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, Outpu
   const auto warn = [&console](ByteView name, ByteView text) {
     if (name == rdb::kWarningProperty) {
       console.print("warning: " + Bytes(text));
+    } else if (name.starts_with(rdb::kOmittedProperty)) {
+      console.print(
+          fmt::format("warning: keyspace '{0}' is omitted; to include it, add --map-db {0}=NUMBER",
+                      printable(name.substr(rdb::kOmittedProperty.size()))));
     }
   };
   const auto write = [&file](ByteView bytes) { return file.write(bytes); };
@@ -65,10 +88,12 @@ Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, Outpu
 
 int run_export(ExportFlags& flags) {
   OutputFile file;
-  const auto opened = resolve_address(flags.address).and_then([&] { return file.open(flags.out); });
+  const auto opened = check_export_mappings(flags.mappings)
+                          .and_then([&] { return resolve_address(flags.address); })
+                          .and_then([&] { return file.open(flags.out); });
   importer::Console console;
   const auto keys =
-      opened.and_then([&] { return fetch_export(flags.address.endpoint, console); })
+      opened.and_then([&] { return fetch_export(flags, console); })
           .and_then([&](const importer::Snapshot& snapshot) {
             return write_export(snapshot.bytes(), flags.server == "valkey", file, console);
           });
@@ -90,6 +115,10 @@ void add_export_verb(CLI::App& app, int& exit_code) {
   verb->add_option("--for", flags->server, "The server that will load the file")
       ->check(CLI::IsMember({"redis", "valkey"}))
       ->capture_default_str();
+  verb->add_option("--map-db", flags->mappings,
+                   "KEYSPACE=NUMBER exports a keyspace as that database; can be repeated")
+      ->type_name("MAPPING")
+      ->allow_extra_args(false);
   add_address_flags(verb, flags->address);
   verb->callback([flags, &exit_code] { exit_code = run_export(*flags); });
 }

@@ -224,12 +224,20 @@ Result<std::optional<Snapshot>> ReplicaLink::resume(const Position& position,
       });
 }
 
-Result<Snapshot> ReplicaLink::fetch_export(const OnProgress& on_progress) {
-  return ask({"REPLCONF", "rdb-only", "1"})
-      .and_then([this](const wire::Reply& reply) {
-        return reply.is_error() ? refusal("REPLCONF", reply.text) : send({"SYNC"});
-      })
-      .and_then([&] { return receive_snapshot("SYNC", on_progress); });
+Result<Snapshot> ReplicaLink::fetch_export(const std::vector<std::string>& mappings,
+                                           const OnProgress& on_progress) {
+  const auto configure = [this](ByteView option, ByteView value, ByteView shown_as) {
+    return ask({"REPLCONF", option, value}).and_then([&](const wire::Reply& reply) {
+      return reply.is_error() ? refusal(shown_as, reply.text) : Result<void>();
+    });
+  };
+  auto configured = configure("rdb-only", "1", "REPLCONF");
+  for (const auto& mapping : mappings) {
+    configured = configured.and_then([&] { return configure("map-db", mapping, "--map-db"); });
+  }
+  return configured.and_then([this] { return send({"SYNC"}); }).and_then([&] {
+    return receive_snapshot("SYNC", on_progress);
+  });
 }
 
 }  // namespace kvorum::app::importer

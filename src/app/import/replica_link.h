@@ -6,6 +6,8 @@
 #include <functional>
 #include <initializer_list>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "app/import/snapshot.h"
 #include "app/import/source_url.h"
@@ -44,8 +46,10 @@ class ReplicaLink {
   Result<Snapshot> fetch_snapshot(bool with_stream, const OnProgress& on_progress);
   // Requests the stream after that position. Returns a new snapshot if the server no longer has it.
   Result<std::optional<Snapshot>> resume(const Position& position, const OnProgress& on_progress);
-  // Downloads the RDB file of a kvorum node, which has no stream.
-  Result<Snapshot> fetch_export(const OnProgress& on_progress);
+  // Downloads the RDB file of a kvorum node, which has no stream. Each mapping is
+  // "KEYSPACE=NUMBER".
+  Result<Snapshot> fetch_export(const std::vector<std::string>& mappings,
+                                const OnProgress& on_progress);
 
   // After the synchronization: where the stream begins.
   const Position& start() const { return start_; }

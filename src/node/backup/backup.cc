@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "model/partitions.h"
-#include "node/backup/rdb_layout.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -19,10 +18,11 @@ std::shared_ptr<store::RowCursor> take_cursor(CapturedPartition& captured) {
 
 }  // namespace
 
-Backup::Backup(const Deps& deps, ConnId conn, Format format)
+Backup::Backup(const Deps& deps, ConnId conn, Format format, DatabaseNumbers requested)
     : deps_(deps),
       conn_(conn),
       format_(format),
+      requested_(std::move(requested)),
       cut_({deps.runtime, deps.disk, deps.memory, deps.cluster.metadata, deps.cluster.queries,
             deps.partitions, deps.gate, deps.cluster.membership, deps.groups}) {}
 
@@ -69,13 +69,15 @@ Result<std::optional<Bytes>> Backup::make_piece() {
 }
 
 Result<void> Backup::begin_file() {
-  leaderless_.emplace(
-      LeaderlessCopy::Deps{deps_.runtime, deps_.cluster, deps_.pages},
-      format_ == Format::kRdb ? merging_databases(cut_.keyspaces()) : cut_.keyspaces(), conn_);
+  const LeaderlessCopy::Deps copy_deps{deps_.runtime, deps_.cluster, deps_.pages};
   if (format_ == Format::kRdb) {
-    return rdb_header(cut_.keyspaces(), deps_.partitions.group0().machine().scripts())
-        .map([this](Bytes bytes) { piece_ = std::move(bytes); });
+    return RdbLayout::plan(cut_.keyspaces(), requested_, cut_.captured()).map([&](RdbLayout plan) {
+      rdb_ = std::move(plan);
+      leaderless_.emplace(copy_deps, rdb_.keyspaces(), conn_);
+      piece_ = rdb_.header(deps_.partitions.group0().machine().scripts());
+    });
   }
+  leaderless_.emplace(copy_deps, cut_.keyspaces(), conn_);
   const auto first = header();
   time_ = first.time;
   encoder_.add(first, piece_);
@@ -123,7 +125,7 @@ void Backup::read_ordered_as_rdb() {
     return;
   }
   for (auto& [id, captured] : cut_.captured()) {
-    if (auto select = rdb_partition_header(cut_.keyspaces(), id)) {
+    if (auto select = rdb_.partition_header(id)) {
       if (std::exchange(begun_, id) != id) {
         piece_ = std::move(*select);
         return;
@@ -193,8 +195,8 @@ Result<void> Backup::read_leaderless() {
   return leaderless_->next_page().and_then([this](const std::optional<LeaderlessCopy::Page>& page) {
     if (page && format_ == Format::kRdb) {
       // Each page repeats the header, because a piece must not be empty.
-      piece_ = rdb_partition_header(cut_.keyspaces(), page->partition).value_or(Bytes());
-      return put_rdb_keys(page->merged.records, piece_);
+      piece_ = rdb_.partition_header(page->partition).value_or(Bytes());
+      return rdb_.put_keys(page->partition, page->merged.records, piece_);
     }
     if (page) {
       encoder_.add(BackupRecords{page->partition, page->merged.keys, page->merged.records}, piece_);
@@ -207,6 +209,9 @@ void Backup::end_file() {
   for (const auto& text : leaderless_ ? leaderless_->warnings() : std::vector<std::string>()) {
     format_ == Format::kRdb ? put_rdb_warning(text, piece_)
                             : encoder_.add(BackupWarning{text}, piece_);
+  }
+  for (const auto& text : rdb_.warnings()) {
+    put_rdb_warning(text, piece_);
   }
   if (format_ == Format::kBackup) {
     CHECK(cut_.captured().empty(), "the backup ends without all ordered partitions");

@@ -6,6 +6,7 @@
 #include "node/backup/cut.h"
 #include "node/backup/format.h"
 #include "node/backup/leaderless_copy.h"
+#include "node/backup/rdb_layout.h"
 #include "node/backup/remote_reader.h"
 
 namespace kvorum::node {
@@ -27,7 +28,8 @@ class Backup {
   // An RDB file lacks its end record and checksum, which SyncRequest adds.
   enum class Format : std::uint8_t { kBackup, kRdb };
 
-  Backup(const Deps& deps, ConnId conn, Format format);
+  // `requested` is for an RDB file.
+  Backup(const Deps& deps, ConnId conn, Format format, DatabaseNumbers requested);
 
   ConnId conn() const { return conn_; }
   // The time in the file's header. Empty until the cut is taken, and for an RDB file.
@@ -57,6 +59,8 @@ class Backup {
   Deps deps_;
   ConnId conn_;
   Format format_;
+  DatabaseNumbers requested_;
+  RdbLayout rdb_;  // once the cut is taken
   Phase phase_ = Phase::kCutting;
   BackupCut cut_;
   RemoteReader remote_{deps_.runtime, deps_.cluster.queries, conn_};

@@ -90,17 +90,27 @@ void BackupModule::configure_sync(const Session& session, Args args, ReplyWriter
   if (args.size() % 2 == 0) {
     return reply.error({ErrorCode::kSyntax, {}});
   }
-  bool rdb_only = false;
+  const auto earlier = wants_rdb_only_.find(session.id);
+  bool rdb_only = earlier != wants_rdb_only_.end();
+  auto numbers = rdb_only ? earlier->second : DatabaseNumbers();
   for (std::size_t i = 1; i < args.size(); i += 2) {
     if (same_word(args[i], "rdb-only") && args[i + 1] == "1") {
       rdb_only = true;
+    } else if (same_word(args[i], "map-db")) {
+      if (const auto added =
+              add_database_number(deps_.cluster.metadata.keyspaces(), args[i + 1], numbers);
+          !added) {
+        return reply.error(added.error());
+      }
     } else if (!same_word(args[i], "capa")) {
       return refuse(reply, fmt::format("REPLCONF {} {} is not supported", kvorum::shown(args[i]),
                                        kvorum::shown(args[i + 1])));
     }
   }
   if (rdb_only) {
-    wants_rdb_only_.insert(session.id);
+    wants_rdb_only_[session.id] = std::move(numbers);
+  } else if (!numbers.empty()) {
+    return refuse(reply, "REPLCONF map-db needs REPLCONF rdb-only 1");
   }
   reply.status("OK");
 }
@@ -112,10 +122,10 @@ Result<void> BackupModule::start_sync(ConnId conn) {
                 "kvorum has no Redis replicas; export its data with redis-cli --rdb, from Redis "
                 "6.2 or later");
   }
-  return start(conn, Backup::Format::kRdb);
+  return start(conn, Backup::Format::kRdb, wants_rdb_only_.at(conn));
 }
 
-Result<void> BackupModule::start(ConnId conn, Backup::Format format) {
+Result<void> BackupModule::start(ConnId conn, Backup::Format format, DatabaseNumbers requested) {
   if (!deps_.cluster.metadata.is_formed()) {
     return tl::unexpected(deps_.cluster.health.not_formed());
   }
@@ -132,7 +142,7 @@ Result<void> BackupModule::start(ConnId conn, Backup::Format format) {
       std::make_unique<Backup>(Backup::Deps{deps_.runtime, deps_.disk, deps_.memory, deps_.cluster,
                                             deps_.partitions, deps_.ordered.marker_gate,
                                             deps_.leaderless.replica, pages_, deps_.ordered.groups},
-                               conn, format);
+                               conn, format, std::move(requested));
   expiry_.set(deps_.runtime.now().mono + kBackupIdleTimeout);
   deps_.runtime.log(LogLevel::kInfo, "backup started");
   return {};

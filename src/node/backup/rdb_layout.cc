@@ -1,7 +1,13 @@
 #include "node/backup/rdb_layout.h"
 
-#include <vector>
+#include <fmt/format.h>
 
+#include <algorithm>
+#include <tuple>
+
+#include "base/check.h"
+#include "base/parse.h"
+#include "base/shown_text.h"
 #include "dynamo/merge/record.h"
 #include "node/backup/format.h"
 #include "node/leaderless/merge_values.h"
@@ -23,14 +29,24 @@ rdb::Kind rdb_kind_of(dynamo::ValueType type) {
   }
 }
 
-void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, Bytes& out) {
-  if (const auto deadline = record.deadline()) {
+void put_rdb_property(ByteView name, ByteView value, Bytes& out) {
+  put_fixed(out, rdb::Opcode::kProperty);
+  rdb::put_string(out, name);
+  rdb::put_string(out, value);
+}
+
+void put_rdb_key_head(ByteView key, rdb::Kind kind, std::optional<WallMs> deadline, Bytes& out) {
+  if (deadline) {
     put_fixed(out, rdb::Opcode::kDeadlineMs);
     put_fixed(out, deadline->value());
   }
-  const auto kind = rdb_kind_of(record.type());
   put_fixed(out, rdb::plain_encoding(kind));
   rdb::put_string(out, key);
+}
+
+void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, Bytes& out) {
+  const auto kind = rdb_kind_of(record.type());
+  put_rdb_key_head(key, kind, record.deadline(), out);
   if (kind != rdb::Kind::kString) {
     rdb::put_length(out, record.size());
   }
@@ -46,16 +62,101 @@ void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, Bytes& out) {
   });
 }
 
+// The row has only live siblings, and at least one.
+void put_newest_sibling(ByteView key, const dynamo::Row& row, Bytes& out) {
+  const auto& newest = *std::ranges::max_element(row.siblings, [](const auto& a, const auto& b) {
+    return std::tie(a.stamp, a.dot) < std::tie(b.stamp, b.dot);
+  });
+  put_rdb_key_head(key, rdb::Kind::kString, newest.deadline, out);
+  rdb::put_string(out, newest.value);
+}
+
+bool is_exported_by_default(const Keyspace& keyspace) {
+  return keyspace.is_database() &&
+         (!keyspace.leaderless() || keyspace.conflict == Conflict::kMerge);
+}
+
+bool may_have_keys(const Keyspace& keyspace,
+                   const std::map<PartitionId, CapturedPartition>& captured) {
+  return keyspace.leaderless() || std::ranges::any_of(captured, [&keyspace](const auto& entry) {
+           return keyspace.has(entry.first) && entry.second.keys > 0;
+         });
+}
+
+DatabaseNumbers::const_iterator find_number(const DatabaseNumbers& numbers, std::uint32_t number) {
+  return std::ranges::find(numbers, number, &DatabaseNumbers::value_type::second);
+}
+
 }  // namespace
 
-Result<Bytes> rdb_header(const KeyspaceTable& keyspaces, const kv::Scripts& catalog) {
-  if (const auto* main = keyspaces.find(KeyspaceId(0));
-      main != nullptr && main->leaderless() && main->conflict != Conflict::kMerge) {
-    return fail(
-        ErrorCode::kRefused,
-        "a leaderless keyspace cannot be exported as an RDB file unless it has conflict=merge");
+Result<void> add_database_number(const KeyspaceTable& keyspaces, ByteView mapping,
+                                 DatabaseNumbers& numbers) {
+  const auto equals = mapping.rfind('=');
+  const auto number = equals == ByteView::npos
+                          ? std::nullopt
+                          : parse_number<std::int32_t>(mapping.substr(equals + 1));
+  if (!number || *number < 0) {
+    return fail(ErrorCode::kGeneric, "{} must have the form KEYSPACE=NUMBER, such as orders=5",
+                shown(mapping));
   }
+  const auto* keyspace = keyspaces.find(mapping.substr(0, equals));
+  if (keyspace == nullptr) {
+    return fail(ErrorCode::kGeneric, "there is no keyspace {}", shown(mapping.substr(0, equals)));
+  }
+  if (numbers.contains(keyspace->name)) {
+    return fail(ErrorCode::kGeneric, "keyspace '{}' is mapped twice", keyspace->name);
+  }
+  const auto database = static_cast<std::uint32_t>(*number);
+  if (const auto other = find_number(numbers, database); other != numbers.end()) {
+    return fail(ErrorCode::kGeneric, "keyspaces '{}' and '{}' are both mapped to database {}",
+                other->first, keyspace->name, database);
+  }
+  numbers.emplace(keyspace->name, database);
+  return {};
+}
+
+Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const DatabaseNumbers& requested,
+                                  const std::map<PartitionId, CapturedPartition>& captured) {
+  if (const auto* main = keyspaces.find(KeyspaceId(0));
+      requested.empty() && main != nullptr && !is_exported_by_default(*main)) {
+    return fail(ErrorCode::kRefused,
+                "a leaderless keyspace cannot be exported as an RDB file unless it has "
+                "conflict=merge, or you name it: kvorum export --map-db main=0");
+  }
+  for (const auto& [name, number] : requested) {
+    if (keyspaces.find(name) == nullptr) {
+      return fail(ErrorCode::kRefused, "keyspace '{}' has been dropped", name);
+    }
+  }
+  RdbLayout layout;
+  layout.numbers_ = requested;
+  for (const auto& keyspace : keyspaces.keyspaces) {
+    if (requested.contains(keyspace.name)) {
+      continue;
+    }
+    if (!is_exported_by_default(keyspace)) {
+      layout.omitted_.push_back(keyspace.name);
+    } else if (const auto rival = find_number(requested, keyspace.id.value());
+               rival == requested.end()) {
+      layout.numbers_.emplace(keyspace.name, keyspace.id.value());
+    } else if (may_have_keys(keyspace, captured)) {
+      return fail(ErrorCode::kRefused,
+                  "database {} is in use by '{}': map '{}' to another number, or map '{}' too",
+                  rival->second, keyspace.name, rival->first, keyspace.name);
+    }
+  }
+  layout.keyspaces_ = keyspaces;
+  std::erase_if(layout.keyspaces_.keyspaces, [&layout](const Keyspace& keyspace) {
+    return !layout.numbers_.contains(keyspace.name);
+  });
+  return layout;
+}
+
+Bytes RdbLayout::header(const kv::Scripts& catalog) const {
   Bytes out(rdb::kFileSignature);
+  for (const auto& name : omitted_) {
+    put_rdb_property(Bytes(rdb::kOmittedProperty).append(name), "", out);
+  }
   for (const auto& [name, library] : catalog.resolve_libraries()) {
     put_fixed(out, rdb::Opcode::kLibrary);
     rdb::put_string(out, *library->text);
@@ -63,34 +164,42 @@ Result<Bytes> rdb_header(const KeyspaceTable& keyspaces, const kv::Scripts& cata
   return out;
 }
 
-std::optional<Bytes> rdb_partition_header(const KeyspaceTable& keyspaces, PartitionId partition) {
-  for (const auto& keyspace : keyspaces.keyspaces) {
-    if (keyspace.has(partition) && keyspace.is_database()) {
-      Bytes out;
-      put_fixed(out, rdb::Opcode::kDatabase);
-      rdb::put_length(out, keyspace.id.value());
-      return out;
-    }
+const Keyspace* RdbLayout::keyspace_of(PartitionId partition) const {
+  const auto& all = keyspaces_.keyspaces;
+  const auto found =
+      std::ranges::find_if(all, [partition](const Keyspace& one) { return one.has(partition); });
+  return found == all.end() ? nullptr : &*found;
+}
+
+std::optional<Bytes> RdbLayout::partition_header(PartitionId partition) const {
+  const auto* keyspace = keyspace_of(partition);
+  if (keyspace == nullptr) {
+    return std::nullopt;
   }
-  return std::nullopt;
+  Bytes out;
+  put_fixed(out, rdb::Opcode::kDatabase);
+  rdb::put_length(out, numbers_.at(keyspace->name));
+  return out;
 }
 
-KeyspaceTable merging_databases(KeyspaceTable keyspaces) {
-  std::erase_if(keyspaces.keyspaces, [](const Keyspace& keyspace) {
-    return keyspace.conflict != Conflict::kMerge || !keyspace.is_database();
-  });
-  return keyspaces;
-}
-
-Result<void> put_rdb_keys(ByteView records, Bytes& out) {
+Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, Bytes& out) {
+  const auto* keyspace = keyspace_of(partition);
+  CHECK(keyspace != nullptr, "a partition was read that is not exported");
   dynamo::Row row;
   dynamo::MergeRecord record;
   const bool whole = each_record(records, [&](ByteView key, ByteView value) {
     Reader reader(value);
-    if (!decode(reader, row) || !record.load(row)) {
+    if (!decode(reader, row) || row.siblings.empty()) {
       return false;
     }
-    if (record.type() != dynamo::ValueType::kNone) {
+    if (keyspace->conflict != Conflict::kMerge) {
+      put_newest_sibling(key, row, out);
+      if (row.siblings.size() > 1) {
+        ++keys_with_siblings_[keyspace->name];
+      }
+    } else if (!record.load(row)) {
+      return false;
+    } else if (record.type() != dynamo::ValueType::kNone) {
       put_rdb_key(key, record, out);
     }
     return true;
@@ -98,10 +207,19 @@ Result<void> put_rdb_keys(ByteView records, Bytes& out) {
   return whole ? Result<void>() : fail(ErrorCode::kCorrupt, "a replica sent a malformed record");
 }
 
+std::vector<std::string> RdbLayout::warnings() const {
+  std::vector<std::string> texts;
+  texts.reserve(keys_with_siblings_.size());
+  for (const auto& [name, keys] : keys_with_siblings_) {
+    texts.push_back(
+        fmt::format("keyspace '{}' has {} {} with siblings, of which only the newest is exported",
+                    name, keys, keys == 1 ? "key" : "keys"));
+  }
+  return texts;
+}
+
 void put_rdb_warning(ByteView text, Bytes& out) {
-  put_fixed(out, rdb::Opcode::kProperty);
-  rdb::put_string(out, rdb::kWarningProperty);
-  rdb::put_string(out, text);
+  put_rdb_property(rdb::kWarningProperty, text, out);
 }
 
 }  // namespace kvorum::node

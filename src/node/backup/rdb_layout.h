@@ -1,26 +1,53 @@
-// The layout of an exported RDB file. It has the numbered databases that are ordered or have
-// conflict=merge. kv/rdb/export.h converts the keys of the ordered ones.
+// The layout of an exported RDB file: which keyspaces it has, and as which databases.
+// kv/rdb/export.h converts the keys of the ordered ones.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "base/error.h"
 #include "kv/scripts.h"
 #include "model/keyspace.h"
+#include "node/backup/capture.h"
 
 namespace kvorum::node {
 
-// The signature and the function libraries. Fails if database 0 cannot be exported.
-Result<Bytes> rdb_header(const KeyspaceTable& keyspaces, const kv::Scripts& catalog);
+// The database number of each keyspace, by its name.
+using DatabaseNumbers = std::map<std::string, std::uint32_t>;
 
-// The record that precedes a partition's keys. Empty if the partition is not exported.
-std::optional<Bytes> rdb_partition_header(const KeyspaceTable& keyspaces, PartitionId partition);
+// Adds a "KEYSPACE=NUMBER" of REPLCONF map-db.
+Result<void> add_database_number(const KeyspaceTable& keyspaces, ByteView mapping,
+                                 DatabaseNumbers& numbers);
 
-// The keyspaces with conflict=merge that are exported.
-KeyspaceTable merging_databases(KeyspaceTable keyspaces);
+class RdbLayout {
+ public:
+  // The file has the `requested` keyspaces, and the numbered databases that are ordered or have
+  // conflict=merge. An ordered database without keys yields its number to a requested keyspace.
+  static Result<RdbLayout> plan(const KeyspaceTable& keyspaces, const DatabaseNumbers& requested,
+                                const std::map<PartitionId, CapturedPartition>& captured);
 
-// Appends the keys of a MergedPage of such a keyspace.
-Result<void> put_rdb_keys(ByteView records, Bytes& out);
+  // Those in the file.
+  const KeyspaceTable& keyspaces() const { return keyspaces_; }
+  // The signature, the names of the omitted keyspaces, and the function libraries.
+  Bytes header(const kv::Scripts& catalog) const;
+  // The record that precedes a partition's keys. Empty if the partition is not exported.
+  std::optional<Bytes> partition_header(PartitionId partition) const;
+  // Appends the keys of a MergedPage. Of several siblings, it takes the newest.
+  Result<void> put_keys(PartitionId partition, ByteView records, Bytes& out);
+  // About the siblings that were left out so far.
+  std::vector<std::string> warnings() const;
+
+ private:
+  const Keyspace* keyspace_of(PartitionId partition) const;
+
+  KeyspaceTable keyspaces_;
+  DatabaseNumbers numbers_;
+  std::vector<std::string> omitted_;
+  std::map<std::string, std::uint64_t> keys_with_siblings_;  // by keyspace
+};
 
 void put_rdb_warning(ByteView text, Bytes& out);
 
