@@ -84,7 +84,6 @@ HttpResponse console_file(ByteView path, const HttpOptions& options) {
   response.add_field("Content-Security-Policy", console_policy(options));
   response.add_field("X-Frame-Options", "DENY");
   response.add_field("Cross-Origin-Opener-Policy", "same-origin");
-  response.add_field("Cache-Control", "no-cache");
   return response;
 }
 

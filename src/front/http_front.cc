@@ -306,7 +306,7 @@ bool HttpFront::put_slice(std::size_t total_bytes, ByteView slice) {
     }
     first.is_sliced = true;
     first.response = std::move(*head);
-    first.framing.sliced_bytes = total_bytes;
+    first.framing.sliced_bytes = first.response.status == 200 ? total_bytes : 0;
     put_response(first);
   }
   if (first.response.status == 200 && !first.framing.head) {

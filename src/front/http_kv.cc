@@ -54,6 +54,9 @@ Result<Tags> parse_tags(ByteView text, bool may_be_weak) {
     text = text.substr(std::min(end + 1, text.size()));
     tag = tag.substr(std::min(tag.find_first_not_of(" \t"), tag.size()));
     tag = tag.substr(0, tag.find_last_not_of(" \t") + 1);
+    if (tag.empty() && (!tags.empty() || !text.empty())) {
+      continue;  // a list may have empty elements (RFC 9110, 5.6.1.2)
+    }
     tag = tag.substr(may_be_weak && tag.starts_with("W/\"") ? 2 : 0);
     if (tag.size() >= 2 && tag.front() == '"' && tag.back() == '"') {
       tag = tag.substr(1, tag.size() - 2);
@@ -70,24 +73,32 @@ bool has(const Tags& tags, ByteView tag) {
   return std::find(tags.begin(), tags.end(), tag) != tags.end();
 }
 
+struct Conditions {
+  Tags match;
+  Tags none_match;
+};
+
 class KvExchange final : public Exchange {
  public:
-  KvExchange(Ask ask, Method method, Words command, Tags tags, ClusterId cluster)
+  KvExchange(Ask ask, Method method, Words command, Conditions conditions, ClusterId cluster)
       : Exchange(std::move(ask)),
         method_(method),
         command_(std::move(command)),
-        tags_(std::move(tags)),
+        conditions_(std::move(conditions)),
         cluster_(cluster) {}
 
+  // Before begin(), for a PUT of this key.
+  void keep_ttl_of(Bytes key) { ttl_key_ = std::move(key); }
+
   Step begin() override {
-    command_ = at_level(std::move(command_));
-    command_.insert(command_.begin(), "KV.RECEIPT");
-    std::vector<Words> out;
-    out.push_back(std::move(command_));
-    return out;
+    return ttl_key_ ? with_receipt({"PEXPIRETIME", *ttl_key_}) : with_receipt(std::move(command_));
   }
+  bool one_step() const override { return !ttl_key_; }
 
   Step answered(std::vector<ReplyTree::Taken> replies) override {
+    if (std::exchange(ttl_key_, std::nullopt)) {
+      return write_with_ttl(replies.front());
+    }
     auto& [reply, error] = replies.front();
     auto response =
         error       ? error_response(*error)
@@ -115,6 +126,29 @@ class KvExchange final : public Exchange {
   }
 
  private:
+  Step with_receipt(Words command) const {
+    command = at_level(std::move(command));
+    command.insert(command.begin(), "KV.RECEIPT");
+    std::vector<Words> out;
+    out.push_back(std::move(command));
+    return out;
+  }
+
+  // Leaderless keyspaces without conflict=merge lack KEEPTTL, so they get the expiry time that was
+  // just read. The others need no permission to read it.
+  Step write_with_ttl(const ReplyTree::Taken& expiry) {
+    if (expiry.error && expiry.error->code != ErrorCode::kNoPerm) {
+      return error_response(*expiry.error);
+    }
+    const auto read = std::exchange(receipt_, std::nullopt);
+    if (expiry.error || !read || !read->leaderless || read->merges) {
+      command_.emplace_back("KEEPTTL");
+    } else if (const auto deadline = expiry.reply.elements.front().integer; deadline > 0) {
+      command_.insert(command_.end(), {"PXAT", std::to_string(deadline)});
+    }
+    return with_receipt(std::move(command_));
+  }
+
   // With conflict=merge, a value is the result of many writes, so only its context identifies it.
   Bytes entity_tag() const {
     return receipt_->merges ? fmt::format("{:016x}", checksum(marks_.context))
@@ -144,18 +178,26 @@ class KvExchange final : public Exchange {
     }
   }
 
+  bool matches(const Tags& tags) const { return has(tags, "*") || has(tags, entity_tag()); }
+
+  static HttpResponse precondition_failed() {
+    return error_response(412, "PRECONDITION", "the key has another version");
+  }
+
   HttpResponse respond(Reply& value) const {
     if (method_ == Method::kPut || method_ == Method::kDelete) {
       const bool refused = value.is_nil() || (value.type == Reply::Type::kInteger &&
-                                              value.integer == 0 && !tags_.empty());
-      return refused ? error_response(412, "PRECONDITION", "the key has another version")
-                     : HttpResponse{204, "", {}, {}};
+                                              value.integer == 0 && !conditions_.match.empty());
+      return refused ? precondition_failed() : HttpResponse{204, "", {}, {}};
     }
     if (value.is_nil()) {
       return error_response(404, "NOSUCHKEY", "no such key");
     }
     const bool many = value.type == Reply::Type::kArray;
-    if (!many && (has(tags_, "*") || has(tags_, entity_tag()))) {
+    if (!many && !conditions_.match.empty() && !matches(conditions_.match)) {
+      return precondition_failed();
+    }
+    if (!many && matches(conditions_.none_match)) {
       return {304, "", {}, {}};
     }
     if (many || value.type == Reply::Type::kMap) {
@@ -168,15 +210,11 @@ class KvExchange final : public Exchange {
 
   Method method_;
   Words command_;
-  Tags tags_;  // If-None-Match of a read; of a write: the condition that it has
+  Conditions conditions_;
+  std::optional<Bytes> ttl_key_;  // until its expiry time has been read
   ClusterId cluster_;
   std::optional<Receipt> receipt_;
   Marks marks_;
-};
-
-struct Conditions {
-  Tags match;
-  Tags none_match;
 };
 
 Result<Conditions> parse_conditions(const HttpRequest& request) {
@@ -212,6 +250,20 @@ Result<void> add_conditions(const HttpRequest& request, const Conditions& condit
   return {};
 }
 
+Result<bool> parse_keep_ttl(const HttpTarget& target) {
+  const auto* text = target.find("keep_ttl");
+  if (text == nullptr || *text == "false") {
+    return false;
+  }
+  if (*text != "true") {
+    return fail(ErrorCode::kGeneric, "keep_ttl must be true or false");
+  }
+  if (target.find("ttl_ms") != nullptr) {
+    return fail(ErrorCode::kGeneric, "keep_ttl=true cannot be combined with ttl_ms");
+  }
+  return true;
+}
+
 Result<Words> write_command(HttpRequest& request, const HttpTarget& target, const Ask& ask,
                             Bytes key, const Conditions& conditions) {
   const bool put = request.method == Method::kPut;
@@ -243,9 +295,9 @@ Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOpt
   const bool write = put || request.method == Method::kDelete;
   // Clients take "." and ".." out of a path before they send it, but not out of a query.
   const bool in_query = key->empty();
-  constexpr ByteView kQuery[] = {"ttl_ms", "key"};
+  constexpr ByteView kQuery[] = {"ttl_ms", "keep_ttl", "key"};
   auto ask = parse_ask(request, target,
-                       std::span(kQuery).subspan(put ? 0 : 1, (put ? 1 : 0) + (in_query ? 1 : 0)));
+                       std::span(kQuery).subspan(put ? 0 : 2, (put ? 2 : 0) + (in_query ? 1 : 0)));
   if (!ask) {
     return error_response(ask.error());
   }
@@ -262,27 +314,29 @@ Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOpt
   if (!put && !request.body.empty()) {
     return error_response(400, "ERR", "only a PUT may have a body");
   }
-  const auto conditions = parse_conditions(request);
-  if (!conditions) {
-    return error_response(conditions.error());
+  auto conditions = parse_conditions(request);
+  const auto keeps_ttl = parse_keep_ttl(target);
+  if (!conditions || !keeps_ttl) {
+    return error_response(conditions ? keeps_ttl.error() : conditions.error());
   }
   Words command;
   if (write) {
-    auto written = write_command(request, target, *ask, std::move(*key), *conditions);
+    auto written = write_command(request, target, *ask, *key, *conditions);
     if (!written) {
       return error_response(written.error());
     }
     command = std::move(*written);
-  } else if (!conditions->match.empty()) {
-    return error_response(400, "ERR", "If-Match applies only to PUT and DELETE");
   } else {
     command.reserve(kWords);
     command.emplace_back("KV.GET");
-    command.push_back(std::move(*key));
+    command.push_back(*key);
   }
-  auto tags = conditions->match.empty() ? conditions->none_match : conditions->match;
-  return std::make_unique<KvExchange>(std::move(*ask), request.method, std::move(command),
-                                      std::move(tags), options.cluster);
+  auto exchange = std::make_unique<KvExchange>(std::move(*ask), request.method, std::move(command),
+                                               std::move(*conditions), options.cluster);
+  if (*keeps_ttl) {
+    exchange->keep_ttl_of(std::move(*key));
+  }
+  return exchange;
 }
 
 }  // namespace kvorum::front

@@ -2,6 +2,7 @@
 // (docs/reference/older-systems.md): PUT /put, GET or POST /get and /get-prefix, DELETE /delete.
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "base/text_in.h"
 #include "base/utf8.h"
 #include "front/http_scan.h"
@@ -117,6 +118,56 @@ Bytes* find_member(JsonMembers& body, const char* name) {
   return at == body.end() ? nullptr : &at->second;
 }
 
+// An & that was not encoded must not cut a value short, so other fields are an error.
+Result<JsonMembers> parse_older_form(ByteView text) {
+  constexpr ByteView kOtherField =
+      "the form may have only the fields key and value: write & in a value as %26";
+  if (std::ranges::count(text, '&') > 1) {
+    return fail(ErrorCode::kGeneric, "{}", kOtherField);
+  }
+  auto fields = parse_parameters(text, "form");
+  if (!fields) {
+    return tl::unexpected(std::move(fields.error()));
+  }
+  JsonMembers members;
+  for (auto& [name, value] : *fields) {
+    if (name != "key" && name != "value") {
+      return fail(ErrorCode::kGeneric, "{}", kOtherField);
+    }
+    members.emplace(name, std::move(value));
+  }
+  return members;
+}
+
+// Takes the request's body. `curl -d` labels JSON as a form too, so the content decides.
+Result<JsonMembers> parse_older_body(HttpRequest& request) {
+  const auto type = lower(request.field(Field::kContentType));
+  if (request.body.empty()) {
+    return JsonMembers();
+  }
+  const auto first = ByteView(request.body).substr(0, request.body.find_first_of("={"));
+  if (type.starts_with("application/x-www-form-urlencoded") &&
+      ByteView(request.body).substr(first.size()).starts_with('=')) {
+    return parse_older_form(request.body);
+  }
+  const auto text = text_in(std::move(request.body));
+  if (auto members = text ? parse_json_body(*text) : std::nullopt) {
+    return std::move(*members);
+  }
+  if (type.starts_with("multipart/")) {
+    return fail(ErrorCode::kGeneric,
+                "a multipart body is not supported: send JSON, or a form of the type "
+                "application/x-www-form-urlencoded");
+  }
+  if (!text) {
+    return fail(ErrorCode::kGeneric, "the body is not text: {}", text.error().detail);
+  }
+  return fail(ErrorCode::kGeneric,
+              "the body must be a JSON object with at most {} elements, nested at most {} deep, or "
+              "a form with Content-Type: application/x-www-form-urlencoded",
+              kMaxJsonParts, kMaxJsonDepth);
+}
+
 }  // namespace
 
 Routed older_exchange(HttpRequest& request, const HttpTarget& target, const HttpOptions& options) {
@@ -125,23 +176,12 @@ Routed older_exchange(HttpRequest& request, const HttpTarget& target, const Http
   if (!ask) {
     return error_response(ask.error());
   }
-  std::optional<JsonMembers> body(std::in_place);
   if (target.path != "/put" && request.body.size() > kMaxKeyBody) {
     return error_response(413, "ERR", "only a PUT may have a value");
   }
-  if (!request.body.empty()) {
-    const auto text = text_in(std::move(request.body));
-    if (!text) {
-      return error_response(400, "ERR", "the body is not text: " + text.error().detail);
-    }
-    body = parse_json_body(*text);
-    if (!body) {
-      return error_response(
-          400, "ERR",
-          fmt::format(
-              "the body must be a JSON object with at most {} elements, nested at most {} deep",
-              kMaxJsonParts, kMaxJsonDepth));
-    }
+  auto body = parse_older_body(request);
+  if (!body) {
+    return error_response(body.error());
   }
   const auto* named = find_member(*body, "key");
   const auto* key = named != nullptr ? named : target.find("key");

@@ -48,6 +48,8 @@ Field field_of(http::field name, ByteView text) {
       return Field::kAuthorization;
     case http::field::content_range:
       return Field::kContentRange;
+    case http::field::content_type:
+      return Field::kContentType;
     case http::field::expect:
       return Field::kExpect;
     case http::field::if_match:

@@ -19,6 +19,7 @@ enum class Field : std::uint8_t {
   kAccept,
   kAuthorization,
   kContentRange,
+  kContentType,
   kExpect,
   kHost,
   kIfMatch,

@@ -114,6 +114,9 @@ void append_response(const HttpResponse& response, const Framing& framing, Bytes
   }
   // What somebody stored is no script, and nothing that another page may load (the Fetch standard).
   out.append("X-Content-Type-Options: nosniff\r\nCross-Origin-Resource-Policy: same-origin\r\n");
+  // Only the node can honour a level. A cache could otherwise reuse even a 300 or a 404 on its own
+  // judgement (RFC 9111, 4.2.2), and two keyspaces can have equal entity tags.
+  out.append("Cache-Control: no-store\r\nVary: Kvorum-Keyspace\r\n");
   out.append(response.fields);
   if (framing.close) {
     out.append("Connection: close\r\n");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "base/ascii.h"
 #include "base/percent.h"
 
 namespace kvorum::front {
@@ -20,36 +21,42 @@ const Bytes* HttpTarget::find(ByteView name) const {
 }
 
 Result<HttpTarget> parse_target(ByteView target) {
-  constexpr ByteView kScheme = "http://";
-  if (target.starts_with(kScheme)) {
-    const auto slash = target.find('/', kScheme.size());
-    target = slash == ByteView::npos ? "/" : target.substr(slash);
+  for (const ByteView scheme : {"http://", "https://"}) {
+    if (same_word(target.substr(0, scheme.size()), scheme)) {
+      const auto slash = target.find('/', scheme.size());
+      target = slash == ByteView::npos ? "/" : target.substr(slash);
+    }
   }
-  HttpTarget out;
   if (target.find('#') != ByteView::npos) {
     return fail(ErrorCode::kGeneric, "the URL must not contain a fragment: write # as %23");
   }
   const auto mark = target.find('?');
-  out.path = target.substr(0, mark);
-  auto rest = mark == ByteView::npos ? ByteView() : target.substr(mark + 1);
-  while (!rest.empty()) {
-    const auto end = rest.find('&');
-    const auto pair = rest.substr(0, end);
-    rest = end == ByteView::npos ? ByteView() : rest.substr(end + 1);
+  return parse_parameters(mark == ByteView::npos ? ByteView() : target.substr(mark + 1), "query")
+      .map([&](HttpParameters query) {
+        return HttpTarget{Bytes(target.substr(0, mark)), std::move(query)};
+      });
+}
+
+Result<HttpParameters> parse_parameters(ByteView text, ByteView source) {
+  HttpParameters out;
+  while (!text.empty()) {
+    const auto end = text.find('&');
+    const auto pair = text.substr(0, end);
+    text = end == ByteView::npos ? ByteView() : text.substr(end + 1);
     if (pair.empty()) {
       continue;
     }
     const auto equals = pair.find('=');
-    const auto name = percent_decode(pair.substr(0, equals), true);
-    const auto value =
+    auto name = percent_decode(pair.substr(0, equals), true);
+    auto value =
         percent_decode(equals == ByteView::npos ? ByteView() : pair.substr(equals + 1), true);
     if (!name || !value) {
-      return fail(ErrorCode::kGeneric, "bad percent-encoding in the query");
+      return fail(ErrorCode::kGeneric, "bad percent-encoding in the {}", source);
     }
-    if (out.find(*name) != nullptr) {
-      return fail(ErrorCode::kGeneric, "a query parameter is repeated");
+    if (std::ranges::count(out, *name, &HttpParameters::value_type::first) > 0) {
+      return fail(ErrorCode::kGeneric, "a {} parameter is repeated", source);
     }
-    out.query.emplace_back(*name, *value);
+    out.emplace_back(std::move(*name), std::move(*value));
   }
   return out;
 }

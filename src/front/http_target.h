@@ -11,9 +11,11 @@
 
 namespace kvorum::front {
 
+using HttpParameters = std::vector<std::pair<Bytes, Bytes>>;  // decoded
+
 struct HttpTarget {
-  Bytes path;                                  // as it came: percent-encoded
-  std::vector<std::pair<Bytes, Bytes>> query;  // decoded
+  Bytes path;  // as it came: percent-encoded
+  HttpParameters query;
 
   // Null: not asked. A name that comes twice is refused by parse_target().
   const Bytes* find(ByteView name) const;
@@ -22,6 +24,8 @@ struct HttpTarget {
 // kGeneric, one line, for bad percent-encoding and repeated names. An absolute target
 // ("http://host/path") is taken for its path.
 Result<HttpTarget> parse_target(ByteView target);
+// "a=1&b=2". Errors name the `source`: "query" or "form".
+Result<HttpParameters> parse_parameters(ByteView text, ByteView source);
 
 // RFC 4648, with padding.
 std::string base64(ByteView bytes);

@@ -93,6 +93,69 @@ class Ordered(HttpTest):
         self.assertEqual(self.ask(1, "PUT", "/v1/kv/t?ttl_ms=1", b"x").status, 204)
         wait_for(lambda: self.ask(2, "GET", "/v1/kv/t").status == 404, "the end of a time to live")
 
+    def test_a_get_evaluates_if_match(self):
+        for value in (b"v", bytes(4 << 20)):  # a large value is sent in slices
+            tag = self.ask(1, "PUT", "/v1/kv/k", value).headers["ETag"]
+            for condition in (tag, "*", f', "1",, {tag}'):
+                got = self.ask(2, "GET", "/v1/kv/k", headers={"If-Match": condition})
+                self.assertEqual((got.status, got.body), (200, value))
+            got = self.ask(2, "GET", "/v1/kv/k", headers={"If-Match": '"1"', "If-None-Match": tag})
+            self.assertEqual((got.status, got.json()["code"]), (412, "PRECONDITION"))
+        self.assertEqual(self.ask(1, "PUT", "/v1/kv/k", b"w", {"If-Match": ",,"}).status, 400)
+        self.assertEqual(self.ask(1, "GET", "https://localhost/v1/kv/k").status, 200)
+
+    def test_no_response_may_be_cached(self):
+        tag = self.ask(1, "PUT", "/v1/kv/k", b"v").headers["ETag"]
+        for method, path, headers, status in (
+                ("GET", "/v1/kv/k", {}, 200), ("HEAD", "/v1/kv/k", {}, 200),
+                ("GET", "/v1/kv/k", {"If-None-Match": tag}, 304), ("GET", "/v1/kv/none", {}, 404),
+                ("GET", "/v1/kv", {}, 200), ("GET", "/get?key=k", {}, 200),
+                ("GET", "/get-prefix?key=k", {}, 200), ("GET", "/v1/status", {}, 200),
+                ("GET", "/healthz", {}, 200), ("GET", "/put", {}, 405), ("GET", "/%", {}, 404),
+                ("GET", "/console", {}, 200), ("DELETE", "/v1/kv/k", {}, 204)):
+            got = self.ask(1, method, path, headers=headers)
+            caching = got.headers.get_all("Cache-Control"), got.headers["Vary"]
+            self.assertEqual((got.status, *caching), (status, ["no-store"], "Kvorum-Keyspace"),
+                             path)
+            self.assertIn("Date", got.headers)
+
+    def test_keep_ttl_keeps_the_expiry_time_in_every_kind_of_keyspace(self):
+        for name in ("merge", "siblings"):
+            self.cluster.ask(1, "KV.KEYSPACE", "CREATE", name, "leaderless", f"conflict={name}")
+        client = self.enterContext(self.cluster.connect(1))
+        for name in ("main", "fast", "merge", "siblings"):
+            client.ask("SELECT", name)
+            client.ask("SET", "k", "old", "PXAT", 1 << 45)
+            client.ask("SET", "ended", "old", "PX", 1)
+            wait_for(lambda: client.ask("GET", "ended") is None, "the expiry")
+            for key, expiry in (("k", 1 << 45), ("ended", -1), ("new", -1)):
+                put = self.ask(1, "PUT", f"/v1/kv/{key}?keyspace={name}&keep_ttl=true", b"new")
+                stored = client.ask("GET", key), client.ask("PEXPIRETIME", key)
+                self.assertEqual((put.status, *stored), (204, "new", expiry), (name, key))
+        for query in ("keep_ttl=yes", "keep_ttl=true&ttl_ms=5"):
+            self.assertEqual(self.ask(1, "PUT", f"/v1/kv/k?{query}", b"v").status, 400)
+        sock = self.raw(1, b"PUT /v1/kv/k?keep_ttl=true HTTP/1.1\r\nContent-Length: 4\r\n\r\nlast"
+                           b"GET /v1/kv/k HTTP/1.1\r\nConnection: close\r\n\r\n")
+        self.assertTrue(self.read_to_end(sock).endswith(b"\r\n\r\nlast"))
+
+    def test_the_older_routes_take_forms(self):
+        form = {"Content-Type": "application/x-www-form-urlencoded; charset=UTF-8"}
+        for body, value in ((b"key=a&value=x+%26+%C3%A9{", "x & é{"), (b"value=&key=a", ""),
+                            (b'{"key":"a","value":"b=c&d"}', "b=c&d")):
+            self.assertEqual(self.ask(1, "PUT", "/put", body, form).status, 200)
+            self.assertEqual(self.ask(2, "POST", "/get", b"key=a", form).body.decode(), value)
+        for body, headers, cause in (
+                (b"key=a&value=x&y", form, "%26"), (b"key=a&vlaue=x", form, "key and value"),
+                (b"key=a&value=5%", form, "percent-encoding in the form"),
+                (b"key=a&key=b", form, "repeated"), (b"key=a", form, "no value"),
+                (b"key=a&value=x", {}, "Content-Type: application/x-www-form-urlencoded"),
+                (b"--x\r\n", {"Content-Type": "multipart/form-data; boundary=x"}, "multipart")):
+            got = self.ask(1, "PUT", "/put", body, headers)
+            self.assertEqual(got.status, 400, body)
+            self.assertIn(cause, got.json()["message"])
+        self.assertEqual(self.ask(1, "DELETE", "/delete", b"key=a", form).status, 200)
+        self.assertIsNone(self.cluster.ask(1, "GET", "a"))
+
     def test_one_writer_wins_a_version(self):
         tag = self.ask(1, "PUT", "/v1/kv/n", b"0").headers["ETag"]
         statuses = []

@@ -1,6 +1,5 @@
 #include "app/server/fronts.h"
 
-#include <fmt/chrono.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 
 #include "app/cluster/process.h"
 #include "app/discovery_ports.h"
+#include "app/server/date_field.h"
 #include "app/version.h"
 #include "base/address.h"
 #include "front/http_front.h"
@@ -21,23 +21,6 @@ namespace {
 
 // JSON says a value of so many bytes in more.
 constexpr std::size_t kRoomBesideValue = std::size_t{64} << 10;
-
-// The present second as the field Date has it, formatted when it is a new one. Thread: the node's.
-class DateField {
- public:
-  ByteView now() {
-    const auto second = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
-    if (second != second_) {
-      second_ = second;
-      text_ = fmt::format("{:%a, %d %b %Y %H:%M:%S} GMT", fmt::gmtime(second_));
-    }
-    return text_;
-  }
-
- private:
-  std::chrono::sys_seconds second_;
-  Bytes text_;
-};
 
 net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
                          const std::string& bind, const WebAccess& web) {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "access/password.h"
+#include "app/server/date_field.h"
 #include "app/version.h"
 #include "base/ascii.h"
 #include "front/http_parser.h"
@@ -123,11 +124,12 @@ class WaitingServer::Connection : public std::enable_shared_from_this<Connection
     }
     const auto& request = http_.request();
     Bytes out;
+    DateField date;
     front::append_response(
         status == Status::kRequest
             ? answer_probe(request.target, state_.reason)
             : front::error_response(http_.refusal().status, "ERR", http_.refusal().why),
-        {.head = request.method == front::Method::kHead, .close = true}, out);
+        {.head = request.method == front::Method::kHead, .close = true, .date = date.now()}, out);
     finish(out);
   }
 
