@@ -11,6 +11,7 @@
 #include "front/dom_html.h"
 #include "front/graph_html.h"
 #include "front/key_view_html.h"
+#include "front/key_write_html.h"
 #include "front/keyspace_field_html.h"
 #include "front/link_map_html.h"
 #include "front/main_html.h"
@@ -44,6 +45,7 @@ constexpr ConsoleFile kConsoleFiles[] = {
     {"/console/dom.js", kScriptType, kConsoleDom},
     {"/console/graph.js", kScriptType, kConsoleGraph},
     {"/console/key_view.js", kScriptType, kConsoleKeyView},
+    {"/console/key_write.js", kScriptType, kConsoleKeyWrite},
     {"/console/keyspace_field.js", kScriptType, kConsoleKeyspaceField},
     {"/console/link_map.js", kScriptType, kConsoleLinkMap},
     {"/console/main.js", kScriptType, kConsoleMain},

@@ -21,6 +21,7 @@ from selenium import webdriver
 from selenium.common.exceptions import WebDriverException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
+from selenium.webdriver.support.expected_conditions import alert_is_present
 from selenium.webdriver.support.select import Select
 
 SHOTS = os.environ.get("KVORUM_SCREENSHOTS") or os.path.join(
@@ -130,6 +131,14 @@ class Console(unittest.TestCase):
         self.click(button)
         self.expect("#receipts li:first-child .badge", outcome)
 
+    def answer(self, button, question, accept):
+        """Presses a button that must ask first."""
+        self.click(button)
+        dialog = wait_for(lambda: alert_is_present()(self.driver), "a question")
+        self.assertRegex(dialog.text, question)
+        dialog.accept() if accept else dialog.dismiss()
+        self.expect("#receipts li:first-child .badge", "OK" if accept else "cancelled")
+
     def fault(self, link, button):
         self.click(f"[data-link='{link}'] text")
         self.click(button)
@@ -183,6 +192,66 @@ class Console(unittest.TestCase):
         self.expect("#replicas .value", *["both"] * 3)
         self.expect("#agreement", "replicas agree")
         self.expect(".meter tr.bad")
+
+    def test_enter_reads_and_nothing_is_destroyed_without_a_question(self):
+        self.cluster.ask(1, "ZADD", "board", 1, "ann", 2, "bob")
+        self.open()
+        self.fill(key="board", level="other")
+        for field in ("custom", "value"):
+            self.fill(**{field: "sequential\n"})
+        self.expect("#receipts h3", *["^Read board.*OK"] * 2)
+        self.answer("#write", "(?s)Replace the key board in main.*sorted set of 2 elements", False)
+        self.answer("#delete", "Delete the key board in main", False)
+        self.assertEqual(self.cluster.ask(1, "ZCARD", "board"), 2)
+        self.shoot("questions")
+        self.answer("#write", "Replace", True)
+        self.assertEqual(self.cluster.ask(1, "GET", "board"), "sequential")
+        self.answer("#delete", "Delete", True)
+        self.assertEqual(self.cluster.ask(1, "EXISTS", "board"), 0)
+
+    def test_an_edit_keeps_the_ttl(self):
+        self.open()
+        client = self.enterContext(self.cluster.connect(1))
+        for keyspace in ("main", "fast"):
+            client.ask("SELECT", keyspace)
+            client.ask("SET", "session", "old", "PXAT", 1 << 42)
+            self.request("#write", "OK", known=keyspace, key="session", value="new")
+            self.assertEqual((client.ask("GET", "session"), client.ask("PEXPIRETIME", "session")),
+                             ("new", 1 << 42))
+
+    def test_a_user_who_cannot_see_the_type_is_asked(self):
+        self.cluster.ask(1, "SET", "k", "old", "PXAT", 1 << 42)
+        self.cluster.ask(1, "ACL", "SETUSER", "default", "-kv.search")
+        self.open()
+        self.fill(key="k", value="new")
+        self.answer("#write", "could not be read: NOPERM", True)
+        self.assertEqual([self.cluster.ask(1, command, "k") for command in ("GET", "PEXPIRETIME")],
+                         ["new", 1 << 42])
+
+    def test_the_browser_caches_no_value(self):
+        self.cluster.ask(1, "SET", "k", "v")
+        self.open()
+        seen = self.driver.execute_script("""return (async () => {
+            const get = (cache) => fetch("v1/kv/k", {cache, mode: "same-origin"})
+                .then((response) => response.text(), () => "not cached");
+            return [await get("default"), await get("only-if-cached")];
+        })()""")
+        self.assertEqual(seen, ["v", "not cached"])
+
+    def test_a_literal_star_in_a_policy_gets_a_warning(self):
+        self.open()
+        self.click("#tabs [data-tab=policies]")
+        self.fill("#prefixes-form", prefix="lock:*", level="linearizable\n")
+        self.expect("#prefixes-result", "^Done")
+        self.expect("#prefixes-list tbody tr", "^mainlock:linearizable")
+        self.expect("#prefixes-list .notice")
+        self.fill("#prefixes-form", prefix="cache:*", level="prefix\n")
+        self.expect("#prefixes-result", r"^Stored with a literal \*")
+        self.expect("#prefixes-list tbody tr", r"cache:\* literal \*", "lock:")
+        self.expect("#prefixes-list .notice", "no wildcard")
+        self.shoot("literal-star")
+        self.click("#tabs [data-tab=cluster]")
+        self.expect("#notes .notice", r"keyspace 'main' .* literal \*")
 
     def test_the_loser_of_last_writer_wins_is_listed(self):
         self.open(2)

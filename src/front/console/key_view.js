@@ -7,6 +7,7 @@ import {
 import {
   badge, byId, duration, fieldsOf, html, onSubmit, plural, render, setOptions,
 } from "./dom.js";
+import { approveDelete, approveWrite } from "./key_write.js";
 import { bindKeyspaceField, levelsOf, showKeyspaceField } from "./keyspace_field.js";
 import { isOnOpenTab, saveInUrl, savedInUrl } from "./tabs.js";
 import { entryTable, vectorTable, versionOf } from "./vector_view.js";
@@ -254,11 +255,17 @@ async function request(method) {
   const item = html("li", html("h3", title, badge("", "waiting")));
   byId("receipts").prepend(item);
   byId("receipts").children[MAX_RECEIPTS]?.remove();
+  const base = directNodes(cluster).get(Number(via.value)) ?? "";
+  const body = method === "PUT" ? value.value : null;
+  const approved = method === "PUT" ? await approveWrite(base, { keyspace, key })
+    : method === "DELETE" ? approveDelete({ keyspace, key }) : {};
+  if (!approved) {
+    return item.replaceChildren(html("h3", title, badge("", "cancelled")));
+  }
   const start = performance.now();
-  const response = await send(directNodes(cluster).get(Number(via.value)) ?? "",
-    `v1/kv/?${queryOf({ keyspace, key, level: utf8(level) })}`, {
-      method, headers: token ? { "Kvorum-Session": token } : {},
-      body: method === "PUT" ? value.value : null,
+  const response = await send(base,
+    `v1/kv/?${queryOf({ keyspace, key, level: utf8(level), ...approved })}`, {
+      method, headers: token ? { "Kvorum-Session": token } : {}, body,
     }).catch((error) => error);
   const elapsed = html("small", duration(1000 * (performance.now() - start)));
   if (SESSION_LEVELS.includes(level) && response.headers?.has("Kvorum-Session")) {
