@@ -73,6 +73,12 @@ test "$(pid)" = "$before"
 dpkg --install /kvorum.deb
 test "$(pid)" != "$before"
 
+: the node can create a Unix socket below /run
+echo 'KVORUM_OPTIONS="--unix-socket /run/kvorum/kvorum.sock"' >>/etc/default/kvorum
+systemctl restart kvorum
+until_says hello 7001 get greeting
+test -S /run/kvorum/kvorum.sock
+
 : the node waits for an address that comes late
 echo 'KVORUM_OPTIONS="--bind-http 10.9.9.9"' >>/etc/default/kvorum
 systemctl restart kvorum

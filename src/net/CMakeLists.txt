@@ -5,6 +5,7 @@ kvorum_library(net
           disk_thread.cc fault_caller.cc io_channel.cc
           io_thread.cc link_faults.cc listener.cc peer_link.cc peer_port.cc peer_secret.cc poller.cc
           prober.cc server.cc server_connections.cc socket.cc socket_transport.cc tls.cc
+          descriptor_limit.cc
           certificate_check.cc dialer.cc tls_loader.cc
   DEPS base model store wire node front
   LIBS spdlog::spdlog fmt OpenSSL::SSL Threads::Threads

@@ -42,6 +42,37 @@ StorePointer store_with_chain(SSL_CTX* context, STACK_OF(X509) * chain) {
   return store;
 }
 
+// Of several, the one that expires last: a CA may have been renewed with the same key.
+X509* find_issuer(X509* certificate, const STACK_OF(X509) * candidates) {
+  X509* found = nullptr;
+  for (int i = 0; i < sk_X509_num(candidates); ++i) {
+    auto* const candidate = sk_X509_value(candidates, i);
+    if (X509_check_issued(candidate, certificate) == X509_V_OK &&
+        X509_verify(certificate, X509_get0_pubkey(candidate)) == 1 &&
+        (found == nullptr || expiry_of(found) < expiry_of(candidate))) {
+      found = candidate;
+    }
+  }
+  return found;
+}
+
+// The earliest expiry of the certificate and the known CAs above it. OpenSSL ends a partial chain
+// at the first trusted certificate, but clients follow it to the root.
+WallMs expiry_up_to_root(X509* certificate, X509_STORE* store) {
+  auto* const known = X509_STORE_get1_all_certs(store);
+  auto expiry = expiry_of(certificate);
+  // CAs that have signed each other form a cycle.
+  for (int steps = sk_X509_num(known); steps > 0 && !is_self_signed(certificate); --steps) {
+    certificate = find_issuer(certificate, known);
+    if (certificate == nullptr) {
+      break;
+    }
+    expiry = std::min(expiry, expiry_of(certificate));
+  }
+  sk_X509_pop_free(known, X509_free);
+  return expiry;
+}
+
 // The DNS names, URIs and IP addresses (in binary), except those of the loopback interface.
 std::set<std::string> alternative_names(const X509* certificate) {
   auto* const names = static_cast<GENERAL_NAMES*>(
@@ -78,7 +109,8 @@ CertificateCheck verify_for(SSL_CTX* context, int purpose) {
   const auto* const chain = X509_STORE_CTX_get0_chain(verifier.get());
   CertificateCheck check{expiry_of(own), subject_of(own), {}};
   for (int i = 0; i < sk_X509_num(chain); ++i) {
-    check.expiry = std::min(check.expiry, expiry_of(sk_X509_value(chain, i)));
+    check.expiry =
+        std::min(check.expiry, expiry_up_to_root(sk_X509_value(chain, i), for_clients.get()));
   }
   if (const int error = X509_STORE_CTX_get_error(verifier.get());
       !verified && error == X509_V_ERR_INVALID_PURPOSE) {

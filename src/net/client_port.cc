@@ -18,6 +18,7 @@ ClientPort::ClientPort(Loop& loop, const ServerOptions& options, FrontPort front
       read_buffer_(std::make_unique<std::array<char, kReadBytes>>()),
       figures_(shared.figures),
       guard_(shared.guard),
+      descriptors_(shared.descriptors),
       lingering_(loop, kLinger, [](ClientSession& session) { session.close(); }),
       slow_(loop, options.output_patience, [](ClientSession& session) { session.check_slow(); }),
       patience_(loop.io()) {}
@@ -45,11 +46,20 @@ void ClientPort::check_patience() {
 }
 
 void ClientPort::accept(Socket socket) {
+  const bool has_descriptor = find_descriptor(socket);
   set_client_options(socket);
   const auto address = remote_address(socket.native_handle());
-  const auto limit = figures_.limit + (front_.is_probe ? kSpareProbes : 0);
-  if (figures_.connected >= limit || !node_->may_connect(address)) {
-    return refuse(std::move(socket), address);
+  const auto limit = figures_.limit + (front_.is_probe ? DescriptorLimit::kSpareProbes : 0);
+  if (figures_.connected >= limit) {
+    return refuse(std::move(socket), address,
+                  fmt::format("the limit of {} clients is reached", figures_.connected));
+  }
+  if (!has_descriptor) {
+    return refuse(std::move(socket), address, "the open-file limit is reached");
+  }
+  if (!node_->may_connect(address)) {
+    return refuse(std::move(socket), address,
+                  "its address has reached the connection limit in address_limits");
   }
   if (free_slots_.empty()) {
     free_slots_.push_back(slots_.size());
@@ -70,6 +80,18 @@ void ClientPort::accept(Socket socket) {
   }
 }
 
+// Connections that are closing make room for a new one.
+bool ClientPort::find_descriptor(Socket& socket) {
+  const auto use = front_.is_probe ? DescriptorLimit::Use::kProbe : DescriptorLimit::Use::kClient;
+  while (!descriptors_.admit(socket, use)) {
+    if (lingering_.size() == 0) {
+      return false;
+    }
+    lingering_.expire_first();
+  }
+  return true;
+}
+
 std::unique_ptr<Transport> ClientPort::make_transport(Socket socket, node::ConnId id) {
   AcceptedSocket accepted{NativeSocket(std::move(socket)), tls_, options_.tls.required,
                           front_.is_resp};
@@ -87,14 +109,10 @@ void ClientPort::on_ready(node::ConnId conn, Poller::Events events) {
   }
 }
 
-void ClientPort::refuse(Socket socket, const std::string& address) {
+void ClientPort::refuse(Socket socket, const std::string& address, ByteView why) {
   ++figures_.refused;
   if (log_limit_.allow(Loop::now().mono)) {
-    spdlog::warn("client {} is refused: {}{}", address,
-                 figures_.connected >= figures_.limit
-                     ? fmt::format("the limit of {} clients is reached", figures_.connected)
-                     : "its address has reached the connection limit in address_limits",
-                 log_limit_.more());
+    spdlog::warn("client {} is refused: {}{}", address, why, log_limit_.more());
   }
   ErrorOf ignored;
   if (tls_ == nullptr) {

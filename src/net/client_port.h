@@ -11,6 +11,7 @@
 
 #include "model/reply.h"
 #include "net/client_session.h"
+#include "net/descriptor_limit.h"
 #include "net/expiry.h"
 #include "net/io_channel.h"
 #include "net/listener.h"
@@ -35,6 +36,7 @@ class ClientPort {
   struct Shared {
     node::ClientFigures& figures;
     MemoryGuard& guard;
+    const DescriptorLimit& descriptors;
   };
 
   // `number`, from 0, tells the server's ports apart.
@@ -101,12 +103,11 @@ class ClientPort {
   static constexpr Duration kLinger =
       1s;  // between the last reply and the end of a connection that we close
   static constexpr std::size_t kMaxLingering = 1024;
-  // Beyond the client limit, so that a full node is not restarted for a failed liveness probe.
-  static constexpr std::size_t kSpareProbes = 8;
 
   void accept(Socket socket);
   std::unique_ptr<Transport> make_transport(Socket socket, node::ConnId id);
-  void refuse(Socket socket, const std::string& address);
+  bool find_descriptor(Socket& socket);
+  void refuse(Socket socket, const std::string& address, ByteView why);
   static std::size_t slot_of(node::ConnId conn);
   void check_patience();
 
@@ -126,6 +127,7 @@ class ClientPort {
   std::vector<std::size_t> free_slots_;
   node::ClientFigures& figures_;
   MemoryGuard& guard_;
+  const DescriptorLimit& descriptors_;
   LogLimit log_limit_;  // of refusals
   LogLimit tls_log_limit_;
   std::uint64_t serial_ = 0;

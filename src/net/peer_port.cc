@@ -275,7 +275,8 @@ void PeerPort::start(node::Node& node, std::function<PeerHello()> self,
 }
 
 void PeerPort::accept(Socket socket) {
-  if (sessions_.size() >= kMaxSessions) {
+  if (sessions_.size() >= kMaxSessions ||
+      !descriptors_.admit(socket, DescriptorLimit::Use::kPeer)) {
     return;  // closes it
   }
   sessions_.push_back(std::make_shared<PeerSession>(*this, std::move(socket)));

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "net/channel.h"
+#include "net/descriptor_limit.h"
 #include "net/listener.h"
 #include "net/log_limit.h"
 #include "net/loop.h"
@@ -65,8 +66,8 @@ class PeerSession : public std::enable_shared_from_this<PeerSession> {
 
 class PeerPort {
  public:
-  PeerPort(Loop& loop, const ServerOptions& options)
-      : loop_(loop), options_(options), listener_(loop) {}
+  PeerPort(Loop& loop, const ServerOptions& options, const DescriptorLimit& descriptors)
+      : loop_(loop), options_(options), descriptors_(descriptors), listener_(loop) {}
 
   Result<void> open() { return listener_.open(options_.peer_listener); }
   std::uint16_t port() const { return listener_.port(); }
@@ -97,6 +98,7 @@ class PeerPort {
 
   Loop& loop_;
   const ServerOptions& options_;
+  const DescriptorLimit& descriptors_;
   Listener listener_;
   std::shared_ptr<const Tls> tls_;
   node::Node* node_ = nullptr;

@@ -13,8 +13,7 @@
 namespace kvorum::net {
 namespace {
 
-constexpr std::size_t kReservedFiles = 512;  // the store's, the peers', the listeners'
-constexpr Duration kLate = 20ms;             // of the timer
+constexpr Duration kLate = 20ms;  // of the timer
 constexpr Duration kReadFirst = 1ms;
 
 void write_log(const node::LogLine& line) {
@@ -45,8 +44,9 @@ FrontPort resp_port(Address address, const wire::RequestLimits& limits, node::Do
 
 Server::Impl::Impl(ServerOptions options, node::ClientMemory& memory)
     : options_(std::move(options)),
+      descriptors_(DescriptorLimit::raise_for(options_.max_clients)),
       guard_(loop_, memory, options_.output_patience, [this] { return list_sessions(); }),
-      peers_(loop_, options_),
+      peers_(loop_, options_, descriptors_),
       fault_caller_(loop_, options_),
       tls_(
           loop_, options_.tls, [this] { return !links_.empty(); }, [this] { use_tls(); }),
@@ -59,9 +59,9 @@ Server::Impl::Impl(ServerOptions options, node::ClientMemory& memory)
                               "-ERR this port requires TLS: redis-cli needs --tls --cacert FILE, "
                               "and kvorum needs KVORUM_CACERT=FILE\r\n");
   for (std::size_t i = 0; i <= options_.fronts.size(); ++i) {
-    clients_.push_back(std::make_unique<ClientPort>(loop_, options_,
-                                                    i == 0 ? resp : options_.fronts[i - 1], i,
-                                                    ClientPort::Shared{figures_, guard_}));
+    clients_.push_back(
+        std::make_unique<ClientPort>(loop_, options_, i == 0 ? resp : options_.fronts[i - 1], i,
+                                     ClientPort::Shared{figures_, guard_, descriptors_}));
   }
   for (std::size_t i = 0; i < options_.io_threads; ++i) {
     channels_.push_back(
@@ -93,11 +93,10 @@ Result<void> Server::Impl::open() {
   if (auto loaded = tls_.load(); !loaded) {
     return loaded;
   }
-  const auto files = raise_file_limit(options_.max_clients + kReservedFiles);
-  if (files < options_.max_clients + kReservedFiles) {
-    options_.max_clients = files > 2 * kReservedFiles ? files - kReservedFiles : files / 2;
-    spdlog::warn("the open-file limit is {}, so at most {} clients can connect", files,
-                 options_.max_clients);
+  if (descriptors_.max_clients() < options_.max_clients) {
+    options_.max_clients = descriptors_.max_clients();
+    spdlog::warn("the open-file limit is {}, so at most {} clients can connect",
+                 descriptors_.files(), options_.max_clients);
   }
   figures_.limit = std::min(options_.max_clients, ClientPort::kMaxClients);
   for (const auto& port : clients_) {

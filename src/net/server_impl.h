@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "net/client_port.h"
+#include "net/descriptor_limit.h"
 #include "net/disk_thread.h"
 #include "net/fault_caller.h"
 #include "net/loop.h"
@@ -51,6 +52,7 @@ class Server::Impl {
   PeerHello hello() const;
 
   ServerOptions options_;
+  DescriptorLimit descriptors_;
   Loop loop_;
   node::ClientFigures figures_;
   MemoryGuard guard_;

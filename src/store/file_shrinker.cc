@@ -32,7 +32,14 @@ void FileShrinker::add(int descriptor) {
     ::close(descriptor);
     return;
   }
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
+  // Half of the places stay free for threads that cannot wait.
+  freed_.wait(lock, [this] { return !may_wait_ || files_.size() < max_files_ / 2; });
+  if (files_.size() >= max_files_) {
+    lock.unlock();
+    ::close(descriptor);
+    return;
+  }
   files_.push_back({descriptor, file.st_size});
   bytes_ += file.st_size;
   if (!thread_.joinable()) {
@@ -56,6 +63,7 @@ void FileShrinker::work() {
     const auto file = files_.front();
     if (file.bytes == 0) {
       files_.pop_front();
+      freed_.notify_all();
     }
     lock.unlock();
     // After a failed truncation, closing frees the space.

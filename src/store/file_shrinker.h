@@ -8,6 +8,7 @@
 #include <mutex>
 #include <thread>
 
+#include "store/file_quota.h"
 #include "store/table_pacer.h"
 
 namespace kvorum::store {
@@ -20,8 +21,11 @@ class FileShrinker {
   FileShrinker& operator=(const FileShrinker&) = delete;
 
   // Takes a writable descriptor of a file that nobody reads any more, and closes it in the end. A
-  // file that still has a name keeps its contents. Any thread.
+  // file that still has a name keeps its contents. If too many files are waiting, this one is
+  // freed at once. Any thread.
   void add(int descriptor);
+  // From now on, add() waits for earlier files on the calling thread, and so paces all of them.
+  static void allow_waiting_on_this_thread() { may_wait_ = true; }
 
  private:
   struct File {
@@ -31,9 +35,13 @@ class FileShrinker {
 
   void work();
 
+  static inline thread_local bool may_wait_ = false;
+
   const TablePacer& pacer_;
+  const std::size_t max_files_ = file_quota().deleted;
   std::mutex mutex_;
   std::condition_variable wake_;
+  std::condition_variable freed_;
   std::deque<File> files_;
   std::int64_t bytes_ = 0;  // of them all
   bool stop_ = false;

@@ -58,6 +58,20 @@ TEST_F(Shrinking, FreesADeletedFileInStepsWhileTheLogIsWritten) {
   EXPECT_EQ(sizes.size(), 2U);
 }
 
+TEST_F(Shrinking, HoldsALimitedNumberOfDescriptors) {
+  FileShrinker shrinker(pacer_);
+  std::set<int> descriptors;  // a closed one is used again
+  for (std::size_t i = 0; i < 4 * file_quota().deleted; ++i) {
+    create();
+    const int given = open_file();
+    fs::remove(path_);
+    pacer_.on_log_write();
+    shrinker.add(given);
+    descriptors.insert(given);
+  }
+  EXPECT_LE(descriptors.size(), file_quota().deleted + 2);
+}
+
 TEST_F(Shrinking, LeavesAFileThatHasAnotherName) {
   fs::create_hard_link(path_, path_ + ".copy");
   const int given = open_file();

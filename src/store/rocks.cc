@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "store/extent.h"
+#include "store/file_quota.h"
 #include "store/rocks_store.h"
 
 namespace kvorum::store {
@@ -17,7 +18,6 @@ constexpr std::size_t kItemBytes = 64;     // what an item takes in memory besid
 constexpr std::size_t kRotatesBehind = 3;  // below kWriteBufferRotates
 constexpr std::size_t kReadBytes = std::size_t{256} << 10;  // of a write-ahead log, at once
 constexpr std::uint64_t kSealsKept = 8;  // more than write-ahead logs that were not flushed yet
-constexpr std::size_t kOpenLogs = 16;    // for reading
 // Of blocks, once single rows are looked for.
 constexpr std::size_t kFindingCacheBytes = std::size_t{32} << 20;
 
@@ -382,7 +382,7 @@ Result<RocksStore::LogFile> RocksStore::log_file(std::uint32_t number) const {
   if (!status.ok()) {
     return failed(status, "opening " + log_path(number));
   }
-  if (log_files_.size() == kOpenLogs) {
+  if (log_files_.size() >= file_quota().logs) {
     log_files_.erase(log_files_.begin());  // who reads it holds on to it
   }
   return log_files_[number] = std::move(opened);

@@ -1,4 +1,5 @@
 // Opening the store on RocksDB: what it says of itself. rocks_files.cc looks at its files.
+#include <fcntl.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
@@ -6,11 +7,14 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
+#include <cstring>
 #include <filesystem>
 #include <limits>
 #include <utility>
 
 #include "base/parse.h"
+#include "store/file_quota.h"
 #include "store/rocks_memtable.h"
 #include "store/rocks_store.h"
 
@@ -60,7 +64,7 @@ rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env
       true;  // flushed rows are never without their log's base, and the other way round
   db.allow_concurrent_memtable_write = false;  // there is one writer
   db.max_background_jobs = 2;
-  db.max_open_files = 256;
+  db.max_open_files = static_cast<int>(file_quota().tables);
   db.max_manifest_file_size = std::size_t{4} << 20;
   db.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
   db.max_log_file_size = std::size_t{1} << 20;
@@ -76,6 +80,16 @@ rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env
   db.level_compaction_dynamic_level_bytes = false;
   db.table_factory = tables(rocksdb::NewLRUCache(kCacheBytes), false);
   return db;
+}
+
+rocksdb::Status sync_file_system_of(const std::string& path) {
+  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const bool synced = file >= 0 && ::syncfs(file) == 0;
+  auto status = synced ? rocksdb::Status::OK() : rocksdb::Status::IOError(std::strerror(errno));
+  if (file >= 0) {
+    ::close(file);
+  }
+  return status;
 }
 
 }  // namespace
@@ -119,7 +133,11 @@ Result<void> RocksStore::make_folder() {
   const auto folder = std::filesystem::absolute(options_.path + "/.").lexically_normal();
   rocksdb::Status status = env_->CreateDirIfMissing(options_.path);
   if (status.ok()) {
-    status = sync_folder(folder.parent_path().parent_path().string());
+    const auto parent = folder.parent_path().parent_path().string();
+    // A directory can be synced only by a user who may list it.
+    const bool is_unlistable =
+        ::faccessat(AT_FDCWD, parent.c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES;
+    status = is_unlistable ? sync_file_system_of(options_.path) : sync_folder(parent);
   }
   return status.ok() ? Result<void>() : failed(status, "creating " + options_.path);
 }

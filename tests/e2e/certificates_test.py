@@ -131,6 +131,35 @@ class Certificates(ServersTest):
         self.assertRegex(self.ask(1, "KV.STATUS"), "note: .* expires within 1[01] days")
         self.assertEqual(self.days_left(), 10)
 
+    def test_a_root_above_an_intermediate_ca_is_announced(self):
+        self.issue("root", None, CA, days=10)
+        self.issue("middle", "root", CA)
+        self.issue("lower", "middle", CA)
+        self.issue("node", "lower", LEAF)
+        self.install("lower", "middle", "root")
+        self.start_nodes(1)
+        self.wait_for_log(1, "expires within")
+        self.wait_for_writes()
+        self.assertEqual(self.days_left(), 10)
+        # The same root, renewed.
+        self.openssl("x509", "-in", "root.crt", "-key", "root.key", "-days", 50, "-out", "new.crt")
+        self.install("lower", "middle", "root", "new")
+        self.reload("are reloaded")
+        self.assertEqual(self.days_left(), 50)
+
+    def test_init_limits_the_validity_of_the_nodes_certificate(self):
+        def days(name):
+            dates = self.openssl("x509", "-in", f"made/{name}", "-noout", "-dates")
+            begin, end = map(ssl.cert_time_to_seconds, re.findall("=(.*)", dates))
+            return (end - begin + 1) / DAY
+
+        init = ("init", "--data", self.path("made"), "127.0.0.1")
+        self.assertEqual(run(*init, "--days", 0, check=False).returncode, 2)
+        run(*init, "--days", 825)
+        run(*init, "--days", 90, "--add")
+        self.assertEqual([days("nodes.pem"), days("127.0.0.1/nodes.pem")], [825, 90])
+        self.assertEqual([days("authority.pem"), days("client.pem")], [3650, 3650])
+
     def test_the_certificates_of_init_pass_strict_verification(self):
         run("init", "--folder", self.path("made"), "127.0.0.1")
         self.assertNotIn("Authority Key Identifier",

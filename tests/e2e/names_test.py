@@ -89,6 +89,20 @@ class Names(SystemFiles):
         self.assertIn("link to node 2 at kv.test", self.read("log1"))
         run("bench", f"kv.test:{self.port(1)}", "--duration", "200ms")
 
+    def test_a_node_that_joins_under_its_own_name_listens_beyond_loopback(self):
+        ip("address", "add", "10.0.0.2/32", "dev", "lo")
+        self.addCleanup(ip, "address", "delete", "10.0.0.2/32", "dev", "lo")
+        name = socket.gethostname().replace("localhost", "localhost.test")
+        self.replace("hosts", f"127.0.1.1 {name}\n")
+        self.configure(["10.0.0.2"])
+        self.start(1, "--bind", "10.0.0.2")
+        wait_for(lambda: run("cli", "-h", "10.0.0.2", "-p", self.port(1), "SET", "k", "v",
+                             check=False).stdout == "OK\n", "writes")
+        self.launch(2, "--data", self.path("node2"), "--join", f"10.0.0.2:{self.port(1)}",
+                    "--host", name, "--port", str(self.port(2)))
+        wait_for(lambda: run("cli", "-h", "10.0.0.2", "-p", self.port(2), "PING",
+                             check=False).stdout == "PONG\n", "the node on the network")
+
     def test_a_slow_name_server_does_not_prevent_links(self):
         server = NameServer(delay=3)  # longer than a handshake may take
         self.replace("resolv.conf", f"nameserver {NAME_SERVER}\noptions timeout:30 attempts:5\n")

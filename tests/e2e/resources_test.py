@@ -1,8 +1,9 @@
-"""A node and its host: signals, file permissions, a full disk and a disk quota."""
+"""A node and its host: signals, its log, permissions, open files, a full disk and a disk quota."""
 
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import unittest
 
@@ -17,6 +18,17 @@ class Resources(ServersTest):
         self.configure(["127.0.0.1"], settings)
         self.start(1, **environment)
 
+    def start_under(self, wrapper, *flags, data="node1", **options):
+        """Starts a single node as the last arguments of the command `wrapper`."""
+        self.configure(["127.0.0.1"])
+        server = self.enterContext(subprocess.Popen(
+            [*wrapper, BINARY, "server", "--node", "1", "--config", self.path("cluster.toml"),
+             "--data", self.path(data), "--init", *flags],
+            **{"stderr": subprocess.DEVNULL, **options}))
+        self.addCleanup(server.kill)
+        self.wait_for_writes()
+        return server
+
     def wait_for_readiness(self, writes):
         wait_for(lambda: self.ask(1, "KV.READY") == f"reads:ready writes:{writes}", writes)
 
@@ -26,6 +38,56 @@ class Resources(ServersTest):
         self.servers[1].send_signal(signal.SIGHUP)
         self.wait_for_log(1, "SIGHUP is ignored")
         self.assertEqual(self.ask(1, "PING"), "PONG")
+
+    def test_a_node_outlives_the_reader_of_its_log(self):
+        server = self.start_under([], stderr=subprocess.PIPE)
+        server.stderr.close()
+        self.assertEqual(self.ask(1, "FLUSHALL"), "OK")  # is logged
+        self.assertEqual(self.ask(1, "PING"), "PONG")
+        server.terminate()
+        self.assertEqual(server.wait(60), 0)
+
+    def test_no_file_takes_the_place_of_a_closed_log(self):
+        server = self.start_under(["sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh"])
+        for stream in range(3):
+            self.assertEqual(os.readlink(f"/proc/{server.pid}/fd/{stream}"), "/dev/null")
+
+    def test_the_first_start_need_not_list_the_parent_directory(self):
+        os.makedirs(self.path("volumes/node"))
+        os.chmod(self.path("volumes"), 0o311)
+        self.addCleanup(os.chmod, self.path("volumes"), 0o700)
+        unprivileged = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+        self.start_under(unprivileged if os.geteuid() == 0 else [], data="volumes/node")
+
+    def check_connections_leave_files_to_the_store(self, *flags):
+        server = self.start_under(["prlimit", "--nofile=256"], *flags)
+        writer = self.enterContext(self.connect(1))
+        self.assertIn("maxclients:128", writer.ask("INFO", "clients"))
+        # Clients that do not close after their QUIT, and peers that send no handshake.
+        for port, request in ((self.port(1), b"QUIT\r\n"), (self.port(1) + 1000, b"")):
+            for _ in range(300):
+                visitor = self.enterContext(socket.create_connection(("127.0.0.1", port), 15))
+                visitor.sendall(request)
+                if request:
+                    self.assertRegex(visitor.recv(100), b"OK|max number of clients")
+            self.assertEqual(writer.ask("PING"), "PONG")
+            self.assertLess(len(os.listdir(f"/proc/{server.pid}/fd")), 220)
+        for _ in range(20):  # more than one write-ahead log
+            self.assertEqual(writer.ask("SET", "k", bytes(1 << 20)), "OK")
+        wait_for(lambda: self.ask(1, "PING") == "PONG", "room for a client")
+
+    def test_connections_leave_files_to_the_store(self):
+        self.check_connections_leave_files_to_the_store("--io-threads", "0")
+
+    def test_connections_of_io_threads_leave_files_to_the_store(self):
+        self.check_connections_leave_files_to_the_store("--io-threads", "1")
+
+    def test_every_announced_client_can_connect_under_a_low_file_limit(self):
+        self.start_under(["prlimit", "--nofile=256"])
+        for _ in range(128):
+            self.assertEqual(self.enterContext(self.connect(1)).ask("PING"), "PONG")
+        with socket.create_connection(("127.0.0.1", self.port(1)), 15) as refused:
+            self.assertEqual(refused.recv(100), b"-ERR max number of clients reached\r\n")
 
     def test_other_users_cannot_read_a_new_data_directory(self):
         self.start_alone()

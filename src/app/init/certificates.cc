@@ -10,6 +10,7 @@
 
 #include <array>
 #include <cstring>
+#include <ctime>
 #include <memory>
 
 #include "base/check.h"
@@ -17,8 +18,7 @@
 namespace kvorum::app {
 namespace {
 
-constexpr long kTenYears = 3650L * 24 * 60 * 60;
-constexpr long kADay = 24 * 60 * 60;  // clocks differ
+constexpr long kADay = 24L * 60 * 60;
 
 template <auto Free>
 struct FreeBy {
@@ -45,9 +45,17 @@ void add_extension(X509* certificate, X509* issuer, int name, const std::string&
   CHECK_EQ(X509_add_ext(certificate, extension.get(), -1), 1);
 }
 
+struct CertificateProfile {
+  std::string name;
+  std::string usage;
+  std::string other_names = {};
+  unsigned days = kCertificateDays;
+};
+
 // `issuer`: null for one that signs itself.
-Signed sign(const Signed* issuer, const std::string& organization, const std::string& name,
-            const std::string& usage, const std::string& other_names) {
+Signed sign(const Signed* issuer, const std::string& organization,
+            const CertificateProfile& profile) {
+  const auto& [name, usage, other_names, days] = profile;
   Signed made{Key(EVP_EC_gen("P-256")), Certificate(X509_new())};
   CHECK(made.key != nullptr && made.certificate != nullptr);
   auto* const certificate = made.certificate.get();
@@ -56,8 +64,9 @@ Signed sign(const Signed* issuer, const std::string& organization, const std::st
   CHECK_EQ(RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof serial), 1);
   X509_set_version(certificate, X509_VERSION_3);
   ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate), serial >> 1);
-  X509_gmtime_adj(X509_getm_notBefore(certificate), -kADay);
-  X509_gmtime_adj(X509_getm_notAfter(certificate), kTenYears);
+  auto begin = std::time(nullptr) - kADay;
+  X509_time_adj(X509_getm_notBefore(certificate), 0, &begin);
+  X509_time_adj(X509_getm_notAfter(certificate), days * kADay - 1, &begin);  // both ends count
   X509_set_pubkey(certificate, made.key.get());
   auto* const subject = X509_get_subject_name(certificate);
   for (const auto& [field, text] : {std::pair("O", organization), std::pair("CN", name)}) {
@@ -113,26 +122,27 @@ std::string names_of(const std::vector<std::string>& hosts) {
 }
 
 std::string node_pem(const Signed& authority, const std::string& organization,
-                     const std::vector<std::string>& hosts) {
+                     const std::vector<std::string>& hosts, unsigned days) {
   const auto node =
-      sign(&authority, organization, "node", "serverAuth,clientAuth", names_of(hosts));
+      sign(&authority, organization, {"node", "serverAuth,clientAuth", names_of(hosts), days});
   return certificate_of(node) + key_of(node) + certificate_of(authority);
 }
 
 }  // namespace
 
-Certificates make_certificates(const std::string& cluster, const std::vector<std::string>& hosts) {
+Certificates make_certificates(const std::string& cluster, const std::vector<std::string>& hosts,
+                               unsigned node_days) {
   const auto organization = "kvorum " + cluster;
-  const auto authority =
-      sign(nullptr, organization, "authority", "critical,keyCertSign,cRLSign", "");
-  const auto client = sign(&authority, organization, "client", "clientAuth", "");
-  return {certificate_of(authority), key_of(authority), node_pem(authority, organization, hosts),
+  const auto authority = sign(nullptr, organization, {"authority", "critical,keyCertSign,cRLSign"});
+  const auto client = sign(&authority, organization, {"client", "clientAuth"});
+  return {certificate_of(authority), key_of(authority),
+          node_pem(authority, organization, hosts, node_days),
           certificate_of(client) + key_of(client)};
 }
 
 Result<std::string> make_node_certificate(const std::string& authority_pem,
                                           const std::string& key_pem,
-                                          const std::vector<std::string>& hosts) {
+                                          const std::vector<std::string>& hosts, unsigned days) {
   const Memory certificate(BIO_new_mem_buf(authority_pem.c_str(), -1));
   const Memory key(BIO_new_mem_buf(key_pem.c_str(), -1));
   const Signed authority{
@@ -149,7 +159,7 @@ Result<std::string> make_node_certificate(const std::string& authority_pem,
                 "authority.pem and authority.key are not a CA certificate and key created by "
                 "`kvorum init`");
   }
-  return node_pem(authority, organization.data(), hosts);
+  return node_pem(authority, organization.data(), hosts, days);
 }
 
 }  // namespace kvorum::app

@@ -8,6 +8,10 @@
 
 namespace kvorum::app {
 
+// The validity of the CA and of the client certificate, and by default of the nodes' certificate.
+// It begins a day before a certificate is issued, because clocks differ.
+inline constexpr unsigned kCertificateDays = 3650;
+
 // All are PEM.
 struct Certificates {
   std::string authority;      // to believe: clients need it
@@ -17,10 +21,11 @@ struct Certificates {
 };
 
 // The nodes' names hosts, and localhost.
-Certificates make_certificates(const std::string& cluster, const std::vector<std::string>& hosts);
+Certificates make_certificates(const std::string& cluster, const std::vector<std::string>& hosts,
+                               unsigned node_days = kCertificateDays);
 // Another Certificates::node of that CA, for other hosts.
 Result<std::string> make_node_certificate(const std::string& authority_pem,
                                           const std::string& key_pem,
-                                          const std::vector<std::string>& hosts);
+                                          const std::vector<std::string>& hosts, unsigned days);
 
 }  // namespace kvorum::app

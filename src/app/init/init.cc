@@ -25,6 +25,7 @@ struct InitFlags {
   std::vector<std::string> hosts;
   std::string folder;
   bool add = false;
+  unsigned days = kCertificateDays;
 };
 
 // Nodes of one host have ports one behind the other.
@@ -70,7 +71,8 @@ int run_init(const InitFlags& flags) {
   if (const auto good = parse_config(text, config_path.string()); !good) {
     return complain(kBadInput, good.error().detail);
   }
-  const auto made = make_certificates(fmt::format("{:016x}", config.cluster.value()), flags.hosts);
+  const auto made =
+      make_certificates(fmt::format("{:016x}", config.cluster.value()), flags.hosts, flags.days);
   for (const auto& written :
        {write_secret(folder / "authority.key", made.authority_key),
         write_secret(folder / "nodes.pem", made.node),
@@ -100,7 +102,7 @@ int add_hosts(const InitFlags& flags) {
   }
   const auto pem = read_file(folder / "authority.pem").and_then([&](const std::string& authority) {
     return read_file(folder / "authority.key").and_then([&](const std::string& key) {
-      return make_node_certificate(authority, key, flags.hosts);
+      return make_node_certificate(authority, key, flags.hosts, flags.days);
     });
   });
   const auto path = folder / flags.hosts.front() / "nodes.pem";
@@ -128,6 +130,11 @@ void add_init_verb(CLI::App& app, int& exit_code) {
   init->add_flag(
       "--add", flags->add,
       "Issue the certificate of one more machine of the cluster in --data, with these names");
+  init->add_option("--days", flags->days,
+                   "Validity of the nodes' certificate, counted from yesterday. Apple's systems "
+                   "accept at most 825 days")
+      ->check(CLI::Range(2U, kCertificateDays))
+      ->capture_default_str();
   flags->folder = "./kvorum-data";
   init->callback(
       [flags, &exit_code] { exit_code = flags->add ? add_hosts(*flags) : run_init(*flags); });

@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 
 #include <chrono>
+#include <cstdio>
 #include <filesystem>
 #include <thread>
 #include <utility>
@@ -41,7 +42,8 @@ auto with_retries(bool retries, const Attempt& attempt) {
       return result;
     }
     if (std::exchange(logged, result.error().detail) != result.error().detail) {
-      fmt::print(stderr, "kvorum: waiting to join: {}\n", printable(logged));
+      // fmt::print() would throw if the reader of the log has exited.
+      std::fputs(fmt::format("kvorum: waiting to join: {}\n", printable(logged)).c_str(), stderr);
     }
     std::this_thread::sleep_for(kAdmissionPause);
   }

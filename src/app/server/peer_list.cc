@@ -39,6 +39,12 @@ bool is_local_address(const IpAddress& address) {
   return !socket.open(endpoint.protocol(), failed) && !socket.bind(endpoint, failed);
 }
 
+std::optional<IpAddress> first_local_address(const std::string& host) {
+  const auto addresses = host.empty() ? std::vector<IpAddress>() : resolve_host(host);
+  const auto local = std::ranges::find_if(addresses, is_local_address);
+  return local == addresses.end() ? std::nullopt : std::optional(*local);
+}
+
 std::string own_host_name() {
   std::array<char, 256> name{};
   return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
@@ -162,13 +168,17 @@ Result<std::optional<client::Endpoint>> find_own_address(const PeerList& peers,
   return client::Endpoint{host, port.value_or(peers.front().port)};
 }
 
-// Many systems map their own host name to a loopback address.
+bool is_own_name_on_loopback(const std::string& host) {
+  if (host == "localhost" || !names_match(host, own_host_name())) {
+    return false;
+  }
+  const auto local = first_local_address(host);
+  return local && local->is_loopback();
+}
+
 std::string default_bind(const std::string& host) {
-  const auto addresses = host.empty() ? std::vector<IpAddress>() : resolve_host(host);
-  const auto local = std::ranges::find_if(addresses, is_local_address);
-  const bool usable = local != addresses.end() && (!local->is_loopback() || host == "localhost" ||
-                                                   !names_match(host, own_host_name()));
-  return usable ? local->to_string() : "0.0.0.0";
+  const auto local = first_local_address(host);
+  return local && !is_own_name_on_loopback(host) ? local->to_string() : "0.0.0.0";
 }
 
 std::optional<std::string> local_address_towards(const client::Endpoint& target) {

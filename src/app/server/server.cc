@@ -1,9 +1,11 @@
 // kvorum server: one replica process.
 #include "net/server.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <spdlog/sinks/stdout_color_sinks.h>
 #include <spdlog/spdlog.h>
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -30,6 +32,7 @@
 #include "app/server/joiner.h"
 #include "app/server/memory_share.h"
 #include "app/server/memory_trimmer.h"
+#include "app/server/peer_list.h"
 #include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
 #include "app/server/server_flags.h"
@@ -39,6 +42,7 @@
 #include "app/version.h"
 #include "base/address.h"
 #include "kv/rdb/limits.h"
+#include "net/descriptor_limit.h"
 #include "net/loop.h"
 #include "node/cluster/identity.h"
 #include "node/cluster/membership.h"
@@ -338,8 +342,10 @@ void choose_ports(ServerFlags& flags, NodeConfig& self) {
     auto& port = self.*kDiscoveryPorts[i].field;
     port = flags.discovery_ports[i].value_or(port);
   }
-  if (flags.bind.empty()) {
-    flags.bind = self.host == "::1" || !flags.join.target.empty() ? self.host : "127.0.0.1";
+  if (flags.bind.empty() && !flags.join.target.empty()) {
+    flags.bind = is_own_name_on_loopback(self.host) ? "0.0.0.0" : self.host;
+  } else if (flags.bind.empty()) {
+    flags.bind = self.host == "::1" ? self.host : "127.0.0.1";
   }
   flags.bind_peers = flags.bind_peers.empty() ? flags.bind : flags.bind_peers;
   flags.bind_http = flags.bind_http.empty() ? flags.bind : flags.bind_http;
@@ -420,8 +426,21 @@ int run_with_peers(ServerFlags flags) {
   return checked ? exit_code : report(checked.error());
 }
 
+void prepare_process() {
+  std::signal(SIGHUP, SIG_IGN);   // until the event loop handles it
+  std::signal(SIGPIPE, SIG_IGN);  // the reader of the log may exit
+  // If a standard stream is closed, a data file would get its descriptor, and the log's lines.
+  for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) {
+    if (::fcntl(stream, F_GETFD) < 0) {
+      ::open("/dev/null", O_RDWR);
+    }
+  }
+  // Before the store opens, which sizes its cache of open tables by the limit.
+  net::DescriptorLimit::raise_for(net::ServerOptions().max_clients);
+}
+
 int start_server(const ServerFlags& flags) {
-  std::signal(SIGHUP, SIG_IGN);  // until the event loop handles it
+  prepare_process();
   if (const auto usable = use_server_credentials(flags.environment, flags.config); !usable) {
     return report(usable.error());
   }
