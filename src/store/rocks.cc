@@ -139,18 +139,23 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
   if (builder_.empty()) {
     prepare_ingest(prepared);
     const auto done = sync ? sync_log() : Result<void>();
-    return done && ingester_.wants_rotation() ? make_room_in_memory(sync) : done;
+    return done && wants_rotation() ? make_room_in_memory(sync) : done;
   }
-  if (auto room = check_room(bytes_of(builder_.batch())); !room) {
+  if (auto room = free_space_.admit(bytes_of(builder_.batch())); !room) {
     return room;
   }
-  removed_ |= builder_.removes_rows();
+  if (builder_.removes_rows()) {
+    free_space_.on_rows_removed();
+  }
   if (const auto& changed = builder_.changed_data(); !changed.empty()) {
     ingester_.await(changed);
     unflushed_.insert(changed.begin(), changed.end());
   }
   prepare_ingest(prepared);
   auto done = commit(sync);
+  if (builder_.drops_range()) {
+    reclaimer_->on_dropped();
+  }
   return done ? make_room_in_memory(sync) : done;
 }
 
@@ -215,7 +220,7 @@ Result<void> RocksStore::commit(bool sync) {
 // begins one by itself, and slows writes down. Either way the present write-ahead log ends, so it
 // is synced first.
 Result<void> RocksStore::make_room_in_memory(bool synced) {
-  if (since_rotate_ < options_.rotate_bytes && !ingester_.wants_rotation()) {
+  if (since_rotate_ < options_.rotate_bytes && !wants_rotation()) {
     return {};
   }
   const bool flushing = is_flushing();
@@ -273,9 +278,13 @@ Result<void> RocksStore::rotate() {
     return tl::unexpected(stop(status, "flushing"));
   }
   since_rotate_ = 0;
-  removed_ = false;
+  rotated_at_ = std::chrono::steady_clock::now();
+  free_space_.on_rotated();
   unflushed_.clear();
   ingester_.on_rotated();
+  if (reclaimer_) {
+    reclaimer_->on_rotated();
+  }
   {
     const std::lock_guard lock(mutex_);
     index_.end_file(ended.file, ended.bytes);

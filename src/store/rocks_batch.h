@@ -45,7 +45,7 @@ class BatchBuilder {
     batch_.Clear();
     extents_after_.clear();
     log_changes_.clear();
-    removes_rows_ = false;
+    removes_rows_ = drops_range_ = false;
     changed_data_.clear();
     batch_.PutLogData(encode(mark));
   }
@@ -104,6 +104,7 @@ class BatchBuilder {
 
   rocksdb::WriteBatch& batch() { return batch_; }
   bool removes_rows() const { return removes_rows_; }
+  bool drops_range() const { return drops_range_; }
   // The partitions whose rows or record it changes.
   const std::set<PartitionId>& changed_data() const { return changed_data_; }
   const std::vector<std::pair<PartitionId, LogExtent>>& extents_after() const {
@@ -179,7 +180,7 @@ class BatchBuilder {
   }
   void to_rows(const DropGeneration& op) {
     changed_data_.insert(op.partition);
-    removes_rows_ = true;
+    removes_rows_ = drops_range_ = true;
     const auto begin = keys::row_prefix(op.partition, op.generation);
     batch_.DeleteRange(family(kData), begin, keys::after(begin));
   }
@@ -207,7 +208,7 @@ class BatchBuilder {
   void to_rows(const DropPartition& op) {
     ingestions_.erase(op.partition);
     changed_data_.insert(op.partition);
-    removes_rows_ = true;
+    removes_rows_ = drops_range_ = true;
     batch_.Delete(family(kMeta), keys::partition_key(keys::kHardStatePrefix, op.partition));
     batch_.Delete(family(kData), keys::partition_key(keys::kPartitionPrefix, op.partition));
     const auto rows = keys::partition_key(keys::kRowPrefix, op.partition);
@@ -243,6 +244,7 @@ class BatchBuilder {
   std::vector<std::pair<PartitionId, LogExtent>> extents_after_;
   std::vector<LogChange> log_changes_;
   bool removes_rows_ = false;
+  bool drops_range_ = false;
   std::set<PartitionId> changed_data_;
   std::map<PartitionId, std::uint64_t> ingestions_;  // the last number of each partition
   Bytes bytes_;

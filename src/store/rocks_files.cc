@@ -183,7 +183,7 @@ void RocksStore::plan_cut(const std::string& name, std::size_t whole, std::size_
 // synced even if it is whole: what it has is relied on from now on, and RocksDB may leave it for
 // the next start to look at.
 Result<void> RocksStore::cut_tails() {
-  hold_room();  // the first write follows
+  free_space_.preallocate();  // the first write follows
   for (const auto& tail : tails_) {
     if (tail.torn > 0) {
       if (auto kept = keep_copy(tail); !kept) {

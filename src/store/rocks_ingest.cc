@@ -147,12 +147,17 @@ Result<void> RocksStore::check_ingestions() {
 }
 
 Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
-  const auto last = get(kData, keys::ingestion_key(Contents(checkpoint.batch).record.partition));
+  const Contents contents(checkpoint.batch);
+  const auto last = get(kData, keys::ingestion_key(contents.record.partition));
   if (!last) {
     return tl::unexpected(last.error());
   }
-  return ingester_.ingest(
+  auto ingested = ingester_.ingest(
       checkpoint, {*db_, families_[kData], *last ? big_endian<std::uint64_t>(**last) + 1 : 1});
+  if (contents.dropped) {
+    reclaimer_->on_dropped();
+  }
+  return ingested;
 }
 
 std::map<PartitionId, std::uint64_t> Ingester::take_finished() {

@@ -20,9 +20,13 @@ constexpr std::size_t kMovedPerWrittenByte = 2;
 
 }  // namespace
 
+std::uint64_t RocksStore::max_log_bytes() const {
+  return (free_space_.is_low() ? 1 : kSpareRotates) * options_.rotate_bytes + 2 * index_.live();
+}
+
 void RocksStore::plan_move() {
   auto bytes = index_.bytes();
-  const auto most = (low_ ? 1 : kSpareRotates) * options_.rotate_bytes + 2 * index_.live();
+  const auto most = max_log_bytes();
   std::uint64_t moved = 0;
   std::uint32_t through = 0;
   for (const auto& [number, file] : index_.files()) {
@@ -44,20 +48,20 @@ void RocksStore::plan_move() {
 Result<void> RocksStore::continue_move() {
   const auto due = kMovedPerWrittenByte * since_rotate_;
   if (move_.is_done() || due <= move_.bytes + options_.rotate_bytes / kMoveStepsPerRotation ||
-      is_scarce(options_.rotate_bytes)) {
+      free_space_.is_scarce(options_.rotate_bytes)) {
     return {};
   }
   // They take no room in a memtable, so they do not bring the rotation forward.
   const auto written = since_rotate_;
   auto done = move_next(std::min(due - move_.bytes, kMaxMoveBytes));
-  since_room_ += since_rotate_ - written;
+  free_space_.on_written(since_rotate_ - written);
   since_rotate_ = written;
   return done;
 }
 
 // It may use the disk's reserve, because it frees more than it writes.
 Result<void> RocksStore::move_old_entries() {
-  if (low_ || move_.entries.empty()) {
+  if (free_space_.is_low() || move_.entries.empty()) {
     plan_move();
   }
   Result<void> done;

@@ -24,6 +24,7 @@ namespace {
 using rocksdb::Slice;
 
 constexpr std::size_t kWriteBufferRotates = 4;  // rotate() comes first, unless flushes fall behind
+constexpr std::size_t kReclaimedRotates = 2;    // the least dropped data that is worth a compaction
 constexpr std::size_t kCacheBytes = std::size_t{8} << 20;
 // The newest that RocksDB 7.8 reads. With a later default, data could not move to Debian 12.
 constexpr std::uint32_t kTableFormat = 5;
@@ -76,7 +77,7 @@ rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env
   db.max_write_buffer_number = options.memtables;
   // On a full disk merges wait, and votes are written nevertheless.
   db.level0_stop_writes_trigger = std::numeric_limits<int>::max();
-  // merge_bytes() expects level 0 to be compacted into level 1, the default before RocksDB 8.4.
+  // FreeSpace expects level 0 to be compacted into level 1, the default before RocksDB 8.4.
   db.level_compaction_dynamic_level_bytes = false;
   db.table_factory = tables(rocksdb::NewLRUCache(kCacheBytes), false);
   return db;
@@ -102,7 +103,9 @@ Result<void> RocksStore::open() {
       return done;
     }
   }
-  look_at_space();
+  free_space_.measure();
+  reclaimer_.emplace(*db_, families_[kData], kReclaimedRotates * options_.rotate_bytes,
+                     [this] { return is_flushing(); });
   return {};
 }
 
@@ -123,7 +126,7 @@ Result<void> RocksStore::check_presence() {
   fresh_ = true;
   auto made = make_folder();
   if (made) {
-    hold_room();
+    free_space_.preallocate();
   }
   return made;
 }
@@ -217,9 +220,7 @@ Result<void> RocksStore::open_with(bool read_only) {
   ReplayWatch watch;
   auto options = database_options(options_, env_, read_only ? &watch : nullptr);
   if (!read_only) {
-    merges_.reset(rocksdb::NewSstFileManager(env_));
-    merges_->SetMaxAllowedSpaceUsage(kEndlessBytes);
-    options.sst_file_manager = merges_;
+    free_space_.configure(options);
     options.listeners.push_back(std::make_shared<MergeWatch>(disk_));
   }
   std::vector<rocksdb::ColumnFamilyDescriptor> descriptors;
@@ -227,24 +228,28 @@ Result<void> RocksStore::open_with(bool read_only) {
     descriptors.emplace_back(name, options);
   }
   auto& data = descriptors[kData].options;
-  merged_files_ = data.level0_file_num_compaction_trigger = merged_files_usually();
+  data.level0_file_num_compaction_trigger = merged_files_usually();
   rows_cache_ = rocksdb::NewLRUCache(kCacheBytes);
   data.table_factory = tables(rows_cache_, true);
   data.optimize_filters_for_hits = true;
   data.compaction_filter = &compaction_pauses_;
   data.memtable_factory = unsorted_memtables(pacer_);
-  data.level0_slowdown_writes_trigger = merged_files_ + kExcessFiles;
+  data.level0_slowdown_writes_trigger = merged_files_usually() + kExcessFiles;
   rocksdb::DB* db = nullptr;
   const auto status =
       read_only ? rocksdb::DB::OpenForReadOnly(options, options_.path, descriptors, &families_, &db)
                 : rocksdb::DB::Open(options, options_.path, descriptors, &families_, &db);
   db_.reset(db);
+  if (status.ok() && !read_only) {
+    free_space_.attach(*db_, families_[kData]);
+  }
   replayed_seal_ = watch.seal();
   first_replayed_ = watch.first_needed();
   return status.ok() ? Result<void>() : failed(status, "opening " + options_.path);
 }
 
 void RocksStore::close() {
+  reclaimer_.reset();
   for (auto* family : families_) {
     db_->DestroyColumnFamilyHandle(family);
   }
@@ -306,7 +311,7 @@ Result<void> RocksStore::take_over_log_family() {
     if (builder_.empty()) {
       return {};
     }
-    if (auto room = check_room(builder_.batch().GetDataSize()); !room) {
+    if (auto room = free_space_.admit(builder_.batch().GetDataSize()); !room) {
       return room;
     }
     auto done = commit(false);

@@ -6,7 +6,6 @@
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
-#include <rocksdb/sst_file_manager.h>
 #include <rocksdb/wal_filter.h>
 #if __has_include(<rocksdb/advanced_cache.h>)  // defines Cache from RocksDB 8 on
 #include <rocksdb/advanced_cache.h>
@@ -27,10 +26,12 @@
 #include "store/log_index.h"
 #include "store/read_ahead.h"
 #include "store/rocks_batch.h"
+#include "store/rocks_free_space.h"
 #include "store/rocks_full_disk.h"
 #include "store/rocks_ingest.h"
 #include "store/rocks_keys.h"
 #include "store/rocks_paced_files.h"
+#include "store/rocks_reclaimer.h"
 #include "store/rocks_table_verifier.h"
 #include "store/rocks_wal_files.h"
 #include "store/store.h"
@@ -39,19 +40,12 @@
 
 namespace kvorum::store {
 
-// Between two looks at the free space: writes, and what they take.
-inline constexpr int kRoomWrites = 64;
-inline constexpr std::size_t kRoomBytes = std::size_t{1} << 20;
-// Larger than any disk. All tables are to fit below that (steer_merges).
-inline constexpr std::uint64_t kEndlessBytes = std::uint64_t{1} << 62;
 // Tables that flushes made, before they are merged: a merge costs as much as all of them together,
 // and what was merged before. Where single rows are looked up, more tables cost more.
 inline constexpr int kMergedFiles = 16;
 inline constexpr int kFindingFiles = 4;
 // An ingested table has only one partition, so those numbers count for each, up to this total.
 inline constexpr int kMaxMergedFiles = 128;
-// With this many more, RocksDB slows writes down.
-inline constexpr int kExcessFiles = 48;
 // Zeros are written ahead in a write-ahead log this many times between two rotations.
 inline constexpr std::size_t kWalSteps = 64;
 
@@ -190,15 +184,11 @@ class RocksStore final : public Store {
   void close();
   tl::unexpected<Error> cut_short() const;
 
-  void hold_room();
-  Result<void> check_room(std::size_t bytes);
-  void look_at_space();
-  std::uint64_t merge_bytes() const;
-  std::size_t unmerged_tables() const;
-  void steer_merges(std::uint64_t next);
-  bool is_scarce(std::uint64_t wanted) const { return room_ < 2 * (needed_room_ + wanted); }
   int merged_files_usually() const;
-  void set_pace();
+  FreeSpace::Backlog backlog() const;
+  bool wants_rotation() const;
+  void reclaim_urgently();
+  std::uint64_t max_log_bytes() const;
   Result<void> sync_log();
   Result<void> make_room_in_memory(bool synced);
   bool is_flushing() const;
@@ -211,7 +201,6 @@ class RocksStore final : public Store {
   Result<void> continue_move();
   Result<void> move_next(std::size_t max_bytes);
   Result<void> remove_old_logs();
-  void reclaim();
   Result<void> write_synced(rocksdb::WriteBatch& batch);
   Error stop(const rocksdb::Status& status, ByteView doing);
 
@@ -257,8 +246,7 @@ class RocksStore final : public Store {
   std::uint64_t first_replayed_ = 0;  // number of the first write-ahead log whose rows are needed
   std::vector<Tail> tails_;           // found while all was looked at
   std::uint32_t gap_before_ = 0;  // the newest of them before which records are missing; 0: none
-  std::optional<TableVerifier> verifier_;            // during inspect()
-  std::shared_ptr<rocksdb::SstFileManager> merges_;  // lets them begin, or not
+  std::optional<TableVerifier> verifier_;  // during inspect()
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> families_;
   std::shared_ptr<rocksdb::Cache> rows_cache_;    // of blocks with rows
@@ -272,6 +260,7 @@ class RocksStore final : public Store {
   std::set<PartitionId> unflushed_;  // with data in the current memtable
   std::set<PartitionId> ingesters_;  // that have ingested a table
   std::size_t since_rotate_ = 0;
+  std::chrono::steady_clock::time_point rotated_at_;
   struct Move {
     std::vector<LogIndex::Located> entries;  // to be rewritten before the next rotation
     std::size_t next = 0;
@@ -280,21 +269,11 @@ class RocksStore final : public Store {
     bool is_done() const { return next == entries.size(); }
   };
   Move move_;
-  std::size_t since_room_ = 0;
-  int writes_since_room_ = kRoomWrites;  // so the first write looks
-  std::uint64_t room_ = 0;               // free when it last looked
-  std::chrono::steady_clock::time_point looked_at_;
-  std::uint64_t needed_room_ = 0;  // below that, space is low
-  int merged_files_ = 0;           // that RocksDB was told to merge
-  bool low_ = false;               // as space() last said
-  bool removed_ = false;           // rows, since the last rotation
-  // Merges may begin that don't fit if all that they read stays: some of it may be gone.
-  bool merges_may_shrink_ = false;
-  std::size_t quiet_since_ = 0;  // written since the last rotation when it last was low
-  std::size_t quiet_looks_ = 0;  // since somebody wrote, while it is low
+  FreeSpace free_space_{options_, *disk_, pacer_, [this] { return backlog(); }};
 
   Ingester ingester_{*env_, *disk_, pacer_, at(keys::kCheckpointFile),
                      [this] { return is_flushing(); }};
+  std::optional<Reclaimer> reclaimer_;  // once the store is open
 
   mutable std::shared_mutex reading_logs_;  // a deleted file shrinks, so nobody may be reading it
 

@@ -94,6 +94,20 @@ class Resources(ServersTest):
         self.wait_for_writes()
         self.assertEqual(os.stat(self.path("node1")).st_mode & 0o007, 0)
 
+    def test_an_idle_node_frees_the_space_of_flushed_data(self):
+        def table_bytes():
+            return sum(file.stat().st_size for file in os.scandir(self.path("node1"))
+                       if file.name.endswith(".sst"))
+
+        self.configure(["127.0.0.1"])
+        self.start(1, "--memory-budget", "64MB")
+        self.wait_for_writes()
+        for i in range(160):
+            self.ask(1, "SET", i, os.urandom(256 << 10))
+        wait_for(lambda: table_bytes() > 20 << 20, "tables")
+        self.assertEqual(self.ask(1, "FLUSHDB"), "OK")
+        wait_for(lambda: table_bytes() < 1 << 20, "the space", 90)
+
     def test_a_full_disk_allows_removing_elements(self):
         self.start_alone()
         self.wait_for_writes()

@@ -1,0 +1,195 @@
+#include "store/rocks_free_space.h"
+
+#include <fmt/format.h>
+#include <rocksdb/experimental.h>
+
+#include <algorithm>
+#include <string>
+
+#include "base/parse.h"
+
+namespace kvorum::store {
+namespace {
+
+// The most writes, and bytes, between two measurements.
+constexpr int kUnmeasuredWrites = 64;
+constexpr std::size_t kUnmeasuredBytes = std::size_t{1} << 20;
+// Larger than any disk (steer_compactions).
+constexpr std::uint64_t kEndlessBytes = std::uint64_t{1} << 62;
+// A write leaves this much of the free and preallocated space, for the overhead of its write-ahead
+// log and the beginning of the next one.
+constexpr std::uint64_t kLeastRoom = std::uint64_t{1} << 20;
+// Deleted files may hold about this much for a while. With less to spare they are freed at once.
+constexpr std::uint64_t kShrinkingBytes = std::uint64_t{1} << 30;
+// Space stays low until this fraction more than the threshold is free.
+constexpr std::uint64_t kHysteresisDivisor = 8;
+// Tables in level 0 that start a compaction once space is scarce. Garbage is then removed before it
+// fills the disk, and the next compaction has less to read.
+constexpr int kTriggerWhenScarce = 2;
+// Other programs change the free space, too.
+constexpr std::chrono::milliseconds kSpaceLifetime(500);
+
+}  // namespace
+
+void delete_obsolete_tables(rocksdb::DB& db) {
+  if (db.DisableFileDeletions().ok()) {
+    db.EnableFileDeletions().PermitUncheckedError();  // scans the directory
+  }
+}
+
+void FreeSpace::preallocate() {
+  disk_.hold(options_.held_bytes);
+  const bool known = disk_.GetFreeSpace(options_.path, {}, &free_, nullptr).ok();
+  if (known && free_ + disk_.held() < 2 * kLeastRoom && options_.notice) {
+    options_.notice(
+        fmt::format("the disk of {} is full: startup is waiting for {} bytes of free space",
+                    options_.path, 2 * kLeastRoom));
+  }
+}
+
+void FreeSpace::configure(rocksdb::DBOptions& options) {
+  tables_.reset(rocksdb::NewSstFileManager(options.env));
+  tables_->SetMaxAllowedSpaceUsage(kEndlessBytes);
+  options.sst_file_manager = tables_;
+}
+
+void FreeSpace::attach(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* data) {
+  db_ = &db;
+  data_ = data;
+  compaction_trigger_ = db.GetOptions(data).level0_file_num_compaction_trigger;
+}
+
+void FreeSpace::measure() {
+  if (!disk_.GetFreeSpace(options_.path, {}, &free_, nullptr).ok()) {
+    free_ = kEndlessBytes;  // the file system does not report it, so writes will find out
+  }
+  measured_at_ = std::chrono::steady_clock::now();
+  writes_left_ = kUnmeasuredWrites;
+  written_bytes_ = 0;
+  const auto next_bytes = next_compaction_bytes();
+  needed_ = std::max(options_.low_bytes, options_.reserve_bytes + next_bytes);
+  const auto backlog = backlog_();
+  steer_compactions(next_bytes, backlog);
+  set_pace(backlog);
+  if (disk_.held() < options_.held_bytes && free_ > 2 * needed_ + options_.held_bytes) {
+    disk_.hold(options_.held_bytes);
+  }
+}
+
+// The most that the next compaction of level 0 writes before it can remove anything. Zero if there
+// is room for a second copy of all data.
+std::uint64_t FreeSpace::next_compaction_bytes() const {
+  std::uint64_t all = 0;
+  db_->GetIntProperty(data_, rocksdb::DB::Properties::kLiveSstFilesSize, &all);
+  if (free_ > 2 * (all + options_.low_bytes + options_.reserve_bytes)) {
+    return 0;
+  }
+  rocksdb::ColumnFamilyMetaData tables;
+  db_->GetColumnFamilyMetaData(data_, &tables);
+  return tables.levels[0].size + tables.levels[1].size;
+}
+
+// RocksDB starts a compaction if its input, all tables and a buffer fit in kEndlessBytes together.
+// The buffer is therefore set to everything but the tables and the free space.
+void FreeSpace::steer_compactions(std::uint64_t next_bytes, const Backlog& backlog) {
+  if (disk_.merge_stopped()) {
+    expects_shrinking_ = false;  // it was tried in vain
+  }
+  const auto spare = free_ > options_.reserve_bytes ? free_ - options_.reserve_bytes : 0;
+  const auto all = tables_->GetTotalSize();
+  const bool admits_all = expects_shrinking_ || backlog.compacts_dropped_data;
+  const auto fits = admits_all ? kEndlessBytes : std::min(spare, kEndlessBytes);
+  tables_->SetCompactionBufferSize(kEndlessBytes - std::min(kEndlessBytes, all + fits));
+
+  const auto trigger = low_                             ? 1
+                       : next_bytes > 0 && is_scarce(0) ? kTriggerWhenScarce
+                                                        : backlog.usual_tables;
+  if (trigger != compaction_trigger_) {
+    const auto status = db_->SetOptions(
+        data_,
+        {{"level0_file_num_compaction_trigger", std::to_string(trigger)},
+         {"level0_slowdown_writes_trigger", std::to_string(backlog.usual_tables + kExcessFiles)}});
+    if (status.ok()) {
+      compaction_trigger_ = trigger;
+    }
+  }
+}
+
+void FreeSpace::set_pace(const Backlog& backlog) {
+  std::string text;
+  db_->GetProperty(data_, rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
+  const auto excess = std::max(parse_number<int>(text).value_or(0) - backlog.usual_tables, 0);
+  // Compactions speed up in steps, and no longer sleep well before RocksDB would slow writes down.
+  constexpr int kFilesPerStep = kExcessFiles / (TablePacer::kUsualSleep + 2);
+  pacer_.set_sleep(TablePacer::Work::kCompaction,
+                   low_ ? 0 : TablePacer::kUsualSleep - excess / kFilesPerStep);
+  pacer_.set_sleep(TablePacer::Work::kDeletion, low_ || is_scarce(kShrinkingBytes) ? 0 : 1);
+  const bool flush_is_late =
+      backlog.unflushed_bytes >= options_.rotate_bytes + options_.rotate_bytes / 2;
+  pacer_.set_sleep(TablePacer::Work::kFlush, low_ || flush_is_late ? 0 : TablePacer::kUsualSleep);
+}
+
+Result<void> FreeSpace::admit(std::size_t bytes) {
+  const auto fits = [this, bytes] {
+    return free_ + disk_.held() >= written_bytes_ + bytes + kLeastRoom;
+  };
+  if (writes_left_ == 0 || written_bytes_ + bytes > kUnmeasuredBytes || !fits()) {
+    measure();
+  }
+  const bool large = bytes > kUnmeasuredBytes && is_scarce(bytes);
+  if (!fits() || (large && !disk_.take(bytes))) {
+    return fail(ErrorCode::kDiskFull, "{}: {} bytes are free", options_.path, free_);
+  }
+  --writes_left_;
+  written_bytes_ += bytes;
+  return {};
+}
+
+Space FreeSpace::check() {
+  const auto needed = [this] {
+    return needed_ + (low_ ? needed_ / kHysteresisDivisor : 0) + written_bytes_;
+  };
+  if (free_ < needed() || std::chrono::steady_clock::now() - measured_at_ >= kSpaceLifetime) {
+    measure();
+  }
+  const bool was_low = std::exchange(low_, free_ < needed());
+  if (!low_) {
+    expects_shrinking_ = false;
+    return {};
+  }
+  expects_shrinking_ |= !was_low;
+  const auto unflushed = backlog_().unflushed_bytes;
+  const bool is_idle = std::exchange(unflushed_at_check_, unflushed) == unflushed;
+  idle_checks_ = is_idle ? idle_checks_ + 1 : 0;
+  const auto all = free_ + disk_.held();
+  const auto kept = options_.held_bytes / 2 + written_bytes_ + kLeastRoom;
+  return {true, all > kept ? all - kept : 0};
+}
+
+std::size_t FreeSpace::level0_tables() const {
+  rocksdb::ColumnFamilyMetaData tables;
+  db_->GetColumnFamilyMetaData(data_, &tables);
+  return tables.levels[0].files.size();
+}
+
+// A compaction sees removed rows only after a flush. The more tables wait for a compaction, the
+// longer that flush is postponed, because small tables take space too.
+bool FreeSpace::reclaim(bool has_obsolete_logs) {
+  const bool has_waited = idle_checks_ > level0_tables();
+  const bool rotates =
+      has_obsolete_logs ||
+      (has_removed_rows_ && (backlog_().unflushed_bytes > kUnmeasuredBytes || has_waited));
+  // Other programs may have freed the space that a compaction lacked.
+  expects_shrinking_ |= rotates || has_waited;
+  if (!rotates && expects_shrinking_) {
+    if (has_waited) {
+      idle_checks_ = 0;
+      delete_obsolete_tables(*db_);
+    }
+    // This includes the levels that no new table would make RocksDB compact.
+    rocksdb::experimental::SuggestCompactRange(db_, data_, nullptr, nullptr).PermitUncheckedError();
+  }
+  return rotates;
+}
+
+}  // namespace kvorum::store

@@ -1,0 +1,59 @@
+// What the store does between writes to free disk space.
+#include <algorithm>
+#include <bit>
+
+#include "store/rocks_store.h"
+
+namespace kvorum::store {
+namespace {
+
+// Write-ahead logs are removed at rotations, which nothing causes on an idle node. If the logs
+// exceed their limit by this many rotations, the store rotates by itself, once per interval.
+constexpr std::size_t kExcessRotations = 2;
+constexpr std::chrono::seconds kIdleRotationInterval(2);
+
+}  // namespace
+
+int RocksStore::merged_files_usually() const {
+  const auto partitions =
+      std::bit_floor(std::clamp<std::size_t>(ingesters_.size(), 1, kMaxMergedFiles));
+  return std::min(kMaxMergedFiles,
+                  static_cast<int>(partitions) * (finds_rows_ ? kFindingFiles : kMergedFiles));
+}
+
+FreeSpace::Backlog RocksStore::backlog() const {
+  return {merged_files_usually(), since_rotate_, reclaimer_ && reclaimer_->is_compacting()};
+}
+
+bool RocksStore::wants_rotation() const {
+  return ingester_.wants_rotation() || (reclaimer_ && reclaimer_->wants_rotation());
+}
+
+// An error of a rotation stays, and the next write returns it.
+Space RocksStore::space() {
+  const bool has_excess_logs =
+      index_.bytes() > max_log_bytes() + kExcessRotations * options_.rotate_bytes &&
+      std::chrono::steady_clock::now() - rotated_at_ >= kIdleRotationInterval;
+  if ((wants_rotation() || has_excess_logs) && !failed_ && !is_flushing()) {
+    static_cast<void>(sync_log().and_then([this] { return rotate(); }));
+  }
+  const auto space = free_space_.check();
+  if (space.low && !failed_) {
+    reclaim_urgently();
+  }
+  return space;
+}
+
+// While space is low, clients cannot write enough for a rotation.
+void RocksStore::reclaim_urgently() {
+  const bool has_obsolete_logs = index_.bytes() > 2 * index_.live() + options_.rotate_bytes;
+  // This removes those that were flushed. A running flush may be waiting for their space.
+  if (has_obsolete_logs && (!move_old_entries() || !sync_log() || !remove_old_logs())) {
+    return;
+  }
+  if (!is_flushing() && free_space_.reclaim(has_obsolete_logs)) {
+    static_cast<void>(rotate());
+  }
+}
+
+}  // namespace kvorum::store
