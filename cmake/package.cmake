@@ -27,6 +27,8 @@ install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 install_compressed(CHANGELOG.md ${CMAKE_INSTALL_DOCDIR} changelog.gz)
 # Laid out as in the repository, so that the links between them work.
 install(DIRECTORY docs scenarios DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR}
+        USE_SOURCE_PERMISSIONS PATTERN __pycache__ EXCLUDE PATTERN node_modules EXCLUDE)
 install(FILES packaging/prometheus-alerts.yml packaging/grafana-dashboard.json
         DESTINATION ${CMAKE_INSTALL_DATADIR}/kvorum)
 install(PROGRAMS packaging/daily-backup DESTINATION lib/kvorum)

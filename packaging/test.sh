@@ -59,6 +59,7 @@ ls README.md docs/operating/installation.md scenarios/linearizable.json copyrigh
   /usr/share/man/man1/kvorum.1.gz /usr/share/kvorum/prometheus-alerts.yml \
   /usr/share/kvorum/grafana-dashboard.json /usr/share/bash-completion/completions/kvorum \
   /usr/share/zsh/vendor-completions/_kvorum
+test -x examples/shop/shop.py
 cd /
 
 : neither a reload nor an upgrade under policy-rc.d restarts the node, but a plain upgrade does
