@@ -44,6 +44,7 @@ class BlockingRequest final : public DataRequest {
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
   bool is_blocked() const override;
   bool unblock(const std::optional<Error>& error) override;
+  bool needs_new_route() const override { return !target_.serves(); }
   bool uses(PartitionId id) const override { return id == terms_.partition; }
   // Of its keys, if unblock() would end it.
   std::optional<Slot> waiting_slot() const;

@@ -113,6 +113,10 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
   if (found == nullptr) {
     return fail(ErrorCode::kNoKeyspace);
   }
+  // A flush may have waited while its keyspace was dropped, and another one got the name.
+  if (action_ != Action::kDrop && found->first_partition != keyspace_.first_partition) {
+    return fail(ErrorCode::kNoKeyspace);
+  }
   const auto chosen = *found;
   const auto id = chosen.id;
   if (action_ == Action::kDrop) {

@@ -16,7 +16,7 @@ class KeyspaceChange final : public MetadataChange {
  public:
   enum class Action : std::uint8_t { kCreate, kDrop, kFlush, kFlushAll };
 
-  // Only kCreate uses more of `keyspace` than its name.
+  // kDrop uses only the name of `keyspace`.
   KeyspaceChange(const Deps& deps, Action action, Keyspace keyspace, const Terms& terms = {})
       : MetadataChange(deps, kKeyspacesRowKey, terms),
         action_(action),

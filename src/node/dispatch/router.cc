@@ -112,22 +112,32 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   if (around.context && !keyspace->leaderless()) {
     return fail(ErrorCode::kGeneric, "KV.CONTEXT is for leaderless keyspaces");
   }
+  if (!keyspace->leaderless()) {
+    return route_at_level(session, *keyspace, command, terms, only);
+  }
+  if (auto fits = check_room(*keyspace, command); !fits) {
+    return tl::unexpected(std::move(fits.error()));
+  }
+  return route_leaderless(*keyspace, command, terms, std::move(around), std::move(mixed));
+}
+
+Result<RequestPtr> Router::route_at_level(const Session& session, const Keyspace& keyspace,
+                                          const Command& command, Terms& terms,
+                                          std::span<const PartitionId> only) const {
   std::vector<PartitionId> local;
-  if (!keyspace->leaderless() && (ForwardRouter::applies(session, *keyspace) ||
-                                  (command.op == Op::kFlush && command.number != 0))) {
+  if (ForwardRouter::applies(session, keyspace) ||
+      (command.op == Op::kFlush && command.number != 0)) {
     terms.met = command.op == Op::kWatch ? Level{} : terms.met;
-    if (auto forwarded = deps_.forwarding.route(session, *keyspace, command, terms, local);
+    if (auto forwarded = deps_.forwarding.route(session, keyspace, command, terms, local);
         !forwarded || *forwarded != nullptr) {
       return forwarded;
     }
     only = local;
   }
-  if (auto fits = check_room(*keyspace, command); !fits) {
+  if (auto fits = check_room(keyspace, command); !fits) {
     return tl::unexpected(std::move(fits.error()));
   }
-  return keyspace->leaderless()
-             ? route_leaderless(*keyspace, command, terms, std::move(around), std::move(mixed))
-             : route_ordered(*keyspace, command, terms, only);
+  return route_ordered(keyspace, command, terms, only);
 }
 
 Result<RequestPtr> Router::route_in(const Session& session, const Keyspace& keyspace,

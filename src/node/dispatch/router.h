@@ -61,6 +61,10 @@ class Router {
   // partition, or without a slot in the first. The keyspace must not be leaderless.
   Result<RequestPtr> route_to(std::optional<Slot> slot, const Session& session,
                               const Command& command, bool with_receipt) const;
+  // For a command of an ordered keyspace whose level is decided.
+  Result<RequestPtr> route_at_level(const Session& session, const Keyspace& keyspace,
+                                    const Command& command, Terms& terms,
+                                    std::span<const PartitionId> only = {}) const;
   // For a command whose partition and level are decided.
   Result<RequestPtr> route_in(const Session& session, const Keyspace& keyspace,
                               const Command& command, const Terms& terms) const;

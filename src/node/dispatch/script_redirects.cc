@@ -44,7 +44,10 @@ Result<RequestPtr> ScriptRedirects::follow(const Session& session,
     terms.partition = keyspace->partition_of(*redirected.redirect);
     command.flags &= ~std::uint32_t{kMayRedirect};
   }
-  return deps_.router.route_in(session, *keyspace, command, terms).map([&](RequestPtr&& request) {
+  auto routed = command.op == Op::kWatch || covers_everything(command.op)
+                    ? deps_.router.route_at_level(session, *keyspace, command, terms)
+                    : deps_.router.route_in(session, *keyspace, command, terms);
+  return std::move(routed).map([&](RequestPtr&& request) {
     request->may_redirect = command.has(kMayRedirect);
     if (redirected.may_redirect) {
       request->timeout = redirected.timeout;

@@ -90,6 +90,9 @@ std::size_t LeaderlessOperation::value_bytes(const Keyspace& keyspace,
 }
 
 Result<void> LeaderlessOperation::start(Session& session, const Command& command) {
+  if (auto sure = deps_.fencing.check_doubt(); !sure) {  // since it was routed
+    return sure;
+  }
   const auto bytes =
       writes() || terms_.has_blocks ? 0 : value_bytes(*deps_.keyspaces.of(session), command);
   if (bytes < kLargeReadBytes) {

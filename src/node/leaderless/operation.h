@@ -15,6 +15,7 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/version_gate.h"
+#include "node/leaderless/fencing.h"
 #include "node/leaderless/key_blocks.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/session_tokens.h"
@@ -44,6 +45,7 @@ class LeaderlessOperation final : public DataRequest {
     const SessionTokens& tokens;
     const VersionGate& version;
     NodeScripts& scripts;
+    const Fencing& fencing;
   };
 
   // `seen` is the context that KV.CONTEXT gave.

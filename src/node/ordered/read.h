@@ -73,6 +73,7 @@ class OrderedRead : public DataRequest {
     return partition &&
            (partition == session.started_in || (session.only_reads && is_linearizable(terms_.met)));
   }
+  bool needs_new_route() const final { return kind == kKind && !target_.serves(); }
   Result<void> start(Session& session, const Command& command) final;
   bool ready(Session& session) override;
   void reply(Session& session) final;

@@ -41,7 +41,12 @@ bool OrderedWrite::may_follow(Session& session, const Request&) {
 
 Result<void> OrderedWrite::start(Session& session, const Command& command) {
   if (!partition) {
-    for (auto* const target : targets(session)) {
+    if (scope_ == Scope::kAllDatabases) {
+      if (auto listed = list_databases(session); !listed) {
+        return listed;
+      }
+    }
+    for (auto* const target : targets()) {
       submit(*target, command, session.id);
     }
     return {};
@@ -72,7 +77,7 @@ void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn
 }
 
 std::optional<Error> OrderedWrite::cancel(Session& session) {
-  const auto partitions = targets(session);
+  const auto partitions = targets();
   const auto applying = partition ? target_.progress_of(session.id) : std::nullopt;
   std::optional<Instant> recent;
   for (const auto* const target : partitions) {
@@ -82,7 +87,8 @@ std::optional<Error> OrderedWrite::cancel(Session& session) {
     session.stalled = *progress;
     return std::nullopt;
   }
-  bool never_sent = outstanding_ == partitions.size();
+  bool never_sent = outstanding_ == partitions.size() &&
+                    (flushed_ == nullptr || flushed_->size() == outstanding_);
   for (auto* const target : partitions) {
     never_sent = target->outbox().abandon(session.id) && never_sent;
   }
@@ -116,27 +122,43 @@ std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool st
                  : deps_.keyspaces.missing();
 }
 
-boost::container::small_vector<Partition*, 4> OrderedWrite::targets(const Session& session) const {
+bool OrderedWrite::uses(PartitionId id) const {
+  return id == terms_.partition || covered_.contains(id) ||
+         (flushed_ != nullptr && std::ranges::count(*flushed_, id) > 0);
+}
+
+Result<void> OrderedWrite::list_databases(const Session& session) {
+  const auto& chosen = *deps_.keyspaces.of(session);
+  flushed_ = std::make_unique<std::vector<PartitionId>>();
+  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    if (!flushes_all(chosen, keyspace)) {
+      continue;
+    }
+    for (const auto id : partitions_of(keyspace)) {
+      if (deps_.partitions.find(id) == nullptr) {
+        return fail(ErrorCode::kNoLeader,
+                    "this node has no replica of partition {}; nothing was done", id.value());
+      }
+      flushed_->push_back(id);
+    }
+  }
+  return {};
+}
+
+boost::container::small_vector<Partition*, 4> OrderedWrite::targets() const {
   if (partition) {
     return {&target_};
   }
   if (scope_ == Scope::kKeyspace) {
     return {covered_.all().begin(), covered_.all().end()};
   }
-  const auto& chosen = *deps_.keyspaces.of(session);
-  boost::container::small_vector<Partition*, 4> places;
-  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
-    if (!flushes_all(chosen, keyspace)) {
-      continue;
-    }
-    for (const auto id : partitions_of(keyspace)) {
-      auto* const target = deps_.partitions.find(id);
-      CHECK(target != nullptr, "FLUSHALL was accepted without a replica of partition {}",
-            id.value());
-      places.push_back(target);
+  boost::container::small_vector<Partition*, 4> open;
+  for (const auto id : *flushed_) {
+    if (auto* const target = deps_.partitions.find(id)) {
+      open.push_back(target);
     }
   }
-  return places;
+  return open;
 }
 
 std::size_t OrderedWrite::count_reads_ahead(Session& session) {

@@ -3,7 +3,9 @@
 
 #include <boost/container/small_vector.hpp>
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <vector>
 
 #include "model/command.h"
 #include "node/cluster/keyspaces.h"
@@ -45,15 +47,15 @@ class OrderedWrite final : public DataRequest {
   // Applying a write also answers the reads ahead of it, whether or not the client reads. So no
   // write starts behind too many bytes of such replies.
   bool may_follow(Session& session, const Request&) override;
+  // The databases of a FLUSHALL, and the replicas of a FLUSHDB, may have changed.
+  bool needs_new_route() const override { return !partition || !target_.serves(); }
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session&) override { return false; }
   void reply(Session&) override {}
   // The reads that relied on this write need a ReadIndex round of their own now.
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
-  bool uses(PartitionId id) const override {
-    return id == terms_.partition || scope_ == Scope::kAllDatabases || covered_.contains(id);
-  }
+  bool uses(PartitionId id) const override;
 
   Partition& target() const { return target_; }
   bool is_sent() const { return seals_ != target_.outbox().seals(); }
@@ -64,15 +66,19 @@ class OrderedWrite final : public DataRequest {
 
  private:
   void submit(Partition& target, const Command& command, ConnId conn);
-  boost::container::small_vector<Partition*, 4> targets(const Session& session) const;
+  // Fills `flushed_`, unless this node lacks one of the replicas.
+  Result<void> list_databases(const Session& session);
+  // Without those of databases that were dropped after it started.
+  boost::container::small_vector<Partition*, 4> targets() const;
   // Adds the replies of the reads ahead to Session::owed, and returns that.
   std::size_t count_reads_ahead(Session& session);
 
   const Deps& deps_;
   Partition& target_;  // the request is replaced before its keyspace is dropped
   Scope scope_;
-  PartitionScope covered_;   // with Scope::kKeyspace
-  std::uint64_t seals_ = 0;  // Outbox::seals() when it was added
+  PartitionScope covered_;                             // with Scope::kKeyspace
+  std::unique_ptr<std::vector<PartitionId>> flushed_;  // with Scope::kAllDatabases, once started
+  std::uint64_t seals_ = 0;                            // Outbox::seals() when it was added
   std::size_t outstanding_ = 0;
 };
 

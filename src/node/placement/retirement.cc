@@ -70,8 +70,8 @@ void Retirement::reroute_queued() const {
   for (auto* const session : deps_.sessions.select(has_queued)) {
     for (auto i = session->started; i < session->queue.size(); ++i) {
       const auto& request = *session->queue[i].request;
-      if ((request.partition || request.kind == Request::Kind::kBlocking) &&
-          retiring_.contains(request.receipt().partition)) {
+      if (std::ranges::any_of(retiring_,
+                              [&](const auto& entry) { return request.uses(entry.first); })) {
         deps_.pipeline.reroute(*session, session->queue[i]);
       }
     }

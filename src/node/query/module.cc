@@ -12,7 +12,8 @@ QueryModule::QueryModule(const Deps& deps)
                     deps.cluster.queries,
                     deps.cluster.keyspaces,
                     deps.leaderless.tokens,
-                    reader},
+                    reader,
+                    deps.leaderless.fencing},
       server({deps.runtime, deps.memory, deps.cluster.metadata, deps.cluster.queries,
               deps.cluster.keyspaces, deps.auth.users, deps.partitions, deps.ordered.leadership,
               deps.leaderless.fencing, reader}) {}

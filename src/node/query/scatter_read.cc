@@ -57,6 +57,9 @@ Result<void> ScatterRead::start(Session& session, const Command& command) {
     encode(command, saved_command);
   }
   const auto& keyspace = *deps_.keyspaces.of(session);
+  if (auto sure = deps_.fencing.check_doubt(); !sure && keyspace.leaderless()) {
+    return sure;  // since it was routed
+  }
   local_ = looked_at(keyspace, command);
   std::erase_if(local_,
                 [&](PartitionId partition) { return !deps_.reader.holds(keyspace, partition); });

@@ -12,6 +12,7 @@
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/queries.h"
+#include "node/leaderless/fencing.h"
 #include "node/leaderless/session_tokens.h"
 #include "node/options.h"
 #include "node/query/local_reader.h"
@@ -36,6 +37,7 @@ class ScatterRead final : public DataRequest {
     const Keyspaces& keyspaces;
     const SessionTokens& tokens;
     LocalReader& reader;
+    const Fencing& fencing;
   };
 
   ScatterRead(const Deps& deps, const Terms& terms)

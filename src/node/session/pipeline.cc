@@ -255,6 +255,11 @@ void Pipeline::start_next(Session& session) {
   if (session.lane != nullptr && session.lane->connection().ends) {  // as in close_with()
     next.request = std::make_unique<Refusal>(sessions_, next.failure({ErrorCode::kNoAuth, {}}));
   }
+  // A lane has one partition, and on the Cluster port the client chooses the node.
+  if (session.started == 0 && session.lane == nullptr && session.door != Door::kCluster &&
+      next.request->needs_new_route()) {
+    reroute(session, next);
+  }
   const auto& saved = next.request->saved_command;
   start(session, next, saved.empty() ? Command() : decoded(saved));
 }
@@ -265,6 +270,9 @@ void Pipeline::reroute(Session& session, Pending& pending) {
   } else {
     pending.request = std::make_unique<Refusal>(sessions_, pending.failure(next.error()));
     session.blocked_before = {};
+    if (pending.setting) {  // the EXEC behind a refused WATCH would run unguarded
+      sessions_.cut(session);
+    }
   }
 }
 

@@ -58,7 +58,7 @@ class Pipeline {
   // Refuses the requests that have not started, and closes the connection after the rest.
   void close_with(Session& session, const Error& error);
   void on_keyspace_dropped(Session& session);
-  // Replaces a request of one partition that has not started, or has Request::redirect.
+  // Replaces a request of an ordered keyspace that has not started, or has Request::redirect.
   void reroute(Session& session, Pending& pending);
 
   // Sends a message that answers no request, between two replies.

@@ -72,6 +72,8 @@ class Request {
   virtual bool reply_at_once(Session&, const Command&) { return false; }
   // Whether it may start while the request ahead of it is still in progress.
   virtual bool may_follow(Session&, const Request& /*ahead*/) { return false; }
+  // Whether it has to be routed again before it starts, if it has waited in the queue.
+  virtual bool needs_new_route() const { return false; }
   // An error refuses the request.
   virtual Result<void> start(Session&, const Command&) { return {}; }
   virtual bool ready(Session&) { return true; }
