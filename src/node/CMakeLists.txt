@@ -63,6 +63,7 @@ kvorum_library(node
           resources/disk_budget.cc resources/memory_budget.cc resources/memory_plan.cc
           resources/work_memory.cc
           session/command_gate.cc
+          session/connection_state.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
           session/sessions.cc session/transaction.cc session/walk.cc
           stats/config_command.cc stats/node_settings.cc stats/info.cc stats/latency.cc

@@ -5,7 +5,7 @@ import subprocess
 import threading
 import unittest
 
-from harness import DEADLINE, ClusterTest, node_clients
+from harness import BINARY, DEADLINE, ClusterTest, node_clients
 
 import django.conf  # where the harness told Python to look, as the next ones
 import limits
@@ -139,6 +139,17 @@ class Databases(ClusterTest):
                          [1, 2, 3, 0] + list(range(5, 17)))
         databases[7].flushall()
         self.assertEqual([one.dbsize() for one in databases], [0] * 16)
+
+
+class RollingRestart(ClusterTest):
+    extra = ("--databases", 2)
+
+    def test_node_redis_keeps_its_database_subscriptions_and_cache(self):
+        ports = [str(self.cluster.port(node)) for node in (1, 2, 3)]
+        done = subprocess.run(
+            ["node", "rolling_restart.js", os.path.abspath(BINARY), self.cluster.data, *ports],
+            cwd=node_clients(), text=True, capture_output=True, timeout=300)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "node/commands/radius_store.h"
 #include "node/commands/subcommands.h"
+#include "node/session/connection_state.h"
 #include "node/session/immediate.h"
 #include "node/session/transaction.h"
 
@@ -114,6 +115,11 @@ inline void Dispatcher::note_parsed(Session& session, const Parsed& parsed, Args
 }
 
 Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pending& pending) {
+  if (session.move != Session::Move::kNone) [[unlikely]] {
+    if (auto admitted = admit_while_moving(session, args); !admitted) {
+      return admitted;
+    }
+  }
   if (deps_.pause.is_on() || deps_.busy.is_on() || deps_.eviction.limit.is_reached() ||
       deps_.coordinator.throttles()) {
     if (auto held = hold(session, args); !held || *held != nullptr) {

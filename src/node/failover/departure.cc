@@ -1,12 +1,14 @@
 #include "node/failover/departure.h"
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <utility>
 
 #include "base/ascii.h"
 #include "kv/kept_reply.h"
 #include "node/failover/client_view.h"
+#include "node/session/connection_state.h"
 #include "node/session/handlers.h"
 
 namespace kvorum::node {
@@ -15,6 +17,10 @@ namespace {
 // A node announces one address, so only "none" makes a difference.
 constexpr ByteView kEndpointTypes[] = {"internal-ip", "internal-fqdn", "external-ip",
                                        "external-fqdn", "none"};
+
+std::string login_name_of(const Session& session) {
+  return session.login.user != nullptr ? std::string(session.login.user->name) : std::string();
+}
 
 }  // namespace
 
@@ -32,10 +38,11 @@ void Departure::configure(Session& session, Args args, ReplyWriter& reply) {
   if (on && (session.protocol != 3 || session.door == Door::kSentinel)) {
     return refuse(reply, "maintenance notifications need a RESP3 connection to the data port");
   }
-  if (on) {
-    wants_endpoint_[session.id] = !has_type || !same_word(args[4], "none");
-  } else {
-    wants_endpoint_.erase(session.id);
+  if (!on) {
+    on_disconnect(session.id);
+  } else if (session.door != Door::kCluster) {  // cluster clients follow the slot map
+    listeners_[session.id] = {!has_type || !same_word(args[4], "none"), session.keyspace,
+                              login_name_of(session)};
   }
   reply.status("OK");
 }
@@ -56,31 +63,65 @@ void Departure::advance() {
     if (monitor_.is_active() && primary_.is_primary(runtime_.self()) && now < deadline_) {
       return;
     }
-    notify(target);
     phase_ = Phase::kMoving;
     deadline_ = now + kMovingTimeout;
+    // Clients ignore a sequence number that they have seen, even if another node sent it.
+    sequence_ = runtime_.now().wall;
+    forget_redirect_targets();
   }
-  if (!target || wants_endpoint_.empty() || now >= deadline_) {
+  const bool may_move = target && now < deadline_;
+  if (may_move) {
+    notify_listeners(target);
+  }
+  if (!may_move || (listeners_.empty() && notified_.empty())) {
     phase_ = Phase::kDone;
     done_();
   }
 }
 
-void Departure::notify(NodeId target) {
-  std::erase_if(wants_endpoint_,
-                [this](const auto& entry) { return sessions_.at(entry.first).protocol != 3; });
-  for (const auto& [conn, wants_endpoint] : wants_endpoint_) {
-    Bytes recorded;
-    kv::ReplyRecorder out(recorded);
-    out.bulk("MOVING");
-    // Clients ignore a sequence number that they have seen, even if another node sent it.
-    out.integer(runtime_.now().wall.value());
-    out.integer(kMovingTimeout / 1s);
-    const ClientView view(membership_, monitor_,
-                          sessions_.connections().socket(conn).local_address);
-    wants_endpoint ? out.bulk(view.address(target).client_text()) : out.nil();
-    pipeline_.push(sessions_.at(conn), {4, std::make_shared<const Bytes>(std::move(recorded))});
+bool Departure::would_lose_state(const Session& session, const Listener& listener) {
+  return has_lasting_state(session) || session.keyspace != listener.keyspace ||
+         login_name_of(session) != listener.user;
+}
+
+// They receive the invalidations of other connections, which name them by their ids.
+void Departure::forget_redirect_targets() {
+  for (const auto& [id, session] : sessions_) {
+    if (session->pubsub.tracking.on) {
+      listeners_.erase(session->pubsub.tracking.redirect);
+    }
   }
+}
+
+// A connection that is not notified is served until the node stops. Its client then sees it close,
+// and restores the state.
+void Departure::notify_listeners(NodeId target) {
+  for (auto entry = listeners_.begin(); entry != listeners_.end();) {
+    auto& session = sessions_.at(entry->first);
+    const bool stays = session.protocol != 3 || would_lose_state(session, entry->second);
+    if (!stays && has_unsettled_state(session)) {
+      ++entry;
+      continue;
+    }
+    if (!stays) {
+      notify(session, entry->second, target);
+    }
+    entry = listeners_.erase(entry);
+  }
+}
+
+void Departure::notify(Session& session, const Listener& listener, NodeId target) {
+  Bytes recorded;
+  kv::ReplyRecorder out(recorded);
+  out.bulk("MOVING");
+  out.integer(sequence_.value());
+  out.integer(std::chrono::ceil<std::chrono::seconds>(deadline_ - runtime_.now().mono).count());
+  const ClientView view(membership_, monitor_,
+                        sessions_.connections().socket(session.id).local_address);
+  listener.wants_endpoint ? out.bulk(view.address(target).client_text()) : out.nil();
+  pipeline_.push(session, {4, std::make_shared<const Bytes>(std::move(recorded))});
+  session.move = std::max(session.move, Session::Move::kNotified);
+  notified_.insert(session.id);
 }
 
 }  // namespace kvorum::node

@@ -1,9 +1,12 @@
 // The first phase of an orderly stop, during which the node still serves: another node becomes the
-// primary, and clients that sent CLIENT MAINT_NOTIFICATIONS are told to move.
+// primary, and clients that sent CLIENT MAINT_NOTIFICATIONS are told to move, unless they would
+// lose state by it.
 #pragma once
 
 #include <functional>
 #include <map>
+#include <set>
+#include <string>
 
 #include "model/reply.h"
 #include "node/commands/arguments.h"
@@ -31,7 +34,10 @@ class Departure {
 
   // CLIENT MAINT_NOTIFICATIONS
   void configure(Session& session, Args args, ReplyWriter& reply);
-  void on_disconnect(ConnId conn) { wants_endpoint_.erase(conn); }
+  void on_disconnect(ConnId conn) {
+    listeners_.erase(conn);
+    notified_.erase(conn);
+  }
 
   // advance() calls `done` at the end of the phase.
   void begin(std::function<void()> done);
@@ -42,7 +48,19 @@ class Departure {
  private:
   enum class Phase : std::uint8_t { kServing, kHandover, kMoving, kDone };
 
-  void notify(NodeId target);
+  // A connection that has asked for notifications. Clients do that at the end of their handshake.
+  struct Listener {
+    bool wants_endpoint = true;
+    // What the client's options chose, and would choose again on a new connection.
+    KeyspaceId keyspace;
+    std::string user;
+  };
+
+  static bool would_lose_state(const Session& session, const Listener& listener);
+  void forget_redirect_targets();
+  // Leaves the listeners whose state is not settled yet.
+  void notify_listeners(NodeId target);
+  void notify(Session& session, const Listener& listener, NodeId target);
 
   Runtime& runtime_;
   Sessions& sessions_;
@@ -50,7 +68,9 @@ class Departure {
   const Membership& membership_;
   const NodeMonitor& monitor_;
   const Primary& primary_;
-  std::map<ConnId, bool> wants_endpoint_;  // of each connection that asked for notifications
+  std::map<ConnId, Listener> listeners_;  // not notified yet
+  std::set<ConnId> notified_;
+  WallMs sequence_;
   Phase phase_ = Phase::kServing;
   Instant deadline_;
   std::function<void()> done_;

@@ -263,5 +263,58 @@ TEST_F(FailoverTest, AClientThatStaysDoesNotPreventTheStop) {
   EXPECT_TRUE(done);
 }
 
+TEST_F(FailoverTest, AConnectionWithStateIsNeitherMovedNorWaitedFor) {
+  const std::vector<std::function<void(Session&)>> changes = {
+      [](Session& one) { one.keyspace = KeyspaceId(1); },
+      [](Session& one) { one.read_level = Level{}; },
+      [](Session& one) { one.write_level = Level{}; },
+      [](Session& one) { one.pubsub.subscriptions[2] = 1; },
+      [](Session& one) { one.pubsub.tracking.on = true; },
+      [](Session& one) { one.client.monitors = true; },
+      [](Session& one) { one.client.replies_off = true; },
+      [](Session& one) { one.client.no_touch = true; },
+      [](Session& one) { one.account->evict_last = true; },
+      [this](Session& one) { auth.logins.on_connect(one); },
+      [this](Session& one) { client.pubsub.tracking = {.on = true, .redirect = one.id}; }};
+  const ByteView args[] = {"CLIENT", "MAINT_NOTIFICATIONS", "ON"};
+  std::vector<ConnId> conns;
+  const auto listen = [&](Door door, KeyspaceId keyspace) -> Session& {
+    auto& one = open_session("host:3", door);
+    one.protocol = 3;
+    one.keyspace = keyspace;
+    departure.configure(one, args, sessions.reply(one));
+    conns.push_back(one.id);
+    return one;
+  };
+  for (const auto& change : changes) {
+    change(listen(Door::kLogin, KeyspaceId()));
+  }
+  listen(Door::kLogin, KeyspaceId(1));
+  listen(Door::kLogin, KeyspaceId(1)).keyspace = KeyspaceId();
+  listen(Door::kCluster, KeyspaceId());
+  bool done = false;
+  departure.begin([&] { done = true; });
+  run(100ms);
+  EXPECT_TRUE(done);
+  for (const auto conn : conns) {
+    EXPECT_THAT(connections.replies[conn], ElementsAre("OK")) << conn.value();
+  }
+}
+
+TEST_F(FailoverTest, AConnectionMovesAfterItsTransaction) {
+  enable_notifications("none");
+  session.transaction.watched.emplace_back();
+  departure.begin([] {});
+  run(600ms);
+  session.transaction = {};
+  session.transaction.state = Transaction::State::kOpen;
+  run(600ms);
+  EXPECT_THAT(replies(), ElementsAre("OK"));
+  session.transaction = {};
+  run(100ms);
+  EXPECT_THAT(replies(), ElementsAre("OK", testing::EndsWith(" 2 nil]")));
+  EXPECT_EQ(session.move, Session::Move::kNotified);
+}
+
 }  // namespace
 }  // namespace kvorum::node::failover_test

@@ -74,6 +74,8 @@ struct Session {
     Charge names;
     Charge first_request;  // its Request::held_bytes()
   };
+  // After a MOVING notification (connection_state.h).
+  enum class Move : std::uint8_t { kNone, kNotified, kRefusing };
   static constexpr std::size_t kQueueBlockSize = 16;
   using Queue = boost::container::deque<
       Pending, PoolAllocator<Pending>,
@@ -133,6 +135,7 @@ struct Session {
   Instant timed_out_at = Instant::min();  // its last request that did
   bool ends = false;                      // the connection closes once the queue is empty
   bool has_filters = false;  // it has one of the next two, or a request has had a Pending::filter
+  Move move = Move::kNone;
   std::unique_ptr<PortFilter> port_filter;
   LaneOutlet* lane = nullptr;      // set if the session is a lane
   HostedOutlet* hosted = nullptr;  // the same, if it was forwarded to this node
