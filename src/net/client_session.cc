@@ -82,8 +82,8 @@ void ClientSession::push(Broadcast& message) {
 }
 
 bool ClientSession::is_flushed() {
-  if (closed_ || out_.unsent() > 0) {
-    return closed_;
+  if (closed_ || output_lost_ || out_.unsent() > 0) {
+    return closed_ || output_lost_;
   }
   writing_ = !transport_->is_flushed();
   return !writing_;
@@ -195,9 +195,11 @@ void ClientSession::go_on() {
 
 void ClientSession::on_ready(Poller::Events events) {
   readable_ = readable_ || events.readable;
-  hung_up_ = hung_up_ || events.hung_up;
   if (closed_) {
     return discard();
+  }
+  if (events.hung_up) {
+    note_hang_up();
   }
   if (events.writable && writing_) {
     writing_ = false;
@@ -212,13 +214,32 @@ void ClientSession::on_ready(Poller::Events events) {
   close_if_abandoned();
 }
 
-// Other commands are still answered after the client has closed its side. A blocking command must
-// not take an element for a client that may be gone.
+void ClientSession::note_hang_up() {
+  if (!std::exchange(hung_up_, true)) {
+    port_.node().hang_up(id_);
+  }
+}
+
+// The requests that have arrived still run, and their replies are discarded. The kernel keeps the
+// input of a connection that was reset.
+void ClientSession::lose_output() {
+  output_lost_ = readable_ = true;
+  writing_ = false;
+  note_hang_up();
+  port_.mark_dirty(*this);
+}
+
+// Other commands still run after the client has closed its side. A blocking command must not take
+// an element for a client that may be gone, and a last long reply needs a reader.
 bool ClientSession::close_if_abandoned() {
-  if (!(hung_up_ || eof_) || closed_ || !port_.node().is_blocking(id_)) {
+  if (!hung_up_ || closed_) {
     return false;
   }
-  if (!cut_) {
+  const bool is_last = output_lost_ && eof_ && hungry_ && backlog_.empty();
+  if (!port_.node().is_blocking(id_) && !(is_last && port_.node().is_streaming(id_))) {
+    return false;
+  }
+  if (!cut_ && !output_lost_) {
     out_.send(*transport_);
   }
   close();
@@ -284,12 +305,14 @@ void ClientSession::read_socket() {
       return;
     case Kind::kEnd:
       eof_ = true;
+      note_hang_up();
       return after_flush();
     case Kind::kTlsFailed:
       port_.note_tls_failure(socket_, received.bytes);
-      return close();
+      [[fallthrough]];
     case Kind::kBroken:
-      return close();
+      eof_ = true;
+      return lose_output();
     case Kind::kPlainText:
       if (!port_.options().tls.required) {
         return port_.note_unencrypted(*this, socket_);
@@ -320,6 +343,21 @@ void ClientSession::check_deadlock(Instant now) {
   }
 }
 
+void ClientSession::send() {
+  const auto unsent = out_.unsent();
+  transport_->set_narrow(!admit_wide_output());
+  const auto sent = out_.send(*transport_);
+  port_.figures().bytes_out += unsent - out_.unsent();
+  memory_.transferred_bytes += unsent - out_.unsent();
+  if (out_.unsent() < unsent) {
+    deadlocked_since_ = Instant::max();
+  }
+  writing_ = sent == OutBuffer::Sent::kSome;
+  if (sent == OutBuffer::Sent::kBroken) {
+    lose_output();
+  }
+}
+
 void ClientSession::flush() {
   if (closed_) {
     return;
@@ -328,24 +366,11 @@ void ClientSession::flush() {
     return close();
   }
   adapt_window();
-  if (!writing_) {
-    const auto unsent = out_.unsent();
-    transport_->set_narrow(!admit_wide_output());
-    const auto sent = out_.send(*transport_);
-    port_.figures().bytes_out += unsent - out_.unsent();
-    memory_.transferred_bytes += unsent - out_.unsent();
-    if (out_.unsent() < unsent) {
-      deadlocked_since_ = Instant::max();
-    }
-    switch (sent) {
-      case OutBuffer::Sent::kBroken:
-        return close();
-      case OutBuffer::Sent::kSome:
-        writing_ = true;
-        break;
-      case OutBuffer::Sent::kAll:
-        break;
-    }
+  if (!writing_ && !output_lost_) {
+    send();
+  }
+  if (output_lost_) {
+    out_.clear();
   }
   flushed_unsent_ = out_.unsent();
   has_pushes_ = has_pushes_ && flushed_unsent_ > 0;

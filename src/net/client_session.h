@@ -111,6 +111,9 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void adapt_window();
   void watch();
   void cut_off();
+  void send();
+  void note_hang_up();
+  void lose_output();
   bool close_if_abandoned();
   void after_flush();
   void end_politely();
@@ -170,6 +173,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   bool readable_ = false;        // the socket may have more
   bool hung_up_ = false;         // and behind that its end
   bool writing_ = false;         // waiting until the socket takes more
+  bool output_lost_ = false;     // the socket takes nothing any more
   bool eof_ = false;             // the client will send no more
   bool fatal_ = false;           // what it sent made no sense; the rest is ignored
   bool closing_ = false;         // ends once its output is sent

@@ -60,8 +60,9 @@ struct IoOrders {
 // From an I/O thread.
 struct IoEvents {
   enum class Kind : std::uint8_t {
-    kReceived,  // `received`, with the next `size` of `bytes`
-    kSent,      // acknowledges `size` bytes of output; `unsent` more wait for room in the socket
+    kReceived,    // `received`, with the next `size` of `bytes`
+    kSent,        // acknowledges `size` bytes of output; `unsent` more wait for room in the socket
+    kSendFailed,  // all further output is dropped; the input goes on to its end
     kHungUp,
     kHandshakeDone,
   };

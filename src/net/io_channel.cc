@@ -28,7 +28,7 @@ class IoChannel::Remote final : public Transport {
   Received receive(std::span<char> buffer) override;
   std::optional<std::size_t> send(ByteView bytes) override;
   bool is_flushed() override;
-  std::size_t unsent() const override { return unsent_; }
+  std::size_t unsent() const override { return is_broken() ? 0 : unsent_; }
   void end() override { channel_.order(IoOrders::Kind::kEnd, socket_); }
   void close() override;
   bool in_handshake() const override { return in_handshake_; }
@@ -39,7 +39,9 @@ class IoChannel::Remote final : public Transport {
  private:
   using Kind = Received::Kind;
 
-  bool is_broken() const { return status_ == Kind::kBroken || status_ == Kind::kTlsFailed; }
+  bool is_broken() const {
+    return send_failed_ || status_ == Kind::kBroken || status_ == Kind::kTlsFailed;
+  }
   Poller::Events on_received(const Received& received);
   Received take_status();
   void request_acknowledgements();
@@ -57,6 +59,7 @@ class IoChannel::Remote final : public Transport {
   std::size_t buffer_bytes_ = 0;  // that the thread has allocated for those
   bool in_handshake_;
   bool acknowledges_all_ = false;
+  bool send_failed_ = false;
 };
 
 Poller::Events IoChannel::Remote::on_event(const IoEvents::Event& event, const Received& received) {
@@ -68,6 +71,9 @@ Poller::Events IoChannel::Remote::on_event(const IoEvents::Event& event, const R
       unsent_ = event.unsent;
       buffer_bytes_ = event.buffer_bytes;
       return {.writable = true};
+    case IoEvents::Kind::kSendFailed:
+      send_failed_ = true;
+      return {.readable = true, .writable = true, .hung_up = true};
     case IoEvents::Kind::kHungUp:
       return {.readable = true, .hung_up = true};
     case IoEvents::Kind::kHandshakeDone:
@@ -157,7 +163,7 @@ void IoChannel::Remote::request_acknowledgements() {
 // Less than one acknowledgement's worth of output may have been sent long ago.
 Transport::Memory IoChannel::Remote::memory() const {
   const bool is_exact = acknowledges_all_ || in_flight_ >= kAcknowledgeBytes;
-  return {kept_.capacity(), std::max(buffer_bytes_, is_exact ? in_flight_ : 0)};
+  return {kept_.capacity(), send_failed_ ? 0 : std::max(buffer_bytes_, is_exact ? in_flight_ : 0)};
 }
 
 void IoChannel::Remote::close() {

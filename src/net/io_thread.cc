@@ -82,7 +82,7 @@ void IoThread::open(IoOrders::Opened opened) {
   }
   connections_[slot] = std::make_unique<Connection>(std::move(opened));
   if (!poller_.add(connections_[slot]->socket, slot)) {
-    fail(*connections_[slot]);
+    report(*connections_[slot], Received{Received::Kind::kBroken});
   }
 }
 
@@ -136,7 +136,7 @@ void IoThread::send(Connection& connection, ByteView bytes) {
   if (connection.out.unsent() == 0) {
     const auto sent = connection.transport.send(bytes);
     if (!sent) {
-      return fail(connection);
+      return on_send_failed(connection);
     }
     connection.unacknowledged += *sent;
     bytes.remove_prefix(*sent);
@@ -148,7 +148,7 @@ void IoThread::send(Connection& connection, ByteView bytes) {
 void IoThread::flush(Connection& connection) {
   const auto before = connection.out.unsent();
   if (connection.out.send(connection.transport) == OutBuffer::Sent::kBroken) {
-    return fail(connection);
+    return on_send_failed(connection);
   }
   connection.unacknowledged += before - connection.out.unsent();
   acknowledge(connection);
@@ -164,11 +164,11 @@ void IoThread::acknowledge(Connection& connection) {
   }
 }
 
-void IoThread::fail(Connection& connection) {
-  connection.broken = true;
-  connection.input_ended = true;
+void IoThread::on_send_failed(Connection& connection) {
+  connection.broken = connection.hung_up = connection.readable = true;
   connection.out.clear();
-  report(connection, Received{Received::Kind::kBroken});
+  report(connection, IoEvents::Kind::kSendFailed);
+  read(connection);
 }
 
 IoEvents::Event& IoThread::report(const Connection& connection, IoEvents::Kind kind) {

@@ -61,7 +61,7 @@ class IoThread {
   void send(Connection& connection, ByteView bytes);
   void flush(Connection& connection);
   void acknowledge(Connection& connection);
-  void fail(Connection& connection);
+  void on_send_failed(Connection& connection);
   IoEvents::Event& report(const Connection& connection, IoEvents::Kind kind);
   void report(const Connection& connection, const Received& received);
   void end_iteration();

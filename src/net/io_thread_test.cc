@@ -163,6 +163,58 @@ TEST_P(RealNode, DisconnectsAtAnyPointLeaveNothingBehind) {
   EXPECT_TRUE(wait_for_clients("blocked_clients", 0));
 }
 
+// Unread replies make the client's close a reset. The input is longer than a narrow window.
+TEST_P(RealNode, WholeCommandsRunInOrderAfterTheirSenderHasClosed) {
+  start();
+  admin_->call({"SET", "large", Bytes(2'000'000, 'v')});
+  for (const auto& first : {Bytes(), command({"GET", "large"})}) {
+    admin_->call({"DEL", "text"});
+    Bytes requests = first;
+    Bytes expected;
+    for (int i = 0; i < 1500; ++i) {
+      requests += fmt::format("APPEND text {}\r\n", i);
+      expected += std::to_string(i);
+    }
+    auto client = connect();
+    client->call({"PING"});
+    client->send(requests + "APPEND text incomplete");
+    client.reset();
+    ASSERT_TRUE(wait_for_clients("connected_clients", 1));
+    EXPECT_TRUE(admin_->text({"GET", "text"}) == expected);
+  }
+}
+
+TEST_P(RealNode, ABlockingCommandEndsThePipelineOfAClosedConnection) {
+  start();
+  auto client = connect();
+  client->call({"PING"});
+  Bytes requests;
+  for (int i = 0; i < 300; ++i) {
+    requests += "INCR n\r\n";
+  }
+  client->send(requests + "BLPOP jobs 0\r\n" + requests);
+  client.reset();
+  ASSERT_TRUE(wait_for_clients("connected_clients", 1));
+  EXPECT_EQ(admin_->text({"GET", "n"}), "300");
+}
+
+TEST_P(RealNode, ClientKillEndsThePipelineOfAClosedConnection) {
+  start();
+  auto client = connect();
+  const auto id = std::to_string(client->call({"CLIENT", "ID"}).integer);
+  Bytes requests = "INCR n\r\n";
+  for (int i = 0; i < 600; ++i) {
+    requests += "EVAL 'for i=1,1e6 do end' 0\r\nINCR n\r\n";
+  }
+  client->send(requests);
+  client.reset();
+  ASSERT_TRUE(wait_for_reply(
+      *admin_, {"EVAL", "return tostring(redis.call('INCRBY', 'n', 0) > 9)", "0"}, "true"));
+  EXPECT_EQ(admin_->call({"CLIENT", "KILL", "ID", id}).integer, 1);
+  ASSERT_TRUE(wait_for_clients("connected_clients", 1));
+  EXPECT_LT(admin_->call({"INCRBY", "n", "0"}).integer, 600);
+}
+
 TEST_P(RealNode, SubscribersGetEveryMessageInOrder) {
   constexpr int kMessages = 200;
   start();

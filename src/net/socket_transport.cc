@@ -74,7 +74,11 @@ Received SocketTransport::receive_tls(std::span<char> buffer) {
 }
 
 std::optional<std::size_t> SocketTransport::send(ByteView bytes) {
-  return send_some(socket_.get(), tls_.get(), bytes);
+  const auto sent = send_some(socket_.get(), tls_.get(), bytes);
+  if (!sent) {
+    ::shutdown(socket_.get(), SHUT_RDWR);  // whatever the error was, the input ends too
+  }
+  return sent;
 }
 
 void SocketTransport::end() {

@@ -38,8 +38,8 @@ class Transport {
   virtual ~Transport() = default;
 
   virtual Received receive(std::span<char> buffer) = 0;
-  // Returns how many bytes it took, or nothing if the connection is lost. If it took fewer than
-  // all, a writable event follows.
+  // Returns how many bytes it took, or nothing if the connection is lost; receive() then returns
+  // what had arrived, and the end. If it took fewer than all, a writable event follows.
   virtual std::optional<std::size_t> send(ByteView bytes) = 0;
   // Whether the kernel has all that send() took. If not, a writable event follows.
   virtual bool is_flushed() { return true; }

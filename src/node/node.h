@@ -55,6 +55,10 @@ class Node {
   // Clients. `args` and their bytes are borrowed during the call. disconnect() may still reply.
   virtual void connect(ConnId conn, ByteView address, Door door, Now now) = 0;
   virtual void disconnect(ConnId conn) = 0;
+  // The client sends nothing beyond what has arrived, and may be gone. Requests may still follow.
+  virtual void hang_up(ConnId) {}
+  // Whether its only request is in the middle of a long reply.
+  virtual bool is_streaming(ConnId) const { return false; }
   // Whether the connection is in a blocking command. Then the end of its input is a disconnect.
   virtual bool is_blocking(ConnId) const { return false; }
   virtual bool is_authenticated(ConnId) const { return true; }

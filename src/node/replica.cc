@@ -140,6 +140,13 @@ void Replica::disconnect(ConnId conn) {
   }
 }
 
+void Replica::hang_up(ConnId conn) { sessions_.at(conn).sender = Session::Sender::kHungUp; }
+
+bool Replica::is_streaming(ConnId conn) const {
+  const auto& session = sessions_.at(conn);
+  return session.queue.size() == 1 && Pipeline::is_streaming(session);
+}
+
 bool Replica::is_blocking(ConnId conn) const {
   const auto& session = sessions_.at(conn);
   return is_blocked(session) ||

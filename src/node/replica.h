@@ -61,6 +61,8 @@ class Replica final : public Node {
 
   void connect(ConnId conn, ByteView address, Door door, Now now) override;
   void disconnect(ConnId conn) override;
+  void hang_up(ConnId conn) override;
+  bool is_streaming(ConnId conn) const override;
   bool is_blocking(ConnId conn) const override;
   bool is_authenticated(ConnId conn) const override;
   bool may_connect(ByteView address) const override { return auth_.quotas.may_connect(address); }

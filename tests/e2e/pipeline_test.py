@@ -1,4 +1,5 @@
-"""Clients that write a whole pipeline before they read, on every protocol, with and without TLS."""
+"""Clients that write a whole pipeline before they read or close, on every protocol, with and
+without TLS."""
 
 import os
 import shutil
@@ -9,7 +10,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
-from harness import DEADLINE, Cluster, encode, run
+from harness import DEADLINE, Cluster, encode, run, wait_for
 
 KEY = b"k" * 240
 VALUE = b"<" + b"v" * 1000 + b">"
@@ -35,6 +36,14 @@ PROTOCOLS = [
 ]
 CASES = [(protocol, tls) for protocol in PROTOCOLS for tls in (False, True)]
 
+# By port offset: a request that sets a key, whose name is one letter, to a digit.
+WRITES = {
+    0: b"SET %s %d\r\n",
+    2000: b"PUT /v1/kv/%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n%d",
+    3000: b"set %s 0 0 1\r\n%d\r\n",
+    4000: b"p%s%d",
+}
+
 
 class Pipeline(unittest.TestCase):
     def start(self, settings: str) -> None:
@@ -54,16 +63,19 @@ class Pipeline(unittest.TestCase):
                        f"{settings}\n{text}")
         run("cluster", "start", "--data", self.cluster.data, "--detach")
 
-    def exchange(self, case: tuple[Protocol, bool]) -> tuple[int, bytes]:
-        """Returns the number of replies, and the last bytes received."""
-        protocol, tls = case
-        sock = socket.create_connection(
-            ("127.0.0.1", self.cluster.port(1) + protocol.port_offset), DEADLINE)
+    def connect(self, port_offset: int, tls: bool) -> socket.socket:
+        sock = socket.create_connection(("127.0.0.1", self.cluster.port(1) + port_offset), DEADLINE)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             context = ssl.create_default_context(cafile=f"{self.certificates}/authority.pem")
             sock = context.wrap_socket(sock, server_hostname="127.0.0.1")
+        return sock
+
+    def exchange(self, case: tuple[Protocol, bool]) -> tuple[int, bytes]:
+        """Returns the number of replies, and the last bytes received."""
+        protocol, tls = case
         replies, tail = 0, b""
-        with sock:
+        with self.connect(protocol.port_offset, tls) as sock:
             for _ in range(protocol.requests // 100):
                 sock.sendall(protocol.request * 100)
             while replies < protocol.requests and (received := sock.recv(1 << 20)):
@@ -86,6 +98,22 @@ class Pipeline(unittest.TestCase):
                 self.assertGreater(replies, 0)
                 self.assertIn(protocol.error, tail)
                 self.assertIn(b"max_pipeline_bytes allows 100000 bytes", tail)
+
+    def write_and_close(self, settings: str) -> None:
+        self.start(settings)
+        for port_offset, write in WRITES.items():
+            for tls in (False, True):
+                with self.subTest(port_offset=port_offset, tls=tls):
+                    self.cluster.ask(1, "DEL", "x")
+                    with self.connect(port_offset, tls) as sock:
+                        sock.sendall(write % (b"x", 1) * 300 + write % (b"x", 2))
+                    wait_for(lambda: self.cluster.ask(1, "GET", "x") == "2", "the last write")
+
+    def test_requests_run_after_their_sender_has_closed(self) -> None:
+        self.write_and_close("io_threads = 0")
+
+    def test_requests_run_after_their_sender_has_closed_with_io_threads(self) -> None:
+        self.write_and_close("io_threads = 2")
 
 
 if __name__ == "__main__":

@@ -231,6 +231,9 @@ void ForwardedRequest::fail_with(Session& session, const Error& error) {
   reply_ = merged_ = record_error(failure);
   begin_receipt(session.receipt);
   session.receipt.outcome = outcome_of(failure.code);
+  if (is_timeout(error.code)) {
+    session.note_timeout();
+  }
   if (form_ != Form::kBlocking && is_overdue(session)) {
     session.timed_out_at = deps_.runtime.now().mono;
   }

@@ -233,6 +233,9 @@ void LeaderlessOperation::reply(Session& session) {
     session.receipt.outcome = outcome_of(failed->code);
     session.receipt.path = Path::kNone;
     reply.error(*failed);
+    if (is_timeout(failed->code)) {
+      session.note_timeout();
+    }
   } else if (writes()) {
     auto target = request.partitions.rbegin();
     for (const auto& result : request.results) {

@@ -13,9 +13,17 @@ namespace {
 
 constexpr std::size_t kPartReplyBytes = 9;  // +QUEUED
 
+Error behind_timeout() {
+  return {ErrorCode::kTimeout,
+          "an earlier request of this connection took too long; nothing was done"};
+}
+
 }  // namespace
 
 void Pipeline::enqueue(Session& session, Pending&& pending, const Command& command) {
+  if (session.sender == Session::Sender::kAbandoned) [[unlikely]] {
+    refuse_abandoned(pending);
+  }
   auto& request = *pending.request;
   if (pending.filter == nullptr && request.reply_at_once(session, command)) {
     return finish(session, pending);
@@ -94,6 +102,19 @@ void Pipeline::pop(Session& session) {
   if (session.pushes.charge.bytes() > 0) {
     release_pushes(session);
   }
+  if (session.sender == Session::Sender::kTimedOut) [[unlikely]] {
+    session.sender = Session::Sender::kAbandoned;
+    for (auto i = session.started; i < session.queue.size(); ++i) {
+      refuse_abandoned(session.queue[i]);
+    }
+  }
+}
+
+// A request without a command is a protocol error, or comes to enqueue() again.
+void Pipeline::refuse_abandoned(Pending& pending) {
+  if (pending.row != nullptr) {
+    pending.request = std::make_unique<Refusal>(sessions_, pending.failure(behind_timeout()));
+  }
 }
 
 bool Pipeline::finish_streaming(Session& session) {
@@ -110,18 +131,16 @@ bool Pipeline::cancel_first(Session& session) {
   const bool setting = first.setting;
   const auto stalled = session.stalled;
   const auto timed_out_at = std::exchange(session.timed_out_at, runtime_.now().mono);
-  const auto error =
-      first.started
-          ? first.request->cancel(session)
-          : Error{ErrorCode::kTimeout,
-                  "an earlier request of this connection took too long; nothing was done"};
+  const auto error = first.started ? first.request->cancel(session) : behind_timeout();
   if (error) {
+    session.note_timeout();
     session.receipt = first.request->receipt();
     const auto failure = first.failure(*error);
     session.receipt.outcome = outcome_of(failure.code);
     sessions_.reply(session).error(failure);
     pop(session);
   } else if (is_first_ready(session)) {
+    session.note_timeout();
     reply_first(session);
   } else {
     session.timed_out_at = timed_out_at;

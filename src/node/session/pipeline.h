@@ -71,6 +71,7 @@ class Pipeline {
   void start(Session& session, Pending& pending, const Command& command);
   void finish(const Session& session, const Pending& pending);
   void start_next(Session& session);
+  void refuse_abandoned(Pending& pending);
   void redirect_first(Session& session);
   bool is_first_ready(Session& session);
 

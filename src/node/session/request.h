@@ -155,6 +155,11 @@ RequestPtr make_pooled(BlockPool& pool, Arguments&&... arguments) {
   return RequestPtr(request);
 }
 
+// Whether a request with this error has waited for other nodes in vain.
+constexpr bool is_timeout(ErrorCode code) {
+  return code == ErrorCode::kTimeout || code == ErrorCode::kUnknown || code == ErrorCode::kNoLeader;
+}
+
 // What stopped one attempt of a KV.ONCE write says nothing about its other attempts.
 inline Error unknown_outcome(const Error& cause) {
   return outcome_of(cause.code) == Outcome::kUnknown

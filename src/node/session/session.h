@@ -76,6 +76,8 @@ struct Session {
   };
   // After a MOVING notification (connection_state.h).
   enum class Move : std::uint8_t { kNone, kNotified, kRefusing };
+  // A client that has hung up cannot react to a timeout, so its later commands do not run.
+  enum class Sender : std::uint8_t { kConnected, kHungUp, kTimedOut, kAbandoned };
   static constexpr std::size_t kQueueBlockSize = 16;
   using Queue = boost::container::deque<
       Pending, PoolAllocator<Pending>,
@@ -94,6 +96,8 @@ struct Session {
       pending.arrived = now;
     }
   }
+  // Its first request is about to end with a timeout.
+  void note_timeout() { sender = sender == Sender::kHungUp ? Sender::kTimedOut : sender; }
 
   ConnId id;
   AccountPtr account;
@@ -136,6 +140,7 @@ struct Session {
   bool ends = false;                      // the connection closes once the queue is empty
   bool has_filters = false;  // it has one of the next two, or a request has had a Pending::filter
   Move move = Move::kNone;
+  Sender sender = Sender::kConnected;
   std::unique_ptr<PortFilter> port_filter;
   LaneOutlet* lane = nullptr;      // set if the session is a lane
   HostedOutlet* hosted = nullptr;  // the same, if it was forwarded to this node
