@@ -198,6 +198,14 @@ TEST_P(RealNode, ABlockingCommandEndsThePipelineOfAClosedConnection) {
   EXPECT_EQ(admin_->text({"GET", "n"}), "300");
 }
 
+TEST_P(RealNode, NothingRunsBehindAQuitThatHasWaited) {
+  start();
+  const auto client = connect();
+  client->send("INCR n\r\nQUIT\r\nINCR n\r\n");
+  EXPECT_EQ(client->read_to_end(), ":1\r\n+OK\r\n");
+  EXPECT_EQ(admin_->call({"INCR", "n"}).integer, 2);
+}
+
 TEST_P(RealNode, ClientKillEndsThePipelineOfAClosedConnection) {
   start();
   auto client = connect();

@@ -37,8 +37,7 @@ void reply_time(WallMs time, std::int64_t& last_us, ReplyWriter& reply) {
 
 }  // namespace
 
-void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock,
-                         const Options& options) {
+void bind_basic_commands(Handlers& handlers, const ClusterClock& clock, const Options& options) {
   handlers.on_reply(Handler::kPing, [](Session& session, Args args, ReplyWriter& reply) {
     if (session.protocol == 2 && session.pubsub.is_subscribed()) {
       reply.array(2);
@@ -55,10 +54,6 @@ void bind_basic_commands(Handlers& handlers, Connections& connections, const Clu
   const auto last_time_us = std::make_shared<std::int64_t>(0);
   handlers.on_reply(Handler::kTime, [&clock, last_time_us](Session&, Args, ReplyWriter& reply) {
     reply_time(clock.now().wall, *last_time_us, reply);
-  });
-  handlers.on_reply(Handler::kQuit, [&connections](Session& session, Args, ReplyWriter& reply) {
-    reply.status("OK");
-    connections.close_after_replies(session.id);
   });
   handlers.on_reply(Handler::kModule, [](Session&, Args args, ReplyWriter& reply) {
     constexpr SubcommandForm kForms[] = {{"LIST", 2, 2}};

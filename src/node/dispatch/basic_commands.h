@@ -3,12 +3,10 @@
 
 #include "node/cluster/clock.h"
 #include "node/options.h"
-#include "node/session/connections.h"
 #include "node/session/handlers.h"
 
 namespace kvorum::node {
 
-void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock,
-                         const Options& options);
+void bind_basic_commands(Handlers& handlers, const ClusterClock& clock, const Options& options);
 
 }  // namespace kvorum::node

@@ -68,8 +68,13 @@ DispatchModule::DispatchModule(const Deps& deps)
     feed.subscribe(session);
     reply.status("OK");
   });
-  bind_basic_commands(handlers, deps.sessions.connections(), deps.cluster.clock,
-                      deps.runtime.options());
+  handlers.on_reply(Handler::kQuit, [&sessions = deps.sessions, &pipeline = deps.pipeline](
+                                        Session& session, Args, ReplyWriter& reply) {
+    reply.status("OK");
+    pipeline.close_with(session, {ErrorCode::kGeneric, "the connection has sent QUIT"});
+    sessions.connections().close_after_replies(session.id);
+  });
+  bind_basic_commands(handlers, deps.cluster.clock, deps.runtime.options());
 }
 
 }  // namespace kvorum::node
