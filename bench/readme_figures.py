@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The README's figures, derived from docs/reference/benchmarks.md.
+"""The README's figures, derived from the benchmark pages in docs/reference/.
 
 As a program, it fails if they are out of date; with --write, it updates them.
 """
@@ -7,40 +7,68 @@ As a program, it fails if they are out of date; with --write, it updates them.
 import pathlib
 import sys
 import textwrap
-from collections.abc import Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-BEGIN, END = "<!-- figures -->\n", "<!-- end -->"
+END = "<!-- end -->"
+# The workloads of the benchmark page that the README shows, and what it calls them.
+WORKLOADS = {
+    "linearizable SET, P=1": "`SET`, linearizable",
+    "linearizable SET, P=16": "`SET`, linearizable, in pipelines of 16",
+    "linearizable GET, P=1": "`GET`, linearizable",
+    "linearizable GET, P=16": "`GET`, linearizable, in pipelines of 16",
+    "eventual SET, P=1": "`SET`, eventual",
+}
 
 
-def linearizable_rows(page: str, part: str) -> list[list[str]]:
-    """The cells of the rows of one section that give a rate at `linearizable`."""
-    section = page.split(f"<!-- {part} -->")[1].split(END)[0]
-    rows = [line.strip("|").split("|") for line in section.splitlines() if line.startswith("| ")]
-    return [[cell.strip() for cell in row] for row in rows
-            if "linearizable" in row[0] and "/s" in row[1]]
+def table_rows(page: str, begin: str, end: str) -> dict[str, list[str]]:
+    """The table rows between two markers of a reference page, by their first cell."""
+    section = (ROOT / "docs" / "reference" / page).read_text().split(begin)[1].split(end)[0]
+    rows = [[cell.strip() for cell in line.strip("|").split("|")]
+            for line in section.splitlines() if line.startswith("| ")]
+    return {row[0]: row[1:] for row in rows}
 
 
-def span(ratios: Sequence[str], digits: int) -> str:
-    medians = [float(ratio.split()[0]) for ratio in ratios if ratio]
-    return f"{min(medians):.{digits}f} to {max(medians):.{digits}f}"
+def rate(cell: str) -> str:
+    """The rate in a cell such as "etcd: 5,602/s, 10.21 ms"."""
+    return cell.split("/s")[0].split()[-1]
 
 
-def paragraph(page: str) -> str:
-    valkey = linearizable_rows(page, "valkey")
-    etcd = [row[3] for row in linearizable_rows(page, "peers") if row[2].startswith("etcd")]
+def speed_table() -> str:
+    rows = table_rows("benchmarks.md", "<!-- valkey -->", END)
+    lines = ["| Request | Per second | Median latency | Against Valkey without syncs "
+             "| Against Valkey that syncs each write |", "|---|---:|---:|---:|---:|"]
+    for workload, name in WORKLOADS.items():
+        result, *ratios = rows[workload][:3]
+        medians = [f"{ratio.split()[0]}×" if ratio else "" for ratio in ratios]
+        lines.append(f"| {' | '.join([name, rate(result), result.split('/s, ')[1], *medians])} |")
+    return "\n".join(lines)
+
+
+def etcd_paragraph() -> str:
+    rows = table_rows("benchmarks.md", "<!-- peers -->", END)
+    writes, reads = (rows[f"linearizable {command}, 64 clients"] for command in ("SET", "GET"))
+    failover = rows["fail-over"]
     return textwrap.fill(
-        "At `linearizable`, with all servers and the client on two cores, kvorum reaches "
-        f"{span([row[2] for row in valkey], 2)} times the rate of Valkey from memory, whose "
-        f"replicas are asynchronous. It writes at {span([row[3] for row in valkey], 2)} times the "
-        f"rate of Valkey that syncs to one disk, and serves {span(etcd, 1)} times the requests of "
-        "etcd.", 120) + "\n"
+        f"Beside three nodes of etcd, with 64 clients, kvorum serves {rate(writes[0])} "
+        f"linearizable writes per second against etcd's {rate(writes[1])}, and {rate(reads[0])} "
+        f"reads against {rate(reads[1])}. After the leader is killed, writes resume in "
+        f"{failover[0]} against {failover[1].removeprefix('etcd: ')}.", 120)
+
+
+def lost_jobs() -> str:
+    rows = table_rows("feature-benchmarks.md", "## Jobs lost under faults", "\n## ")
+    jobs, lost = rows["Redis with Sentinel"][:2]
+    return (f"Redis with Sentinel lost {lost} of {int(jobs):,} acknowledged jobs, "
+            f"and kvorum lost {rows['kvorum'][1]}")
 
 
 def updated_readme() -> str:
-    head, rest = (ROOT / "README.md").read_text().split(BEGIN)
-    page = (ROOT / "docs" / "reference" / "benchmarks.md").read_text()
-    return head + BEGIN + paragraph(page) + rest[rest.index(END):]
+    readme = (ROOT / "README.md").read_text()
+    for marker, text in (("<!-- lost-jobs -->", lost_jobs()),
+                         ("<!-- figures -->", f"\n\n{speed_table()}\n\n{etcd_paragraph()}\n\n")):
+        head, rest = readme.split(marker)
+        readme = head + marker + text + rest[rest.index(END):]
+    return readme
 
 
 def write() -> None:
