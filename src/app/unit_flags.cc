@@ -59,6 +59,15 @@ void add_memory_budget(CLI::App* command, std::optional<std::uint64_t>& bytes) {
       "or cgroup's memory, once the node starts with much data");
 }
 
+CLI::Option* add_delay_unit(CLI::App* command, std::optional<Duration>& unit) {
+  return command
+      ->add_option_function<std::string>(
+          "--unit", [&unit](const std::string& name) { unit = name == "ms" ? Duration(1ms) : 1s; },
+          "Unit of the numbers in the delay file (default: s for a list of servers, ms for a "
+          "matrix)")
+      ->check(CLI::IsMember({"s", "ms"}));
+}
+
 std::string c_integer_to_decimal(const std::string& text) {
   char* end = nullptr;
   errno = 0;

@@ -28,6 +28,9 @@ CLI::Option* add_size_flag(CLI::App* command, const std::string& name, const Siz
 // Adds --memory-budget. `bytes` must outlive `command`.
 void add_memory_budget(CLI::App* command, std::optional<std::uint64_t>& bytes);
 
+// Adds --unit, for the numbers in a delay file. `unit` must outlive `command`.
+CLI::Option* add_delay_unit(CLI::App* command, std::optional<Duration>& unit);
+
 // Rewrites an integer in C notation (0x10, 010) in decimal, and leaves other text unchanged. It is
 // a transformer for size flags that were released as plain integers, which CLI11 reads that way.
 std::string c_integer_to_decimal(const std::string& text);

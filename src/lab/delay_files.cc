@@ -104,7 +104,7 @@ std::uint16_t read_address(const Json& json, const std::string& path, Problem& p
 }
 
 void read_row(const Json& row, const std::string& path, NodeId from, std::size_t servers,
-              Problem& problem, std::vector<LinkDelay>& out) {
+              Duration unit, Problem& problem, std::vector<LinkDelay>& out) {
   if (!row.is_array() || row.size() != servers) {
     return problem.add(path, "must be a list of {} mean delays", servers);
   }
@@ -112,9 +112,10 @@ void read_row(const Json& row, const std::string& path, NodeId from, std::size_t
     const auto& mean = row[to - 1];
     const auto at = fmt::format("{}[{}]", path, to - 1);
     if (!mean.is_number()) {
-      return problem.add(at, "must be a number of milliseconds");
+      return problem.add(at, "must be a number of {}", unit == 1s ? "seconds" : "milliseconds");
     }
-    const auto most = 2 * read_range(mean, at, problem).most;
+    const Json mean_ms = mean.get<double>() * static_cast<double>(unit / 1ms);
+    const auto most = 2 * read_range(mean_ms, at, problem).most;
     out.push_back({from, NodeId(to), {Duration(), most}});
   }
 }
@@ -134,8 +135,6 @@ Result<void> fit(const std::vector<std::uint16_t>& ports, std::vector<LinkDelay>
   return {};
 }
 
-}  // namespace
-
 Result<void> read_server_list(const std::string& text, Duration unit, Scenario& scenario) {
   ServerList list(unit);
   if (auto done = list.read(text); !done) {
@@ -151,7 +150,7 @@ Result<void> read_server_list(const std::string& text, Duration unit, Scenario& 
   return fit(ports, std::move(delays), scenario);
 }
 
-Result<void> read_delay_matrix(const std::string& text, Scenario& scenario) {
+Result<void> read_delay_matrix(const std::string& text, Duration unit, Scenario& scenario) {
   const auto json = parse_json(text);
   if (!json) {
     return tl::unexpected(json.error());
@@ -174,9 +173,19 @@ Result<void> read_delay_matrix(const std::string& text, Scenario& scenario) {
   }
   for (std::uint32_t i = 0; i < rows.size() && !problem.found(); ++i) {
     const auto& [path, row] = rows[i];
-    read_row(*row, path, NodeId(i + 1), ports.size(), problem, delays);
+    read_row(*row, path, NodeId(i + 1), ports.size(), unit, problem, delays);
   }
   return problem.found() ? Result<void>(problem.error()) : fit(ports, std::move(delays), scenario);
+}
+
+}  // namespace
+
+Result<void> read_delay_file(const std::string& text, std::optional<Duration> unit,
+                             Scenario& scenario) {
+  const auto first = text.find_first_not_of(" \t\r\n");
+  return first != std::string::npos && text[first] == '{'
+             ? read_delay_matrix(text, unit.value_or(1ms), scenario)
+             : read_server_list(text, unit.value_or(1s), scenario);
 }
 
 }  // namespace kvorum::lab

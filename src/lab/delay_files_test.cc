@@ -10,19 +10,20 @@ using testing::ElementsAre;
 
 std::string list_error(const std::string& text) {
   Scenario scenario;
-  const auto done = read_server_list(text, 1s, scenario);
+  const auto done = read_delay_file(text, std::nullopt, scenario);
   return done ? "none" : done.error().detail;
 }
 
 std::string matrix_error(const std::string& text) {
   Scenario scenario;
-  const auto done = read_delay_matrix(text, scenario);
+  const auto done = read_delay_file(text, std::nullopt, scenario);
   return done ? "none" : done.error().detail;
 }
 
 TEST(ServerList, SetsNodesPortsAndTheDelaysOfAllLinks) {
   Scenario scenario;
-  ASSERT_TRUE(read_server_list("0.5 2\r\n2 10.0.0.2 7002\n\n1 10.0.0.1 7001\n", 1s, scenario));
+  ASSERT_TRUE(
+      read_delay_file("0.5 2\r\n2 10.0.0.2 7002\n\n1 10.0.0.1 7001\n", std::nullopt, scenario));
   EXPECT_EQ(scenario.nodes, 2u);
   EXPECT_THAT(scenario.ports, ElementsAre(7001, 7002));
   ASSERT_EQ(scenario.delays.size(), 4u);
@@ -32,7 +33,7 @@ TEST(ServerList, SetsNodesPortsAndTheDelaysOfAllLinks) {
     EXPECT_EQ(link.delay.least, 500ms);
     EXPECT_EQ(link.delay.most, 2s);
   }
-  ASSERT_TRUE(read_server_list("30 70\n1 localhost 7001", 1ms, scenario));
+  ASSERT_TRUE(read_delay_file("30 70\n1 localhost 7001", 1ms, scenario));
   EXPECT_EQ(scenario.nodes, 1u);
   EXPECT_EQ(scenario.delays[0].delay.most, 70ms);
 }
@@ -60,7 +61,7 @@ TEST(ServerList, ErrorsNameTheLine) {
 TEST(ServerList, MustHoldEachNodeOfAScenario) {
   auto scenario = parse_scenario(R"({"clients": [{"node": 3, "requests": []}]})", "x");
   ASSERT_TRUE(scenario);
-  const auto done = read_server_list("1 2\n1 h 7001\n2 h 7002\n", 1s, *scenario);
+  const auto done = read_delay_file("1 2\n1 h 7001\n2 h 7002\n", std::nullopt, *scenario);
   ASSERT_FALSE(done);
   EXPECT_EQ(done.error().detail, "the file: has 2 servers, and the scenario 3 nodes");
   EXPECT_EQ(scenario->nodes, 3u);
@@ -69,10 +70,10 @@ TEST(ServerList, MustHoldEachNodeOfAScenario) {
 
 TEST(DelayMatrix, DrawsEachFromZeroToTwiceItsMean) {
   Scenario scenario;
-  ASSERT_TRUE(read_delay_matrix(
+  ASSERT_TRUE(read_delay_file(
       R"({"addresses": ["10.0.0.1:7001", ["10.0.0.2", 7002], "c"],
           "delays": [[0, 10, 20], [30, 0, 2.5], [1, 2, 3]]})",
-      scenario));
+      std::nullopt, scenario));
   EXPECT_EQ(scenario.nodes, 3u);
   EXPECT_THAT(scenario.ports, ElementsAre(7001, 7002, 0));
   ASSERT_EQ(scenario.delays.size(), 9u);
@@ -80,6 +81,16 @@ TEST(DelayMatrix, DrawsEachFromZeroToTwiceItsMean) {
   EXPECT_EQ(scenario.delays[5].to, NodeId(3));
   EXPECT_EQ(scenario.delays[5].delay.least, 0ms);
   EXPECT_EQ(scenario.delays[5].delay.most, 5ms);
+}
+
+TEST(DelayMatrix, AnExplicitUnitApplies) {
+  const std::string text = R"({"addresses": ["a"], "delays": [[0.5]]})";
+  Scenario scenario;
+  ASSERT_TRUE(read_delay_file(text, 1s, scenario));
+  EXPECT_EQ(scenario.delays[0].delay.most, 1s);
+  ASSERT_TRUE(read_delay_file(text, 1ms, scenario));
+  EXPECT_EQ(scenario.delays[0].delay.most, 1ms);
+  EXPECT_FALSE(read_delay_file(R"({"addresses": ["a"], "delays": [[86401]]})", 1s, scenario));
 }
 
 TEST(DelayMatrix, ErrorsNameThePlace) {

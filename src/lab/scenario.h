@@ -163,12 +163,12 @@ struct Scenario {
 // "clients[1].requests[0].type: 'gett' is no request; did you mean 'get'?".
 Result<Scenario> parse_scenario(const std::string& text, const std::string& name);
 
-// Delays of links from an older system's file: "min max" (seconds unless `unit` says otherwise) and
-// then a line "id ip port" per server. Sets nodes, ports and delays.
-Result<void> read_server_list(const std::string& text, Duration unit, Scenario& scenario);
-// ... from JSON with `addresses` and a matrix of mean delays in milliseconds, each drawn from
-// [0, 2 x mean].
-Result<void> read_delay_matrix(const std::string& text, Scenario& scenario);
+// Sets nodes, ports and delays from a delay file, which has one of two formats:
+// - a line "min max", and then a line "id ip port" per server; the default unit is seconds;
+// - JSON with `addresses` and a matrix of mean delays, each drawn from [0, 2 x mean]; the default
+//   unit is milliseconds.
+Result<void> read_delay_file(const std::string& text, std::optional<Duration> unit,
+                             Scenario& scenario);
 
 // The JSON Schema of our files.
 const char* scenario_schema();

@@ -66,6 +66,12 @@ class Links(unittest.TestCase):
         with open(os.path.join(self.data, "cluster.toml"), encoding="utf-8") as file:
             self.assertIn("election_timeout_ms = 400\n", file.read())
 
+    def test_an_explicit_unit_applies_to_a_matrix(self):
+        done = self.start(json.dumps({"addresses": [f"127.0.0.1:{self.base}", "127.0.0.1"],
+                                      "delays": [[0, 0.05], [0, 0]]}), "--unit", "s")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertRegex(self.rules(self.base), "delay 1 2 50ms jitter 50ms")
+
     def test_bad_input_creates_nothing(self):
         same_port = json.dumps({"addresses": ["a:7001", "b:7001"], "delays": [[0, 1], [1, 0]]})
         for text, flags in (("1\n", ()), ("{}", ()), (same_port, ()),

@@ -61,10 +61,7 @@ void add_links(CLI::App* start, StartOptions& options) {
       "--links", options.links,
       "A delay file: a list of servers, or a matrix of delays (docs/reference/older-systems.md)");
   links->excludes("--nodes")->excludes("--base-port");
-  start->add_option("--unit", options.links_unit, "Unit of the delays in a list of servers")
-      ->check(CLI::IsMember({"s", "ms"}))
-      ->needs(links)
-      ->capture_default_str();
+  add_delay_unit(start, options.links_unit)->needs(links);
 }
 
 void add_data(CLI::App* verb, ClusterFlags& flags) {

@@ -31,16 +31,13 @@ std::string delay_rules(const std::vector<lab::LinkDelay>& delays) {
 
 }  // namespace
 
-Result<ClusterLinks> ClusterLinks::read(const std::string& path, Duration unit) {
+Result<ClusterLinks> ClusterLinks::read(const std::string& path, std::optional<Duration> unit) {
   const auto text = read_file(path);
   if (!text) {
     return tl::unexpected(text.error());
   }
   lab::Scenario scenario;
-  const auto first = text->find_first_not_of(" \t\r\n");
-  const auto parsed = first != std::string::npos && (*text)[first] == '{'
-                          ? lab::read_delay_matrix(*text, scenario)
-                          : lab::read_server_list(*text, unit, scenario);
+  const auto parsed = lab::read_delay_file(*text, unit, scenario);
   const auto formation = parsed.and_then([&] { return lab::form(scenario); });
   if (!formation) {
     return fail(ErrorCode::kConfig, "{}: {}", path, formation.error().detail);

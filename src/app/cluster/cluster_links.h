@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -14,7 +15,7 @@ namespace kvorum::app {
 
 class ClusterLinks {
  public:
-  static Result<ClusterLinks> read(const std::string& path, Duration unit);
+  static Result<ClusterLinks> read(const std::string& path, std::optional<Duration> unit);
 
   // The configuration of a new cluster, with timeouts that are long enough for the delays.
   Result<ClusterConfig> new_config(StartOptions options) const;

@@ -11,6 +11,7 @@
 #include "app/config.h"
 #include "app/discovery_ports.h"
 #include "base/ids.h"
+#include "base/time.h"
 
 namespace kvorum::app {
 
@@ -26,7 +27,7 @@ struct StartOptions {
   MainWords main;
   bool session = false;  // --level session: `main` is eventual, and gets that level as its policy
   std::string links;     // a topology file; empty: none
-  std::string links_unit = "s";  // or ms
+  std::optional<Duration> links_unit;
   bool requirepass = false;
   PerProtocol<bool> speaks{};                         // beside Redis' and HTTP
   PerDiscoveryPort<std::uint16_t> discovery_ports{};  // the first one to try; 0: none

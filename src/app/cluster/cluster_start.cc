@@ -244,8 +244,7 @@ Result<StartPlan> plan_start(const StartOptions& options, const ClusterDir& dir)
       return StartPlan{config, std::nullopt};
     });
   }
-  const auto links =
-      ClusterLinks::read(options.links, options.links_unit == "ms" ? Duration(1ms) : 1s);
+  const auto links = ClusterLinks::read(options.links, options.links_unit);
   if (!links) {
     return tl::unexpected(links.error());
   }

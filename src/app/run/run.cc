@@ -25,17 +25,12 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A file of delays is JSON with a matrix, or lines.
 Result<void> read_links(const RunFlags& flags, lab::Scenario& scenario) {
   const auto text = read_file(flags.links);
   if (!text) {
     return tl::unexpected(text.error());
   }
-  const auto first = text->find_first_not_of(" \t\r\n");
-  const bool json = first != std::string::npos && (*text)[first] == '{';
-  const Duration unit = flags.unit == "ms" ? Duration(1ms) : 1s;
-  auto read =
-      json ? lab::read_delay_matrix(*text, scenario) : lab::read_server_list(*text, unit, scenario);
+  auto read = lab::read_delay_file(*text, flags.unit, scenario);
   if (!read) {
     return fail(read.error().code, "{}: {}", flags.links, read.error().detail);
   }
@@ -174,9 +169,7 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   run->add_option(
       "--links", flags->links,
       "A delay file: a list of servers, or a matrix of delays (docs/reference/older-systems.md)");
-  run->add_option("--unit", flags->unit, "Unit of the delays in a list of servers")
-      ->check(CLI::IsMember({"s", "ms"}))
-      ->capture_default_str();
+  add_delay_unit(run, flags->unit);
   add_duration_flag(
       run, "--budget", kTimeLimitRules, [flags](Duration budget) { flags->budget = budget; },
       "Time limit for each check")

@@ -25,7 +25,7 @@ struct RunFlags {
   std::string scenario;
   std::string out;
   std::string links;  // an older system's file
-  std::string unit = "s";
+  std::optional<Duration> unit;
   std::string level;  // empty: the scenario's own
   std::optional<std::uint64_t> seed;
   std::optional<std::uint32_t> repeat;
