@@ -22,6 +22,9 @@ using Clock = std::chrono::steady_clock;
 constexpr Duration kRetryPause = 20ms;  // between looks at a node that does not answer yet
 constexpr Duration kConnectTimeout = 1s;
 constexpr Duration kAnswerTimeout = 10s;
+// A replica that is still starting may not answer a read. The node asks again only after a quarter
+// of its request timeout, which a delay file raises, so a new read is faster.
+constexpr Duration kProbeTimeout = 2s;
 constexpr Duration kLoginPatience = 5s;  // a node may not have applied the latest ACL change yet
 
 sigset_t held_set() {
@@ -33,10 +36,23 @@ sigset_t held_set() {
   return set;
 }
 
+Result<std::string> ask_node_within(const NodeConfig& node, const std::vector<ByteView>& request,
+                                    Duration timeout) {
+  client::Client client({.endpoints = {endpoint_of(node)},
+                         .connect_timeout = kConnectTimeout,
+                         .request_timeout = timeout});
+  return client.call(request, client::Repeat::kHarmless).and_then([](const auto& reply) {
+    const auto code = client::has_error_code(reply, ErrorCode::kNoAuth) ? ErrorCode::kNoAuth
+                                                                        : ErrorCode::kGeneric;
+    return reply.is_error() ? fail(code, "{}", reply.text) : Result<std::string>(reply.text);
+  });
+}
+
 // An ordered keyspace serves `quorum` as linearizable, so the question fits both cores.
 // Before kForwardingSince, a placed keyspace refuses it on this port.
 bool serves_main(const NodeConfig& node, const status::Readiness& reported) {
-  const auto read = ask_node(node, {"KV.AT", "quorum", "GET", status::kProbeKey});
+  const auto read =
+      ask_node_within(node, {"KV.AT", "quorum", "GET", status::kProbeKey}, kProbeTimeout);
   return read || (read.error().detail.starts_with("REFUSED") && reported.serves_reads());
 }
 
@@ -187,14 +203,7 @@ int held_signal(Duration timeout) {
 }
 
 Result<std::string> ask_node(const NodeConfig& node, const std::vector<ByteView>& request) {
-  client::Client client({.endpoints = {endpoint_of(node)},
-                         .connect_timeout = kConnectTimeout,
-                         .request_timeout = kAnswerTimeout});
-  return client.call(request, client::Repeat::kHarmless).and_then([](const auto& reply) {
-    const auto code = client::has_error_code(reply, ErrorCode::kNoAuth) ? ErrorCode::kNoAuth
-                                                                        : ErrorCode::kGeneric;
-    return reply.is_error() ? fail(code, "{}", reply.text) : Result<std::string>(reply.text);
-  });
+  return ask_node_within(node, request, kAnswerTimeout);
 }
 
 Result<status::NodeStatus> ask_status(const NodeConfig& node) {
