@@ -99,7 +99,9 @@ Result<Level> parse_level(ByteView word) {
     return *level;
   }
   return fail(ErrorCode::kLevel,
-              "'{}' is not a consistency level; try linearizable, lease, sequential, prefix",
+              "'{}' is not a consistency level; try linearizable, lease, sequential or prefix in "
+              "an ordered keyspace, and eventual, quorum, all or counts such as w=2,r=2 in a "
+              "leaderless one",
               lower_case);
 }
 
