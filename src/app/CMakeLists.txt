@@ -10,6 +10,7 @@ kvorum_library(app
           check/check.cc check/check_run.cc check/run_logs.cc
           cli/cli.cc cli/cli_format.cc cli/cli_sender.cc cli/cli_session.cc cli/cli_shell.cc
           cli/cli_words.cc cli/shell_line.cc cli/shell_replies.cc cli/shell_words.cc
+          cli/shell_delete.cc cli/shell_levels.cc
           cli/shell_tables.cc cluster/cluster_links.cc
           cluster/cluster.cc cluster/cluster_dir.cc cluster/cluster_ops.cc cluster/cluster_run.cc
           cluster/cluster_start.cc cluster/process.cc
@@ -37,7 +38,7 @@ kvorum_library(app
           import/aux_fields.cc import/determinism.cc import/splitting.cc
           import/aof_age.cc import/source_users.cc import/user_import.cc
           import/temp_file.cc import/translation.cc import/verifier.cc
-  DEPS base model access wire front rdb kv node store net client trace sim check lab load
+  DEPS base model access wire front rdb dynamo kv node store net client trace sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
   TESTS config_test.cc environment_test.cc unit_flags_test.cc
         cli/cli_test.cc cli/shell_test.cc

@@ -187,6 +187,77 @@ class Words(ShellTest):
         self.assertEqual(values[6][0][0], 1)
 
 
+class Output(ShellTest):
+    def test_a_pipe_gets_tables_only_on_request(self):
+        self.cli(1, "put k v\n")
+        for command, first in (("dump", "KEY"), ("search k", "NODE")):
+            self.assertRegex(self.cli(1, command, "--table")[1][0], f"^{first} +VERSION")
+            self.assertRegex(self.cli(1, command)[1][0], r"^1\) ")
+        self.assertEqual(self.cli(1, "dump", "--table", "--json")[0], 2)
+
+    def test_a_misspelled_level_gets_suggestions_that_the_keyspace_serves(self):
+        for keyspace, served, refused in (("main", "linearizable", "all"),
+                                          ("fast", "quorum", "linearizable")):
+            for flags, script in (((), "get k qourum"), (("--level", "qourum"), "")):
+                error = self.cli(1, script, "-n", keyspace, *flags)[2][0]
+                suggested = error.split("try ")[1].split(";")[0].split(", ")
+                self.assertIn(served, suggested)
+                self.assertNotIn(refused, suggested)
+                for level in suggested:
+                    self.assertEqual(self.cli(1, f"get k {level.split()[0]}", "-n", keyspace)[0], 0)
+        self.assertRegex(self.cli(1, "KV.AT qourum GET k", "-n", "fast")[2][0], "try .*quorum")
+
+    def test_conditional_commands_are_queued_in_a_transaction(self):
+        code, out, _ = self.cli(1, "MULTI\ninsert k 1\nget k 5\ndelete k\nEXEC\n")
+        self.assertEqual((code, out), (1, ["OK", "QUEUED", "QUEUED", "1) OK", "2) (integer) 1"]))
+
+
+class Replicas(ShellTest):
+    CHECKED = (0, ["OK (checked, not atomic)"], [])
+
+    def test_an_isolated_node_lists_its_own_stale_keys(self):
+        self.cli(1, "put k stale\n")
+        self.settled('"k" => "stale"', "")
+        self.cluster.ask(1, "KV.FAULT", "cut", 3, "*")
+        wait_for(lambda: self.cluster.ask(1, "SET", "k", "new"), "a leader in the majority")
+        for flags in ((), ("--level", "linearizable")):
+            self.assertEqual(self.cli(3, "show-all", *flags), (0, ['"k" => "stale"'], []))
+            self.assertIn('"stale"', "".join(self.cli(3, "dump", *flags)[1]))
+
+    def write_past_node_3(self, keyspace):
+        """Only the periodic repair, or a read, brings the key to node 3."""
+        for node in (1, 2):
+            self.cluster.ask(1, "KV.FAULT", "drop", node, 3, "100%", "oneway")
+        self.assertEqual(self.cli(1, "put k v quorum", "-n", keyspace)[0], 0)
+        self.cluster.ask(1, "KV.FAULT", "reset")
+
+    def test_delete_covers_versions_that_its_node_has_not_received(self):
+        for conflict in ("lww", "siblings", "lexical", "merge"):
+            with self.subTest(conflict=conflict):
+                self.cluster.ask(1, "KV.KEYSPACE", "CREATE", conflict, "leaderless",
+                                 f"conflict={conflict}")
+                wait_for(lambda name=conflict: self.cli(3, "get k all", "-n", name)[0] == 0, "it")
+                self.write_past_node_3(conflict)
+                self.assertEqual(self.cli(3, "delete k", "-n", conflict), self.CHECKED)
+                self.assertEqual(self.cli(3, "get k all", "-n", conflict)[1], ["(nil)"])
+
+    def test_delete_of_a_missing_key_is_refused_and_still_leaves_a_tombstone(self):
+        self.cli(1, "SET expired v PXAT 1000", "-n", "fast")
+        self.cluster.kill(2)
+        for key in ("none", "none", "expired"):
+            code, _, err = self.cli(1, f"delete {key}", "-n", "fast")
+            self.assertEqual((code, err), (1, [f'line 1: (error) REFUSED "{key}" does not exist']))
+        self.assertIn("deleted", "".join(self.cli(1, "search none", "-n", "fast")[1]))
+
+    def test_delete_is_recorded_and_needs_no_permission_to_search(self):
+        path = os.path.join(self.cluster.dir, "history.jsonl")
+        self.cli(1, "put k v\ndelete k\nget k\n", "-n", "fast", "--record", path)
+        self.assertIn("ok ops=3 ", run("check", path).stdout)
+        self.cluster.ask(1, "ACL", "SETUSER", "u", "on", ">p", "~*", "+@all", "-kv.search")
+        self.assertEqual(self.cli(1, "AUTH u p\nput k v\ndelete k\nget k\n", "-n", "fast"),
+                         (0, ["OK", "OK", *self.CHECKED[1], "(nil)"], []))
+
+
 class Scripts(ShellTest):
     def test_a_file_with_a_delay_runs_in_order_and_gives_the_exit_code(self):
         path = os.path.join(self.cluster.dir, "script")
@@ -229,6 +300,7 @@ class Texts(ShellTest):
         self.assertTrue(times, out)
         wait_for(lambda: "message from node 1: hello you (sent at " in self.log(2), "the line")
         self.assertNotIn("hello you", self.log(3))
+        self.assertRegex(self.cli(1, "Send Hello C\n", "--rules", "2015")[1][0], "^node 3: sent")
         self.assertEqual([line[:7] for line in self.cli(3, "bcast all of you\n")[1]],
                          ["node 1:", "node 2:", "node 3:"])
         for node in (1, 2, 3):

@@ -24,6 +24,8 @@
 namespace kvorum::app {
 namespace {
 
+constexpr Duration kReplyMargin = 10s;
+
 struct CliFlags {
   ClusterAddress address;
   std::string database;
@@ -32,6 +34,7 @@ struct CliFlags {
   std::string file;
   std::string rules;
   bool json = false;
+  bool table = false;
 };
 
 std::string number_of(const std::string& host) { return host == "localhost" ? "127.0.0.1" : host; }
@@ -68,6 +71,9 @@ Result<void> find_nodes(ClusterAddress& address, CliOptions& options) {
   if (asked == nodes.end()) {
     return {};
   }
+  // A delay file raises the nodes' timeout, and they must be the first to give up.
+  options.request_timeout =
+      std::max<Duration>(options.request_timeout, config->request_timeout_ms * 1ms + kReplyMargin);
   std::rotate(nodes.begin(), asked, nodes.end());
   for (const auto& node : nodes) {
     options.node_ids.push_back(node.id.value());
@@ -119,24 +125,24 @@ int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
   options.json = flags.json;
   options.rules = flags.rules.empty() ? Rules::kPlain : Rules::k2015;
   options.terminal = ::isatty(STDOUT_FILENO) == 1;
+  options.tables = options.terminal || flags.table;
   options.colour = !flags.json && options.terminal && std::getenv("NO_COLOR") == nullptr;
+  ShellRecorder recorder;
+  options.recorder = flags.record.empty() ? nullptr : &recorder;
+  CliSession session(options, stdout, stderr);
+  const auto& database = flags.database.empty() ? flags.address.database : flags.database;
+  auto preset = database.empty() ? Result<void>() : session.preset("SELECT", database);
   const auto level = level_word(flags.level, options.rules);
   if (!flags.level.empty() && !level) {
-    return complain(kBadInput, fmt::format("--level: '{}' is not a consistency level, such as "
-                                           "linearizable, sequential, quorum or w=2,r=2",
-                                           flags.level));
+    return complain(kBadInput, fmt::format("--level: '{}' is not a consistency level; {}",
+                                           flags.level, session.level_suggestions()));
   }
-  ShellRecorder recorder;
   if (!flags.record.empty()) {
     if (const auto opened = recorder.open(flags.record); !opened) {
       return complain(kBadInput, opened.error().detail);
     }
-    options.recorder = &recorder;
   }
-  CliSession session(options, stdout, stderr);
-  const auto& database = flags.database.empty() ? flags.address.database : flags.database;
-  auto preset = database.empty() ? Result<void>() : session.preset("SELECT", database);
-  if (preset && !flags.level.empty()) {
+  if (preset && level) {
     preset = session.preset("KV.LEVEL", *level);
   }
   if (!preset) {
@@ -160,12 +166,16 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
   cli->add_option("-n,--keyspace", flags->database, "Database number or keyspace name (SELECT)");
   cli->add_option("--level", flags->level, "Consistency level of all requests (KV.LEVEL)");
   cli->add_flag("--json", flags->json, "Print every reply as one JSON value");
+  cli->add_flag("--table", flags->table,
+                "Print `search` and `dump` as tables, as on a terminal, also into a pipe or file")
+      ->excludes("--json");
   cli->add_option("--file", flags->file, "Run the commands in this file, one per line, and exit");
   cli->add_option("--record", flags->record,
                   "Append the operations on strings to this history for `kvorum check`: CSV if the "
                   "name ends in .csv or .txt, otherwise JSON Lines");
   cli->add_option("--rules", flags->rules,
-                  "2015: level 1 is linearizable, 2 sequential, 3 w=1,r=1 and 4 w=2,r=2")
+                  "2015: level 1 is linearizable, 2 sequential, 3 w=1,r=1 and 4 w=2,r=2, and "
+                  "`Send Hello B` sends to node 2")
       ->check(CLI::IsMember({"2015"}));
   cli->footer(
       "The first argument that is not an option begins the command. The client fails over to the "

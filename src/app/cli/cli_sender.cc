@@ -122,11 +122,13 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
   return core_ == Core::kLeaderless;
 }
 
-bool CliSender::has_placement() {
+wire::Reply CliSender::describe_keyspace() {
+  if (in_transaction()) {
+    return {};
+  }
   const ByteView describe[] = {"KV.KEYSPACE", "DESCRIBE",
                                keyspace_.empty() ? ByteView("0") : keyspace_};
-  const auto reply = call(describe, client::Repeat::kHarmless, false);
-  return reply && !wire::field_of(*reply, "replicas").is_nil();
+  return call(describe, client::Repeat::kHarmless, false).value_or(wire::Reply());
 }
 
 Result<wire::Reply> CliSender::send_numbered(std::span<const ByteView> args) {

@@ -18,10 +18,10 @@ class CliSender {
  public:
   // `node_ids` are the endpoints', in their order; empty: not known. `say` gets a line for people
   // when the connection has moved.
-  CliSender(const std::vector<client::Endpoint>& endpoints, std::vector<std::uint32_t> node_ids,
+  CliSender(const client::Options& options, std::vector<std::uint32_t> node_ids,
             std::function<void(const std::string&)> say)
-      : client_({.endpoints = endpoints}),
-        endpoints_(endpoints),
+      : client_(options),
+        endpoints_(options.endpoints),
         node_ids_(std::move(node_ids)),
         say_(std::move(say)) {}
   ~CliSender();  // gives the request id back
@@ -39,6 +39,11 @@ class CliSender {
   // `refused`.
   Result<bool> is_leaderless(std::optional<wire::Reply>& refused);
 
+  // KV.KEYSPACE DESCRIBE of the connection's keyspace. Nil if no node can be asked now.
+  wire::Reply describe_keyspace();
+  // Whether commands are being queued behind MULTI.
+  bool in_transaction() const { return !transaction_.empty(); }
+
   Result<void> connect() { return client_.connect(); }
   bool connected() { return client_.connected(); }
   const client::Endpoint& endpoint() const { return client_.endpoint(); }
@@ -51,7 +56,7 @@ class CliSender {
   Result<wire::Reply> resend_without_id(std::span<const ByteView> args);
   Result<wire::Reply> queue(std::span<const ByteView> args);
   // Whether the selected keyspace's partitions can fail independently.
-  bool has_placement();
+  bool has_placement() { return !wire::field_of(describe_keyspace(), "replicas").is_nil(); }
   void set_prelude();
   void remember_settings(std::span<const ByteView> args, bool done);
   void tell_move(std::size_t connections_before, const client::Endpoint& before, bool repeated);

@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <thread>
 
 #include "app/cli/cli_words.h"
 #include "app/cli/policy_hints.h"
+#include "app/cli/shell_delete.h"
 #include "app/cli/shell_replies.h"
 #include "app/cli/shell_tables.h"
 #include "app/verbs.h"
@@ -69,7 +71,7 @@ LineResult CliSession::run_command(std::span<const ByteView> args, const std::st
   if (is_local(args, result)) {
     return result;
   }
-  const auto planned = plan(args, options_.rules);
+  const auto planned = plan(args, options_.rules, [this] { return level_suggestions(); });
   if (!planned) {
     return tell_failure(planned.error(), where);
   }
@@ -86,10 +88,14 @@ LineResult CliSession::run_command(std::span<const ByteView> args, const std::st
   return result;
 }
 
+std::string CliSession::level_suggestions() {
+  return suggest_levels(sender_.describe_keyspace(), options_.endpoints.size(), options_.rules);
+}
+
 LineResult CliSession::run_plan(const Plan& plan, const std::string& where) {
   const auto reply = carry_out(plan);
   return tell(reply, where, [&] {
-    if (options_.terminal && (plan.word == Word::kSearch || plan.word == Word::kDump)) {
+    if (options_.tables && (plan.word == Word::kSearch || plan.word == Word::kDump)) {
       return plan.word == Word::kSearch ? format_search_table(*reply) : format_dump_table(*reply);
     }
     switch (plan.word) {
@@ -112,7 +118,7 @@ Result<wire::Reply> CliSession::carry_out(const Plan& plan) {
     std::this_thread::sleep_for(plan.delay);
     return status_reply("OK");
   }
-  if (!plan.check.empty()) {
+  if (!plan.check.empty() && !sender_.in_transaction()) {
     return check_and_write(plan);
   }
   auto reply = send(plan.command);
@@ -140,6 +146,15 @@ Result<wire::Reply> CliSession::check_and_write(const Plan& plan) {
     const bool done = plan.word == Word::kDelete ? reply->integer != 0 : !reply->is_nil();
     return done ? status_reply("OK") : refusal_of(plan);
   }
+  const auto checked = status_reply("OK (checked, not atomic)");
+  if (plan.word == Word::kDelete) {
+    const WallMs now(std::chrono::system_clock::now().time_since_epoch() / 1ms);
+    auto reply = delete_on_all_replicas(plan, now, [this](const auto& args) { return send(args); });
+    if (!reply || reply->is_error()) {
+      return reply;
+    }
+    return reply->integer != 0 ? checked : refusal_of(plan);
+  }
   auto found = send(plan.check);
   if (!found || found->is_error()) {
     return found;
@@ -148,7 +163,7 @@ Result<wire::Reply> CliSession::check_and_write(const Plan& plan) {
     return refusal_of(plan);
   }
   auto reply = send(plan.unchecked);
-  return !reply || reply->is_error() ? reply : status_reply("OK (checked, not atomic)");
+  return !reply || reply->is_error() ? reply : checked;
 }
 
 Result<wire::Reply> CliSession::send(const std::vector<Bytes>& words) {

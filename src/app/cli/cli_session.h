@@ -16,11 +16,13 @@ namespace kvorum::app {
 struct CliOptions {
   std::vector<client::Endpoint> endpoints;   // the one asked for first, each before its stand-in
   std::vector<std::uint32_t> node_ids = {};  // of these; empty: not known
+  Duration request_timeout = client::Options().request_timeout;
   Rules rules = Rules::kPlain;
   bool json = false;
   bool colour = false;
   // A person reads it: a value of several lines is quoted, too. Programs get its bytes.
   bool terminal = false;
+  bool tables = false;  // for `search` and `dump`
   ShellRecorder* recorder = nullptr;
 };
 
@@ -35,14 +37,17 @@ class CliSession {
  public:
   CliSession(const CliOptions& options, std::FILE* out, std::FILE* err)
       : options_(options),
-        sender_(options.endpoints, options.node_ids,
-                [this](const std::string& text) { say(text); }),
+        sender_({.endpoints = options.endpoints, .request_timeout = options.request_timeout},
+                options.node_ids, [this](const std::string& text) { say(text); }),
         out_(out),
         err_(err) {}
 
   // Applies SELECT or KV.LEVEL to this and every later connection. Fails if a node rejects it, with
   // kConfig if the argument is wrong. If no node answers, the first command reports that.
   Result<void> preset(ByteView command, ByteView argument);
+
+  // "try ...", with the levels that the connection's keyspace serves.
+  std::string level_suggestions();
 
   // `where` stands in front of what goes to stderr: "line 3: ", or nothing.
   LineResult run_line(ByteView line, const std::string& where);

@@ -118,7 +118,9 @@ TEST(Complete, OffersCommandsAndLevels) {
 
 TEST(Help, CoversCommandsAndGroups) {
   EXPECT_EQ(help("strlen"), "  STRLEN key\n  Returns the length of a string\n  group: string\n");
-  EXPECT_NE(help("").find("KV.CAS"), std::string::npos);
+  EXPECT_EQ(help("").find("KV.CAS"), std::string::npos);
+  EXPECT_NE(help("redis").find("KV.CAS"), std::string::npos);
+  EXPECT_NE(help("REDIS").find("STRLEN"), std::string::npos);
   EXPECT_NE(help("kvorum").find("KV.AT"), std::string::npos);
   EXPECT_EQ(help("kvorum").find("STRLEN"), std::string::npos);
   EXPECT_EQ(help("nope"), "no help for 'nope'; try help\n");

@@ -19,6 +19,7 @@ constexpr ByteView kLevelWords[] = {"linearizable", "lease",   "sequential", "pr
                                     "bounded:",     "session", "causal",     "eventual",
                                     "quorum",       "one",     "all"};
 constexpr ByteView kShellGroup = "shell";
+constexpr ByteView kRedisTopic = "redis";
 constexpr node::Group kGroups[] = {
     node::Group::kString,  node::Group::kHash,   node::Group::kSet,    node::Group::kList,
     node::Group::kZset,    node::Group::kStream, node::Group::kGeo,    node::Group::kScript,
@@ -65,13 +66,20 @@ std::string help_word(const WordSpec& spec) {
                      spec.syntax, spec.summary, kShellGroup);
 }
 
-// A group with a headline, if it is asked for: by name, or with all others.
-template <class Lines>
-void help_group(std::string& out, ByteView topic, ByteView group, Lines lines) {
-  if (topic.empty() || lower(topic) == group) {
-    out += fmt::format("{}{}:\n", out.empty() ? "" : "\n", group);
-    lines();
+std::string help_shell() {
+  auto out = fmt::format("{}:\n", kShellGroup);
+  for (const auto& spec : shell_words()) {
+    out += fmt::format("  {:<25} {}\n", fmt::format("{} {}", spec.name, spec.syntax), spec.summary);
   }
+  return out;
+}
+
+std::string help_overview() {
+  return help_shell() +
+         "\n"
+         "A level is a name such as linearizable, sequential, one, quorum or all, or counts such\n"
+         "as w=2,r=2. Redis commands work too: help redis lists them, help GROUP one of their\n"
+         "groups, such as string, and help NAME describes a command. exit quits.\n";
 }
 
 }  // namespace
@@ -149,6 +157,9 @@ std::vector<std::string> complete(ByteView line) {
       offer(out, spec.name, typed, false);
     }
   }
+  if (words.size() == 1 && lower(words[0]) == "help") {
+    offer(out, kRedisTopic, typed, true);
+  }
   if (words.empty()) {
     for (const auto word : kShellWords) {
       offer(out, word, typed, true);
@@ -163,6 +174,9 @@ std::vector<std::string> complete(ByteView line) {
 }
 
 std::string help(ByteView topic) {
+  if (topic.empty() || same_word(topic, kShellGroup)) {
+    return topic.empty() ? help_overview() : help_shell();
+  }
   std::string out;
   if (const auto* spec = find_word(topic)) {
     out = help_word(*spec);
@@ -174,24 +188,16 @@ std::string help(ByteView topic) {
   if (!out.empty()) {
     return out;
   }
-  help_group(out, topic, kShellGroup, [&] {
-    for (const auto& spec : shell_words()) {
-      out += one_line(std::string(spec.name), spec.summary);
-    }
-  });
   for (const auto group : kGroups) {
-    help_group(out, topic, to_string(group), [&] {
-      for (const auto& spec : node::command_table()) {
-        out += spec.group == group ? one_line(upper(spec.name), spec.summary) : "";
-      }
-    });
+    if (!same_word(topic, kRedisTopic) && !same_word(topic, to_string(group))) {
+      continue;
+    }
+    out += fmt::format("{}{}:\n", out.empty() ? "" : "\n", to_string(group));
+    for (const auto& spec : node::command_table()) {
+      out += spec.group == group ? one_line(upper(spec.name), spec.summary) : "";
+    }
   }
-  if (out.empty()) {
-    return fmt::format("no help for '{}'; try help\n", printable(topic));
-  }
-  return out + (topic.empty() ? "\n"
-                                "help NAME describes a command; exit quits.\n"
-                              : "");
+  return out.empty() ? fmt::format("no help for '{}'; try help\n", printable(topic)) : out;
 }
 
 }  // namespace kvorum::app

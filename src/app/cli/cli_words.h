@@ -33,8 +33,8 @@ bool may_hold_password(ByteView line);
 // Words that could stand where the line ends, in the case that was typed.
 std::vector<std::string> complete(ByteView line);
 
-// `help`: all commands by group, the shell's words first. `help NAME`: that command. `help GROUP`:
-// the group's commands.
+// `help`: the shell's own commands. `help redis`: all others, by group. `help NAME`: that command.
+// `help GROUP`: the group's commands.
 std::string help(ByteView topic);
 
 }  // namespace kvorum::app

@@ -107,7 +107,11 @@ Result<void> ShellRecorder::open(const std::string& path) {
 
 std::optional<sim::Request> ShellRecorder::request_of(std::span<const ByteView> args) const {
   const bool has_level = args.size() > 2 && same_word(args[0], "KV.AT");
-  const auto operation = history_operation(args.subspan(has_level ? 2 : 0));
+  auto command = args.subspan(has_level ? 2 : 0);
+  if (command.size() > 2 && same_word(command[0], "KV.CONTEXT")) {
+    command = command.subspan(2);
+  }
+  const auto operation = history_operation(command);
   if (!operation) {
     return std::nullopt;
   }

@@ -15,8 +15,10 @@ using testing::StartsWith;
 using Type = wire::Reply::Type;
 using Words = std::vector<Bytes>;
 
+std::string all_levels() { return "try all"; }
+
 Plan planned(const std::vector<ByteView>& args, Rules rules = Rules::kPlain) {
-  const auto out = plan(args, rules);
+  const auto out = plan(args, rules, all_levels);
   if (!out || !*out) {
     ADD_FAILURE() << (out ? "no word of the shell's" : out.error().detail);
     return {};
@@ -25,14 +27,14 @@ Plan planned(const std::vector<ByteView>& args, Rules rules = Rules::kPlain) {
 }
 
 std::string refused(const std::vector<ByteView>& args, Rules rules = Rules::kPlain) {
-  const auto out = plan(args, rules);
+  const auto out = plan(args, rules, all_levels);
   return out ? "it is planned" : out.error().detail;
 }
 
 TEST(ShellWords, NodesCommandsAreLeftAlone) {
   for (const std::vector<ByteView>& args :
        {std::vector<ByteView>{"SET", "k", "v"}, {"del", "k"}, {"KV.DUMP"}, {"nope"}, {}}) {
-    const auto out = plan(args, Rules::kPlain);
+    const auto out = plan(args, Rules::kPlain, all_levels);
     ASSERT_TRUE(out);
     EXPECT_FALSE(*out);
   }
@@ -44,8 +46,8 @@ TEST(ShellWords, OneRequestDoesItWhereThereIsOneOrder) {
   EXPECT_EQ(planned({"insert", "k", "v"}).command, (Words{"SET", "k", "v", "NX"}));
   EXPECT_EQ(planned({"update", "k", "v"}).command, (Words{"SET", "k", "v", "XX"}));
   EXPECT_EQ(planned({"delete", "k"}).command, (Words{"DEL", "k"}));
-  EXPECT_EQ(planned({"show-all"}).command, Words{"KV.DUMP"});
-  EXPECT_EQ(planned({"dump"}).command, Words{"KV.DUMP"});
+  EXPECT_EQ(planned({"show-all"}).command, (Words{"KV.AT", "eventual", "KV.DUMP"}));
+  EXPECT_EQ(planned({"dump"}).command, (Words{"KV.AT", "eventual", "KV.DUMP"}));
   EXPECT_EQ(planned({"search", "k"}).command, (Words{"KV.SEARCH", "k"}));
   EXPECT_EQ(planned({"where", "k"}).command, (Words{"KV.WHERE", "k"}));
 }
@@ -88,7 +90,7 @@ TEST(ShellWords, WrongOnesGetAUsageLine) {
   EXPECT_EQ(refused({"send", "2"}), "usage: send node text");
   EXPECT_THAT(refused({"get", "k", "5"}), StartsWith("bad level '5': "));
   EXPECT_THAT(refused({"get", "k", "5"}), HasSubstr("usage: get key [level]"));
-  EXPECT_THAT(refused({"get", "k", "9"}, Rules::k2015), HasSubstr("or 1 to 4;"));
+  EXPECT_THAT(refused({"get", "k", "9"}, Rules::k2015), HasSubstr("'9': try all;"));
   EXPECT_THAT(refused({"get", "k", "0"}, Rules::k2015), StartsWith("bad level"));
 }
 
@@ -98,7 +100,22 @@ TEST(ShellWords, DelayAndTexts) {
   EXPECT_EQ(planned({"bcast", "hi"}).command, (Words{"KV.SEND", "*", "hi"}));
 }
 
+TEST(ShellWords, In2015TheLastArgumentNamesTheNodeUnlessTheFirstDoes) {
+  const auto sent = [](const std::vector<ByteView>& args) {
+    return planned(args, Rules::k2015).command;
+  };
+  EXPECT_EQ(sent({"Send", "Hello", "B"}), (Words{"KV.SEND", "2", "Hello"}));
+  EXPECT_EQ(sent({"send", "two", "words", "d"}), (Words{"KV.SEND", "4", "two words"}));
+  EXPECT_EQ(sent({"send", "3", "A"}), (Words{"KV.SEND", "3", "A"}));
+  EXPECT_EQ(sent({"send", "*", "A"}), (Words{"KV.SEND", "*", "A"}));
+  EXPECT_THAT(refused({"send", "Hello", "you"}, Rules::k2015), StartsWith("usage: send text "));
+  EXPECT_EQ(planned({"send", "Hello", "B"}).command, (Words{"KV.SEND", "Hello", "B"}));
+}
+
 TEST(ShellWords, HelpAndCompletionKnowThem) {
+  EXPECT_THAT(help(""), HasSubstr("insert key value [level]"));
+  EXPECT_THAT(help(""), HasSubstr("help redis"));
+  EXPECT_THAT(complete("help red"), testing::Contains("redis"));
   EXPECT_THAT(help(""), StartsWith("shell:\n  get "));
   EXPECT_THAT(help("shell"), HasSubstr("show-all"));
   EXPECT_EQ(help("put"),
@@ -130,6 +147,21 @@ wire::Reply bulk(Bytes text) { return {Type::kBulk, 0, std::move(text), {}}; }
 wire::Reply integer(std::int64_t value) { return {Type::kInteger, value, {}, {}}; }
 wire::Reply array(std::vector<wire::Reply> elements) {
   return {Type::kArray, 0, {}, std::move(elements)};
+}
+
+TEST(ShellLevels, SuggestionsAreThoseThatTheKeyspaceServes) {
+  const auto leaderless = [](std::int64_t n, const char* conflict, const char* level) {
+    return array({bulk("core"), bulk("leaderless"), bulk("n"), integer(n), bulk("conflict"),
+                  bulk(conflict), bulk("level"), bulk(level)});
+  };
+  EXPECT_EQ(suggest_levels(leaderless(3, "lww", "causal"), 3, Rules::kPlain),
+            "try eventual, session, causal, one, quorum, all, w=2,r=2, 1 (one), 9 (all)");
+  EXPECT_EQ(suggest_levels(leaderless(1, "lexical", "one"), 3, Rules::k2015),
+            "try eventual, one, quorum, all, 3 (one)");
+  EXPECT_EQ(suggest_levels(array({bulk("core"), bulk("ordered")}), 3, Rules::kPlain),
+            "try linearizable, lease, sequential, prefix, eventual, session, causal, one, quorum, "
+            "w=2,r=2, 1 (one)");
+  EXPECT_THAT(suggest_levels({}, 1, Rules::k2015), HasSubstr("all, w=2,r=2, 1 (linearizable)"));
 }
 
 TEST(ShellReplies, PairsOfOrderedRows) {

@@ -1,12 +1,10 @@
 #include "app/cli/shell_words.h"
 
 #include <algorithm>
-#include <array>
 #include <iterator>
 
 #include "base/ascii.h"
 #include "base/parse.h"
-#include "model/level.h"
 
 namespace kvorum::app {
 namespace {
@@ -22,26 +20,16 @@ constexpr WordSpec kWords[] = {
     {Word::kShowAll, "show-all", "", "Lists the pairs that this node holds", 0, 0},
     {Word::kSearch, "search", "key", "Shows the value of a key on each node (KV.SEARCH)", 1, 1},
     {Word::kWhere, "where", "key", "Shows the nodes that store a key (KV.WHERE)", 1, 1},
-    {Word::kDump, "dump", "", "Lists the keys that this node holds (KV.DUMP)", 0, 0},
+    {Word::kDump, "dump", "", "Lists this node's keys with their versions (KV.DUMP)", 0, 0},
     {Word::kDelay, "delay", "milliseconds", "Waits before running the next command", 1, 1},
     {Word::kSend, "send", "node text", "Writes a message to a node's log (KV.SEND)", 2, kMaxWords},
     {Word::kBcast, "bcast", "text", "Writes a message to the log of every node", 1, kMaxWords},
 };
 
-constexpr std::array<ByteView, 4> kLevels2015 = {"linearizable", "sequential", "w=1,r=1",
-                                                 "w=2,r=2"};
 constexpr std::int64_t kLongestDelayMs = std::int64_t{24} * 3600 * 1000;
 
 tl::unexpected<Error> usage(const WordSpec& spec) {
   return fail(ErrorCode::kGeneric, "usage: {}{}{}", spec.name, spec.syntax.empty() ? "" : " ",
-              spec.syntax);
-}
-
-tl::unexpected<Error> bad_level(ByteView typed, const WordSpec& spec, Rules rules) {
-  return fail(ErrorCode::kGeneric,
-              "bad level '{}': linearizable, lease, sequential, prefix, eventual, one, quorum, "
-              "all, w=2,r=2, ... or {}; usage: {} {}",
-              typed, rules == Rules::k2015 ? "1 to 4" : "1 (one) or 9 (all)", spec.name,
               spec.syntax);
 }
 
@@ -89,6 +77,18 @@ Bytes joined(std::span<const ByteView> words) {
   return text;
 }
 
+// In 2015 the destination came last, as a letter: A is node 1.
+Result<Words> send_command(std::span<const ByteView> args, Rules rules) {
+  if (rules != Rules::k2015 || args[0] == "*" || parse_number<std::int64_t>(args[0])) {
+    return Words{"KV.SEND", Bytes(args[0]), joined(args.subspan(1))};
+  }
+  const auto letter = upper(args.back());
+  if (letter.size() != 1 || letter[0] < 'A' || letter[0] > 'Z') {
+    return fail(ErrorCode::kGeneric, "usage: send text letter (A is node 1), or send node text");
+  }
+  return Words{"KV.SEND", std::to_string(letter[0] - 'A' + 1), joined(args.first(args.size() - 1))};
+}
+
 bool is_data(Word word) { return word <= Word::kDelete; }
 
 }  // namespace
@@ -101,17 +101,8 @@ const WordSpec* find_word(ByteView name) {
   return found == std::end(kWords) ? nullptr : found;
 }
 
-std::optional<Bytes> level_word(ByteView typed, Rules rules) {
-  const auto number = parse_number<std::size_t>(typed);
-  if (rules == Rules::k2015 && number) {
-    return *number >= 1 && *number <= kLevels2015.size()
-               ? std::optional(Bytes(kLevels2015[*number - 1]))
-               : std::nullopt;
-  }
-  return parse_level(typed) ? std::optional(Bytes(typed)) : std::nullopt;
-}
-
-Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules) {
+Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules,
+                                 const std::function<std::string()>& suggest) {
   const auto* spec = args.empty() ? nullptr : find_word(args[0]);
   if (spec == nullptr) {
     return std::optional<Plan>();
@@ -128,7 +119,8 @@ Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules) {
     if (args.size() == spec->most) {
       auto word = level_word(args.back(), rules);
       if (!word) {
-        return bad_level(args.back(), *spec, rules);
+        return fail(ErrorCode::kGeneric, "bad level '{}': {}; usage: {} {}", args.back(), suggest(),
+                    spec->name, spec->syntax);
       }
       level = std::move(*word);
     }
@@ -145,11 +137,16 @@ Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules) {
     out.key = args[0];
     out.command = {spec->word == Word::kSearch ? "KV.SEARCH" : "KV.WHERE", out.key};
   } else if (spec->word == Word::kSend) {
-    out.command = {"KV.SEND", Bytes(args[0]), joined(args.subspan(1))};
+    auto command = send_command(args, rules);
+    if (!command) {
+      return tl::unexpected(std::move(command.error()));
+    }
+    out.command = std::move(*command);
   } else if (spec->word == Word::kBcast) {
     out.command = {"KV.SEND", "*", joined(args)};
   } else {
-    out.command = {"KV.DUMP"};
+    // Every keyspace serves this level from the node's own replica, without a leader.
+    out.command = at_level("eventual", {"KV.DUMP"});
   }
   return out;
 }

@@ -2,22 +2,18 @@
 // systems that kvorum stands in for.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "app/cli/shell_levels.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/time.h"
 
 namespace kvorum::app {
-
-// What a level's number means.
-enum class Rules : unsigned char {
-  kPlain,  // as in KV.AT: 1 is one, 9 is all
-  k2015,   // 1 linearizable, 2 sequential, 3 w=1,r=1, 4 w=2,r=2
-};
 
 enum class Word : unsigned char {
   kGet,
@@ -46,9 +42,6 @@ std::span<const WordSpec> shell_words();
 // In any case; null: no word of the shell's.
 const WordSpec* find_word(ByteView name);
 
-// The level as a node takes it. None: there is no such level.
-std::optional<Bytes> level_word(ByteView typed, Rules rules);
-
 struct Plan {
   Word word = Word::kGet;
   Bytes key;                   // of the words that have one
@@ -61,7 +54,8 @@ struct Plan {
 };
 
 // None: not a line of the shell's, but a node's command. Errors are for people: a usage line, or
-// what is wrong with a level.
-Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules);
+// what is wrong with a level, followed by `suggest()`.
+Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules,
+                                 const std::function<std::string()>& suggest);
 
 }  // namespace kvorum::app
