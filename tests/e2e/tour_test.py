@@ -2,96 +2,47 @@
 outcomes that they state."""
 
 import os
+import pathlib
 import re
 import shlex
+import shutil
 import socket
-import subprocess
 import tempfile
 import unittest
 
-from harness import BINARY, ClusterTest, run, wait_for
+from harness import ClusterTest, free_base_port, run
+from page_runner import ROOT, PageRunner, cluster_ports, page
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-TOLD = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')  # what a comment begins with if it is an outcome
-FAILED = "(?m)^(ERR|kvorum:|bash:|curl:|visit.py:|Traceback)"
 UNUSED_PORT = 3000  # above that of Redis clients; the harness keeps it free
-THREE_BYTE_PORT = 4000  # likewise
-END = "the command has ended"
 
 
-def page(name):
-    with open(os.path.join(ROOT, "docs", name), encoding="utf-8") as file:
-        return file.read()
-
-
-class PageTest(ClusterTest):
-    def commands(self, name):
-        for line in re.findall(r"^    (.+)", page(name), re.M):
-            line = line.replace("11001", str(self.cluster.port(1) + THREE_BYTE_PORT))
-            for node in (1, 2, 3):
-                line = line.replace(f"700{node}", str(self.cluster.port(node)))
-                line = line.replace(f"900{node}", str(self.cluster.port(node) + 2000))
-            line = line.replace(" 8000", f" {self.cluster.port(1) + UNUSED_PORT}")
-            yield line.replace("kvorum cli", f"kvorum cli -p {self.cluster.port(1)}")
-
-    def run_in(self, shell, line):
-        """One line in a shell that stays, since later lines use its variables."""
-        shell.stdin.write(f"{line}\necho; echo {END}\n")
-        shell.stdin.flush()
-        return "".join(iter(shell.stdout.readline, f"{END}\n"))
-
-    def follow(self, name):
-        """Runs a page's commands, and returns the number of outcomes that it checked."""
-        for folder in ("scenarios", "examples"):
-            os.symlink(os.path.join(ROOT, folder), os.path.join(self.cluster.dir, folder))
-        os.symlink(self.cluster.data, os.path.join(self.cluster.dir, "kvorum-data"))
-        programs = tempfile.mkdtemp(dir=self.cluster.dir)
-        os.symlink(os.path.abspath(BINARY), os.path.join(programs, "kvorum"))
-        path = f"{programs}:{os.environ['PATH']}"
-        shell = subprocess.Popen(["bash"], cwd=self.cluster.dir, text=True, stdin=subprocess.PIPE,
-                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                 env={**os.environ, "PATH": path})
-        self.addCleanup(shell.communicate, "kill $(jobs -p)\n")  # a failed step may leave some
-        checked = 0
-        for line in self.commands(name):
-            if line.startswith("PATH="):
-                continue
-            told = TOLD.search(line)
-            if not told:
-                self.assertNotRegex(self.run_in(shell, line), FAILED, line)
-                continue
-            checked += 1
-            words = told[1].strip('"')
-            if " get " in line:  # right after a fault has ended, others may not have heard yet
-                wait_for(lambda line=line, words=words: words in self.run_in(shell, line), line)
-            else:
-                self.assertIn(words, self.run_in(shell, line), line)
-        return checked
-
-
-class Tutorial(PageTest):
+class Tutorial(ClusterTest):
     extra = ("--databases", "16")  # as `./dev up` has them
 
     def test_every_step(self):
-        self.assertGreater(self.follow("getting-started/tutorial.md"), 25)
+        folder, base = self.cluster.dir, self.cluster.base
+        os.symlink(self.cluster.data, os.path.join(folder, "kvorum-data"))
+        with PageRunner(folder, base, {"8000": str(base + UNUSED_PORT)}) as reader:
+            self.assertGreater(reader.follow("getting-started/tutorial.md"), 25)
 
 
-class CourseFormats(PageTest):
-    extra = ("--level", "eventual", "-W", "2", "-R", "2", "--three-byte")
-
-    def commands(self, name):
-        """The test's cluster replaces the page's, and a socket the visualizer."""
-        start, *others = super().commands(name)
-        self.assertIn(f"kvorum cluster start {' '.join(self.extra)} ", start)
-        port = self.visualizer.getsockname()[1]
-        return [line.replace("127.0.0.1:1234", f"127.0.0.1:{port}") for line in others]
-
-    def test_every_feature(self):
-        self.visualizer = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
-        self.visualizer.bind(("127.0.0.1", 0))
-        self.visualizer.settimeout(10)
-        self.assertGreater(self.follow("reference/older-systems.md"), 18)
-        self.assertRegex(self.visualizer.recv(1024), b"^START,")
+class CourseFormats(unittest.TestCase):
+    def test_every_command_in_reading_order(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-"))
+        visualizer = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        visualizer.bind(("127.0.0.1", 0))
+        visualizer.settimeout(10)
+        samples = shutil.copytree(os.path.join(ROOT, "examples", "course"),
+                                  os.path.join(folder, "examples", "course"))
+        base = free_base_port(4)  # the page runs one cluster at a time
+        reader = self.enterContext(PageRunner(folder, base, {
+            **cluster_ports(3000, base, 4), **cluster_ports(7001, base),
+            **cluster_ports(7401, base), "/tmp/course": os.path.join(folder, "course"),
+            "1234": str(visualizer.getsockname()[1])}))
+        for path in pathlib.Path(samples).iterdir():
+            path.write_text(reader.replaced(path.read_text()))
+        self.assertGreater(reader.follow("reference/older-systems.md"), 40)
+        self.assertRegex(visualizer.recv(1024), b"^START,")
 
 
 class Comparison(unittest.TestCase):

@@ -1,0 +1,120 @@
+"""Runs the commands of a page of the manual in reading order, in one shell, as a reader would.
+
+Every line that is indented by four spaces is a command. Its comment is an instruction to the runner
+if it has one of these forms:
+
+    COMMAND    # OK, # NOQUORUM, # "text"    the output contains that word or text
+    COMMAND    # in terminal 2               it runs beside the following commands
+    # Press Ctrl-C in terminal 2.            that command is stopped
+
+Any other command must exit with 0 and print no error. The page's ports are replaced with free ones.
+"""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import tempfile
+
+from harness import BINARY, run, wait_for
+
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+OUTCOME = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')
+TERMINAL = re.compile(r"(.+) # in terminal (\d)")
+CTRL_C = re.compile(r"# Press Ctrl-C in terminal (\d)")
+FAILED = re.compile(r"^(ERR|\(error\)|kvorum:|bash:|curl:|visit.py:|Traceback)", re.M)
+END = "the command has ended with"
+
+
+def page(name):
+    with open(os.path.join(ROOT, "docs", name), encoding="utf-8") as file:
+        return file.read()
+
+
+def cluster_ports(first, base, nodes=3):
+    """Maps all ports of a page's cluster, whose client ports begin at `first`, to `base`."""
+    return {str(first + offset + i): str(base + offset + i)
+            for offset in range(0, 5000, 1000) for i in range(nodes)}
+
+
+class PageRunner:
+    """A shell in `folder`, which gets the `scenarios` and `examples` of a checkout unless it has
+    them. `base` replaces the default client port, and `replacements` maps further ports and paths
+    of the page. It can follow several pages in turn."""
+
+    def __init__(self, folder, base, replacements):
+        self.folder, self.base = folder, base
+        self.replacements = {**cluster_ports(7001, base), **replacements}
+        for name in ("scenarios", "examples"):
+            with contextlib.suppress(FileExistsError):
+                os.symlink(os.path.join(ROOT, name), os.path.join(folder, name))
+        programs = tempfile.mkdtemp(dir=folder)
+        os.symlink(os.path.abspath(BINARY), os.path.join(programs, "kvorum"))
+        self.shell = subprocess.Popen(
+            ["bash"], cwd=folder, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, start_new_session=True,
+            env={**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"})
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        """Stops what a failed step has left running."""
+        os.killpg(self.shell.pid, signal.SIGKILL)
+        self.shell.communicate()
+        for folder, _, files in os.walk(self.folder):
+            if "cluster.toml" in files:
+                run("cluster", "stop", "--data", folder, check=False)
+
+    def replaced(self, text):
+        names = "|".join(map(re.escape, self.replacements))
+        return re.sub(rf"(?<!\w)({names})(?!\w)", lambda found: self.replacements[found[1]], text)
+
+    def localized(self, line):
+        """The command for the test's ports, also where the page relies on the default one."""
+        line = self.replaced(line)
+        if not re.search(" (-p|--data) ", line):
+            line = line.replace("kvorum cli", f"kvorum cli -p {self.base}")
+        if not re.search(" (--base-port|--links) ", line):
+            line = line.replace("cluster start", f"cluster start --base-port {self.base}")
+        return line
+
+    def run_line(self, line):
+        """Returns the exit code and the output."""
+        self.shell.stdin.write(f"{line}\nprintf '\\n{END} %d\\n' $?\n")
+        self.shell.stdin.flush()
+        output = ""
+        for printed in self.shell.stdout:
+            if printed.startswith(END):
+                return int(printed.split()[-1]), output
+            output += printed
+        raise AssertionError(f"the shell has exited at: {line}\n{output}")
+
+    def expect(self, line, text):
+        def check():
+            output = self.run_line(line)[1]
+            if text not in output:
+                raise OSError(f"{line}\nprinted: {output}")
+            return True
+        if re.search(r"\bget\b", line):  # a replica may not have heard of the last write yet
+            wait_for(check, text)
+        else:
+            check()
+
+    def follow(self, name):
+        """Runs a page's commands, and returns the number of stated outcomes that it checked."""
+        checked = 0
+        for line in map(self.localized, re.findall(r"^    (?!PATH=)(.+)", page(name), re.M)):
+            if outcome := OUTCOME.search(line):
+                self.expect(line, outcome[1].strip('"'))
+                checked += 1
+                continue
+            if found := TERMINAL.match(line):
+                line = f"{found[1]} >terminal{found[2]}.log 2>&1 & terminal{found[2]}=$!"
+            elif found := CTRL_C.match(line):
+                line = f"kill $terminal{found[1]} && wait $terminal{found[1]}"
+            code, output = self.run_line(line)
+            if code != 0 or FAILED.search(output):
+                raise AssertionError(f"{line}\nexited with {code}, and printed: {output}")
+        return checked
