@@ -23,6 +23,7 @@ list(APPEND everyday command_line help_examples)
 list(APPEND everyday merge_clients merge_data local_conditions)
 list(APPEND more backup restore_partitions merge merge_expiry merge_faults)
 list(APPEND everyday redis_cluster)
+list(APPEND everyday readme)
 list(APPEND more redis_cluster_clients placement zones)
 list(APPEND more forwarding forwarding_faults scaling)
 

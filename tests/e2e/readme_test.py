@@ -1,0 +1,35 @@
+"""The README and the pages that it sends a new user to: their commands, in reading order."""
+
+import os
+import tempfile
+import unittest
+
+from harness import free_base_port
+from page_runner import PageRunner, cluster_ports
+
+DEV_UP = "kvorum cluster start --detach --databases 16"
+
+
+class Pages(unittest.TestCase):
+    def reader(self, base, replacements):
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-"))
+        return self.enterContext(PageRunner(folder, base, replacements))
+
+    def test_the_readme_and_then_the_pages_that_use_its_cluster(self):
+        reader = self.reader(free_base_port(), {"./dev up": DEV_UP, "./dev test": "true"})
+        self.assertGreater(reader.follow(os.path.join("..", "README.md")), 10)
+        code, output = reader.run_line(reader.localized("kvorum cluster start --detach"))
+        self.assertEqual(code, 0, output)  # the README ends by stopping the nodes
+        self.assertGreater(reader.follow("developing/keyspaces.md"), 8)
+        self.assertGreater(reader.follow("operating/checklist.md"), 2)
+
+    def test_growing_from_three_nodes_to_six(self):
+        base = free_base_port(6)
+        reader = self.reader(base, {
+            **cluster_ports(7201, base, 6),
+            "kvorum server": "kvorum server --sentinel 0"})  # the harness reserves no such port
+        self.assertGreater(reader.follow("operating/growing.md"), 8)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
