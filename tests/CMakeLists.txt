@@ -70,6 +70,7 @@ e2e_sample(members adds_and_removes_a_node continues_from_the_best_log)
 e2e_sample(forwarding Redis.test_random_commands watching vanish stock_client_at_any_node)
 e2e_sample(scaling django)
 e2e_sample(tour CourseFormats)
+e2e_sample(links no_start_waits explicit_unit)
 e2e_sample(peers wait_for_all_and_then_restart never_bootstraps_again)
 
 set_tests_properties(e2e/hosts e2e/names e2e/zones

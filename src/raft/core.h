@@ -135,6 +135,7 @@ class Raft::Core {
   bool leader_is_alive() const;
   Duration grace() const;
   void arm_election_timer();
+  Instant next_startup_election() const;
   void on_election_timeout();
   void become_follower(Term term, NodeId leader);
   void become_pre_candidate();
@@ -259,6 +260,7 @@ class Raft::Core {
   Instant busy_until_ = Instant::min();  // as leader: until then others may be silent
   Instant moved_at_ = Instant::min();    // a long message of it, or to it
   Instant election_at_ = Instant::max();
+  std::optional<Instant> opened_at_;  // until this node votes, or hears a leader
   std::map<NodeId, bool> votes_;
   std::set<NodeId> untrusted_;
   std::map<NodeId, Incarnation> disks_;  // that answer for the nodes now

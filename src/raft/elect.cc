@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "raft/core.h"
+#include "raft/lease.h"
 
 namespace kvorum::raft {
 
@@ -45,6 +46,23 @@ void Raft::Core::arm_election_timer() {
   const auto spread = static_cast<std::uint64_t>(options_.election_timeout.count());
   election_at_ = std::max(now_.mono + grace() + options_.election_timeout, promised_until_) +
                  Duration(static_cast<Duration::rep>(prng_.below(spread)));
+  election_at_ = std::min(election_at_, next_startup_election());
+}
+
+// A long election timeout protects a leader behind slow links, and would only delay the first one.
+// So the voters of a group that has just started take turns at a pre-vote, which disturbs no leader
+// (thesis, 9.6). Turns avoid a split vote, which would cost a whole timeout.
+Instant Raft::Core::next_startup_election() const {
+  constexpr Duration kTurn = 500ms;
+  static_assert(kTurn > kLeasePromise);
+  const auto& all = config().voters;
+  const auto own = std::ranges::find(all, options_.self);
+  if (!opened_at_ || own == all.end() || options_.election_timeout <= 2 * kTurn) {
+    return Instant::max();
+  }
+  const auto first = *opened_at_ + kTurn * (own - all.begin() + 1);
+  const auto round = kTurn * std::ssize(all);
+  return now_.mono < first ? first : first + round * ((now_.mono - first) / round + 1);
 }
 
 void Raft::Core::on_election_timeout() {
@@ -102,6 +120,7 @@ void Raft::Core::become_candidate(bool forced) {
   become_follower(term_.next(), NodeId());
   role_ = Role::kCandidate;
   vote_ = options_.self;
+  opened_at_.reset();
   arm_election_timer();
   trace("stands for election");
   ask_for_votes(MessageType::kVote, term_, forced);
@@ -193,6 +212,7 @@ void Raft::Core::heard_leader(NodeId from) {
     trace("follows n{}", from.value());
   }
   heard_at_ = now_.mono;
+  opened_at_.reset();
   arm_election_timer();
 }
 
@@ -236,6 +256,7 @@ void Raft::Core::on_vote(const Message& message) {
   trace("{} n{}", grant ? "votes for" : "does not vote for", message.from.value());
   if (grant) {
     vote_ = message.from;
+    opened_at_.reset();
     arm_election_timer();
   }
   Message reply = make(MessageType::kVoteReply, message.from);

@@ -140,6 +140,7 @@ Raft::Core::Core(const Options& options, Restored restored, Now now)
   read_batch_ = numbers.next();
   shown_ = {role_, leader_, term_};
   assume_promise();
+  opened_at_ = now.mono;
   arm_election_timer();
 }
 

@@ -660,6 +660,21 @@ TEST(Thesis96, ANodeThatComesBackWithAHigherTermIsTakenIn) {
   EXPECT_EQ(cluster.raft(3).leader().value(), cluster.leader());
 }
 
+TEST(Thesis96, ALongTimeoutDelaysOnlyTheReplacementOfALeader) {
+  Cluster cluster(
+      {.options = {.self = {}, .election_timeout = 20s, .heartbeat = 3s, .leases = true}});
+  cluster.crash(1);  // the first turn is lost
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() != 0; }, 2s));
+  const auto leader = cluster.leader();
+  cluster.restart(1);
+  cluster.run_for(30s);
+  EXPECT_EQ(cluster.leader(), leader);
+  EXPECT_EQ(cluster.raft(1).term(), Term(1));
+  cluster.crash(leader);
+  EXPECT_FALSE(cluster.run_until([&] { return cluster.leader() != 0; }, 15s));
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.leader() != 0; }, 120s));
+}
+
 TEST(Thesis96, APartialPartitionDoesNotDeposeALeaderWithAQuorum) {
   Cluster cluster({});
   cluster.elect(1);

@@ -72,6 +72,14 @@ class Links(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertRegex(self.rules(self.base), "delay 1 2 50ms jitter 50ms")
 
+    def test_no_start_waits_for_the_raised_election_timeout(self):
+        for _ in ("a new cluster", "an existing one"):
+            done = self.start(self.servers("100 200"))  # the timeout is far longer than the test's
+            self.assertEqual(done.returncode, 0, done.stderr)
+            run("cluster", "stop", "--data", self.data)
+        with open(os.path.join(self.data, "cluster.toml"), encoding="utf-8") as file:
+            self.assertIn("election_timeout_ms = 800000\n", file.read())
+
     def test_bad_input_creates_nothing(self):
         same_port = json.dumps({"addresses": ["a:7001", "b:7001"], "delays": [[0, 1], [1, 0]]})
         for text, flags in (("1\n", ()), ("{}", ()), (same_port, ()),
