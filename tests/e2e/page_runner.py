@@ -4,10 +4,13 @@ Every line that is indented by four spaces is a command. Its comment is an instr
 if it has one of these forms:
 
     COMMAND    # OK, # NOQUORUM, # "text"    the output contains that word or text
+    COMMAND    # (integer) 2, # (nil)        redis-cli's last reply is exactly that
     COMMAND    # in terminal 2               it runs beside the following commands
     # Press Ctrl-C in terminal 2.            that command is stopped
 
-Any other command must exit with 0 and print no error. The page's ports are replaced with free ones.
+Any other command must exit with 0 and print no error. A block of the type `text` right after a
+command must appear in its output, where `...` stands for any part of a line. Output that varies
+goes in a block without a type. The page's ports are replaced with free ones.
 """
 
 import contextlib
@@ -20,10 +23,12 @@ import tempfile
 from harness import BINARY, run, wait_for
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+STEP = re.compile(r"^    (?!PATH=)(.+)(?:\n\n```text\n((?:.*\n)*?)```)?", re.M)
 OUTCOME = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')
+LAST_REPLY = re.compile(r" # (?:\(integer\) (-?\d+)|\(nil\))")
 TERMINAL = re.compile(r"(.+) # in terminal (\d)")
 CTRL_C = re.compile(r"# Press Ctrl-C in terminal (\d)")
-FAILED = re.compile(r"^(ERR|\(error\)|kvorum:|bash:|curl:|visit.py:|Traceback)", re.M)
+FAILED = re.compile(r"^(ERR|\(error\)|kvorum:|bash:(?!.* Killed )|curl:|visit.py:|Traceback)", re.M)
 END = "the command has ended with"
 
 
@@ -36,6 +41,17 @@ def cluster_ports(first, base, nodes=3):
     """Maps all ports of a page's cluster, whose client ports begin at `first`, to `base`."""
     return {str(first + offset + i): str(base + offset + i)
             for offset in range(0, 5000, 1000) for i in range(nodes)}
+
+
+def stated_output(line, block):
+    """A pattern for the output that the page states for a command, or None."""
+    if block:
+        words = (".*".join(map(re.escape, word.split("..."))) for word in block.split())
+        return r"(?<!\S)" + r"\s+".join(words) + r"(?!\S)"
+    if found := LAST_REPLY.search(line):  # into a pipe, redis-cli prints nil as an empty line
+        return rf"(\A|\n){found[1]}\n\n\Z" if found[1] else r"\A\n\n\Z"
+    found = OUTCOME.search(line)
+    return found and re.escape(found[1].strip('"'))
 
 
 class PageRunner:
@@ -91,23 +107,24 @@ class PageRunner:
             output += printed
         raise AssertionError(f"the shell has exited at: {line}\n{output}")
 
-    def expect(self, line, text):
+    def expect(self, line, pattern):
         def check():
             output = self.run_line(line)[1]
-            if text not in output:
+            if not re.search(pattern, output):
                 raise OSError(f"{line}\nprinted: {output}")
             return True
-        if re.search(r"\bget\b", line):  # a replica may not have heard of the last write yet
-            wait_for(check, text)
+        if re.search(r"\b(get|GET)\b", line):  # a replica may not have heard of the last write yet
+            wait_for(check, pattern)
         else:
             check()
 
     def follow(self, name):
         """Runs a page's commands, and returns the number of stated outcomes that it checked."""
         checked = 0
-        for line in map(self.localized, re.findall(r"^    (?!PATH=)(.+)", page(name), re.M)):
-            if outcome := OUTCOME.search(line):
-                self.expect(line, outcome[1].strip('"'))
+        for command, block in STEP.findall(page(name)):
+            line = self.localized(command)
+            if pattern := stated_output(line, self.replaced(block)):
+                self.expect(line, pattern)
                 checked += 1
                 continue
             if found := TERMINAL.match(line):

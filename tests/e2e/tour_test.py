@@ -1,5 +1,5 @@
-"""The tutorial, the course formats and the sample of a comparison: the pages' commands, and the
-outcomes that they state."""
+"""The tutorial, the guides, the course formats and the sample of a comparison: the pages'
+commands, and the outcomes that they state."""
 
 import os
 import pathlib
@@ -18,12 +18,35 @@ UNUSED_PORT = 3000  # above that of Redis clients; the harness keeps it free
 
 class Tutorial(ClusterTest):
     extra = ("--databases", "16")  # as `./dev up` has them
+    pages = {  # in reading order, each with the least number of outcomes that it states
+        "getting-started/tutorial.md": 25,
+        "developing/keyspaces.md": 10,
+        "developing/consistency.md": 20,
+        "developing/policies.md": 15,
+        "developing/leaderless.md": 3,
+        "developing/merging.md": 8,
+        "developing/data-types.md": 8,
+        "developing/transactions.md": 2,
+        "developing/scripts.md": 5,
+        "operating/eviction.md": 3,
+    }
 
-    def test_every_step(self):
+    def test_every_step_and_then_the_guides_on_the_same_cluster(self):
         folder, base = self.cluster.dir, self.cluster.base
         os.symlink(self.cluster.data, os.path.join(folder, "kvorum-data"))
         with PageRunner(folder, base, {"8000": str(base + UNUSED_PORT)}) as reader:
-            self.assertGreater(reader.follow("getting-started/tutorial.md"), 25)
+            for name, outcomes in self.pages.items():
+                with self.subTest(name):
+                    self.assertGreaterEqual(reader.follow(name), outcomes)
+
+
+class TrialClusters(unittest.TestCase):
+    def test_the_guides_that_start_their_own_nodes(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-"))
+        base = free_base_port(6)  # each page stops its nodes
+        reader = self.enterContext(PageRunner(folder, base, cluster_ports(7101, base, 6)))
+        self.assertGreater(reader.follow("operating/limits.md"), 12)
+        self.assertGreater(reader.follow("operating/scaling.md"), 18)
 
 
 class CourseFormats(unittest.TestCase):
