@@ -24,7 +24,7 @@ constexpr Duration kConnectTimeout = 1s;
 constexpr Duration kAnswerTimeout = 10s;
 // A replica that is still starting may not answer a read. The node asks again only after a quarter
 // of its request timeout, which a delay file raises, so a new read is faster.
-constexpr Duration kProbeTimeout = 2s;
+constexpr Duration kReadinessTimeout = 2s;
 constexpr Duration kLoginPatience = 5s;  // a node may not have applied the latest ACL change yet
 
 sigset_t held_set() {
@@ -52,7 +52,7 @@ Result<std::string> ask_node_within(const NodeConfig& node, const std::vector<By
 // Before kForwardingSince, a placed keyspace refuses it on this port.
 bool serves_main(const NodeConfig& node, const status::Readiness& reported) {
   const auto read =
-      ask_node_within(node, {"KV.AT", "quorum", "GET", status::kProbeKey}, kProbeTimeout);
+      ask_node_within(node, {"KV.AT", "quorum", "GET", status::kProbeKey}, kReadinessTimeout);
   return read || (read.error().detail.starts_with("REFUSED") && reported.serves_reads());
 }
 
