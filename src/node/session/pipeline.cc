@@ -23,6 +23,10 @@ Error behind_timeout() {
 void Pipeline::enqueue(Session& session, Pending&& pending, const Command& command) {
   if (session.sender == Session::Sender::kAbandoned) [[unlikely]] {
     refuse_abandoned(pending);
+    if (pending.row != nullptr && command.op != Op::kNoop) {
+      // A long command points into the request that was just destroyed.
+      return enqueue(session, std::move(pending), {});
+    }
   }
   auto& request = *pending.request;
   if (pending.filter == nullptr && request.reply_at_once(session, command)) {
@@ -331,6 +335,10 @@ void Pipeline::readmit_deferred(Session& session) {
   Session::Queue deferred(session.queue.get_allocator());
   deferred.swap(session.queue);
   for (auto& pending : deferred) {
+    if (session.ends && pending.as<Deferred>() != nullptr) {  // close_with() has not seen it
+      pending.request = std::make_unique<Refusal>(
+          sessions_, pending.failure({ErrorCode::kGeneric, "the connection is closing"}));
+    }
     readmit_(session, std::move(pending));
   }
 }

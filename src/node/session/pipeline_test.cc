@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/kept_reply.h"
+#include "node/commands/command_table.h"
 #include "node/session/immediate.h"
 #include "node/session/test_sessions.h"
 
@@ -109,6 +110,22 @@ TEST_F(PipelineTest, StartErrorKeepsItsPosition) {
   enqueue({&a, &b, &c});
   finish(a);
   EXPECT_THAT(replies(), ElementsAre("a", "-ERR refused", "c"));
+}
+
+TEST_F(PipelineTest, ACommandIsNotReadAfterItsRequestWasRefused) {
+  enqueue({&a});
+  session.sender = Session::Sender::kAbandoned;
+  Pending pending{.request = std::make_unique<FakeRequest>(sessions, b), .arrived = now().mono};
+  pending.row = find_command("get");
+  Command command;
+  command.op = Op::kGet;
+  command.args = {"a key that only the request holds"};
+  encode(command, pending.request->saved_command);
+  command = decoded(pending.request->saved_command);
+  pipeline.enqueue(session, std::move(pending), command);
+  EXPECT_THAT(session.queue.back().request->saved_command, IsEmpty());
+  finish(a);
+  EXPECT_THAT(replies(), ElementsAre("a", testing::StartsWith("-TIMEOUT")));
 }
 
 TEST_F(PipelineTest, SlowReaderDelaysReplyWithoutTimeout) {

@@ -171,6 +171,15 @@ TEST_F(WaitingRequestsTest, ForwardedCommandsRunAfterTheirClientHasHungUp) {
               ElementsAre("1", StartsWith("-WRONGTYPE"), "2"));
 }
 
+TEST_F(WaitingRequestsTest, NothingRunsBehindAQuitThatFollowsASelect) {
+  start_with(3);
+  const auto waiting = held("0", 1, {"SELECT 0", "QUIT", "SET k v"});
+  EXPECT_EQ(cluster->ask(1, fmt::format("CLIENT UNBLOCK {}", waiting.conn().value())), "1");
+  cluster->run_for(1s);
+  EXPECT_TRUE(is_closed(waiting, 1));
+  EXPECT_EQ(in("0", 1).ask("EXISTS k"), "0");
+}
+
 class MovingTest : public WaitingRequestsTest {
  protected:
   void SetUp() override { start_with(3); }
