@@ -78,6 +78,7 @@ kvorum_library(node
           members/members_command.cc members/messages.cc members/module.cc members/observer.cc
           members/placement_plan.cc members/recovery.cc members/recovery_plan.cc
           members/replica_plan.cc
+          members/replica_choice.cc
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           transitions/controller.cc transitions/message.cc transitions/module.cc
           transitions/participant.cc
@@ -140,6 +141,7 @@ kvorum_library(node
         tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc backup/partition_plan_test.cc tests/backup_test.cc
         members/replica_plan_test.cc tests/placed_databases_test.cc
+        members/replica_choice_test.cc tests/damaged_recovery_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc

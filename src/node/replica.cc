@@ -99,6 +99,7 @@ Result<void> Replica::restore(const store::Store& store) {
         cluster_.metadata.begin({}, cluster_.membership.founders());
         return cluster_.bootstrap.open(store);
       })
+      .and_then([&] { return members_.completion.resume(store); })
       .and_then([&] { return ordered_.lifecycle.open(kMetaPartition, store); })
       .and_then([&] { return leaderless_.replica.open(store, cluster_.clock.now()); })
       .and_then([&] {
@@ -454,6 +455,7 @@ void Replica::persist(store::Batch& batch) {
   auth_.users.persist(batch);
   cluster_.version.persist(batch);
   members_.rollback.persist(batch);
+  members_.completion.persist(batch);
 }
 
 void Replica::begin_shutdown(Now now) {

@@ -77,6 +77,7 @@ Role Raft::role() const { return core_->role(); }
 Term Raft::term() const { return core_->term(); }
 NodeId Raft::leader() const { return core_->leader(); }
 Index Raft::commit() const { return core_->log().commit(); }
+Index Raft::first_index() const { return core_->log().disk_first(); }
 Index Raft::last_index() const { return core_->log().last(); }
 Index Raft::persisted() const { return core_->log().persisted(); }
 Term Raft::last_term() const { return core_->log().end().term; }

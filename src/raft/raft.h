@@ -242,6 +242,7 @@ class Raft {
   Term term() const;
   NodeId leader() const;  // 0: none known
   Index commit() const;
+  Index first_index() const;  // a follower that lacks an earlier entry needs a snapshot
   Index last_index() const;
   Index persisted() const;  // the log is on this node's disk up to here
   Term last_term() const;

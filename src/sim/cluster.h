@@ -76,6 +76,7 @@ class Cluster final : private Hosts, private ServerHost {
   void fault(const FaultCommand& command);  // a rule for links, or a clock rate
 
   void allow_divergence(PartitionId id) { watch_.allow_divergence(id); }
+  void allow_deletion(NodeId node, PartitionId id) { watch_.allow_deletion(node, id); }
 
   // The next event. False: none is left, or something broke.
   bool step() { return failure_ == Failure::kNone && events_.step(); }

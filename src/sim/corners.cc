@@ -180,6 +180,10 @@ constexpr Corner kCommonCorners[] = {
     // Some partitions lose all their replicas.
     {"placed-recovery",
      "placed=2 nodes=5 member_ms=5000 partitions=10 lose_majority_ms=3000 faults_end_ms=4000"},
+    // A majority is destroyed while a replica is quarantined and others move.
+    {"damaged-recovery",
+     "placed=2 nodes=5 member_ms=500 partitions=2 corrupt_ms=300 lose_majority_ms=7000 "
+     "log_keep_kb=4 checkpoint_ms=500 delay_mean_us=2000 disk_mean_us=5000 faults_end_ms=8000"},
     // Links break, and leaders and replicas move, under forwarded pipelines.
     {"forwarding",
      "forwarding=1 nodes=6 member_ms=500 partitions=2 pipeline_clients=6 clients=8 keys=4 "

@@ -4,12 +4,26 @@
 
 #include <algorithm>
 
+#include "kv/machine.h"
 #include "raft/raft.h"
 #include "sim/chance.h"
 #include "sim/cluster_request.h"
 #include "sim/errors.h"
 
 namespace kvorum::sim {
+namespace {
+
+std::string corrupted_key(const Options& options, PartitionId id) {
+  return cluster_list_keys(ordered_partitions(options))[id.value() - 1] + "victim";
+}
+
+}  // namespace
+
+bool holds_corrupted_value(const Server& server, PartitionId id) {
+  const auto* machine = server.running() ? server.node().machine(id) : nullptr;
+  return machine != nullptr && !machine->is_locked() &&
+         machine->get(corrupted_key(server.options(), id)) == "0";
+}
 
 Corruption::Corruption(Caller& caller)
     : caller_(caller),
@@ -50,6 +64,8 @@ void Corruption::keep_replica(NodeId node) {
                     fmt::format("node {} accepts KV.REPAIR KEEP {}, although only the replica of "
                                 "node {} was damaged",
                                 node.value(), partition_.value(), victim_.value()));
+    } else if (node != victim_ && reply.text.find("quarantined") != std::string::npos) {
+      keep_replica(victim_);  // a recovery has continued from it before a check found the damage
     }
   });
 }
@@ -80,8 +96,7 @@ void Corruption::attempt() {
   if (leader == node || cluster_.placement(partition_) == nullptr) {
     return retry();
   }
-  const auto key =
-      cluster_list_keys(ordered_partitions(cluster_.options()))[partition_.value() - 1] + "victim";
+  const auto key = corrupted_key(cluster_.options(), partition_);
   // The key is written only once, because another write would undo the damage.
   caller_.call({leader}, {"SET", key, "1", "NX"}, [=, this](const wire::Reply&) {
     victim_ = node;

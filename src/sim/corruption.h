@@ -7,6 +7,9 @@
 
 namespace kvorum::sim {
 
+// Whether a running node has the corrupted value in its replica of the partition.
+bool holds_corrupted_value(const Server& server, PartitionId id);
+
 class Corruption final : public Load {
  public:
   explicit Corruption(Caller& caller);

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "model/meta.h"
 #include "sim/chance.h"
+#include "sim/corruption.h"
 #include "sim/probe.h"
 
 namespace kvorum::sim {
@@ -40,6 +41,10 @@ Disaster::Disaster(Caller& caller, Nemesis& nemesis, Operator& members)
 
 bool Disaster::choose_survivor() {
   survivor_ = caller_.any_node(random_);
+  if (const auto alarmed = cluster_.watch().first_alarm();
+      alarmed && cluster_.servers().at(alarmed)->in_service() && random_.chance(3, 4)) {
+    survivor_ = alarmed;
+  }
   const auto& list = cluster_.members();
   const auto* member = list.find(survivor_);
   return member != nullptr && member->voter && member->state == MemberState::kActive &&
@@ -147,10 +152,10 @@ void Disaster::give_up(const char* step) {
 }
 
 // A write that began on a slow disk can outlast the fault and the request's timeout.
-Disaster::Surveys Disaster::prepare(const std::string& id, const node::RecoveryPlan& plan) {
+Disaster::Surveys Disaster::prepare(const std::string& id, const std::vector<NodeId>& nodes) {
   Surveys surveys;
   caller_.run_until(kToolTimeout, [&] {
-    surveys = run_step({"PREPARE", id, join_nodes(plan.survivors)});
+    surveys = run_step({"PREPARE", id, join_nodes(nodes)});
     return !last_error_.ends_with("silent") || cluster_.options().disk_slow_ms == 0;
   });
   return surveys;
@@ -159,7 +164,7 @@ Disaster::Surveys Disaster::prepare(const std::string& id, const node::RecoveryP
 // The tool is stopped between its steps, and perhaps a survivor restarts.
 void Disaster::interrupt(const node::RecoveryPlan& plan) {
   ++counts_["recoveries interrupted"];
-  prepare(fmt::format("{:016x}", random_.next() | 1), plan);
+  prepare(fmt::format("{:016x}", random_.next() | 1), plan.survivors);
   if (random_.chance(1, 2)) {
     const auto node = caller_.any_node(random_);
     cluster_.kill(node);
@@ -181,8 +186,81 @@ void Disaster::record_loss(const KeyspaceTable& table) {
   }
 }
 
-void Disaster::check_emptied(const node::RecoveryPlan& plan) {
+// The operator adds --salvage if the tool refuses, and sometimes at once.
+node::ReplicaChoice Disaster::choose_replicas(const Surveys& frozen) {
+  auto choice = node::ReplicaChoice::of(frozen, false);
+  if (choice.is_blocked() || (!choice.partitions.empty() && random_.chance(1, 2))) {
+    choice = node::ReplicaChoice::of(frozen, true);
+  }
+  for (const auto& [id, decision] : choice.partitions) {
+    for (const auto node : decision.discarded) {
+      ++counts_["replicas given up"];
+      cluster_.allow_deletion(node, id);
+    }
+    if (decision.source && decision.defect != node::ReplicaChoice::Defect::kNone) {
+      ++counts_["replicas salvaged"];
+    }
+  }
+  return choice;
+}
+
+Disaster::Surveys Disaster::apply_choice(const std::string& id, const node::ReplicaChoice& choice) {
+  const bool is_prepared =
+      !run_step({"CHOOSE", id, choice.encode()}).empty() && caller_.run_until(kToolTimeout, [&] {
+        caller_.run_for(kSurveyPause);
+        const auto surveys = run_step({"SURVEY"});
+        return !surveys.empty() && choice.is_prepared(surveys);
+      });
+  return is_prepared ? prepare(id, choice.survivors) : Surveys();
+}
+
+// A corrupt replica that no check has found yet passes for sound.
+void Disaster::note_repairs(const Surveys& frozen) {
+  for (PartitionId id(1); id.value() <= ordered_partitions(cluster_.options()); id = id.next()) {
+    bool is_found = false;
+    bool is_hidden = false;
+    bool has_sound = false;
+    for (const auto& survey : frozen) {
+      const auto group = survey.groups.find(id);
+      if (group != survey.groups.end() && group->second.health >= node::ReplicaHealth::kDamaged) {
+        is_found = true;
+      } else if (holds_corrupted_value(*cluster_.servers().at(survey.node), id)) {
+        is_hidden = true;
+      } else if (group != survey.groups.end() && group->second.votes && group->second.last_index) {
+        has_sound = true;
+      }
+    }
+    if (is_found && has_sound && !is_hidden) {
+      ++counts_["recoveries with a repair"];
+      repairable_.push_back(id);
+    }
+  }
+}
+
+void Disaster::check_repairs() {
+  for (const auto id : repairable_) {
+    for (const auto& [node, server] : cluster_.servers()) {
+      if (holds_corrupted_value(*server, id)) {
+        cluster_.fail(Failure::kSafety, "a recovery continues from sound data",
+                      fmt::format("node {} has the corrupted value of partition {}", node.value(),
+                                  id.value()));
+      }
+    }
+  }
+}
+
+void Disaster::check_emptied(const node::RecoveryPlan& plan, const node::ReplicaChoice& choice) {
   counts_["partitions emptied"] += plan.emptied.size();
+  for (const auto id : plan.emptied) {
+    for (const auto node : plan.survivors) {
+      const auto& server = *cluster_.servers().at(node);
+      const auto* machine = server.running() ? server.node().machine(id) : nullptr;
+      if (machine != nullptr && machine->applied()) {
+        cluster_.fail(Failure::kSafety, "an emptied partition is empty",
+                      fmt::format("node {} keeps data of partition {}", node.value(), id.value()));
+      }
+    }
+  }
   for (const auto& lost : loss_.placed_since) {
     const auto id = lost.first;
     const auto is_complete = [&](NodeId node) {
@@ -190,7 +268,8 @@ void Disaster::check_emptied(const node::RecoveryPlan& plan) {
       const auto* group = server.running() ? server.node().group(id) : nullptr;
       return group != nullptr && group->last_index() && group->votes();
     };
-    if (std::ranges::none_of(plan.survivors, is_complete) &&
+    const bool is_salvaged = choice.partitions.contains(id) && choice.partitions.at(id).source;
+    if (std::ranges::none_of(plan.survivors, is_complete) && !is_salvaged &&
         std::ranges::count(plan.emptied, id) == 0) {
       cluster_.fail(Failure::kSafety, "a recovery names the partitions that it empties",
                     fmt::format("no survivor has a complete replica of partition {}", id.value()));
@@ -201,13 +280,21 @@ void Disaster::check_emptied(const node::RecoveryPlan& plan) {
 void Disaster::run_tool(const node::RecoveryPlan& plan) {
   const Formation formation(random_.next() | 1);
   const auto id = fmt::format("{:016x}", formation.value());
-  const auto frozen = prepare(id, plan);
+  auto frozen = prepare(id, plan.survivors);
   if (frozen.empty()) {
     return give_up("cannot prepare");
   }
+  note_repairs(frozen);
+  const auto choice = choose_replicas(frozen);
+  if (!choice.partitions.empty()) {
+    frozen = apply_choice(id, choice);
+  }
+  if (frozen.empty()) {
+    return give_up("cannot delete the replicas that it gives up");
+  }
   caller_.run_for(kLeaseTimeout);
   record_loss(node::newest_table(frozen));
-  check_emptied(node::RecoveryPlan::of(frozen));
+  check_emptied(node::RecoveryPlan::of(frozen), choice);
   if (run_step({"COMMIT", id, node::RecoveryPlan::of(frozen).encode()}).empty()) {
     return give_up("cannot commit");
   }

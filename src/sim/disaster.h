@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "node/members/recovery_plan.h"
+#include "node/members/replica_choice.h"
 #include "sim/caller.h"
 #include "sim/loss.h"
 #include "sim/nemesis.h"
@@ -26,6 +26,8 @@ class Disaster {
   // These run the simulation.
   void strike();
   void recover();
+  // At rest: the corrupted value is gone if its replica was quarantined and a sound one survived.
+  void check_repairs();
 
   const Loss& loss() const { return loss_; }
   // Whether the survivors lack a change of the keyspace table that a lost node had applied.
@@ -40,11 +42,14 @@ class Disaster {
   // Empty if the step failed.
   Surveys run_step(Caller::Args args);
   Surveys settled_survey();
-  Surveys prepare(const std::string& id, const node::RecoveryPlan& plan);
+  Surveys prepare(const std::string& id, const std::vector<NodeId>& nodes);
   void interrupt(const node::RecoveryPlan& plan);
   void run_tool(const node::RecoveryPlan& plan);
   void record_loss(const KeyspaceTable& table);
-  void check_emptied(const node::RecoveryPlan& plan);
+  node::ReplicaChoice choose_replicas(const Surveys& frozen);
+  Surveys apply_choice(const std::string& id, const node::ReplicaChoice& choice);
+  void note_repairs(const Surveys& frozen);
+  void check_emptied(const node::RecoveryPlan& plan, const node::ReplicaChoice& choice);
   void give_up(const char* step);
 
   Caller& caller_;
@@ -55,6 +60,7 @@ class Disaster {
   NodeId survivor_;
   Loss loss_;
   bool lost_table_ = false;
+  std::vector<PartitionId> repairable_;
   std::string last_error_;
   std::map<std::string, std::uint64_t> counts_;
 };

@@ -44,10 +44,6 @@ Options without_conflicts(Options options) {
   if (evicts_any_key(options)) {
     options.cluster_clients = options.pipeline_clients = options.scope_clients = 0;
   }
-  // A recovery may leave too few healthy replicas for a repair.
-  if (options.lose_majority_ms > 0) {
-    options.corrupt_ms = 0;
-  }
   // A disk that returns can be older than a policy that its empty stand-in has confirmed.
   if (options.unmount_ms > 0 || evicts_any_key(options)) {
     options.policy_ms = 0;
@@ -83,7 +79,11 @@ Instant Features::run(Instant faults_end, const std::function<void()>& on_disast
   std::ranges::for_each(loads_, &Load::start);
   auto end = cluster_.now() + kFeatureTime;
   const Instant disaster_at(std::chrono::milliseconds(options_.lose_majority_ms));
-  const auto is_due = [&] { return cluster_.now() >= disaster_at && disaster_.choose_survivor(); };
+  // A repair is quick, so the disaster comes early if a replica has been found corrupt.
+  const auto is_due = [&] {
+    return (cluster_.now() >= disaster_at || cluster_.watch().first_alarm()) &&
+           disaster_.choose_survivor();
+  };
   if (options_.lose_majority_ms > 0 && caller_.run_until(faults_end - cluster_.now(), is_due)) {
     const auto began = cluster_.now();
     replacement_.pause();
@@ -113,6 +113,7 @@ void Features::check(const OnRestored& on_restored) {
   }
   auto random = chance_of(options_.seed, "last checks");
   const auto node = caller_.any_node(random);
+  disaster_.check_repairs();
   policies_.check();
   caller_.run_until(10s, [this] { return caller_.idle(); });
   if (options_.eviction > 0) {

@@ -75,6 +75,10 @@ TEST(FeaturesTest, ARecoveryEmptiesPartitionsWithoutASurvivor) {
   EXPECT_GT(run_seeds(4, "corner=placed-recovery")["partitions emptied"], 0U);
 }
 
+TEST(FeaturesTest, ARecoveryRepairsQuarantinedReplicas) {
+  EXPECT_GT(run_seeds(16, "corner=damaged-recovery")["recoveries with a repair"], 0U);
+}
+
 TEST(FeaturesTest, SeriesAreAppliedOrDiscardedUnderFaults) {
   auto counts =
       run_seeds(8,

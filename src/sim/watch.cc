@@ -84,9 +84,12 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
   }
   // Simulated disks report their damage as errors, so only a corrupted replica may differ.
   for (const auto& line : out.log) {
-    if (line.text.starts_with(node::kAlarmPrefix) &&
-        !(corrupted_ && line.text.starts_with(fmt::format("{}partition {}:", node::kAlarmPrefix,
-                                                          corrupted_->value())))) {
+    if (!line.text.starts_with(node::kAlarmPrefix)) {
+      continue;
+    }
+    first_alarm_ = first_alarm_ ? first_alarm_ : server.id();
+    if (!corrupted_ || !line.text.starts_with(fmt::format("{}partition {}:", node::kAlarmPrefix,
+                                                          corrupted_->value()))) {
       fail_("state machine safety", fmt::format("node {}: {}", server.id().value(), line.text));
     }
   }

@@ -41,6 +41,9 @@ class Watch {
 
   // One of its replicas is corrupted on purpose.
   void allow_divergence(PartitionId id) { corrupted_ = id; }
+  NodeId first_alarm() const { return first_alarm_; }  // the node that raised it; 0: none
+  // A recovery gives up this replica.
+  void allow_deletion(NodeId node, PartitionId id) { logs_[{node, id}].is_given_up = true; }
 
   void started(const Server& server, Instant now);  // reads what its disk holds
   void turn(const Server& server, const node::Output& out, Instant now);
@@ -80,6 +83,7 @@ class Watch {
     raft::Tombstone deleted;  // of its earlier replicas
     // After its last turn, in a run with placement.
     bool is_open = false;
+    bool is_given_up = false;
     std::uint64_t placement = 0;
     std::pair<Term, NodeId> vote;
     Term reported;
@@ -147,6 +151,7 @@ class Watch {
   std::map<PartitionId, Group> groups_;
   std::map<std::pair<NodeId, PartitionId>, Log> logs_;
   std::optional<PartitionId> corrupted_;
+  NodeId first_alarm_;
   std::uint64_t deletions_ = 0;
   std::uint64_t elections_ = 0;
   std::uint64_t committed_ = 0;

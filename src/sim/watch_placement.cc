@@ -60,9 +60,11 @@ void Watch::check_placement(const Server& server, PartitionId id) {
 }
 
 void Watch::on_deleted(const Server& server, PartitionId id) {
-  check_deletion(server, id);
-  ++deletions_;
   auto& log = logs_[{server.id(), id}];
+  if (!log.is_given_up) {
+    check_deletion(server, id);
+  }
+  ++deletions_;
   const auto old = std::exchange(log, Log{});
   const auto end = std::max(std::pair(old.deleted.last_term, old.deleted.last_index),
                             std::pair(old.at(old.last()), old.last()));

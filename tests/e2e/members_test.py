@@ -186,14 +186,39 @@ class Recovery(unittest.TestCase):
         cluster.kill(1)
         wait_for(lambda: read_all(cluster, 6, "main", 200) == numbers(200), "a new leader")
 
-    def test_the_suggested_join_address_is_not_that_of_a_leaving_node(self):
+    def test_a_pending_removal_is_cancelled(self):
         cluster = self.cluster(5)
         cluster.ask(1, "SET", "k", "v")
         self.lose(cluster, 5)  # the removal cannot finish without it
         run("members", "-p", cluster.port(1), "remove", 1, "--no-wait")
         self.lose(cluster, 3, 4)
         shown = run("recover", "-p", cluster.port(1), "--yes").stdout
-        self.assertIn(f"--join 127.0.0.1:{cluster.port(2)} ", shown)
+        self.assertIn("The removal of node 1 is cancelled", shown)
+        self.assertIn(f"--join 127.0.0.1:{cluster.port(1)} ", shown)
+
+    def damage(self, cluster, node, *lost):
+        cluster.ask(node, "SET", "k", "v")
+        wait_for(lambda: cluster.ask(2, "GET", "k") == "v", "the write on node 2")
+        self.lose(cluster, *lost)
+        cluster.ask(node, "KV.FAULT", "CORRUPT", 1, "k", "SILENT")
+        wait_for(lambda: "integrity:damaged" in cluster.ask(node, "KV.STATUS"), "the alarm")
+
+    def test_a_damaged_replica_is_repaired_from_the_other_survivor(self):
+        cluster = self.cluster(4)
+        self.damage(cluster, 1, 3, 4)
+        shown = run("recover", "-p", cluster.port(1), "--yes").stdout
+        self.assertIn("the replica on node 1 is damaged", shown)
+        self.assertEqual(cluster.ask(2, "GET", "k"), "v")
+        wait_for(lambda: cluster.ask(1, "GET", "k") == "v", "the repair")
+
+    def test_a_damaged_sole_survivor_is_used_only_when_told_to(self):
+        cluster = self.cluster(2)
+        self.damage(cluster, 1, 2)
+        recover = ("recover", "-p", cluster.port(1), "--yes")
+        self.assertIn("--salvage; nothing was changed",
+                      failure(*recover, "--empty-lost-partitions"))
+        self.assertIn("on node 1, is damaged", run(*recover, "--salvage").stdout)
+        self.assertEqual(cluster.ask(1, "SET", "other", 1), "OK")
 
     def test_a_node_on_an_older_copy_of_its_disk_exits_once_and_regains_its_vote(self):
         cluster = self.cluster(3)

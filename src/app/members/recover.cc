@@ -38,6 +38,7 @@ struct RecoverFlags {
   ClusterAddress address;
   bool yes = false;
   bool empty_lost = false;
+  bool salvage = false;
   bool reset_password = false;
 };
 
@@ -176,20 +177,21 @@ Result<Surveys> survey_for_recovery(Admin& admin) {
 }
 
 // Returns the member list that the survivors have stored.
-Result<MemberList> await_leaders(Admin& admin, Formation id) {
+Result<MemberList> await_leaders(Admin& admin, Formation id, const node::ReplicaChoice& choice) {
   const auto deadline = std::chrono::steady_clock::now() + kElectionTimeout;
   for (; std::chrono::steady_clock::now() < deadline;
        std::this_thread::sleep_for(kSurveyInterval)) {
     const auto surveys = run_step(admin, {"SURVEY"});
     const auto knows = [id](const node::Survey& one) { return one.table.members.recovery == id; };
-    if (surveys && is_serving(*surveys) && std::ranges::all_of(*surveys, knows)) {
+    if (surveys && is_serving(*surveys) && std::ranges::all_of(*surveys, knows) &&
+        choice.is_enforced(*surveys)) {
       return node::newest_table(*surveys).members;
     }
   }
-  return fail(ErrorCode::kGeneric, "not all partitions have a leader");
+  return fail(ErrorCode::kGeneric, "not all partitions have a leader and sound data");
 }
 
-// The node that the command named, unless it is not going to stay.
+// The node that the command named, unless it is still joining.
 std::string join_target(Admin& admin, const MemberList& list) {
   const auto asked = admin.members();
   const auto active = list.in_state(MemberState::kActive);
@@ -198,30 +200,68 @@ std::string join_target(Admin& admin, const MemberList& list) {
              : printable(list.find(active.front())->address.client_text());
 }
 
-// A quarantined heir sends no snapshot to other survivors, and is deleted only if it is the last
-// replica.
-Result<void> check_heirs(const std::vector<node::Survey>& surveys, const node::RecoveryPlan& plan) {
-  for (const auto& survey : surveys) {
-    for (const auto& [id, group] : survey.groups) {
-      if (!group.votes || !group.is_partial || !plan.heirs.contains(id) ||
-          plan.heirs.at(id) != survey.node || !plan.holders.contains(id) ||
-          plan.holders.at(id).size() == 1) {
-        continue;
-      }
-      if (std::ranges::count(plan.emptied, id) > 0) {
-        return fail(ErrorCode::kGeneric,
-                    "the replicas of partition {} on nodes {} are all quarantined or incomplete. "
-                    "Restore a backup, or stop all but one of these nodes; nothing was changed",
-                    id.value(), join_nodes(plan.holders.at(id)));
-      }
-      complain(kOk, fmt::format(
-                        "note: node {} has the longest log of partition {}, but is quarantined or "
-                        "incomplete. If it stays so, stop it and recover again, which loses the "
-                        "end of that log",
-                        survey.node.value(), id.value()));
-    }
+Result<void> check_consent(const Surveys& surveys, const node::ReplicaChoice& choice,
+                           const RecoverFlags& flags) {
+  if (choice.is_blocked()) {
+    return fail(ErrorCode::kGeneric,
+                "not every partition has a sound and complete replica. Start a node that has one, "
+                "restore a backup, or {}; nothing was changed",
+                flags.salvage ? "restart the quarantined node, whose repair has dropped entries "
+                                "that --salvage needs"
+                              : "accept the best replica with --salvage");
   }
-  return {};
+  const auto emptied = node::RecoveryPlan::of(choice.without_discarded(surveys)).emptied;
+  if (emptied.empty() || flags.empty_lost) {
+    return {};
+  }
+  const bool can_salvage = std::ranges::any_of(
+      choice.partitions, [](const auto& one) { return one.second.is_emptied(); });
+  return fail(ErrorCode::kGeneric,
+              "{} partition(s) have no sound and complete replica. Start one of their nodes, "
+              "restore a backup, {}or add --empty-lost-partitions; nothing was changed",
+              emptied.size(),
+              can_salvage && !flags.salvage ? "keep what is left of them with --salvage, " : "");
+}
+
+// Returns the surveys once the discarded replicas are deleted on disk.
+Result<Surveys> apply_choice(Admin& admin, const std::string& id,
+                             const node::ReplicaChoice& choice) {
+  auto surveys = run_step(admin, {"CHOOSE", id, choice.encode()});
+  const auto deadline = std::chrono::steady_clock::now() + kElectionTimeout;
+  for (; surveys && !choice.is_prepared(*surveys); surveys = run_step(admin, {"SURVEY"})) {
+    if (std::chrono::steady_clock::now() >= deadline) {
+      return fail(ErrorCode::kGeneric, "a replica could not be deleted");
+    }
+    std::this_thread::sleep_for(kSurveyInterval);
+  }
+  return surveys ? run_step(admin, {"PREPARE", id, join_nodes(choice.survivors)}) : surveys;
+}
+
+// Runs the steps that change the nodes, unless they would lose more than `shown` did.
+Result<MemberList> run_recovery(Admin& admin, const Surveys& shown, bool salvage) {
+  const auto agreed = node::ReplicaChoice::of(shown, salvage);
+  const auto emptied = node::RecoveryPlan::of(agreed.without_discarded(shown)).emptied;
+  const Formation formation(draw() | 1);
+  const auto id = fmt::format("{:016x}", formation.value());
+  node::ReplicaChoice choice;
+  return run_step(admin, {"PREPARE", id, join_nodes(agreed.survivors)})
+      .and_then([&](const Surveys& frozen) -> Result<Surveys> {
+        choice = node::ReplicaChoice::of(frozen, salvage);
+        if (!choice.is_within(agreed)) {
+          return fail(ErrorCode::kGeneric, "more replicas are unusable than were listed");
+        }
+        return choice.partitions.empty() ? frozen : apply_choice(admin, id, choice);
+      })
+      .and_then([&](const Surveys& frozen) -> Result<Surveys> {
+        const auto plan = node::RecoveryPlan::of(frozen);
+        if (!std::ranges::includes(emptied, plan.emptied)) {
+          return fail(ErrorCode::kGeneric, "more partitions are lost than were listed");
+        }
+        // A survivor takes over without votes, so all earlier leases must end first.
+        std::this_thread::sleep_for(kLeaseTimeout);
+        return run_step(admin, {"COMMIT", id, plan.encode()});
+      })
+      .and_then([&](const Surveys&) { return await_leaders(admin, formation, choice); });
 }
 
 // Returns the new member list.
@@ -234,16 +274,10 @@ Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
     return tl::unexpected(shown.error());
   }
   const auto plan = node::RecoveryPlan::of(*shown);
-  fmt::print("{}", describe_recovery(*shown, plan));
-  if (auto possible = check_heirs(*shown, plan); !possible) {
-    return tl::unexpected(std::move(possible.error()));
-  }
-  if (!plan.emptied.empty() && !flags.empty_lost) {
-    return fail(ErrorCode::kGeneric,
-                "{} partition(s) have no surviving replica, or only a quarantined one, which would "
-                "be deleted. Start one of their nodes, restore a "
-                "backup, or add --empty-lost-partitions; nothing was changed",
-                plan.emptied.size());
+  const auto choice = node::ReplicaChoice::of(*shown, flags.salvage);
+  fmt::print("{}", describe_recovery(*shown, choice));
+  if (auto agreed = check_consent(*shown, choice, flags); !agreed) {
+    return tl::unexpected(std::move(agreed.error()));
   }
   if (!flags.yes && !confirm("\nRecover the cluster?")) {
     return fail(ErrorCode::kGeneric, "nothing was changed");
@@ -253,19 +287,7 @@ Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
     return fail(ErrorCode::kGeneric, "{}; nothing was changed",
                 checked ? "other nodes are up by now" : checked.error().detail);
   }
-  const Formation formation(draw() | 1);
-  const auto id = fmt::format("{:016x}", formation.value());
-  const auto done =
-      run_step(admin, {"PREPARE", id, join_nodes(plan.survivors)})
-          .and_then([&](const Surveys& frozen) -> Result<Surveys> {
-            if (!std::ranges::includes(plan.emptied, node::RecoveryPlan::of(frozen).emptied)) {
-              return fail(ErrorCode::kGeneric, "more partitions are lost than were listed");
-            }
-            // A survivor takes over without votes, so all earlier leases must end first.
-            std::this_thread::sleep_for(kLeaseTimeout);
-            return run_step(admin, {"COMMIT", id, node::RecoveryPlan::of(frozen).encode()});
-          })
-          .and_then([&](const Surveys&) { return await_leaders(admin, formation); });
+  const auto done = run_recovery(admin, *shown, flags.salvage);
   if (!done) {
     return fail(ErrorCode::kGeneric, "the recovery is incomplete: {}. Run it again",
                 done.error().detail);
@@ -392,7 +414,10 @@ void add_recover_verb(CLI::App& app, int& exit_code) {
   auto* yes = verb->add_flag("--yes", flags->yes, "Do not ask for confirmation");
   verb->add_flag(
       "--empty-lost-partitions", flags->empty_lost,
-      "Give up the data of placed partitions with no surviving replica, or only a quarantined one");
+      "Give up the data of placed partitions with no complete replica, or only a quarantined one");
+  verb->add_flag(
+      "--salvage", flags->salvage,
+      "Continue from a damaged, incomplete or outdated replica if no better one survives");
   verb->add_flag("--reset-password", flags->reset_password,
                  "Give the user default all permissions and a new password: that of "
                  "KVORUM_PASSWORD, or a random one")

@@ -99,10 +99,104 @@ std::string leaderless_losses(const Keyspace& keyspace, const node::RecoveryPlan
   return text;
 }
 
+const char* health_text(node::ReplicaHealth health) {
+  return health >= node::ReplicaHealth::kQuarantined ? "is quarantined"
+         : health == node::ReplicaHealth::kDamaged   ? "is damaged"
+                                                     : "differs from another replica";
+}
+
+std::string defect_text(PartitionId id, const node::ReplicaChoice::Decision& decision) {
+  using Defect = node::ReplicaChoice::Defect;
+  const auto best = fmt::format("the best usable replica, on node {},", decision.best.value());
+  switch (decision.defect) {
+    case Defect::kIncomplete:
+      return best + " is incomplete";
+    case Defect::kOutdated:
+      return best + " is outdated, because the partition has moved to other nodes";
+    case Defect::kDisputed:
+      return fmt::format(
+          "no majority has verified the data of node {}; `KV.REPAIR KEEP {}` on a node chooses "
+          "its replica",
+          decision.best.value(), id.value());
+    case Defect::kDamaged:
+      return best + " is damaged; a restart of that node reloads the data from its disk";
+    case Defect::kQuarantined:
+      return best + " is quarantined";
+    case Defect::kNone:
+      break;
+  }
+  return {};
+}
+
+// What is wrong with the replicas of one partition, and what the recovery does about it.
+std::string describe_decision(PartitionId id, const node::ReplicaChoice::Decision& decision,
+                              const std::vector<node::Survey>& surveys) {
+  using Defect = node::ReplicaChoice::Defect;
+  std::string text;
+  const auto add = [&text](const std::string& fact) { text += fmt::format("  - {}\n", fact); };
+  if (decision.defect != Defect::kNone) {
+    add(defect_text(id, decision));
+  }
+  for (const auto& survey : surveys) {
+    const auto group = survey.groups.find(id);
+    if (group == survey.groups.end() || !group->second.last_index) {
+      continue;
+    }
+    const auto health = group->second.health;
+    if (health > node::ReplicaHealth::kSound && survey.node != decision.best) {
+      add(fmt::format("the replica on node {} {}", survey.node.value(), health_text(health)));
+    }
+    if (health < node::ReplicaHealth::kDamaged && decision.defect >= Defect::kDamaged) {
+      add(
+          fmt::format("node {} is too far behind to use the log of node {}; stop node {} to "
+                      "continue from that older replica",
+                      survey.node.value(), decision.best.value(), decision.best.value()));
+    }
+  }
+  if (!decision.discarded.empty()) {
+    add(fmt::format("the recovery DELETES the replica on {}, with all writes that no other has",
+                    node::name_nodes(decision.discarded)));
+  }
+  if (decision.source) {
+    add(fmt::format("the recovery keeps the data of node {}, and repairs replicas that differ",
+                    decision.source.value()));
+  }
+  return text;
+}
+
+std::string describe_choice(const std::vector<node::Survey>& surveys,
+                            const node::ReplicaChoice& choice) {
+  const auto table = node::newest_table(surveys);
+  std::string text;
+  for (const auto& entry : choice.partitions) {
+    const auto id = entry.first;
+    const auto keyspace =
+        std::ranges::find_if(table.keyspaces, [id](const Keyspace& one) { return one.has(id); });
+    text += fmt::format("Partition {}{}:\n", id.value(),
+                        keyspace != table.keyspaces.end()
+                            ? fmt::format(" of keyspace '{}'", keyspace->name)
+                        : id == kMetaPartition ? " (metadata)"
+                                               : "");
+    text += describe_decision(id, entry.second, surveys);
+  }
+  return text;
+}
+
+std::string cancelled_removals(const MemberList& list, const node::RecoveryPlan& plan) {
+  auto leaving = plan.survivors;
+  std::erase_if(leaving, [&list](NodeId node) {
+    return list.find(node) == nullptr || list.find(node)->state < MemberState::kLeaving;
+  });
+  return leaving.empty()
+             ? ""
+             : fmt::format("The removal of {} is cancelled.\n", node::name_nodes(leaving));
+}
+
 }  // namespace
 
 std::string describe_recovery(const std::vector<node::Survey>& surveys,
-                              const node::RecoveryPlan& plan) {
+                              const node::ReplicaChoice& choice) {
+  const auto plan = node::RecoveryPlan::of(choice.without_discarded(surveys));
   const auto table = node::newest_table(surveys);
   const auto empty = empty_nodes(surveys);
   const auto data = counting_as_lost(plan, empty);
@@ -116,7 +210,7 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
   }
   text += "   continues from\n" + log_row("(metadata)", {kMetaPartition, 1}, holders, plan);
   std::string losses;
-  std::string notes;
+  auto notes = cancelled_removals(table.members, plan) + describe_choice(surveys, choice);
   if (!empty.empty()) {
     notes += fmt::format(
         "Running with an empty data directory: {}. Such a node keeps its id, and copies the data "

@@ -4,12 +4,12 @@
 #include <string>
 #include <vector>
 
-#include "node/members/recovery_plan.h"
+#include "node/members/replica_choice.h"
 
 namespace kvorum::app {
 
 // What each survivor has, and what may be lost.
 std::string describe_recovery(const std::vector<node::Survey>& surveys,
-                              const node::RecoveryPlan& plan);
+                              const node::ReplicaChoice& choice);
 
 }  // namespace kvorum::app

@@ -369,15 +369,15 @@ void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
     if (!has_node(survivors, member.id)) {
       member.state = MemberState::kLost;
       member.voter = false;
-    } else if (member.state >= MemberState::kStopping) {
-      member.state = MemberState::kLeaving;  // it may be the only voter of a group now
+    } else if (member.state >= MemberState::kLeaving) {
+      member.state = MemberState::kActive;  // its removal was checked against a larger cluster
+      member.forced = false;
     }
   }
   const bool none_left = list.in_state(MemberState::kActive).empty();
   for (auto& member : list.members) {
     if (none_left && member.state != MemberState::kLost) {
       member.state = MemberState::kActive;
-      member.forced = false;
     }
   }
   fill_voters(list, view);

@@ -35,7 +35,7 @@ void set_zone(KeyspaceTable& table, NodeId node, const std::string& zone, const 
 // For a recovery: a handshake may have brought a newer list than any surviving log has. Nodes that
 // it has removed stay as lost ones, because the older placements still name them.
 void adopt_newer_list(MemberList& list, const MemberList& newer);
-// For a recovery, without any check: all other members are lost.
+// For a recovery, without any check: all other members are lost, and no survivor is leaving.
 void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
                     const ClusterView& view);
 

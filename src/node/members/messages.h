@@ -36,6 +36,7 @@ struct MembersMessage {
     kPrepare,
     kCommit,
     kDiskMark,  // rollback_guard.h; not answered
+    kChoose,    // another step of a recovery
   };
 
   Type type = Type::kReport;

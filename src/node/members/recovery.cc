@@ -3,27 +3,18 @@
 #include <fmt/format.h>
 
 #include <memory>
+#include <set>
+#include <utility>
 
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "node/cluster/forming.h"
 #include "node/cluster/peer_request.h"
 #include "node/members/member_plan.h"
+#include "node/members/replica_choice.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
-
-namespace {
-
-// A replica that was copied here is complete once its log has its promotion. A quarantined one
-// applies nothing. Other damage may be in memory only, and does not count.
-bool is_partial_replica(const Partition& partition) {
-  const auto& config = partition.raft().config();
-  return !partition.raft().votes() || partition.integrity().quarantined() ||
-         (partition.residence() == Residence::kArriving && config.placement == 0);
-}
-
-}  // namespace
 
 // Replies with the Survey of each node.
 class Recovery::StepRequest final : public PeerRequest {
@@ -83,21 +74,28 @@ Result<RequestPtr> Recovery::make_request(Args args) {
   }
   const auto id = args.size() == 4 ? parse_number<std::uint64_t>(args[2], 16).value_or(0) : 0;
   std::optional<std::vector<NodeId>> nodes;
-  const bool prepares = same_word(args[1], "PREPARE");
-  if (id != 0 && prepares) {
+  auto type = Type::kPrepare;
+  if (id != 0 && same_word(args[1], "PREPARE")) {
     nodes = split_nodes(args[3]);
+  } else if (id != 0 && same_word(args[1], "CHOOSE")) {
+    type = Type::kChoose;
+    nodes = ReplicaChoice::decode(args[3]).value_or(ReplicaChoice()).survivors;
   } else if (id != 0 && same_word(args[1], "COMMIT")) {
+    type = Type::kCommit;
     nodes = RecoveryPlan::decode(args[3]).value_or(RecoveryPlan()).survivors;
   }
   if (!nodes || nodes->empty()) {
     return fail(ErrorCode::kSyntax);
   }
-  const MembersMessage message{prepares ? Type::kPrepare : Type::kCommit, Formation(id), args[3]};
+  const MembersMessage message{type, Formation(id), args[3]};
   return std::make_unique<StepRequest>(*this, message, std::move(*nodes));
 }
 
 void Recovery::on_query(const Query& query) {
   const auto message = MembersMessage::of(query).value_or(MembersMessage());
+  if (message.type == MembersMessage::Type::kChoose) {
+    return answer(query, choose(message));
+  }
   if (message.type != MembersMessage::Type::kPrepare) {
     return answer(query,
                   message.type == MembersMessage::Type::kCommit ? commit(message) : Result<void>());
@@ -131,6 +129,19 @@ void Recovery::answer(const Query& query, const Result<void>& done) {
   }
 }
 
+// A placed replica that was copied here is complete once its log has its promotion. Other
+// partitions also have learners that never get a vote.
+bool Recovery::is_partial(const Partition& partition) const {
+  const auto& group = partition.raft();
+  const auto* keyspace = deps_.cluster.metadata.keyspace_of(partition.id());
+  if (group.config().placement != 0 || (keyspace != nullptr && keyspace->is_placed())) {
+    return !group.votes() ||
+           (partition.residence() == Residence::kArriving && group.config().placement == 0);
+  }
+  return !group.votes() && (!group.last_index() || partition.is_catching_up() ||
+                            deps_.cluster.membership.own_state() == MemberState::kJoining);
+}
+
 Survey Recovery::survey() const {
   const auto& membership = deps_.cluster.membership;
   Survey survey{deps_.runtime.self(), membership.nodes(), deps_.cluster.metadata.keyspaces(), {}};
@@ -144,6 +155,7 @@ Survey Recovery::survey() const {
   }
   for (const auto& [id, partition] : deps_.partitions) {
     const auto& group = partition->raft();
+    const auto health = partition->integrity().health();
     survey.groups[id] = {group.term(),
                          group.last_term(),
                          group.last_index(),
@@ -152,7 +164,9 @@ Survey Recovery::survey() const {
                          group.leader() != NodeId(),
                          group.config().voters,
                          group.config().placement,
-                         is_partial_replica(*partition)};
+                         is_partial(*partition),
+                         health,
+                         health == ReplicaHealth::kSound ? Index() : group.first_index()};
   }
   survey.absent_term = deps_.ordered.lifecycle.highest_deleted_term();
   for (const auto& [id, group] : deps_.ordered.groups.all()) {
@@ -170,22 +184,51 @@ Result<void> Recovery::prepare(const MembersMessage& message) {
       return fail(ErrorCode::kRefused, "node {} answers, so it is not lost", node.value());
     }
   }
-  prepared_ = message.recovery;
+  if (std::exchange(prepared_, message.recovery) != message.recovery) {
+    deps_.runtime.log(LogLevel::kWarn,
+                      fmt::format("recovery {:016x}: the cluster continues with only {}",
+                                  message.recovery.value(), name_nodes(survivors)));
+  }
   deps_.cluster.bootstrap.renew(message.recovery);
-  deps_.runtime.log(LogLevel::kWarn,
-                    fmt::format("recovery {:016x}: the cluster continues with only {}",
-                                message.recovery.value(), name_nodes(survivors)));
   return {};
+}
+
+Result<void> Recovery::check_prepared(const MembersMessage& message) const {
+  if (prepared_ != message.recovery) {
+    return fail(ErrorCode::kRefused, "it was not prepared for this recovery, or has restarted");
+  }
+  return {};
+}
+
+Result<void> Recovery::choose(const MembersMessage& message) {
+  const auto choice = ReplicaChoice::decode(message.body);
+  if (!choice) {
+    return fail(ErrorCode::kSyntax);
+  }
+  return check_prepared(message).map([&] {
+    std::set<PartitionId> discarded;
+    for (const auto& [id, decision] : choice->partitions) {
+      auto* const partition = deps_.partitions.find(id);
+      if (partition != nullptr && has_node(decision.discarded, deps_.runtime.self())) {
+        discarded.insert(id);
+      } else if (partition != nullptr && decision.source) {
+        partition->mutable_integrity().continue_from(decision.source, decision.replicas,
+                                                     decision.log_end);
+      }
+    }
+    deps_.completion.discard(std::move(discarded));
+  });
 }
 
 Result<void> Recovery::commit(const MembersMessage& message) {
   const auto plan = RecoveryPlan::decode(message.body);
-  if (!plan || prepared_ != message.recovery) {
-    return fail(ErrorCode::kRefused, "it was not prepared for this recovery, or has restarted");
+  if (!plan) {
+    return fail(ErrorCode::kSyntax);
   }
-  prepared_.reset();
-  deps_.completion.begin(message.recovery, *plan);
-  return {};
+  return check_prepared(message).map([&] {
+    prepared_.reset();
+    deps_.completion.begin(message.recovery, *plan);
+  });
 }
 
 }  // namespace kvorum::node

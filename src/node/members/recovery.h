@@ -4,6 +4,9 @@
 //   SURVEY   reports what the node has.
 //   PREPARE  stores a new bootstrap id, so that the lost nodes can never link to this one again,
 //            and stops all Raft traffic. It reports once more, when the id is on disk.
+//   CHOOSE   deletes the replicas that are given up, and names those that others are repaired from
+//            (replica_choice.h). It is left out if all are sound and complete. PREPARE is then
+//            repeated until the deletions are on disk.
 //   COMMIT   lets the node with the best log take over each group that has no majority left. The
 //            ordinary reconfiguration then gives the other survivors their votes back.
 //
@@ -47,8 +50,11 @@ class Recovery {
  private:
   class StepRequest;
 
+  bool is_partial(const Partition& partition) const;
   Survey survey() const;
   Result<void> prepare(const MembersMessage& message);
+  Result<void> check_prepared(const MembersMessage& message) const;
+  Result<void> choose(const MembersMessage& message);
   Result<void> commit(const MembersMessage& message);
   void answer(const Query& query, const Result<void>& done);
 

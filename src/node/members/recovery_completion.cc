@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/codec.h"
 #include "model/meta.h"
 #include "node/members/controller.h"
 #include "node/members/member_plan.h"
@@ -18,7 +19,38 @@ namespace {
 // After this time, the other survivors store the member list in place of the coordinator.
 constexpr Duration kCoordinatorTimeout = 10s;
 
+constexpr ByteView kRecoveryRecord = "recovery";
+
 }  // namespace
+
+// The record is never deleted, because group 0 may restart from a checkpoint before the recovery.
+Result<void> RecoveryCompletion::resume(const store::Store& store) {
+  return store.record(kRecoveryRecord).and_then([this](const auto& record) -> Result<void> {
+    if (!record) {
+      return {};
+    }
+    Reader reader(*record);
+    const Formation id(reader.fixed<std::uint64_t>());
+    auto plan = RecoveryPlan::decode(reader.rest());
+    if (!plan) {
+      return fail(ErrorCode::kCorrupt, "the recovery record in the data directory is damaged");
+    }
+    if (id == deps_.cluster.bootstrap.formation()) {  // no later recovery has begun
+      deps_.scripts.await_recovery(id);
+      if (deps_.cluster.membership.list().recovery != id) {
+        await_record(id, std::move(*plan));
+      }
+    }
+    return {};
+  });
+}
+
+void RecoveryCompletion::persist(store::Batch& batch) {
+  if (auto record = std::exchange(unsaved_, std::nullopt)) {
+    batch.operations.emplace_back(store::PutRecord{Bytes(kRecoveryRecord), std::move(*record)});
+    batch.sync = true;
+  }
+}
 
 void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
   const auto self = deps_.runtime.self();
@@ -29,6 +61,7 @@ void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
       open(group);
     }
     auto* partition = deps_.partitions.find(group);
+    // An older `kvorum recover` has no CHOOSE step, and gives up a quarantined last replica here.
     if (partition != nullptr && partition->integrity().quarantined() &&
         std::ranges::binary_search(plan.emptied, group) &&
         plan.holders.at(group) == std::vector{self}) {
@@ -39,16 +72,23 @@ void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
       partition->mutable_raft().skip(plan.term.prev(), partition->log_now(now));
     }
   }
-  deps_.cluster.membership.await_recovery(id);
+  put_fixed(unsaved_.emplace(), id.value());
+  *unsaved_ += plan.encode();
   deps_.scripts.await_recovery(id);
-  const bool defers = plan.coordinator && plan.coordinator != self;
-  pending_ = Pending{id, std::move(plan), defers ? now.mono + kCoordinatorTimeout : now.mono};
+  await_record(id, std::move(plan));
+}
+
+void RecoveryCompletion::await_record(Formation id, RecoveryPlan plan) {
+  deps_.cluster.membership.await_recovery(id);
+  const auto now = deps_.runtime.now().mono;
+  const bool defers = plan.coordinator && plan.coordinator != deps_.runtime.self();
+  pending_ = Pending{id, std::move(plan), defers ? now + kCoordinatorTimeout : now};
 }
 
 void RecoveryCompletion::tick() {
   auto& cluster = deps_.cluster;
-  if (pending_ && !discarded_.empty()) {
-    return replace_discarded(pending_->plan);
+  if (!discarded_.empty()) {
+    return replace_discarded();
   }
   if (!pending_ || cluster.metadata.keyspaces().members.recovery == pending_->id) {
     return pending_.reset();
@@ -78,16 +118,16 @@ void RecoveryCompletion::open(PartitionId id) const {
   CHECK(opened.has_value(), "{}", to_string(opened.error()));
 }
 
-void RecoveryCompletion::replace_discarded(const RecoveryPlan& plan) {
+void RecoveryCompletion::replace_discarded() {
   std::erase_if(discarded_,
                 [this](PartitionId id) { return deps_.cluster.metadata.is_dropped(id); });
   for (const auto id : std::exchange(discarded_, {})) {
     open(id);
-    if (auto& partition = *deps_.partitions.find(id); partition.integrity().quarantined()) {
+    if (auto& partition = *deps_.partitions.find(id); partition.raft().last_index()) {
       partition.set_residence(Residence::kNone);
       discarded_.insert(id);
-    } else {
-      take_over(partition, plan);
+    } else if (pending_ && pending_->id == deps_.cluster.bootstrap.formation()) {
+      take_over(partition, pending_->plan);
     }
   }
 }

@@ -4,11 +4,12 @@
 // made. They can create keyspaces whose voters are lost, add nodes and remove survivors. So the
 // coordinator first applies them all, then takes over the new groups, and last stores a member list
 // that has only the survivors. That is a compare-and-set on the keyspace table, so it cannot miss a
-// keyspace.
+// keyspace. The plan is stored with the takeover, so a node that restarts goes on with it.
 #pragma once
 
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "node/cluster/module.h"
 #include "node/members/observer.h"
@@ -17,6 +18,7 @@
 #include "node/ordered/partitions.h"
 #include "node/ordered/script_directory.h"
 #include "node/runtime.h"
+#include "store/store.h"
 
 namespace kvorum::node {
 
@@ -33,10 +35,16 @@ class RecoveryCompletion {
 
   explicit RecoveryCompletion(const Deps& deps) : deps_(deps) {}
 
+  // After Membership and Bootstrap have been opened.
+  Result<void> resume(const store::Store& store);
+  void persist(store::Batch& batch);
+
+  // Replaces these replicas with empty ones.
+  void discard(std::set<PartitionId> ids) { discarded_ = std::move(ids); }
   // Takes over the groups of which the plan makes this node the heir.
   void begin(Formation id, RecoveryPlan plan);
-  bool is_pending() const { return pending_.has_value(); }
-  // Quarantined last replicas. Once one is deleted, this node takes over its partition, empty.
+  bool is_pending() const { return pending_ || !discarded_.empty(); }
+  // The replicas that are still to be deleted.
   const std::set<PartitionId>& discarded() const { return discarded_; }
   void tick();
 
@@ -48,7 +56,8 @@ class RecoveryCompletion {
   };
 
   void open(PartitionId id) const;
-  void replace_discarded(const RecoveryPlan& plan);
+  void await_record(Formation id, RecoveryPlan plan);
+  void replace_discarded();
   void take_over(Partition& partition, const RecoveryPlan& plan) const;
   void take_over_new_groups(const RecoveryPlan& plan) const;
   void propose_disks(const RecoveryPlan& plan) const;
@@ -57,6 +66,7 @@ class RecoveryCompletion {
   Deps deps_;
   std::optional<Pending> pending_;
   std::set<PartitionId> discarded_;
+  std::optional<Bytes> unsaved_;  // the record of the last COMMIT
 };
 
 }  // namespace kvorum::node

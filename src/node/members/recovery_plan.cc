@@ -20,6 +20,8 @@ constexpr Term kMaxRecoveryTerm{std::uint64_t{1} << 62};
 constexpr std::uint64_t kPlacementGap = std::uint64_t{1} << 32;
 // In place of a partition: the fields for a placed keyspace follow.
 constexpr PartitionId kPlacedFields{UINT32_MAX};
+// The same for the health of replicas, if one is not sound or complete.
+constexpr PartitionId kHealthFields{UINT32_MAX - 1};
 
 bool take_nodes(Reader& reader, std::vector<NodeId>& nodes) {
   auto read = split_nodes(reader.bytes());
@@ -41,43 +43,47 @@ bool keeps_majority(const std::vector<Survey>& surveys, const Survey& holder, Pa
   return 2 * able > std::ssize(voters);
 }
 
-// The survivor with the best log of the group; null if none qualifies.
-const Survey* best_log(const std::vector<Survey>& surveys, PartitionId id, bool must_vote) {
-  const auto rank = [id](const Survey& one) {
-    const auto& group = one.groups.at(id);
-    return std::tuple(group.last_term, group.last_index, group.votes, !group.is_partial);
-  };
-  const Survey* best = nullptr;
-  for (const auto& survey : surveys) {
-    if (survey.groups.contains(id) && (!must_vote || survey.groups.at(id).votes) &&
-        (best == nullptr || (rank(survey) > rank(*best)) != KVORUM_MUTANT(kRecoverShortLog))) {
-      best = &survey;
-    }
-  }
-  return best;
-}
-
-void plan_placed_partition(const std::vector<Survey>& surveys, const Keyspace& keyspace,
-                           PartitionId id, RecoveryPlan& plan) {
+void plan_placed_partition(const std::vector<Survey>& surveys, PartitionId id, RecoveryPlan& plan) {
   auto& holders = plan.holders[id];
-  bool is_whole = false;
   for (const auto& survey : surveys) {
-    if (const auto group = survey.groups.find(id);
-        group != survey.groups.end() && group->second.last_index) {
+    if (survey.groups.contains(id) && survey.groups.at(id).last_index) {
       holders.push_back(survey.node);
-      const bool is_released =
-          group->second.placement < keyspace.placement.number &&
-          keyspace.placement.residence(keyspace.ordinal(id), survey.node) == Residence::kNone;
-      is_whole = is_whole || (!group->second.is_partial && !is_released);
     }
   }
   std::ranges::sort(holders);
   if (holders.empty()) {
     holders = {plan.heirs[id] = plan.survivors[id.value() % plan.survivors.size()]};
+    if (!KVORUM_MUTANT(kSilentlyEmptied)) {
+      plan.emptied.push_back(id);
+    }
   }
-  if (!is_whole && plan.heirs.contains(id) && !KVORUM_MUTANT(kSilentlyEmptied)) {
-    plan.emptied.push_back(id);
+}
+
+void put_health(Bytes& out, const Survey& survey) {
+  const bool is_placed = survey.knows_placement();
+  if (std::ranges::any_of(survey.groups, [is_placed](const auto& one) {
+        return one.second.health != ReplicaHealth::kSound || (one.second.is_partial && !is_placed);
+      })) {
+    put_varint(out, kHealthFields.value());
+    for (const auto& [id, group] : survey.groups) {
+      put_varint(out, group.is_partial ? 1 : 0);
+      put_varint(out, static_cast<std::uint64_t>(group.health));
+      put_varint(out, group.first_index.value());
+    }
   }
+}
+
+bool take_health(Reader& reader, Survey& survey) {
+  for (auto& [id, group] : survey.groups) {
+    group.is_partial = reader.varint() != 0;
+    const auto health = reader.varint();
+    if (health > static_cast<std::uint64_t>(ReplicaHealth::kAbandoned)) {
+      return false;
+    }
+    group.health = static_cast<ReplicaHealth>(health);
+    group.first_index = take_id<Index>(reader);
+  }
+  return true;
 }
 
 // The logs of a keyspace may have a newer placement than any surviving table.
@@ -123,9 +129,10 @@ Bytes Survey::encode() const {
     put_varint(out, absent_term.value());
     for (const auto& [id, group] : groups) {
       put_varint(out, group.placement);
-      put_varint(out, group.is_partial ? 1 : 0);
+      put_varint(out, group.is_partial || group.health >= ReplicaHealth::kQuarantined ? 1 : 0);
     }
   }
+  put_health(out, *this);
   return out;
 }
 
@@ -143,6 +150,10 @@ std::optional<Survey> Survey::decode(ByteView bytes) {
         one.second.placement = reader.varint();
         one.second.is_partial = reader.varint() != 0;
       }
+      continue;
+    }
+    if (id == kHealthFields) {
+      whole = take_health(reader, survey) && whole;
       break;
     }
     auto& group = survey.groups[id];
@@ -160,6 +171,22 @@ std::optional<Survey> Survey::decode(ByteView bytes) {
   }
   survey.table = std::move(*table);
   return survey;
+}
+
+const Survey* best_log(const std::vector<Survey>& surveys, PartitionId id, bool must_vote) {
+  const auto rank = [id](const Survey& one) {
+    const auto& group = one.groups.at(id);
+    return std::tuple(group.last_term, group.last_index, -static_cast<int>(group.health),
+                      group.votes, !group.is_partial);
+  };
+  const Survey* best = nullptr;
+  for (const auto& survey : surveys) {
+    if (survey.groups.contains(id) && (!must_vote || survey.groups.at(id).votes) &&
+        (best == nullptr || (rank(survey) > rank(*best)) != KVORUM_MUTANT(kRecoverShortLog))) {
+      best = &survey;
+    }
+  }
+  return best;
 }
 
 KeyspaceTable newest_table(const std::vector<Survey>& surveys) {
@@ -200,7 +227,7 @@ RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
   plan.first_unopened = table.next_partition;
   for (const auto id : groups) {
     // A configuration that only a learner has received elects nobody.
-    const auto& holder = *best_log(surveys, id, false);
+    const auto& holder = *best_log(surveys, id);
     const auto* voter = best_log(surveys, id, true);
     if (voter == nullptr || !keeps_majority(surveys, *voter, id) ||
         !keeps_majority(surveys, holder, id)) {
@@ -213,7 +240,7 @@ RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
     if (!keyspace.leaderless() && number != 0) {
       plan.placement = std::max(plan.placement, number + kPlacementGap);
       for (const auto id : partitions_of(keyspace)) {
-        plan_placed_partition(surveys, keyspace, id, plan);
+        plan_placed_partition(surveys, id, plan);
       }
     }
   }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/keyspace.h"
+#include "node/ordered/replica_health.h"
 
 namespace kvorum::node {
 
@@ -18,9 +19,10 @@ struct Survey {
     bool votes = false;  // this node, with this disk
     bool has_leader = false;
     std::vector<NodeId> voters;
-    // Only with a placed keyspace.
-    std::uint64_t placement = 0;
-    bool is_partial = false;  // it is still being copied to this node, or is quarantined
+    std::uint64_t placement = 0;  // only with a placed keyspace
+    bool is_partial = false;      // it is still being copied to this node
+    ReplicaHealth health = ReplicaHealth::kSound;
+    Index first_index = {};  // only if it is not sound
 
     friend bool operator==(const Group&, const Group&) = default;
   };
@@ -54,7 +56,7 @@ struct RecoveryPlan {
   std::uint64_t placement = 0;
   // The survivors that have entries of each partition, or else its heir.
   std::map<PartitionId, std::vector<NodeId>> holders = {};
-  // No survivor has a complete replica of these.
+  // No survivor has entries of these.
   std::vector<PartitionId> emptied = {};
 
   // `surveys` is not empty.
@@ -63,6 +65,10 @@ struct RecoveryPlan {
   static std::optional<RecoveryPlan> decode(ByteView bytes);
   friend bool operator==(const RecoveryPlan&, const RecoveryPlan&) = default;
 };
+
+// The survivor with the best log of the group, and among equal logs the healthiest data. Null if
+// none qualifies.
+const Survey* best_log(const std::vector<Survey>& surveys, PartitionId id, bool must_vote = false);
 
 // The newest keyspaces and the newest member list.
 KeyspaceTable newest_table(const std::vector<Survey>& surveys);

@@ -1,6 +1,7 @@
 #include "node/ordered/digest_tally.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace kvorum::node {
 
@@ -34,6 +35,22 @@ void DigestTally::reset() {
   chosen_ = false;
 }
 
+void DigestTally::choose(std::vector<NodeId> replicas, Index log_end) {
+  chosen_ = true;
+  chosen_among_ = std::move(replicas);
+  chosen_after_ = log_end;
+}
+
+bool DigestTally::ends_choice(Index index, const Check& check, std::vector<NodeId> voters) const {
+  for (const auto node : chosen_among_) {
+    if (std::ranges::count(voters, node) == 0) {
+      voters.push_back(node);
+    }
+  }
+  const auto majority = member_of_majority(check, voters);
+  return !precedes_choice(index) && majority && agrees_with(check, majority);
+}
+
 NodeId DigestTally::member_of_majority(const Check& check, const std::vector<NodeId>& voters) {
   std::map<std::uint64_t, std::size_t> votes;
   for (const auto voter : voters) {
@@ -62,7 +79,7 @@ DigestTally::Verdict DigestTally::decide(const std::vector<NodeId>& voters, Inst
     const auto witness = check.chosen ? check.chosen : majority;
     if (witness && agrees_with(check, witness)) {
       const bool current = check.chosen == self_ || !check.passed;
-      chosen_ = chosen_ && !(current && majority && agrees_with(check, majority));
+      chosen_ = chosen_ && !(current && ends_choice(index, check, voters));
       check.passed = true;
       verified_ = index;
       verdict = {};

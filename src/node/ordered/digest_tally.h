@@ -40,8 +40,12 @@ class DigestTally {
   void reset();
 
   // The operator's choice: this replica's digest is the right one until a majority shares it.
-  void choose() { chosen_ = true; }
+  void choose() { choose({}, Index()); }
+  // A recovery's choice. Its heir is the only voter at first, so the majority also counts the other
+  // `replicas`. Checks up to `log_end` do not end the choice, because lost nodes reported them.
+  void choose(std::vector<NodeId> replicas, Index log_end);
   bool chosen() const { return chosen_; }
+  bool precedes_choice(Index index) const { return chosen_ && index <= chosen_after_; }
 
   bool has_applied(Index index) const;          // as a check entry
   Index verified() const { return verified_; }  // the last check passed; 0: none
@@ -58,11 +62,14 @@ class DigestTally {
   void trim();
   static NodeId member_of_majority(const Check& check, const std::vector<NodeId>& voters);
   bool agrees_with(const Check& check, NodeId node) const;
+  bool ends_choice(Index index, const Check& check, std::vector<NodeId> voters) const;
 
   NodeId self_;
   std::map<Index, Check> checks_;
   Index verified_;
   bool chosen_ = false;
+  std::vector<NodeId> chosen_among_;
+  Index chosen_after_;
 };
 
 }  // namespace kvorum::node

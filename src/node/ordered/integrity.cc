@@ -84,6 +84,31 @@ void Integrity::fill_status(status::Partition& line) const {
   }
 }
 
+ReplicaHealth Integrity::health() const {
+  if (quarantined_) {
+    const bool can_resume = !target_ || target_->holds_all_entries();
+    return can_resume ? ReplicaHealth::kQuarantined : ReplicaHealth::kAbandoned;
+  }
+  return damaged_          ? ReplicaHealth::kDamaged
+         : tally_.chosen() ? ReplicaHealth::kChosen
+         : no_majority_    ? ReplicaHealth::kDisputed
+                           : ReplicaHealth::kSound;
+}
+
+void Integrity::continue_from(NodeId source, const std::vector<NodeId>& replicas, Index log_end) {
+  request_at_ = Instant::min();
+  if (source != deps_.runtime.self()) {
+    witness_ = source;
+    if (target_ && !switching_) {  // a lost node's checkpoint may have entries that are lost
+      target_->restart(source);
+    }
+  } else if (health() != ReplicaHealth::kAbandoned) {
+    tally_.reset();
+    tally_.choose(replicas, log_end);
+    note(LogLevel::kWarn, "the recovery chose this replica; replicas that differ will copy it");
+  }
+}
+
 Result<void> Integrity::keep_this_replica() {
   if (quarantined_) {
     return fail(ErrorCode::kRefused, "this replica is quarantined; choose another one");
@@ -193,7 +218,9 @@ void Integrity::on_effects_differ(Index index) {
 }
 
 void Integrity::on_checkpoint_written(Index index) {
-  if (tally_.has_applied(index)) {
+  // While a recovery's source catches up, its checkpoints are too old for the replica that is
+  // ahead.
+  if (tally_.has_applied(index) && !tally_.precedes_choice(index)) {
     source_.on_checkpoint(index);
   }
 }
@@ -313,8 +340,25 @@ void Integrity::start_repair(const kv::Machine& machine, Instant now) {
                                       machine.applied(), std::move(sources), ids.next()});
 }
 
+void Integrity::end_quarantine(std::deque<Entry>& committed, store::Batch& batch) {
+  if (target_) {
+    const auto held = target_->take().backlog;
+    committed.insert(committed.begin(), held.begin(), held.end());
+    target_.reset();
+  }
+  batch.operations.emplace_back(store::DropGeneration{partition_, std::exchange(incoming_, {})});
+  save(batch);
+  quarantined_ = false;
+  chunk_.reset();
+  proposer_.step_down_at(Instant::max());
+  note(LogLevel::kWarn, "this replica serves requests again without a repair");
+}
+
 bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed, Output& out,
                        store::Batch& batch, Instant now) {
+  if (tally_.chosen() && !switching_ && health() == ReplicaHealth::kQuarantined) {
+    end_quarantine(committed, batch);
+  }
   if (quarantined_ && !switching_ && !target_) {
     start_repair(machine, now);
   }

@@ -13,6 +13,7 @@
 #include "node/ordered/digest_tally.h"
 #include "node/ordered/repair_source.h"
 #include "node/ordered/repair_target.h"
+#include "node/ordered/replica_health.h"
 #include "node/resources/memory_budget.h"
 
 namespace kvorum::node {
@@ -35,6 +36,7 @@ class Integrity {
   // A quarantined replica applies nothing and serves no client.
   bool quarantined() const { return quarantined_; }
   bool has_alarm() const { return quarantined_ || damaged_ || no_majority_; }
+  ReplicaHealth health() const;
   bool is_fetching() const { return scan_.is_fetching(); }
   // The replica is deleted in this batch, so a later one must not start in quarantine.
   void on_deleted(store::Batch& batch);
@@ -52,6 +54,9 @@ class Integrity {
   // Operator commands.
   Result<void> keep_this_replica();
   Result<void> discard_copy();
+  // A recovery continues from the data of `source`, one of `replicas`, whose longest log ends at
+  // `log_end`. If that is this replica, its quarantine ends.
+  void continue_from(NodeId source, const std::vector<NodeId>& replicas, Index log_end);
 
   void on_message(IntegrityMessage message, Instant now);
   void on_chunk_read(raft::SnapshotChunk chunk) { source_.on_read(std::move(chunk)); }
@@ -89,6 +94,7 @@ class Integrity {
   bool decide(const raft::Raft& raft, const kv::Machine& machine, store::Batch& batch, Instant now);
   void request_check(const raft::Raft& raft, const kv::Machine& machine, Instant now);
   void start_repair(const kv::Machine& machine, Instant now);
+  void end_quarantine(std::deque<Entry>& committed, store::Batch& batch);
   void drop_copy(store::Batch& batch);
   void save(store::Batch& batch) const;
 

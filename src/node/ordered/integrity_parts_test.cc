@@ -12,6 +12,21 @@ constexpr Instant kStart{1s};
 constexpr Instant kLate = kStart + DigestTally::kReportTimeout;
 const std::vector kVoters = {kSelf, kSecond, kThird};
 
+TEST(DigestTally, ARecoverysChoiceLastsUntilMostOfItsReplicasAgree) {
+  const std::vector heir{NodeId(1)};
+  DigestTally tally(NodeId(1));
+  tally.choose({NodeId(1), NodeId(2)}, Index(5));
+  const auto check = [&](std::uint64_t index, std::uint64_t other) {
+    tally.applied(Index(index), 7, Instant());
+    tally.reported(NodeId(2), Index(index), other, false);
+    tally.decide(heir, Instant());
+    return tally.chosen();
+  };
+  EXPECT_TRUE(check(5, 7));
+  EXPECT_TRUE(check(6, 8));
+  EXPECT_FALSE(check(7, 7));
+}
+
 TEST(DigestTally, OnlyAMajorityOfVotersOutvotes) {
   DigestTally tally(kSelf);
   tally.applied(kCheck, 10, kStart);

@@ -1,5 +1,6 @@
 #include "node/ordered/repair_target.h"
 
+#include <cstddef>
 #include <utility>
 
 #include "raft/raft.h"
@@ -22,6 +23,17 @@ void RepairTarget::trim_backlog() {
     backlog_bytes_ -= backlog.front().byte_size();
     backlog.pop_front();
   }
+}
+
+void RepairTarget::restart(NodeId source) {
+  auto& sources = setup_.sources;
+  std::erase(sources, source);
+  const auto next = static_cast<std::ptrdiff_t>(attempts_ % (sources.size() + 1));
+  sources.insert(sources.begin() + next, source);
+  complete_ = false;
+  source_ = NodeId();
+  state_.machine.reset();
+  give_up_at_ = Instant::min();
 }
 
 std::optional<IntegrityMessage> RepairTarget::next_request(Instant now) {

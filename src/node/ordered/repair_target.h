@@ -37,6 +37,9 @@ class RepairTarget {
   void hold(Entry committed);
   // The replica must accept no more entries until the transfer ends.
   bool is_full() const { return backlog_bytes_ > kMaxBacklogBytes; }
+  bool holds_all_entries() const { return backlog_base_ == setup_.applied; }
+  // Forgets what it has copied, and asks this node next.
+  void restart(NodeId source);
 
   // Adds the chunk's writes to `batch`. `cold`: values stay on disk. An error ends this transfer;
   // the next peer is asked after the timeout.

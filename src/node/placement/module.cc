@@ -54,9 +54,9 @@ void PlacementModule::advance(store::Batch& batch) {
     is_due_ = fences_.raise(*keyspace) || is_due_;  // a client waits for the report of each fence
   }
   for (const auto id : members_.completion.discarded()) {
-    if (const auto* keyspace = metadata_.keyspace_of(id)) {
-      retirement_.advance(with_only_partition(*keyspace, id), batch);
-    }
+    const auto* keyspace = metadata_.keyspace_of(id);
+    retirement_.advance(with_only_partition(keyspace != nullptr ? *keyspace : Keyspace(), id),
+                        batch);
   }
   fences_.forget_closed();
   reporter_.report(placed);

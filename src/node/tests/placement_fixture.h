@@ -8,7 +8,7 @@
 #include "model/meta.h"
 #include "node/backup/restorer.h"
 #include "node/members/member_plan.h"
-#include "node/members/recovery_plan.h"
+#include "node/members/replica_choice.h"
 #include "node/tests/test_client.h"
 #include "raft/raft.h"
 
@@ -174,20 +174,33 @@ class PlacementFixture : public testing::Test {
     settle();
   }
 
-  RecoveryPlan recover_without(const std::vector<std::uint32_t>& lost) {
-    for (const auto id : lost) {
-      cluster->crash(id);
-      nodes.erase(id);
-    }
-    cluster->run_for(2s);
-    const std::vector<NodeId> survivors(nodes.begin(), nodes.end());
-    const auto reply = call(any(), {"KV.RECOVER", "PREPARE", "ab", join_nodes(survivors)});
+  std::vector<Survey> recovery_step(const std::vector<std::string>& args) {
+    const auto reply = call(any(), args);
     std::vector<Survey> surveys;
     for (auto rest = ByteView(reply).substr(2, reply.size() - 4); !rest.empty();) {
       const auto end = std::min(rest.find("\" \""), rest.size());
       surveys.push_back(Survey::decode(rest.substr(0, end)).value());
       rest.remove_prefix(std::min(end + 3, rest.size()));
     }
+    return surveys;
+  }
+  void lose(const std::vector<std::uint32_t>& lost) {
+    for (const auto id : lost) {
+      cluster->crash(id);
+      nodes.erase(id);
+    }
+    cluster->run_for(2s);
+  }
+  RecoveryPlan recover_without(const std::vector<std::uint32_t>& lost, bool salvage = false) {
+    lose(lost);
+    const std::vector<NodeId> survivors(nodes.begin(), nodes.end());
+    const std::vector<std::string> prepare{"KV.RECOVER", "PREPARE", "ab", join_nodes(survivors)};
+    const auto choice = ReplicaChoice::of(recovery_step(prepare), salvage);
+    EXPECT_FALSE(choice.is_blocked());
+    recovery_step({"KV.RECOVER", "CHOOSE", "ab", choice.encode()});
+    cluster->run_for(500ms);
+    const auto surveys = recovery_step(prepare);
+    EXPECT_TRUE(choice.is_prepared(surveys));
     auto plan = RecoveryPlan::of(surveys);
     EXPECT_EQ(RecoveryPlan::decode(plan.encode()), plan);
     EXPECT_THAT(call(any(), {"KV.RECOVER", "COMMIT", "ab", plan.encode()}),
