@@ -27,9 +27,12 @@ check_phases() {
     cmd_setup build test lint
     phase "linter packages" "./dev setup lint" install_npm_packages tools
     everyday_phases
-    ! program_is_built || phase seeds "./dev test simulations $check_seeds" simulate $check_seeds
+    if ! has_failed build || program_is_built; then
+      phase seeds "./dev test simulations $check_seeds" simulate $check_seeds
+    fi
     lint_phases
   fi
+  ! has_uncommitted_changes || add_note "the tree has uncommitted changes, which CI would not get"
   [ ${#failed_phases[@]} -gt 0 ] || remember check "$before"
 }
 
@@ -37,6 +40,7 @@ cmd_lint() { cmd_test lint; }
 
 lint_phases() {
   cmd_setup lint build
+  command -v clang-tidy-14 >/dev/null || add_note "skipped: C++ is linted only by clang-tidy 14"
   phase rules "./dev lint" check_rules
   phase lint "./dev lint" run_linters
 }

@@ -16,7 +16,7 @@ tree_state() {
   git ls-files -z --cached --others --exclude-standard | sort -zu |
     while IFS= read -r -d '' file; do
       [[ ! -f $file || $file == "$group_commits" ]] || printf '%s\0' "$file"
-    done | xargs -0 -r sha1sum
+    done | xargs -0 -r sh -c 'sha1sum "$@"; find "$@" -perm -u+x -printf "# executable %p\n"' sh
   env | sed -n 's/^KVORUM_/# &/p' | sort
 }
 

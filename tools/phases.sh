@@ -31,6 +31,8 @@ phase() {
   printf '%6d s  %s%s\n' $((SECONDS - start)) "$1" "$result" >>$report/phases.txt
 }
 
+add_note() { echo "$1" >>$report/notes.txt; }
+
 has_failed() { [[ " ${failed_phases[*]} " == *" $1 "* ]]; }
 
 # Fails if a phase has.

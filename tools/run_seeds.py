@@ -72,7 +72,9 @@ class Sweep:
             return 1
         repeated = re.findall(r"^seed (\d+): undecided", output, re.M)
         if code == UNDECIDED and not repeated:  # the output of a single seed has another form
-            repeated = re.findall(r"^seed (\d+): ", output, re.M)
+            repeated = [self.seeds.split("..")[0]]
+            if self.count > 1:
+                self.fail("it names no undecided seed", output, options)
         undecided = [seed for seed in repeated
                      if self.simulate("--seed", seed, "--budget", LARGER_BUDGET)[0] == UNDECIDED]
         if len(undecided) * 100 > self.count * MAX_UNDECIDED_PERCENT:

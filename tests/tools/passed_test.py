@@ -33,7 +33,7 @@ class Records(unittest.TestCase):
 
     def test_every_kind_of_change_needs_another_run(self):
         for change in ("echo 2 >a", "echo 1 >new", "rm b", "export KVORUM_RELEASED=other",
-                       "echo 1 >page.md"):
+                       "echo 1 >page.md", "chmod +x a"):
             with self.subTest(change):
                 self.assertFalse(self.passes(f"with_record one true; {change}"))
 
