@@ -168,8 +168,14 @@ class KvExchange final : public Exchange {
       response.add_field("ETag", '"' + entity_tag() + '"');
     }
     response.add_field("Kvorum-Receipt", text_of(*receipt_, marks_));
-    if (!marks_.context.empty()) {
-      response.add_field("Kvorum-Context", marks_.context);
+    const bool hides_values =
+        method_ == Method::kHead || response.status == 412 ||
+        (response.status == 304 && !has(conditions_.none_match, entity_tag()));
+    const auto& context = hides_values && !marks_.context_without_values.empty()
+                              ? marks_.context_without_values
+                              : marks_.context;
+    if (!context.empty()) {
+      response.add_field("Kvorum-Context", context);
     }
     if (!receipt_->leaderless) {
       response.add_field("Kvorum-Session", position(*receipt_, cluster_, ask().session));

@@ -21,6 +21,8 @@ struct Marks {
   // At `session`, and in causal keyspaces:
   std::string token;       // of the whole session, up to here
   std::string waited_for;  // "2,3": other nodes that it asked
+  // If not empty, it replaces `context` for a client that does not receive the values of a read.
+  std::string context_without_values = {};
 };
 
 // A field as KV.RECEIPT tells it.

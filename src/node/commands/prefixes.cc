@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "dynamo/client_context.h"
 
 namespace kvorum::node {
 namespace {
@@ -25,6 +26,7 @@ Result<void> wrap(ByteView wrapper, ByteView word, Wrappers& around) {
     if (!context) {
       return tl::unexpected(context.error());
     }
+    dynamo::remove_placeholder(*context);
     around.context = std::move(*context);
   } else {
     around.if_version = parse_number<std::uint64_t>(word);

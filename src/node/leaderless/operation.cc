@@ -4,6 +4,7 @@
 #include <boost/container/small_vector.hpp>
 
 #include "base/check.h"
+#include "dynamo/client_context.h"
 #include "kv/commands/execute.h"
 #include "kv/lookups.h"
 #include "model/dot.h"
@@ -47,6 +48,12 @@ Share share_in(const Terms& terms) {
   return terms.inherited != Share::kCount || !terms.asked ? terms.inherited
                                                           : share_of(*terms.asked);
 }
+
+bool keeps_siblings(const Keyspace* keyspace) {
+  return keyspace != nullptr && keyspace->conflict == Conflict::kSiblings;
+}
+
+bool returns_whole_values(Op op) { return op == Op::kGet || op == Op::kMGet; }
 
 // Whether a change of the policies may change the W of a write.
 bool follows_policies(const Terms& terms) {
@@ -264,6 +271,10 @@ void LeaderlessOperation::reply(Session& session) {
     if (rows.empty()) {
       rows.push_back(&request.results.front().row);
     }
+    if (keeps_siblings(keyspace) && request.results.size() == 1) {
+      session.leaderless.context = dynamo::context_of_read(
+          *rows.front(), returns_whole_values(command.op) && bytes <= limit, now);
+    }
     bytes > limit ? reply.error(kv::over_memory_limit(limit))
                   : reply_rows(command, rows, now, reply);
     if (auto* const lookups = deps_.runtime.options().kv.lookups) {
@@ -329,7 +340,12 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   receipt.dot = live.newest == nullptr ? Dot{} : live.newest->dot;
   receipt.tag = live.newest == nullptr ? 0 : live.newest->tag;
   hit = live.count > 0;
-  session.leaderless.context = row->context;
+  if (keeps_siblings(deps_.keyspaces.of(session))) {
+    session.leaderless.context =
+        dynamo::context_of_read(*row, returns_whole_values(command.op), now);
+  } else {
+    session.leaderless.context = row->context;
+  }
   session.leaderless.waited_for.clear();
   deps_.tokens.on_read(session, terms_, *row, now);
   if (terms_.with_receipt) {
@@ -425,7 +441,13 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
       }
     }
   }
-  session.leaderless.context = result.row.context;
+  if (!keeps_siblings(deps_.keyspaces.of(session))) {
+    session.leaderless.context = result.row.context;
+  } else if (writes() && results.size() == 1) {
+    session.leaderless.context = dynamo::context_of_write(result, seen_, now);
+  } else {  // until a read of one key has returned its values
+    session.leaderless.context = dynamo::nothing_seen();
+  }
 }
 
 }  // namespace kvorum::node

@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "base/checksum.h"
+#include "dynamo/client_context.h"
 #include "model/level.h"
 #include "model/receipt.h"
 
@@ -84,6 +85,9 @@ void SessionTokens::reply_receipt(const Session& session, ReplyWriter& reply) co
     marks.context = dynamo::to_text(session.leaderless.context);
   }
   const auto* keyspace = keyspaces_.of(session);
+  if (receipt.siblings > 0 && keyspace != nullptr && keyspace->conflict == Conflict::kSiblings) {
+    marks.context_without_values = dynamo::to_text(dynamo::nothing_seen());
+  }
   const bool causal = keyspace != nullptr && keyspace->causal;
   if (receipt.leaderless && (receipt.met.kind != LevelKind::kQuorum || causal)) {
     marks.token = format(session);
