@@ -12,6 +12,7 @@ kvorum_library(sim
           leases.cc pubsub_load.cc queue_commands.cc queue_load.cc server_clients.cc
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc
           operator.cc versions_move.cc versions_read.cc refusals.cc watch.cc workload.cc
+          versions_context.cc
   DEPS base model wire dynamo node store
   LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*
              Sim.TakingOneKind*

@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "base/prng.h"
@@ -55,6 +56,11 @@ inline const Space* space_of(const Options& options, std::uint32_t client, bool 
   return &kSpaces[chance_of(options.seed, "leaderless keyspace", client).below(kSpaces.size())];
 }
 
+struct ReceivedContext {
+  std::string text;
+  Instant at;
+};
+
 struct FreeLoad::Client {
   Client(const Options& options, std::uint32_t its_number, bool sweeps)
       : number(its_number),
@@ -71,8 +77,9 @@ struct FreeLoad::Client {
   Prng requests, pauses, moves;
   const Space* space;
   std::uint32_t session = 0;
-  std::map<std::string, std::string> contexts;  // by key: what it has seen
-  std::string token;                            // of its session, once it asked for one
+  std::map<std::string, ReceivedContext> contexts;  // by key: that of the last reply
+  std::set<std::string> known_values;  // that it has read or written, where siblings are kept
+  std::string token;                   // of its session, once it asked for one
   std::uint64_t conn = 0;
   NodeId node;
   std::optional<wire::ReplyParser> parser;  // of the connection

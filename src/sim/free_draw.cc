@@ -10,10 +10,13 @@
 
 namespace kvorum::sim {
 
-std::string FreeLoad::unique(const Client& client) {
+std::string FreeLoad::unique(Client& client) {
   auto value = fmt::format("f{}.{}", client.number, ++values_);
   if (options_.memory_budget > 0) {
     value.resize(100, ' ');  // so long that it is worth a read of the disk
+  }
+  if (client.space->siblings) {
+    client.known_values.insert(value);
   }
   return value;
 }
@@ -25,10 +28,12 @@ void FreeLoad::see(const Client& client, Prng& prng, FreeWrite& write,
   const auto seen = client.contexts.find(write.key);
   const bool judged = client.moves_on() && write.key.front() != 't';
   if (client.space->siblings && !judged && seen != client.contexts.end() && prng.chance(1, 2)) {
-    const auto context = dynamo::parse_context(seen->second);
+    const auto context = dynamo::parse_context(seen->second.text);
     CHECK(context.has_value(), "a context that a server gave");
     write.seen = *context;
-    args.insert(args.end(), {"KV.CONTEXT", seen->second});
+    write.seen_at = seen->second.at;
+    write.known_values = &client.known_values;
+    args.insert(args.end(), {"KV.CONTEXT", seen->second.text});
   }
 }
 
@@ -136,6 +141,14 @@ FreeLoad::Request FreeLoad::read(const Client& client, Prng& prng, std::string l
       request.reads.front() = "t" + request.reads.front();
       request.args.emplace_back("GET");
       break;
+    case 3:
+      if (client.space->siblings) {  // these return a context, but no value
+        constexpr std::array kWithoutValue = {"EXISTS", "STRLEN", "TYPE", "PTTL"};
+        request.counts = true;
+        request.args.emplace_back(kWithoutValue[prng.below(kWithoutValue.size())]);
+        break;
+      }
+      [[fallthrough]];
     default:
       request.siblings = client.space->siblings;
       request.args.emplace_back("GET");

@@ -56,6 +56,15 @@ WithReceipt answer_of(const wire::Reply& reply, const std::vector<std::string>& 
   return with ? WithReceipt{reply.elements[0], &reply.elements[1]} : WithReceipt{reply};
 }
 
+void collect_values(const wire::Reply& reply, std::set<std::string>& values) {
+  if (reply.type == Type::kBulk) {
+    values.insert(reply.text);
+  }
+  for (const auto& element : reply.elements) {
+    collect_values(element, values);
+  }
+}
+
 }  // namespace
 
 std::optional<Dot> parse_dot(const std::string& text) {
@@ -337,11 +346,28 @@ void FreeLoad::answered(Client& client, const Request& request, const wire::Repl
     return fail(
         fmt::format("{}in {} was answered -{}", asked, client.space->name, answer.reply.text));
   }
-  if (!error && answer.receipt != nullptr) {
-    const auto& key = request.reads.empty() ? request.writes.front().key : request.reads.front();
-    client.contexts[key] = field(*answer.receipt, "context");
+  if (client.space->siblings) {
+    keep_context(client, request, reply);
   }
   record(client, request, &reply);
+}
+
+// Of every reply that has a receipt, even an error, and for each key that the request names.
+void FreeLoad::keep_context(Client& client, const Request& request, const wire::Reply& reply) {
+  const auto answer = answer_of(reply, request.args);
+  if (answer.receipt == nullptr) {
+    return;
+  }
+  if (!request.counts) {
+    collect_values(answer.reply, client.known_values);
+  }
+  const ReceivedContext received{field(*answer.receipt, "context"), events_.now()};
+  for (const auto& key : request.reads) {
+    client.contexts[key] = received;
+  }
+  for (const auto& write : request.writes) {
+    client.contexts[write.key] = received;
+  }
 }
 
 void FreeLoad::record(const Client& client, const Request& request, const wire::Reply* reply) {

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,6 +35,9 @@ struct FreeWrite {
   std::size_t w = 1;
   std::optional<dynamo::Context> seen;  // what the client said that it had seen
   Share share = Share::kCount;          // `w` is that of three replicas
+  // With `seen`: when the client received that context, and the values that it has read or written.
+  Instant seen_at = {};
+  const std::set<std::string>* known_values = nullptr;
 };
 
 // What a server's answer says of it.
@@ -99,7 +103,7 @@ class FreeLoad final : public Load {
     std::vector<std::string> args;
     std::vector<FreeWrite> writes;
     std::vector<std::string> reads;  // keys whose values the answer is
-    bool counts = false;             // ... or how many of them there are
+    bool counts = false;             // ... or only a fact about them, such as their number
     std::string keyspace;            // ... and where
     bool siblings = false;           // ... perhaps, with the context of its receipt
     std::size_t r = 1;
@@ -123,6 +127,7 @@ class FreeLoad final : public Load {
   void send(Client& client, std::vector<Request> requests);
   void answered(const Request& request, const wire::Reply& reply, const wire::Reply* receipt);
   void answered(Client& client, const Request& request, const wire::Reply& reply);
+  void keep_context(Client& client, const Request& request, const wire::Reply& reply);
   void record(const Client& client, const Request& request, const wire::Reply* reply);
   void pause(Client& client);
   void look(Client& client);
@@ -135,7 +140,7 @@ class FreeLoad final : public Load {
   Request draw(Client& client, Prng& prng);
   Request read(const Client& client, Prng& prng, std::string level, std::size_t r) const;
   Request write(Client& client, Prng& prng, std::string level, std::size_t w);
-  std::string unique(const Client& client);
+  std::string unique(Client& client);
 
   Cluster& cluster_;
   const Options& options_;

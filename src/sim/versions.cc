@@ -258,6 +258,7 @@ void Versions::compare(const Server& server, Key& key, const dynamo::Row& row) {
       made_.at(dot).let_go = true;
     }
   }
+  note_superseded(key, before, row);
   note_seen(server.id(), key, row);
 }
 
@@ -314,6 +315,7 @@ void Versions::note(const Server& server, Key& key, const dynamo::Sibling& sibli
   for (const auto& [node, held] : key.at) {
     if (held.context.covers(sibling.dot)) {
       made.seen_by.insert(node);
+      made.superseded_at = holds(held, sibling.dot) ? made.superseded_at : Instant();
     }
   }
   made.version = sibling;
@@ -387,6 +389,7 @@ void Versions::acknowledged(const FreeWrite& write, const FreeAck& ack, Instant 
   }
   acked_.insert(*dot);
   check_stands(write, made->second, *dot);
+  check_shown(write, *made->second.key, *dot);
   if (ack.stand_ins) {
     return;
   }

@@ -25,7 +25,8 @@ namespace kvorum::sim {
 // unless a session has brought a later stamp along; a write leaves nothing beside it that it has
 // seen; what a replica held and let go does not come back to it; and it does not let go what has
 // yet to live. At every acknowledgement: W replicas have seen the write, on their disks if the
-// keyspace is fsynced, and disks keep it. At every answered read: with R + W > N, it tells of what
+// keyspace is fsynced, and disks keep it; its client was shown the siblings that its context
+// replaces. At every answered read: with R + W > N, it tells of what
 // was acknowledged, or read, before it began. At rest: the replicas of a partition hold the same
 // rows; what was acknowledged is there, or was replaced by a write that had seen it, or lost by the
 // keyspace's rule and stands in a ledger; what an acknowledged write replaced is not there. Exempt
@@ -92,7 +93,8 @@ class Versions {
     std::map<std::size_t, Instant> held_by;  // so many, as far as clients know, from then on
     std::size_t w = 0;                       // as acknowledged by replicas alone; 0: not so
     Share share = Share::kCount;
-    bool dropped_in_crash = false;  // by some replica
+    bool dropped_in_crash = false;           // by some replica
+    Instant superseded_at = Instant::max();  // on the first replica
   };
   struct Moves {                    // of a keyspace
     std::vector<Placement> recent;  // the newest one, and the one before it
@@ -133,6 +135,9 @@ class Versions {
   bool tells_of(const Key& key, const FreeRead& read, const Made& made) const;
   bool explained(const Dot& dot) const;
   std::string told(const Dot& dot) const;
+  // versions_context.cc
+  void note_superseded(const Key& key, const dynamo::Row& before, const dynamo::Row& row);
+  void check_shown(const FreeWrite& write, const Key& key, const Dot& dot) const;
   // versions_move.cc
   void note_placements();
   void check_placed(const Dot& dot);
