@@ -11,7 +11,7 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
 list(APPEND everyday sentinel import import_files export newer_servers)
 list(APPEND more sentinel_clients import_cluster import_complete)
 list(APPEND everyday policies tools conformance)
-list(APPEND everyday contexts)
+list(APPEND everyday contexts http_levels)
 list(APPEND more members peers hosts links names cluster_start)
 list(APPEND everyday certificates resources)
 list(APPEND more alerts dashboard)

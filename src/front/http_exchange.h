@@ -125,6 +125,9 @@ Route route(HttpRequest& request, const HttpOptions& options);
 // kGeneric for a name in the query that is neither one of these nor in `others`.
 Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,
                       std::span<const ByteView> others);
+// For Kvorum-Receipt: "asked=quorum; met=w=2,r=2; ...", without the context and the token, which
+// have headers of their own.
+Bytes receipt_text(const Receipt& receipt, const Marks& marks);
 // /v1/kv/{key} and /v1/kv (http_kv.cc, http_list.cc).
 Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOptions& options);
 Routed list_exchange(const HttpRequest& request, const HttpTarget& target);

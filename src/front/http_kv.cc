@@ -27,21 +27,6 @@ Bytes position(const Receipt& receipt, ClusterId cluster, const Bytes& before) {
                                                                                  : to_string(read);
 }
 
-// "asked=quorum; met=w=2,r=2; ...", without the context and the token, which have fields of their
-// own.
-Bytes text_of(const Receipt& receipt, const Marks& marks) {
-  constexpr std::size_t kReservedText = 192;  // most are shorter
-  Bytes text;
-  text.reserve(kReservedText);
-  for (const auto& [name, number, value] : fields_of(receipt, marks)) {
-    if (name != ByteView("context") && name != ByteView("session")) {
-      text.append(text.empty() ? "" : "; ").append(name).append("=");
-      number ? text.append(fmt::format_int(*number).c_str()) : text.append(value);
-    }
-  }
-  return text;
-}
-
 using Tags = std::vector<Bytes>;
 
 // Of If-Match and If-None-Match (RFC 9110, 13.1): tags without their quotes, or "*". The latter
@@ -167,7 +152,7 @@ class KvExchange final : public Exchange {
       response.add_field("Kvorum-Version", version);
       response.add_field("ETag", '"' + entity_tag() + '"');
     }
-    response.add_field("Kvorum-Receipt", text_of(*receipt_, marks_));
+    response.add_field("Kvorum-Receipt", receipt_text(*receipt_, marks_));
     const bool hides_values =
         method_ == Method::kHead || response.status == 412 ||
         (response.status == 304 && !has(conditions_.none_match, entity_tag()));
@@ -290,6 +275,19 @@ Result<Words> write_command(HttpRequest& request, const HttpTarget& target, cons
 }
 
 }  // namespace
+
+Bytes receipt_text(const Receipt& receipt, const Marks& marks) {
+  constexpr std::size_t kReservedText = 192;  // most are shorter
+  Bytes text;
+  text.reserve(kReservedText);
+  for (const auto& [name, number, value] : fields_of(receipt, marks)) {
+    if (name != ByteView("context") && name != ByteView("session")) {
+      text.append(text.empty() ? "" : "; ").append(name).append("=");
+      number ? text.append(fmt::format_int(*number).c_str()) : text.append(value);
+    }
+  }
+  return text;
+}
 
 Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOptions& options) {
   constexpr ByteView kPath = "/v1/kv/";

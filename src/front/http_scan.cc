@@ -1,5 +1,6 @@
 #include "front/http_scan.h"
 
+#include <algorithm>
 #include <numeric>
 
 namespace kvorum::front {
@@ -13,8 +14,18 @@ std::size_t ScanExchange::held() const {
 }
 
 Step ScanExchange::scan(const Bytes& cursor, std::size_t rows) const {
-  return std::vector<Words>{
-      at_level({"SCAN", cursor, "MATCH", pattern_, "COUNT", std::to_string(rows)})};
+  auto command =
+      at_level({"KV.LISTING", "SCAN", cursor, "MATCH", pattern_, "COUNT", std::to_string(rows)});
+  command.insert(command.begin(), "KV.RECEIPT");
+  return std::vector<Words>{std::move(command)};
+}
+
+void ScanExchange::take(const Receipt& receipt, const Marks&) {
+  const auto earlier = receipt_.value_or(receipt);
+  receipt_ = receipt;
+  receipt_->replicas = std::min(receipt.replicas, earlier.replicas);
+  receipt_->refilling = receipt.refilling || earlier.refilling;
+  receipt_->age_ms = std::max(receipt.age_ms, earlier.age_ms);
 }
 
 // One KV.GET a key: keys of several partitions go into no MGET.
@@ -33,13 +44,22 @@ Step ScanExchange::answered(std::vector<ReplyTree::Taken> replies) {
       return error_response(*one.error);
     }
   }
+  auto step = next_step(replies);
+  if (auto* response = std::get_if<HttpResponse>(&step); response != nullptr && receipt_) {
+    response->add_field("Kvorum-Receipt", receipt_text(*receipt_, {}));
+  }
+  return step;
+}
+
+Step ScanExchange::next_step(std::vector<ReplyTree::Taken>& replies) {
   if (reading_) {
     return told(replies);
   }
-  auto& elements = replies.front().reply.elements;
-  if (elements.size() != 2) {
+  auto& with_receipt = replies.front().reply.elements;
+  if (with_receipt.empty() || with_receipt.front().elements.size() != 2) {
     return error_response(500, "ERR", "the node returned an invalid SCAN reply");
   }
+  auto& elements = with_receipt.front().elements;
   return scanned(std::move(elements[0].text), std::move(elements[1].elements));
 }
 

@@ -2,6 +2,7 @@
 // values.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@ class ScanExchange : public Exchange {
   bool one_step() const final { return false; }
   std::size_t held() const final;
   Step answered(std::vector<ReplyTree::Taken> replies) final;
+  void take(const Receipt& receipt, const Marks& marks) final;
 
  protected:
   // Walked at once, so that nobody waits long behind it.
@@ -34,8 +36,11 @@ class ScanExchange : public Exchange {
   std::vector<Bytes> keys_;
 
  private:
+  Step next_step(std::vector<ReplyTree::Taken>& replies);
+
   Bytes pattern_;
-  bool reading_ = false;  // values, no keys any more
+  std::optional<Receipt> receipt_;  // of the last SCAN, with the weakest results of all
+  bool reading_ = false;            // values, no keys any more
 };
 
 // A KEYS-like pattern that matches what begins with `prefix`.

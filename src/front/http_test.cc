@@ -39,6 +39,9 @@ class Rows {
         return reply.error({ErrorCode::kLevel, "unknown level 'strong'"});
       }
     }
+    if (request[0] == "KV.LISTING") {
+      request.erase(request.begin());
+    }
     receipt = receipt && receipts;
     if (receipt) {
       reply.array(2);

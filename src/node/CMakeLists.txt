@@ -59,6 +59,7 @@ kvorum_library(node
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
           pubsub/requests.cc pubsub/subscription_start.cc
           pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc
+          query/listing.cc
           query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
           resources/disk_budget.cc resources/memory_budget.cc resources/memory_plan.cc
           resources/work_memory.cc

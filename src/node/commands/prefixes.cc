@@ -46,6 +46,11 @@ Result<void> unwrap(std::span<const ByteView>& args, Wrappers& around) {
       args = args.subspan(1);
       continue;
     }
+    if (same_word(args[0], "KV.LISTING") && same_word(args[1], "SCAN")) {
+      around.listing = true;
+      args = args.subspan(1);
+      break;
+    }
     const auto* const wrapper =
         std::find_if(std::begin(kWrappers), std::end(kWrappers),
                      [&args](ByteView one) { return same_word(args[0], one); });

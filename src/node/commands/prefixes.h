@@ -1,4 +1,5 @@
-// KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT, which stand before a command and may nest.
+// KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT, which stand before a command and may nest. So does
+// KV.LISTING, with which the HTTP port asks for a SCAN that honours its level (query/listing.h).
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,7 @@ struct Wrappers {
   std::optional<dynamo::Context> context;
   std::optional<std::uint64_t> if_version;  // packed; 0: the row must not be there
   bool receipt = false;
+  bool listing = false;
 };
 
 // Removes the prefixes from `args`.

@@ -49,6 +49,17 @@ Terms weakest_terms(const std::vector<Terms>& levels, const Terms& others) {
   return terms;
 }
 
+// What all matches of a glob pattern begin with.
+Bytes literal_prefix(ByteView pattern) {
+  Bytes prefix;
+  for (std::size_t i = 0; i < pattern.size() && ByteView("*?[").find(pattern[i]) == ByteView::npos;
+       ++i) {
+    i += pattern[i] == '\\' && i + 1 < pattern.size() ? 1 : 0;
+    prefix += pattern[i];
+  }
+  return prefix;
+}
+
 }  // namespace
 
 Result<Level> Levels::resolve(const Keyspace& keyspace, const std::optional<Level>& asked,
@@ -147,6 +158,29 @@ Result<void> Levels::choose(const Session& session, const Keyspace& keyspace,
     return choose_for_each_key(session, keyspace, command, {}, terms, mixed);
   }
   return apply(session, keyspace, nullptr, strongest(session, keyspace, command), write, terms);
+}
+
+Result<void> Levels::choose_for_listing(const Session& session, const Keyspace& keyspace,
+                                        const Command& scan, const std::optional<Level>& requested,
+                                        Terms& terms) const {
+  const auto prefix = literal_prefix(scan.args.empty() ? ByteView() : scan.args[0]);
+  Command read;  // of one key for each policy
+  read.op = Op::kMGet;
+  read.args.emplace_back(prefix);
+  for (const auto& policy : keyspace.prefixes.all()) {
+    if (policy.prefix.starts_with(prefix)) {
+      read.args.emplace_back(policy.prefix);
+    }
+  }
+  std::unique_ptr<KeyLevels> mixed;
+  auto chosen = choose(session, keyspace, read, requested, terms, mixed);
+  if (chosen && mixed != nullptr) {
+    auto highest = std::ranges::max(mixed->levels, {}, [](const Terms& one) { return one.met.r; });
+    highest.with_receipt = terms.with_receipt;
+    highest.in_session = terms.in_session;
+    terms = highest;
+  }
+  return chosen;
 }
 
 Levels::Choice Levels::strongest(const Session& session, const Keyspace& keyspace,

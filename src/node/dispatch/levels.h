@@ -33,6 +33,11 @@ class Levels {
   Result<void> choose(const Session& session, const Keyspace& keyspace, const Command& command,
                       const std::optional<Level>& requested, Terms& terms,
                       std::unique_ptr<KeyLevels>& mixed) const;
+  // The same for a listing in a leaderless keyspace: the strongest level of the keys that the
+  // pattern of its SCAN may match.
+  Result<void> choose_for_listing(const Session& session, const Keyspace& keyspace,
+                                  const Command& scan, const std::optional<Level>& requested,
+                                  Terms& terms) const;
   // The same for a GET or SET in an ordered keyspace. Returns false to leave it to choose().
   bool choose_plain(const Session& session, const Keyspace& keyspace, ByteView key, bool write,
                     Terms& terms) const {

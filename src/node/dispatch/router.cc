@@ -15,8 +15,10 @@
 #include "node/commands/arguments.h"
 #include "node/dispatch/function_stats.h"
 #include "node/leaderless/leaderless.h"
+#include "node/leaderless/leaderless_reply.h"
 #include "node/leaderless/merge_commands.h"
 #include "node/leaderless/node_scripts.h"
+#include "node/query/listing.h"
 #include "node/session/walk.h"
 
 namespace kvorum::node {
@@ -104,7 +106,10 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   Terms terms;
   terms.with_receipt = around.receipt;
   std::unique_ptr<KeyLevels> mixed;
-  if (auto chosen = deps_.levels.choose(session, *keyspace, command, around.level, terms, mixed);
+  if (auto chosen =
+          around.listing && keyspace->leaderless()
+              ? deps_.levels.choose_for_listing(session, *keyspace, command, around.level, terms)
+              : deps_.levels.choose(session, *keyspace, command, around.level, terms, mixed);
       !chosen) {
     deps_.levels.count_refusal(class_of(terms.asked.value_or(Level{}), write));
     return tl::unexpected(std::move(chosen.error()));
@@ -310,6 +315,9 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
   }
   if (command.op == Op::kFlush) {
     return deps_.keyspaces.make_flush(keyspace, command.number != 0, terms);
+  }
+  if (around.listing && scan_ordinal(command) < keyspace.partitions) {
+    return std::make_unique<Listing>(deps_.scatter_reads, deps_.operations, terms);
   }
   std::optional<PartitionId> first;  // of several keys the first one's, which a receipt tells of
   each_key(command,

@@ -100,8 +100,9 @@ void Coordinator::on_done(ConnId conn, std::uint64_t id) {
   session->leaderless.open_remote -= request.remote ? 1 : 0;
   session->leaderless.open_reading -= request.reads_first ? 1 : 0;
   // What stands behind others is answered with them, unless something waits for it to begin.
+  // A first request of another type may be the listing that made this read.
   const auto* first = session->queue.front().as<LeaderlessOperation>();
-  if ((first != nullptr && first->id() == id) || session->started < session->queue.size()) {
+  if (first == nullptr || first->id() == id || session->started < session->queue.size()) {
     deps_.runtime.wake(conn);
   }
 }

@@ -51,5 +51,8 @@ std::vector<Bytes> walk_rows(const dynamo::Core& core, const Keyspace& keyspace,
                              ReplyWriter& reply);
 // Which of the keyspace's partitions, from 0, the cursor of a SCAN names.
 std::uint32_t scan_ordinal(const Command& command);
+// The cursor at which that partition begins, and the highest one from which a SCAN finds the key.
+std::uint64_t scan_cursor(std::uint32_t ordinal);
+std::uint64_t scan_cursor(const Keyspace& keyspace, ByteView key);
 
 }  // namespace kvorum::node

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/checksum.h"
 #include "kv/glob.h"
 #include "kv/kept_reply.h"
 #include "kv/machine.h"
@@ -141,6 +142,14 @@ void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector
 
 std::uint32_t scan_ordinal(const Command& command) {
   return static_cast<std::uint32_t>(static_cast<std::uint64_t>(command.number) >> kHashBits);
+}
+
+std::uint64_t scan_cursor(std::uint32_t ordinal) { return std::uint64_t{ordinal} << kHashBits; }
+
+std::uint64_t scan_cursor(const Keyspace& keyspace, ByteView key) {
+  const auto ordinal = keyspace.ordinal(keyspace.partition_of(slot_of(key)));
+  return scan_cursor(static_cast<std::uint32_t>(ordinal)) |
+         dynamo::Table::range_of(dynamo::Table::hash_of(key), dynamo::Table::kDepth).number;
 }
 
 void read_rows(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,

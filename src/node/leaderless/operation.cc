@@ -44,11 +44,6 @@ bool all_sync(const Keyspace& keyspace) {
   return keyspace.flush_ms == 0 && (!keyspace.transition || keyspace.transition->flush_ms == 0);
 }
 
-Share share_in(const Terms& terms) {
-  return terms.inherited != Share::kCount || !terms.asked ? terms.inherited
-                                                          : share_of(*terms.asked);
-}
-
 bool keeps_siblings(const Keyspace* keyspace) {
   return keyspace != nullptr && keyspace->conflict == Conflict::kSiblings;
 }
@@ -62,6 +57,11 @@ bool follows_policies(const Terms& terms) {
 }
 
 }  // namespace
+
+Share share_in(const Terms& terms) {
+  return terms.inherited != Share::kCount || !terms.asked ? terms.inherited
+                                                          : share_of(*terms.asked);
+}
 
 bool LeaderlessOperation::reply_at_once(Session& session, const Command& command) {
   return session.queue.empty() && !terms_.has_blocks &&

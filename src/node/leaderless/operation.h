@@ -32,6 +32,9 @@ struct KeyLevels {
   std::vector<std::uint16_t> of_key;  // an index into `levels`
 };
 
+// Whether the level stands for a count, a majority or all of the replicas.
+Share share_in(const Terms& terms);
+
 class LeaderlessOperation final : public DataRequest {
  public:
   static constexpr Kind kKind = Kind::kLeaderless;
