@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
+
 namespace kvorum::dynamo {
 namespace {
 
@@ -40,7 +42,7 @@ Context context_of_write(const Result& result, const std::optional<Context>& sen
       can_name_write = can_name_write && sibling.dot.replica != result.dot.replica;
     }
   }
-  if (!leaves_unseen) {
+  if (!leaves_unseen || KVORUM_MUTANT(kWidenContext)) {
     return result.row.context;
   }
   if (can_name_write) {
