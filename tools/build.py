@@ -3,7 +3,7 @@
 
 usage: build.py DIRECTORY JOBS [TARGET...]
 
-Unity batches differ tenfold in size, so each is weighed by its source code and its optimization.
+Unity batches differ tenfold in size, so each is weighed by its source code.
 """
 
 import pathlib
@@ -19,20 +19,17 @@ COMPILATION = re.compile(r"^build (\S+): CXX_COMPILER.*\n(?:  .*\n)*", re.M)
 ERROR = re.compile(r"\berror\b")
 MANIFEST = "longest_first.ninja"
 HEADER_BYTES = 60_000  # parsing a batch's headers takes as long as compiling this much source
-COST_OF_LEVEL = {"0": 0.5, "1": 0.9}  # relative to -O2
 FIRST_SECONDS_PER_BYTE = 1e-4  # until a compilation has finished
 MAX_ERRORS = 20  # that are repeated at the end
 QUIET_SECONDS = 30  # between two reports where the output is not a terminal
 
 
-def weight_of(directory: pathlib.Path, output: str, statement: str) -> float:
+def weight_of(directory: pathlib.Path, output: str) -> float:
     batch = directory / output.removesuffix(".o")
     if "/Unity/" not in output or not batch.is_file():
         return HEADER_BYTES
     sources = re.findall(r'^#include "(.*)"', batch.read_text(), re.M)
-    level = ["0", *re.findall(r" -O(\w)", statement)][-1]
-    size = sum(pathlib.Path(source).stat().st_size for source in sources)
-    return HEADER_BYTES + size * COST_OF_LEVEL.get(level, 1)
+    return HEADER_BYTES + sum(pathlib.Path(source).stat().st_size for source in sources)
 
 
 def write_manifest(directory: pathlib.Path) -> dict[str, float]:
@@ -40,7 +37,7 @@ def write_manifest(directory: pathlib.Path) -> dict[str, float]:
     that comes first in its manifest, so this copy has the compilations last and sorted."""
     text = (directory / "build.ninja").read_text()
     statements = {found[1]: found[0] for found in COMPILATION.finditer(text)}
-    weights = {name: weight_of(directory, name, statements[name]) for name in statements}
+    weights = {name: weight_of(directory, name) for name in statements}
     order = sorted(weights, key=lambda name: -weights[name])
     defaults = re.findall(r"^default .*\n", text, re.M)  # these must follow what they name
     others = re.sub(r"(?m)^default .*\n", "", COMPILATION.sub("", text))

@@ -59,15 +59,14 @@ class Runs(unittest.TestCase):
         directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (directory / "x/Unity").mkdir(parents=True)
         rules = "rule CXX_COMPILER_x\n  command = echo $out >>order; false\n"
-        for name, size, flags in (("small", 10, "-O2"), ("test", 500, "-O2 -O0"),
-                                  ("large", 400, "-O2")):
+        for name, size in (("small", 10), ("medium", 200), ("large", 400)):
             (directory / name).write_text("x" * size)
             (directory / "x/Unity" / name).write_text(f'#include "{directory / name}"\n')
-            rules += f"build x/Unity/{name}.o: CXX_COMPILER_x\n  FLAGS = {flags}\n"
+            rules += f"build x/Unity/{name}.o: CXX_COMPILER_x\n  FLAGS = -O2\n"
         (directory / "build.ninja").write_text(rules)
         subprocess.run([sys.executable, SCRIPT, directory, "1"], capture_output=True, check=False)
         self.assertEqual((directory / "order").read_text().split(),
-                         [f"x/Unity/{name}.o" for name in ("large", "test", "small")])
+                         [f"x/Unity/{name}.o" for name in ("large", "medium", "small")])
 
     def test_a_success_reports_its_time(self):
         done = self.build("touch out")
