@@ -124,14 +124,6 @@ HttpResponse preflight(const Path& path) {
   return response;
 }
 
-// The policy routes use these query parameters for the level that they set.
-bool names_level(const HttpRequest& request, const HttpTarget& target) {
-  const bool in_query =
-      target.find("level") != nullptr || target.find("w") != nullptr || target.find("r") != nullptr;
-  return !request.field(Field::kLevel).empty() ||
-         (in_query && !target.path.starts_with("/v1/policies/"));
-}
-
 Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path,
                 const HttpOptions& options) {
   if (path.path == "/v1/kv/") {
@@ -140,23 +132,20 @@ Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path
   if (path.path == "/v1/kv") {
     return list_exchange(request, target);
   }
-  if (path.path == "/v1/replicas/") {
-    return replicas_exchange(request, target, options.self);
-  }
-  if (path.path == "/v1/keys") {
-    return keys_exchange(request, target);
-  }
-  if (path.path.starts_with("/v1/") && names_level(request, target)) {
-    return error_response(400, "ERR", "this request reads no keys, and takes no level");
-  }
   if (path.path == "/v1/advice") {
     return advice_exchange(target);
   }
   if (path.path == "/v1/cluster") {
     return cluster_exchange(target, options);
   }
+  if (path.path == "/v1/replicas/") {
+    return replicas_exchange(request, target, options.self);
+  }
   if (path.path == "/v1/history") {
     return history_exchange(target);
+  }
+  if (path.path == "/v1/keys") {
+    return keys_exchange(request, target);
   }
   if (path.path == "/v1/policies/keyspaces") {
     return keyspace_policies_exchange(request.method, target);

@@ -8,9 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import wait_for
 from http_test import OPENAPI, HttpTest
 
-# Pages, probes and metrics describe only the node that answers.
+# These read no keys, and report what the answering node knows.
 ABOUT_THE_NODE = {"/", "/console", "/metrics", "/healthz", "/readyz", "/readyz/reads",
-                  "/readyz/writes"}
+                  "/readyz/writes", "/v1/status", "/v1/cluster", "/v1/history", "/v1/advice",
+                  "/v1/policies/keyspaces", "/v1/policies/prefixes", "/v1/policies/users",
+                  "/v1/faults"}
 ONE_REPLICA = "/v1/keys"  # in a leaderless keyspace, like SCAN
 
 
@@ -78,10 +80,10 @@ class IsolatedNode(LevelTest):
             answers = list(pool.map(lambda case: self.ask(3, *case), cases))
         for case, answer in zip(cases, answers):
             with self.subTest(case):
-                self.assertIn(answer.status, (400, 503, 504), answer.body)
-                if answer.status == 400:
-                    self.assertIn("takes no level", answer.json()["message"])
-        self.assertEqual(self.ask(3, "GET", "/v1/status?level=all").status, 400)
+                is_refused = answer.status == 400 and "level" in answer.json()["message"]
+                self.assertTrue(is_refused or answer.status in (503, 504), answer.body)
+        status = self.ask(3, "GET", "/v1/status", None, {"Kvorum-Level": "all"})
+        self.assertEqual(status.status, 200)
         self.assertEqual(self.keys(3, "keyspace=merged&level=one", 1), ["old"])
 
     def test_a_listing_gets_the_level_of_its_policies_and_its_session(self):
