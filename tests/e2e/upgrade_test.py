@@ -180,6 +180,42 @@ class Upgrade(unittest.TestCase):
         wait_for(lambda: self.cluster.ask(3, "HGET", "hash", "field") == "value", "the last write")
 
 
+@unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
+class MixedRecovery(unittest.TestCase):
+    """Node 1 runs this program and has a damaged replica. Node 2 runs an older one."""
+
+    released = None
+
+    def test_the_recovery_changes_nothing_until_all_survivors_can_choose(self):
+        cluster = Cluster(4)
+        self.addCleanup(cluster.destroy)
+        cluster.stop()
+        shutil.rmtree(cluster.data)
+        subprocess.run([self.released, "cluster", "start", "--nodes", "4", "--base-port",
+                        str(cluster.base), "--data", cluster.data, "--detach"],
+                       capture_output=True, timeout=120, check=True)
+        cluster.restart(1)
+        wait_for(lambda: cluster.ask(1, "SET", "k", "v") == "OK", "a write")
+        wait_for(lambda: cluster.ask(2, "GET", "k") == "v", "the write on node 2")
+        cluster.kill(3)
+        cluster.kill(4)
+        cluster.ask(1, "KV.FAULT", "CORRUPT", 1, "k", "SILENT")
+        wait_for(lambda: "integrity:damaged" in cluster.ask(1, "KV.STATUS"), "the alarm")
+        for relay in (1, 2):
+            done = run("recover", "-p", cluster.port(relay), "--yes", check=False)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertRegex(done.stderr, "node 2 runs an earlier release.*nothing was changed")
+        cluster.restart(2)
+        run("recover", "-p", cluster.port(1), "--yes")
+        wait_for(lambda: cluster.ask(1, "GET", "k") == "v", "the repair")
+
+
+def recovers_without_a_choice(released):
+    """Whether that program recovers placed partitions, but has no CHOOSE step."""
+    usage = subprocess.run([released, "recover", "--help"], capture_output=True, text=True).stdout
+    return "--empty-lost-partitions" in usage and "--salvage" not in usage
+
+
 def load_tests(loader, default_tests, _):
     """Each test runs once from each older program."""
     tests = unittest.TestSuite()
@@ -187,6 +223,10 @@ def load_tests(loader, default_tests, _):
         for test in loader.loadTestsFromTestCase(Upgrade):
             test.released = released
             tests.addTest(test)
+        if recovers_without_a_choice(released):
+            for test in loader.loadTestsFromTestCase(MixedRecovery):
+                test.released = released
+                tests.addTest(test)
     return tests if RELEASES else default_tests
 
 
