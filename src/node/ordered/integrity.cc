@@ -285,7 +285,13 @@ bool Integrity::decide(const raft::Raft& raft, const kv::Machine& machine, store
                        Instant now) {
   using Kind = DigestTally::Verdict::Kind;
   decide_at_ = now + DigestTally::kReportTimeout;
-  const auto verdict = tally_.decide(raft.config().voters, now);
+  // A quarantined replica reports no digest, so the other one of two would never be verified. A
+  // recovery can leave such a group, and that replica is the only one that could be chosen.
+  auto voters = raft.config().voters;
+  if (voters.size() == 2) {
+    std::erase_if(voters, [this](NodeId node) { return source_.repairs(node); });
+  }
+  const auto verdict = tally_.decide(voters, now);
   unverified_ = verdict.kind != Kind::kNone;
   if (verdict.kind == Kind::kNoMajority && !std::exchange(no_majority_, true)) {
     alarm(

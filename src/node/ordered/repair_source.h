@@ -20,6 +20,7 @@ class RepairSource {
 
   void on_request(const IntegrityMessage& request, Instant now);
   bool needs_checkpoint() const;
+  bool repairs(NodeId peer) const { return transfers_.contains(peer); }
   // The checkpoint at this check entry is the latest one on disk.
   void on_checkpoint(Index index);
   void on_read(raft::SnapshotChunk chunk);

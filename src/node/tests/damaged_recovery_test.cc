@@ -116,6 +116,17 @@ TEST_F(DamagedRecoveryTest, QuarantinedMetadataIsRepairedFromTheOtherSurvivor) {
   expect_everywhere(R"(["v" nil])");
 }
 
+TEST_F(DamagedRecoveryTest, OneOfTwoVotersRepairsTheOtherByItself) {
+  start_with(3, 0);
+  quarantine(1);
+  lose({3});
+  cluster->run_for(10s);
+  ASSERT_THAT(in_db(1, "GET k"), HasSubstr("quarantined"));
+  ASSERT_EQ(cluster->ask(2, "KV.MEMBERS REMOVE 3 FORCE"), "OK");
+  await_note(1, "this replica is repaired");
+  expect_everywhere(R"(["v" nil])");
+}
+
 TEST_F(DamagedRecoveryTest, ASoundReplicaThatNeedsASnapshotReplacesTheQuarantinedOne) {
   start_with(5, 5, false);
   let_second_node_lag(40s);
