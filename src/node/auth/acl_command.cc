@@ -65,7 +65,7 @@ constexpr SubcommandForm kAclForms[] = {{"CAT", 2, 3},
                                         {"SETUSER", 3, kUnlimitedArguments}};
 
 // `what` with the word, as an error shows it.
-std::string shown(fmt::format_string<std::string> what, ByteView word) {
+std::string with_word(fmt::format_string<std::string> what, ByteView word) {
   return fmt::format(what, printable(word.substr(0, kShownWord)));
 }
 
@@ -134,7 +134,7 @@ void reply_category(Args args, ReplyWriter& reply) {
   }
   const auto category = access::parse_category(args[2]);
   if (!category) {
-    return reply.error({ErrorCode::kGeneric, shown("Unknown category '{}'", args[2])});
+    return reply.error({ErrorCode::kGeneric, with_word("Unknown category '{}'", args[2])});
   }
   std::vector<ByteView> names;
   for (const auto& entry : catalog().entries()) {
@@ -206,11 +206,11 @@ void AclCommand::run(const Session& session, Args args, ReplyWriter& reply) {
 void AclCommand::dry_run(const Session& session, Args args, ReplyWriter& reply) const {
   const auto* user = users_.directory().applied().find(args[2]);
   if (user == nullptr) {
-    return reply.error({ErrorCode::kGeneric, shown("User '{}' not found", args[2])});
+    return reply.error({ErrorCode::kGeneric, with_word("User '{}' not found", args[2])});
   }
   auto asked = args.subspan(3);
   if (find_command(asked[0]) == nullptr) {
-    return reply.error({ErrorCode::kGeneric, shown("Command '{}' not found", asked[0])});
+    return reply.error({ErrorCode::kGeneric, with_word("Command '{}' not found", asked[0])});
   }
   Wrappers around;
   const auto fits = unwrap(asked, around);
