@@ -128,8 +128,9 @@ class Released(unittest.TestCase):
                     for command, reply in held.get("replies", []):
                         self.assertEqual(connection.ask(*command.split()), reply, command)
                     for keyspace, want in held["keyspaces"].items():
-                        self.assertEqual(contents(connection, keyspace), want,
-                                         f"{version}, node {node}, {keyspace}")
+                        # After so long, a node first makes sure that it has not been fenced.
+                        found = wait_for(lambda k=keyspace: contents(connection, k), keyspace)
+                        self.assertEqual(found, want, f"{version}, node {node}, {keyspace}")
             wait_for(lambda c=cluster: c.status(1)["cluster-version"] == CLUSTER_VERSION,
                      "the newer version")
             cluster.stop()

@@ -76,7 +76,8 @@ DigestTally::Verdict DigestTally::decide(const std::vector<NodeId>& voters, Inst
       continue;
     }
     const auto majority = member_of_majority(check, voters);
-    const auto witness = check.chosen ? check.chosen : majority;
+    // Learners that this check has outvoted must not overturn it once they are voters.
+    const auto witness = check.chosen ? check.chosen : check.passed ? self_ : majority;
     if (witness && agrees_with(check, witness)) {
       const bool current = check.chosen == self_ || !check.passed;
       chosen_ = chosen_ && !(current && ends_choice(index, check, voters));

@@ -285,13 +285,15 @@ bool Integrity::decide(const raft::Raft& raft, const kv::Machine& machine, store
                        Instant now) {
   using Kind = DigestTally::Verdict::Kind;
   decide_at_ = now + DigestTally::kReportTimeout;
-  // A quarantined replica reports no digest, so the other one of two would never be verified. A
-  // recovery can leave such a group, and that replica is the only one that could be chosen.
-  auto voters = raft.config().voters;
-  if (voters.size() == 2) {
-    std::erase_if(voters, [this](NodeId node) { return source_.repairs(node); });
+  auto verdict = tally_.decide(raft.config().voters, now);
+  // Quarantined replicas report no digest. If all other voters are asking for a repair, as a
+  // recovery can leave them, this replica is the only one that the operator could choose.
+  const auto self = deps_.runtime.self();
+  const auto awaits_repair = [&](NodeId node) { return node == self || source_.repairs(node); };
+  if (verdict.kind == Kind::kUnverified &&
+      std::ranges::all_of(raft.config().voters, awaits_repair)) {
+    verdict = tally_.decide({self}, now);
   }
-  const auto verdict = tally_.decide(voters, now);
   unverified_ = verdict.kind != Kind::kNone;
   if (verdict.kind == Kind::kNoMajority && !std::exchange(no_majority_, true)) {
     alarm(

@@ -40,6 +40,15 @@ TEST(DigestTally, OnlyAMajorityOfVotersOutvotes) {
   EXPECT_EQ(tally.decide(kVoters, kStart).kind, Kind::kOutvoted);
 }
 
+TEST(DigestTally, NewVotersDoNotOverturnACheckThatHasPassed) {
+  DigestTally tally(kSelf);
+  tally.applied(kCheck, 10, kStart);
+  tally.reported(kSecond, kCheck, 20, false);
+  tally.reported(kThird, kCheck, 20, false);
+  EXPECT_EQ(tally.decide({kSelf}, kStart).kind, Kind::kNone);
+  EXPECT_EQ(tally.decide(kVoters, kLate).kind, Kind::kNone);
+}
+
 TEST(DigestTally, AChosenReplicaYieldsToNobodyUntilAMajorityAgrees) {
   DigestTally tally(kSelf);
   tally.choose();
