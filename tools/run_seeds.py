@@ -23,8 +23,8 @@ MARKS = {
     "default": (
         "requests", "repeated writes", "elections", "snapshots", "series", "leaderless requests",
         "leaderless fetches", "versions acknowledged", "merge writes acknowledged",
-        "cluster requests served", "messages delivered", "jobs delivered", "members added",
-        "backups", "restores", "catalog calls", "evictions seen", "policy reads checked"),
+        "cluster requests served", "jobs delivered", "members added", "backups", "restores",
+        "catalog calls", "evictions seen", "policy reads checked"),
     "merge": (
         "merge writes acknowledged", "merge quorum reads", "merge session reads",
         "merge transactions", "merge deltas held", "merge keys folded", "merge replicas forgotten"),
