@@ -9,6 +9,7 @@ usage: tidy.py [--root DIR] [--rule NAME]... [--format]
 
 import argparse
 import ast
+import hashlib
 import pathlib
 import re
 import shutil
@@ -18,6 +19,8 @@ from dataclasses import dataclass, field
 
 import links
 from folders import MAY_INCLUDE, TESTS_MAY_INCLUDE, check_node_include
+
+FORMATTED_RECORD = "build/formatted.txt"
 
 # Third-party headers that stay behind one door.
 CONFINED = [
@@ -407,7 +410,8 @@ def is_pure(file):
 def unordered_names(tree, file):
     """Names declared as hash containers in the file or in the header beside it."""
     stem = re.sub(r"\.\w+$", "", file.path)
-    text = " ".join(" ".join(f.code) for f in tree.cpp() if re.sub(r"\.\w+$", "", f.path) == stem)
+    names = {stem + suffix for suffix in CPP}
+    text = " ".join(" ".join(f.code) for f in tree.files if f.path in names)
     declared = r"\bunordered_\w+<[^;(){}]*>&?\s+(\w+)"
     return set(re.findall(declared, text))
 
@@ -483,13 +487,23 @@ def clang_format():
     return None
 
 
-def formatted_files(tree):
-    return [f.path for f in tree.cpp() if re.match(r"(src|tests|bench|examples)/", f.path)]
+def format_digests(tree):
+    """For each file that clang-format owns, a digest of its path, its text and the styles."""
+    styles = "".join(f.text for f in tree.files if f.path.endswith(".clang-format"))
+    return {f.path: hashlib.sha256((styles + f.path + f.text).encode()).hexdigest()
+            for f in tree.cpp() if re.match(r"(src|tests|bench|examples)/", f.path)}
+
+
+def unchecked_files(tree):
+    """Those that have changed since the format rule last accepted them."""
+    record = tree.root / FORMATTED_RECORD
+    accepted = set(record.read_text().split()) if record.is_file() else set()
+    return [path for path, digest in format_digests(tree).items() if digest not in accepted]
 
 
 def rule_format(tree):
     """clang-format 14 has nothing to change."""
-    paths = formatted_files(tree)
+    paths = unchecked_files(tree)
     if not paths:
         return
     tool = clang_format()
@@ -507,10 +521,14 @@ def rule_format(tree):
         if path not in seen:
             seen.add(path)
             yield path, int(line), "./dev format changes this file"
+    record = tree.root / FORMATTED_RECORD
+    if run.returncode == 0 and record.parent.is_dir():
+        record.write_text("\n".join(
+            digest for path, digest in format_digests(tree).items() if path not in seen))
 
 
 def apply_format(tree):
-    tool, paths = clang_format(), formatted_files(tree)
+    tool, paths = clang_format(), unchecked_files(tree)
     if not tool:
         sys.exit("tidy: clang-format 14 is missing: ./dev setup installs it where available")
     if paths:
