@@ -18,7 +18,6 @@ namespace kvorum::net {
 class Loop {
  public:
   asio::io_context& io() { return io_; }
-  Executor executor() { return io_.get_executor(); }
 
   void on_turn(std::function<void()> turn) { turn_ = std::move(turn); }
 

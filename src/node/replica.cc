@@ -57,12 +57,12 @@ Replica::Replica(Options options, Connections& connections, Now now)
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, cluster_,
                  auth_, ordered_, blocking_, leaderless_, query_, pubsub_, eviction_,
                  advisor_.sampler, cluster_port_, lanes_, forwarding_}),
-      staleness_({runtime_, partitions_, cluster_, leaderless_.replica}),
+      staleness_({runtime_, partitions_, cluster_, ordered_.groups, leaderless_.replica}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
               auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
               staleness_.meter(), cluster_port_.slots()}),
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
-                 dispatch_, stats_.readiness, cluster_port_.slots()}) {
+                 dispatch_, stats_.readiness, cluster_port_.slots(), ordered_.groups}) {
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;

@@ -116,26 +116,4 @@ std::map<NodeId, Incarnation> Metadata::later_disks() const {
   return disks;
 }
 
-std::vector<const Keyspace*> Metadata::placed_keyspaces() const {
-  std::vector<const Keyspace*> placed;
-  for (const auto& keyspace : keyspaces_.keyspaces) {
-    if (keyspace.is_placed()) {
-      placed.push_back(&keyspace);
-    }
-  }
-  return placed;
-}
-
-bool Metadata::is_placed(PartitionId id) const {
-  const auto* keyspace = keyspace_of(id);
-  return keyspace != nullptr && keyspace->is_placed();
-}
-
-Residence Metadata::residence(PartitionId id, NodeId node) const {
-  const auto* keyspace = keyspace_of(id);
-  return keyspace != nullptr && keyspace->is_placed()
-             ? keyspace->placement.residence(keyspace->ordinal(id), node)
-             : Residence::kResident;
-}
-
 }  // namespace kvorum::node

@@ -18,6 +18,17 @@ namespace kvorum::node {
 // What a group begins with on every node. `keyspace` is null for group 0.
 raft::Config first_configuration(const std::vector<NodeId>& founders, const Keyspace* keyspace);
 
+// Its keyspaces that have replicas=.
+auto placed_in(auto& table) {
+  std::vector<decltype(table.keyspaces.data())> placed;
+  for (auto& keyspace : table.keyspaces) {
+    if (keyspace.is_placed()) {
+      placed.push_back(&keyspace);
+    }
+  }
+  return placed;
+}
+
 class Metadata {
  public:
   // Before group 0 says otherwise.
@@ -38,16 +49,19 @@ class Metadata {
   bool is_dropped(PartitionId id) const;
   bool is_leaderless(PartitionId id) const;
 
-  const std::vector<NodeId>& voters() const { return voters_; }  // that all groups work towards
+  // The wanted voters of group 0. For those of a data partition, ask GroupDirectory.
+  const std::vector<NodeId>& voters() const { return voters_; }
   bool votes(NodeId node) const;
   // How many voters the consistency levels of an ordered keyspace can count on.
   std::size_t voters_of(const Keyspace& keyspace) const {
     return keyspace.is_placed() && !KVORUM_MUTANT(kCountAllVoters) ? keyspace.placement.min_voters()
                                                                    : voters_.size();
   }
-  std::vector<const Keyspace*> placed_keyspaces() const;
-  bool is_placed(PartitionId id) const;
-  Residence residence(PartitionId id, NodeId node) const;
+  std::vector<const Keyspace*> placed_keyspaces() const { return placed_in(keyspaces_); }
+  bool is_placed(PartitionId id) const {
+    const auto* keyspace = keyspace_of(id);
+    return keyspace != nullptr && keyspace->is_placed();
+  }
   // The first incarnation of each node.
   const std::map<NodeId, Incarnation>& registered() const { return registered_; }
   // That is to vote for the node; 0: none is known yet.

@@ -135,7 +135,7 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
          "the session token belongs to another cluster, or is from before a recovery"});
   }
   if (token->index && deps_.partitions.find(token->partition) == nullptr &&
-      deps_.metadata.residence(token->partition, deps_.runtime.self()) != Residence::kNone) {
+      deps_.groups.residence(token->partition, deps_.runtime.self()) != Residence::kNone) {
     return reply.error({ErrorCode::kToken,
                         "the session token refers to a partition that this cluster does not have"});
   }

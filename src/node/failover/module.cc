@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "model/partitions.h"
 #include "node/failover/client_view.h"
 #include "node/version.h"
 
@@ -131,8 +132,8 @@ Primary::Holders FailoverModule::holders() const {
   }
   for (const auto* keyspace : deps_.cluster.metadata.placed_keyspaces()) {
     std::set<NodeId> nodes;
-    for (std::size_t i = 0; i < keyspace->partitions; ++i) {
-      const auto resident = keyspace->placement.holders(i, Residence::kResident);
+    for (const auto id : partitions_of(*keyspace)) {
+      const auto resident = deps_.groups.holders(id, Residence::kResident);
       nodes.insert(resident.begin(), resident.end());
     }
     const auto& name =
@@ -144,8 +145,7 @@ Primary::Holders FailoverModule::holders() const {
 
 NodeId FailoverModule::main_leader() const {
   const auto* main = deps_.cluster.metadata.keyspaces().find(KeyspaceId());
-  const auto* partition = main == nullptr ? nullptr : deps_.partitions.find(main->first_partition);
-  return partition == nullptr ? NodeId() : partition->raft().leader();
+  return main == nullptr ? NodeId() : deps_.groups.leadership(main->first_partition).leader;
 }
 
 }  // namespace kvorum::node

@@ -32,6 +32,7 @@ class FailoverModule {
     DispatchModule& dispatch;
     const Readiness& readiness;
     const SlotMap& slots;
+    const GroupDirectory& groups;
   };
 
   explicit FailoverModule(const Deps& deps);

@@ -12,11 +12,7 @@ NodeId HostSelector::choose(PartitionId id) const {
   if (const auto leader = groups_.leadership(id).leader; is_usable(leader)) {
     return leader;
   }
-  const auto* keyspace = cluster_.metadata.keyspace_of(id);
-  if (keyspace == nullptr || !keyspace->is_placed()) {
-    return {};
-  }
-  for (const auto node : keyspace->placement.holders(keyspace->ordinal(id), Residence::kResident)) {
+  for (const auto node : groups_.holders(id, Residence::kResident)) {
     if (is_usable(node) && groups_.report_of(node) != nullptr) {  // a node that hangs sends none
       return node;
     }

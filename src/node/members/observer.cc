@@ -28,33 +28,16 @@ void ClusterObserver::on_report(NodeId from, ByteView encoded) {
   }
 }
 
-std::vector<NodeId> ClusterObserver::linked_nodes() const {
-  auto nodes = deps_.cluster.membership.nodes();
-  std::erase_if(nodes, [this](NodeId node) { return !deps_.cluster.membership.is_up(node); });
-  return nodes;
-}
-
-bool ClusterObserver::has_all_groups() const {
-  return std::ranges::all_of(deps_.cluster.metadata.keyspaces().keyspaces,
-                             [this](const Keyspace& keyspace) {
-                               return keyspace.leaderless() || keyspace.is_placed() ||
-                                      deps_.partitions.find(keyspace.first_partition) != nullptr;
-                             });
-}
-
 MemberReport ClusterObserver::own_report() const {
   MemberReport report;
-  report.links = linked_nodes();
+  report.links = deps_.cluster.membership.connected_nodes();
   report.caught_up =
-      !has_new_zone() && has_all_groups() &&
-      !deps_.partitions.any([this](const Partition& partition) {
-        if (deps_.cluster.metadata.is_placed(partition.id())) {
-          return false;
-        }
-        const auto& group = partition.raft();
+      !has_new_zone() && deps_.groups.has_common_groups() &&
+      std::ranges::none_of(deps_.groups.common_groups(), [this](const Partition* partition) {
+        const auto& group = partition->raft();
         const auto self = deps_.runtime.self();
-        return !group.leader() || partition.lag() > kMaxJoinLag ||
-               partition.machine().applied() < group.config_index() ||
+        return !group.leader() || partition->lag() > kMaxJoinLag ||
+               partition->machine().applied() < group.config_index() ||
                (!has_node(group.config().learners, self) && !has_node(group.config().voters, self));
       });
   for (const auto& keyspace : deps_.leaderless.table().keyspaces) {
@@ -91,7 +74,7 @@ bool ClusterObserver::has_new_zone() const {
 ClusterView ClusterObserver::view() const {
   ClusterView view;
   view.self = deps_.runtime.self();
-  view.up = linked_nodes();
+  view.up = deps_.cluster.membership.connected_nodes();
   view.up.push_back(view.self);
   view.voteless = deps_.cluster.health.voteless();
   for (const auto& [node, replica] : deps_.cluster.metadata.replicas()) {
@@ -100,14 +83,13 @@ ClusterView ClusterObserver::view() const {
       view.fenced.push_back(node);
     }
   }
-  view.groups_settled = has_all_groups();
+  view.groups_settled = deps_.groups.has_common_groups();
   for (const auto& [id, partition] : deps_.partitions) {
     if (partition->follows_log()) {
       view.sizes[id] = partition->logical_bytes();
     }
-    if (deps_.cluster.metadata.is_placed(id)) {
-      continue;
-    }
+  }
+  for (const auto* partition : deps_.groups.common_groups()) {
     const auto& group = partition->raft();
     view.groups_settled = view.groups_settled && group.config_index() <= group.commit();
     if (std::ranges::count(view.configurations, group.config().voters) == 0) {

@@ -37,8 +37,6 @@ class ClusterObserver {
   };
 
   MemberReport own_report() const;
-  std::vector<NodeId> linked_nodes() const;
-  bool has_all_groups() const;
   void add_voteless(const raft::Config& config, ClusterView& view) const;
 
   Deps deps_;

@@ -133,8 +133,7 @@ void Recovery::answer(const Query& query, const Result<void>& done) {
 // partitions also have learners that never get a vote.
 bool Recovery::is_partial(const Partition& partition) const {
   const auto& group = partition.raft();
-  const auto* keyspace = deps_.cluster.metadata.keyspace_of(partition.id());
-  if (group.config().placement != 0 || (keyspace != nullptr && keyspace->is_placed())) {
+  if (group.config().placement != 0 || deps_.ordered.groups.placement_number(partition.id()) != 0) {
     return !group.votes() ||
            (partition.residence() == Residence::kArriving && group.config().placement == 0);
   }
@@ -144,8 +143,8 @@ bool Recovery::is_partial(const Partition& partition) const {
 
 Survey Recovery::survey() const {
   const auto& membership = deps_.cluster.membership;
-  Survey survey{deps_.runtime.self(), membership.nodes(), deps_.cluster.metadata.keyspaces(), {}};
-  std::erase_if(survey.links, [&](NodeId node) { return !membership.is_up(node); });
+  Survey survey{
+      deps_.runtime.self(), membership.connected_nodes(), deps_.cluster.metadata.keyspaces(), {}};
   if (membership.list().version != 0) {
     survey.table.members = membership.list();
   } else {

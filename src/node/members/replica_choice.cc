@@ -7,6 +7,7 @@
 
 #include "base/codec.h"
 #include "model/meta.h"
+#include "node/cluster/metadata.h"
 
 namespace kvorum::node {
 namespace {
@@ -20,8 +21,9 @@ class SurvivingReplicas {
   SurvivingReplicas(PartitionId id, const std::vector<Survey>& surveys, const KeyspaceTable& table,
                     const RecoveryPlan& plan)
       : id_(id), is_placed_(plan.holders.contains(id)), has_heir_(plan.heirs.contains(id)) {
-    const auto keyspace = std::ranges::find_if(
-        table.keyspaces, [id](const Keyspace& one) { return one.has(id) && one.is_placed(); });
+    const auto placed = placed_in(table);
+    const auto found = std::ranges::find_if(placed, [id](const auto* one) { return one->has(id); });
+    const auto* keyspace = found == placed.end() ? nullptr : *found;
     const bool has_entries = best_log(surveys, id)->groups.at(id).last_index != Index();
     for (const auto& survey : surveys) {
       const auto group = survey.groups.find(id);
@@ -30,8 +32,7 @@ class SurvivingReplicas {
         continue;
       }
       all_.push_back({survey.node, {}, {}, {*group}});
-      if (keyspace != table.keyspaces.end() &&
-          group->second.placement < keyspace->placement.number &&
+      if (keyspace != nullptr && group->second.placement < keyspace->placement.number &&
           keyspace->placement.residence(keyspace->ordinal(id), survey.node) == Residence::kNone) {
         released_.insert(survey.node);
       }

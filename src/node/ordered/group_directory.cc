@@ -1,9 +1,95 @@
 #include "node/ordered/group_directory.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
+#include "model/meta.h"
+#include "model/partitions.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
+
+Residence GroupDirectory::residence(PartitionId id, NodeId node) const {
+  const auto* keyspace = metadata_.keyspace_of(id);
+  return keyspace != nullptr && keyspace->is_placed()
+             ? keyspace->placement.residence(keyspace->ordinal(id), node)
+             : Residence::kResident;
+}
+
+std::vector<NodeId> GroupDirectory::holders(PartitionId id) const {
+  const auto* keyspace = metadata_.keyspace_of(id);
+  if (keyspace != nullptr && keyspace->is_placed()) {
+    return keyspace->placement.holders(keyspace->ordinal(id));
+  }
+  return keyspace != nullptr && keyspace->leaderless()
+             ? keyspace->replicas(id, membership_.founders())
+             : membership_.nodes();
+}
+
+std::vector<NodeId> GroupDirectory::holders(PartitionId id, Residence only) const {
+  auto nodes = holders(id);
+  std::erase_if(nodes, [&](NodeId node) { return residence(id, node) != only; });
+  return nodes;
+}
+
+std::vector<NodeId> GroupDirectory::complete_holders(PartitionId id) const {
+  auto nodes = holders(id);
+  std::erase_if(nodes, [&](NodeId node) { return residence(id, node) == Residence::kArriving; });
+  return nodes;
+}
+
+std::size_t GroupDirectory::reachable_replicas(const Keyspace& keyspace) const {
+  const auto is_up = [&](NodeId node) {
+    return node == runtime_.self() || membership_.is_up(node);
+  };
+  auto fewest = PTRDIFF_MAX;
+  for (const auto id : partitions_of(keyspace)) {
+    fewest = std::min(fewest, std::ranges::count_if(complete_holders(id), is_up));
+  }
+  return static_cast<std::size_t>(fewest);
+}
+
+std::vector<NodeId> GroupDirectory::wanted_voters(PartitionId id) const {
+  if (metadata_.is_placed(id)) {
+    return metadata_.keyspace_of(id)->replicas(id, {});
+  }
+  return membership_.list().version != 0 ? membership_.list().voters() : metadata_.voters();
+}
+
+std::uint64_t GroupDirectory::placement_number(PartitionId id) const {
+  return metadata_.is_placed(id) ? metadata_.keyspace_of(id)->placement.number : 0;
+}
+
+bool GroupDirectory::is_in_contact(const Keyspace& keyspace) const {
+  return !partitions_.any([&keyspace](const Partition& one) {
+    const bool counts = one.id() == kMetaPartition ? keyspace.is_placed() : keyspace.has(one.id());
+    return counts && one.is_resident() && !one.raft().leader();
+  });
+}
+
+bool GroupDirectory::follows_all(const Keyspace& keyspace) const {
+  const auto ids = partitions_of(keyspace);
+  return !keyspace.is_placed() || std::all_of(ids.begin(), ids.end(), [this](PartitionId id) {
+    const auto* const replica = partitions_.find(id);
+    return replica != nullptr && replica->follows_log();
+  });
+}
+
+std::vector<const Partition*> GroupDirectory::common_groups() const {
+  std::vector<const Partition*> replicas;
+  for (const auto& [id, replica] : partitions_) {
+    if (!metadata_.is_placed(id)) {
+      replicas.push_back(replica.get());
+    }
+  }
+  return replicas;
+}
+
+bool GroupDirectory::has_common_groups() const {
+  return std::ranges::all_of(metadata_.keyspaces().keyspaces, [this](const Keyspace& one) {
+    return one.leaderless() || one.is_placed() || partitions_.find(one.first_partition) != nullptr;
+  });
+}
 
 void GroupDirectory::on_report(NodeId from, PlacementReport report) {
   for (const auto& [id, group] : report.led) {
@@ -18,8 +104,8 @@ void GroupDirectory::on_report(NodeId from, PlacementReport report) {
   std::erase_if(nodes_, [this](const auto& entry) { return !membership_.contains(entry.first); });
 }
 
-void GroupDirectory::forget_dropped(const Metadata& metadata) {
-  if (std::erase_if(groups_, [&](const auto& one) { return metadata.is_dropped(one.first); }) > 0) {
+void GroupDirectory::forget_dropped() {
+  if (std::erase_if(groups_, [&](const auto& one) { return metadata_.is_dropped(one.first); })) {
     on_change();
   }
 }

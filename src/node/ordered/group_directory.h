@@ -1,8 +1,10 @@
-// What this node knows of each Raft group, from its own replica or from the reports of the leaders.
+// Where each partition is, who votes in it and whether it is available, placed or not. The answers
+// come from the keyspace table, this node's replicas and the reports of the leaders.
 #pragma once
 
 #include <map>
 #include <set>
+#include <vector>
 
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
@@ -21,12 +23,36 @@ class GroupDirectory {
     Term term;
   };
 
-  GroupDirectory(Runtime& runtime, const Membership& membership, const Partitions& partitions)
-      : runtime_(runtime), membership_(membership), partitions_(partitions) {}
+  GroupDirectory(Runtime& runtime, const Membership& membership, const Metadata& metadata,
+                 const Partitions& partitions)
+      : runtime_(runtime), membership_(membership), metadata_(metadata), partitions_(partitions) {}
+
+  // Of an ordered partition. One that is not placed is resident on every node.
+  Residence residence(PartitionId id, NodeId node) const;
+  // The nodes that have a replica or are receiving one. Lost nodes count until they are replaced.
+  std::vector<NodeId> holders(PartitionId id) const;
+  std::vector<NodeId> holders(PartitionId id, Residence only) const;
+  // Without the nodes that are still receiving theirs.
+  std::vector<NodeId> complete_holders(PartitionId id) const;
+  // How many of those are this node or linked to it, for the partition that has the fewest.
+  std::size_t reachable_replicas(const Keyspace& keyspace) const;
+  // The voters that the group works towards, and the number of their placement (0: it has none).
+  std::vector<NodeId> wanted_voters(PartitionId id) const;
+  std::uint64_t placement_number(PartitionId id) const;
+
+  Leadership leadership(PartitionId id) const;
+  bool is_available(PartitionId id) const { return leadership(id).leader != NodeId(); }
+  // Whether this node's replicas of an ordered keyspace know their leaders. A node may have no
+  // replica of a placed keyspace, so group 0 must then know its leader too.
+  bool is_in_contact(const Keyspace& keyspace) const;
+  // Whether the placement lets this node apply every write of the keyspace.
+  bool follows_all(const Keyspace& keyspace) const;
+  // This node's replicas of the groups that are on all nodes, and whether none is missing.
+  std::vector<const Partition*> common_groups() const;
+  bool has_common_groups() const;
 
   void on_report(NodeId from, PlacementReport report);
-  void forget_dropped(const Metadata& metadata);
-  Leadership leadership(PartitionId id) const;
+  void forget_dropped();
   // The newest report of any leader, however old. Null if there has been none.
   const GroupReport* find(PartitionId id) const;
   const std::map<PartitionId, GroupReport>& all() const { return groups_; }
@@ -47,6 +73,7 @@ class GroupDirectory {
 
   Runtime& runtime_;
   const Membership& membership_;
+  const Metadata& metadata_;
   const Partitions& partitions_;
   std::map<PartitionId, GroupReport> groups_;
   std::map<NodeId, Received> nodes_;

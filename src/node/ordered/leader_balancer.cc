@@ -26,7 +26,7 @@ void LeaderBalancer::tick() {
     if (!keyspace.leaderless() && keyspace.partitions > 1) {
       const auto ids = partitions_of(keyspace);
       balance({ids.begin(), ids.end()}, keyspace.is_placed());
-    } else if (keyspace.is_placed() && deps_.groups.leadership(keyspace.first_partition).leader) {
+    } else if (keyspace.is_placed() && deps_.groups.is_available(keyspace.first_partition)) {
       singles.push_back(keyspace.first_partition);
     }
   }

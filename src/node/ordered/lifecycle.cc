@@ -23,7 +23,7 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
   // A restored group never had `config`, so its empty replicas must not elect one another. During
   // the first placement, a new group may still need its leaving voters for its first election.
   if (keyspace != nullptr && keyspace->placement.complete != 0 && !earlier.last_index &&
-      deps_.metadata.residence(id, deps_.runtime.self()) != Residence::kResident) {
+      deps_.groups.residence(id, deps_.runtime.self()) != Residence::kResident) {
     earlier.last_index = Index(1);
   }
   if (auto opened = partition->open(store, config, deps_.runtime.now(), earlier); !opened) {
@@ -60,7 +60,7 @@ Result<void> PartitionLifecycle::open_cataloged(const store::Store& store) {
       continue;
     }
     for (const auto id : partitions_of(keyspace)) {
-      const auto residence = deps_.metadata.residence(id, deps_.runtime.self());
+      const auto residence = deps_.groups.residence(id, deps_.runtime.self());
       if (auto added = residence == Residence::kNone ? Result<void>() : open(id, store); !added) {
         return added;
       }

@@ -7,6 +7,7 @@
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partition.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/tombstones.h"
@@ -28,6 +29,7 @@ class PartitionLifecycle {
     const Metadata& metadata;
     Bootstrap& bootstrap;
     Partitions& partitions;
+    const GroupDirectory& groups;
     const Partition::Deps& partition_deps;
   };
 

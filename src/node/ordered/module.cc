@@ -13,7 +13,7 @@
 namespace kvorum::node {
 
 OrderedModule::OrderedModule(const Deps& deps)
-    : groups(deps.runtime, deps.cluster.membership, deps.partitions),
+    : groups(deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions),
       quarantine(deps.partitions),
       script_directory(deps.partitions, deps.cluster.metadata),
       script_checker(deps.runtime),
@@ -51,7 +51,8 @@ OrderedModule::OrderedModule(const Deps& deps)
                      marker_gate,
                      [this](PartitionId id) { leadership.on_leader_unreachable(id); }},
       lifecycle({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership,
-                 deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, partition_deps}) {
+                 deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, groups,
+                 partition_deps}) {
   deps.cluster.query_router.add(
       PeerOp::kProgress,
       QueryRouter::Handler(std::bind_front(&Partitions::on_progress, &deps.partitions)));

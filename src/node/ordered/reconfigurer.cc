@@ -1,7 +1,6 @@
 #include "node/ordered/reconfigurer.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include "base/mutant.h"
 #include "model/entry.h"
@@ -40,33 +39,18 @@ void Reconfigurer::tick() {
   }
 }
 
-void Reconfigurer::choose_target(PartitionId id) {
-  if (const auto* keyspace = deps_.metadata.keyspace_of(id);
-      keyspace != nullptr && keyspace->is_placed()) {
-    const auto& placement = keyspace->placement;
-    voters_ = placement.replicas[keyspace->ordinal(id)];
-    holders_ = placement.holders(keyspace->ordinal(id));
-    std::erase_if(holders_, [this](NodeId node) { return !deps_.membership.contains(node); });
-    placement_ = placement.number;
-    return;
-  }
-  const auto& list = deps_.membership.list();
-  voters_ = list.version != 0 ? list.voters() : deps_.metadata.voters();
-  holders_ = deps_.membership.nodes();
-  placement_ = 0;
-}
-
 void Reconfigurer::propose_next(Partition& partition) {
   const auto& group = partition.raft();
   if (group.role() != raft::Role::kLeader || group.config_index() > group.commit()) {
     return;
   }
-  choose_target(partition.id());
+  voters_ = deps_.groups.wanted_voters(partition.id());
+  placement_ = deps_.groups.placement_number(partition.id());
   if (placement_ < group.config().placement && !KVORUM_MUTANT(kStalePlacement)) {
     return;  // an earlier leader knew a newer placement
   }
   const auto peers = group.progress();
-  auto next = with_learners(group.config());
+  auto next = with_learners(partition);
   next = next ? next : with_voter(partition, peers);
   next = next ? next : without_voter(partition, peers);
   if (next) {
@@ -82,7 +66,7 @@ bool Reconfigurer::answers(const raft::Progress& peer) const {
 
 bool Reconfigurer::has_applied(PartitionId id, NodeId node) const {
   const auto* report = deps_.groups.report_of(node);
-  return deps_.metadata.residence(id, node) != Residence::kArriving ||
+  return deps_.groups.residence(id, node) != Residence::kArriving ||
          (report != nullptr && report->arriving.contains(id) &&
           std::ranges::count(report->unready, id) == 0);
 }
@@ -96,9 +80,12 @@ bool Reconfigurer::is_caught_up(const raft::Raft& group, const raft::Progress& p
 
 // Every holder that does not vote is a learner. The placement's number is committed before any
 // voter changes for it.
-std::optional<raft::Config> Reconfigurer::with_learners(const raft::Config& config) const {
-  std::vector<NodeId> learners;
-  std::ranges::set_difference(holders_, config.voters, std::back_inserter(learners));
+std::optional<raft::Config> Reconfigurer::with_learners(const Partition& partition) const {
+  const auto& config = partition.raft().config();
+  auto learners = deps_.groups.holders(partition.id());
+  std::erase_if(learners, [&](NodeId node) {
+    return has_node(config.voters, node) || !deps_.membership.contains(node);
+  });
   if (deps_.membership.list().version == 0 ||
       (learners == config.learners && placement_ == config.placement)) {
     return std::nullopt;

@@ -39,10 +39,8 @@ class Reconfigurer {
  private:
   using Peers = std::vector<raft::Progress>;
 
-  // Sets voters_, holders_ and placement_.
-  void choose_target(PartitionId id);
   void propose_next(Partition& partition);
-  std::optional<raft::Config> with_learners(const raft::Config& config) const;
+  std::optional<raft::Config> with_learners(const Partition& partition) const;
   std::optional<raft::Config> with_voter(const Partition& partition, const Peers& peers) const;
   std::optional<raft::Config> without_voter(Partition& partition, const Peers& peers) const;
   // False while a replica that is moved to the node has not applied what it has received.
@@ -50,8 +48,7 @@ class Reconfigurer {
   bool answers(const raft::Progress& peer) const;
 
   Deps deps_;
-  std::vector<NodeId> voters_;  // wanted
-  std::vector<NodeId> holders_;
+  std::vector<NodeId> voters_;   // wanted
   std::uint64_t placement_ = 0;  // its number; 0: the partition is on all nodes
 };
 

@@ -34,7 +34,7 @@ bool differs_in_state(const PlacementReport& a, const PlacementReport& b, bool w
 }  // namespace
 
 void PlacementReporter::report(const std::vector<const Keyspace*>& placed) {
-  deps_.groups.forget_dropped(deps_.cluster.metadata);
+  deps_.groups.forget_dropped();
   if (placed.empty()) {
     return deps_.memory.set_peer_keys_full(false);
   }
@@ -92,7 +92,7 @@ PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& p
     own.key_room = limit - std::min(limit, deps_.memory.key_bytes());
   }
   for (const auto& [id, partition] : deps_.partitions) {
-    if (!deps_.cluster.metadata.is_placed(id)) {
+    if (std::ranges::none_of(placed, [id = id](const Keyspace* one) { return one->has(id); })) {
       continue;
     }
     const auto& machine = partition->machine();

@@ -115,14 +115,7 @@ void Tracking::trim() {
 
 bool Tracking::sees_all_writes(const Session& session) const {
   const auto* const keyspace = metadata_.keyspaces().find(session.keyspace);
-  if (keyspace == nullptr || !keyspace->is_placed() || session.door == Door::kCluster) {
-    return true;
-  }
-  const auto ids = partitions_of(*keyspace);
-  return std::all_of(ids.begin(), ids.end(), [this](PartitionId id) {
-    const auto* const replica = partitions_.find(id);
-    return replica != nullptr && replica->follows_log();
-  });
+  return keyspace == nullptr || session.door == Door::kCluster || groups_.follows_all(*keyspace);
 }
 
 void Tracking::check_lag(LagMonitor& monitor, Instant now) {

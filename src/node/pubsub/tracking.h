@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "node/cluster/metadata.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
 #include "node/pubsub/lag_monitor.h"
@@ -25,8 +26,13 @@ class Tracking final : public KeyObserver {
   // Changed keys between two calls of flush(). Beyond it everything is invalidated.
   static constexpr std::size_t kMaxPendingBytes = std::size_t{16} << 20;
 
-  Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions, const Metadata& metadata)
-      : sessions_(sessions), pipeline_(pipeline), partitions_(partitions), metadata_(metadata) {}
+  Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions, const Metadata& metadata,
+           const GroupDirectory& groups)
+      : sessions_(sessions),
+        pipeline_(pipeline),
+        partitions_(partitions),
+        metadata_(metadata),
+        groups_(groups) {}
 
   // What enable() charges for them.
   static std::size_t prefix_bytes(const std::vector<ByteView>& prefixes);
@@ -94,6 +100,7 @@ class Tracking final : public KeyObserver {
   Pipeline& pipeline_;
   Partitions& partitions_;
   const Metadata& metadata_;
+  const GroupDirectory& groups_;
   std::map<ConnId, Client> clients_;
   TrackingTable table_;
   std::int64_t max_keys_ = 1'000'000;

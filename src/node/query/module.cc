@@ -13,7 +13,8 @@ QueryModule::QueryModule(const Deps& deps)
                     deps.cluster.keyspaces,
                     deps.leaderless.tokens,
                     reader,
-                    deps.leaderless.fencing},
+                    deps.leaderless.fencing,
+                    deps.ordered.groups},
       server({deps.runtime, deps.memory, deps.cluster.metadata, deps.cluster.queries,
               deps.cluster.keyspaces, deps.auth.users, deps.partitions, deps.ordered.leadership,
               deps.leaderless.fencing, reader}) {}

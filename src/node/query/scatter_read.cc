@@ -72,7 +72,7 @@ Result<void> ScatterRead::start(Session& session, const Command& command) {
   if (command.op != Op::kSearch) {
     return ask_partitions(session.id, keyspace, command);
   }
-  for (const auto node : holders(keyspace, terms_.partition)) {
+  for (const auto node : deps_.groups.complete_holders(terms_.partition)) {
     if (node != deps_.runtime.self() && deps_.membership.is_up(node)) {
       deps_.queries.ask(
           session.id,
@@ -149,16 +149,6 @@ std::optional<Error> ScatterRead::on_keyspace_dropped(Session& session, bool sta
   return deps_.keyspaces.missing();
 }
 
-std::vector<NodeId> ScatterRead::holders(const Keyspace& keyspace, PartitionId partition) const {
-  if (keyspace.is_placed()) {
-    const auto i = keyspace.ordinal(partition);
-    return keyspace.placement.is_moving(i) ? keyspace.placement.others[i]
-                                           : keyspace.placement.replicas[i];
-  }
-  return keyspace.leaderless() ? keyspace.replicas(partition, deps_.membership.founders())
-                               : deps_.membership.nodes();
-}
-
 Result<void> ScatterRead::ask_partitions(ConnId conn, const Keyspace& keyspace,
                                          const Command& command) {
   std::map<NodeId, std::vector<PartitionId>> parts;
@@ -167,7 +157,7 @@ Result<void> ScatterRead::ask_partitions(ConnId conn, const Keyspace& keyspace,
       continue;
     }
     NodeId chosen;
-    for (const auto node : holders(keyspace, partition)) {
+    for (const auto node : deps_.groups.complete_holders(partition)) {
       if (deps_.membership.is_up(node) &&
           (!chosen || (parts.contains(node) && !parts.contains(chosen)))) {
         chosen = node;
@@ -196,7 +186,7 @@ bool ScatterRead::fetch_value(const Session& session) {
 void ScatterRead::reply_search(const Keyspace& keyspace, const std::vector<Queries::Asked>& asked,
                                const Command& command, ReplyWriter& reply) {
   const auto partitions = looked_at(keyspace, command);
-  auto nodes = holders(keyspace, partitions.front());
+  auto nodes = deps_.groups.complete_holders(partitions.front());
   std::sort(nodes.begin(), nodes.end());
   reply.array(nodes.size());
   for (const auto node : nodes) {

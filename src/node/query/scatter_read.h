@@ -15,6 +15,7 @@
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/session_tokens.h"
 #include "node/options.h"
+#include "node/ordered/group_directory.h"
 #include "node/query/local_reader.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
@@ -38,6 +39,7 @@ class ScatterRead final : public DataRequest {
     const SessionTokens& tokens;
     LocalReader& reader;
     const Fencing& fencing;
+    const GroupDirectory& groups;
   };
 
   ScatterRead(const Deps& deps, const Terms& terms)
@@ -54,7 +56,6 @@ class ScatterRead final : public DataRequest {
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
 
  private:
-  std::vector<NodeId> holders(const Keyspace& keyspace, PartitionId partition) const;
   // One replica that is up per partition, as few nodes as the ring's order gives.
   Result<void> ask_partitions(ConnId conn, const Keyspace& keyspace, const Command& command);
   bool fetch_value(const Session& session);

@@ -39,10 +39,9 @@ NodeId SlotMap::owner(PartitionId id) const {
     return leader;
   }
   // No leader with a Cluster port is known. Redirects to the lowest id cannot form a cycle.
-  const auto& nodes = membership_.nodes();
-  const auto first = std::ranges::find_if(nodes, [&](NodeId node) {
-    return is_listed(node) && metadata_.residence(id, node) == Residence::kResident;
-  });
+  const auto nodes = groups_.holders(id, Residence::kResident);
+  const auto first = std::ranges::find_if(
+      nodes, [this](NodeId node) { return membership_.contains(node) && is_listed(node); });
   return first == nodes.end() ? NodeId() : *first;
 }
 
@@ -72,14 +71,14 @@ bool SlotMap::lacks_leaders() const {
   }
   const auto ids = partitions_of(*main);
   return std::all_of(ids.begin(), ids.end(),
-                     [this](PartitionId id) { return !groups_.leadership(id).leader; });
+                     [this](PartitionId id) { return !groups_.is_available(id); });
 }
 
 std::uint32_t SlotMap::failed_slots() const {
   std::uint32_t count = 0;
   if (const auto* main = keyspace(); is_placed()) {
     for (const auto id : partitions_of(*main)) {
-      count += groups_.leadership(id).leader && owner(id)
+      count += groups_.is_available(id) && owner(id)
                    ? 0
                    : first_slot(*main, id.next()) - first_slot(*main, id);
     }

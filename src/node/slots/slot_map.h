@@ -53,7 +53,7 @@ class SlotMap {
   bool is_placed() const { return keyspace() != nullptr && keyspace()->is_placed(); }
   // Whether this node has a whole replica, and keeps it.
   bool has_replica(PartitionId id) const {
-    return metadata_.residence(id, runtime_.self()) == Residence::kResident;
+    return groups_.residence(id, runtime_.self()) == Residence::kResident;
   }
   // 0 if no leader has been known since this node started.
   NodeId owner(PartitionId id) const;

@@ -102,7 +102,8 @@ void StalenessMeter::drain() {
 }
 
 void StalenessMeter::refresh_layout() {
-  if (!is_enabled() || !layout_.refresh(cluster_.metadata.keyspaces(), cluster_.membership)) {
+  if (!is_enabled() ||
+      !layout_.refresh(cluster_.metadata.keyspaces(), cluster_.membership, groups_)) {
     return;
   }
   tracker_.configure(layout_);

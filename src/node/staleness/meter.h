@@ -38,8 +38,13 @@ class StalenessMeter {
     Instant arrived;
   };
 
-  StalenessMeter(Runtime& runtime, ClusterModule& cluster, const WritePositions& positions)
-      : runtime_(runtime), cluster_(cluster), positions_(positions), tracker_(runtime, positions) {
+  StalenessMeter(Runtime& runtime, ClusterModule& cluster, const GroupDirectory& groups,
+                 const WritePositions& positions)
+      : runtime_(runtime),
+        cluster_(cluster),
+        groups_(groups),
+        positions_(positions),
+        tracker_(runtime, positions) {
     report_.set(runtime.started());
   }
 
@@ -80,6 +85,7 @@ class StalenessMeter {
 
   Runtime& runtime_;
   ClusterModule& cluster_;
+  const GroupDirectory& groups_;
   const WritePositions& positions_;
   std::function<Bytes()> summarize_;
   ReplicaLayout layout_;

@@ -67,7 +67,9 @@ struct StalenessMeterTest : ClusterFixture {
   }
 
   FakePositions positions;
-  StalenessMeter meter{runtime, cluster, positions};
+  Partitions partitions;
+  GroupDirectory groups{runtime, cluster.membership, cluster.metadata, partitions};
+  StalenessMeter meter{runtime, cluster, groups, positions};
   Duration inbound = 50ms;
   Duration outbound = 50ms;
   ClientId peer_run{22};

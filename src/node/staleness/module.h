@@ -18,11 +18,12 @@ class StalenessModule final : private WritePositions {
     Runtime& runtime;
     const Partitions& partitions;
     ClusterModule& cluster;
+    const GroupDirectory& groups;
     const Leaderless& leaderless;
   };
 
   explicit StalenessModule(const Deps& deps)
-      : deps_(deps), meter_(deps.runtime, deps.cluster, *this) {
+      : deps_(deps), meter_(deps.runtime, deps.cluster, deps.groups, *this) {
     deps.cluster.query_router.add(PeerOp::kStaleness, meter_);
   }
   StalenessModule(const StalenessModule&) = delete;  // the meter refers to it

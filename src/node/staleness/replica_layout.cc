@@ -14,7 +14,8 @@ std::vector<NodeId> ReplicaLayout::Placed::sources_of(NodeId replica) const {
   return leaderless ? others : std::vector{NodeId()};
 }
 
-bool ReplicaLayout::refresh(const KeyspaceTable& table, const Membership& membership) {
+bool ReplicaLayout::refresh(const KeyspaceTable& table, const Membership& membership,
+                            const GroupDirectory& groups) {
   if (table.version == version_ && membership.nodes() == nodes_) {
     return false;
   }
@@ -24,12 +25,8 @@ bool ReplicaLayout::refresh(const KeyspaceTable& table, const Membership& member
   series_.clear();
   for (const auto& keyspace : table.keyspaces) {
     for (const auto id : partitions_of(keyspace)) {
-      auto replicas = keyspace.leaderless() ? keyspace.replicas(id, membership.founders()) : nodes_;
-      std::erase_if(replicas, [&](NodeId node) {
-        return !membership.contains(node) ||
-               (keyspace.is_placed() &&
-                keyspace.placement.residence(keyspace.ordinal(id), node) != Residence::kResident);
-      });
+      auto replicas = groups.holders(id, Residence::kResident);
+      std::erase_if(replicas, [&](NodeId node) { return !membership.contains(node); });
       add(id, {keyspace.id, keyspace.leaderless(), std::move(replicas)});
     }
   }

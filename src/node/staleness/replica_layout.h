@@ -7,8 +7,7 @@
 #include <set>
 #include <vector>
 
-#include "model/keyspace.h"
-#include "node/cluster/membership.h"
+#include "node/ordered/group_directory.h"
 
 namespace kvorum::node {
 
@@ -33,7 +32,8 @@ class ReplicaLayout {
   };
 
   // Returns whether the keyspaces or the members have changed.
-  bool refresh(const KeyspaceTable& table, const Membership& membership);
+  bool refresh(const KeyspaceTable& table, const Membership& membership,
+               const GroupDirectory& groups);
 
   const std::map<PartitionId, Placed>& partitions() const { return partitions_; }
   const Placed* find(PartitionId id) const;

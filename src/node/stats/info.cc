@@ -52,7 +52,8 @@ std::uint64_t lazily_freed_objects(const Partitions& partitions) {
 
 }  // namespace
 
-status::Info Info::collect(Args sections, const Session* cluster_client) const {
+status::Info Info::collect(Args sections, KeyspaceId selected,
+                           const Session* cluster_client) const {
   struct Section {
     ByteView name;
     void (Info::*add)(const Sample& sample, status::Section& out) const;
@@ -80,7 +81,7 @@ status::Info Info::collect(Args sections, const Session* cluster_client) const {
   };
   const Sample sample{
       deps_.runtime.options().process ? deps_.runtime.options().process() : ProcessFigures(),
-      deps_.sessions.connections().figures(), cluster_client};
+      deps_.sessions.connections().figures(), selected, cluster_client};
   status::Info info;
   info.sections.reserve(std::size(kSections));
   for (const auto& section : kSections) {
@@ -260,10 +261,16 @@ void Info::add_replication(const Sample& sample, status::Section& out) const {
   }
   const auto* client = sample.cluster_client;
   const auto master = client != nullptr ? deps_.slots.master() : NodeId();
-  const auto replicas =
-      client != nullptr ? deps_.slots.replicas() : deps_.membership.connected_nodes();
+  // Clients WAIT for this number, so it counts only replicas that any of their writes reaches.
+  auto replicas =
+      (client != nullptr ? deps_.slots.replicas() : deps_.membership.connected_nodes()).size();
+  if (const auto* keyspace = deps_.metadata.keyspaces().find(sample.selected)) {
+    replicas = std::min(replicas + 1,
+                        std::max<std::size_t>(deps_.groups.reachable_replicas(*keyspace), 1)) -
+               1;
+  }
   out.fields = {{"role", master ? "slave" : "master"},
-                {"connected_slaves", replicas.size()},
+                {"connected_slaves", replicas},
                 {"master_repl_offset", applied}};
   if (master) {
     const auto socket = deps_.sessions.connections().socket(client->id);

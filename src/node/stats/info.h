@@ -62,7 +62,8 @@ class Info {
   explicit Info(const Deps& deps) : deps_(deps) {}
 
   // The default sections if none is named. `cluster_client` asks on the Cluster port.
-  status::Info collect(Args sections, const Session* cluster_client = nullptr) const;
+  status::Info collect(Args sections, KeyspaceId selected,
+                       const Session* cluster_client = nullptr) const;
   MemoryFigures memory_figures() const;
   void reset_statistics();
 
@@ -70,6 +71,7 @@ class Info {
   struct Sample {
     ProcessFigures process;
     ClientFigures clients;
+    KeyspaceId selected;
     const Session* cluster_client;
   };
 

@@ -36,7 +36,8 @@ void define_settings(const StatsModule::Deps& deps) {
 StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
                  deps.cluster.version, deps.auth.users, deps.partitions, deps.leaderless.fencing,
-                 deps.leaderless.replica, deps.dispatch.levels, deps.staleness}),
+                 deps.leaderless.replica, deps.dispatch.levels, deps.staleness,
+                 deps.ordered.groups}),
       topology({deps.runtime, deps.disk, deps.memory, deps.sessions.memory(), deps.cluster,
                 deps.partitions, deps.ordered.voter_recovery, deps.leaderless, deps.staleness,
                 deps.statistics, readiness, deps.ordered.groups}),
@@ -80,8 +81,8 @@ void StatsModule::bind(const Deps& deps) {
   auto& handlers = deps.handlers;
   saves.bind(handlers);
   handlers.on_reply(Handler::kInfo, [this](Session& session, Args args, ReplyWriter& reply) {
-    reply.report(
-        {info.collect(args.subspan(1), session.door == Door::kCluster ? &session : nullptr)});
+    reply.report({info.collect(args.subspan(1), session.keyspace,
+                               session.door == Door::kCluster ? &session : nullptr)});
   });
   handlers.on_reply(Handler::kMemoryReport, [this](Session&, Args args, ReplyWriter& reply) {
     reply_memory_report(args[1], info.memory_figures(), reply);

@@ -33,13 +33,7 @@ const char* Readiness::state(bool write) const {
   const auto met = deps_.levels.resolve(*keyspace, std::nullopt, write);
   const bool needs_leader =
       write || !met || (met->kind != LevelKind::kSequential && met->kind != LevelKind::kPrefix);
-  // A node may have no replica of a placed keyspace. Group 0 then shows whether it is in contact.
-  const bool led = !deps_.partitions.any([keyspace](const Partition& one) {
-    const bool counts =
-        one.id() == kMetaPartition ? keyspace->is_placed() : keyspace->has(one.id());
-    return counts && one.is_resident() && !one.raft().leader();
-  });
-  if (needs_leader && !led) {
+  if (needs_leader && !deps_.groups.is_in_contact(*keyspace)) {
     return "no-leader";
   }
   const bool behind = std::any_of(
@@ -50,9 +44,8 @@ const char* Readiness::state(bool write) const {
 
 const char* Readiness::redundancy() const {
   const auto lacks_vote = [&](const Partition& one) {
-    const bool should_vote =
-        (deps_.metadata.is_placed(one.id()) && !KVORUM_MUTANT(kReadyWithoutPlacedVote)) ||
-        deps_.metadata.votes(deps_.runtime.self());
+    const auto group = KVORUM_MUTANT(kReadyWithoutPlacedVote) ? kMetaPartition : one.id();
+    const bool should_vote = has_node(deps_.groups.wanted_voters(group), deps_.runtime.self());
     return should_vote && one.is_resident() && !one.raft().has_committed_vote();
   };
   if (deps_.partitions.any(lacks_vote)) {
@@ -127,7 +120,7 @@ bool Readiness::is_refilling() const {
     }
     for (const auto id : partitions_of(keyspace)) {
       if (core.has_data(id) && !core.refilled(id) &&
-          std::ranges::any_of(keyspace.replicas(id, deps_.membership.founders()), is_up)) {
+          std::ranges::any_of(deps_.groups.holders(id), is_up)) {
         return true;
       }
     }
@@ -148,16 +141,9 @@ const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) co
     return "in-doubt";
   }
   const auto met = deps_.levels.resolve(keyspace, std::nullopt, write);
-  for (const auto id : partitions_of(keyspace)) {
-    const auto replicas = keyspace.replicas(id, deps_.membership.founders());
-    const auto up = std::count_if(replicas.begin(), replicas.end(), [this](NodeId node) {
-      return node == deps_.runtime.self() || deps_.membership.is_up(node);
-    });
-    if (!met || up < (write ? met->w : met->r)) {
-      return "no-quorum";
-    }
-  }
-  return "ready";
+  const bool has_quorum =
+      met && deps_.groups.reachable_replicas(keyspace) >= (write ? met->w : met->r);
+  return has_quorum ? "ready" : "no-quorum";
 }
 
 }  // namespace kvorum::node

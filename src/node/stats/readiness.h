@@ -32,6 +32,7 @@ class Readiness {
     const Leaderless& leaderless;
     const Levels& levels;
     const StalenessMeter& staleness;
+    const GroupDirectory& groups;
   };
 
   explicit Readiness(const Deps& deps) : deps_(deps) {}

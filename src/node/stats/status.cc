@@ -138,11 +138,11 @@ std::vector<std::string> Status::notes() const {
     const auto where =
         placed->id == KeyspaceId() ? "" : fmt::format(" of keyspace '{}'", placed->name);
     for (const auto id : partitions_of(*placed)) {
-      if (!deps_.groups.leadership(id).leader) {
+      if (!deps_.groups.is_available(id)) {
         notes.push_back(
             fmt::format("slots {}-{}{} are unavailable: partition {}, on {}, has no known leader",
                         first_slot(*placed, id), first_slot(*placed, id.next()) - 1, where,
-                        id.value(), name_nodes(placed->placement.holders(placed->ordinal(id)))));
+                        id.value(), name_nodes(deps_.groups.holders(id))));
       }
     }
   }

@@ -187,7 +187,7 @@ void Topology::add_keyspaces(status::Section& section) const {
 void Topology::add_placement(const Keyspace& keyspace, status::Section& section) const {
   for (const auto id : partitions_of(keyspace)) {
     const auto nodes = [&](Residence residence) {
-      auto text = join_nodes(keyspace.placement.holders(keyspace.ordinal(id), residence));
+      auto text = join_nodes(deps_.groups.holders(id, residence));
       std::ranges::replace(text, ',', '+');
       return text;
     };

@@ -110,6 +110,30 @@ TEST_F(PlacedDatabasesTest, ANodeWithoutReplicasIsReadyAndReportsTheKeys) {
   EXPECT_THAT(cluster->ask(at, "KV.STATUS"), HasSubstr("of keyspace 'db1' are unavailable"));
 }
 
+TEST_F(PlacedDatabasesTest, ConnectedSlavesIsWhatWaitCanReach) {
+  start_with(5, 2);
+  place_databases(1, 1);
+  const auto replicas = holders(2);
+  const auto without = outsider(2);
+  const auto expect_count = [this](std::uint32_t at, const std::string& keyspace, int count) {
+    TestClient client(*cluster, at, keyspace);
+    EXPECT_THAT(client.ask("INFO replication"),
+                HasSubstr(fmt::format("connected_slaves:{}", count)))
+        << keyspace << " at " << at;
+    ASSERT_EQ(client.ask("SET k w"), "OK");
+    EXPECT_EQ(client.ask(fmt::format("WAIT {} 1000", count)), std::to_string(count));
+  };
+  for (const auto at : {replicas.front(), without}) {
+    expect_count(at, "0", 4);
+    expect_count(at, "1", 2);
+    expect_count(at, "fast", 2);
+  }
+  cluster->crash(replicas.back());
+  cluster->run_for(3s);
+  expect_count(replicas.front(), "1", 1);
+  expect_count(without, "1", 1);
+}
+
 TEST_F(PlacedDatabasesTest, OnlyAVoterCanTakeTheLead) {
   start_with(4, 2);
   place_databases(1, 1);
@@ -202,6 +226,19 @@ TEST_F(PlacedDatabasesTest, RecoveryRepairsAQuarantinedReplicaFromAnotherSurvivo
   quarantine(all.front());
   EXPECT_THAT(recover_without({all.begin() + 2, all.end()}).emptied, ElementsAre());
   EXPECT_TRUE(cluster->run_until([this] { return copies_of_key(2) == 3; }, 120s));
+}
+
+TEST_F(PlacedDatabasesTest, ANodeWithoutAReplicaFailsOverToTheLeader) {
+  start_with(5, 1);
+  place_databases(0, 0);
+  auto others = holders(1);
+  ASSERT_EQ(std::erase(others, primary("m")), 1U);
+  ASSERT_EQ(cluster->ask(others.back(), "KV.LEAD"), "OK");
+  cluster->run_for(1s);
+  ASSERT_EQ(leader(1), others.back());
+  ASSERT_EQ(sentinel(outsider(1), "FAILOVER m"), "OK");
+  cluster->run_for(1s);
+  EXPECT_EQ(primary("m"), others.back());
 }
 
 TEST_F(PlacedDatabasesTest, SentinelNamesAReplicaOfEachDatabase) {
