@@ -9,7 +9,7 @@ kvorum_library(node
           auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
           auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc
           auth/users_change.cc
-          blocking/blocking_command.cc blocking/leader_link.cc blocking/messages.cc
+          blocking/commands.cc blocking/leader_link.cc blocking/messages.cc
           blocking/module.cc blocking/request.cc blocking/scheduler.cc blocking/wait_queue.cc
           blocking/stream_command.cc blocking/stream_readers.cc blocking/waiters.cc
           cluster/bootstrap.cc cluster/clock.cc cluster/faults.cc cluster/forming.cc
@@ -77,8 +77,8 @@ kvorum_library(node
           auth/password_reset.cc ordered/leader_balancer.cc ordered/reconfigurer.cc
           members/controller.cc members/member_change.cc members/member_plan.cc
           members/members_command.cc members/messages.cc members/module.cc members/observer.cc
-          members/placement_plan.cc members/recovery.cc members/recovery_plan.cc
-          members/replica_plan.cc
+          planning/placement_plan.cc members/recovery.cc members/recovery_plan.cc
+          planning/replica_plan.cc
           members/replica_choice.cc
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           transitions/controller.cc transitions/message.cc transitions/module.cc
@@ -98,11 +98,11 @@ kvorum_library(node
           forwarding/forwarded_request.cc forwarding/host_selector.cc forwarding/hosted_lane.cc
           forwarding/lane_links.cc forwarding/module.cc forwarding/remote_lane.cc
           slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc
-          members/replica_moves.cc members/spread.cc ordered/group_directory.cc
+          planning/replica_moves.cc planning/spread.cc ordered/group_directory.cc
           ordered/placement_report.cc ordered/tombstones.cc placement/module.cc
           placement/replicas_change.cc placement/reporter.cc placement/retirement.cc
           placement/catalog_fences.cc pubsub/relayed_logs.cc
-          backup/capture.cc backup/remote_reader.cc backup/source.cc members/zones.cc
+          backup/capture.cc backup/remote_reader.cc backup/source.cc planning/zones.cc
   DEPS base model access raft dynamo rdb kv script store
   BATCHES ordered+query+resources+blocking+eviction
           dispatch+session+commands+auth+policy+leaderless+pubsub tests
@@ -141,7 +141,7 @@ kvorum_library(node
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
         tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc backup/partition_plan_test.cc tests/backup_test.cc
-        members/replica_plan_test.cc tests/placed_databases_test.cc
+        planning/replica_plan_test.cc tests/placed_databases_test.cc
         members/replica_choice_test.cc tests/damaged_recovery_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc

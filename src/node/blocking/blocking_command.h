@@ -22,9 +22,6 @@ class BlockingCommand {
     kMustRun,    // it takes nothing from others: for example, it fails
   };
 
-  // Null if the command does not wait with these arguments.
-  static Result<std::unique_ptr<BlockingCommand>> parse(const Command& command);
-
   explicit BlockingCommand(const Command& command) : encoded_(encoded(command)) {}
   virtual ~BlockingCommand() = default;
 
@@ -53,10 +50,13 @@ class BlockingCommand {
   std::int64_t retry_ms_ = 0;
 };
 
-Command make_call(Call call, std::initializer_list<ByteView> args);
-
-// WaitQueue::Supply for an unlocked partition.
-std::optional<std::size_t> supply_of(Partition& partition, const WaitSource& source,
-                                     std::size_t limit);
+inline Command make_call(Call call, std::initializer_list<ByteView> args) {
+  Command command;
+  command.op = cmd::kByCall.at(static_cast<std::size_t>(call))->op;
+  command.flags = kMayBeLarge | kVersion6;
+  command.number = static_cast<std::int64_t>(call);
+  command.args = args;
+  return command;
+}
 
 }  // namespace kvorum::node

@@ -26,7 +26,7 @@ class ConfirmedRead final : public OrderedRead {
 
 Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms, Partition& target,
                                          const Command& command) {
-  auto parsed = BlockingCommand::parse(command);
+  auto parsed = parse_blocking_command(command);
   if (!parsed) {
     return tl::unexpected(std::move(parsed.error()));
   }

@@ -4,7 +4,7 @@
 #include <memory>
 #include <optional>
 
-#include "node/blocking/blocking_command.h"
+#include "node/blocking/commands.h"
 #include "node/blocking/waiters.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/metadata.h"

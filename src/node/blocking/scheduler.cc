@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "node/blocking/blocking_command.h"
+#include "node/blocking/commands.h"
 
 namespace kvorum::node {
 

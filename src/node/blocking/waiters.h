@@ -13,7 +13,7 @@
 
 #include "kv/kept_reply.h"
 #include "node/auth/authorizer.h"
-#include "node/blocking/blocking_command.h"
+#include "node/blocking/commands.h"
 #include "node/blocking/scheduler.h"
 #include "node/blocking/stream_readers.h"
 #include "node/cluster/quorum_health.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/calls.h"
-#include "node/blocking/blocking_command.h"
+#include "node/blocking/commands.h"
 #include "node/dispatch/router.h"
 
 namespace kvorum::node {
@@ -40,7 +40,7 @@ Result<RequestPtr> ForwardRouter::route_in(const Session& session, const Keyspac
   }
   auto form = ForwardedRequest::Form::kSingle;
   if (may_block(command)) {
-    const auto parsed = BlockingCommand::parse(command);
+    const auto parsed = parse_blocking_command(command);
     if (!parsed) {
       return tl::unexpected(parsed.error());
     }

@@ -5,8 +5,8 @@
 #include "base/check.h"
 #include "model/meta.h"
 #include "node/members/member_plan.h"
-#include "node/members/placement_plan.h"
-#include "node/members/replica_moves.h"
+#include "node/planning/placement_plan.h"
+#include "node/planning/replica_moves.h"
 
 namespace kvorum::node {
 namespace {

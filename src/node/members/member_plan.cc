@@ -9,7 +9,8 @@
 #include "model/error_markers.h"
 #include "model/partitions.h"
 #include "node/cluster/forming.h"
-#include "node/members/zones.h"
+#include "node/cluster/metadata.h"
+#include "node/planning/zones.h"
 
 namespace kvorum::node {
 namespace {
@@ -138,15 +139,12 @@ Result<void> check_quorum_without(const MemberList& after, NodeId node, const Cl
 // A partition can only move off a node while it has a majority.
 Result<void> check_placed_majorities(const KeyspaceTable& table, NodeId node,
                                      const ClusterView& view) {
-  for (const auto& keyspace : table.keyspaces) {
-    if (!keyspace.is_placed()) {
-      continue;
-    }
-    for (const auto id : partitions_of(keyspace)) {
+  for (const auto* keyspace : placed_in(table)) {
+    for (const auto id : partitions_of(*keyspace)) {
       const auto group = view.groups.find(id);
       const auto voters = group != view.groups.end()
                               ? group->second.config.voters
-                              : keyspace.placement.holders(keyspace.ordinal(id));
+                              : keyspace->placement.holders(keyspace->ordinal(id));
       if (has_node(voters, node) &&
           !holds_for_most(voters, [&](NodeId voter) { return can_vote(voter, view); })) {
         return fail(ErrorCode::kNoQuorum,
@@ -237,18 +235,6 @@ bool is_released(const KeyspaceTable& table, NodeId node, const ClusterView& vie
 }
 
 }  // namespace
-
-std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes) {
-  // An ordered keyspace waits for a majority of the voters, and never for more.
-  const auto limit = keyspace.leaderless() ? nodes : std::min(nodes, kMaxVoters) / 2 + 1;
-  const auto exceeds = [limit](const Level& level) { return std::max(level.w, level.r) > limit; };
-  if (keyspace.level && exceeds(*keyspace.level)) {
-    return keyspace.level;
-  }
-  const auto policies = keyspace.prefixes.all();
-  const auto found = std::ranges::find_if(policies, exceeds, &PrefixPolicy::level);
-  return found == policies.end() ? std::nullopt : std::optional(found->level);
-}
 
 void store_founders(KeyspaceTable& table, const Membership& membership) {
   auto& list = table.members;
@@ -386,6 +372,30 @@ void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
   }
 }
 
+// The surviving log of group 0 may lack the placement, or have one that no survivor had applied.
+void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan) {
+  if (!keyspace.is_placed() && !plan.holders.contains(keyspace.first_partition)) {
+    return;
+  }
+  auto& placement = keyspace.placement;
+  placement.wanted_n = std::max(placement.wanted_n, std::uint8_t{kMinPlacedReplicas});
+  placement.replicas.resize(keyspace.partitions);
+  placement.others.resize(keyspace.partitions);
+  for (const auto id : partitions_of(keyspace)) {
+    auto& wanted = placement.replicas[keyspace.ordinal(id)];
+    auto holders = placement.others[keyspace.ordinal(id)] =
+        plan.holders.contains(id) ? plan.holders.at(id) : plan.survivors;
+    std::stable_partition(holders.begin(), holders.end(),
+                          [&wanted](NodeId node) { return has_node(wanted, node); });
+    holders.resize(std::min<std::size_t>(holders.size(), placement.wanted_n));
+    std::ranges::sort(holders);
+    wanted = std::move(holders);
+  }
+  placement.number = std::max(placement.number + 1, plan.placement);
+  placement.phase = MovePhase::kCopy;
+  placement.nodes.clear();
+}
+
 void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue) {
   auto& list = table.members;
   for (const auto node : list.in_state(MemberState::kLeaving)) {
@@ -438,15 +448,6 @@ void check_member_transitions(const MemberList& before, const MemberList& after)
   CHECK(before.in_state(MemberState::kActive).empty() ||
             !after.in_state(MemberState::kActive).empty(),
         "no active member is left");
-}
-
-bool is_changing(const KeyspaceTable& table) {
-  const auto active = table.members.in_state(MemberState::kActive);
-  return active.size() != table.members.members.size() ||
-         std::ranges::any_of(table.keyspaces, [&](const Keyspace& keyspace) {
-           return (keyspace.leaderless() || keyspace.is_placed()) &&
-                  (keyspace.placement.is_moving() || keyspace.placement.nodes != active);
-         });
 }
 
 }  // namespace kvorum::node

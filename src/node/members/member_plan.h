@@ -2,7 +2,6 @@
 // result with a compare-and-set.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,7 +9,8 @@
 #include "base/error.h"
 #include "model/keyspace.h"
 #include "node/cluster/membership.h"
-#include "node/members/cluster_view.h"
+#include "node/members/recovery_plan.h"
+#include "node/planning/replica_moves.h"
 
 namespace kvorum::node {
 
@@ -27,8 +27,6 @@ void store_founders(KeyspaceTable& table, const Membership& membership);
 // kBusy: it may succeed later.
 Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
                           const ClusterView& view);
-// The keyspace's level, or that of one of its prefixes, if its counts need more than `nodes`.
-std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes);
 // `force` accepts the loss of leaderless writes that only a node that is down has.
 Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view);
 void set_zone(KeyspaceTable& table, NodeId node, const std::string& zone, const ClusterView& view);
@@ -38,13 +36,13 @@ void adopt_newer_list(MemberList& list, const MemberList& newer);
 // For a recovery, without any check: all other members are lost, and no survivor is leaving.
 void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
                     const ClusterView& view);
+// For a recovery: each placed partition stays on the survivors that have it, and grows from there.
+void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan);
 
 // Takes each member that joins or leaves to its next state, if it is ready for that.
 // `overdue`: stopping nodes are no longer waited for.
 void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue);
 // CHECKs the rules for any change of the list except a recovery.
 void check_member_transitions(const MemberList& before, const MemberList& after);
-// Whether advance_members() or advance_placement() has anything left to do.
-bool is_changing(const KeyspaceTable& table);
 
 }  // namespace kvorum::node

@@ -10,8 +10,7 @@
 #include "base/check.h"
 #include "base/parse.h"
 #include "node/members/member_change.h"
-#include "node/members/placement_plan.h"
-#include "node/members/replica_moves.h"
+#include "node/planning/replica_moves.h"
 
 namespace kvorum::node {
 namespace {
@@ -77,60 +76,17 @@ void put_field(ReplyWriter& reply, ByteView name, std::uint64_t value) {
   reply.integer(static_cast<std::int64_t>(value));
 }
 
-std::vector<const Keyspace*> unsettled_keyspaces(const KeyspaceTable& table) {
-  const auto active = table.members.in_state(MemberState::kActive);
-  std::vector<const Keyspace*> found;
-  for (const auto& keyspace : table.keyspaces) {
-    if ((keyspace.leaderless() || keyspace.is_placed()) &&
-        (keyspace.placement.is_moving() || keyspace.placement.nodes != active)) {
-      found.push_back(&keyspace);
-    }
-  }
-  return found;
-}
-
-const char* phase_name(const Keyspace& keyspace) {
-  return keyspace.placement.is_moving() ? to_string(keyspace.placement.phase) : "pending";
-}
-
-// The nodes that are down explain a wait best.
-std::string awaited(const MoveProgress& progress, const ClusterView& view) {
-  auto nodes = progress.unaware;
-  nodes.insert(nodes.end(), progress.busy.begin(), progress.busy.end());
-  const auto is_up = [&view](NodeId node) { return has_node(view.up, node); };
-  if (!std::ranges::all_of(nodes, is_up)) {
-    std::erase_if(nodes, is_up);
-  }
-  std::ranges::sort(nodes);
-  return join_nodes(nodes);
-}
-
-status::Rebalancing describe_move(const Keyspace& keyspace, const MemberList& list,
-                                  const ReplicaPlan& plan, const ClusterView& view) {
-  if (keyspace.is_placed()) {
-    const auto progress = replica_progress(keyspace, plan, view);
-    return {keyspace.name, phase_name(keyspace), progress.done, progress.total,
-            join_nodes(progress.receivers)};
-  }
-  const auto progress = progress_of(keyspace, list, view);
-  return {keyspace.name, phase_name(keyspace), progress.copied, progress.total,
-          awaited(progress, view)};
-}
-
-void reply_move(const Keyspace& keyspace, const MemberList& list, const ReplicaPlan& plan,
-                const ClusterView& view, ReplyWriter& reply) {
-  const auto move = describe_move(keyspace, list, plan, view);
-  reply.map(keyspace.is_placed() ? 8 : 5);
-  put_field(reply, "keyspace", move.keyspace);
-  put_field(reply, "phase", move.phase);
-  put_field(reply, "done", move.done);
-  put_field(reply, "total", move.total);
-  put_field(reply, "waiting-for", move.waiting_for);
-  if (keyspace.is_placed()) {
-    const auto progress = replica_progress(keyspace, plan, view);
-    put_field(reply, "done-bytes", progress.done_bytes);
-    put_field(reply, "total-bytes", progress.total_bytes);
-    put_field(reply, "obstacle", progress.obstacle);
+void reply_move(const MoveStatus& move, ReplyWriter& reply) {
+  reply.map(move.counts_bytes ? 8 : 5);
+  put_field(reply, "keyspace", move.summary.keyspace);
+  put_field(reply, "phase", move.summary.phase);
+  put_field(reply, "done", move.summary.done);
+  put_field(reply, "total", move.summary.total);
+  put_field(reply, "waiting-for", move.summary.waiting_for);
+  if (move.counts_bytes) {
+    put_field(reply, "done-bytes", move.done_bytes);
+    put_field(reply, "total-bytes", move.total_bytes);
+    put_field(reply, "obstacle", move.obstacle);
   }
 }
 
@@ -208,10 +164,7 @@ void MembersCommand::list(ReplyWriter& reply) const {
   auto table = cluster_.metadata.keyspaces();
   store_founders(table, cluster_.membership);
   const auto& list = table.members;
-  const auto is_in_place = [&view](const Keyspace& one) {
-    return !one.is_placed() || has_wanted_voters(one, view);
-  };
-  const bool settled = !is_changing(table) && std::ranges::all_of(table.keyspaces, is_in_place) &&
+  const bool settled = !is_changing(table) && has_wanted_voters(table, view) &&
                        view.groups_settled && view.voteless.empty() &&
                        view.configurations.size() == 1 &&
                        view.configurations.front() == list.voters();
@@ -243,12 +196,11 @@ void MembersCommand::list(ReplyWriter& reply) const {
       put_field(reply, "announced", announced->second.client_text());
     }
   }
-  const auto moving = unsettled_keyspaces(table);
-  const auto plan = moving.empty() ? ReplicaPlan() : plan_replicas(table, view);
+  const auto moves = describe_moves(table, view);
   reply.bulk("rebalancing");
-  reply.array(moving.size());
-  for (const auto* keyspace : moving) {
-    reply_move(*keyspace, list, plan, view, reply);
+  reply.array(moves.size());
+  for (const auto& move : moves) {
+    reply_move(move, reply);
   }
 }
 
@@ -262,10 +214,8 @@ void MembersCommand::fill_status(status::NodeStatus& result) const {
       result.members.push_back({member.id.value(), to_string(member.state)});
     }
   }
-  const auto view = observer_.view();
-  const auto plan = plan_replicas(table, view);
-  for (const auto* keyspace : unsettled_keyspaces(table)) {
-    result.rebalancing.push_back(describe_move(*keyspace, table.members, plan, view));
+  for (auto& move : describe_moves(table, observer_.view())) {
+    result.rebalancing.push_back(std::move(move.summary));
   }
 }
 

@@ -8,11 +8,11 @@
 
 namespace kvorum::node {
 
-Bytes MemberReport::encode() const {
+Bytes encode_report(const MemberReport& report) {
   Bytes out;
-  put_varint(out, caught_up ? 1 : 0);
-  put_bytes(out, join_nodes(links));
-  for (const auto& [partition, move] : moves) {
+  put_varint(out, report.caught_up ? 1 : 0);
+  put_bytes(out, join_nodes(report.links));
+  for (const auto& [partition, move] : report.moves) {
     put_varint(out, partition.value());
     put_varint(out, move.placement);
     put_varint(out, move.copied);
@@ -20,7 +20,7 @@ Bytes MemberReport::encode() const {
   return out;
 }
 
-std::optional<MemberReport> MemberReport::decode(ByteView bytes) {
+std::optional<MemberReport> decode_report(ByteView bytes) {
   Reader reader(bytes);
   MemberReport report;
   report.caught_up = reader.varint() != 0;

@@ -2,31 +2,15 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
-#include <vector>
 
 #include "model/query.h"
+#include "node/planning/cluster_view.h"
 
 namespace kvorum::node {
 
-// Each node sends one to all others every 100 ms while a change is in progress.
-struct MemberReport {
-  struct Move {
-    std::uint64_t placement = 0;  // its number, as the node has it on disk
-    std::uint64_t copied = 0;     // partitions whose rounds for that number are complete
-
-    friend bool operator==(const Move&, const Move&) = default;
-  };
-
-  bool caught_up = false;             // with the logs of all groups
-  std::vector<NodeId> links;          // that are up
-  std::map<PartitionId, Move> moves;  // by a keyspace's first partition, which is never reused
-
-  Bytes encode() const;
-  static std::optional<MemberReport> decode(ByteView bytes);
-  friend bool operator==(const MemberReport&, const MemberReport&) = default;
-};
+Bytes encode_report(const MemberReport& report);
+std::optional<MemberReport> decode_report(ByteView bytes);
 
 struct MembersMessage {
   enum class Type : std::uint8_t {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/partitions.h"
+#include "node/members/messages.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -15,7 +16,7 @@ constexpr std::uint64_t kMaxJoinLag = 256;  // entries
 
 void ClusterObserver::send_report() {
   const auto report = own_report();
-  const auto body = report.encode();
+  const auto body = encode_report(report);
   for (const auto node : report.links) {
     deps_.cluster.queries.tell(MembersMessage{MembersMessage::Type::kReport, {}, body}.to_query(
         deps_.runtime.self(), node));
@@ -23,7 +24,7 @@ void ClusterObserver::send_report() {
 }
 
 void ClusterObserver::on_report(NodeId from, ByteView encoded) {
-  if (auto report = MemberReport::decode(encoded)) {
+  if (auto report = decode_report(encoded)) {
     reports_[from] = {std::move(*report), deps_.runtime.now().mono};
   }
 }

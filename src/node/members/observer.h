@@ -5,9 +5,9 @@
 
 #include "node/cluster/module.h"
 #include "node/leaderless/leaderless.h"
-#include "node/members/cluster_view.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
+#include "node/planning/cluster_view.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {

@@ -4,8 +4,8 @@
 #include <map>
 
 #include "node/members/member_plan.h"
-#include "node/members/placement_plan.h"
 #include "node/members/recovery_plan.h"
+#include "node/planning/placement_plan.h"
 
 namespace kvorum::node {
 namespace {

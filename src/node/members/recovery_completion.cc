@@ -9,7 +9,6 @@
 #include "model/meta.h"
 #include "node/members/controller.h"
 #include "node/members/member_plan.h"
-#include "node/members/replica_moves.h"
 #include "node/ordered/partition.h"
 #include "node/version.h"
 
@@ -182,9 +181,7 @@ void RecoveryCompletion::propose_members(const Pending& pending) const {
   keep_survivors(table.members, pending.plan.survivors, deps_.observer.view());
   table.members.recovery = pending.id;
   for (auto& keyspace : table.keyspaces) {
-    if (keyspace.is_placed() || pending.plan.holders.contains(keyspace.first_partition)) {
-      recover_placement(keyspace, pending.plan);
-    }
+    recover_placement(keyspace, pending.plan);
   }
   const auto id = fmt::format("{:016x}", pending.id.value());
   deps_.partitions.propose({.op = Op::kSet, .args = {kFormationRowKey, id}}, ConnId());

@@ -3,7 +3,7 @@
 #include "base/parse.h"
 #include "node/members/controller.h"
 #include "node/members/member_plan.h"
-#include "node/members/replica_moves.h"
+#include "node/planning/replica_moves.h"
 #include "node/version.h"
 
 namespace kvorum::node {

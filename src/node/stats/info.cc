@@ -17,7 +17,7 @@
 #include "model/partitions.h"
 #include "model/redis_version.h"
 #include "node/cluster/last_backup.h"
-#include "node/members/member_plan.h"
+#include "node/planning/replica_moves.h"
 
 namespace kvorum::node {
 namespace {

@@ -1,7 +1,7 @@
 #include "node/backup/messages.h"
-#include "node/members/spread.h"
 #include "node/ordered/marker_gate.h"
 #include "node/ordered/placement_report.h"
+#include "node/planning/spread.h"
 #include "node/tests/placement_fixture.h"
 
 namespace kvorum::node {

@@ -1,4 +1,4 @@
-#include "node/members/zones.h"
+#include "node/planning/zones.h"
 
 #include <algorithm>
 #include <set>
@@ -9,19 +9,6 @@ namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kMinZones = 3;
-
-// Up to `count` nodes, of which no zone has half.
-std::vector<NodeId> pick_across(const FailureDomains& zones, const std::vector<NodeId>& candidates,
-                                std::size_t count) {
-  std::vector<NodeId> picked;
-  std::map<std::string, std::size_t> used;
-  for (const auto node : candidates) {
-    if (picked.size() < count && 2 * ++used[zones.at(node)] < count) {
-      picked.push_back(node);
-    }
-  }
-  return picked;
-}
 
 std::size_t count_zones(const MemberList& list) {
   std::set<std::string> names;
@@ -34,6 +21,25 @@ std::size_t count_zones(const MemberList& list) {
 }
 
 }  // namespace
+
+std::size_t count_in_domain(const FailureDomains& domains, const std::vector<NodeId>& set,
+                            NodeId node) {
+  return static_cast<std::size_t>(std::ranges::count_if(set, [&](NodeId other) {
+    return other == node || (domains.contains(node) && domains.contains(other) &&
+                             domains.at(node) == domains.at(other));
+  }));
+}
+
+std::vector<NodeId> pick_across(const FailureDomains& domains,
+                                const std::vector<NodeId>& candidates, std::size_t limit) {
+  std::vector<NodeId> picked;
+  for (const auto node : candidates) {
+    if (count_in_domain(domains, picked, node) < limit) {
+      picked.push_back(node);
+    }
+  }
+  return picked;
+}
 
 FailureDomains zones_of(const MemberList& list) {
   FailureDomains zones;
@@ -49,7 +55,8 @@ FailureDomains zones_of(const MemberList& list) {
 std::vector<NodeId> voters_across(const FailureDomains& zones,
                                   const std::vector<NodeId>& candidates) {
   for (auto count = kMaxVoters;; --count) {
-    if (auto picked = pick_across(zones, candidates, count); picked.size() == count) {
+    if (auto picked = pick_across(zones, candidates, domain_limit(count)); picked.size() >= count) {
+      picked.resize(count);
       return picked;
     }
   }
@@ -57,15 +64,13 @@ std::vector<NodeId> voters_across(const FailureDomains& zones,
 
 Result<void> check_zones(const MemberList& list, std::size_t replicas) {
   const auto count = count_zones(list);
-  const auto zones = zones_of(list);
-  if (count > 0 &&
-      (count < kMinZones ||
-       (!zones.empty() &&
-        pick_across(zones, list.in_state(MemberState::kActive), replicas).size() < replicas))) {
+  const auto usable =
+      pick_across(zones_of(list), list.in_state(MemberState::kActive), domain_limit(replicas));
+  if (count > 0 && (count < kMinZones || usable.size() < replicas)) {
     return fail(
         ErrorCode::kRefused,
         "too few zones: a zone may hold only {} of {} replicas, and the nodes are in {} zone(s)",
-        (replicas - 1) / 2, replicas, count);
+        domain_limit(replicas), replicas, count);
   }
   return {};
 }

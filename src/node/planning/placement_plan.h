@@ -2,12 +2,10 @@
 // its next phase (model/placement.h).
 #pragma once
 
-#include <optional>
 #include <vector>
 
 #include "model/keyspace.h"
-#include "node/members/cluster_view.h"
-#include "node/members/spread.h"
+#include "node/planning/cluster_view.h"
 
 namespace kvorum::node {
 

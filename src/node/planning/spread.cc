@@ -1,8 +1,7 @@
-#include "node/members/spread.h"
+#include "node/planning/spread.h"
 
 #include <algorithm>
 
-#include "base/check.h"
 #include "model/members.h"
 
 namespace kvorum::node {
@@ -19,9 +18,9 @@ class Spreader {
         open_(nodes),
         domains_(domains),
         other_loads_(std::move(other_loads)),
-        per_domain_(std::max<std::size_t>((n - 1) / 2, 1)) {
+        per_domain_(std::max<std::size_t>(domain_limit(n), 1)) {
     std::erase_if(open_, [&](NodeId node) { return has_node(full, node); });
-    while (per_domain_ < n && fitting(nodes).size() < n) {
+    while (per_domain_ < n && pick_across(domains_, nodes, per_domain_).size() < n) {
       ++per_domain_;
     }
     for (auto& set : sets_) {
@@ -34,9 +33,9 @@ class Spreader {
   bool resize(Nodes& set) {
     const auto load_of = [this](NodeId node) { return rank(node); };
     const auto excess = [&](NodeId node) {
-      return std::pair(neighbors(set, node) > per_domain_, rank(node));
+      return std::pair(count_in_domain(domains_, set, node) > per_domain_, rank(node));
     };
-    while (set.size() > n_ || fitting(set).size() < set.size()) {
+    while (set.size() > n_ || pick_across(domains_, set, per_domain_).size() < set.size()) {
       const auto most = std::ranges::max_element(set, {}, excess);
       --load_[*most];
       set.erase(most);
@@ -73,31 +72,14 @@ class Spreader {
   std::pair<std::size_t, std::uint64_t> rank(NodeId node) {
     return {load_[node], other_loads_[node]};
   }
-  bool share_domain(NodeId a, NodeId b) const {
-    return a == b ||
-           (domains_.contains(a) && domains_.contains(b) && domains_.at(a) == domains_.at(b));
-  }
-  std::size_t neighbors(const Nodes& set, NodeId node) const {
-    return static_cast<std::size_t>(
-        std::ranges::count_if(set, [&](NodeId other) { return share_domain(node, other); }));
-  }
   bool fits(const Nodes& set, NodeId node) const {
-    return !has_node(set, node) && neighbors(set, node) < per_domain_;
-  }
-  // As many of them as one partition may have.
-  Nodes fitting(const Nodes& nodes) const {
-    Nodes set;
-    for (const auto node : nodes) {
-      if (fits(set, node)) {
-        set.push_back(node);
-      }
-    }
-    return set;
+    return !has_node(set, node) && count_in_domain(domains_, set, node) < per_domain_;
   }
 
   bool shift(NodeId from, NodeId to) {
     const auto set = std::ranges::find_if(sets_, [&](const Nodes& one) {
-      return has_node(one, from) && !has_node(one, to) && (share_domain(from, to) || fits(one, to));
+      return has_node(one, from) && !has_node(one, to) &&
+             (count_in_domain(domains_, {from}, to) > 0 || fits(one, to));
     });
     if (set == sets_.end()) {
       return false;

@@ -7,7 +7,7 @@
 #include "base/prng.h"
 #include "model/partitions.h"
 #include "node/members/member_plan.h"
-#include "node/members/replica_moves.h"
+#include "node/planning/replica_moves.h"
 
 namespace kvorum::node::replica_plan_test {
 namespace {

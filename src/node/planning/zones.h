@@ -2,12 +2,25 @@
 // no effect. A node without a zone shares none with another.
 #pragma once
 
+#include <map>
+#include <string>
 #include <vector>
 
 #include "model/keyspace.h"
-#include "node/members/spread.h"
 
 namespace kvorum::node {
+
+// Nodes with the same name fail together. One that is not listed shares its domain with no other.
+using FailureDomains = std::map<NodeId, std::string>;
+
+// The most that one domain may hold of so many replicas, so that a majority survives its loss.
+constexpr std::size_t domain_limit(std::size_t replicas) { return (replicas - 1) / 2; }
+// How many nodes of `set` fail together with `node`.
+std::size_t count_in_domain(const FailureDomains& domains, const std::vector<NodeId>& set,
+                            NodeId node);
+// The first `limit` candidates of each domain.
+std::vector<NodeId> pick_across(const FailureDomains& domains,
+                                const std::vector<NodeId>& candidates, std::size_t limit);
 
 // The zones of the active members. Empty if they have no effect.
 FailureDomains zones_of(const MemberList& list);

@@ -5,10 +5,25 @@
 #include <vector>
 
 #include "model/members.h"
-#include "node/members/messages.h"
 #include "node/ordered/placement_report.h"
 
 namespace kvorum::node {
+
+// Each node sends one to all others every 100 ms while a change is in progress.
+struct MemberReport {
+  struct Move {
+    std::uint64_t placement = 0;  // its number, as the node has it on disk
+    std::uint64_t copied = 0;     // partitions whose rounds for that number are complete
+
+    friend bool operator==(const Move&, const Move&) = default;
+  };
+
+  bool caught_up = false;             // with the logs of all groups
+  std::vector<NodeId> links;          // that are up
+  std::map<PartitionId, Move> moves;  // by a keyspace's first partition, which is never reused
+
+  friend bool operator==(const MemberReport&, const MemberReport&) = default;
+};
 
 struct ClusterView {
   NodeId self;

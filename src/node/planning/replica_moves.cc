@@ -1,4 +1,4 @@
-#include "node/members/replica_moves.h"
+#include "node/planning/replica_moves.h"
 
 #include <fmt/format.h>
 
@@ -7,8 +7,10 @@
 
 #include "base/mutant.h"
 #include "model/partitions.h"
-#include "node/members/member_plan.h"
-#include "node/members/zones.h"
+#include "node/cluster/forming.h"
+#include "node/cluster/metadata.h"
+#include "node/planning/placement_plan.h"
+#include "node/planning/zones.h"
 
 namespace kvorum::node {
 namespace {
@@ -96,16 +98,6 @@ void begin_replica_moves(const std::vector<Keyspace*>& placed, const ReplicaPlan
   }
 }
 
-std::vector<Keyspace*> placed_in(KeyspaceTable& table) {
-  std::vector<Keyspace*> placed;
-  for (auto& keyspace : table.keyspaces) {
-    if (keyspace.is_placed()) {
-      placed.push_back(&keyspace);
-    }
-  }
-  return placed;
-}
-
 Result<void> request_rebalancing(KeyspaceTable& table, const ClusterView& view) {
   const auto placed = placed_in(table);
   if (placed.size() == 1) {
@@ -125,6 +117,51 @@ bool blocks_replicas_change(KeyspaceTable table, KeyspaceId id) {
   std::erase_if(table.keyspaces,
                 [id](const Keyspace& one) { return one.is_placed() && one.id != id; });
   return is_changing(table);
+}
+
+// Of all replicas that the keyspace will have, those that are in place.
+MoveStatus replica_progress(const Keyspace& keyspace, const ReplicaPlan& plan,
+                            const ClusterView& view) {
+  MoveStatus progress;
+  progress.counts_bytes = true;
+  std::set<NodeId> receivers;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto bytes = view.groups.contains(id) ? view.groups.at(id).bytes : 0;
+    for (const auto node : plan.replicas.at(keyspace.id)[keyspace.ordinal(id)]) {
+      const auto residence = keyspace.placement.residence(keyspace.ordinal(id), node);
+      ++progress.summary.total;
+      progress.total_bytes += bytes;
+      if (residence == Residence::kResident) {
+        ++progress.summary.done;
+        progress.done_bytes += bytes;
+        continue;
+      }
+      receivers.insert(node);
+      if (const auto report = view.placement_reports.find(node);
+          report != view.placement_reports.end() && report->second.arriving.contains(id)) {
+        progress.done_bytes += std::min(bytes, report->second.arriving.at(id));
+      }
+      if (progress.obstacle.empty()) {
+        progress.obstacle = receiving_obstacle(node, id, residence != Residence::kNone, view);
+      }
+    }
+  }
+  progress.summary.waiting_for = join_nodes({receivers.begin(), receivers.end()});
+  return progress;
+}
+
+// The nodes that are down explain a wait best.
+MoveStatus leaderless_progress(const Keyspace& keyspace, const MemberList& list,
+                               const ClusterView& view) {
+  const auto progress = progress_of(keyspace, list, view);
+  auto nodes = progress.unaware;
+  nodes.insert(nodes.end(), progress.busy.begin(), progress.busy.end());
+  const auto is_up = [&view](NodeId node) { return has_node(view.up, node); };
+  if (!std::ranges::all_of(nodes, is_up)) {
+    std::erase_if(nodes, is_up);
+  }
+  std::ranges::sort(nodes);
+  return {{{}, {}, progress.copied, progress.total, join_nodes(nodes)}};
 }
 
 }  // namespace
@@ -191,62 +228,58 @@ void advance_replica_moves(KeyspaceTable& table, const ClusterView& view) {
   }
 }
 
-// The surviving log of group 0 may lack the placement, or have one that no survivor had applied.
-void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan) {
-  auto& placement = keyspace.placement;
-  placement.wanted_n = std::max(placement.wanted_n, std::uint8_t{kMinPlacedReplicas});
-  placement.replicas.resize(keyspace.partitions);
-  placement.others.resize(keyspace.partitions);
-  for (const auto id : partitions_of(keyspace)) {
-    auto& wanted = placement.replicas[keyspace.ordinal(id)];
-    auto holders = placement.others[keyspace.ordinal(id)] =
-        plan.holders.contains(id) ? plan.holders.at(id) : plan.survivors;
-    std::stable_partition(holders.begin(), holders.end(),
-                          [&wanted](NodeId node) { return has_node(wanted, node); });
-    holders.resize(std::min<std::size_t>(holders.size(), placement.wanted_n));
-    std::ranges::sort(holders);
-    wanted = std::move(holders);
-  }
-  placement.number = std::max(placement.number + 1, plan.placement);
-  placement.phase = MovePhase::kCopy;
-  placement.nodes.clear();
-}
-
-bool has_wanted_voters(const Keyspace& keyspace, const ClusterView& view) {
-  const auto ids = partitions_of(keyspace);
-  return std::all_of(ids.begin(), ids.end(), [&](PartitionId id) {
-    return view.groups.contains(id) &&
-           view.groups.at(id).config.voters == keyspace.placement.replicas[keyspace.ordinal(id)];
+bool has_wanted_voters(const KeyspaceTable& table, const ClusterView& view) {
+  return std::ranges::all_of(placed_in(table), [&view](const Keyspace* keyspace) {
+    const auto ids = partitions_of(*keyspace);
+    return std::all_of(ids.begin(), ids.end(), [&](PartitionId id) {
+      return view.groups.contains(id) &&
+             view.groups.at(id).config.voters == keyspace->replicas(id, {});
+    });
   });
 }
 
-ReplicaProgress replica_progress(const Keyspace& keyspace, const ReplicaPlan& plan,
-                                 const ClusterView& view) {
-  ReplicaProgress progress;
-  std::set<NodeId> receivers;
-  for (const auto id : partitions_of(keyspace)) {
-    const auto bytes = view.groups.contains(id) ? view.groups.at(id).bytes : 0;
-    for (const auto node : plan.replicas.at(keyspace.id)[keyspace.ordinal(id)]) {
-      const auto residence = keyspace.placement.residence(keyspace.ordinal(id), node);
-      ++progress.total;
-      progress.total_bytes += bytes;
-      if (residence == Residence::kResident) {
-        ++progress.done;
-        progress.done_bytes += bytes;
-        continue;
-      }
-      receivers.insert(node);
-      if (const auto report = view.placement_reports.find(node);
-          report != view.placement_reports.end() && report->second.arriving.contains(id)) {
-        progress.done_bytes += std::min(bytes, report->second.arriving.at(id));
-      }
-      if (progress.obstacle.empty()) {
-        progress.obstacle = receiving_obstacle(node, id, residence != Residence::kNone, view);
-      }
+std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes) {
+  // An ordered keyspace waits for a majority of the voters, and never for more.
+  const auto limit = keyspace.leaderless() ? nodes : std::min(nodes, kMaxVoters) / 2 + 1;
+  const auto exceeds = [limit](const Level& level) { return std::max(level.w, level.r) > limit; };
+  if (keyspace.level && exceeds(*keyspace.level)) {
+    return keyspace.level;
+  }
+  const auto policies = keyspace.prefixes.all();
+  const auto found = std::ranges::find_if(policies, exceeds, &PrefixPolicy::level);
+  return found == policies.end() ? std::nullopt : std::optional(found->level);
+}
+
+std::vector<const Keyspace*> unsettled_keyspaces(const KeyspaceTable& table) {
+  const auto active = table.members.in_state(MemberState::kActive);
+  std::vector<const Keyspace*> found;
+  for (const auto& keyspace : table.keyspaces) {
+    if ((keyspace.leaderless() || keyspace.is_placed()) &&
+        (keyspace.placement.is_moving() || keyspace.placement.nodes != active)) {
+      found.push_back(&keyspace);
     }
   }
-  progress.receivers.assign(receivers.begin(), receivers.end());
-  return progress;
+  return found;
+}
+
+bool is_changing(const KeyspaceTable& table) {
+  return table.members.in_state(MemberState::kActive).size() != table.members.members.size() ||
+         !unsettled_keyspaces(table).empty();
+}
+
+std::vector<MoveStatus> describe_moves(const KeyspaceTable& table, const ClusterView& view) {
+  const auto unsettled = unsettled_keyspaces(table);
+  const auto plan = unsettled.empty() ? ReplicaPlan() : plan_replicas(table, view);
+  std::vector<MoveStatus> moves;
+  for (const auto* keyspace : unsettled) {
+    auto& move = moves.emplace_back(keyspace->leaderless()
+                                        ? leaderless_progress(*keyspace, table.members, view)
+                                        : replica_progress(*keyspace, plan, view));
+    move.summary.keyspace = keyspace->name;
+    move.summary.phase =
+        keyspace->placement.is_moving() ? to_string(keyspace->placement.phase) : "pending";
+  }
+  return moves;
 }
 
 }  // namespace kvorum::node

@@ -1,4 +1,4 @@
-#include "node/members/placement_plan.h"
+#include "node/planning/placement_plan.h"
 
 #include <algorithm>
 #include <map>
@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
-#include "node/members/zones.h"
+#include "node/planning/spread.h"
 
 namespace kvorum::node {
 namespace {

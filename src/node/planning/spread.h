@@ -3,15 +3,12 @@
 
 #include <map>
 #include <optional>
-#include <string>
 #include <vector>
 
-#include "model/placement.h"
+#include "node/planning/zones.h"
 
 namespace kvorum::node {
 
-// Nodes with the same name fail together. One that is not listed shares its domain with no other.
-using FailureDomains = std::map<NodeId, std::string>;
 using NodeLoads = std::map<NodeId, std::uint64_t>;
 
 // Gives each partition `n` of `nodes`, so that all hold about as many and few partitions move. No

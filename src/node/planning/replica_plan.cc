@@ -1,12 +1,12 @@
-#include "node/members/replica_plan.h"
+#include "node/planning/replica_plan.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
 #include "model/partitions.h"
-#include "node/members/spread.h"
-#include "node/members/zones.h"
+#include "node/cluster/metadata.h"
+#include "node/planning/spread.h"
 
 namespace kvorum::node {
 namespace {
@@ -33,11 +33,9 @@ class ReplicaPlanner {
     for (const auto node : active_) {
       domains_.try_emplace(node, table.members.find(node)->address.host);
     }
-    for (const auto& keyspace : table.keyspaces) {
-      if (keyspace.is_placed()) {
-        drafts_.push_back({keyspace, keyspace.placement.replicas, avoided_nodes(keyspace)});
-        update_loads(drafts_.back(), std::plus());
-      }
+    for (const auto* keyspace : placed_in(table)) {
+      drafts_.push_back({*keyspace, keyspace->placement.replicas, avoided_nodes(*keyspace)});
+      update_loads(drafts_.back(), std::plus());
     }
   }
 
@@ -168,13 +166,10 @@ class ReplicaPlanner {
 
   // The receiver's domain must keep a minority, or get no more replicas than the other one had.
   bool may_replace(const Nodes& set, NodeId from, NodeId to) const {
-    const auto neighbors = [&](NodeId node) {
-      return std::ranges::count_if(set, [&](NodeId other) {
-        return other != from && domains_.at(other) == domains_.at(node);
-      });
-    };
+    const auto rest = nodes_except(set, {from});
+    const auto beside = count_in_domain(domains_, rest, to);
     return has_node(set, from) && !has_node(set, to) &&
-           (neighbors(to) < (std::ssize(set) - 1) / 2 || neighbors(to) <= neighbors(from));
+           (beside < domain_limit(set.size()) || beside <= count_in_domain(domains_, rest, from));
   }
 
   const ClusterView& view_;

@@ -1,4 +1,4 @@
-#include "node/blocking/blocking_command.h"
+#include "node/blocking/commands.h"
 
 #include <algorithm>
 
@@ -94,7 +94,7 @@ class PopCommand final : public BlockingCommand {
 
 }  // namespace
 
-Result<std::unique_ptr<BlockingCommand>> BlockingCommand::parse(const Command& command) {
+Result<std::unique_ptr<BlockingCommand>> parse_blocking_command(const Command& command) {
   if (cmd::spec_of(command).group == cmd::Group::kStream) {
     return parse_stream_command(command);
   }
@@ -102,15 +102,6 @@ Result<std::unique_ptr<BlockingCommand>> BlockingCommand::parse(const Command& c
       [&](const kv::BlockingPop& pop) -> std::unique_ptr<BlockingCommand> {
         return std::make_unique<PopCommand>(command, pop);
       });
-}
-
-Command make_call(Call call, std::initializer_list<ByteView> args) {
-  Command command;
-  command.op = cmd::kByCall.at(static_cast<std::size_t>(call))->op;
-  command.flags = kMayBeLarge | kVersion6;
-  command.number = static_cast<std::int64_t>(call);
-  command.args = args;
-  return command;
 }
 
 std::optional<std::size_t> supply_of(Partition& partition, const WaitSource& source,

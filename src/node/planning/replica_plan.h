@@ -5,7 +5,7 @@
 #include <string>
 
 #include "model/keyspace.h"
-#include "node/members/cluster_view.h"
+#include "node/planning/cluster_view.h"
 
 namespace kvorum::node {
 
