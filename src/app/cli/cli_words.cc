@@ -20,11 +20,6 @@ constexpr ByteView kLevelWords[] = {"linearizable", "lease",   "sequential", "pr
                                     "quorum",       "one",     "all"};
 constexpr ByteView kShellGroup = "shell";
 constexpr ByteView kRedisTopic = "redis";
-constexpr node::Group kGroups[] = {
-    node::Group::kString,  node::Group::kHash,   node::Group::kSet,    node::Group::kList,
-    node::Group::kZset,    node::Group::kStream, node::Group::kGeo,    node::Group::kScript,
-    node::Group::kGeneric, node::Group::kPubSub, node::Group::kKvorum, node::Group::kConnection,
-    node::Group::kServer};
 
 const node::CommandSpec* innermost(std::span<const ByteView> args) {
   args = node::unwrapped(args);
@@ -188,13 +183,13 @@ std::string help(ByteView topic) {
   if (!out.empty()) {
     return out;
   }
-  for (const auto group : kGroups) {
-    if (!same_word(topic, kRedisTopic) && !same_word(topic, to_string(group))) {
+  for (const auto& group : cmd::kGroupTable) {
+    if (!same_word(topic, kRedisTopic) && !same_word(topic, group.name)) {
       continue;
     }
-    out += fmt::format("{}{}:\n", out.empty() ? "" : "\n", to_string(group));
+    out += fmt::format("{}{}:\n", out.empty() ? "" : "\n", group.name);
     for (const auto& spec : node::command_table()) {
-      out += spec.group == group ? one_line(upper(spec.name), spec.summary) : "";
+      out += spec.group == group.id ? one_line(upper(spec.name), spec.summary) : "";
     }
   }
   return out.empty() ? fmt::format("no help for '{}'; try help\n", printable(topic)) : out;

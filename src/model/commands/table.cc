@@ -162,36 +162,4 @@ const CommandSpec* find_subcommand(const CommandSpec& command, ByteView name) {
   return nullptr;
 }
 
-const char* to_string(Group group) {
-  switch (group) {
-    case Group::kString:
-      return "string";
-    case Group::kHash:
-      return "hash";
-    case Group::kSet:
-      return "set";
-    case Group::kList:
-      return "list";
-    case Group::kZset:
-      return "sorted-set";
-    case Group::kStream:
-      return "stream";
-    case Group::kGeo:
-      return "geo";
-    case Group::kScript:
-      return "scripting";
-    case Group::kGeneric:
-      return "generic";
-    case Group::kPubSub:
-      return "pubsub";
-    case Group::kConnection:
-      return "connection";
-    case Group::kServer:
-      return "server";
-    case Group::kKvorum:
-      return "kvorum";
-  }
-  return "?";
-}
-
 }  // namespace kvorum::cmd

@@ -43,22 +43,27 @@ enum class Decode : std::uint8_t {
 };
 
 enum class Group : std::uint8_t {
-  kString,
-  kHash,
-  kSet,
-  kList,
-  kZset,
-  kStream,
-  kGeo,
-  kScript,
-  kGeneric,
-  kPubSub,
-  kConnection,
-  kServer,
-  kKvorum
+#define KVORUM_GROUP(id, name, batched) id,
+#include "model/commands/groups.def"
+#undef KVORUM_GROUP
 };
 
-const char* to_string(Group group);
+struct GroupSpec {
+  Group id;
+  const char* name;
+  bool is_batched;
+};
+
+inline constexpr std::array kGroupTable{
+#define KVORUM_GROUP(id, name, batched) GroupSpec{Group::id, name, batched},
+#include "model/commands/groups.def"
+#undef KVORUM_GROUP
+};
+
+constexpr const GroupSpec& spec_of(Group group) {
+  return kGroupTable[static_cast<std::size_t>(group)];
+}
+constexpr const char* to_string(Group group) { return spec_of(group).name; }
 
 enum Flag : std::uint32_t {
   // Reported by COMMAND INFO.

@@ -46,7 +46,10 @@ Result<void> unwrap(std::span<const ByteView>& args, Wrappers& around) {
       args = args.subspan(1);
       continue;
     }
-    if (same_word(args[0], "KV.LISTING") && same_word(args[1], "SCAN")) {
+    if (same_word(args[0], "KV.LISTING")) {
+      if (!same_word(args[1], "SCAN")) {
+        return fail(ErrorCode::kGeneric, "KV.LISTING goes with SCAN");
+      }
       around.listing = true;
       args = args.subspan(1);
       break;

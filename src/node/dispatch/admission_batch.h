@@ -29,11 +29,9 @@ class AdmissionBatch {
   // during an upgrade, when some options are not available yet.
   void begin(const Session& session, const Parsed& first, const Terms& terms) {
     const auto& spec = *first.spec;
-    const bool is_collection = spec.group == Group::kHash || spec.group == Group::kList ||
-                               spec.group == Group::kSet || spec.group == Group::kZset ||
-                               spec.group == Group::kStream;
-    if (is_collection && spec.decode == Decode::kPlain && spec.subcommand_rank == UINT8_MAX &&
-        !spec.has(cmd::kStrictSubcommands) && version_.allows(kNewestVersion)) {
+    if (cmd::spec_of(spec.group).is_batched && spec.decode == Decode::kPlain &&
+        spec.subcommand_rank == UINT8_MAX && !spec.has(cmd::kStrictSubcommands) &&
+        version_.allows(kNewestVersion)) {
       iteration_ = runtime_.iteration();
       conn_ = session.id;
       spec_ = &spec;
