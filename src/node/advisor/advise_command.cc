@@ -108,10 +108,8 @@ class AdviseRequest final : public PeerRequest {
     const auto self = deps_.runtime.self();
     silent_ = deps_.cluster.membership.nodes();
     std::erase(silent_, self);
-    for (const auto node : silent_) {
-      if (deps_.cluster.membership.is_up(node)) {
-        queries_.ask(session.id, Query{self, node, 0, KeyspaceId(), {}, encoded});
-      }
+    for (const auto node : deps_.cluster.membership.connected_nodes()) {
+      queries_.ask(session.id, Query{self, node, 0, KeyspaceId(), {}, encoded});
     }
     if (resets_) {
       deps_.sampler.reset();

@@ -114,8 +114,7 @@ bool WaitScheduler::drain_queue(PartitionId id, WaitQueue& queue) {
     return false;
   }
   const auto now = runtime_.now().mono;
-  queue.expire([this](NodeId node) { return node == runtime_.self() || membership_.is_up(node); },
-               now);
+  queue.expire([this](NodeId node) { return membership_.reaches(node); }, now);
   if (queue.has_waiters() && !partition->is_locked()) {
     queue.grant([partition](const WaitSource& source,
                             std::size_t limit) { return supply_of(*partition, source, limit); },

@@ -109,8 +109,7 @@ std::vector<NodeId> Membership::connected_nodes() const {
 }
 
 bool Membership::reaches_all() const {
-  return std::all_of(nodes_.begin(), nodes_.end(),
-                     [this](NodeId node) { return node == options_.self || is_up(node); });
+  return std::ranges::all_of(nodes_, [this](NodeId node) { return reaches(node); });
 }
 
 Incarnation Membership::incarnation_of(NodeId node) const {

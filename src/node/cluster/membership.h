@@ -54,6 +54,7 @@ class Membership {
   // The other nodes whose link has gone up or down since the start.
   const std::map<NodeId, Peer>& peers() const { return peers_; }
   bool is_up(NodeId node) const;
+  bool reaches(NodeId node) const { return node == options_.self || is_up(node); }
   // The other members to which this node has a link.
   std::vector<NodeId> connected_nodes() const;
   bool reaches_all() const;

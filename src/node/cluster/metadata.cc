@@ -87,10 +87,6 @@ bool Metadata::is_leaderless(PartitionId id) const {
   return keyspace != nullptr && keyspace->leaderless();
 }
 
-bool Metadata::votes(NodeId node) const {
-  return std::find(voters_.begin(), voters_.end(), node) != voters_.end();
-}
-
 Incarnation Metadata::disk_of(NodeId node) const {
   for (const auto* known : {&asked_, &registered_}) {
     if (const auto found = known->find(node); found != known->end()) {

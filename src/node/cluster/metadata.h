@@ -3,6 +3,7 @@
 // behind what the node has known before it started.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <vector>
 
@@ -18,7 +19,11 @@ namespace kvorum::node {
 // What a group begins with on every node. `keyspace` is null for group 0.
 raft::Config first_configuration(const std::vector<NodeId>& founders, const Keyspace* keyspace);
 
-// Its keyspaces that have replicas=.
+bool holds_for_majority(const std::vector<NodeId>& voters, const auto& holds) {
+  return 2 * std::ranges::count_if(voters, holds) > std::ssize(voters);
+}
+
+// The table's keyspaces that have replicas=.
 auto placed_in(auto& table) {
   std::vector<decltype(table.keyspaces.data())> placed;
   for (auto& keyspace : table.keyspaces) {
@@ -51,7 +56,7 @@ class Metadata {
 
   // The wanted voters of group 0. For those of a data partition, ask GroupDirectory.
   const std::vector<NodeId>& voters() const { return voters_; }
-  bool votes(NodeId node) const;
+  bool votes(NodeId node) const { return has_node(voters_, node); }
   // How many voters the consistency levels of an ordered keyspace can count on.
   std::size_t voters_of(const Keyspace& keyspace) const {
     return keyspace.is_placed() && !KVORUM_MUTANT(kCountAllVoters) ? keyspace.placement.min_voters()

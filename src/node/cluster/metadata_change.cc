@@ -35,11 +35,8 @@ void MetadataChange::announce(const Session& session, std::uint64_t version) {
     command.args = {key_};
   }
   const auto encoded = command.encode();
-  for (const auto node : deps_.membership.nodes()) {
-    if (node != deps_.runtime.self() && deps_.membership.is_up(node)) {
-      deps_.queries.ask(session.id,
-                        Query{deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
-    }
+  for (const auto node : deps_.membership.connected_nodes()) {
+    deps_.queries.ask(session.id, Query{deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
   }
 }
 

@@ -56,13 +56,8 @@ std::string QuorumHealth::diagnosis() const {
   const auto& group = meta_.raft();
   const auto& voters = group.config().voters;
   const auto empty = voteless();
-  std::vector<NodeId> gone;
-  for (const auto node : voters) {
-    const auto peer = membership_.peers().find(node);
-    if (node != runtime_.self() && (peer == membership_.peers().end() || !peer->second.up)) {
-      gone.push_back(node);
-    }
-  }
+  auto gone = voters;
+  std::erase_if(gone, [this](NodeId node) { return membership_.reaches(node); });
   if (group.leader() || 2 * (voters.size() - empty.size() - gone.size()) > voters.size()) {
     return {};
   }

@@ -97,10 +97,8 @@ void AccessTracker::drain() {
     return;
   }
   const auto report = PeerCommand{.op = PeerOp::kKeysRead, .args = {unsent_}}.encode();
-  for (const auto node : cluster_.membership.nodes()) {
-    if (node != runtime_.self() && cluster_.membership.is_up(node)) {
-      cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, report});
-    }
+  for (const auto node : cluster_.membership.connected_nodes()) {
+    cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, report});
   }
   unsent_.clear();
   send_at_ = now + AccessTable::kResolution;

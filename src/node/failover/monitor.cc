@@ -14,10 +14,6 @@ namespace {
 // Sequence numbers begin with the node's boot count, so that late replies match no later start.
 constexpr int kSequenceBits = 40;
 
-bool holds_for_majority(const std::vector<NodeId>& voters, const auto& holds) {
-  return 2 * std::count_if(voters.begin(), voters.end(), holds) > std::ssize(voters);
-}
-
 }  // namespace
 
 Query heartbeat_query(const Heartbeat& heartbeat, NodeId from, NodeId to) {

@@ -19,11 +19,6 @@ bool can_vote(NodeId node, const ClusterView& view) {
   return has_node(view.up, node) && !has_node(view.voteless, node);
 }
 
-template <class Test>
-bool holds_for_most(const std::vector<NodeId>& nodes, const Test& test) {
-  return 2 * std::ranges::count_if(nodes, test) > std::ssize(nodes);
-}
-
 // Learners that are up come first.
 // Zones do not reduce the voters below what a policy of `keyspaces` needs.
 void fill_voters(MemberList& list, const ClusterView& view,
@@ -125,7 +120,7 @@ Result<void> check_quorum_without(const MemberList& after, NodeId node, const Cl
   auto sets = has_node(view.up, node) ? std::vector<std::vector<NodeId>>() : view.configurations;
   sets.push_back(after.voters());
   for (auto voters : sets) {
-    if (!holds_for_most(voters, counts)) {
+    if (!holds_for_majority(voters, counts)) {
       std::erase_if(voters, counts);
       return fail(ErrorCode::kNoQuorum,
                   "removing node {} needs a majority, and {} cannot vote now. If a majority "
@@ -146,7 +141,7 @@ Result<void> check_placed_majorities(const KeyspaceTable& table, NodeId node,
                               ? group->second.config.voters
                               : keyspace->placement.holders(keyspace->ordinal(id));
       if (has_node(voters, node) &&
-          !holds_for_most(voters, [&](NodeId voter) { return can_vote(voter, view); })) {
+          !holds_for_majority(voters, [&](NodeId voter) { return can_vote(voter, view); })) {
         return fail(ErrorCode::kNoQuorum,
                     "removing node {} needs a majority of partition {}, which is on {}",
                     node.value(), id.value(), name_nodes(voters));
@@ -221,7 +216,7 @@ bool may_activate(const MemberList& list, NodeId node, const ClusterView& view) 
   voters.push_back(node);
   const auto report = view.reports.find(node);
   return report != view.reports.end() && report->second.caught_up &&
-         has_node(view.replicas, node) && holds_for_most(voters, [&](NodeId voter) {
+         has_node(view.replicas, node) && holds_for_majority(voters, [&](NodeId voter) {
            return reaches(voter, node) && reaches(node, voter);
          });
 }

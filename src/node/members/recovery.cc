@@ -178,8 +178,8 @@ Survey Recovery::survey() const {
 Result<void> Recovery::prepare(const MembersMessage& message) {
   auto& membership = deps_.cluster.membership;
   const auto survivors = split_nodes(message.body).value_or(std::vector<NodeId>());
-  for (const auto node : membership.nodes()) {
-    if (!has_node(survivors, node) && membership.is_up(node)) {
+  for (const auto node : membership.connected_nodes()) {
+    if (!has_node(survivors, node)) {
       return fail(ErrorCode::kRefused, "node {} answers, so it is not lost", node.value());
     }
   }

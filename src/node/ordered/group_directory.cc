@@ -39,9 +39,7 @@ std::vector<NodeId> GroupDirectory::complete_holders(PartitionId id) const {
 }
 
 std::size_t GroupDirectory::reachable_replicas(const Keyspace& keyspace) const {
-  const auto is_up = [&](NodeId node) {
-    return node == runtime_.self() || membership_.is_up(node);
-  };
+  const auto is_up = [&](NodeId node) { return membership_.reaches(node); };
   auto fewest = PTRDIFF_MAX;
   for (const auto id : partitions_of(keyspace)) {
     fewest = std::min(fewest, std::ranges::count_if(complete_holders(id), is_up));
@@ -137,8 +135,7 @@ const GroupReport* GroupDirectory::find(PartitionId id) const {
 
 const PlacementReport* GroupDirectory::report_of(NodeId node) const {
   const auto found = nodes_.find(node);
-  const bool is_recent = found != nodes_.end() &&
-                         (node == runtime_.self() || membership_.is_up(node)) &&
+  const bool is_recent = found != nodes_.end() && membership_.reaches(node) &&
                          runtime_.now().mono < found->second.at + 5 * kReportInterval / 2;
   return is_recent ? &found->second.report : nullptr;
 }

@@ -74,12 +74,10 @@ Result<void> Leadership::request_keyspace(const Session& session) {
 }
 
 void Leadership::on_leader_unreachable(PartitionId id) {
-  const auto& keyspaces = deps_.metadata.keyspaces().keyspaces;
-  const auto of = std::find_if(keyspaces.begin(), keyspaces.end(), [&](const Keyspace& keyspace) {
-    return keyspace.has(id) || id == kMetaPartition;
-  });
+  const auto* of = id == kMetaPartition ? deps_.metadata.keyspaces().find(KeyspaceId())
+                                        : deps_.metadata.keyspace_of(id);
   const auto* replica = deps_.partitions.find(id);
-  if (replica == nullptr || !deps_.membership.reaches_all() || of == keyspaces.end()) {
+  if (replica == nullptr || !deps_.membership.reaches_all() || of == nullptr) {
     return;
   }
   const auto leader = replica->raft().leader();

@@ -32,10 +32,8 @@ void Progress::drain(const Worker& worker, bool is_evaluating, const raft::Raft&
 void Progress::report(Output& out) {
   next_report_ = last_ + runtime_.options().progress_interval();
   const auto command = PeerCommand{PeerOp::kProgress}.encode();
-  for (const auto node : membership_.nodes()) {
-    if (node != runtime_.self() && membership_.is_up(node)) {
-      out.queries.push_back({runtime_.self(), node, 0, KeyspaceId(), {id_}, command});
-    }
+  for (const auto node : membership_.connected_nodes()) {
+    out.queries.push_back({runtime_.self(), node, 0, KeyspaceId(), {id_}, command});
   }
 }
 

@@ -261,9 +261,7 @@ void PolicyChange::reply(Session& session) {
 
 Error PolicyChange::unconfirmed() const {
   auto down = deps_.membership.nodes();
-  std::erase_if(down, [this](NodeId node) {
-    return node == deps_.runtime.self() || deps_.membership.is_up(node);
-  });
+  std::erase_if(down, [this](NodeId node) { return deps_.membership.reaches(node); });
   return {ErrorCode::kUnknown,
           fmt::format("the change is committed, but not yet in force on all nodes{}; it completes "
                       "by itself, and repeating the command waits for that",

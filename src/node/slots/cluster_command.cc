@@ -48,9 +48,7 @@ class SlotReport {
   SlotMap::Endpoint endpoint(NodeId node) const {
     return context_.slots.endpoint(node, context_.local_address);
   }
-  bool is_up(NodeId node) const {
-    return node == context_.options.self || context_.membership.is_up(node);
-  }
+  bool is_up(NodeId node) const { return context_.membership.reaches(node); }
   void reply_shard_node(NodeId node, bool is_master, ReplyWriter& reply) const;
 
   const ClusterCommandContext& context_;

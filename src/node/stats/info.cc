@@ -261,16 +261,13 @@ void Info::add_replication(const Sample& sample, status::Section& out) const {
   }
   const auto* client = sample.cluster_client;
   const auto master = client != nullptr ? deps_.slots.master() : NodeId();
-  // Clients WAIT for this number, so it counts only replicas that any of their writes reaches.
-  auto replicas =
-      (client != nullptr ? deps_.slots.replicas() : deps_.membership.connected_nodes()).size();
-  if (const auto* keyspace = deps_.metadata.keyspaces().find(sample.selected)) {
-    replicas = std::min(replicas + 1,
-                        std::max<std::size_t>(deps_.groups.reachable_replicas(*keyspace), 1)) -
-               1;
-  }
+  const auto* keyspace = deps_.metadata.keyspaces().find(sample.selected);
+  const auto listed =
+      client != nullptr ? deps_.slots.replicas() : deps_.membership.connected_nodes();
+  // Clients WAIT for connected_slaves, so it counts only the copies that each of their writes gets.
+  const auto copies = keyspace != nullptr ? deps_.groups.reachable_replicas(*keyspace) : SIZE_MAX;
   out.fields = {{"role", master ? "slave" : "master"},
-                {"connected_slaves", replicas},
+                {"connected_slaves", std::min(listed.size(), copies > 0 ? copies - 1 : 0)},
                 {"master_repl_offset", applied}};
   if (master) {
     const auto socket = deps_.sessions.connections().socket(client->id);

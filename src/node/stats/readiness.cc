@@ -141,9 +141,8 @@ const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) co
     return "in-doubt";
   }
   const auto met = deps_.levels.resolve(keyspace, std::nullopt, write);
-  const bool has_quorum =
-      met && deps_.groups.reachable_replicas(keyspace) >= (write ? met->w : met->r);
-  return has_quorum ? "ready" : "no-quorum";
+  const auto up = deps_.groups.reachable_replicas(keyspace);
+  return met && up >= (write ? met->w : met->r) ? "ready" : "no-quorum";
 }
 
 }  // namespace kvorum::node

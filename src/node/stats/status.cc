@@ -93,8 +93,7 @@ std::vector<status::Peer> Status::peers(const raft::Raft& raft) const {
     }
     auto& line = lines.emplace_back();
     line.id = node.value();
-    const auto peer = deps_.membership.peers().find(node);
-    line.link = peer != deps_.membership.peers().end() && peer->second.up ? "up" : "down";
+    line.link = deps_.membership.is_up(node) ? "up" : "down";
     const auto replica = deps_.metadata.replicas().find(node);
     line.fenced = replica != deps_.metadata.replicas().end() && replica->second.fenced;
     for (const auto& one : progress) {

@@ -26,5 +26,17 @@ TEST(CommandTable, EveryCommandGetsOneReply) {
   }
 }
 
+TEST(CommandTable, KvListingWrapsOnlyScan) {
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  ASSERT_EQ(cluster.ask(1, "SET k v"), "OK");
+  EXPECT_EQ(cluster.ask(1, "KV.LISTING SCAN 0"), cluster.ask(1, "SCAN 0"));
+  EXPECT_EQ(cluster.ask(1, "KV.LISTING GET k"), "-ERR KV.LISTING goes with SCAN");
+  for (const auto* line : {"KV.LISTING", "KV.LISTING SCAN", "KV.ONCE 1 1 KV.LISTING SCAN 0"}) {
+    EXPECT_TRUE(cluster.ask(1, line).starts_with("-ERR")) << line;
+  }
+}
+
 }  // namespace
 }  // namespace kvorum::node::command_table_test

@@ -137,7 +137,7 @@ bool TransitionController::advance(const Keyspace& keyspace, bool retry,
     is_new_step = true;
   }
   for (const auto node : attempt.awaited) {
-    if ((is_new_step || retry) && (node == runtime_.self() || cluster_.membership.is_up(node))) {
+    if ((is_new_step || retry) && cluster_.membership.reaches(node)) {
       out.push_back({node, attempt.request});
     }
   }
