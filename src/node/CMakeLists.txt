@@ -93,7 +93,8 @@ kvorum_library(node
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
           stats/rate_history.cc stats/topology.cc
-          dispatch/slot_router.cc lanes/lane.cc lanes/lane_request.cc lanes/lanes.cc
+          dispatch/slot_router.cc forwarding/lane.cc forwarding/local_lane.cc
+          session/combined_reply.cc
           dispatch/forward_router.cc dispatch/hosted_admission.cc forwarding/division.cc
           forwarding/forwarded_request.cc forwarding/host_selector.cc forwarding/hosted_lane.cc
           forwarding/lane_links.cc forwarding/module.cc forwarding/remote_lane.cc
@@ -150,3 +151,8 @@ kvorum_library(node
         tests/waiting_requests_test.cc
         tests/cluster_port_test.cc tests/lanes_test.cc tests/placement_test.cc
         tests/placed_features_test.cc)
+
+kvorum_fuzz(lane_fuzz tests/lane_fuzz.cc node)
+if(TARGET lane_fuzz)
+  target_sources(lane_fuzz PRIVATE session/test_connections.cc tests/test_cluster.cc)
+endif()

@@ -56,7 +56,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, cluster_,
                  auth_, ordered_, blocking_, leaderless_, query_, pubsub_, eviction_,
-                 advisor_.sampler, cluster_port_, lanes_, forwarding_}),
+                 advisor_.sampler, cluster_port_, forwarding_}),
       staleness_({runtime_, partitions_, cluster_, ordered_.groups, leaderless_.replica}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
               auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
@@ -133,8 +133,7 @@ void Replica::disconnect(ConnId conn) {
   if (auto* session = sessions_.find(conn)) {
     pubsub_.on_disconnect(*session);
     auth_.quotas.on_disconnect(*session);
-    lanes_.on_disconnect(conn);
-    forwarding_.remote.on_disconnect(conn);
+    forwarding_.on_disconnect(conn);
     sessions_.close(*session);
     failover_.on_disconnect(conn);
     backup_.on_disconnect(conn);
@@ -382,7 +381,6 @@ void Replica::sweep() {
   pubsub_.tick();
   pipeline_.cancel_overdue();
   cluster_port_.tick();
-  lanes_.close_idle();
   forwarding_.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);

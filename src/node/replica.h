@@ -21,7 +21,6 @@
 #include "node/eviction/module.h"
 #include "node/failover/module.h"
 #include "node/forwarding/module.h"
-#include "node/lanes/lanes.h"
 #include "node/leaderless/module.h"
 #include "node/members/module.h"
 #include "node/node.h"
@@ -131,7 +130,6 @@ class Replica final : public Node {
   BlockingModule blocking_;
   ClusterPort cluster_port_{
       {runtime_, sessions_, pipeline_, partitions_, cluster_, ordered_.groups}};
-  Lanes lanes_{{runtime_, sessions_, pipeline_}};
   PubSubModule pubsub_;
   LeaderlessModule leaderless_;
   QueryModule query_;

@@ -11,7 +11,8 @@ import unittest
 
 from cluster_test import Writer
 from harness import BINARY, CLUSTER_VERSION, RELEASES, Cluster, RespError, encode, run, wait_for
-from placement_harness import place_and_move
+from placement_harness import place, place_and_move
+from redis_cluster_harness import PORT_OFFSET, key_per_partition
 
 VERSION = int(CLUSTER_VERSION)
 BACKUP_VERSION, MERGING_VERSION = 6, 7  # the first ones with these features
@@ -210,6 +211,62 @@ class MixedRecovery(unittest.TestCase):
         wait_for(lambda: cluster.ask(1, "GET", "k") == "v", "the repair")
 
 
+@unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
+class MixedForwarding(unittest.TestCase):
+    """Node 1 lacks a partition, and runs another program than all replicas of that partition."""
+
+    released = None
+
+    def start(self, program):
+        self.cluster = cluster = Cluster(4)
+        self.addCleanup(cluster.destroy)
+        cluster.stop()
+        shutil.rmtree(cluster.data)
+        subprocess.run([program, "cluster", "start", "--nodes", "4", "--partitions", "4",
+                        "--base-port", str(cluster.base), "--data", cluster.data, "--detach",
+                        "--redis-cluster", str(cluster.base + PORT_OFFSET)],
+                       capture_output=True, timeout=120, check=True)
+        place(cluster)
+        cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", "scope=partition")
+
+    def restart(self, program, *nodes):
+        for node in nodes:
+            subprocess.run([program, "cluster", "restart", str(node), "--data", self.cluster.data],
+                           capture_output=True, timeout=120, check=True)
+        wait_for(lambda: self.cluster.ask(1, "FLUSHDB") == "OK", "all partitions")
+        wait_for(lambda: self.cluster.ask(1, "KV.STATUS").count("\npartition:") == 4,
+                 "node 1 with only group 0 and three partitions")
+
+    def check_forwarding(self):
+        keys = key_per_partition("key", 4)
+        value = "v" * 300_000  # more than the window of a lane
+        steps = [(("MSET", *(arg for key in keys for arg in (key, value))), "OK"),
+                 (("MGET", *keys), [value] * 4), (("DBSIZE",), 4), (("DEL", *keys), 4)]
+        for key in keys:
+            steps += [(("WATCH", key), "OK"), (("MULTI",), "OK"), (("RPUSH", key, "a"), "QUEUED"),
+                      (("EXEC",), [1]), (("BLPOP", key, 1), [key, "a"]),
+                      (("EVAL", "return redis.call('INCR', KEYS[1])", 1, key), 1)]
+        steps += [(("INCR", key), count) for count in range(2, 50) for key in keys]
+        with self.cluster.connect(1) as connection:
+            connection.send_raw(b"".join(encode(*command) for command, _ in steps))
+            for command, reply in steps:
+                self.assertEqual(connection.read(), reply, command[:2])
+
+    def test_both_directions(self):
+        self.start(self.released)
+        self.restart(BINARY, 1)
+        self.check_forwarding()
+        self.restart(BINARY, 2, 3, 4)
+        self.restart(self.released, 1)
+        self.check_forwarding()
+
+
+def forwards(released):
+    """Whether that program forwards commands, which came with KV.KEYSPACE's option `scope`."""
+    with open(released, "rb") as program:
+        return b"scope=partition" in program.read()
+
+
 def recovers_without_a_choice(released):
     """Whether that program recovers placed partitions, but has no CHOOSE step."""
     usage = subprocess.run([released, "recover", "--help"], capture_output=True, text=True).stdout
@@ -220,11 +277,9 @@ def load_tests(loader, default_tests, _):
     """Each test runs once from each older program."""
     tests = unittest.TestSuite()
     for released in RELEASES:
-        for test in loader.loadTestsFromTestCase(Upgrade):
-            test.released = released
-            tests.addTest(test)
-        if recovers_without_a_choice(released):
-            for test in loader.loadTestsFromTestCase(MixedRecovery):
+        for case, applies in ((Upgrade, True), (MixedForwarding, forwards(released)),
+                              (MixedRecovery, recovers_without_a_choice(released))):
+            for test in loader.loadTestsFromTestCase(case) if applies else ():
                 test.released = released
                 tests.addTest(test)
     return tests if RELEASES else default_tests

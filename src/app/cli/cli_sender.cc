@@ -36,8 +36,8 @@ bool is_outage(const wire::Reply& reply) {
 }
 
 bool is_divisible_write(std::span<const ByteView> args) {
-  args = node::unwrapped(args);
-  return same_word(args[0], "MSET") || same_word(args[0], "DEL") || same_word(args[0], "UNLINK");
+  const auto* spec = cmd::find_command(node::unwrapped(args)[0]);
+  return spec != nullptr && spec->has(cmd::kWrite) && spec->partitioning.key_stride != 0;
 }
 
 }  // namespace

@@ -116,11 +116,12 @@ static_assert(std::all_of(std::begin(kTable), std::end(kTable),
               "two rows have the same call number");
 static_assert(std::all_of(std::begin(kTable), std::end(kTable),
                           [](const CommandSpec& spec) {
+                            const auto& first = *kByOp[static_cast<std::uint8_t>(spec.op)];
                             return spec.op == Op::kNoop || is_call(spec.op) ||
-                                   kByOp[static_cast<std::uint8_t>(spec.op)]->behavior ==
-                                       spec.behavior;
+                                   (first.behavior == spec.behavior &&
+                                    first.partitioning == spec.partitioning);
                           }),
-              "rows that share an opcode must have the same behavior");
+              "rows that share an opcode must have the same behavior and partitioning");
 
 constexpr ByteIndex<bool> kSingleKeyOps = [] {
   ByteIndex<bool> single{};

@@ -10,6 +10,7 @@
 #include "model/command.h"
 #include "model/commands/behavior.h"
 #include "model/commands/key_spec.h"
+#include "model/commands/partitioning.h"
 
 namespace kvorum::cmd {
 
@@ -117,6 +118,7 @@ struct CommandSpec {
   std::uint8_t wrapped_at = 0;     // of a prefix such as KV.AT: the position of its command
   std::uint8_t subcommand_rank = UINT8_MAX;  // ACL CAT lists subcommands by this, then by row
   Behavior behavior = {};                    // a data command without it does not compile
+  Partitioning partitioning = {};
   ByteView syntax = {};
   ByteView summary = {};
 
@@ -158,8 +160,8 @@ constexpr bool is_call(Op op) { return op == Op::kCall || op == Op::kAsk; }
 inline const CommandSpec& spec_of(Handler handler) {
   return *kByHandler[static_cast<std::uint8_t>(handler)];
 }
-// Commands that share an opcode agree on key positions, `since`, `behavior` and the internal
-// flags.
+// Commands that share an opcode agree on key positions, `since`, `behavior`, `partitioning`
+// and the internal flags.
 inline const CommandSpec& spec_of(Op op) { return *kByOp[static_cast<std::uint8_t>(op)]; }
 // A number beyond kCallNumbers yields an unrelated row: check untrusted input with is_known_call().
 inline const CommandSpec& spec_of_call(std::int64_t number) {

@@ -15,7 +15,7 @@ DispatchModule::DispatchModule(const Deps& deps)
               deps.query.scatter_reads, levels,
               ForwardRouter(deps.forwarding.requests, deps.partitions)}),
       script_redirects({deps.cluster.version, deps.cluster.keyspaces, router, deps.eviction.limit}),
-      slot_router(deps.sessions, router, deps.cluster_port, deps.lanes),
+      slot_router(deps.sessions, router, deps.cluster_port, deps.forwarding.requests),
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer,
               deps.cluster.value_limit,
               ScriptSharing(deps.runtime.options(), deps.ordered.script_changes.cluster.meta,

@@ -50,7 +50,6 @@ struct DispatchModule {
     EvictionModule& eviction;
     Sampler& sampler;
     ClusterPort& cluster_port;
-    Lanes& lanes;
     ForwardingModule& forwarding;
   };
 

@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "model/keys.h"
 #include "model/partitions.h"
+#include "node/session/combined_reply.h"
 #include "node/session/immediate.h"
 
 namespace kvorum::node {
@@ -144,8 +145,10 @@ RequestPtr SlotRouter::make_empty_result(Op op, bool with_receipt) const {
     if (op == Op::kScan) {
       reply.array(2);
       reply.bulk("0");
+      reply.array(0);
+    } else {
+      combine_replies(op, {}, reply);
     }
-    op == Op::kDbSize ? reply.integer(0) : op == Op::kRandomKey ? reply.nil() : reply.array(0);
     if (with_receipt) {
       sessions_.reply_receipt({}, reply);
     }

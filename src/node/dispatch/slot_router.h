@@ -3,14 +3,15 @@
 #pragma once
 
 #include "node/dispatch/router.h"
-#include "node/lanes/lanes.h"
+#include "node/forwarding/forwarded_request.h"
 #include "node/slots/cluster_port.h"
 
 namespace kvorum::node {
 
 class SlotRouter {
  public:
-  SlotRouter(Sessions& sessions, const Router& router, ClusterPort& port, Lanes& lanes)
+  SlotRouter(Sessions& sessions, const Router& router, ClusterPort& port,
+             const ForwardedRequest::Deps& lanes)
       : sessions_(sessions), router_(router), port_(port), lanes_(lanes) {}
 
   ClusterPort& port() const { return port_; }
@@ -25,7 +26,7 @@ class SlotRouter {
   // Just before the request is queued.
   void choose_lane(Session& session, Pending& pending) const {
     if (port_.slots().is_sharded()) {
-      lanes_.divert(session, pending);
+      ForwardedRequest::divert(lanes_, session, pending);
     }
   }
 
@@ -41,7 +42,7 @@ class SlotRouter {
   Sessions& sessions_;
   const Router& router_;
   ClusterPort& port_;
-  Lanes& lanes_;
+  const ForwardedRequest::Deps& lanes_;
 };
 
 }  // namespace kvorum::node

@@ -16,7 +16,6 @@ struct DispatchFixture : QueryFixture {
 
   BlockingModule blocking{{runtime, sessions, partitions, cluster, auth, ordered}};
   ClusterPort cluster_port{{runtime, sessions, pipeline, partitions, cluster, ordered.groups}};
-  Lanes lanes{{runtime, sessions, pipeline}};
   PubSubModule pubsub{
       {runtime, sessions, pipeline, handlers, partitions, cluster, ordered, cluster_port.slots()}};
   EvictionModule eviction{{runtime, partitions, cluster, ordered}};
@@ -25,7 +24,7 @@ struct DispatchFixture : QueryFixture {
                                auth.authorizer, ordered.groups, eviction.access}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, memory, partitions, cluster,
                            auth, ordered, blocking, leaderless, query, pubsub, eviction,
-                           advisor.sampler, cluster_port, lanes, forwarding}};
+                           advisor.sampler, cluster_port, forwarding}};
 };
 
 }  // namespace kvorum::node

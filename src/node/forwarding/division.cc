@@ -8,17 +8,16 @@
 #include "kv/kept_reply.h"
 #include "model/keys.h"
 #include "node/commands/arguments.h"
-#include "node/session/gather.h"
+#include "node/session/combined_reply.h"
 #include "node/session/transaction.h"
 
 namespace kvorum::node {
 namespace {
 
-// The arguments per key of a command whose keys are independent; otherwise 0.
-std::size_t key_stride(Op op) {
-  return op == Op::kMSet                                                              ? 2
-         : op == Op::kMGet || op == Op::kDel || op == Op::kExists || op == Op::kWatch ? 1
-                                                                                      : 0;
+std::size_t key_stride(Op op) { return cmd::spec_of(op).partitioning.key_stride; }
+
+bool keeps_key_order(Op op) {
+  return cmd::spec_of(op).partitioning.combine == cmd::Combine::kInKeyOrder;
 }
 
 bool fits_one_part(const Keyspace& keyspace, const Command& command) {
@@ -102,7 +101,7 @@ void Division::add_step(const Keyspace& keyspace, const Command& command,
     const auto number = part_of(slot_of(command.args[i]));
     std::copy_n(&command.args[i], stride,
                 std::back_inserter(pieces.try_emplace(number, bare).first->second.args));
-    if (command.op == Op::kMGet) {
+    if (keeps_key_order(command.op)) {
       step.owners.push_back(number);
     }
   }
@@ -158,39 +157,17 @@ bool Division::merge_step(const Step& step, std::span<const ByteView> replies, B
   }
   if (const auto error = first_failure(own, is_write(step.op))) {
     recorder.error(*error);
-  } else if (step.op == Op::kDel || step.op == Op::kExists || step.op == Op::kDbSize) {
-    Gather counts;
-    if (!std::ranges::all_of(own,
-                             [&counts](ByteView reply) { return kv::replay(reply, counts); })) {
-      return false;
-    }
-    recorder.integer(counts.sum());
-  } else if (step.op == Op::kMGet) {
-    recorder.array(step.owners.size());
-    auto readers = open_arrays(replies);
-    for (const auto number : step.owners) {
-      out += kv::take_recorded_value(readers[number]);
-    }
-    return std::ranges::all_of(step.parts,
-                               [&](PartNumber number) { return readers[number].done(); });
-  } else if (step.op == Op::kKeys) {
-    std::vector<Reader> readers(own.begin(), own.end());
-    std::size_t count = 0;
-    for (auto& reader : readers) {
-      count += kv::take_recorded_array(reader);
-    }
-    recorder.array(count);
-    for (const auto& reader : readers) {
-      out += reader.rest();
-    }
-    return std::ranges::all_of(readers, &Reader::ok);
-  } else if (step.op == Op::kRandomKey) {
-    std::erase_if(own, kv::is_nil);
-    own.empty() ? recorder.nil() : void(out += own[draw_ % own.size()]);
-  } else {
-    out += own.front();
+    return true;
   }
-  return true;
+  if (!keeps_key_order(step.op)) {
+    return combine_replies(step.op, own, recorder, draw_);
+  }
+  recorder.array(step.owners.size());
+  auto readers = open_arrays(replies);
+  for (const auto number : step.owners) {
+    out += kv::take_recorded_value(readers[number]);
+  }
+  return std::ranges::all_of(step.parts, [&](PartNumber number) { return readers[number].done(); });
 }
 
 std::size_t Division::memory_bytes() const {

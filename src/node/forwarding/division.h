@@ -41,7 +41,7 @@ class Division {
   struct Step {
     Op op;
     std::vector<PartNumber> parts = {};   // ascending
-    std::vector<PartNumber> owners = {};  // of each key of MGET
+    std::vector<PartNumber> owners = {};  // of each key, for Combine::kInKeyOrder
   };
 
   // Appends the command's pieces to the parts.

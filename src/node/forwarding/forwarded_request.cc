@@ -19,7 +19,7 @@ Request::Access access_of(Op op) {
 
 Error malformed_reply() { return {ErrorCode::kUnknown, "another node sent a malformed reply"}; }
 
-bool has_valid_reply(const RemoteCall& call) {
+bool has_valid_reply(const LaneCall& call) {
   Reader reader(call.body());
   kv::take_recorded_value(reader);
   return reader.done();
@@ -53,6 +53,34 @@ ForwardedRequest::ForwardedRequest(const Deps& deps, const Terms& terms, const K
       form_(form),
       has_partition_scope_(keyspace.partition_scope && keyspace.partitions > 1) {}
 
+ForwardedRequest::ForwardedRequest(const Deps& deps, const Terms& terms, RequestPtr routed)
+    : DataRequest(Kind::kForwarded, routed->access, terms),
+      deps_(deps),
+      op_(Op::kNoop),
+      form_(Form::kLocal),
+      has_partition_scope_(true),
+      routed_(std::move(routed)) {
+  terms_.with_receipt = false;                 // the lane's reply includes it
+  saved_command.swap(routed_->saved_command);  // a long one is never encoded twice
+}
+
+void ForwardedRequest::divert(const Deps& deps, Session& connection, Pending& pending) {
+  const auto& routed = *pending.request;
+  const bool is_read = routed.kind == Kind::kOrderedRead;
+  const bool needs_connection = pending.filter != nullptr || connection.pubsub.tracking.on ||
+                                !connection.transaction.watched.empty();
+  if ((!is_read && routed.kind != Kind::kOrderedWrite) || !routed.partition || needs_connection) {
+    return;
+  }
+  // That level promises the connection's order across partitions.
+  if (const auto& terms = static_cast<const DataRequest&>(routed).terms();
+      !is_read || terms.met.kind != LevelKind::kSequential) {
+    pending.request = make_pooled<ForwardedRequest>(deps.sessions.pool(), deps, terms,
+                                                    std::move(pending.request));
+    pending.charge.add(sizeof(ForwardedRequest));
+  }
+}
+
 PartitionId ForwardedRequest::pipeline_id() const {
   constexpr PartitionId::rep kForwardedBit = PartitionId::rep{1} << 31;
   return PartitionId(kForwardedBit | (has_partition_scope_ ? 0 : terms_.partition.value()));
@@ -63,8 +91,48 @@ bool ForwardedRequest::is_overdue(const Session& session) const {
          deps_.runtime.options().request_timeout;
 }
 
+// Whether the lanes of several partitions have been busy since all were idle.
+bool ForwardedRequest::follows_other_partition(const Session& session) const {
+  for (auto i = session.started - 1; i > 0; --i) {
+    if (const auto& request = *session.queue[i - 1].request; request.is_forwarded()) {
+      const auto& ahead = static_cast<const ForwardedRequest&>(request);
+      return ahead.overlaps_ || ahead.terms_.partition != terms_.partition;
+    }
+  }
+  return false;
+}
+
 Result<void> ForwardedRequest::start(Session& session, const Command& command) {
   auto& pending = session.queue[session.started - 1];
+  form_ == Form::kLocal ? submit_local(session, pending, command)
+                        : submit_remote(session, pending, command);
+  overlaps_ = calls_.size() > 1 || (has_partition_scope_ && follows_other_partition(session));
+  if (session.started == 1 && pending.arrived <= session.timed_out_at && is_overdue(session)) {
+    cancel(session);  // it has waited behind a request that timed out
+  } else if (is_pipelined()) {
+    session.started_in = pipeline_id();
+  }
+  return {};
+}
+
+void ForwardedRequest::submit_local(Session& session, Pending& pending, const Command& command) {
+  auto& call = calls_.emplace_back();
+  call.partition = terms_.partition;
+  call.writes = access == Access::kWrite;
+  auto& saved = routed_->saved_command;
+  saved.swap(saved_command);
+  Pending routed{.request = std::move(routed_),
+                 .arrived = pending.arrived,
+                 .charge = std::move(pending.charge),
+                 .is_once = pending.is_once};
+  pending.charge = {*session.account, MemoryKind::kRequests,
+                    sizeof(Pending) + sizeof(ForwardedRequest) + pending.brief.all.size};
+  auto& lane = deps_.local.lane_of(session, call.partition);
+  saved.empty() ? lane.submit(call, std::move(routed), command)
+                : lane.submit(call, std::move(routed), decoded(saved));
+}
+
+void ForwardedRequest::submit_remote(Session& session, Pending& pending, const Command& command) {
   if (form_ == Form::kByKeys || form_ == Form::kEverywhere) {
     divide(session, command, pending.charge);
     Bytes().swap(saved_command);
@@ -73,8 +141,7 @@ Result<void> ForwardedRequest::start(Session& session, const Command& command) {
     call.partition = terms_.partition;
     saved_command.empty() ? encode(command, call.command) : call.command.swap(saved_command);
   }
-  pending.charge.add(calls_.size() * sizeof(RemoteCall));
-  overlaps_ = calls_.size() > 1 || (has_partition_scope_ && session.started > 1);
+  pending.charge.add(calls_.size() * sizeof(LaneCall));
   const bool touches = deps_.access.is_on() && pending.brief.spec != nullptr &&
                        AccessTracker::touches(session, *pending.brief.spec);
   const auto& met = terms_.met;
@@ -84,14 +151,8 @@ Result<void> ForwardedRequest::start(Session& session, const Command& command) {
         met.kind, met.w, met.r,        static_cast<std::uint8_t>(touches ? CallHead::kTouches : 0)};
     call.writes = access == Access::kWrite;
     call.blocks = form_ == Form::kBlocking;
-    deps_.lanes.lane_of(session, call.partition).submit(call);
+    deps_.remote.lane_of(session, call.partition).submit(call);
   }
-  if (session.started == 1 && pending.arrived <= session.timed_out_at && is_overdue(session)) {
-    cancel(session);  // it has waited behind a request that timed out
-  } else if (is_pipelined()) {
-    session.started_in = pipeline_id();
-  }
-  return {};
 }
 
 void ForwardedRequest::divide(const Session& session, const Command& command, Charge& charge) {
@@ -161,11 +222,10 @@ bool ForwardedRequest::receive(Session& session) {
   }
   bool is_done = true;
   for (auto& call : calls_) {
-    is_done = is_done && call.is_done;
-    if (!call.is_done && call.lane->is_full() && deps_.sessions.has_room(session) &&
-        deps_.sessions.has_memory(session, LaneStream::kWindowBytes)) {
-      call.lane->release();
+    if (!call.is_done) {
+      call.lane->await(call);
     }
+    is_done = is_done && call.is_done;
   }
   return is_done;
 }
@@ -192,7 +252,7 @@ void ForwardedRequest::conclude(Session& session) {
   if (first.is_unwanted) {
     return fail_with(session, MemoryBudget::too_long());
   }
-  if (!std::ranges::all_of(calls_, has_valid_reply)) {
+  if (form_ != Form::kLocal && !std::ranges::all_of(calls_, has_valid_reply)) {
     return fail_with(session, malformed_reply());
   }
   adopt_position(session);
@@ -219,7 +279,7 @@ void ForwardedRequest::conclude(Session& session) {
 
 void ForwardedRequest::merge() {
   std::vector<ByteView> replies(calls_.size());
-  std::ranges::transform(calls_, replies.begin(), &RemoteCall::body);
+  std::ranges::transform(calls_, replies.begin(), &LaneCall::body);
   const auto error = first_failure(replies, access == Access::kWrite);
   auto whole = error ? std::nullopt : division_->merge(replies);
   reply_ = merged_ = whole ? std::move(*whole) : record_error(error.value_or(malformed_reply()));
@@ -317,7 +377,7 @@ void ForwardedRequest::reply(Session& session) {
 std::optional<Error> ForwardedRequest::cancel(Session&) {
   for (auto& call : calls_) {
     if (!call.is_done) {
-      call.lane->withdraw();
+      call.lane->cancel(call);
     }
   }
   return std::nullopt;
@@ -341,7 +401,7 @@ bool ForwardedRequest::unblock(const std::optional<Error>& error) {
   is_unblocked_ = true;
   Bytes recorded;
   error ? kv::ReplyRecorder(recorded).error(*error) : kv::ReplyRecorder(recorded).nil_array();
-  calls_.front().lane->unblock(std::move(recorded));
+  static_cast<RemoteLane*>(calls_.front().lane)->unblock(std::move(recorded));
   return true;
 }
 

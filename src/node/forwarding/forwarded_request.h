@@ -1,4 +1,4 @@
-// A data command that runs in remote lanes: in one, or divided among several.
+// A data command that runs in lanes: in one, or divided among several.
 #pragma once
 
 #include <boost/container/small_vector.hpp>
@@ -9,6 +9,7 @@
 #include "node/auth/authorizer.h"
 #include "node/eviction/access_tracker.h"
 #include "node/forwarding/division.h"
+#include "node/forwarding/local_lane.h"
 #include "node/forwarding/remote_lane.h"
 #include "node/ordered/watches.h"
 #include "node/resources/memory_budget.h"
@@ -23,6 +24,7 @@ class ForwardedRequest final : public DataRequest {
     kBlocking,  // the same
     kByKeys,
     kEverywhere,
+    kLocal,  // from divert()
   };
 
   // Shared by all requests of this type, which it outlives.
@@ -33,21 +35,34 @@ class ForwardedRequest final : public DataRequest {
     const ClusterModule& cluster;
     Authorizer& authorizer;
     const AccessTracker& access;
-    RemoteLanes& lanes;
+    LaneTable<LocalLane>& local;
+    LaneTable<RemoteLane>& remote;
   };
 
   ForwardedRequest(const Deps& deps, const Terms& terms, const Keyspace& keyspace, Op op,
                    Form form);
+  ForwardedRequest(const Deps& deps, const Terms& terms, RequestPtr routed);
+
+  // Has a routed read or write of one partition run in a local lane. Any other request stays as it
+  // is, and waits for all requests ahead of it.
+  static void divert(const Deps& deps, Session& connection, Pending& pending);
 
   bool may_follow(Session& session, const Request&) override {
-    return is_pipelined() && session.started_in == pipeline_id();
+    return is_pipelined() && session.started_in == pipeline_id() &&
+           (form_ != Form::kLocal || !Lane::is_full(session));
   }
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session& session) override;
   void reply(Session& session) override;
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
-  bool is_streaming() const override { return unsent_.has_value(); }
+  bool uses(PartitionId id) const override {
+    return form_ == Form::kLocal && id == terms_.partition &&
+           (calls_.empty() || !calls_.front().is_done);
+  }
+  bool is_streaming() const override {
+    return unsent_.has_value() || (!calls_.empty() && calls_.front().is_direct);
+  }
   std::size_t held_bytes() const override { return merged_.size(); }
   bool is_blocked() const override {
     return form_ == Form::kBlocking && !calls_.empty() && !calls_.front().is_done && !is_unblocked_;
@@ -57,11 +72,15 @@ class ForwardedRequest final : public DataRequest {
 
  private:
   bool is_pipelined() const {
-    return (form_ == Form::kSingle || form_ == Form::kByKeys) && op_ != Op::kWatch && !may_redirect;
+    return form_ != Form::kBlocking && form_ != Form::kEverywhere && op_ != Op::kWatch &&
+           !may_redirect;
   }
   // For Session::started_in, where it differs from every real partition.
   PartitionId pipeline_id() const;
   bool is_overdue(const Session& session) const;
+  bool follows_other_partition(const Session& session) const;
+  void submit_local(Session& session, Pending& pending, const Command& command);
+  void submit_remote(Session& session, Pending& pending, const Command& command);
   void divide(const Session& session, const Command& command, Charge& charge);
   // Returns whether all calls are done.
   bool receive(Session& session);
@@ -77,14 +96,15 @@ class ForwardedRequest final : public DataRequest {
   const Deps& deps_;
   Op op_;
   Form form_;
-  bool has_partition_scope_;
-  bool overlaps_ = false;  // with calls to other partitions, possibly
+  bool has_partition_scope_;  // other partitions do not wait for it
+  bool overlaps_ = false;     // with calls to other partitions
   bool is_unblocked_ = false;
   bool has_failed_ = false;
-  boost::container::small_vector<RemoteCall, 1> calls_;
+  boost::container::small_vector<LaneCall, 1> calls_;
   std::unique_ptr<Division> division_;
+  RequestPtr routed_;  // until it starts
   Bytes merged_;
-  ByteView reply_;  // recorded; empty until it is decided
+  ByteView reply_;  // recorded; empty until it is decided, or if it is direct
   std::optional<kv::PartialReplay> unsent_;
 };
 

@@ -3,9 +3,12 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "kv/commands/execute.h"
 #include "kv/opcodes.h"
+#include "model/level_table.h"
 #include "node/commands/arguments.h"
 #include "node/forwarding/host_selector.h"
+#include "node/forwarding/lane.h"
 #include "node/session/immediate.h"
 
 namespace kvorum::node {
@@ -16,24 +19,19 @@ constexpr std::size_t kMaxHostedRequestBytes = std::size_t{4} << 20;
 // A buffer up to this size is reused.
 constexpr std::size_t kKeptBufferBytes = std::size_t{8} << 10;
 
-ReplyHead describe_result(const Session& session, PartitionId partition) {
-  const auto& receipt = session.receipt;
-  ReplyHead head{.seen_index = session.seen_partition == partition ? session.seen_index.value() : 0,
-                 .index = receipt.index.value(),
-                 .version = receipt.version.packed,
-                 .term = receipt.term.value(),
-                 .client = receipt.client,
-                 .seq = receipt.seq,
-                 .age_ms = static_cast<std::int32_t>(receipt.age_ms),
-                 .tag = receipt.tag,
-                 .path = receipt.path,
-                 .replicas = receipt.replicas,
-                 .durable = static_cast<std::uint8_t>(receipt.durable)};
-  if (const auto& sources = session.writes.sources(); !sources.empty()) {
-    head.written_index = sources.begin()->second.position;
-    head.written_acks = static_cast<std::uint8_t>(sources.begin()->second.acks);
+bool is_encoded_command(ByteView bytes) {
+  Command command;
+  Reader reader(bytes);
+  return decode(reader, command);
+}
+
+bool is_malformed_call(const Command& command) {
+  if (command.op == Op::kWatch) {
+    return command.args.empty();
   }
-  return head;
+  return kv::any_command(command, [](const Command& one) {
+    return !kv::well_formed(one) || (is_once(one.op) && !is_encoded_command(one.args[0]));
+  });
 }
 
 }  // namespace
@@ -49,7 +47,6 @@ HostedLane::HostedLane(HostedLanes& all)
 
 void HostedLane::consume(ByteView bytes) {
   active_at_ = all_.deps_.runtime.now().mono;
-
   input_ += bytes;
   admit_calls();
 }
@@ -110,9 +107,10 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     return false;
   }
   Command command;
-  if (Reader reader(encoded); (!context.empty() && !adopt_context(context)) ||
-                              partition_ == kMetaPartition || head.level > LevelKind::kLease ||
-                              !decode(reader, command) || !kv::is_supported(command)) {
+  if (Reader reader(encoded);
+      (!context.empty() && !adopt_context(context)) || partition_ == kMetaPartition ||
+      static_cast<std::size_t>(head.level) >= std::size(kLevelRows) || !decode(reader, command) ||
+      !kv::is_supported(command) || is_malformed_call(command)) {
     cut();
     return true;
   }
@@ -211,11 +209,8 @@ bool HostedLane::has_memory(std::size_t reply_bytes) {
 }
 
 void HostedLane::on_finished(const Request& request) {
-  auto head = describe_result(session_, partition_);
-  session_.receipt.path = Path::kNone;
-  if (request.hit) {
-    head.hit = *request.hit ? ReplyHead::Hit::kYes : ReplyHead::Hit::kNo;
-  }
+  CHECK(open_calls_ > 0, "a hosted lane has a reply without a call");
+  auto head = take_result(session_, partition_, request);
   if (request.redirect) {
     head.type = ReplyHead::Type::kRedirect;
     body_ = request.saved_command;
@@ -266,6 +261,7 @@ void HostedLane::produce(Bytes& frame, std::size_t room) {
   auto& runtime = all_.deps_.runtime;
   const bool had_room = has_room();
   while (room > 0 && unsent_bytes_ > 0) {
+    CHECK(!output_.empty(), "{} unsent bytes are in no buffer", unsent_bytes_);
     auto& first = output_.front();
     const auto part = ByteView(first).substr(output_offset_, room);
     frame += part;

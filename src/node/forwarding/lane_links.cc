@@ -75,7 +75,8 @@ void LaneLinks::open(LaneStream& stream, NodeId host) {
 }
 
 void LaneLinks::attach(LaneStream& stream, LaneLink& link, std::uint64_t id) {
-  link.streams[id] = &stream;
+  const bool is_unique = link.streams.emplace(id, &stream).second;
+  CHECK(is_unique && stream.link_ == nullptr, "stream {} is opened twice", id);
   stream.link_ = &link;
   stream.id_ = id;
   stream.room_ = LaneStream::kWindowBytes;
@@ -144,6 +145,8 @@ Bytes LaneLinks::next_frame(LaneLink& link) {
 }
 
 void LaneLinks::put_chunk(LaneStream& stream, Bytes& frame) {
+  CHECK_LE(stream.room_, LaneStream::kWindowBytes);
+  CHECK_LE(stream.received_ + stream.released_, LaneStream::kWindowBytes);
   stream.is_due_ = false;
   put_fixed(frame, std::exchange(stream.is_new_, false) ? ChunkType::kOpen : ChunkType::kData);
   put_varint(frame, stream.id_);
@@ -218,7 +221,7 @@ bool LaneLinks::receive_chunk(LaneLink& link, Reader& reader) {
   const bool closes = type >= ChunkType::kClose;
   const auto released = closes ? 0 : reader.varint();
   const auto bytes = closes ? ByteView() : reader.take(reader.fixed<std::uint32_t>());
-  if (!reader.ok() || type > ChunkType::kAbandon || released > LaneStream::kWindowBytes) {
+  if (!reader.ok() || type > ChunkType::kAbandon) {
     return false;
   }
   if (type == ChunkType::kOpen && link.is_host && !link.streams.contains(id)) {
@@ -234,6 +237,11 @@ bool LaneLinks::receive_chunk(LaneLink& link, Reader& reader) {
     stream.link_ = nullptr;
     stream.on_broken(type == ChunkType::kAbandon);
     return true;
+  }
+  // The peer may release only what it was sent, and send only what fits into the window.
+  if (released > LaneStream::kWindowBytes - stream.room_ ||
+      bytes.size() > LaneStream::kWindowBytes - stream.received_ - stream.released_) {
+    return false;
   }
   if (stream.room_ == 0 && released > 0) {
     stream.request_send();

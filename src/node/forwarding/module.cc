@@ -5,13 +5,15 @@ namespace kvorum::node {
 ForwardingModule::ForwardingModule(const Deps& deps)
     : links(deps.runtime, deps.cluster, [this]() -> LaneStream& { return hosted.accept(); }),
       hosts(deps.runtime, deps.cluster, deps.partitions, deps.groups),
-      remote({deps.runtime, deps.cluster, links, hosts}),
+      local({deps.runtime, deps.sessions, deps.pipeline}),
+      remote({deps.runtime, deps.sessions, deps.cluster, links, hosts}),
       hosted({deps.runtime, deps.sessions, deps.pipeline, deps.cluster, deps.partitions}),
       requests{deps.runtime,    deps.sessions, deps.memory, deps.cluster,
-               deps.authorizer, deps.access,   remote} {}
+               deps.authorizer, deps.access,   local,       remote} {}
 
 void ForwardingModule::tick() {
   hosts.tick();
+  local.tick();
   remote.tick();
   hosted.tick();
   links.tick();
@@ -19,7 +21,6 @@ void ForwardingModule::tick() {
     return;
   }
   // Blocked clients reconnect elsewhere, as those of Waiters do.
-
   for (const auto* session : requests.sessions.select(is_blocked)) {
     if (auto& request = *session->queue.front().request; request.is_forwarded()) {
       request.unblock(Error{ErrorCode::kMoved, {}});

@@ -24,6 +24,10 @@ class ForwardingModule {
   explicit ForwardingModule(const Deps& deps);
   ForwardingModule(const ForwardingModule&) = delete;  // its parts refer to one another
 
+  void on_disconnect(ConnId conn) {
+    local.on_disconnect(conn);
+    remote.on_disconnect(conn);
+  }
   // Every 100 ms.
   void tick();
   // After the sessions have advanced. Returns whether that made more work.
@@ -37,7 +41,8 @@ class ForwardingModule {
 
   LaneLinks links;
   HostSelector hosts;
-  RemoteLanes remote;
+  LaneTable<LocalLane> local;
+  LaneTable<RemoteLane> remote;
   HostedLanes hosted;
   ForwardedRequest::Deps requests;
 };

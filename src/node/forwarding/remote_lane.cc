@@ -26,35 +26,32 @@ ByteView take_up_to(ByteView& bytes, std::size_t count) {
 
 }  // namespace
 
-RemoteLane::RemoteLane(const Deps& deps, Session& connection, PartitionId partition)
-    : deps_(deps),
-      connection_(connection),
-      partition_(partition),
-      fixed_(*connection.account, MemoryKind::kRequests, sizeof(RemoteLane) + kEmptyDequeBytes),
-      replies_(*connection.account, MemoryKind::kOutput) {}
-
-void RemoteLane::submit(RemoteCall& call) {
-  if (unfinished_++ == 0) {  // otherwise the lane knows more of its partition than the connection
+void RemoteLane::submit(LaneCall& call) {
+  if (enqueue(call)) {
     seen_partition_ = connection_.seen_partition;
     seen_index_ = connection_.seen_index;
     blocked_before_ = std::exchange(connection_.blocked_before, {});
     needs_context_ = true;
   }
-  call.lane = this;
-  open_.push_back(&call);
   open_.size() == 1 ? connect() : request_send();
 }
 
-void RemoteLane::finish(const RemoteCall& call) {
-  --unfinished_;
+void RemoteLane::finish(const LaneCall& call) {
+  Lane::finish(call);
   awaits_elements_ = false;
-  replies_.subtract(call.received.size());
-  if (!is_full()) {
+  if (!is_full(connection_)) {
     release();
   }
 }
 
-void RemoteLane::withdraw() {
+void RemoteLane::resume() {
+  if (!is_full(connection_) || (deps_.sessions.has_room(connection_) &&
+                                deps_.sessions.has_memory(connection_, kWindowBytes))) {
+    release();
+  }
+}
+
+void RemoteLane::cancel(LaneCall&) {
   if (!is_at_host()) {
     answer(record_error(
         {ErrorCode::kNoLeader,
@@ -89,8 +86,8 @@ void RemoteLane::tick() {
   }
 }
 
-// No call is at a host.
 void RemoteLane::connect() {
+  CHECK(!is_at_host(), "a lane changes its host while a call is there");
   is_draining_ = false;
   host_ = deps_.hosts.choose(partition_);
   if (host_ != peer()) {
@@ -128,7 +125,7 @@ void RemoteLane::produce(Bytes& frame, std::size_t room) {
   }
 }
 
-void RemoteLane::put_head(RemoteCall& call) {
+void RemoteLane::put_head(LaneCall& call) {
   Bytes context;
   if (std::exchange(needs_context_, false)) {
     const auto* const user = connection_.login.user;
@@ -154,13 +151,13 @@ void RemoteLane::consume(ByteView bytes) {
       return on_broken(false);
     }
   }
-  if (!is_full()) {
+  if (!is_full(connection_)) {
     release();
   }
 }
 
 bool RemoteLane::receive(ByteView& bytes) {
-  auto& call = *open_.front();
+  auto& call = first();
   auto& head = call.result;
   if (received_bytes_ < sizeof head) {
     const auto part = take_up_to(bytes, sizeof head - received_bytes_);
@@ -178,7 +175,7 @@ bool RemoteLane::receive(ByteView& bytes) {
       call.received.reserve(std::min<std::size_t>(size, kMaxCommandBytes));
     }
     call.received += part;
-    replies_.add(part.size());
+    replies().add(part.size());
   }
   if (received_bytes_ == sizeof head + size) {
     received_bytes_ = 0;
@@ -187,9 +184,11 @@ bool RemoteLane::receive(ByteView& bytes) {
   return true;
 }
 
-void RemoteLane::on_answered(RemoteCall& call) {
+void RemoteLane::on_answered(LaneCall& call) {
+  CHECK(sent_ > 0 && sent_ <= open_.size(), "{} of {} calls are sent", sent_, open_.size());
   if (call.result.type == ReplyHead::Type::kReturned) {
-    call.received.empty() ? deps_.hosts.avoid(partition_, host_) : void(call.command = call.body());
+    const bool is_replaced = call.writes && !call.body().empty();
+    is_replaced ? void(call.command = call.body()) : deps_.hosts.avoid(partition_, host_);
     return restart();
   }
   if (call.result.type == ReplyHead::Type::kRedirect && !unblock_reply_.empty()) {
@@ -217,7 +216,7 @@ void RemoteLane::on_broken(bool) {
     --lost;
   }
   for (; lost > 0; --lost) {
-    const bool writes = open_.front()->writes;
+    const bool writes = first().writes;
     answer(record_error(
         {writes ? ErrorCode::kUnknown : ErrorCode::kTimeout,
          fmt::format("the link to node {} broke before it replied{}", host_.value(),
@@ -227,19 +226,9 @@ void RemoteLane::on_broken(bool) {
   restart();
 }
 
-void RemoteLane::discard_received(RemoteCall& call) {
-  replies_.subtract(std::exchange(call.received, {}).size());
-  call.result = {};
-}
-
 void RemoteLane::answer(Bytes reply) {
-  auto& call = *open_.front();
-  open_.pop_front();
-  discard_received(call);
-  replies_.add(reply.size());
-  call.result.body_bytes = reply.size();
-  call.received = std::move(reply);
-  call.is_done = true;
+  discard_received(first());
+  complete({}, std::move(reply));
   deps_.runtime.wake(connection_.id);
 }
 
@@ -252,29 +241,8 @@ void RemoteLane::restart() {
     answer(std::move(reply));
   }
   if (!open_.empty()) {
-    discard_received(*open_.front());
+    discard_received(first());
     connect();
-  }
-}
-
-RemoteLane& RemoteLanes::lane_of(Session& connection, PartitionId partition) {
-  if (const std::pair key(connection.id, partition); last_ == lanes_.end() || last_->first != key) {
-    last_ = lanes_.try_emplace(key, deps_, connection, partition).first;
-  }
-  return last_->second;
-}
-
-void RemoteLanes::on_disconnect(ConnId conn) {
-  last_ = lanes_.end();
-  lanes_.erase(lanes_.lower_bound({conn, PartitionId()}),
-               lanes_.lower_bound({conn.next(), PartitionId()}));
-}
-
-void RemoteLanes::tick() {
-  last_ = lanes_.end();
-  std::erase_if(lanes_, [](const auto& entry) { return entry.second.is_idle(); });
-  for (auto& [key, lane] : lanes_) {
-    lane.tick();
   }
 }
 

@@ -159,7 +159,7 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
   request.conn = conn;
   request.write = is_write(command.op);
   const bool merges = keyspace.conflict == Conflict::kMerge;
-  const bool pairs = command.op == Op::kMSet;
+  const bool pairs = cmd::spec_of(command.op).partitioning.key_stride == 2;
   const bool many = is_divisible(command.op);
   const std::size_t keys = many ? command.args.size() / (pairs ? 2 : 1) : 1;
   request.results.resize(keys > 1 ? keys : 0);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kv/kept_reply.h"
+#include "node/session/combined_reply.h"
 
 namespace kvorum::node {
 
@@ -13,7 +14,7 @@ void reply_from_replica(ByteView recorded, ReplyWriter& reply) {
 }
 
 void reply_from_parts(Op op, std::span<const ByteView> parts, ReplyWriter& reply) {
-  if (op == Op::kMGet) {
+  if (cmd::spec_of(op).partitioning.combine == cmd::Combine::kInKeyOrder) {
     reply.array(parts.size());
     for (const auto part : parts) {
       // MGET has no error for a wrong type.
@@ -22,12 +23,11 @@ void reply_from_parts(Op op, std::span<const ByteView> parts, ReplyWriter& reply
     return;
   }
   const auto error = std::ranges::find_if(parts, kv::is_recorded_error);
-  if (error != parts.end() || (op != Op::kDel && op != Op::kExists)) {
-    return reply_from_replica(error != parts.end() ? *error : parts.front(), reply);
+  if (error != parts.end()) {
+    reply_from_replica(*error, reply);
+  } else if (!combine_replies(op, parts, reply)) {
+    reply_from_replica({}, reply);
   }
-  Bytes found;
-  kv::ReplyRecorder(found).integer(1);
-  reply.integer(std::ranges::count(parts, found));
 }
 
 }  // namespace kvorum::node

@@ -1,14 +1,13 @@
 #include "node/ordered/keyspace_reader.h"
 
-#include <fmt/format.h>
-
 #include <cstdint>
 #include <string>
 #include <vector>
 
 #include "base/checksum.h"
+#include "kv/kept_reply.h"
 #include "model/partitions.h"
-#include "node/session/gather.h"
+#include "node/session/combined_reply.h"
 
 namespace kvorum::node {
 namespace {
@@ -58,15 +57,12 @@ void KeyspaceReader::read_all(std::span<Partition* const> partitions, const Comm
     (*chosen)->machine().read(drawn, {(*chosen)->clock().at(runtime_.now().mono)}, reply);
     return;
   }
-  Gather gather;
+  std::vector<Bytes> parts;
   for (const auto* partition : partitions) {
-    partition->machine().read(command, {partition->clock().at(runtime_.now().mono)}, gather);
+    kv::ReplyRecorder recorder(parts.emplace_back());
+    partition->machine().read(command, {partition->clock().at(runtime_.now().mono)}, recorder);
   }
-  if (command.op == Op::kDbSize) {
-    reply.integer(gather.sum());
-  } else {
-    reply.bulk(fmt::format("{:016x}", gather.hex_sum()));
-  }
+  combine_replies(command.op, std::vector<ByteView>(parts.begin(), parts.end()), reply);
 }
 
 void KeyspaceReader::scan(const Keyspace& keyspace, const Partition& partition,

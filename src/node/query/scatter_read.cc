@@ -14,6 +14,7 @@
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
 #include "node/ordered/partition.h"
+#include "node/session/combined_reply.h"
 #include "node/session/gather.h"
 
 namespace kvorum::node {
@@ -229,9 +230,9 @@ std::optional<Error> ScatterRead::reply_merged(const Keyspace& keyspace,
   if (walk_ != nullptr && deps_.memory.is_too_long(walk_->bytes())) {
     return MemoryBudget::too_long();
   }
-  Gather gather;
+  std::vector<ByteView> parts;
   for (const auto& one : asked) {
-    if (!kv::replay(one.answer->reply, gather)) {
+    if (NoReply nobody; !kv::replay(parts.emplace_back(one.answer->reply), nobody)) {
       return error_of(*one.answer);
     }
   }
@@ -241,8 +242,13 @@ std::optional<Error> ScatterRead::reply_merged(const Keyspace& keyspace,
   } else if (asked.empty()) {
     walk_->reply(reply);
   } else {
-    walk_->reply(gather);
-    command.op == Op::kDbSize ? reply.integer(gather.sum()) : gather.replay_as_one(reply);
+    Bytes own;
+    kv::ReplyRecorder recorder(own);
+    walk_->reply(recorder);
+    parts.push_back(own);
+    if (!combine_replies(command.op, parts, reply)) {
+      return error_of(*asked.front().answer);
+    }
   }
   return std::nullopt;
 }

@@ -11,7 +11,7 @@
 
 namespace kvorum::node {
 
-// Keeps the elements of all arrays that it is given, to hand them on as one array; of numbers, and
+// Keeps the elements of all arrays that it is given, to hand them on; of numbers, and
 // of bulks that read as hexadecimal ones, it keeps the sum.
 class Gather final : public ReplyWriter {
  public:
@@ -45,10 +45,6 @@ class Gather final : public ReplyWriter {
   std::uint64_t hex_sum() const { return hex_sum_; }
   std::size_t elements() const { return elements_; }
   void replay_elements(ReplyWriter& reply) const { kv::replay(recorded_, reply); }
-  void replay_as_one(ReplyWriter& reply) const {
-    reply.array(elements_);
-    replay_elements(reply);
-  }
 
  private:
   // A value that has `inside` more in it.

@@ -1,4 +1,4 @@
-// A lane is a session without a client (lanes/lanes.h). Its outlet takes the place of Connections.
+// The session of a lane (forwarding/lane.h) has no client. Its outlet replaces Connections.
 #pragma once
 
 #include <cstddef>

@@ -41,7 +41,6 @@ class Request {
     kOrderedRead,
     kOrderedWrite,
     kStreamedReply,
-    kLane,
     kBlocking,
     kForwardedBlocking,
     kForwarded,

@@ -73,6 +73,7 @@ struct Session {
     Charge fixed;
     Charge names;
     Charge first_request;  // its Request::held_bytes()
+    Charge lane_replies;   // that its lanes hold for it
   };
   // After a MOVING notification (connection_state.h).
   enum class Move : std::uint8_t { kNone, kNotified, kRefusing };

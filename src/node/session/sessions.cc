@@ -16,7 +16,8 @@ std::unique_ptr<Session> Sessions::make_session(ConnId id, AccountPtr account,
       {*session->account, fixed_kind,
        block_bytes(sizeof(Session)) + block_bytes(Session::kQueueBlockSize * sizeof(Pending))},
       {*session->account, MemoryKind::kNames},
-      {*session->account, MemoryKind::kRequests}};
+      {*session->account, MemoryKind::kRequests},
+      {*session->account, MemoryKind::kOutput}};
   return session;
 }
 

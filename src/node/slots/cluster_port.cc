@@ -32,7 +32,7 @@ class ClusterReplies final : public PortFilter {
 bool waits_for_leader(const Session& session) {
   using Kind = Request::Kind;
   const auto kind = session.queue.empty() ? Kind::kOther : session.queue.front().request->kind;
-  return kind == Kind::kLane || kind == Kind::kOrderedRead || kind == Kind::kOrderedWrite ||
+  return kind == Kind::kForwarded || kind == Kind::kOrderedRead || kind == Kind::kOrderedWrite ||
          kind == Kind::kMetadataChange;
 }
 

@@ -259,7 +259,9 @@ void TestCluster::turn() {
       packets_.push_back({id, to, std::move(message)});
     }
     for (const auto& query : node.out.queries) {
-      packets_.push_back({id, query.to, query});
+      if (!intercept || !intercept(query)) {
+        packets_.push_back({id, query.to, query});
+      }
     }
     for (const auto& answer : node.out.answers) {
       packets_.push_back({id, answer.to, answer});

@@ -74,6 +74,9 @@ class TestCluster {
   // By sender and receiver. A message arrives in the first iteration after its delay.
   std::map<std::pair<NodeId, NodeId>, Duration> delays;
 
+  // A query for which it returns true is not delivered.
+  std::function<bool(const Query&)> intercept;
+
   std::uint64_t turns() const { return turns_; }
   // Turns until the condition holds; false after `limit` of simulated time.
   bool run_until(const std::function<bool()>& condition, Duration limit = 20s);
