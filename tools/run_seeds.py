@@ -33,7 +33,8 @@ MARKS = {
         "calls at the owner", "catalog calls", "messages delivered", "jobs delivered", "restores"),
     "forwarded": (
         "placement changes", "replicas deleted", "requests forwarded", "pipelines forwarded",
-        "divided commands", "catalog calls", "messages delivered", "jobs delivered"),
+        "divided commands", "calls by SHA-1", "catalog calls", "messages delivered",
+        "jobs delivered"),
 }
 COUNT = re.compile(r"^  (\w.*?) +(\d+)$", re.M)
 FINDING = re.compile(r"^seed \d+: (?!undecided).*\n  see it again: .*\n", re.M)

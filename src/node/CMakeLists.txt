@@ -22,8 +22,7 @@ kvorum_library(node
           commands/command_table.cc commands/database_rights.cc
           commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
-          dispatch/command_builder.cc dispatch/busy_scripts.cc dispatch/function_stats.cc
-          dispatch/script_redirects.cc dispatch/script_sharing.cc
+          dispatch/command_builder.cc dispatch/busy_scripts.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/key_limit.cc dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
@@ -36,17 +35,17 @@ kvorum_library(node
           leaderless/merge_commands.cc leaderless/merge_interpreter.cc leaderless/merge_replies.cc
           leaderless/merge_table.cc leaderless/merge_values.cc leaderless/merge_writes.cc
           leaderless/key_blocks.cc leaderless/key_parts.cc leaderless/merge_block.cc
-          leaderless/merge_script.cc leaderless/node_scripts.cc
+          leaderless/merge_script.cc
           leaderless/operation.cc leaderless/replica_record.cc leaderless/session_tokens.cc
           ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
           ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc
           ordered/log_retention.cc
           ordered/cold_fetcher.cc
           ordered/digest_tally.cc ordered/integrity.cc ordered/integrity_message.cc
-          ordered/evaluator.cc ordered/long_replies.cc ordered/script_kill.cc ordered/worker.cc
+          ordered/evaluator.cc ordered/long_replies.cc ordered/worker.cc
           ordered/keyspace_reader.cc ordered/leadership.cc ordered/lifecycle.cc
           ordered/log_writer.cc ordered/module.cc ordered/partition.cc ordered/partitions.cc
-          ordered/script_change.cc ordered/script_checker.cc ordered/script_directory.cc
+          ordered/script_directory.cc
           ordered/proposer.cc ordered/quarantine.cc ordered/raft_group.cc ordered/read.cc
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
@@ -63,6 +62,7 @@ kvorum_library(node
           query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
           resources/disk_budget.cc resources/memory_budget.cc resources/memory_plan.cc
           resources/work_memory.cc
+          scripts/cache.cc scripts/change.cc scripts/checker.cc scripts/kill.cc scripts/sharing.cc
           session/command_gate.cc
           session/connection_state.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
@@ -93,9 +93,9 @@ kvorum_library(node
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
           stats/rate_history.cc stats/topology.cc
-          dispatch/slot_router.cc forwarding/lane.cc forwarding/local_lane.cc
+          forwarding/lane.cc forwarding/local_lane.cc
           session/combined_reply.cc
-          dispatch/forward_router.cc dispatch/hosted_admission.cc forwarding/division.cc
+          dispatch/replica_admission.cc forwarding/division.cc
           forwarding/forwarded_request.cc forwarding/host_selector.cc forwarding/hosted_lane.cc
           forwarding/lane_links.cc forwarding/module.cc forwarding/remote_lane.cc
           slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc
@@ -105,7 +105,7 @@ kvorum_library(node
           placement/catalog_fences.cc pubsub/relayed_logs.cc
           backup/capture.cc backup/remote_reader.cc backup/source.cc planning/zones.cc
   DEPS base model access raft dynamo rdb kv script store
-  BATCHES ordered+query+resources+blocking+eviction
+  BATCHES ordered+query+resources+blocking+eviction+scripts
           dispatch+session+commands+auth+policy+leaderless+pubsub tests
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
@@ -113,7 +113,7 @@ kvorum_library(node
         blocking/wait_queue_test.cc tests/blocking_test.cc
         cluster/cluster_module_test.cc cluster/log_clock_test.cc cluster/version_marker_test.cc
         commands/commands_test.cc
-        dispatch/dispatch_module_test.cc
+        dispatch/destination_test.cc dispatch/dispatch_module_test.cc
         failover/failover_test.cc
         leaderless/core_requests_test.cc leaderless/merge_interpreter_test.cc tests/merge_test.cc
         tests/local_conditions_test.cc
@@ -125,7 +125,7 @@ kvorum_library(node
         tests/checkpoint_test.cc tests/script_limits_test.cc tests/script_redirects_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
-        resources/budgets_test.cc
+        resources/budgets_test.cc scripts/cache_test.cc
         resources/memory_plan_test.cc tests/client_memory_test.cc
         outbox_test.cc scheduling_test.cc tests/idle_partitions_test.cc
         session/block_pool_test.cc session/pipeline_test.cc session/test_connections.cc

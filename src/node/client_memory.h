@@ -20,7 +20,7 @@ namespace kvorum::node {
 
 enum class MemoryKind : std::uint8_t {
   kConnections,  // the fixed cost of each
-  kNames,        // also the IDs of the scripts that a connection has sent
+  kNames,        // of connections and client libraries
   kInput,        // incomplete requests, and pipelines that are not parsed yet
   kRequests,     // queued, in progress or blocked
   kTransactions,

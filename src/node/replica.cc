@@ -46,7 +46,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
       blocking_({runtime_, sessions_, partitions_, cluster_, auth_, ordered_}),
       pubsub_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, ordered_,
                cluster_port_.slots()}),
-      leaderless_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
+      leaderless_(
+          {runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, scripts_.cache}),
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       backup_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, cluster_, ordered_,
                leaderless_}),
@@ -55,14 +56,14 @@ Replica::Replica(Options options, Connections& connections, Now now)
       eviction_({runtime_, partitions_, cluster_, ordered_}),
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, cluster_,
-                 auth_, ordered_, blocking_, leaderless_, query_, pubsub_, eviction_,
+                 auth_, ordered_, scripts_, blocking_, leaderless_, query_, pubsub_, eviction_,
                  advisor_.sampler, cluster_port_, forwarding_}),
       staleness_({runtime_, partitions_, cluster_, ordered_.groups, leaderless_.replica}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
               auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
               staleness_.meter(), cluster_port_.slots()}),
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
-                 dispatch_, stats_.readiness, cluster_port_.slots(), ordered_.groups}) {
+                 dispatch_, stats_.readiness, ordered_.groups}) {
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;
@@ -74,6 +75,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
   };
   define_command_limits(cluster_.settings, options_, cluster_.version);
   memory_.add(partitions_);
+  memory_.add(scripts_.cache);
   cluster_.keyspaces.on_create([this](const Keyspace& keyspace) {
     const auto each = keyspace.leaderless() ? dynamo::Table().key_bytes() : kv::Rows().key_bytes();
     return memory_.check_key_room(keyspace.partitions * each);
@@ -123,9 +125,7 @@ Result<void> Replica::restore(const store::Store& store) {
 void Replica::connect(ConnId conn, ByteView address, Door door, Now now) {
   auto& session = sessions_.open(conn, address, door, now.mono);
   auth_.logins.on_connect(session);
-  if (door == Door::kCluster) {
-    cluster_port_.on_connect(session);
-  }
+  cluster_port_.on_connect(session);
 }
 
 void Replica::disconnect(ConnId conn) {
@@ -411,7 +411,7 @@ void Replica::drain(Output& out, Now now) {
   runtime_.resume_yielded();
   query_.server.continue_scans();
   pubsub_.announce_commits();
-  ordered_.script_checker.drain();
+  scripts_.checker.drain();
   // Rounds.
   store::Batch batch;
   for (int round = 0; run_round(out, batch, round == 0); ++round) {

@@ -37,6 +37,7 @@
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
+#include "node/scripts/module.h"
 #include "node/session/connections.h"
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
@@ -127,6 +128,7 @@ class Replica final : public Node {
   AuthModule auth_;
   PolicyCommands policies_{handlers_, cluster_, auth_.users};
   OrderedModule ordered_;
+  ScriptsModule scripts_{runtime_, sessions_, partitions_, cluster_, ordered_};
   BlockingModule blocking_;
   ClusterPort cluster_port_{
       {runtime_, sessions_, pipeline_, partitions_, cluster_, ordered_.groups}};

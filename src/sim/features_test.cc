@@ -68,6 +68,7 @@ TEST(FeaturesTest, NodesWithoutAReplicaServeAllClients) {
 TEST(FeaturesTest, DividedWritesAreInterruptedByFaults) {
   auto counts = run_seeds(2, "corner=partition-scope");
   EXPECT_GT(counts["divided commands"], 0U);
+  EXPECT_GT(counts["calls by SHA-1"], 0U);
   EXPECT_GT(counts["partial writes"], 0U);
 }
 

@@ -24,6 +24,7 @@
 #include "sim/pubsub_load.h"
 #include "sim/queue_load.h"
 #include "sim/scope_load.h"
+#include "sim/script_text_load.h"
 #include "sim/versions.h"
 #include "sim/workload.h"
 #include "sim/zone_check.h"
@@ -110,11 +111,12 @@ class World final : private Audience {
   PlacementProbes probes_{cluster_load_.caller()};
   Corruption corruption_{cluster_load_.caller()};
   ScopeLoad scope_load_{features_.caller(), features_.loss()};
+  ScriptTextLoad script_texts_{features_.caller()};
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{&workload_, &queues_,     &pubsub_,    &free_load_,
-                                  &merges_,   &leases_,     &operator_,  &cluster_load_,
-                                  &probes_,   &corruption_, &scope_load_};
+  const std::vector<Load*> loads_{&workload_, &queues_,     &pubsub_,     &free_load_,
+                                  &merges_,   &leases_,     &operator_,   &cluster_load_,
+                                  &probes_,   &corruption_, &scope_load_, &script_texts_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {

@@ -50,7 +50,7 @@ CliSender::~CliSender() {
 }
 
 Result<wire::Reply> CliSender::send(std::span<const ByteView> args) {
-  const auto word = node::transaction_word(args);
+  const auto word = node::transaction_word(node::Invocation(args));
   if (!transaction_.empty() && word.empty()) {
     return queue(args);
   }
@@ -175,8 +175,9 @@ Result<wire::Reply> CliSender::call(std::span<const ByteView> args, client::Repe
 void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
   const auto* spec = node::find_command(args[0]);
   const auto verb = spec == nullptr ? node::Handler::kData : spec->handler;
-  const bool ends = node::transaction_word(args) == "EXEC" || verb == node::Handler::kDiscard ||
-                    verb == node::Handler::kUnwatch || verb == node::Handler::kReset;
+  const bool ends = node::transaction_word(node::Invocation(args)) == "EXEC" ||
+                    verb == node::Handler::kDiscard || verb == node::Handler::kUnwatch ||
+                    verb == node::Handler::kReset;
   if (ends) {
     transaction_.clear();
     client_.stay(false);

@@ -212,10 +212,12 @@ void AclCommand::dry_run(const Session& session, Args args, ReplyWriter& reply) 
   if (find_command(asked[0]) == nullptr) {
     return reply.error({ErrorCode::kGeneric, with_word("Command '{}' not found", asked[0])});
   }
-  Wrappers around;
-  const auto fits = unwrap(asked, around);
-  const auto parsed = fits ? parse(asked, {.value_bytes = runtime_.options().kv.max_value_bytes})
-                           : Result<Parsed>(tl::unexpected(fits.error()));
+  const Invocation call(asked);
+  const auto& fits = call.wrappers();
+  asked = call.command().args;
+  const auto parsed =
+      fits ? parse(call.command(), {.value_bytes = runtime_.options().kv.max_value_bytes})
+           : Result<Parsed>(tl::unexpected(fits.error()));
   if (!parsed) {
     return reply.error(parsed.error());
   }

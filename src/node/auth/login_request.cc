@@ -110,7 +110,7 @@ void LoginRequest::hello(Session& session, Args args, ReplyWriter& reply) {
   out.integer(static_cast<std::int64_t>(session.id.value()));
   out.bulk("mode");
   out.bulk(session.door == Door::kSentinel  ? "sentinel"
-           : session.door == Door::kCluster ? "cluster"
+           : session.port_filter != nullptr ? session.port_filter->mode()
                                             : "standalone");
   out.bulk("role");
   out.bulk(session.port_filter != nullptr && session.port_filter->is_replica() ? "replica"

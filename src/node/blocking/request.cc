@@ -67,8 +67,7 @@ bool BlockingRequest::ready(Session& session) {
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
   }
-  if (successor_ == nullptr && waiter_->error && waiter_->error->code == ErrorCode::kMoved &&
-      session.door != Door::kCluster) {
+  if (successor_ == nullptr && waiter_->error && waiter_->error->code == ErrorCode::kMoved) {
     start_redirect(session);
     return false;
   }
@@ -137,11 +136,6 @@ std::optional<Error> BlockingRequest::on_keyspace_dropped(Session& session, bool
 
 bool BlockingRequest::is_blocked() const {
   return waiter_ != nullptr && waiter_->phase == Waiter::Phase::kBlocked;
-}
-
-std::optional<Slot> BlockingRequest::waiting_slot() const {
-  return waiter_ != nullptr && waiter_->is_waiting() ? slot_of_any_key(waiter_->command->command())
-                                                     : std::nullopt;
 }
 
 bool BlockingRequest::unblock(const std::optional<Error>& error) {

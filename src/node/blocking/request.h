@@ -46,15 +46,13 @@ class BlockingRequest final : public DataRequest {
   bool unblock(const std::optional<Error>& error) override;
   bool needs_new_route() const override { return !target_.serves(); }
   bool uses(PartitionId id) const override { return id == terms_.partition; }
-  // Of its keys, if unblock() would end it.
-  std::optional<Slot> waiting_slot() const;
 
  private:
   void start_read(Session& session);
   void start_streaming(Session& session);
   // Tells the session all but the reply.
   void report_result(Session& session) const;
-  // Outside the Cluster port, a wait that ends with kMoved continues on another node.
+  // A wait that ends with kMoved is routed again.
   void start_redirect(Session& session);
 
   const Deps& deps_;

@@ -88,9 +88,6 @@ RequestPtr Keyspaces::make_flush(const Keyspace& keyspace, bool all_databases,
 }
 
 void Keyspaces::select(Session& session, Args args, ReplyWriter& reply) {
-  if (session.door == Door::kCluster && args[1] != "0" && args[1] != "main") {
-    return refuse(reply, "SELECT is not allowed in cluster mode");
-  }
   if (const auto* keyspace = metadata_.keyspaces().find(args[1])) {
     session.keyspace = keyspace->id;
     return reply.status("OK");

@@ -236,8 +236,9 @@ Result<std::vector<UsedKey>> request_keys(const CommandSpec& command, Args reque
 }
 
 void reply_get_keys(Args request, bool with_flags, ReplyWriter& reply) {
-  request = innermost(request);
-  const auto* spec = request.empty() ? nullptr : find_command(request[0]);
+  const auto inner = Invocation(request).innermost();
+  const auto* spec = inner.spec;
+  request = inner.args;
   if (spec == nullptr) {
     return reply.error({ErrorCode::kGeneric, "Invalid command specified"});
   }

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "model/commands/table.h"
 #include "node/commands/commands.h"
+#include "node/commands/prefixes.h"
 
 namespace kvorum::node {
 
@@ -16,13 +17,10 @@ using cmd::find_command;
 // How many words stand in front of the command that a wrapper (KV.AT ...) runs; 0: it is none.
 std::size_t wrapper_words(std::span<const ByteView> args);
 // The command inside all wrappers; a wrapper that wraps nothing is left as it is.
-std::span<const ByteView> unwrapped(std::span<const ByteView> args);
+inline std::span<const ByteView> unwrapped(std::span<const ByteView> args) {
+  return Invocation(args).command().args;
+}
 
-// The command inside all wrappers and KV.ONCE.
-std::span<const ByteView> innermost(std::span<const ByteView> args);
-
-// Whether it is KV.ONCE with a client id, a sequence number and a command.
-bool is_once_write(std::span<const ByteView> args);
 // The row of the subcommand that `args` names, or else `spec` itself.
 inline const CommandSpec& row_of(const CommandSpec& spec, std::span<const ByteView> args) {
   const auto* const subcommand = spec.subcommand_rank != UINT8_MAX && args.size() > 1

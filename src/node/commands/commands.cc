@@ -400,11 +400,12 @@ Result<void> check_sizes(const Command& command, const Limits& limits) {
   return {};
 }
 
-Result<void> parse_into(Args args, const Limits& limits, Parsed& parsed) {
-  const auto found = look_up(args);
+Result<void> parse_into(const NamedArgs& named, const Limits& limits, Parsed& parsed) {
+  const auto args = named.args;
+  const auto found = look_up(named);
   if (const auto* const row = found ? nullptr : node_subcommand(args)) {
     parsed.handler = row->handler;
-    parsed.spec = find_command(args[0]);
+    parsed.spec = named.spec;
     return {};
   }
   if (!found) {
@@ -414,7 +415,9 @@ Result<void> parse_into(Args args, const Limits& limits, Parsed& parsed) {
   auto& command = parsed.command;
   if (spec->group == Group::kGeo) {
     if (const auto request = as_geosearchstore(*spec, args); !request.empty()) {
-      return parse_into(request, limits, parsed).map([&command] { command.flags |= kFromRadius; });
+      return parse_into(NamedArgs(request), limits, parsed).map([&command] {
+        command.flags |= kFromRadius;
+      });
     }
   }
   parsed.handler = spec->handler;
@@ -446,8 +449,8 @@ Result<const CommandSpec*> check_subcommand_row(const CommandSpec& spec,
 
 }  // namespace
 
-Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
-  const auto* spec = args.empty() ? nullptr : find_command(args[0]);
+Result<const CommandSpec*> look_up(const NamedArgs& named) {
+  const auto& [args, spec] = named;
   if (spec == nullptr) {
     return unknown_command(args);
   }
@@ -457,8 +460,9 @@ Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
   return spec->has(cmd::kStrictSubcommands) ? check_subcommand_row(*spec, args) : spec;
 }
 
-Result<const CommandSpec*> look_up_queued(std::span<const ByteView> args) {
-  return look_up(args).and_then([args](const CommandSpec* spec) -> Result<const CommandSpec*> {
+Result<const CommandSpec*> look_up_queued(const NamedArgs& named) {
+  const auto args = named.args;
+  return look_up(named).and_then([args](const CommandSpec* spec) -> Result<const CommandSpec*> {
     const bool has_rows = args.size() > 1 && spec->group != Group::kKvorum &&
                           (spec->subcommand_rank != UINT8_MAX || spec->name == "pubsub");
     return has_rows ? check_subcommand_row(*spec, args) : spec;
@@ -472,23 +476,24 @@ const CommandSpec* node_subcommand(std::span<const ByteView> args) {
 }
 
 // There is one return statement, so that the arguments are not moved.
-Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits) {
+Result<Parsed> parse(const NamedArgs& named, const Limits& limits) {
   Result<Parsed> parsed;
-  if (auto done = parse_into(args, limits, *parsed); !done) {
+  if (auto done = parse_into(named, limits, *parsed); !done) {
     parsed = tl::unexpected(std::move(done.error()));
   }
   return parsed;
 }
 
 Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_value_bytes) {
-  const auto* spec = find_command(args[0]);
+  const NamedArgs named(args);
+  const auto* spec = named.spec;
   if (spec == nullptr || (spec->has(cmd::kStrictSubcommands) && args.size() > 1 &&
                           cmd::find_subcommand(*spec, args[1]) == nullptr)) {
     return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
   }
-  auto parsed = parse(args, {.value_bytes = max_value_bytes});
+  auto parsed = parse(named, {.value_bytes = max_value_bytes});
   if (!parsed || parsed->handler != spec->handler) {
-    if (!look_up(args)) {
+    if (!look_up(named)) {
       return fail(ErrorCode::kGeneric, "Wrong number of args calling Redis command from script");
     }
     return tl::unexpected(parsed.error());

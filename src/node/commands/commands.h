@@ -31,15 +31,27 @@ struct Parsed {
   const CommandSpec* spec = nullptr;
 };
 
+// A command's arguments, with the row of its name in any case.
+struct NamedArgs {
+  explicit NamedArgs(std::span<const ByteView> its_args)
+      : args(its_args), spec(args.empty() ? nullptr : cmd::find_command(args[0])) {}
+
+  std::span<const ByteView> args;
+  const CommandSpec* spec;  // null if there is no such command
+};
+
 // Looks the command up (any case), checks the arity, decodes and checks options. Error texts are
 // Redis 7's: "unknown command 'foo', with args beginning with: ", "wrong number of arguments for
 // 'get' command", "syntax error", "invalid expire time in 'set' command", ...  KV.DUMP, KV.SEARCH
 // and KV.DIGEST are kData (Op::kDump, kSearch, kDigest).
-Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits);
+Result<Parsed> parse(const NamedArgs& named, const Limits& limits);
+inline Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits) {
+  return parse(NamedArgs(args), limits);
+}
 // Its first part: whether there is such a command, and with so many arguments.
-Result<const CommandSpec*> look_up(std::span<const ByteView> args);
+Result<const CommandSpec*> look_up(const NamedArgs& named);
 // The same between MULTI and EXEC, where Redis also checks the subcommand.
-Result<const CommandSpec*> look_up_queued(std::span<const ByteView> args);
+Result<const CommandSpec*> look_up_queued(const NamedArgs& named);
 // The row of a subcommand without arguments that has a handler of its own, as MEMORY STATS has.
 // Otherwise null. look_up() does not know these.
 const CommandSpec* node_subcommand(std::span<const ByteView> args);

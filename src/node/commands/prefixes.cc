@@ -1,6 +1,5 @@
 #include "node/commands/prefixes.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/ascii.h"
@@ -10,18 +9,22 @@
 namespace kvorum::node {
 namespace {
 
-// Words before a command that take a word of their own.
-constexpr ByteView kWrappers[] = {"KV.AT", "KV.CONTEXT", "KV.IF"};
-
-// What `wrapper`, one of them, says about the command behind it.
-Result<void> wrap(ByteView wrapper, ByteView word, Wrappers& around) {
-  if (wrapper == "KV.AT") {
+// Adds what a wrapper and the argument behind its name say about the command.
+Result<void> wrap(Handler wrapper, ByteView word, Wrappers& around) {
+  if (wrapper == Handler::kKvReceipt) {
+    around.receipt = true;
+  } else if (wrapper == Handler::kKvListing) {
+    if (!same_word(word, "SCAN")) {
+      return fail(ErrorCode::kGeneric, "KV.LISTING goes with SCAN");
+    }
+    around.listing = true;
+  } else if (wrapper == Handler::kKvAt) {
     const auto level = parse_level(word);
     if (!level) {
       return tl::unexpected(level.error());
     }
     around.level = *level;
-  } else if (wrapper == "KV.CONTEXT") {
+  } else if (wrapper == Handler::kKvContext) {
     auto context = dynamo::parse_context(word);
     if (!context) {
       return tl::unexpected(context.error());
@@ -39,36 +42,23 @@ Result<void> wrap(ByteView wrapper, ByteView word, Wrappers& around) {
 
 }  // namespace
 
-Result<void> unwrap(std::span<const ByteView>& args, Wrappers& around) {
-  while (args.size() > 1 && args[0].size() > 2 && args[0][2] == '.') {  // all begin with KV.
-    if (same_word(args[0], "KV.RECEIPT")) {
-      around.receipt = true;
-      args = args.subspan(1);
-      continue;
-    }
-    if (same_word(args[0], "KV.LISTING")) {
-      if (!same_word(args[1], "SCAN")) {
-        return fail(ErrorCode::kGeneric, "KV.LISTING goes with SCAN");
+void Invocation::resolve() const {
+  auto& named = command_.emplace(args_);
+  auto& around = wrappers_.emplace();
+  while (named.spec != nullptr && named.spec->wrapped_at != 0 && named.args.size() > 1) {
+    const auto [args, spec] = named;
+    if (args.size() <= spec->wrapped_at) {
+      if (around) {
+        around = fail(ErrorCode::kGeneric, "wrong number of arguments for '{}' command",
+                      upper(spec->name));
       }
-      around.listing = true;
-      args = args.subspan(1);
-      break;
+      return;
     }
-    const auto* const wrapper =
-        std::find_if(std::begin(kWrappers), std::end(kWrappers),
-                     [&args](ByteView one) { return same_word(args[0], one); });
-    if (wrapper == std::end(kWrappers)) {
-      break;
+    if (auto added = around ? wrap(spec->handler, args[1], *around) : Result<void>(); !added) {
+      around = tl::unexpected(std::move(added.error()));
     }
-    if (args.size() < 3) {
-      return fail(ErrorCode::kGeneric, "wrong number of arguments for '{}' command", *wrapper);
-    }
-    if (auto wrapped = wrap(*wrapper, args[1], around); !wrapped) {
-      return wrapped;
-    }
-    args = args.subspan(2);
+    named = NamedArgs(args.subspan(spec->wrapped_at));
   }
-  return {};
 }
 
 Result<void> condition(const Wrappers& around, Command& command) {

@@ -9,6 +9,7 @@
 #include "dynamo/version.h"
 #include "model/command.h"
 #include "model/level.h"
+#include "node/commands/commands.h"
 
 namespace kvorum::node {
 
@@ -20,8 +21,44 @@ struct Wrappers {
   bool listing = false;
 };
 
-// Removes the prefixes from `args`.
-Result<void> unwrap(std::span<const ByteView>& args, Wrappers& around);
+// A request's arguments. Its wrappers and its name are resolved once, and only on demand.
+class Invocation {
+ public:
+  explicit Invocation(std::span<const ByteView> args) : args_(args) {}
+
+  std::span<const ByteView> args() const { return args_; }
+  // Inside all wrappers, such as KV.AT. A wrapper that wraps nothing is left as it is.
+  const NamedArgs& command() const { return *resolved().command_; }
+  // Or the error of the first invalid one.
+  const Result<Wrappers>& wrappers() const { return *resolved().wrappers_; }
+  bool is_wrapped() const { return command().args.size() < args_.size(); }
+  // Whether the command is KV.ONCE with a client id, a sequence number and a command.
+  bool is_once_write() const {
+    const auto& [args, spec] = command();
+    return spec != nullptr && spec->handler == Handler::kKvOnce && args.size() > kOnceArguments;
+  }
+  // Also inside KV.ONCE.
+  NamedArgs innermost() const {
+    return is_once_write() ? Invocation(command().args.subspan(kOnceArguments)).command()
+                           : command();
+  }
+
+ private:
+  static constexpr std::size_t kOnceArguments = 3;
+
+  void resolve() const;
+  const Invocation& resolved() const {
+    if (!command_) {
+      resolve();
+    }
+    return *this;
+  }
+
+  std::span<const ByteView> args_;
+  mutable std::optional<NamedArgs> command_;
+  mutable std::optional<Result<Wrappers>> wrappers_;
+};
+
 // Makes the condition of KV.IF a part of the command.
 Result<void> condition(const Wrappers& around, Command& command);
 

@@ -60,14 +60,10 @@ void bind_basic_commands(Handlers& handlers, const ClusterClock& clock, const Op
     const auto subcommand = check_subcommand(args, kForms);
     subcommand ? reply.array(0) : reply.error(subcommand.error());
   });
-  for (const auto handler : {Handler::kAllowReplicaReads, Handler::kEndReplicaReads}) {
-    handlers.on_reply(handler, [handler](Session& session, Args, ReplyWriter& reply) {
-      session.client.reads_replicas = handler == Handler::kAllowReplicaReads;
-      reply.status("OK");
-    });
-  }
-  // These took effect when they were dispatched. Only the EXEC of an empty transaction gets here.
-  for (const auto handler : {Handler::kMulti, Handler::kDiscard, Handler::kUnwatch}) {
+  // The first three took effect when they were dispatched, and the others have an effect only on
+  // the Cluster port. Only the EXEC of an empty transaction gets here.
+  for (const auto handler : {Handler::kMulti, Handler::kDiscard, Handler::kUnwatch,
+                             Handler::kAllowReplicaReads, Handler::kEndReplicaReads}) {
     handlers.on_reply(handler, [](Session&, Args, ReplyWriter& reply) { reply.status("OK"); });
   }
   handlers.on_reply(Handler::kExec, [](Session&, Args, ReplyWriter& reply) { reply.array(0); });

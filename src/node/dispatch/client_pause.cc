@@ -54,7 +54,8 @@ bool ClientPause::may_write(const Session& session, const CommandSpec& spec, Arg
     return !each_command({.op = Op::kExec, .args = {"", session.transaction.commands}}, only_reads);
   }
   if (spec.has(cmd::kRunsScript)) {
-    return !spec.has(cmd::kReadOnly) && !catalog.is_declared_read_only(spec, innermost(args)[1]);
+    return !spec.has(cmd::kReadOnly) &&
+           !catalog.is_declared_read_only(spec, Invocation(args).innermost().args[1]);
   }
   // Redis also holds PFCOUNT, because it may store its result there.
   return spec.name == "pfcount" || spec.has(cmd::kWrite) || spec.acl.starts_with("@write");

@@ -32,13 +32,13 @@ std::uint32_t known_since(const Command& command) {
 
 }  // namespace
 
-Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
+Result<Parsed> CommandBuilder::parse_checked(Session& session, const NamedArgs& named) {
   const auto& options = runtime_.options().kv;
   const auto payload_bytes =
       version_.allows(kEvaluationSince) ? kv::max_payload_bytes(options.command_memory_bytes) : 0;
-  auto parsed = parse(args, {.value_bytes = value_limit_.bytes(), .payload_bytes = payload_bytes});
+  auto parsed = parse(named, {.value_bytes = value_limit_.bytes(), .payload_bytes = payload_bytes});
   if (parsed) {
-    if (auto checked = check(session, args, *parsed); !checked) {
+    if (auto checked = check(session, named.args, *parsed); !checked) {
       parsed = tl::unexpected(std::move(checked.error()));
     }
   }
@@ -106,7 +106,7 @@ void CommandBuilder::limit(Command& command) const {
   }
 }
 
-void CommandBuilder::complete(Session& session, Command& command) {
+void CommandBuilder::complete(Session& session, Command& command, Request* routed) {
   auto& login = session.login;
   const bool channels = version_.allows(kPubSubSince);
   if (is_script(command) &&
@@ -125,8 +125,8 @@ void CommandBuilder::complete(Session& session, Command& command) {
     command.number = static_cast<std::int64_t>(runtime_.random().next());
   } else if (const auto* keyspace = finds_keys(command) ? keyspaces_.of(session) : nullptr) {
     command.number2 = reach_of(*keyspace, runtime_.random().next());
-    if (ScriptSharing::applies(*keyspace) && is_script(command)) {
-      scripts_.prepare(session, *keyspace, command);
+    if (is_script(command)) {
+      scripts_.prepare(session, *keyspace, command, routed);
     }
   } else if (command.op == Op::kAsk) {
     command.number2 = static_cast<std::int64_t>(runtime_.random().next());

@@ -8,8 +8,8 @@
 #include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
-#include "node/dispatch/script_sharing.h"
 #include "node/runtime.h"
+#include "node/scripts/sharing.h"
 #include "node/session/session.h"
 
 namespace kvorum::node {
@@ -17,22 +17,24 @@ namespace kvorum::node {
 class CommandBuilder {
  public:
   CommandBuilder(Runtime& runtime, const VersionGate& version, const Keyspaces& keyspaces,
-                 Authorizer& authorizer, const ValueLimit& value_limit, ScriptSharing scripts)
+                 Authorizer& authorizer, const ValueLimit& value_limit,
+                 const ScriptSharing& scripts)
       : runtime_(runtime),
         version_(version),
         keyspaces_(keyspaces),
         authorizer_(authorizer),
         value_limit_(value_limit),
-        scripts_(std::move(scripts)) {}
+        scripts_(scripts) {}
 
   // Refuses what the user may not do, and what not all nodes can read yet.
-  Result<Parsed> parse_checked(Session& session, Args args);
+  Result<Parsed> parse_checked(Session& session, const NamedArgs& named);
   // A shortcut for `GET key` and `SET key value` from a user who may do everything: builds the same
   // command as parse_checked(), and returns its row. Returns null for all other requests.
   const CommandSpec* parse_plain(const Session& session, Args args, Command& command) const;
   // Adds what only the node knows: a random number, and for a script the partitions of its
   // keyspace, the permissions of its caller, and its text if the partition may lack that.
-  void complete(Session& session, Command& command);
+  // `routed` is its request, unless it is a part of another command.
+  void complete(Session& session, Command& command, Request* routed = nullptr);
   // Attaches this node's limits for memory and values, so that all replicas apply the same ones.
   void limit(Command& command) const;
 
@@ -44,7 +46,7 @@ class CommandBuilder {
   const Keyspaces& keyspaces_;
   Authorizer& authorizer_;
   const ValueLimit& value_limit_;
-  ScriptSharing scripts_;
+  const ScriptSharing& scripts_;
   const CommandSpec* get_ = find_command("get");
   const CommandSpec* set_ = find_command("set");
 };

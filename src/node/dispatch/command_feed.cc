@@ -35,11 +35,10 @@ void append_quoted(std::string& line, ByteView text) {
 
 // KV.ONCE refuses other commands, and their arguments may be passwords.
 bool is_valid_once(Args args) {
-  const auto inner = innermost(args);
+  const auto [inner, spec] = Invocation(args).innermost();
   if (inner.size() == args.size()) {
     return args.size() > 1 && (same_word(args[1], "OPEN") || same_word(args[1], "CLOSE"));
   }
-  const auto* const spec = inner.empty() ? nullptr : find_command(inner[0]);
   return spec != nullptr && (spec->handler == Handler::kData || spec->handler == Handler::kExec);
 }
 

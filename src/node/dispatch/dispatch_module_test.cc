@@ -69,7 +69,7 @@ using CommandBuilderTest = DispatchFixture;
 TEST_F(CommandBuilderTest, ShortcutBuildsSameCommandAsParser) {
   session.login.may_do_all = true;
   for (const auto& args : {std::vector<ByteView>{"gEt", "k"}, {"SET", "k", "v"}, {"set", "", ""}}) {
-    const auto parsed = dispatch.builder.parse_checked(session, args).value();
+    const auto parsed = dispatch.builder.parse_checked(session, NamedArgs(args)).value();
     Command command;
     EXPECT_EQ(dispatch.builder.parse_plain(session, args, command), parsed.spec);
     EXPECT_EQ(encoded(command), encoded(parsed.command));
@@ -102,7 +102,7 @@ TEST_F(AdmissionBatchTest, BuildsSameCommandsAsParser) {
   for (const auto& spec : cmd::command_table()) {
     std::vector<ByteView> args(static_cast<std::size_t>(std::abs(spec.arity)), "1");
     args[0] = spec.name;
-    const auto first = dispatch.builder.parse_checked(session, args);
+    const auto first = dispatch.builder.parse_checked(session, NamedArgs(args));
     Terms terms;
     if (!first || !dispatch.router.choose_for_any_keys(session, first->command, terms)) {
       continue;
@@ -112,7 +112,7 @@ TEST_F(AdmissionBatchTest, BuildsSameCommandsAsParser) {
     if (accepts(args)) {
       ++batched;
       EXPECT_EQ(encoded(dispatch.batch.parse(args).command),
-                encoded(dispatch.builder.parse_checked(session, args).value().command))
+                encoded(dispatch.builder.parse_checked(session, NamedArgs(args)).value().command))
           << spec.name;
     }
   }

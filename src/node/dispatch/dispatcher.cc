@@ -16,15 +16,16 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   Pending pending{.request = nullptr,
                   .arrived = arrived,
                   .charge = {*session.account, MemoryKind::kRequests, request_bytes(args)}};
+  const Invocation call(args);
   if (session.settings > 0) {
     pending.request = std::make_unique<Deferred>(args);
-    pending.is_once = is_once_write(args);
+    pending.is_once = call.is_once_write();
     session.queue.push_back(std::move(pending));
     return;
   }
-  const auto word = session.transaction.is_open() ? transaction_word(args) : ByteView();
-  if (auto admitted = admit(session, args, !word.empty(), pending); !admitted) {
-    refuse_request(session, args, std::move(admitted.error()), word == "EXEC", pending);
+  const auto word = session.transaction.is_open() ? transaction_word(call) : ByteView();
+  if (auto admitted = admit(session, call, !word.empty(), pending); !admitted) {
+    refuse_request(session, call, std::move(admitted.error()), word == "EXEC", pending);
   }
   if (word == "EXEC") {
     deps_.transactions.release();
@@ -32,8 +33,9 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   }
 }
 
-void Dispatcher::refuse_request(Session& session, Args args, Error error, bool is_exec,
+void Dispatcher::refuse_request(Session& session, const Invocation& call, Error error, bool is_exec,
                                 Pending& pending) {
+  const auto args = call.args();
   if (pending.row == nullptr) {
     note_command(session, find_command(args[0]), args, pending);
   }
@@ -42,7 +44,7 @@ void Dispatcher::refuse_request(Session& session, Args args, Error error, bool i
   if (session.transaction.is_open()) {
     session.transaction.note_refused(args);
     session.transaction.refuse();
-  } else if (auto replacement = deps_.once_refusals.replace(session, args, error, executed)) {
+  } else if (auto replacement = deps_.once_refusals.replace(session, call, error, executed)) {
     pending.request = std::move(replacement->request);
     pending.is_once = true;
     return enqueue(session, pending, replacement->command);
@@ -69,9 +71,9 @@ void Dispatcher::readmit(Session& session, Pending&& pending) {
   enqueue(session, pending, {});
 }
 
-Result<RequestPtr> Dispatcher::hold(const Session& session, Args args) {
-  const auto inner = innermost(args);
-  const auto* spec = inner.empty() ? nullptr : find_command(inner[0]);
+Result<RequestPtr> Dispatcher::hold(const Session& session, const Invocation& call) {
+  const auto args = call.args();
+  auto [inner, spec] = call.innermost();
   if (spec == nullptr || !spec->accepts(inner.size()) || session.login.user == nullptr ||
       session.door == Door::kSentinel) {
     return nullptr;
@@ -114,19 +116,21 @@ inline void Dispatcher::note_parsed(Session& session, const Parsed& parsed, Args
   note_command(session, parsed.spec, args, pending);
 }
 
-Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pending& pending) {
+Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool controls,
+                               Pending& pending) {
+  const auto args = call.args();
   if (session.move != Session::Move::kNone) [[unlikely]] {
-    if (auto admitted = admit_while_moving(session, args); !admitted) {
+    if (auto admitted = admit_while_moving(session, call); !admitted) {
       return admitted;
     }
   }
   if (deps_.pause.is_on() || deps_.busy.is_on() || deps_.eviction.limit.is_reached() ||
       deps_.coordinator.throttles()) {
-    if (auto held = hold(session, args); !held || *held != nullptr) {
+    if (auto held = hold(session, call); !held || *held != nullptr) {
       return held.map([&](RequestPtr& request) {
         pending.request = std::move(request);
         pending.setting = true;
-        pending.is_once = is_once_write(args);
+        pending.is_once = call.is_once_write();
         ++session.settings;
         enqueue(session, pending, {});
       });
@@ -135,14 +139,13 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
   if (session.login.limited && !controls) {
     // If MULTI were refused, the commands pipelined behind it would run one by one.
     if (auto charged = deps_.quotas.charge(session);
-        !charged && transaction_word(args) != "MULTI") {
+        !charged && transaction_word(call) != "MULTI") {
       return charged;
     }
   }
   if (session.door == Door::kSentinel || session.door == Door::kCluster) {
-    auto own = session.door == Door::kSentinel
-                   ? sentinel_port_(session, args)
-                   : deps_.slot_router.port().make_request(session, args);
+    auto own = session.door == Door::kSentinel ? sentinel_port_(session, args)
+                                               : deps_.cluster_port.make_request(session, args);
     if (!own || *own != nullptr) {
       return own.map([&](RequestPtr& request) {
         pending.request = std::move(request);
@@ -151,7 +154,7 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
     }
   }
   if (session.transaction.is_open() && !controls) {
-    return admit_queued(session, args, pending);
+    return admit_queued(session, call, pending);
   }
   if (!session.client.monitors && !PubSubHooks::intercepts_all(session)) {
     Command command;
@@ -163,17 +166,13 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
     }
   }
   deps_.batch.end();
-  return admit_command(session, args, pending);
+  return admit_command(session, call, pending);
 }
 
-Result<void> Dispatcher::admit_queued(Session& session, Args args, Pending& pending) {
-  auto added = deps_.transactions.add(session, args);
-  if (added && session.door == Door::kCluster) {
-    added = deps_.slot_router.check_queued(session, args);
-  }
-  return added.map([&] {
-    args = unwrapped(args);
-    note_command(session, find_command(args[0]), args, pending);
+Result<void> Dispatcher::admit_queued(Session& session, const Invocation& call, Pending& pending) {
+  return deps_.transactions.add(session, call).map([&] {
+    const auto& [args, spec] = call.command();
+    note_command(session, spec, args, pending);
     deps_.feed.publish(session, args);
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
     enqueue(session, pending, {});
@@ -188,7 +187,7 @@ Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, 
   auto request = deps_.pubsub.prepares(session, command)
                      ? nullptr
                      : deps_.router.route_plain(session, command);
-  if (!is_routed(session, request)) {
+  if (request == nullptr) {
     return admit_data_command(session, command, Wrappers(), pending);
   }
   submit(session, command, std::move(request), pending);
@@ -212,7 +211,7 @@ Result<void> Dispatcher::admit_call(Session& session, Command& command, const Te
   auto request = deps_.pubsub.prepares(session, command)
                      ? nullptr
                      : deps_.router.route_with(terms, session, command);
-  if (!is_routed(session, request)) {
+  if (request == nullptr) {
     return admit_data_command(session, command, Wrappers(), pending);
   }
   deps_.builder.complete(session, command);
@@ -220,20 +219,21 @@ Result<void> Dispatcher::admit_call(Session& session, Command& command, const Te
   return {};
 }
 
-Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pending) {
-  if (const auto* subject = session.login.user != nullptr ? help_subject(args) : nullptr) {
+Result<void> Dispatcher::admit_command(Session& session, const Invocation& call, Pending& pending) {
+  const auto args = call.command().args;
+  const bool is_wrapped = call.is_wrapped();
+  if (const auto* subject = session.login.user != nullptr ? help_subject(call.args()) : nullptr) {
     note_command(session, subject, args, pending);
     pending.request = std::make_unique<LocalReply>(
         deps_.sessions, [subject](ReplyWriter& reply) { reply_help(*subject, reply); });
     enqueue(session, pending, {});
     return {};
   }
-  const auto whole = args.size();
-  Wrappers around;
-  if (auto unwrapped = unwrap(args, around); !unwrapped) {
-    return unwrapped;
+  const auto& around = call.wrappers();
+  if (!around) {
+    return tl::unexpected(around.error());
   }
-  auto parsed = deps_.builder.parse_checked(session, args);
+  auto parsed = deps_.builder.parse_checked(session, call.command());
   if (!parsed) {
     return tl::unexpected(std::move(parsed.error()));
   }
@@ -243,7 +243,7 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
   }
   deps_.feed.publish(session, args);
   if (PubSubHooks::intercepts(session, *parsed)) {
-    auto request = deps_.pubsub.intercept(session, *parsed, args, args.size() < whole);
+    auto request = deps_.pubsub.intercept(session, *parsed, args, is_wrapped);
     if (!request || *request != nullptr) {
       return request.map([&](RequestPtr& made) {
         pending.request = std::move(made);
@@ -272,38 +272,35 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
     enqueue(session, pending, {});
     return {};
   } else if (handler != Handler::kData && handler != Handler::kWatch) {
-    if (args.size() < whole) {
+    if (is_wrapped) {
       return fail(ErrorCode::kGeneric,
                   "KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT apply only to data commands");
     }
     admit_node_command(session, handler, args, pending);
     return {};
-  } else if (Terms terms; args.size() == whole &&
-                          deps_.router.choose_for_any_keys(session, parsed->command, terms)) {
+  } else if (Terms terms;
+             !is_wrapped && deps_.router.choose_for_any_keys(session, parsed->command, terms)) {
     deps_.batch.begin(session, *parsed, terms);
     return admit_call(session, parsed->command, terms, pending);
   }
-  return admit_data_command(session, parsed->command, std::move(around), pending);
+  return admit_data_command(session, parsed->command, *around, pending);
 }
 
-Result<void> Dispatcher::admit_data_command(Session& session, Command& command, Wrappers&& around,
-                                            Pending& pending) {
+Result<void> Dispatcher::admit_data_command(Session& session, Command& command,
+                                            const Wrappers& around, Pending& pending) {
   if (auto conditioned = condition(around, command); !conditioned) {
     return conditioned;
   }
-  auto request = session.door == Door::kCluster
-                     ? deps_.slot_router.route(session, command, std::move(around))
-                     : deps_.router.route(session, command, std::move(around));
+  auto request = deps_.router.route(session, command, around);
   if (!request) {
     return tl::unexpected(std::move(request.error()));
   }
-  deps_.script_redirects.prepare(session, command, **request);
   if (deps_.pubsub.prepares(session, command)) {
     if (auto prepared = deps_.pubsub.prepare(session, command, **request); !prepared) {
       return prepared;
     }
   }
-  deps_.builder.complete(session, command);
+  deps_.builder.complete(session, command, request->get());
   if (is_script(command)) {  // it may have got its text
     pending.charge.set(std::max(pending.charge.bytes(), request_bytes(command)));
   }
@@ -318,12 +315,9 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
                                Pending& pending) {
   pending.request = std::move(routed);
   auto& request = *pending.request;
-  if (deps_.eviction.access.is_on() && request.partition) {
-    deps_.eviction.access.on_command(*request.partition, command,
-                                     AccessTracker::touches(session, *pending.brief.spec));
-  }
-  deps_.eviction.limit.on_dispatched(command, request);
-  deps_.router.attach_script(session, command, request);
+  deps_.replica.prepare(
+      command, request,
+      deps_.eviction.access.is_on() && AccessTracker::touches(session, *pending.brief.spec));
   if (pending.is_once) {
     deps_.once_refusals.name_known_refusal(command, request.partition);
   }
@@ -335,8 +329,8 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
       deps_.once.move_if_long(command, request);
     }
   }
-  if (session.door == Door::kCluster) {
-    deps_.slot_router.choose_lane(session, pending);
+  if (session.door == Door::kCluster && deps_.cluster_port.slots().is_sharded()) {
+    ForwardedRequest::divert(deps_.lanes, session, pending);
   }
   enqueue(session, pending, command);
 }

@@ -1,4 +1,4 @@
-// Takes a client's arguments to a request in its connection's queue.
+// The origin's steps: from a client's arguments to a request in its connection's queue.
 #pragma once
 
 #include <functional>
@@ -18,9 +18,8 @@
 #include "node/dispatch/command_feed.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
+#include "node/dispatch/replica_admission.h"
 #include "node/dispatch/router.h"
-#include "node/dispatch/script_redirects.h"
-#include "node/dispatch/slot_router.h"
 #include "node/dispatch/transaction_builder.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/coordinator.h"
@@ -44,8 +43,9 @@ class Dispatcher {
     Authorizer& authorizer;
     Coordinator& coordinator;
     const Router& router;
-    const ScriptRedirects& script_redirects;
-    const SlotRouter& slot_router;
+    const ReplicaAdmission& replica;
+    ClusterPort& cluster_port;
+    const ForwardedRequest::Deps& lanes;
     CommandBuilder& builder;
     TransactionBuilder& transactions;
     OnceBuilder& once;
@@ -74,27 +74,23 @@ class Dispatcher {
  private:
   // During a pause, a long script, at the memory limit or behind a slow disk: the request that
   // holds the command, or null.
-  Result<RequestPtr> hold(const Session& session, Args args);
-  void refuse_request(Session& session, Args args, Error error, bool is_exec, Pending& pending);
+  Result<RequestPtr> hold(const Session& session, const Invocation& call);
+  void refuse_request(Session& session, const Invocation& call, Error error, bool is_exec,
+                      Pending& pending);
   void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);
   void note_parsed(Session& session, const Parsed& parsed, Args args, Pending& pending);
   // Enqueues the request unless it returns an error, which also aborts an open transaction.
   // `controls`: the command controls the open transaction and is not a part of it.
-  Result<void> admit(Session& session, Args args, bool controls, Pending& pending);
-  Result<void> admit_queued(Session& session, Args args, Pending& pending);
-  // Whether the result of one of Router's shortcuts can be submitted.
-  bool is_routed(const Session& session, const RequestPtr& request) const {
-    return request != nullptr &&
-           (session.door != Door::kCluster || deps_.slot_router.accepts(*request));
-  }
+  Result<void> admit(Session& session, const Invocation& call, bool controls, Pending& pending);
+  Result<void> admit_queued(Session& session, const Invocation& call, Pending& pending);
   // The short path, for a command from CommandBuilder::parse_plain().
   Result<void> admit_plain(Session& session, const CommandSpec& spec, Args args, Command& command,
                            Pending& pending);
   Result<void> admit_to_batch(Session& session, Args args, Pending& pending);
   // For a call whose level and partition do not depend on its keys.
   Result<void> admit_call(Session& session, Command& command, const Terms& terms, Pending& pending);
-  Result<void> admit_command(Session& session, Args args, Pending& pending);
-  Result<void> admit_data_command(Session& session, Command& command, Wrappers&& around,
+  Result<void> admit_command(Session& session, const Invocation& call, Pending& pending);
+  Result<void> admit_data_command(Session& session, Command& command, const Wrappers& around,
                                   Pending& pending);
   // Where all paths end.
   void submit(Session& session, Command& command, RequestPtr routed, Pending& pending);

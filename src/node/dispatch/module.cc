@@ -10,22 +10,17 @@ DispatchModule::DispatchModule(const Deps& deps)
     : levels(deps.runtime, deps.cluster.metadata, deps.cluster.version),
       router({deps.disk, KeyLimit(deps.memory, deps.partitions, deps.leaderless.replica),
               deps.cluster.keyspaces, deps.ordered.quarantine, deps.ordered.reads,
-              deps.ordered.writes, deps.ordered.kills, deps.blocking.requests,
-              deps.ordered.script_changes, deps.leaderless.fencing, deps.leaderless.operations,
-              deps.query.scatter_reads, levels,
-              ForwardRouter(deps.forwarding.requests, deps.partitions)}),
-      script_redirects({deps.cluster.version, deps.cluster.keyspaces, router, deps.eviction.limit}),
-      slot_router(deps.sessions, router, deps.cluster_port, deps.forwarding.requests),
+              deps.ordered.writes, deps.scripts, deps.blocking.requests, deps.leaderless.fencing,
+              deps.leaderless.operations, deps.query.scatter_reads, levels,
+              deps.forwarding.requests, deps.cluster_port}),
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer,
-              deps.cluster.value_limit,
-              ScriptSharing(deps.runtime.options(), deps.ordered.script_changes.cluster.meta,
-                            deps.partitions, deps.ordered.script_changes.directory)),
-      transactions(deps.cluster.version, deps.cluster.keyspaces, builder,
+              deps.cluster.value_limit, deps.scripts.sharing),
+      transactions(deps.cluster.version, deps.cluster.keyspaces, router, builder,
                    {deps.sessions, deps.handlers, deps.auth.authorizer}),
       once(deps.runtime, deps.cluster.version, builder, transactions),
       once_refusals({deps.sessions, deps.cluster.version, deps.cluster.keyspaces, deps.auth.users,
                      router, deps.partitions}),
-      hosted({deps.cluster.keyspaces, router, once_refusals, deps.eviction, deps.pubsub.hooks}),
+      replica({router, once_refusals, deps.eviction, deps.pubsub.hooks}),
       pause(deps.runtime, deps.partitions),
       busy(deps.partitions),
       feed(deps.runtime, deps.sessions, deps.cluster.metadata),
@@ -38,8 +33,9 @@ DispatchModule::DispatchModule(const Deps& deps)
                   deps.auth.authorizer,
                   deps.leaderless.coordinator,
                   router,
-                  script_redirects,
-                  slot_router,
+                  replica,
+                  deps.cluster_port,
+                  deps.forwarding.requests,
                   builder,
                   transactions,
                   once,
@@ -59,8 +55,8 @@ DispatchModule::DispatchModule(const Deps& deps)
       client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins, pause) {
   auto& handlers = deps.handlers;
   deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));
-  deps.pipeline.on_redirect(std::bind_front(&ScriptRedirects::follow, &script_redirects));
-  deps.forwarding.hosted.set_admission(hosted);
+  deps.pipeline.on_redirect(std::bind_front(&ReplicaAdmission::readmit, &replica));
+  deps.forwarding.hosted.set_admission(replica);
   consistency_commands.bind(handlers);
   replica_waits.bind(handlers);
   client_commands.bind(handlers);

@@ -9,13 +9,12 @@
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/consistency_commands.h"
 #include "node/dispatch/dispatcher.h"
-#include "node/dispatch/hosted_admission.h"
 #include "node/dispatch/levels.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
+#include "node/dispatch/replica_admission.h"
 #include "node/dispatch/replica_waits.h"
 #include "node/dispatch/router.h"
-#include "node/dispatch/script_redirects.h"
 #include "node/dispatch/transaction_builder.h"
 #include "node/forwarding/module.h"
 #include "node/leaderless/module.h"
@@ -43,6 +42,7 @@ struct DispatchModule {
     ClusterModule& cluster;
     AuthModule& auth;
     OrderedModule& ordered;
+    ScriptsModule& scripts;
     BlockingModule& blocking;
     LeaderlessModule& leaderless;
     QueryModule& query;
@@ -58,13 +58,11 @@ struct DispatchModule {
 
   Levels levels;
   Router router;
-  ScriptRedirects script_redirects;
-  SlotRouter slot_router;
   CommandBuilder builder;
   TransactionBuilder transactions;
   OnceBuilder once;
   OnceRefusals once_refusals;
-  HostedAdmission hosted;
+  ReplicaAdmission replica;
   ClientPause pause;
   BusyScripts busy;
   CommandFeed feed;

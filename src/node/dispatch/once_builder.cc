@@ -96,7 +96,7 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   if (!numbers) {
     return tl::unexpected(numbers.error());
   }
-  auto inner = builder_.parse_checked(session, args.subspan(3));
+  auto inner = builder_.parse_checked(session, NamedArgs(args.subspan(3)));
   if (inner && inner->handler == Handler::kExec) {
     auto transaction = transactions_.finish(session, true);
     inner = transaction ? Result<Parsed>(Parsed{Handler::kData, std::move(*transaction)})

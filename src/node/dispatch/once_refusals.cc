@@ -44,13 +44,15 @@ std::optional<Slot> slot_of_transaction(const Transaction& transaction) {
 
 }  // namespace
 
-std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& session, Args args,
+std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& session,
+                                                               const Invocation& call,
                                                                const Error& error,
                                                                const Transaction* executed) {
   const auto* keyspace = deps_.keyspaces.of(session);
-  Wrappers around;
-  if (refuses_every_attempt(error.code, executed != nullptr) || !is_once_write(args) ||
-      (keyspace != nullptr && keyspace->leaderless()) || !unwrap(args, around)) {
+  const auto args = call.command().args;
+  const auto& around = call.wrappers();
+  if (refuses_every_attempt(error.code, executed != nullptr) || !call.is_once_write() ||
+      (keyspace != nullptr && keyspace->leaderless()) || !around) {
     return std::nullopt;
   }
   // The client repeats the attempt at the owner, which knows the earlier ones.
@@ -69,7 +71,7 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
   if (session.login.user != nullptr && deps_.users.directory().is_known()) {
     if (may_log(session, args, error)) {
       auto command = logged_refusal(session, *numbers, error);
-      if (auto request = deps_.router.route_to(slot, session, command, around.receipt)) {
+      if (auto request = deps_.router.route_to(slot, session, command, around->receipt)) {
         name_known_refusal(command, (*request)->partition, true);
         return Replacement{std::move(*request), std::move(command)};
       }
@@ -79,7 +81,7 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
                    .number = numbers->client,
                    .number2 = numbers->seq,
                    .args = {session.login.user->name, argument_}};
-    if (auto request = deps_.router.route_to(slot, session, lookup, around.receipt)) {
+    if (auto request = deps_.router.route_to(slot, session, lookup, around->receipt)) {
       return Replacement{std::move(*request), std::move(lookup)};
     }
   }

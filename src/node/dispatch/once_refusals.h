@@ -39,8 +39,8 @@ class OnceRefusals {
 
   // `executed` is the transaction, if the request is its EXEC. Empty if the error is the reply,
   // because the request is no KV.ONCE write, or every attempt gets that error.
-  std::optional<Replacement> replace(const Session& session, Args args, const Error& error,
-                                     const Transaction* executed);
+  std::optional<Replacement> replace(const Session& session, const Invocation& call,
+                                     const Error& error, const Transaction* executed);
   // Lets a routed KV.ONCE write replace the refusal that this node has applied for its number. The
   // command then borrows from this object until the next call.
   void name_known_refusal(Command& command, std::optional<PartitionId> id, bool is_refusal = false);

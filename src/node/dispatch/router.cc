@@ -6,18 +6,18 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "kv/evaluation/effects.h"
 #include "kv/legacy/rules.h"
 #include "model/keys.h"
 #include "model/level.h"
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "model/transaction.h"
+#include "node/blocking/commands.h"
 #include "node/commands/arguments.h"
-#include "node/dispatch/function_stats.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/leaderless_reply.h"
 #include "node/leaderless/merge_commands.h"
-#include "node/leaderless/node_scripts.h"
 #include "node/query/listing.h"
 #include "node/session/walk.h"
 
@@ -31,43 +31,59 @@ bool is_plain_call(const Command& command) {
          (cmd::spec_of(command).flags & kSpecial) == 0;
 }
 
-}  // namespace
+struct KeySpread {
+  std::optional<Slot> slot;  // of the first key, or of the cursor
+  bool crosses = false;      // partitions
+};
 
-Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& command,
-                                  std::span<const PartitionId> only) {
+Result<KeySpread> spread_of(const Keyspace& keyspace, const Command& command) {
   if (command.op == Op::kScan) {
     const auto slot = static_cast<std::uint64_t>(command.number) >> kCursorSlotShift;
     if (slot >= kSlotCount) {
       return fail(ErrorCode::kInvalidCursor);
     }
-    return keyspace.partition_of(Slot(static_cast<std::uint16_t>(slot)));
+    return KeySpread{Slot(static_cast<std::uint16_t>(slot))};
   }
-  if (keyspace.partitions == 1) {
-    return keyspace.first_partition;
+  if (is_once(command.op)) {
+    return spread_of(keyspace, decoded(command.args[0]));
   }
-  Command inner;
-  const bool numbered = is_once(command.op);
-  if (numbered) {
-    inner = decoded(command.args[0]);
-  }
-  std::optional<PartitionId> partition;
-  bool crossed = false;
-  const auto& keyed = numbered ? inner : command;
-  each_key(keyed, [&](ByteView key) {
-    const auto at = keyspace.partition_of(slot_of(key));
-    crossed = crossed || (partition && *partition != at);
-    partition = at;
+  KeySpread spread;
+  each_key(command, [&](ByteView key) {
+    const auto slot = slot_of(key);
+    spread.crosses = spread.crosses || (spread.slot && keyspace.partition_of(*spread.slot) !=
+                                                           keyspace.partition_of(slot));
+    spread.slot = spread.slot.value_or(slot);
   });
-  if (is_transaction(keyed.op)) {
-    crossed = crossed || !each_command(keyed, [](const Command& part) {
-                return !covers_everything(part.op) && part.op != Op::kScan;
-              });
+  if (is_transaction(command.op) && keyspace.partitions > 1 && !spread.crosses) {
+    spread.crosses = !each_command(command, [](const Command& part) {
+      return !covers_everything(part.op) && part.op != Op::kScan;
+    });
   }
-  if (crossed) {
-    return fail(ErrorCode::kCrossSlot);
-  }
-  return partition.value_or(only.empty() ? keyspace.first_partition : only.front());
+  return spread;
 }
+
+// If not, this node has all partitions, so choose_destination() keeps every command local or
+// refuses it. FLUSHALL is the exception, because it also concerns other keyspaces.
+bool has_other_routes(const Session& session, const Keyspace& keyspace) {
+  return keyspace.is_placed() || keyspace.partition_scope || session.door == Door::kCluster ||
+         KVORUM_MUTANT(kDividedWithoutScope);
+}
+
+bool flushes_all_databases(const Command& command) {
+  return command.op == Op::kFlush && command.number != 0;
+}
+
+bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
+
+// Such a script starts in the keyspace's first partition, which stops it if its first key is
+// elsewhere (kv/evaluation/redirect.h). A write follows that redirect only once it is committed, so
+// no resend can still run in the first partition. A transaction must not name or watch any key.
+bool is_keyless_script(const Command& command) {
+  return is_once(command.op) ? is_keyless_script(decoded(command.args[0]))
+                             : kv::holds_script(command) && !slot_of_any_key(command);
+}
+
+}  // namespace
 
 bool covers_everything(Op op) {
   return cmd::spec_of(op).has(cmd::kAllPartitions) || opens_or_closes_client(op);
@@ -83,14 +99,14 @@ inline Result<void> Router::check_room(const Keyspace& keyspace, const Command& 
   return {};
 }
 
-Result<RequestPtr> Router::route(const Session& session, const Command& command, Wrappers&& around,
-                                 std::span<const PartitionId> only) const {
+Result<RequestPtr> Router::route(const Session& session, Command& command,
+                                 const Wrappers& around) const {
   if (command.op == Op::kKillScript) {
-    return std::make_unique<ScriptKill>(deps_.script_kills);
+    return std::make_unique<ScriptKill>(deps_.scripts.kills);
   }
   if (command.op == Op::kLibraries && session.queue.empty() && !around.receipt &&
       static_cast<LibraryReport>(command.number) == LibraryReport::kStats) {
-    const auto& node = deps_.script_kills;
+    const auto& node = deps_.scripts.kills;
     if (auto report = report_running_function(node.sessions, node.partitions)) {
       return report;
     }
@@ -98,6 +114,19 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   const auto* keyspace = deps_.keyspaces.of(session);
   if (keyspace == nullptr) {
     return tl::unexpected(deps_.keyspaces.missing());
+  }
+  if (command.op == Op::kFlush && session.door == Door::kCluster) {
+    command.number = 0;  // the port has one database, so FLUSHALL is FLUSHDB
+  }
+  Route route;
+  if (!keyspace->leaderless() &&
+      (has_other_routes(session, *keyspace) || flushes_all_databases(command))) {
+    if (auto chosen = choose(session, *keyspace, command, route); !chosen) {
+      return tl::unexpected(std::move(chosen.error()));
+    }
+    if (route.destination == Destination::kNowhere) {
+      return deps_.port.make_empty_result(command.op, around.receipt);
+    }
   }
   if (const auto& group0 = deps_.ordered_writes.partitions.group0(); !group0.serves()) {
     return tl::unexpected(Quarantine::refusal(group0));
@@ -114,55 +143,171 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
     deps_.levels.count_refusal(class_of(terms.asked.value_or(Level{}), write));
     return tl::unexpected(std::move(chosen.error()));
   }
-  if (around.context && !keyspace->leaderless()) {
+  if (keyspace->leaderless()) {
+    return route_leaderless(session, *keyspace, command, terms, around, std::move(mixed));
+  }
+  if (around.context) {
     return fail(ErrorCode::kGeneric, "KV.CONTEXT is for leaderless keyspaces");
   }
-  if (!keyspace->leaderless()) {
-    return route_at_level(session, *keyspace, command, terms, only);
+  if (keyspace->partitions > 1 && session.door != Door::kCluster &&
+      (is_script(command) || is_transaction(command.op) || is_once(command.op)) &&
+      deps_.operations.version.allows(kScriptRedirectsSince) && is_keyless_script(command)) {
+    command.flags |= kMayRedirect;
   }
-  if (auto fits = check_room(*keyspace, command); !fits) {
-    return tl::unexpected(std::move(fits.error()));
-  }
-  return route_leaderless(*keyspace, command, terms, std::move(around), std::move(mixed));
+  return make(session, *keyspace, command, terms, route);
 }
 
-Result<RequestPtr> Router::route_at_level(const Session& session, const Keyspace& keyspace,
-                                          const Command& command, Terms& terms,
-                                          std::span<const PartitionId> only) const {
-  std::vector<PartitionId> local;
-  if (ForwardRouter::applies(session, keyspace) ||
-      (command.op == Op::kFlush && command.number != 0)) {
-    terms.met = command.op == Op::kWatch ? Level{} : terms.met;
-    if (auto forwarded = deps_.forwarding.route(session, keyspace, command, terms, local);
-        !forwarded || *forwarded != nullptr) {
-      return forwarded;
+inline bool Router::has_replica(const Keyspace& keyspace, PartitionId id) const {
+  return !keyspace.is_placed() || takes_requests(deps_.ordered_writes.partitions.find(id));
+}
+
+inline RouteFacts Router::facts_of(const Session& session, const Keyspace& keyspace,
+                                   const Command& command, PartitionId id) const {
+  RouteFacts facts{.extent = may_block(command) ? Extent::kBlocking : Extent::kOnePartition,
+                   .is_placed = keyspace.is_placed(),
+                   .has_partition_scope = keyspace.partition_scope,
+                   .on_cluster_port = session.door == Door::kCluster,
+                   .has_keys = true};
+  if (facts.on_cluster_port) {
+    const auto owner = deps_.port.slots().owner(id);
+    facts.has_other_owner = owner && owner != deps_.forwarded.runtime.self();
+    facts.reads_replica = session.client.reads_replicas && !is_write(command.op);
+    facts.has_replica = facts.reads_replica && deps_.port.slots().has_replica(id);
+  } else {
+    facts.has_replica = has_replica(keyspace, id);
+    facts.is_pipelined =
+        keyspace.partitions > 1 && !session.queue.empty() && !session.pubsub.tracking.on;
+  }
+  return facts;
+}
+
+Result<void> Router::choose(const Session& session, const Keyspace& keyspace, Command& command,
+                            Route& route) const {
+  const auto spread = spread_of(keyspace, command);
+  if (!spread) {
+    return tl::unexpected(spread.error());
+  }
+  const auto slot = spread->slot.value_or(Slot());
+  route.partition = keyspace.partition_of(slot);
+  auto facts = facts_of(session, keyspace, command, route.partition);
+  facts.has_keys = spread->slot && command.op != Op::kScan;
+  if (spread->crosses) {
+    facts.extent = command.op == Op::kWatch          ? Extent::kWatched
+                   : is_divisible(keyspace, command) ? Extent::kDivisible
+                                                     : Extent::kIndivisible;
+  } else if (command.op == Op::kWatch && (facts.is_placed || facts.has_partition_scope)) {
+    route.only = {route.partition};
+  } else if (!facts.has_keys || command.op == Op::kSearch) {
+    if (auto widened = widen(keyspace, command, facts, route); !widened) {
+      return widened;
     }
-    only = local;
   }
-  if (auto fits = check_room(keyspace, command); !fits) {
-    return tl::unexpected(std::move(fits.error()));
+  route.extent = facts.extent;
+  route.destination = choose_destination(facts);
+  return route.destination == Destination::kRedirect ? deps_.port.check_owner(session, slot)
+                                                     : Result<void>();
+}
+
+Result<void> Router::widen(const Keyspace& keyspace, Command& command, RouteFacts& facts,
+                           Route& route) const {
+  const auto op = command.op;
+  const bool needs_no_replica = op == Op::kSearch || changes_scripts(op);
+  facts.extent = needs_no_replica || inspects_replicas(op) ? Extent::kThisNode
+                 : covers_everything(op)                   ? Extent::kAllPartitions
+                                                           : facts.extent;
+  if (facts.on_cluster_port && !facts.has_keys) {
+    facts.is_sent_to_every_master = ClusterPort::is_sent_to_every_master(op);
+    return deps_.port.own_partitions(command).map([&](std::vector<PartitionId>&& own) {
+      facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
+      route.only = std::move(own);
+    });
   }
-  return route_ordered(keyspace, command, terms, only);
+  if (needs_no_replica || !covers_everything(op)) {
+    return {};
+  }
+  const auto& metadata = deps_.forwarded.cluster.metadata;
+  auto local = covered_partitions(metadata.keyspaces(), keyspace, command);
+  facts.has_replica = std::erase_if(local, [&](PartitionId id) {
+                        return !has_replica(*metadata.keyspace_of(id), id);
+                      }) == 0;
+  if (inspects_replicas(op) && !facts.has_replica) {
+    if (local.empty()) {
+      return fail(ErrorCode::kRefused,
+                  "this command inspects local replicas, and this node has none of keyspace '{}'; "
+                  "KV.WHERE names the nodes that do",
+                  keyspace.name);
+    }
+    route.only = std::move(local);
+  }
+  return {};
+}
+
+inline Result<RequestPtr> Router::make(const Session& session, const Keyspace& keyspace,
+                                       const Command& command, Terms& terms,
+                                       const Route& route) const {
+  if (route.destination == Destination::kCrossSlot) {
+    return fail(ErrorCode::kCrossSlot);
+  }
+  terms.partition = route.partition;
+  terms.met = command.op == Op::kWatch ? Level{} : terms.met;
+  return route.destination == Destination::kLocal
+             ? make_local(session, keyspace, command, terms, route.only)
+             : make_forwarded(keyspace, command, terms, route.extent);
+}
+
+Result<void> Router::check_queued(Session& session, Command& command) const {
+  const auto& keyspace = *deps_.keyspaces.of(session);
+  if (session.door != Door::kCluster || keyspace.leaderless() || !slot_of_any_key(command)) {
+    return {};
+  }
+  Route route;
+  auto chosen = choose(session, keyspace, command, route);
+  if (!chosen) {
+    session.transaction.redirect = std::make_unique<Error>(chosen.error());
+  }
+  return route.destination == Destination::kCrossSlot ? fail(ErrorCode::kCrossSlot) : chosen;
+}
+
+Result<RequestPtr> Router::route_again(const Session& session, const Request& old,
+                                       Command& command) const {
+  if (session.door == Door::kCluster) {  // the client chooses the node
+    if (!old.redirect) {
+      return nullptr;
+    }
+    const auto owner = deps_.port.check_owner(session, *old.redirect);
+    return tl::unexpected(owner ? no_owner() : owner.error());
+  }
+  const auto* keyspace = deps_.keyspaces.of(session);
+  auto terms = static_cast<const DataRequest&>(old).terms();
+  if (keyspace == nullptr || !keyspace->has(terms.partition)) {
+    return tl::unexpected(deps_.keyspaces.missing());
+  }
+  command = decoded(old.saved_command);
+  if (old.redirect) {
+    terms.partition = keyspace->partition_of(*old.redirect);
+    command.flags &= ~std::uint32_t{kMayRedirect};
+  }
+  if (command.op != Op::kWatch && !covers_everything(command.op)) {
+    return route_in(session, *keyspace, command, terms);
+  }
+  Route route;
+  return choose(session, *keyspace, command, route).and_then([&] {
+    return make(session, *keyspace, command, terms, route);
+  });
 }
 
 Result<RequestPtr> Router::route_in(const Session& session, const Keyspace& keyspace,
                                     const Command& command, const Terms& terms) const {
-  if (ForwardRouter::applies(session, keyspace)) {
-    if (auto forwarded = deps_.forwarding.route_in(session, keyspace, command, terms);
-        !forwarded || *forwarded != nullptr) {
-      return forwarded;
-    }
-  }
-  return route_here(keyspace, command, terms);
+  const auto facts = facts_of(session, keyspace, command, terms.partition);
+  return choose_destination(facts) == Destination::kLane
+             ? make_forwarded(keyspace, command, terms, facts.extent)
+             : route_here(session, command, terms);
 }
 
-Result<RequestPtr> Router::route_here(const Keyspace& keyspace, const Command& command,
+Result<RequestPtr> Router::route_here(const Session& session, const Command& command,
                                       Terms terms) const {
-  if (auto fits = check_room(keyspace, command); !fits) {
-    return tl::unexpected(std::move(fits.error()));
-  }
   const PartitionId only[] = {terms.partition};
-  return route_ordered(keyspace, command, terms, only);
+  return make_local(session, *deps_.keyspaces.of(session), command, terms, only);
 }
 
 RequestPtr Router::route_plain(const Session& session, const Command& command) const {
@@ -201,9 +346,13 @@ inline RequestPtr Router::make_plain(const Session& session, const Keyspace& key
   if (partitions.group0().integrity().quarantined()) {
     return nullptr;
   }
-  if (ForwardRouter::applies(session, keyspace) &&
-      deps_.forwarding.uses_lane(session, keyspace, terms.partition)) [[unlikely]] {
-    return deps_.forwarding.route_in(session, keyspace, command, terms).value_or(nullptr);
+  if (has_other_routes(session, keyspace)) [[unlikely]] {
+    const auto to = choose_destination(facts_of(session, keyspace, command, terms.partition));
+    if (to != Destination::kLocal) {
+      return to == Destination::kLane
+                 ? make_forwarded(keyspace, command, terms, Extent::kOnePartition).value_or(nullptr)
+                 : nullptr;
+    }
   }
   auto* const target = partitions.find(terms.partition);
   if (target == nullptr || !target->serves() ||
@@ -231,32 +380,65 @@ Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& ses
   });
 }
 
-Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command& command,
-                                         Terms& terms, std::span<const PartitionId> only) const {
+Result<RequestPtr> Router::make_forwarded(const Keyspace& keyspace, const Command& command,
+                                          const Terms& terms, Extent extent) const {
+  using Form = ForwardedRequest::Form;
+  auto form = extent == Extent::kAllPartitions ? Form::kEverywhere
+              : extent >= Extent::kDivisible   ? Form::kByKeys
+                                               : Form::kSingle;
+  if (extent == Extent::kBlocking) {
+    const auto parsed = parse_blocking_command(command);
+    if (!parsed) {
+      return tl::unexpected(parsed.error());
+    }
+    form = *parsed != nullptr ? Form::kBlocking : form;
+  }
+  if (!deps_.operations.version.allows(kForwardingSince)) {
+    return fail(ErrorCode::kRefused,
+                "this node lacks a replica, and cannot forward commands until all nodes run this "
+                "version: use the Cluster port");
+  }
+  return make_pooled<ForwardedRequest>(pool(), deps_.forwarded, terms, keyspace, command.op, form);
+}
+
+// Cluster clients send each change to every master, and all masters share one catalog.
+RequestPtr Router::make_script_change(const Session& session, const Terms& terms) const {
+  return std::make_unique<ScriptChange>(deps_.scripts.changes, terms,
+                                        session.door == Door::kCluster);
+}
+
+Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& keyspace,
+                                      const Command& command, Terms& terms,
+                                      std::span<const PartitionId> only) const {
+  if (auto fits = check_room(keyspace, command); !fits) {
+    return tl::unexpected(std::move(fits.error()));
+  }
   if (command.op == Op::kWatch) {
     return deps_.quarantine.replicas(keyspace, only)
         .map([&](PartitionScope&& covered) -> RequestPtr {
-          terms.met = Level{};
           terms.partition = covered.all().front()->id();
           return std::make_unique<WatchRequest>(deps_.ordered_reads, terms, std::move(covered));
         });
   }
-  const auto partition = partition_for(keyspace, command, only);
-  if (!partition) {
-    return tl::unexpected(partition.error());
+  terms.partition = only.empty() ? keyspace.first_partition : only.front();
+  if (keyspace.partitions > 1 || command.op == Op::kScan) {
+    const auto spread = spread_of(keyspace, command);
+    if (!spread || spread->crosses) {
+      return spread ? fail(ErrorCode::kCrossSlot) : tl::unexpected(spread.error());
+    }
+    terms.partition = spread->slot ? keyspace.partition_of(*spread->slot) : terms.partition;
   }
-  terms.partition = *partition;
-  const bool all_databases = command.op == Op::kFlush && command.number != 0;
+  const bool all_databases = flushes_all_databases(command);
   const bool everywhere = covers_everything(command.op) &&
                           (keyspace.partitions > 1 || is_walk(command.op) || all_databases);
   if (command.op == Op::kSearch) {
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
   }
-  const auto target = deps_.quarantine.replica(*partition);
+  const auto target = deps_.quarantine.replica(terms.partition);
   auto covered = everywhere ? deps_.quarantine.replicas(keyspace, only) : PartitionScope();
   if (changes_scripts(command.op) && !kv::legacy::ignores_script_catalog(command) &&
       (keyspace.is_placed() || (target && covered))) {
-    return std::make_unique<ScriptChange>(deps_.script_changes, terms);
+    return make_script_change(session, terms);
   }
   if (!target || !covered) {
     return tl::unexpected(target ? covered.error() : target.error());
@@ -280,9 +462,13 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
                                    std::move(*covered));
 }
 
-Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Command& command,
-                                            Terms& terms, Wrappers&& around,
+Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspace& keyspace,
+                                            const Command& command, Terms& terms,
+                                            const Wrappers& around,
                                             std::unique_ptr<KeyLevels> mixed) const {
+  if (auto fits = check_room(keyspace, command); !fits) {
+    return tl::unexpected(std::move(fits.error()));
+  }
   terms.merges = keyspace.conflict == Conflict::kMerge;
   auto needed = terms.merges
                     ? check_merge(command, merge_features(keyspace, deps_.operations.version))
@@ -294,11 +480,11 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
     terms.decides_locally = *needed == MergeFeatures::kLocalConditions;
     terms.has_blocks =
         is_transaction(command.op) || is_script(command) || is_script_lookup(command);
-    if (command.op == Op::kLoadScript ? deps_.operations.scripts.prepare_load(command.args[0])
+    if (command.op == Op::kLoadScript ? deps_.scripts.cache.prepare_load(command.args[0])
                                       : changes_scripts(command.op)) {
       terms.met = Level{};
       terms.partition = keyspace.first_partition;
-      return std::make_unique<ScriptChange>(deps_.script_changes, terms);
+      return make_script_change(session, terms);
     }
   }
   if (auto sure = deps_.fencing.check_doubt(); !sure && command.op != Op::kFlush) {
@@ -327,7 +513,7 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
   }
   return make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),
-                                          std::move(around.context), std::move(mixed));
+                                          std::optional(around.context), std::move(mixed));
 }
 
 }  // namespace kvorum::node

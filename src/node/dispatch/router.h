@@ -1,28 +1,30 @@
-// Turns a data command into a request: chooses its type, partition and consistency level.
+// Turns a data command into a request: chooses its destination, type and consistency level.
 #pragma once
 
 #include <memory>
 #include <span>
+#include <vector>
 
 #include "model/command.h"
 #include "model/keyspace.h"
 #include "node/blocking/request.h"
 #include "node/cluster/keyspaces.h"
 #include "node/commands/prefixes.h"
-#include "node/dispatch/forward_router.h"
+#include "node/dispatch/destination.h"
 #include "node/dispatch/key_limit.h"
 #include "node/dispatch/levels.h"
+#include "node/forwarding/forwarded_request.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/operation.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/read.h"
-#include "node/ordered/script_change.h"
-#include "node/ordered/script_kill.h"
 #include "node/ordered/write.h"
 #include "node/query/scatter_read.h"
 #include "node/resources/disk_budget.h"
+#include "node/scripts/module.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
+#include "node/slots/cluster_port.h"
 
 namespace kvorum::node {
 
@@ -35,21 +37,19 @@ class Router {
     const Quarantine& quarantine;
     const OrderedRead::Deps& ordered_reads;
     const OrderedWrite::Deps& ordered_writes;
-    const ScriptKill::Deps& script_kills;
+    ScriptsModule& scripts;
     const BlockingRequest::Deps& blocking;
-    const ScriptChange::Deps& script_changes;
     const Fencing& fencing;
     const LeaderlessOperation::Deps& operations;
     const ScatterRead::Deps& scatter_reads;
     Levels& levels;
-    ForwardRouter forwarding;
+    const ForwardedRequest::Deps& forwarded;
+    const ClusterPort& port;
   };
 
   explicit Router(const Deps& deps) : deps_(deps) {}
 
-  // `only` limits a command without keys to these ordered partitions.
-  Result<RequestPtr> route(const Session& session, const Command& command, Wrappers&& around,
-                           std::span<const PartitionId> only = {}) const;
+  Result<RequestPtr> route(const Session& session, Command& command, const Wrappers& around) const;
   // A shortcut for a command without prefixes whose first argument decides its partition and
   // level. Returns null in leaderless keyspaces, and if route() would refuse the command.
   RequestPtr route_plain(const Session& session, const Command& command) const;
@@ -61,33 +61,50 @@ class Router {
   // partition, or without a slot in the first. The keyspace must not be leaderless.
   Result<RequestPtr> route_to(std::optional<Slot> slot, const Session& session,
                               const Command& command, bool with_receipt) const;
-  // For a command of an ordered keyspace whose level is decided.
-  Result<RequestPtr> route_at_level(const Session& session, const Keyspace& keyspace,
-                                    const Command& command, Terms& terms,
-                                    std::span<const PartitionId> only = {}) const;
-  // For a command whose partition and level are decided.
-  Result<RequestPtr> route_in(const Session& session, const Keyspace& keyspace,
-                              const Command& command, const Terms& terms) const;
-  // The same in this node's replica.
-  Result<RequestPtr> route_here(const Keyspace& keyspace, const Command& command,
-                                Terms terms) const;
-
-  void attach_script(const Session& session, Command& command, const Request& routed) const {
-    if (command.op == Op::kCall && routed.partition) {
-      deps_.script_changes.directory.attach_text(session, command, *routed.partition);
-    }
-  }
+  // Replaces a request that was redirected, or whose replica has left, and decodes its `command`.
+  // Returns null if the request stays.
+  Result<RequestPtr> route_again(const Session& session, const Request& old,
+                                 Command& command) const;
+  // For a command whose partition and level are decided, in this node's replica.
+  Result<RequestPtr> route_here(const Session& session, const Command& command, Terms terms) const;
+  // Refuses a command between MULTI and EXEC that has to go to another node.
+  Result<void> check_queued(Session& session, Command& command) const;
 
  private:
+  struct Route {
+    Destination destination = Destination::kLocal;
+    Extent extent = Extent::kOnePartition;
+    PartitionId partition = {};          // of the first key
+    std::vector<PartitionId> only = {};  // limits a local command to these partitions
+  };
+
   BlockPool& pool() const { return deps_.ordered_writes.sessions.pool(); }
+  bool has_replica(const Keyspace& keyspace, PartitionId id) const;
+  // As for a command with keys in that partition.
+  RouteFacts facts_of(const Session& session, const Keyspace& keyspace, const Command& command,
+                      PartitionId id) const;
+  Result<void> choose(const Session& session, const Keyspace& keyspace, Command& command,
+                      Route& route) const;
+  // Sets what differs for a command that concerns more than the partition of its keys.
+  Result<void> widen(const Keyspace& keyspace, Command& command, RouteFacts& facts,
+                     Route& route) const;
+  Result<RequestPtr> make(const Session& session, const Keyspace& keyspace, const Command& command,
+                          Terms& terms, const Route& route) const;
+  // For a command whose partition and level are decided. It is never redirected.
+  Result<RequestPtr> route_in(const Session& session, const Keyspace& keyspace,
+                              const Command& command, const Terms& terms) const;
   // Refuses a write for which this node lacks disk space or memory.
   Result<void> check_room(const Keyspace& keyspace, const Command& command) const;
   RequestPtr make_plain(const Session& session, const Keyspace& keyspace, const Command& command,
                         const Terms& terms) const;
-  Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command, Terms& terms,
-                                   std::span<const PartitionId> only) const;
-  Result<RequestPtr> route_leaderless(const Keyspace& keyspace, const Command& command,
-                                      Terms& terms, Wrappers&& around,
+  Result<RequestPtr> make_forwarded(const Keyspace& keyspace, const Command& command,
+                                    const Terms& terms, Extent extent) const;
+  Result<RequestPtr> make_local(const Session& session, const Keyspace& keyspace,
+                                const Command& command, Terms& terms,
+                                std::span<const PartitionId> only) const;
+  RequestPtr make_script_change(const Session& session, const Terms& terms) const;
+  Result<RequestPtr> route_leaderless(const Session& session, const Keyspace& keyspace,
+                                      const Command& command, Terms& terms, const Wrappers& around,
                                       std::unique_ptr<KeyLevels> mixed) const;
 
   Deps deps_;
@@ -95,8 +112,5 @@ class Router {
 
 // Whether the operation concerns all partitions of its keyspace.
 bool covers_everything(Op op);
-// Of the command's keys, all in one; of one without keys the first of `only`, or of all.
-Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& command,
-                                  std::span<const PartitionId> only);
 
 }  // namespace kvorum::node

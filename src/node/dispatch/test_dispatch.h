@@ -23,7 +23,7 @@ struct DispatchFixture : QueryFixture {
   ForwardingModule forwarding{{runtime, sessions, pipeline, memory, partitions, cluster,
                                auth.authorizer, ordered.groups, eviction.access}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, memory, partitions, cluster,
-                           auth, ordered, blocking, leaderless, query, pubsub, eviction,
+                           auth, ordered, scripts, blocking, leaderless, query, pubsub, eviction,
                            advisor.sampler, cluster_port, forwarding}};
 };
 

@@ -72,7 +72,7 @@ void move_into_request(Command& command, std::size_t at, Bytes argument, Request
   command = decoded(request.saved_command);
 }
 
-Result<void> TransactionBuilder::add(Session& session, Args args) {
+Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
   const auto* keyspace = keyspaces_.of(session);
   if (keyspace == nullptr) {
     return tl::unexpected(keyspaces_.missing());
@@ -85,10 +85,11 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
                 lacks_them ? "in a leaderless keyspace (use an ordered one, or conflict=merge)"
                            : "until all nodes run this version");
   }
-  Wrappers wrapped;
-  if (auto fits = unwrap(args, wrapped); !fits) {
-    return fits;
+  const auto args = call.command().args;
+  if (!call.wrappers()) {
+    return tl::unexpected(call.wrappers().error());
   }
+  const auto& wrapped = *call.wrappers();
   if (wrapped.level || wrapped.receipt || wrapped.context) {
     return fail(ErrorCode::kGeneric,
                 "put KV.AT, KV.CONTEXT and KV.RECEIPT before EXEC, not inside the transaction");
@@ -97,13 +98,13 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
     return fail(ErrorCode::kGeneric, "Command not allowed inside a transaction: 'shutdown'");
   }
   const auto* const help = help_subject(args);
-  if (const auto known = look_up_queued(args);
+  if (const auto known = look_up_queued(call.command());
       !known && help == nullptr && node_subcommand(args) == nullptr) {
     return tl::unexpected(known.error());
   }
   Command command;
   auto parsed = help != nullptr ? Result<Parsed>(Parsed{Handler::kCommand, {}, help})
-                                : builder_.parse_checked(session, args);
+                                : builder_.parse_checked(session, call.command());
   if (!parsed &&
       (parsed.error().code == ErrorCode::kNoPerm || parsed.error().code == ErrorCode::kNoAuth ||
        parsed.error().code == ErrorCode::kLoading)) {
@@ -128,6 +129,13 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
       return tl::unexpected(std::move(served.error()));
     }
   }
+  if (auto routed = router_.check_queued(session, command); !routed) {
+    return routed;
+  }
+  return push(session, command, args);
+}
+
+Result<void> TransactionBuilder::push(Session& session, const Command& command, Args args) const {
   auto& transaction = session.transaction;
   if (transaction.state == Transaction::State::kRefused) {
     transaction.note_refused(args);

@@ -11,6 +11,7 @@
 #include "node/commands/commands.h"
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/queued_node_commands.h"
+#include "node/dispatch/router.h"
 #include "node/session/session.h"
 #include "node/session/transaction.h"
 
@@ -27,15 +28,16 @@ void move_into_request(Command& command, std::size_t at, Bytes argument, Request
 
 class TransactionBuilder {
  public:
-  TransactionBuilder(const VersionGate& version, const Keyspaces& keyspaces,
+  TransactionBuilder(const VersionGate& version, const Keyspaces& keyspaces, const Router& router,
                      CommandBuilder& builder, const QueuedNodeCommands& node_commands)
       : version_(version),
         keyspaces_(keyspaces),
+        router_(router),
         builder_(builder),
         node_commands_(node_commands) {}
 
   // After an error, EXEC does nothing.
-  Result<void> add(Session& session, Args args);
+  Result<void> add(Session& session, const Invocation& call);
   // The result borrows from this builder until the next call. With `logged`, a read-only
   // transaction goes through the log too.
   Result<Command> finish(Session& session, bool logged);
@@ -52,6 +54,7 @@ class TransactionBuilder {
   // The form that a command takes inside a transaction.
   Result<Command> nested(Session& session, const Parsed& parsed, Args args);
 
+  Result<void> push(Session& session, const Command& command, Args args) const;
   // Appends the command to those of the session, and charges its account.
   Result<void> append(Session& session, const Command& command) const;
   std::size_t memory_limit() const;  // per command
@@ -60,6 +63,7 @@ class TransactionBuilder {
 
   const VersionGate& version_;
   const Keyspaces& keyspaces_;
+  const Router& router_;
   CommandBuilder& builder_;
   QueuedNodeCommands node_commands_;
   Transaction executed_;  // the last one finished

@@ -6,23 +6,11 @@
 
 #include "model/partitions.h"
 #include "node/failover/client_view.h"
+#include "node/slots/cluster_command.h"
 #include "node/version.h"
 
 namespace kvorum::node {
 namespace {
-
-void reply_master_role(const std::vector<SlotMap::Endpoint>& replicas, ReplyWriter& reply) {
-  reply.array(3);
-  reply.bulk("master");
-  reply.integer(0);
-  reply.array(replicas.size());
-  for (const auto& [host, port] : replicas) {
-    reply.array(3);
-    reply.bulk(host);
-    reply.bulk(std::to_string(port));
-    reply.bulk("0");
-  }
-}
 
 // Every node accepts writes, so each is a master, and lists the others as its replicas.
 void reply_role(const ClientView& view, const Membership& membership, ReplyWriter& reply) {
@@ -30,24 +18,6 @@ void reply_role(const ClientView& view, const Membership& membership, ReplyWrite
   for (const auto node : membership.connected_nodes()) {
     const auto address = view.address(node);
     replicas.push_back({address.host, address.client_port});
-  }
-  reply_master_role(replicas, reply);
-}
-
-// On the Cluster port, the role follows the slot map.
-void reply_cluster_role(const SlotMap& slots, ByteView local_address, ReplyWriter& reply) {
-  if (const auto master = slots.master()) {
-    const auto address = slots.endpoint(master, local_address);
-    reply.array(5);
-    reply.bulk("slave");
-    reply.bulk(address.host);
-    reply.integer(address.port);
-    reply.bulk("connected");
-    return reply.integer(0);
-  }
-  std::vector<SlotMap::Endpoint> replicas;
-  for (const auto node : slots.replicas()) {
-    replicas.push_back(slots.endpoint(node, local_address));
   }
   reply_master_role(replicas, reply);
 }
@@ -72,9 +42,6 @@ FailoverModule::FailoverModule(const Deps& deps)
       Handler::kRole, [this, &sessions = deps.sessions, &membership = deps.cluster.membership](
                           Session& session, Args, ReplyWriter& reply) {
         const auto socket = sessions.connections().socket(session.id);
-        if (session.door == Door::kCluster) {
-          return reply_cluster_role(deps_.slots, socket.local_address, reply);
-        }
         reply_role(ClientView(membership, monitor_, socket.local_address), membership, reply);
       });
 }

@@ -14,7 +14,6 @@
 #include "node/failover/sentinel_port.h"
 #include "node/failover/stranded_clients.h"
 #include "node/ordered/partitions.h"
-#include "node/slots/slot_map.h"
 #include "node/stats/readiness.h"
 
 namespace kvorum::node {
@@ -31,7 +30,6 @@ class FailoverModule {
     Authorizer& authorizer;
     DispatchModule& dispatch;
     const Readiness& readiness;
-    const SlotMap& slots;
     const GroupDirectory& groups;
   };
 

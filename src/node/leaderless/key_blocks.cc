@@ -8,13 +8,13 @@
 #include "model/calls.h"
 #include "model/transaction.h"
 #include "node/leaderless/key_parts.h"
-#include "node/leaderless/node_scripts.h"
+#include "node/scripts/cache.h"
 
 namespace kvorum::node {
 
 class KeyBlocks::Builder {
  public:
-  Builder(KeyBlocks& made, NodeScripts& scripts, WallMs now)
+  Builder(KeyBlocks& made, ScriptCache& scripts, WallMs now)
       : made_(made), scripts_(scripts), now_(now) {}
 
   void add(const Command& command) {
@@ -87,14 +87,14 @@ class KeyBlocks::Builder {
   }
 
   KeyBlocks& made_;
-  NodeScripts& scripts_;
+  ScriptCache& scripts_;
   const WallMs now_;
   boost::unordered_flat_map<ByteView, std::uint32_t> block_of_key_;
   std::vector<Contents> contents_;  // of each block
   std::size_t keys_ = 0;
 };
 
-Result<std::unique_ptr<KeyBlocks>> KeyBlocks::of(const Command& command, NodeScripts& scripts,
+Result<std::unique_ptr<KeyBlocks>> KeyBlocks::of(const Command& command, ScriptCache& scripts,
                                                  WallMs now) {
   auto made = std::make_unique<KeyBlocks>();
   made->is_transaction_ = is_transaction(command.op);

@@ -14,7 +14,7 @@
 
 namespace kvorum::node {
 
-class NodeScripts;
+class ScriptCache;
 
 class KeyBlocks {
  public:
@@ -28,7 +28,7 @@ class KeyBlocks {
   };
 
   // The command has passed check_merge().
-  static Result<std::unique_ptr<KeyBlocks>> of(const Command& command, NodeScripts& scripts,
+  static Result<std::unique_ptr<KeyBlocks>> of(const Command& command, ScriptCache& scripts,
                                                WallMs now);
 
   std::span<Block> blocks() { return blocks_; }

@@ -14,7 +14,8 @@ struct LeaderlessFixture : ClusterFixture {
     fencing.on_start();
   }
 
-  LeaderlessModule leaderless{{runtime, sessions, pipeline, handlers, meta, cluster}};
+  ScriptCache script_cache{runtime.options(), meta};
+  LeaderlessModule leaderless{{runtime, sessions, pipeline, handlers, meta, cluster, script_cache}};
   Fencing& fencing = leaderless.fencing;
   SessionTokens& tokens = leaderless.tokens;
 };

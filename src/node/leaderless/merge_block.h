@@ -18,7 +18,7 @@ class MergeBlock {
   // A block cannot yield. The work is estimated as in base/work.h, and also limits its edits' size.
   static constexpr std::int64_t kMaxWorkNs = 100'000'000;
 
-  // `sources`: script_sources.h. The block appends its edits to `edits`.
+  // `sources`: scripts/sources.h. The block appends its edits to `edits`.
   MergeBlock(MergeInterpreter& interpreter, const Call& call, ByteView sources,
              std::vector<dynamo::Edit>& edits)
       : interpreter_(interpreter),

@@ -33,7 +33,7 @@ inline MergeFeatures merge_features(const Keyspace& keyspace, const VersionGate&
 Result<MergeFeatures> check_merge(const Command& command, MergeFeatures offered);
 // The same for a command of a transaction or script.
 Result<MergeFeatures> check_nested_merge(const Command& command, MergeFeatures offered);
-// Whether a node answers it from its own scripts and functions (node_scripts.h).
+// Whether a node answers it from its own scripts and functions (scripts/cache.h).
 bool is_script_lookup(const Command& command);
 
 // Empty if the command names no key, or several.

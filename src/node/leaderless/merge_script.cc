@@ -9,7 +9,7 @@
 #include "kv/node_host.h"
 #include "model/keys.h"
 #include "model/limit_advice.h"
-#include "node/leaderless/script_sources.h"
+#include "node/scripts/sources.h"
 
 namespace kvorum::node {
 

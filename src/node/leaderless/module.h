@@ -6,10 +6,10 @@
 #include "node/leaderless/coordinator.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
-#include "node/leaderless/node_scripts.h"
 #include "node/leaderless/operation.h"
 #include "node/leaderless/session_tokens.h"
 #include "node/runtime.h"
+#include "node/scripts/cache.h"
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
 #include "node/session/sessions.h"
@@ -24,6 +24,7 @@ struct LeaderlessModule {
     Handlers& handlers;
     MetadataGroup& meta;
     ClusterModule& cluster;
+    ScriptCache& scripts;
   };
 
   explicit LeaderlessModule(const Deps& deps);
@@ -32,7 +33,6 @@ struct LeaderlessModule {
   Leaderless replica;
   Fencing fencing;
   SessionTokens tokens;
-  NodeScripts scripts;
   LeaderlessOperation::Deps operations;
   Coordinator coordinator;
 };

@@ -47,7 +47,7 @@ class LeaderlessOperation final : public DataRequest {
     Leaderless& leaderless;
     const SessionTokens& tokens;
     const VersionGate& version;
-    NodeScripts& scripts;
+    ScriptCache& scripts;
     const Fencing& fencing;
   };
 

@@ -12,8 +12,7 @@
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/read.h"
-#include "node/ordered/script_change.h"
-#include "node/ordered/script_kill.h"
+#include "node/ordered/script_directory.h"
 #include "node/ordered/voter_recovery.h"
 #include "node/ordered/watches.h"
 #include "node/ordered/write.h"
@@ -47,13 +46,10 @@ struct OrderedModule {
   GroupDirectory groups;
   Quarantine quarantine;
   ScriptDirectory script_directory;
-  ScriptChecker script_checker;
-  ScriptChange::Deps script_changes;
   Watches watches;
   KeyspaceReader keyspace_reader;
   OrderedRead::Deps reads;
   OrderedWrite::Deps writes;
-  ScriptKill::Deps kills;
   WriteReplies write_replies;
   Reconfigurer reconfigurer;
   LeaderBalancer balancer;

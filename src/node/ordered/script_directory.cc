@@ -3,8 +3,6 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "kv/legacy/rules.h"
-#include "model/calls.h"
 #include "model/keyspace.h"
 #include "model/meta.h"
 #include "node/ordered/partition.h"
@@ -30,6 +28,10 @@ bool ScriptDirectory::shares_cache(PartitionId owner, PartitionId user) const {
   const auto* const keyspace = metadata_.keyspace_of(owner);
   return keyspace == nullptr || !keyspace->is_placed() ||
          (owner == user && keyspace->partitions == 1);
+}
+
+bool ScriptDirectory::has_all_texts(const Keyspace& keyspace) {
+  return !keyspace.is_placed() && !keyspace.partition_scope;
 }
 
 void ScriptDirectory::each_partition(const std::function<bool(const kv::Scripts&)>& visit) const {
@@ -58,27 +60,6 @@ void ScriptDirectory::advance_catalog(const GroupDirectory& groups) const {
   }
 }
 
-void ScriptDirectory::attach_text(const Session& session, Command& command,
-                                  PartitionId target) const {
-  if (command.op != Op::kCall || command.number != static_cast<std::int64_t>(Call::evalsha) ||
-      kv::legacy::ignores_script_catalog(command) || catalog().find(command.args[0]) != nullptr) {
-    return;
-  }
-  const auto* replica = partitions_.find(target);
-  if (replica == nullptr) {
-    return;
-  }
-  const auto& scripts = replica->machine().scripts();
-  if (scripts.find(command.args[0]) != nullptr || !scripts.is_current()) {
-    return;
-  }
-  const auto text = scripts.resolve(command.args[0]);
-  if (text != nullptr && !may_flush_scripts(session)) {
-    command.number = static_cast<std::int64_t>(Call::eval);
-    command.args[0] = *text;
-  }
-}
-
 void ScriptDirectory::propose_fence(Partition& target, std::int64_t flushed_at) const {
   const auto& state = catalog().catalog_state();
   target.outbox().push(
@@ -89,12 +70,6 @@ void ScriptDirectory::propose_fence(Partition& target, std::int64_t flushed_at) 
       target.outbox().push({.op = Op::kDropLibraries, .args = {name}}, ConnId());
     }
   }
-}
-
-bool may_flush_scripts(const Session& session) {
-  return std::any_of(session.queue.begin(), session.queue.end(), [](const Pending& ahead) {
-    return ahead.request->kind == Request::Kind::kMetadataChange;
-  });
 }
 
 }  // namespace kvorum::node

@@ -4,7 +4,6 @@
 #include "kv/scripts.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
-#include "node/session/session.h"
 
 namespace kvorum::node {
 
@@ -18,9 +17,9 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   bool shares_cache(PartitionId owner, PartitionId user) const override;
   void each_partition(const std::function<bool(const kv::Scripts&)>& visit) const override;
 
-  // Turns EVALSHA into EVAL if only another partition has cached the script: the leader of `target`
-  // may not have applied that yet. The command borrows the text until the next entry is applied.
-  void attach_text(const Session& session, Command& command, PartitionId target) const;
+  // Whether each node finds the text of an EVAL in its replicas before the connection's next
+  // command for another partition runs.
+  static bool has_all_texts(const Keyspace& keyspace);
   // On the leader of group 0: raises the catalog's revision to the highest fence. A recovery can
   // keep a fence and lose the change that it names, for which the partition would wait forever.
   void advance_catalog(const GroupDirectory& groups) const;
@@ -40,8 +39,5 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   mutable PartitionId next_partition_;
   mutable Formation awaited_recovery_;
 };
-
-// Whether one of the queued requests may be SCRIPT FLUSH.
-bool may_flush_scripts(const Session& session);
 
 }  // namespace kvorum::node

@@ -53,19 +53,13 @@ void Retirement::redirect_blocked() const {
     return request != nullptr && retiring_.contains(request->terms().partition);
   };
   for (auto* const session : deps_.sessions.select_with_hosted(is_stranded)) {
-    auto& request = *session->queue.front().as<BlockingRequest>();
-    if (session->door != Door::kCluster) {
-      request.unblock(Error{ErrorCode::kMoved, {}});
-    } else if (const auto slot = request.waiting_slot()) {
-      const auto owner = deps_.port.check_owner(*session, *slot);
-      request.unblock(owner ? no_owner() : owner.error());
-    }
+    session->queue.front().request->unblock(Error{ErrorCode::kMoved, {}});
   }
 }
 
 void Retirement::reroute_queued() const {
   const auto has_queued = [](const Session& session) {
-    return session.started < session.queue.size() && session.door != Door::kCluster;
+    return session.started < session.queue.size();
   };
   for (auto* const session : deps_.sessions.select(has_queued)) {
     for (auto i = session->started; i < session->queue.size(); ++i) {

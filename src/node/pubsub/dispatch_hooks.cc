@@ -84,43 +84,42 @@ Result<RequestPtr> PubSubHooks::intercept(Session& session, const Parsed& parsed
       });
 }
 
-Result<void> PubSubHooks::prepare(Session& session, const Command& command, Request& request) {
+void PubSubHooks::note_reads(const Session& session, const Command& command,
+                             Request& request) const {
   const auto& mode = session.pubsub.tracking;
   const bool tracked = mode.on && (mode.opt_in ? mode.caching : !(mode.opt_out && mode.caching));
   std::vector<ByteView> keys;
   if (tracked || deps_.requests.logged.reports_misses()) {
     add_read_keys(command, keys);
   }
-  if (!request.partition && request.kind != Request::Kind::kBlocking && !request.is_forwarded()) {
-    return tracked && !keys.empty() ? deps_.tracking_commands.check_keyspace(session)
-                                    : Result<void>();
-  }
   if (!keys.empty()) {
     request.reads = std::make_unique<Request::Reads>(Request::Reads{pack(keys), tracked});
+  }
+}
+
+Result<void> PubSubHooks::prepare(Session& session, const Command& command, Request& request) {
+  note_reads(session, command, request);
+  if (!request.partition && request.kind != Request::Kind::kBlocking && !request.is_forwarded()) {
+    const auto reads = std::move(request.reads);
+    return reads != nullptr && reads->tracked ? deps_.tracking_commands.check_keyspace(session)
+                                              : Result<void>();
   }
   if (may_publish(command)) {
     auto& relay = deps_.requests.relay;
     // Group 0 publishes nothing, so it stands for a partition that is not known yet.
-    const auto partition = request.may_redirect     ? kMetaPartition
-                           : request.is_forwarded() ? request.receipt().partition
-                                                    : request.partition;
+    const auto partition = command.has(kMayRedirect) ? kMetaPartition
+                           : request.is_forwarded()  ? request.receipt().partition
+                                                     : request.partition;
     const auto previous = std::exchange(session.pubsub.published_in, partition);
-    if (previous && (previous != partition || request.may_redirect) && relay.has_subscribers() &&
-        session.door != Door::kCluster && deps_.version.allows(kPubSubSince)) {
+    if (previous && (previous != partition || command.has(kMayRedirect)) &&
+        relay.has_subscribers() && session.door != Door::kCluster &&
+        deps_.version.allows(kPubSubSince)) {
       deps_.pipeline.enqueue(
           session, {std::make_unique<PublishBarrier>(relay), deps_.requests.runtime.now().mono},
           {});
     }
   }
   return {};
-}
-
-void PubSubHooks::prepare_hosted(const Command& command, Request& request) const {
-  if (deps_.requests.logged.reports_misses()) {
-    std::vector<ByteView> keys;
-    add_read_keys(command, keys);
-    request.reads = std::make_unique<Request::Reads>(Request::Reads{pack(keys)});
-  }
 }
 
 void PubSubHooks::on_replied(const Session& session, const Request& request) {

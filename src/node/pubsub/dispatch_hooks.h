@@ -40,8 +40,8 @@ class PubSubHooks {
   }
   // For a data command, before it is queued.
   Result<void> prepare(Session& session, const Command& command, Request& request);
-  // The same on the host of a forwarded command, which reports its key misses.
-  void prepare_hosted(const Command& command, Request& request) const;
+  // The part of that which the host of a forwarded command repeats, to report its key misses.
+  void note_reads(const Session& session, const Command& command, Request& request) const;
   // For a request with `reads`, after its reply.
   void on_replied(const Session& session, const Request& request);
 

@@ -14,7 +14,7 @@
 #include "node/options.h"
 #include "node/ordered/integrity_message.h"
 #include "node/ordered/partition.h"
-#include "node/ordered/script_kill.h"
+#include "node/scripts/kill.h"
 
 namespace kvorum::node {
 

@@ -3,6 +3,7 @@
 
 #include "node/cluster/test_metadata.h"
 #include "node/query/module.h"
+#include "node/scripts/module.h"
 
 namespace kvorum::node {
 
@@ -23,7 +24,9 @@ struct QueryFixture : ClusterFixture {
   AuthModule auth{{runtime, sessions, pipeline, handlers, meta, cluster}};
   OrderedModule ordered{
       {runtime, sessions, pipeline, handlers, disk, memory, meta, partitions, cluster, auth}};
-  LeaderlessModule leaderless{{runtime, sessions, pipeline, handlers, meta, cluster}};
+  ScriptsModule scripts{runtime, sessions, partitions, cluster, ordered};
+  LeaderlessModule leaderless{
+      {runtime, sessions, pipeline, handlers, meta, cluster, scripts.cache}};
   QueryModule query{{runtime, sessions, memory, partitions, cluster, auth, ordered, leaderless}};
 };
 

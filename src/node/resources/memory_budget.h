@@ -21,14 +21,14 @@ class MemoryUser {
   virtual ~MemoryUser() = default;
   virtual std::size_t memory_bytes() const = 0;
   // The part that cannot be evicted. It may visit every partition.
-  virtual std::size_t key_bytes() const = 0;
-  virtual std::size_t partitions() const = 0;
+  virtual std::size_t key_bytes() const { return 0; }
+  virtual std::size_t partitions() const { return 0; }
   // What it holds for writes to disk that MemoryBudget::writing() does not count.
   virtual std::size_t unwritten_bytes() const { return 0; }
   // Asks the disk for the values that requests are waiting for.
-  virtual void fetch(Output& out) = 0;
+  virtual void fetch(Output&) {}
   // Examines so many keys of each partition. Returns whether more could be evicted.
-  virtual bool evict(std::size_t keys) = 0;
+  virtual bool evict(std::size_t /*keys*/) { return false; }
 };
 
 class MemoryBudget {

@@ -29,7 +29,7 @@ class CommandGate::HeldCommand final : public Request {
   std::optional<Error> cancel(Session& session) override {
     const auto args = command_->args();
     session.transaction.note_refused(args);
-    transaction_word(args) == "EXEC" && session.transaction.is_open()
+    transaction_word(Invocation(args)) == "EXEC" && session.transaction.is_open()
         ? void(session.transaction = {})
         : session.transaction.refuse();
     return gate_.on_timeout_;

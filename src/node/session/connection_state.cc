@@ -31,9 +31,8 @@ bool has_unsettled_state(const Session& session) {
          });
 }
 
-Result<void> admit_while_moving(Session& session, Args args) {
-  const auto inner = innermost(args);
-  const auto* const spec = inner.empty() ? nullptr : find_command(inner[0]);
+Result<void> admit_while_moving(Session& session, const Invocation& call) {
+  const auto [inner, spec] = call.innermost();
   if (spec != nullptr && creates_connection_state(row_of(*spec, inner))) {
     session.move = Session::Move::kRefusing;
   }

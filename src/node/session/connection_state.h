@@ -14,6 +14,6 @@ bool has_lasting_state(const Session& session);
 bool has_unsettled_state(const Session& session);
 // For a session that was sent MOVING. Refuses a command that would create state, and all later
 // commands, since they rely on it.
-Result<void> admit_while_moving(Session& session, Args args);
+Result<void> admit_while_moving(Session& session, const Invocation& call);
 
 }  // namespace kvorum::node

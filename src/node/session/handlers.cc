@@ -9,15 +9,25 @@ namespace {
 
 class LocalCommand final : public Request {
  public:
-  LocalCommand(Sessions& sessions, const Handlers::Reply& handler, Args args)
-      : Request(Kind::kImmediate), sessions_(sessions), handler_(handler), packed_(pack(args)) {}
+  LocalCommand(Sessions& sessions, Handler handler, const Handlers::Reply& run, Args args)
+      : Request(Kind::kImmediate),
+        sessions_(sessions),
+        handler_(handler),
+        run_(run),
+        packed_(pack(args)) {}
   void reply(Session& session) override {
-    handler_(session, unpack(packed_), sessions_.reply(session));
+    const auto args = unpack(packed_);
+    auto& writer = sessions_.reply(session);
+    if (session.port_filter == nullptr ||
+        !session.port_filter->intercept(handler_, session, args, writer)) {
+      run_(session, args, writer);
+    }
   }
 
  private:
   Sessions& sessions_;
-  const Handlers::Reply& handler_;
+  Handler handler_;
+  const Handlers::Reply& run_;
   Bytes packed_;
 };
 
@@ -31,11 +41,11 @@ Result<RequestPtr> Handlers::make_request(Handler handler, Args args) const {
       return request;
     }
   }
-  return std::make_unique<LocalCommand>(sessions_, found->second.reply, args);
+  return std::make_unique<LocalCommand>(sessions_, handler, found->second.reply, args);
 }
 
 RequestPtr Handlers::make_immediate(Handler handler, Args args) const {
-  return std::make_unique<LocalCommand>(sessions_, bound_.at(handler).reply, args);
+  return std::make_unique<LocalCommand>(sessions_, handler, bound_.at(handler).reply, args);
 }
 
 }  // namespace kvorum::node

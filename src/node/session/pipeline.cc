@@ -278,9 +278,8 @@ void Pipeline::start_next(Session& session) {
   if (session.lane != nullptr && session.lane->connection().ends) {  // as in close_with()
     next.request = std::make_unique<Refusal>(sessions_, next.failure({ErrorCode::kNoAuth, {}}));
   }
-  // A lane has one partition, and on the Cluster port the client chooses the node.
-  if (session.started == 0 && session.lane == nullptr && session.door != Door::kCluster &&
-      next.request->needs_new_route()) {
+  // A lane has one partition.
+  if (session.started == 0 && session.lane == nullptr && next.request->needs_new_route()) {
     reroute(session, next);
   }
   const auto& saved = next.request->saved_command;
@@ -289,7 +288,9 @@ void Pipeline::start_next(Session& session) {
 
 void Pipeline::reroute(Session& session, Pending& pending) {
   if (auto next = on_redirect_(session, *pending.request)) {
-    pending.request = std::move(*next);
+    if (*next != nullptr) {
+      pending.request = std::move(*next);
+    }
   } else {
     pending.request = std::make_unique<Refusal>(sessions_, pending.failure(next.error()));
     session.blocked_before = {};

@@ -27,7 +27,7 @@ class Pipeline {
   using Readmit = std::function<void(Session&, Pending&&)>;
   // Called after the reply of a request that has Request::reads.
   using OnReads = std::function<void(const Session&, const Request&)>;
-  // Returns the replacement of a request for reroute().
+  // Returns the replacement of a request for reroute(), or null if it stays.
   using OnRedirect = std::function<Result<RequestPtr>(const Session&, const Request&)>;
 
   Pipeline(Runtime& runtime, Sessions& sessions, RequestObserver& observer)

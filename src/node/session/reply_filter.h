@@ -7,8 +7,12 @@
 #include <utility>
 
 #include "model/reply.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
 
 namespace kvorum::node {
+
+struct Session;
 
 class ReplyFilter : public ReplyWriter {
  public:
@@ -54,7 +58,11 @@ class ReplyFilter : public ReplyWriter {
 // For all replies on a port that presents the node in another way.
 class PortFilter : public ReplyFilter {
  public:
+  // For HELLO.
+  virtual ByteView mode() const = 0;
   virtual bool is_replica() const = 0;
+  // Runs a node command that differs on this port, and returns whether it was one.
+  virtual bool intercept(Handler handler, Session& session, Args args, ReplyWriter& reply) = 0;
 };
 
 }  // namespace kvorum::node

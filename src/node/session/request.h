@@ -20,8 +20,6 @@
 
 namespace kvorum::node {
 
-struct Session;
-
 // Follows one request to its reply, which may be an error.
 class ReplyProbe {
  public:
@@ -117,7 +115,7 @@ class Request {
   std::shared_ptr<const void> pending_write;  // counts against maxmemory while it exists
   // Requests to the same ordered partition are pipelined.
   std::optional<PartitionId> partition;
-  // A script whose partition is not final (dispatch/script_redirects.h). It keeps `saved_command`,
+  // A script whose partition is not final (dispatch/router.cc). It keeps `saved_command`,
   // and nothing starts behind it.
   bool may_redirect = false;
   std::optional<Slot> redirect;  // it had no effect, and must start again in this slot's partition

@@ -17,7 +17,7 @@ std::string client_flags(const Session& session) {
   flags += tracking.on ? "t" : "";
   flags += tracking.broken_redirect ? "R" : "";
   flags += tracking.broadcast ? "B" : "";
-  flags += session.client.reads_replicas && session.door == Door::kCluster ? "r" : "";
+  flags += session.client.reads_replicas ? "r" : "";
   flags += session.account->evict_last ? "e" : "";
   flags += session.client.no_touch ? "T" : "";
   return flags.empty() ? "N" : flags;

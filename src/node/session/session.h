@@ -62,7 +62,7 @@ struct Session {
     bool no_touch = false;
     bool monitors = false;
     bool follows_redirects = false;  // CLIENT CAPA
-    bool reads_replicas = false;     // READONLY
+    bool reads_replicas = false;     // READONLY, on the Cluster port
   };
   // Push messages that wait for the end of a long reply.
   struct HeldPushes {
@@ -147,7 +147,6 @@ struct Session {
   HostedOutlet* hosted = nullptr;  // the same, if it was forwarded to this node
   Duration blocked_before{};       // how long a redirected blocking command has waited
   HeldPushes pushes;
-  std::unique_ptr<SentScripts> sent_scripts;
 };
 
 inline bool is_blocked(const Session& session) {

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/ascii.h"
 #include "base/checksum.h"
 #include "model/keys.h"
 #include "node/commands/command_table.h"
@@ -19,7 +18,7 @@ void Transaction::note_refused(std::span<const ByteView> args) {
   if (!is_open() || refused_slot) {
     return;
   }
-  const auto parsed = parse(unwrapped(args), {.value_bytes = kMaxValueBytes});
+  const auto parsed = parse(Invocation(args).command(), {.value_bytes = kMaxValueBytes});
   if (parsed && parsed->handler == Handler::kData) {
     refused_slot = slot_of_any_key(parsed->command);
   }
@@ -29,12 +28,8 @@ std::optional<Slot> Transaction::slot() const {
   return slot_of_any_key({.op = Op::kExec, .args = {"", commands}});
 }
 
-ByteView transaction_word(std::span<const ByteView> args) {
-  args = unwrapped(args);
-  if (args.size() == 4 && same_word(args[0], "KV.ONCE")) {
-    args = args.subspan(3);
-  }
-  const auto* spec = args.empty() ? nullptr : find_command(args[0]);
+ByteView transaction_word(const Invocation& call) {
+  const auto* spec = call.command().args.size() == 4 ? call.innermost().spec : call.command().spec;
   return spec != nullptr && spec->has(cmd::kNotQueued) ? upper_name(*spec) : ByteView();
 }
 

@@ -5,7 +5,9 @@
 #include <limits>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -15,7 +17,6 @@
 #include "node/client_memory.h"
 #include "node/commands/commands.h"
 #include "node/session/request.h"
-#include "node/session/sent_scripts.h"
 
 namespace kvorum::node {
 
@@ -27,6 +28,14 @@ struct Watched {
   PartitionId partition;
   Version version;   // packed 0: there was no row
   Index watched_at;  // the partition's applied index at WATCH
+};
+
+// The script texts that a transaction carries.
+struct SentScripts {
+  using Entry = std::pair<Bytes, PartitionId>;  // with the script's SHA-1
+
+  std::set<Entry> entries;
+  Charge charge;
 };
 
 struct Transaction {
@@ -66,7 +75,7 @@ std::optional<Slot> slot_of_any_key(const Command& command);
 
 // The word, in capitals, of what a connection may say behind MULTI that is no part of the
 // transaction; empty: of a part.
-ByteView transaction_word(std::span<const ByteView> args);
+ByteView transaction_word(const Invocation& call);
 
 // What MULTI, EXEC of nothing, DISCARD, RESET and UNWATCH do.
 Result<void> begin_or_end(Transaction& transaction, Handler handler);

@@ -205,4 +205,34 @@ void reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter&
   }
 }
 
+void reply_master_role(const std::vector<SlotMap::Endpoint>& replicas, ReplyWriter& reply) {
+  reply.array(3);
+  reply.bulk("master");
+  reply.integer(0);
+  reply.array(replicas.size());
+  for (const auto& [host, port] : replicas) {
+    reply.array(3);
+    reply.bulk(host);
+    reply.bulk(std::to_string(port));
+    reply.bulk("0");
+  }
+}
+
+void reply_cluster_role(const SlotMap& slots, ByteView local_address, ReplyWriter& reply) {
+  if (const auto master = slots.master()) {
+    const auto address = slots.endpoint(master, local_address);
+    reply.array(5);
+    reply.bulk("slave");
+    reply.bulk(address.host);
+    reply.integer(address.port);
+    reply.bulk("connected");
+    return reply.integer(0);
+  }
+  std::vector<SlotMap::Endpoint> replicas;
+  for (const auto node : slots.replicas()) {
+    replicas.push_back(slots.endpoint(node, local_address));
+  }
+  reply_master_role(replicas, reply);
+}
+
 }  // namespace kvorum::node

@@ -1,4 +1,4 @@
-// CLUSTER and its subcommands, in the formats of Redis 7.
+// CLUSTER with its subcommands, and ROLE, in the formats of Redis 7.
 #pragma once
 
 #include "model/reply.h"
@@ -17,5 +17,8 @@ struct ClusterCommandContext {
 };
 
 void reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter& reply);
+// ROLE. On the Cluster port, it follows the slot map.
+void reply_master_role(const std::vector<SlotMap::Endpoint>& replicas, ReplyWriter& reply);
+void reply_cluster_role(const SlotMap& slots, ByteView local_address, ReplyWriter& reply);
 
 }  // namespace kvorum::node

@@ -2,11 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "base/ascii.h"
 #include "base/mutant.h"
+#include "model/calls.h"
+#include "model/partitions.h"
+#include "node/session/combined_reply.h"
+#include "node/session/handlers.h"
 #include "node/session/immediate.h"
 #include "node/slots/cluster_command.h"
 
@@ -15,8 +20,23 @@ namespace {
 
 class ClusterReplies final : public PortFilter {
  public:
-  explicit ClusterReplies(const SlotMap& slots) : slots_(slots) {}
+  ClusterReplies(const SlotMap& slots, Connections& connections)
+      : slots_(slots), connections_(connections) {}
+  ByteView mode() const override { return "cluster"; }
   bool is_replica() const override { return slots_.master() != NodeId(); }
+  bool intercept(Handler handler, Session& session, Args args, ReplyWriter& reply) override {
+    if (handler == Handler::kRole) {
+      reply_cluster_role(slots_, connections_.socket(session.id).local_address, reply);
+    } else if (handler == Handler::kSelect && args[1] != "0" && args[1] != "main") {
+      refuse(reply, "SELECT is not allowed in cluster mode");
+    } else if (handler == Handler::kAllowReplicaReads || handler == Handler::kEndReplicaReads) {
+      session.client.reads_replicas = handler == Handler::kAllowReplicaReads;
+      reply.status("OK");
+    } else {
+      return false;
+    }
+    return true;
+  }
 
  private:
   // Clients retry after CLUSTERDOWN, so it may replace only an error that says nothing was done.
@@ -27,6 +47,7 @@ class ClusterReplies final : public PortFilter {
   }
 
   const SlotMap& slots_;
+  Connections& connections_;
 };
 
 bool waits_for_leader(const Session& session) {
@@ -34,6 +55,17 @@ bool waits_for_leader(const Session& session) {
   const auto kind = session.queue.empty() ? Kind::kOther : session.queue.front().request->kind;
   return kind == Kind::kForwarded || kind == Kind::kOrderedRead || kind == Kind::kOrderedWrite ||
          kind == Kind::kMetadataChange;
+}
+
+// Moves the cursor past the partitions of other nodes. Returns false if that ends the scan.
+bool skip_to_owned(const Keyspace& keyspace, const std::vector<PartitionId>& owned, Command& scan) {
+  const auto slot = static_cast<std::uint64_t>(scan.number) >> kCursorSlotShift;
+  const auto at = keyspace.partition_of(Slot(static_cast<std::uint16_t>(slot)));
+  const auto next = std::ranges::lower_bound(owned, at);
+  if (next != owned.end() && *next != at) {
+    scan.number = std::int64_t{first_slot(keyspace, *next)} << kCursorSlotShift;
+  }
+  return next != owned.end();
 }
 
 }  // namespace
@@ -45,7 +77,10 @@ ClusterPort::ClusterPort(const Deps& deps)
       is_enabled_(deps.runtime.options().redis_cluster_port != 0) {}
 
 void ClusterPort::on_connect(Session& session) {
-  session.port_filter = std::make_unique<ClusterReplies>(slots_);
+  if (session.door != Door::kCluster) {
+    return;
+  }
+  session.port_filter = std::make_unique<ClusterReplies>(slots_, deps_.sessions.connections());
   session.has_filters = true;
   session.charges.fixed.add(sizeof(ClusterReplies));
   if (is_closed_ && slots_.lacks_leaders()) {
@@ -91,6 +126,62 @@ Result<void> ClusterPort::check_owner(const Session& session, Slot slot) const {
   const auto socket = deps_.sessions.connections().socket(session.id);
   const auto address = slots_.endpoint(owner, socket.local_address);
   return fail(ErrorCode::kMoved, "{} {}:{}", slot.value(), address.host, address.port);
+}
+
+bool ClusterPort::is_sent_to_every_master(Op op) {
+  return (op == Op::kScan && !KVORUM_MUTANT(kUnscopedScan)) ||
+         (op == Op::kDbSize && !KVORUM_MUTANT(kDoubledCount)) || op == Op::kKeys ||
+         op == Op::kRandomKey || op == Op::kFlush;
+}
+
+Result<std::vector<PartitionId>> ClusterPort::own_partitions(Command& command) const {
+  const auto& main = *slots_.keyspace();
+  std::vector<PartitionId> own;
+  if (!slots_.is_sharded()) {
+    return own;
+  }
+  if (is_sent_to_every_master(command.op) ||
+      (!main.is_placed() && (is_script(command) || is_transaction(command.op)))) {
+    auto owned = slots_.owned();
+    if (owned && owned->empty() && command.op == Op::kFlush) {
+      return fail(ErrorCode::kReadOnly);
+    }
+    if (owned && command.op == Op::kScan && !skip_to_owned(main, *owned, command)) {
+      owned->clear();
+    }
+    return owned;
+  }
+  // A KV.ONCE write stays in the first partition, where all its attempts meet.
+  if (main.is_placed() && !is_once(command.op)) {
+    const auto all = partitions_of(main);
+    if (command.op != Op::kDigest && command.op != Op::kDump) {
+      std::copy_if(all.begin(), all.end(), std::back_inserter(own),
+                   std::bind_front(&SlotMap::owns, &slots_));
+    }
+    if (own.empty()) {
+      std::copy_if(all.begin(), all.end(), std::back_inserter(own),
+                   std::bind_front(&SlotMap::has_replica, &slots_));
+    }
+  }
+  return own;
+}
+
+RequestPtr ClusterPort::make_empty_result(Op op, bool with_receipt) const {
+  return std::make_unique<LocalReply>(deps_.sessions, [this, op, with_receipt](ReplyWriter& reply) {
+    if (with_receipt) {
+      reply.array(2);
+    }
+    if (op == Op::kScan) {
+      reply.array(2);
+      reply.bulk("0");
+      reply.array(0);
+    } else {
+      combine_replies(op, {}, reply);
+    }
+    if (with_receipt) {
+      deps_.sessions.reply_receipt({}, reply);
+    }
+  });
 }
 
 void ClusterPort::tick() {

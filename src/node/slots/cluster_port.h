@@ -36,6 +36,11 @@ class ClusterPort {
   Result<RequestPtr> make_request(const Session& session, Args args);
   // -MOVED, if another node owns the slot.
   Result<void> check_owner(const Session& session, Slot slot) const;
+  static bool is_sent_to_every_master(Op op);
+  // Where a command without keys runs. Moves the cursor of SCAN there. Empty if this node has no
+  // such partition, or if the command runs where it does on other ports.
+  Result<std::vector<PartitionId>> own_partitions(Command& command) const;
+  RequestPtr make_empty_result(Op op, bool with_receipt) const;
   void tick();
 
  private:

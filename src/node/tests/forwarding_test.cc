@@ -96,6 +96,47 @@ TEST_F(ForwardingTest, EvalshaFollowsEvalIntoEveryPartition) {
   expect_nothing_held();
 }
 
+TEST_F(ForwardingTest, EvalshaFindsItsScriptAfterALostCall) {
+  const auto call = "EVALSHA " + sha1_hex("return(4)") + " 1 b";
+  auto one = plain(origin);
+  ASSERT_EQ(one.ask("EVAL_RO return(4) 1 b"), "4");
+  lose_replicas();
+  EXPECT_THAT(one.packet({call, call}), testing::Each(StartsWith("-NOLEADER")));
+  regain_replicas();
+  EXPECT_THAT(one.packet({call, call}), ElementsAre("4", "4"));
+}
+
+TEST_F(ForwardingTest, AScriptsTextIsCountedAndSentOnlyUntilACallHasRun) {
+  const auto text = "return(1)--" + std::string(50'000, 'x');
+  const auto call = "EVALSHA " + sha1_hex(text) + " 1 b";
+  auto one = plain(origin);
+  const auto used_bytes = [&] {
+    const auto info = one.ask("INFO memory");
+    const ByteView field = "used_memory_dataset:";
+    return std::stoull(info.substr(info.find(field) + field.size()));
+  };
+  const auto call_bytes = [&] {
+    const auto replies = one.count();
+    one.send(call);
+    const auto bytes = connections(origin).memory().used(MemoryKind::kRequests);
+    EXPECT_EQ(await(one, replies), "1");
+    return bytes;
+  };
+  const auto before = used_bytes();
+  ASSERT_EQ(one.ask("EVAL_RO " + text + " 1 b"), "1");
+  EXPECT_GT(used_bytes(), before + text.size());
+  EXPECT_GT(call_bytes(), text.size());
+  EXPECT_LT(call_bytes(), text.size());
+}
+
+TEST_F(ForwardingTest, AnInvalidTextOfEvalCannotBeLoadedInALeaderlessKeyspace) {
+  auto one = plain(origin);
+  ASSERT_EQ(one.ask("KV.KEYSPACE CREATE m leaderless conflict=merge"), "OK");
+  EXPECT_THAT(
+      one.packet({"EVAL ( 1 b", "SELECT m", "SCRIPT LOAD ("}),
+      ElementsAre(StartsWith("-ERR Error compiling"), "OK", StartsWith("-ERR Error compiling")));
+}
+
 TEST_F(ForwardingTest, ATransactionCarriesAScriptOnceAndMayBeDiscarded) {
   const auto text = "return(1)--" + std::string(20'000, 'x');
   const auto call = "EVALSHA " + sha1_hex(text) + " 1 b";

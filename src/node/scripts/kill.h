@@ -10,6 +10,9 @@ namespace kvorum::node {
 
 // Stops the long-running scripts of this node. Returns whether there was one.
 bool kill_scripts(const Partitions& partitions);
+// FUNCTION STATS, which as an ordinary read would wait for the end of a function. Null if none has
+// run for long enough to be killed.
+RequestPtr report_running_function(Sessions& sessions, const Partitions& partitions);
 
 class ScriptKill final : public PeerRequest {
  public:

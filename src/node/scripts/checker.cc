@@ -1,4 +1,4 @@
-#include "node/ordered/script_checker.h"
+#include "node/scripts/checker.h"
 
 #include "base/sha1.h"
 

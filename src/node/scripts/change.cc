@@ -1,4 +1,4 @@
-#include "node/ordered/script_change.h"
+#include "node/scripts/change.h"
 
 #include <algorithm>
 
@@ -318,7 +318,7 @@ void ScriptChange::accept_repetition() {
 }
 
 void ScriptChange::on_applied(Session& session) {
-  if (session.door == Door::kCluster && kv::is_recorded_error(reply_)) {
+  if (may_repeat_ && kv::is_recorded_error(reply_)) {
     accept_repetition();
   }
   phase_ = Phase::kApplied;

@@ -1,11 +1,28 @@
-#include "node/dispatch/hosted_admission.h"
+#include "node/dispatch/replica_admission.h"
 
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
 
-Result<RequestPtr> HostedAdmission::admit(Session& lane, Command& command, const Terms& terms,
-                                          bool touches) {
+Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Request& old) const {
+  Command command;
+  auto routed = deps_.router.route_again(session, old, command);
+  if (routed && *routed != nullptr) {
+    auto& request = **routed;
+    if (old.may_redirect) {
+      request.timeout = old.timeout;
+    }
+    if (old.reads != nullptr) {
+      request.reads = std::make_unique<Request::Reads>(*old.reads);
+    }
+    prepare(command, request, false);
+    encode(command, request.saved_command);
+  }
+  return routed;
+}
+
+Result<RequestPtr> ReplicaAdmission::admit(Session& lane, Command& command, const Terms& terms,
+                                           bool touches) {
   auto routed = route(lane, command, terms, touches);
   if (routed || !is_once(command.op)) {
     return routed;
@@ -21,31 +38,24 @@ Result<RequestPtr> HostedAdmission::admit(Session& lane, Command& command, const
   return route(lane, command, lookup, false);
 }
 
-Result<RequestPtr> HostedAdmission::route(Session& lane, Command& command, const Terms& terms,
-                                          bool touches) {
+Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, const Terms& terms,
+                                           bool touches) {
   auto& eviction = deps_.eviction;
   if (eviction.limit.is_reached()) {
     if (const auto proceeds = eviction.limit.admits(lane, command); !proceeds || !*proceeds) {
       return proceeds.map([](bool) { return RequestPtr(); });
     }
   }
-  auto routed = deps_.router.route_here(*deps_.keyspaces.of(lane), command, terms);
-  if (!routed) {
-    return routed;
+  auto routed = deps_.router.route_here(lane, command, terms);
+  if (routed) {
+    deps_.pubsub.note_reads(lane, command, **routed);
+    prepare(command, **routed, touches);
   }
-  auto& request = **routed;
-  request.may_redirect = command.has(kMayRedirect);
-  deps_.pubsub.prepare_hosted(command, request);
-  if (eviction.access.is_on() && request.partition) {
-    eviction.access.on_command(terms.partition, command, touches);
-  }
-  eviction.limit.on_dispatched(command, request);
-  deps_.router.attach_script(lane, command, request);
   return routed;
 }
 
 // An attempt that was delayed on a broken link must not replace the refusal of a later attempt.
-bool HostedAdmission::needs_confirmation(Command& once, PartitionId partition) {
+bool ReplicaAdmission::needs_confirmation(Command& once, PartitionId partition) {
   const auto names_refusal = [&once] { return once.args[1].find(':') != ByteView::npos; };
   if (names_refusal()) {
     return false;

@@ -11,8 +11,8 @@
 #include "model/meta.h"
 #include "node/cluster/metadata_change.h"
 #include "node/ordered/quarantine.h"
-#include "node/ordered/script_checker.h"
 #include "node/ordered/script_directory.h"
+#include "node/scripts/checker.h"
 
 namespace kvorum::node {
 
@@ -28,8 +28,11 @@ class ScriptChange final : public MetadataChange {
     GroupDirectory& groups;
   };
 
-  ScriptChange(const Deps& deps, const Terms& terms)
-      : MetadataChange(deps.cluster, kScriptCatalogName, terms), scripts_(deps) {}
+  // With `may_repeat`, a change that has been made already succeeds.
+  ScriptChange(const Deps& deps, const Terms& terms, bool may_repeat)
+      : MetadataChange(deps.cluster, kScriptCatalogName, terms),
+        scripts_(deps),
+        may_repeat_(may_repeat) {}
 
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session& session) override;
@@ -57,17 +60,17 @@ class ScriptChange final : public MetadataChange {
   void propose_removal(const Session& session);
   // The libraries that version 5 stored and that are still in use.
   std::set<Bytes> old_libraries() const;
-  // Cluster clients send each change to every master, and all masters share one catalog.
   void accept_repetition();
   void propose_fences();
   bool is_own(PartitionId id) const;
   bool may_stop_waiting() const;
-  // Whether it loads a script that this node has cached already (leaderless/node_scripts.h).
+  // Whether it loads a script that this node has cached already (scripts/cache.h).
   bool is_cached_load() const { return terms_.merges && op_ == Op::kLoadScript; }
   std::optional<Instant> awaited_progress() const;
   bool is_fenced(PartitionId id) const;
 
   const Deps& scripts_;
+  bool may_repeat_;
   Phase phase_ = Phase::kChecking;
   Op op_ = Op::kNoop;
   bool replaces_ = false;

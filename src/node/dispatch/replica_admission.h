@@ -1,0 +1,47 @@
+// The steps that a request takes on the node of its replica, wherever its client is.
+#pragma once
+
+#include "node/dispatch/once_refusals.h"
+#include "node/dispatch/router.h"
+#include "node/eviction/module.h"
+#include "node/forwarding/hosted_lane.h"
+#include "node/pubsub/dispatch_hooks.h"
+
+namespace kvorum::node {
+
+class ReplicaAdmission final : public CallAdmission {
+ public:
+  struct Deps {
+    const Router& router;
+    OnceRefusals& once_refusals;
+    EvictionModule& eviction;
+    PubSubHooks& pubsub;
+  };
+
+  explicit ReplicaAdmission(const Deps& deps) : deps_(deps) {}
+
+  // For every routed request. Eviction skips one that runs elsewhere. `touches`: it counts the
+  // command as a use of its keys.
+  void prepare(Command& command, Request& request, bool touches) const {
+    request.may_redirect = command.has(kMayRedirect);
+    if (deps_.eviction.access.is_on() && request.partition) {
+      deps_.eviction.access.on_command(*request.partition, command, touches);
+    }
+    deps_.eviction.limit.on_dispatched(command, request);
+  }
+  // For Pipeline::reroute(). The new request inherits the results of the origin's steps.
+  Result<RequestPtr> readmit(const Session& session, const Request& old) const;
+
+  // CallAdmission
+  Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms,
+                           bool touches) override;
+  bool needs_confirmation(Command& once, PartitionId partition) override;
+
+ private:
+  Result<RequestPtr> route(Session& lane, Command& command, const Terms& terms, bool touches);
+
+  Deps deps_;
+  Bytes unknown_;  // the error text of the last lookup
+};
+
+}  // namespace kvorum::node

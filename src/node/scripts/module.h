@@ -1,0 +1,30 @@
+// Builds the parts of scripts/.
+#pragma once
+
+#include "node/ordered/module.h"
+#include "node/scripts/change.h"
+#include "node/scripts/kill.h"
+#include "node/scripts/sharing.h"
+
+namespace kvorum::node {
+
+struct ScriptsModule {
+  ScriptsModule(Runtime& runtime, Sessions& sessions, Partitions& partitions,
+                ClusterModule& cluster, OrderedModule& ordered)
+      : cache(runtime.options(), cluster.changes.meta),
+        sharing(cache, partitions, ordered.script_directory),
+        checker(runtime),
+        changes{cluster.changes,          partitions, ordered.quarantine,
+                ordered.script_directory, checker,    ordered.groups},
+        kills{runtime, sessions, cluster.membership, cluster.version, cluster.queries, partitions} {
+  }
+  ScriptsModule(const ScriptsModule&) = delete;  // its parts refer to one another
+
+  ScriptCache cache;
+  ScriptSharing sharing;
+  ScriptChecker checker;
+  ScriptChange::Deps changes;
+  ScriptKill::Deps kills;
+};
+
+}  // namespace kvorum::node

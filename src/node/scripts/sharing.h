@@ -1,0 +1,31 @@
+// Lets EVALSHA follow EVAL into any ordered partition, although each has its own script cache.
+// The client's node turns EVALSHA into EVAL until it knows that the partition has the script.
+#pragma once
+
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "node/ordered/script_directory.h"
+#include "node/scripts/cache.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class ScriptSharing {
+ public:
+  ScriptSharing(ScriptCache& cache, const Partitions& partitions, const ScriptDirectory& directory)
+      : cache_(cache), partitions_(partitions), directory_(directory) {}
+
+  // `routed` is the script's request, or null inside a transaction or KV.ONCE. The script may
+  // borrow its text until the next call, or until an entry is applied.
+  void prepare(Session& session, const Keyspace& keyspace, Command& script, Request* routed) const;
+
+ private:
+  void attach_text(Session& session, const Keyspace& keyspace, Command& script,
+                   Request* routed) const;
+
+  ScriptCache& cache_;
+  const Partitions& partitions_;
+  const ScriptDirectory& directory_;
+};
+
+}  // namespace kvorum::node
