@@ -228,14 +228,15 @@ void Pipeline::broadcast(std::span<Session* const> receivers, Args elements) {
 }
 
 void Pipeline::finish(const Session& session, const Pending& pending) {
-  session.lane != nullptr ? session.lane->on_finished(*pending.request)
-                          : observer_.on_finished(session, pending);
   if (pending.request->probe != nullptr) {
     pending.request->probe->on_replied(session);
   }
   if (pending.request->reads != nullptr) {
     on_reads_(session, *pending.request);
   }
+  // Last, because a lane takes the receipt.
+  session.lane != nullptr ? session.lane->on_finished(*pending.request)
+                          : observer_.on_finished(session, pending);
 }
 
 void Pipeline::start(Session& session, Pending& pending, const Command& command) {

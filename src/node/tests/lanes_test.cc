@@ -191,6 +191,27 @@ TEST_F(LanesTest, DisconnectingReleasesTheLanes) {
   EXPECT_EQ(cluster->ask(1, "GET a"), "\"1\"");
 }
 
+TEST_F(LanesTest, TheAdvisorSeesThatAReadHasSucceeded) {
+  EXPECT_EQ(client(1).ask("GET user:1"), "nil");
+  EXPECT_THAT(cluster->ask(1, "KV.ADVISE"),
+              testing::AllOf(HasSubstr(R"("samples" 1)"), HasSubstr(R"("failed_samples" 0)")));
+}
+
+TEST_F(LanesTest, ALongReplyOfTheOldestRequestIsNotCopied) {
+  const std::string value(4 << 20, 'v');
+  auto user = client(1);
+  ASSERT_EQ(user.ask("SET b " + value), "OK");
+  const auto before = user.count();
+  std::size_t recorded = 0;
+  user.send("GET b");
+  ASSERT_TRUE(cluster->run_until([&] {
+    recorded = std::max(recorded, connections(1).memory().used(MemoryKind::kOutput));
+    return user.count() > before;
+  }));
+  EXPECT_EQ(recorded, 0U);
+  EXPECT_TRUE(user.last() == '"' + value + '"');
+}
+
 TEST_F(LanesTest, AScriptsDenialIsLoggedForItsUser) {
   ASSERT_EQ(cluster->ask(1, "ACL SETUSER u on >p ~* +eval"), "OK");
   EXPECT_THAT(client(1).packet({"AUTH u p", "EVAL redis.call('INCR',KEYS[1]) 1 a"}).back(),
