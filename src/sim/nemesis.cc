@@ -32,6 +32,7 @@ Nemesis::Nemesis(Cluster& cluster, std::function<bool()> allows_disk_loss)
       allows_disk_loss_(std::move(allows_disk_loss)) {}
 
 void Nemesis::begin() {
+  network_.apply_distances();
   every(options_.crash_ms, "crash", &Nemesis::crash);
   every(options_.zone_ms, "zone failure", &Nemesis::fail_zone);
   every(options_.stop_ms, "stop", &Nemesis::stop);

@@ -50,6 +50,27 @@ Duration Network::delay(Prng& prng) const {
          draw_exponential(prng, microseconds(options_.delay_mean_us));
 }
 
+void Network::apply_distances() {
+  for (auto& [ends, link] : links_) {
+    if (!is_same_site(options_, ends.first, ends.second)) {
+      link.distance = round_trip(options_, ends.first, ends.second) / 2;
+      link.bytes_per_second = options_.bandwidth_kb << 10;
+    }
+  }
+}
+
+// A packet waits for the earlier ones, occupies the link according to its size, and then travels.
+Duration Network::travel_time(Link& link, std::size_t bytes) {
+  if (calm_) {
+    return {};
+  }
+  link.busy_until = std::max(link.busy_until, events_.now());
+  if (link.bytes_per_second > 0) {
+    link.busy_until += Duration(1s) * static_cast<std::int64_t>(bytes) / link.bytes_per_second;
+  }
+  return link.busy_until - events_.now() + link.distance;
+}
+
 void Network::send(NodeId from, NodeId to, Bytes frames) {
   const auto found = links_.find({from, to});
   if (found != links_.end() && found->second.up) {
@@ -78,7 +99,7 @@ void Network::transmit(NodeId from, NodeId to, Bytes frames) {
 
 void Network::deliver(NodeId from, NodeId to, Duration takes, Bytes frames) {
   auto& link = links_.at({from, to});
-  auto arrival = events_.now() + takes + link.clogged;
+  auto arrival = events_.now() + takes + link.clogged + travel_time(link, frames.size());
   if (!chance(link.disorder, options_.reorder_ppm)) {
     arrival = link.last_arrival = std::max(arrival, link.last_arrival);
   }
@@ -170,7 +191,7 @@ void Network::break_link(NodeId from, NodeId to, bool tell) {
   }
   link.up = link.silent = false;
   ++link.epoch;
-  link.last_arrival = {};
+  link.last_arrival = link.busy_until = {};
   faults_.broken(from, to);
   if (tell && hosts_.running(from)) {
     hosts_.disconnected(from, to);
@@ -185,7 +206,7 @@ void Network::try_link(NodeId from, NodeId to) {
     return;
   }
   link.trying = true;
-  events_.after(2 * delay(link.dials), [this, from, to] {
+  events_.after(2 * (delay(link.dials) + travel_time(link, 0)), [this, from, to] {
     auto& tried = links_.at({from, to});
     tried.trying = false;
     if (tried.up || !hosts_.running(from)) {

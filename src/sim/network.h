@@ -53,7 +53,9 @@ class Network {
   void crashed(NodeId node, bool power);
   // The receiver found garbage: the connection is closed and made anew.
   void reset(NodeId from, NodeId to);
-  // Ends every fault of the network, until resume().
+  // From now on, links have the distances and the bandwidth of the options.
+  void apply_distances();
+  // Ends every fault of the network and suspends the distances, until resume().
   void calm();
   void resume() { calm_ = false; }
 
@@ -70,6 +72,9 @@ class Network {
     bool silent = false;  // the machine at its other end lost power since it came up
     Instant last_arrival{};
     Duration clogged{};
+    Duration distance{};                // one way
+    std::int64_t bytes_per_second = 0;  // 0: no limit
+    Instant busy_until{};               // with the packets that it has accepted
     Prng delays, losses, duplicates, disorder, damages, dials, notices;
   };
 
@@ -84,6 +89,7 @@ class Network {
     return !calm_ && ppm > 0 && prng.chance(static_cast<std::uint64_t>(ppm), 1'000'000);
   }
   Duration delay(Prng& prng) const;
+  Duration travel_time(Link& link, std::size_t bytes);
 
   EventQueue& events_;
   Hosts& hosts_;

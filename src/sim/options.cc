@@ -120,6 +120,10 @@ constexpr OptionInfo kTable[] = {
     {"delay_min_us", &Options::delay_min_us, 0, 10 * kMillion, "Minimum network delay"},
     {"delay_mean_us", &Options::delay_mean_us, 0, 10 * kMillion,
      "Mean of the exponential delay that is added to it"},
+    {"distance_ms", &Options::distance_ms, 0, 10'000,
+     "Longest round trip between zones, or between nodes without zones"},
+    {"bandwidth_kb", &Options::bandwidth_kb, 0, 1 << 30,
+     "KiB per second on each link between them; 0: no limit"},
     {"loss_ppm", &Options::loss_ppm, 0, kMillion, "Probability that a packet is lost"},
     {"duplicate_ppm", &Options::duplicate_ppm, 0, kMillion,
      "Probability that a packet is duplicated"},
@@ -197,6 +201,22 @@ std::string zone_of(const Options& options, NodeId node) {
   }
   const auto any = 1 + chance_of(options.seed, "zone", node.value()).below(bound_of(options.zones));
   return fmt::format("zone{}", node.value() <= options.zones ? node.value() : any);
+}
+
+bool is_same_site(const Options& options, NodeId a, NodeId b) {
+  return a == b || (options.zones > 0 && zone_of(options, a) == zone_of(options, b));
+}
+
+Duration round_trip(const Options& options, NodeId a, NodeId b) {
+  if (is_same_site(options, a, b)) {
+    return {};
+  }
+  const auto site = [&options](NodeId node) {
+    return options.zones > 0 ? checksum(zone_of(options, node)) : node.value();
+  };
+  const auto pair = 31 * std::min(site(a), site(b)) + std::max(site(a), site(b));
+  const auto eighths = 4 + chance_of(options.seed, "distance", pair).below(5);
+  return Duration(1ms) * options.distance_ms * static_cast<std::int64_t>(eighths) / 8;
 }
 
 PartitionId partition_in_main(const Options& options, ByteView key) {

@@ -104,6 +104,8 @@ struct Options {
   // The network. Chances are for each packet, in millionths.
   std::int64_t delay_min_us = 50;
   std::int64_t delay_mean_us = 100;
+  std::int64_t distance_ms = 0;
+  std::int64_t bandwidth_kb = 0;
   std::int64_t loss_ppm = 0;
   std::int64_t duplicate_ppm = 0;
   std::int64_t reorder_ppm = 0;
@@ -155,6 +157,11 @@ std::span<const OptionInfo> option_table();
 std::uint32_t founders_of(const Options& options);
 NodeAddress address_of(NodeId node);
 std::string zone_of(const Options& options, NodeId node);  // empty without zones
+// Without zones, each node is a site of its own.
+bool is_same_site(const Options& options, NodeId a, NodeId b);
+// What the distance between two nodes adds to a round trip: 0 within a site, and otherwise from
+// half of `distance_ms` to all of it, so that no detour is shorter than the direct link.
+Duration round_trip(const Options& options, NodeId a, NodeId b);
 inline std::uint16_t cluster_port_of(NodeId node) {
   return static_cast<std::uint16_t>(6000 + node.value());
 }

@@ -291,6 +291,40 @@ TEST(NetworkTest, AMachineThatIsUpAgainResetsWhatItDoesNotKnow) {
   EXPECT_EQ(two.hosts.packets, 1);
 }
 
+TEST(NetworkTest, DistanceAndBandwidthDelayPacketsUntilTheFaultsEnd) {
+  TwoNodes two;
+  two.options.distance_ms = 200;
+  two.options.bandwidth_kb = 100;
+  two.network.apply_distances();
+  const Bytes packet(10 << 10, 'x');  // occupies the link for 100 ms
+  two.network.send(two.a, two.b, packet);
+  two.network.send(two.a, two.b, packet);
+  two.run(round_trip(two.options, two.a, two.b) / 2 + 99ms);
+  EXPECT_EQ(two.hosts.packets, 0);
+  two.run(100ms);
+  EXPECT_EQ(two.hosts.packets, 1);
+  two.run(10ms);
+  EXPECT_EQ(two.hosts.packets, 2);
+  two.network.calm();
+  two.network.send(two.a, two.b, packet);
+  two.run(10ms);
+  EXPECT_EQ(two.hosts.packets, 3);
+}
+
+TEST(OptionsTest, OnlyNodesInDifferentZonesAreDistant) {
+  Options options;
+  options.zones = 3;
+  options.distance_ms = 200;
+  for (NodeId a(1); a.value() <= 9; a = a.next()) {
+    for (NodeId b(1); b.value() <= 9; b = b.next()) {
+      const bool is_near = zone_of(options, a) == zone_of(options, b);
+      EXPECT_GE(round_trip(options, a, b), is_near ? 0ms : 100ms);
+      EXPECT_LE(round_trip(options, a, b), is_near ? 0ms : 200ms);
+      EXPECT_EQ(round_trip(options, a, b), round_trip(options, b, a));
+    }
+  }
+}
+
 void fault(TwoNodes& two, const std::vector<ByteView>& words) {
   const auto command = parse_fault(words, std::vector{two.a, two.b});
   ASSERT_TRUE(command.has_value()) << to_string(command.error());
