@@ -35,6 +35,10 @@ MARKS = {
         "placement changes", "replicas deleted", "requests forwarded", "pipelines forwarded",
         "divided commands", "calls by SHA-1", "catalog calls", "messages delivered",
         "jobs delivered"),
+    "liveness": (
+        "dead node", "frozen node", "stalled disk", "full disk", "broken link", "timed read",
+        "timed write", "timed publish", "timed message", "timed job", "timed ordered forwarding",
+        "timed leaderless forwarding", "timed snapshot", "timed move", "timed backup"),
 }
 COUNT = re.compile(r"^  (\w.*?) +(\d+)$", re.M)
 FINDING = re.compile(r"^seed \d+: (?!undecided).*\n  see it again: .*\n", re.M)

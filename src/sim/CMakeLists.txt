@@ -13,10 +13,12 @@ kvorum_library(sim
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc
           operator.cc versions_move.cc versions_read.cc refusals.cc watch.cc workload.cc
           versions_context.cc
+          expected_failures.cc liveness.cc progress_check.cc progress_clients.cc timed_transfer.cc
   DEPS base model wire dynamo node store
   LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*
              Sim.TakingOneKind*
   TESTS cluster_load_test.cc features_test.cc merge_test.cc policy_test.cc sim_test.cc
+        liveness_test.cc
   TEST_DEPS check kv raft)
 
 # For ./dev test, which compares what two builds print.

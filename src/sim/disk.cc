@@ -233,7 +233,18 @@ void SimDisk::start() {
   });
 }
 
+void SimDisk::stall(bool on) {
+  is_stalled_ = on;
+  if (is_overdue_) {
+    finish();
+  }
+}
+
 void SimDisk::finish() {
+  is_overdue_ = is_stalled_;
+  if (is_stalled_) {
+    return;
+  }
   std::vector<node::DiskDone> done;
   disk_.run(std::exchange(running_, {}), done);
   if (!waiting_.empty()) {

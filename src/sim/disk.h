@@ -99,6 +99,8 @@ class SimDisk {
   void push(std::vector<node::DiskJob>& jobs);
   // Every job takes this many times longer from now on.
   void slow(std::int64_t factor) { factor_ = factor; }
+  // While it is on, no job completes.
+  void stall(bool on);
   // The last call: nothing more is heard of the jobs in hand. Those that were running may have
   // reached the disk.
   void crash(Prng& prng, bool power);
@@ -116,6 +118,8 @@ class SimDisk {
   std::vector<node::DiskJob> waiting_;
   std::vector<node::DiskJob> running_;
   std::int64_t factor_ = 1;
+  bool is_stalled_ = false;
+  bool is_overdue_ = false;  // the running jobs complete when the stall ends
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // false: the disk is gone
 };
 

@@ -90,9 +90,57 @@ void Nemesis::heal() {
     server->freeze(false);
     server->clock().set_offset(0);
     server->heal_disk();
+    server->stall_disk(false);
     if (!server->running()) {
       cluster_.start(id);
     }
+  }
+}
+
+void Nemesis::begin_outage() {
+  auto prng = chance_of(options_.seed, "outage");
+  // The link comes last, so that its other end stays in the core.
+  for (const auto& [fault, nodes] :
+       {std::pair(PermanentFault::kDead, options_.dead_nodes),
+        std::pair(PermanentFault::kFrozen, options_.frozen_nodes),
+        std::pair(PermanentFault::kStalledDisk, options_.stalled_disks),
+        std::pair(PermanentFault::kFullDisk, options_.full_disks),
+        std::pair(PermanentFault::kBrokenLink, options_.broken_link)}) {
+    for (std::int64_t i = 0; i < nodes; ++i) {
+      strike_permanently(fault, prng);
+    }
+  }
+}
+
+void Nemesis::strike_permanently(PermanentFault fault, Prng& prng) {
+  auto core = cluster_.nodes_in_service();
+  std::erase_if(core, [this](NodeId node) { return !outage_.is_in_core(node); });
+  const auto preferred = victim(prng).id();
+  const auto node = has_node(core, preferred) ? preferred : core[prng.below(core.size())];
+  std::erase(core, node);
+  const auto votes = [this](NodeId id) { return cluster_.votes(id, kMetaPartition); };
+  if (2 * std::ranges::count_if(core, votes) <=
+      std::ranges::count_if(cluster_.nodes_in_service(), votes)) {
+    return;
+  }
+  count(fault_name(fault), node);
+  outage_.faults.emplace(node, fault);
+  auto& server = *servers_.at(node);
+  switch (fault) {
+    case PermanentFault::kDead:
+      return server.running()
+                 ? take_down(server, prng.chance(bound_of(options_.power_percent), 100))
+                 : void();
+    case PermanentFault::kFrozen:
+      return server.freeze(true);
+    case PermanentFault::kStalledDisk:
+      return server.stall_disk(true);
+    case PermanentFault::kFullDisk:
+      return server.fill_disk(0);
+    case PermanentFault::kBrokenLink:
+      outage_.link_end = core[prng.below(core.size())];
+      network_.cut(node, outage_.link_end);
+      return network_.cut(outage_.link_end, node);
   }
 }
 
@@ -137,8 +185,16 @@ void Nemesis::count(const char* name, NodeId node) {
   trace_.event(events_.now(), name, node.value());
 }
 
+void Nemesis::undo_later(Duration after, EventQueue::Run undo) {
+  events_.after(after, [this, undo = std::move(undo)] {
+    if (over_ || outage_.faults.empty()) {
+      undo();
+    }
+  });
+}
+
 void Nemesis::restart_later(NodeId node, Duration after) {
-  events_.after(over_ || paused_ ? Duration(1ms) : after, [this, node] {
+  undo_later(over_ || paused_ ? Duration(1ms) : after, [this, node] {
     if (!servers_.at(node)->running()) {
       cluster_.start(node);
     }
@@ -185,7 +241,7 @@ void Nemesis::freeze(Prng& prng) {
   if (server.running() && !server.frozen()) {
     count("pause", server.id());
     server.freeze(true);
-    events_.after(lasts(prng), [&server] { server.freeze(false); });
+    undo_later(lasts(prng), [&server] { server.freeze(false); });
   }
 }
 
@@ -193,7 +249,7 @@ void Nemesis::slow(Prng& prng) {
   auto& server = victim(prng);
   count("slow", server.id());
   server.slow(1 << (1 + prng.below(9)));
-  events_.after(lasts(prng), [&server] { server.slow(1); });
+  undo_later(lasts(prng), [&server] { server.slow(1); });
 }
 
 // One direction, both, a node from all others, or a part of the cluster from the rest.
@@ -232,7 +288,7 @@ void Nemesis::cut(Prng& prng) {
   for (const auto& [from, to] : links) {
     network_.cut(from, to);
   }
-  events_.after(lasts(prng), [this, links = std::move(links)] {
+  undo_later(lasts(prng), [this, links = std::move(links)] {
     for (const auto& [from, to] : links) {
       network_.heal(from, to);
     }
@@ -247,7 +303,7 @@ void Nemesis::clog(Prng& prng) {
   }
   count("clog", a);
   network_.clog(a, b, draw_exponential(prng, milliseconds(50)));
-  events_.after(lasts(prng), [this, a, b] { network_.clog(a, b, {}); });
+  undo_later(lasts(prng), [this, a, b] { network_.clog(a, b, {}); });
 }
 
 void Nemesis::delay_table(Prng& prng) {
@@ -262,7 +318,7 @@ void Nemesis::slow_disk(Prng& prng) {
   auto& server = victim(prng);
   count("disk slow", server.id());
   server.slow_disk(1 << (1 + prng.below(8)));
-  events_.after(lasts(prng), [&server] { server.slow_disk(1); });
+  undo_later(lasts(prng), [&server] { server.slow_disk(1); });
 }
 
 void Nemesis::fail_disk(Prng& prng) {
@@ -277,7 +333,7 @@ void Nemesis::fill_disk(Prng& prng) {
   auto& server = victim(prng);
   count("disk full", server.id());
   server.fill_disk(prng.below(kMostRoom));
-  events_.after(lasts(prng), [&server] { server.fill_disk({}); });
+  undo_later(lasts(prng), [&server] { server.fill_disk({}); });
 }
 
 // It lost no disk, or votes again in every group.
@@ -393,7 +449,7 @@ void Nemesis::unmount(Prng& prng) {
     unmounted_.push_back(id);
     restart_later(id, draw_exponential(prng, 50ms));
   }
-  events_.after(lasts(prng), [this] { mount(); });
+  undo_later(lasts(prng), [this] { mount(); });
 }
 
 void Nemesis::mount() {

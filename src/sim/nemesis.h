@@ -15,6 +15,7 @@
 #include "sim/events.h"
 #include "sim/network.h"
 #include "sim/options.h"
+#include "sim/outage.h"
 #include "sim/server.h"
 
 namespace kvorum::sim {
@@ -33,6 +34,10 @@ class Nemesis {
   void pause() { paused_ = true; }
   void heal();
   void resume();
+  // While it is paused: begins the permanent faults, which last until end(). It omits those that
+  // would leave the core without a majority of group 0.
+  void begin_outage();
+  const Outage& outage() const { return outage_; }
   // While it is set, no disk is lost and all_whole() is false.
   void protect_disks(bool on) { protects_disks_ = on; }
   // A server went down by itself. It is started again after a while, on an empty disk if its own
@@ -61,6 +66,9 @@ class Nemesis {
   bool all_know_one_another() const;
   bool may_lose_disk(const Server& server);
   void count(const char* name, NodeId node);
+  // Skips `undo` during an outage, where it could end a permanent fault.
+  void undo_later(Duration after, EventQueue::Run undo);
+  void strike_permanently(PermanentFault fault, Prng& prng);
   void restart_later(NodeId node, Duration after);
   void take_down(Server& server, bool power);
   void crash(Prng& prng);
@@ -90,6 +98,7 @@ class Nemesis {
   std::vector<std::unique_ptr<Kind>> kinds_;
   std::map<NodeId, Prng> restarts_;  // of servers that went down by themselves
   std::vector<NodeId> unmounted_;
+  Outage outage_;
   bool formed_ = false;
   bool protects_disks_ = false;
   bool paused_ = false;

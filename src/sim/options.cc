@@ -163,6 +163,18 @@ constexpr OptionInfo kTable[] = {
      "1: one node's configuration at first lists only itself"},
     {"fault_for_ms", &Options::fault_for_ms, 1, kHour, "Mean duration of a fault"},
     {"faults_end_ms", &Options::faults_end_ms, 0, kHour, "Latest time at which faults end"},
+    {"liveness", &Options::liveness, 0, 1,
+     "1: then permanent faults begin, and the healthy nodes must answer in time"},
+    {"dead_nodes", &Options::dead_nodes, 0, 29, "Nodes that are down in that phase"},
+    {"frozen_nodes", &Options::frozen_nodes, 0, 29, "Nodes that hang with open connections"},
+    {"stalled_disks", &Options::stalled_disks, 0, 29, "Nodes whose disk completes nothing"},
+    {"full_disks", &Options::full_disks, 0, 29, "Nodes whose disk stays full"},
+    {"broken_link", &Options::broken_link, 0, 1, "1: two nodes cannot reach each other"},
+    {"transfer", &Options::transfer, 0, 3,
+     "Timed before that phase; 0: none, 1: a snapshot, 2: a replica move, 3: a backup"},
+    {"transfer_kb", &Options::transfer_kb, 128, 1 << 16, "Size of the transferred data"},
+    {"expect_failures", &Options::expect_failures, 0, 1,
+     "0: the known faults of the server also fail that phase"},
 };
 
 // Parses a plain number, or a duration or size, into the unit that the option's name ends in.
@@ -246,6 +258,10 @@ Result<void> set(Options& options, std::string_view assignment) {
   }
   if (assignment == "load=forwarded") {
     options = draw_forwarded_run(options.seed);
+    return {};
+  }
+  if (assignment == "load=liveness") {
+    options = draw_liveness_run(options.seed);
     return {};
   }
   const auto equals = assignment.find('=');

@@ -141,6 +141,17 @@ struct Options {
   std::int64_t other_list = 0;
   std::int64_t fault_for_ms = 1000;
   std::int64_t faults_end_ms = 20000;
+
+  // The liveness phase (sim/liveness.h), and its permanent faults.
+  std::int64_t liveness = 0;
+  std::int64_t dead_nodes = 0;
+  std::int64_t frozen_nodes = 0;
+  std::int64_t stalled_disks = 0;
+  std::int64_t full_disks = 0;
+  std::int64_t broken_link = 0;
+  std::int64_t transfer = 0;
+  std::int64_t transfer_kb = 2048;
+  std::int64_t expect_failures = 1;
 };
 
 // One number of Options: what --set and --shrink know of it.
@@ -193,9 +204,12 @@ Options draw_merge_run(std::uint64_t seed);
 Options draw_placed_run(std::uint64_t seed);
 // The same with clients of the ordinary port.
 Options draw_forwarded_run(std::uint64_t seed);
+// A run with a liveness phase, and the server's default timeouts.
+Options draw_liveness_run(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
-// "load=merge", "load=placed" and "load=forwarded" replace all options with such a run of the seed.
+// "load=merge", "load=placed", "load=forwarded" and "load=liveness" replace all options with such a
+// run of the seed.
 // "corner=NAME" replaces them with those of a corner case (sim/corners.h).
 Result<void> set(Options& options, std::string_view assignment);
 

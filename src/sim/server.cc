@@ -237,6 +237,14 @@ void Server::slow_disk(std::int64_t factor) {
   }
 }
 
+void Server::stall_disk(bool on) {
+  if (disk_) {
+    disk_->stall(on);
+    fetcher_->stall(on);
+    ingester_->stall(on);
+  }
+}
+
 void Server::freeze(bool on) {
   thawed_ = frozen_ && !on;
   frozen_ = on && running();

@@ -74,7 +74,8 @@ class Server final : private node::Connections {
     store_->fill({});
   }
   void slow_disk(std::int64_t factor);
-  void freeze(bool on);  // SIGSTOP: no turns, while its clocks run on
+  void stall_disk(bool on);  // until its next start
+  void freeze(bool on);      // SIGSTOP: no turns, while its clocks run on
   void slow(std::int64_t factor) { factor_ = factor; }
   // Group 0's entries reach it this much later than other messages.
   void delay_table(Duration delay) { table_delay_ = delay; }

@@ -17,6 +17,7 @@
 #include "sim/forwarding_check.h"
 #include "sim/free_load.h"
 #include "sim/leases.h"
+#include "sim/liveness.h"
 #include "sim/merge_load.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
@@ -112,6 +113,7 @@ class World final : private Audience {
   Corruption corruption_{cluster_load_.caller()};
   ScopeLoad scope_load_{features_.caller(), features_.loss()};
   ScriptTextLoad script_texts_{features_.caller()};
+  Liveness liveness_{features_.caller(), nemesis_};
   FreeLoad free_load_;
   Versions versions_;
   const std::vector<Load*> loads_{&workload_, &queues_,     &pubsub_,     &free_load_,
@@ -186,6 +188,9 @@ Outcome World::run() {
     merges_.on_disaster();
   });
   run_until(faults_end, [this] { return idle(); });
+  if (options_.liveness != 0) {
+    liveness_.run();
+  }
   nemesis_.end();
   features_.stop();
   std::ranges::for_each(loads_, &Load::on_faults_end);
@@ -244,6 +249,7 @@ void World::tell(Outcome& outcome) {
   });
   std::move(more.begin(), more.end(), std::back_inserter(outcome.history));
   outcome.counts.merge(features_.counts());
+  outcome.counts.insert(liveness_.counts().begin(), liveness_.counts().end());
   outcome.counts["versions"] = versions_.made();
   outcome.counts["versions acknowledged"] = versions_.acked();
   outcome.counts["versions lost"] = versions_.lost();

@@ -1,14 +1,18 @@
 // Generates the options of a run from its seed.
 #include <algorithm>
+#include <array>
 #include <initializer_list>
 
 #include "base/prng.h"
 #include "sim/chance.h"
 #include "sim/corners.h"
 #include "sim/options.h"
+#include "sim/timed_transfer.h"
 
 namespace kvorum::sim {
 namespace {
+
+constexpr std::uint64_t kLivenessEvery = 20;  // of the default seeds
 
 class Draw {
  public:
@@ -401,7 +405,46 @@ Options draw_forwarded_run(std::uint64_t seed) {
   return options;
 }
 
+Options draw_liveness_run(std::uint64_t seed) {
+  Options options;
+  options.seed = seed;
+  options.liveness = 1;
+  Draw draw(chance_of(seed, "liveness run"));
+  options.nodes = draw.of({3, 4, 5, 5, 6, 6});
+  options.forwarding = options.nodes > 3 ? draw.maybe(75, {1}) : 0;
+  options.partitions = draw.of({1, 1, 3});
+  options.zones = draw.maybe(60, {3});
+  options.distance_ms = draw.maybe(85, {20, 70, 150, 200, 200});
+  options.bandwidth_kb = draw.of({4 << 10, 16 << 10, 128 << 10});
+  options.crash_ms = draw.maybe(25, {1'000});
+  options.cut_ms = draw.maybe(25, {1'000});
+  options.faults_end_ms = options.crash_ms + options.cut_ms > 0 ? 4'000 : 0;
+  for (auto count = draw.of({0, 1, 1, 1, 1, 2, 2}); count > 0; --count) {
+    constexpr std::array kFaults = {&Options::dead_nodes, &Options::frozen_nodes,
+                                    &Options::stalled_disks, &Options::full_disks,
+                                    &Options::broken_link};
+    options.*kFaults.at(bound_of(draw.of({0, 1, 2, 3, 4}))) = 1;
+  }
+  options.transfer = draw.maybe(30, {1, 2, 3});
+  if (options.transfer != 0) {
+    options.log_keep_kb = 256;  // less than the data, so that a replica needs a snapshot
+    options.zones = static_cast<Transfer>(options.transfer) == Transfer::kMove ? 0 : options.zones;
+  }
+  // Other clients check safety meanwhile.
+  options.clients = 3;
+  options.operations = 100;
+  options.think_us = 300'000;
+  options.other_percent = 0;
+  options.free_keys = 1;
+  options.consumers = draw.maybe(25, {2});
+  options.subscribers = draw.maybe(25, {2});
+  return options;
+}
+
 Options draw(std::uint64_t seed) {
+  if (seed % kLivenessEvery == kLivenessEvery - 1) {
+    return draw_liveness_run(seed);
+  }
   Draw memory(chance_of(seed, "memory options"));
   if (auto corner = corner_of(seed)) {
     draw_memory(memory, *corner);
