@@ -320,6 +320,8 @@ class Core {
   void load_frontier(const StoredFrontier& stored);
   // Once all nodes understand frontiers (frontier.h), and the disk format allows them.
   void enable_frontiers();
+  // Once all nodes understand lifetimes (merge/lifetimes.h).
+  void enable_lifetimes();
   // Once all nodes understand horizons (merge/expiry.h) and tails (unconfirmed.h).
   void enable_version8();
 

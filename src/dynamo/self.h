@@ -94,9 +94,10 @@ struct Self {
   std::vector<ReplicaId> closed;  // Partitions::note_closed()
   std::size_t table_bytes = 0;    // the memory of all partitions' tables
   ClockSource clock_source = ClockSource::kLeader;
-  bool has_version8 = false;  // Core::enable_version8()
-  bool flushing = false;      // in this turn
-  bool flushed = false;       // nothing is issued any more
+  bool has_version8 = false;   // Core::enable_version8()
+  bool has_lifetimes = false;  // Core::enable_lifetimes()
+  bool flushing = false;       // in this turn
+  bool flushed = false;        // nothing is issued any more
 };
 
 }  // namespace kvorum::dynamo

@@ -116,6 +116,7 @@ void Cluster::start(unsigned id) {
     target.core->load_frontier(stored);
   }
   if (frontiers_) {
+    target.core->enable_lifetimes();
     target.core->enable_frontiers();
     target.core->enable_version8();
   }

@@ -49,7 +49,8 @@ inline constexpr std::uint32_t kAdviceEvidenceSince = 8;   // Observations::Form
 // conditions=local, and with conflict=merge transactions, ZADD GT and PFADD.
 inline constexpr std::uint32_t kLocalConditionsSince = 9;
 inline constexpr std::uint32_t kScriptRedirectsSince = 10;
-inline constexpr std::uint32_t kPlacementSince = 11;  // replicas= and zones
+inline constexpr std::uint32_t kPlacementSince = 11;               // replicas= and zones
+inline constexpr std::uint32_t kLifetimesSince = kPreviewVersion;  // dynamo/merge/lifetimes.h
 // Forwarding, replicas= in all ordered keyspaces, and scope=partition.
 inline constexpr std::uint32_t kForwardingSince = 12;
 

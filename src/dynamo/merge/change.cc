@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
+#include "dynamo/merge/earlier_rules.h"
 #include "dynamo/merge/element_key.h"
 
 namespace kvorum::dynamo {
@@ -64,20 +66,26 @@ void MergeRecord::Change::replace(ByteView key, const Entries& before, const Ent
   }
 }
 
-void MergeRecord::Change::put(ByteView key, ByteView value, std::uint32_t tag, Entry::Rule rule) {
-  Entries before;
-  record_.entries_of(key, before);
+void MergeRecord::Change::put(ByteView key, const Entries& before, Entry value) {
+  value.dot = writer_.dot;
+  value.stamp = writer_.stamp;
   Entries after = after_reset(before, writer_.dot, writer_.stamp);
-  after.push_back({writer_.dot, writer_.stamp, Entry::Kind::kValue, tag, {}, 0, value, rule});
+  after.push_back(value);
   sort_entries(after);
   replace(key, before, after);
+}
+
+void MergeRecord::Change::put(ByteView key, const Entry& value) {
+  Entries before;
+  record_.entries_of(key, before);
+  put(key, before, value);
 }
 
 void MergeRecord::Change::add(ByteView key, const Amount& amount) {
   Entries before;
   record_.entries_of(key, before);
   Bytes total;
-  replace(key, before, after_increment(before, writer_.dot, writer_.stamp, amount, total));
+  replace(key, before, after_increment(before, writer_.dot, writer_.stamp, {}, amount, total));
 }
 
 void MergeRecord::Change::remove(ByteView key) {
@@ -88,28 +96,28 @@ void MergeRecord::Change::remove(ByteView key) {
 
 void MergeRecord::Change::remove_all(bool keeps_own_type) {
   const ValueType kept = keeps_own_type ? record_.type_ : ValueType::kNone;
+  const bool leaves_tombstone = writes_lifetimes();
   record_.rewrite([&](ByteView key, Entries& entries) {
     if (type_in(key) != ValueType::kNone && type_in(key) != kept) {
-      entries = after_reset(entries, writer_.dot, writer_.stamp);
+      entries = leaves_tombstone && key == kStringKey
+                    ? without(entries, [](const Entry&) { return true; })
+                    : after_reset(entries, writer_.dot, writer_.stamp);
     }
   });
   delta_ = nullptr;
 }
 
 void MergeRecord::Change::remove_hidden() {
-  const HybridTime horizon = record_.hidden_before_;
+  const EntryFilter is_hidden = [horizon = record_.hidden_before_](const Entry& entry) {
+    return is_written_before(entry, horizon);
+  };
+  const bool leaves_tombstone = record_.has_lifetimes();
   record_.rewrite([&](ByteView key, Entries& entries) {
-    if (type_in(key) == ValueType::kNone) {
-      return;
+    if (type_in(key) != ValueType::kNone) {
+      entries = leaves_tombstone && key == kStringKey
+                    ? without(entries, is_hidden)
+                    : after_removal(entries, is_hidden, writer_.dot, writer_.stamp);
     }
-    const auto is_reset = [horizon](const Entry& entry) {
-      return entry.kind == Entry::Kind::kOffset || entry.stamp < horizon;
-    };
-    const auto later = std::partition(entries.begin(), entries.end(), is_reset);
-    Entries left = after_reset({entries.begin(), later}, writer_.dot, writer_.stamp);
-    left.insert(left.end(), later, entries.end());
-    sort_entries(left);
-    entries = std::move(left);
   });
   delta_ = nullptr;
 }
@@ -124,7 +132,7 @@ void MergeRecord::Change::update_expiry(const ExpiryChange& change) {
   if (!after) {
     remove(kExpiryKey);
   } else if (change.is_set || after != before) {
-    put(kExpiryKey, encoded(*after));
+    put(kExpiryKey, {.value = encoded(*after)});
   }
 }
 
@@ -159,6 +167,7 @@ void MergeRecord::rewrite(const std::function<void(ByteView key, Entries& entrie
   live_ = {};
   leftovers_ = 0;
   checksum_ = 0;
+  strings_ = {};
   expiry_.reset();
   survivors_ = {};
   view_.reset();
@@ -173,39 +182,69 @@ void MergeRecord::rewrite(const std::function<void(ByteView key, Entries& entrie
   });
 }
 
-void MergeRecord::Change::apply(const Edit& edit, WallMs now) {
-  const bool is_new = record_.starts_anew(edit, now);
-  const bool has_lapsed = record_.survivors_.any();
-  if (record_.type_ != ValueType::kNone && (is_new || record_.has_mixed_types())) {
-    remove_all(!is_new);
-  }
-  if (record_.hides_entries() && !is_new) {
-    remove_hidden();
-  }
+bool MergeRecord::is_unchanged_by(const Edit& edit, WallMs now) const {
+  const auto removes = [](const Edit::Step& step) {
+    return step.action == Edit::Step::Action::kRemove;
+  };
+  return !edit.clears && std::all_of(edit.steps.begin(), edit.steps.end(), removes) &&
+         (!exists(now) || (edit.steps.empty() && edit.expiry == Edit::Expiry::kKeep));
+}
+
+void MergeRecord::Change::apply_steps(const Edit& edit) {
   for (const Edit::Step& step : edit.steps) {
     const Bytes key = element_key(edit.type, step.name);
     if (step.action == Edit::Step::Action::kPut) {
-      put(key, step.value, edit.tag, edit.rule);
+      put(key, {.rule = edit.rule, .tag = edit.tag, .value = step.value});
     } else if (step.action == Edit::Step::Action::kAdd) {
       add(key, step.amount);
     } else {
       remove(key);
     }
   }
+}
+
+void MergeRecord::Change::apply(const Edit& edit, WallMs now) {
+  const bool has_lifetimes = writes_lifetimes();
+  const bool writes_string =
+      has_lifetimes && edit.type == ValueType::kString && !edit.steps.empty();
+  if (has_lifetimes && !writes_string && record_.is_unchanged_by(edit, now) &&
+      !KVORUM_MUTANT(kRemoveWhenUnchanged)) {
+    return;
+  }
+  const bool is_new = record_.starts_anew(edit, now);
+  const bool has_lapsed = record_.survivors_.any();
+  const bool used_key_expiry = record_.expiry_ && record_.uses_key_expiry();
+  const KeyExpiry key_expiry = record_.expiry_ ? record_.key_expiry() : KeyExpiry();
+  if (record_.type_ != ValueType::kNone && (is_new || record_.has_mixed_types())) {
+    remove_all(!is_new);
+  }
+  if (record_.hides_entries() && !is_new) {
+    remove_hidden();
+  }
+  if (record_.has_expired_part(now) && !is_new) {
+    remove_ended(key_expiry, now);
+  }
+  if (has_lifetimes && edit.clears && !writes_string) {
+    delete_string();
+  }
+  writes_string ? write_string(edit, is_new, key_expiry) : apply_steps(edit);
   if (!record_.expiry_ && edit.expiry == Edit::Expiry::kKeep) {
     return;
   }
-  const bool is_empty = record_.live_ == Counts();
-  if (record_.type_ != ValueType::kNone || !is_empty) {
+  const auto asked =
+      edit.expiry == Edit::Expiry::kSet ? std::optional(edit.deadline) : std::nullopt;
+  if (edit.expiry != Edit::Expiry::kKeep && record_.strings_.entries > 0) {
+    renew(EndTime::at(asked), key_expiry, now);
+  }
+  const bool is_empty = !record_.uses_key_expiry();
+  if (used_key_expiry || !is_empty) {
     using Effect = ExpiryChange::Effect;
     const auto effect = is_empty ? Effect::kLeavesEmpty
                         : is_new ? Effect::kCreates
                                  : Effect::kUpdates;
     const bool is_set = edit.expiry != Edit::Expiry::kKeep && !is_empty;
-    const auto asked =
-        edit.expiry == Edit::Expiry::kSet ? std::optional(edit.deadline) : std::nullopt;
     update_expiry(
-        {effect, is_set, is_set ? asked : record_.deadline(), has_lapsed, writer_.stamp, now});
+        {effect, is_set, is_set ? asked : key_expiry.deadline, has_lapsed, writer_.stamp, now});
   }
 }
 
@@ -219,38 +258,6 @@ void MergeRecord::write(std::span<const Edit> edits, const Writer& writer, WallM
     change.apply(edit, now);
   }
   change.finish();
-}
-
-void MergeRecord::flatten(const Dot& dot, const std::function<Bytes(const ElementValue&)>& unite) {
-  Bytes storage;
-  Bytes united;
-  rewrite([&](ByteView key, Entries& entries) {
-    leave_visible(entries);
-    const auto value = type_in(key) == type_ ? value_of(entries) : std::nullopt;
-    const auto time = key == kExpiryKey ? deadline() : std::nullopt;
-    entries.clear();
-    storage.clear();
-    if (time) {
-      storage = encoded(Expiry{time});
-      entries.push_back({dot, stamp_, Entry::Kind::kValue, 0, {}, 0, storage});
-    }
-    if (!value || type_ == ValueType::kNone) {
-      return;
-    }
-    if (!value->united.empty()) {
-      united = unite(*value);
-      entries.push_back({dot, stamp_, Entry::Kind::kValue, 0, {}, 0, united});
-    } else if (value->base) {
-      entries.push_back({dot, stamp_, Entry::Kind::kValue, value->tag, {}, 0, *value->base});
-    }
-    if (value->sum) {
-      value->sum->encode(storage);
-      entries.push_back({dot, stamp_, Entry::Kind::kTotal, 0, dot, dot.counter, storage});
-    }
-  });
-  context_.clear();
-  context_.add(dot);
-  summarize();
 }
 
 }  // namespace kvorum::dynamo

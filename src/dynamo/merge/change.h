@@ -17,7 +17,8 @@ class MergeRecord::Change {
   // Makes the record readable, so that another edit can follow.
   void settle();
 
-  void put(ByteView key, ByteView value, std::uint32_t tag = 0, Entry::Rule rule = {});
+  // The value gets the write's dot and timestamp.
+  void put(ByteView key, const Entry& value);
   void add(ByteView key, const Amount& amount);
   void remove(ByteView key);
   void replace(ByteView key, const Entries& before, const Entries& after);
@@ -25,12 +26,29 @@ class MergeRecord::Change {
   void remove_all(bool keeps_own_type);
   // Removes the entries that have expired in a key that exists. The write then has no delta.
   void remove_hidden();
-  void update_expiry(const ExpiryChange& change);
 
   // `retired` leave the context.
   void finish(const Context& retired = {});
 
  private:
+  // An entry of the new form proves that the cluster version has risen.
+  bool writes_lifetimes() const { return writer_.writes_lifetimes || record_.has_lifetimes(); }
+  void put(ByteView key, const Entries& before, Entry value);
+  void apply_steps(const Edit& edit);
+  void update_expiry(const ExpiryChange& change);
+
+  // change_string.cc. `key_expiry` is from before the edit.
+  void write_string(const Edit& edit, bool is_new, const KeyExpiry& key_expiry);
+  void delete_string();
+  void renew(EndTime end, const KeyExpiry& key_expiry, WallMs now);
+  void remove_ended(const KeyExpiry& key_expiry, WallMs now);
+  Lifetime lifetime_to_join(Entry::Kind kind, const Entries& string,
+                            const KeyExpiry& key_expiry) const;
+  // A winning value that is removed leaves a tombstone, so that older values stay hidden.
+  Entries without(const Entries& entries, const EntryFilter& is_removed) const;
+  // It replaces all values and tombstones.
+  void add_tombstone(Entries& entries, HybridTime stamp, const Dot& origin) const;
+
   MergeRecord& record_;
   const Writer& writer_;
   Bytes* delta_;

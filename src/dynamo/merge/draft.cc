@@ -17,11 +17,13 @@ void MergeRecord::copy_summary(const MergeRecord& from) {
   live_ = from.live_;
   leftovers_ = from.leftovers_;
   checksum_ = from.checksum_;
+  strings_ = from.strings_;
   type_ = from.type_;
   expiry_ = from.expiry_;
   survivors_ = from.survivors_;
   hidden_before_ = from.hidden_before_;
   deadline_ = from.deadline_;
+  first_end_ = from.first_end_;
 }
 
 MergeRecord::Draft::Draft(MergeRecord& record, WallMs now)
@@ -59,6 +61,10 @@ void MergeRecord::Draft::apply(const Edit& edit) {
     has_elements_ = true;
   } else if (!has_elements_) {
     save(Bytes(kExpiryKey));
+    if (record_.has_lifetimes()) {
+      save(Bytes(kRenewalsKey));
+      save(Bytes(kStringKey));
+    }
     for (const Edit::Step& step : edit.steps) {
       save(element_key(edit.type, step.name));
     }

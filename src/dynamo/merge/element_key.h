@@ -9,9 +9,12 @@ namespace kvorum::dynamo {
 
 // Each value is an encoded Expiry.
 inline constexpr ByteView kExpiryKey{"\0e", 2};
+// Each value is a list of renewals of the string's lifetimes (lifetimes.h).
+inline constexpr ByteView kRenewalsKey{"\0l", 2};
 // Each value is an encoded Context of retired replicas that have no entry any more. Removing the
 // value removes them from the record's context.
 inline constexpr ByteView kRetiredKey{"\0r", 2};
+inline constexpr ByteView kStringKey{"\1", 1};
 
 inline ValueType type_in(ByteView key) { return static_cast<ValueType>(key.front()); }
 

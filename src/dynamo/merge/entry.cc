@@ -16,7 +16,9 @@ constexpr std::uint8_t kEntryKindMask = 3;
 constexpr std::uint8_t kEntryHasTag = 4;
 constexpr std::uint8_t kEntryHasOrigin = 8;  // `first` is of another replica than `dot`
 constexpr int kEntryRuleShift = 4;           // two bits
-constexpr std::uint8_t kEntryFlagsEnd = 64;
+constexpr std::uint8_t kEntryRuleMask = 3;
+constexpr std::uint8_t kEntryHasLifetime = 64;
+constexpr std::uint8_t kEntryHasEnd = 128;  // only with a lifetime
 
 auto identity(const Entry& entry) { return std::tie(entry.dot, entry.kind, entry.first); }
 
@@ -34,8 +36,8 @@ bool read_replica(Reader& reader, ReplicaId& replica) {
 bool read_entry(Reader& reader, Entry& entry) {
   const auto flags = reader.fixed<std::uint8_t>();
   entry.kind = static_cast<Entry::Kind>(flags & kEntryKindMask);
-  entry.rule = static_cast<Entry::Rule>(flags >> kEntryRuleShift);
-  if (flags >= kEntryFlagsEnd || entry.kind > Entry::Kind::kOffset || !decode(reader, entry.dot)) {
+  entry.rule = static_cast<Entry::Rule>((flags >> kEntryRuleShift) & kEntryRuleMask);
+  if (!decode(reader, entry.dot)) {
     return false;
   }
   entry.stamp.packed = reader.fixed<std::uint64_t>();
@@ -48,6 +50,15 @@ bool read_entry(Reader& reader, Entry& entry) {
     entry.first.counter = reader.varint();
     entry.last = reader.varint();
   }
+  if ((flags & kEntryHasLifetime) != 0) {
+    entry.lifetime.id = reader.fixed<std::uint64_t>();
+  }
+  if ((flags & kEntryHasEnd) != 0) {
+    entry.lifetime.end.ms = reader.varint();
+    if (entry.lifetime.id == 0 || entry.lifetime.end.ms > INT64_MAX) {
+      return false;
+    }
+  }
   entry.value = reader.bytes();
   return reader.ok();
 }
@@ -59,9 +70,9 @@ Amount amount_of(const Entry& entry) {
 }
 
 // Whether a reset that sees `other` no longer needs the offset. A replica starts a new sequence of
-// increments only after its previous one has ended.
+// increments only after it has removed or closed its previous one.
 bool makes_obsolete(const Entry& other, const Entry& offset) {
-  if (other.kind == Entry::Kind::kValue || other.first.replica != offset.first.replica) {
+  if (is_value_or_tombstone(other) || other.first.replica != offset.first.replica) {
     return false;
   }
   return other.first == offset.first
@@ -98,7 +109,7 @@ void sort_entries(Entries& entries) {
 }
 
 Bytes encoded(const Entries& entries) {
-  constexpr std::size_t kUsualHeadBytes = 40;
+  constexpr std::size_t kUsualHeadBytes = 48;
   std::size_t bytes = 0;
   for (const Entry& entry : entries) {
     bytes += kUsualHeadBytes + entry.value.size();
@@ -108,10 +119,13 @@ Bytes encoded(const Entries& entries) {
   for (const Entry& entry : entries) {
     const bool is_counter = entry.kind != Entry::Kind::kValue;
     const bool has_origin = is_counter && entry.first.replica != entry.dot.replica;
+    const bool has_lifetime = entry.lifetime.id != 0;
+    const bool has_end = !entry.lifetime.end.is_never();
     put_fixed(out, static_cast<std::uint8_t>(
                        static_cast<std::uint8_t>(entry.kind) |
                        static_cast<std::uint8_t>(entry.rule) << kEntryRuleShift |
-                       (entry.tag != 0 ? kEntryHasTag : 0) | (has_origin ? kEntryHasOrigin : 0)));
+                       (entry.tag != 0 ? kEntryHasTag : 0) | (has_origin ? kEntryHasOrigin : 0) |
+                       (has_lifetime ? kEntryHasLifetime : 0) | (has_end ? kEntryHasEnd : 0)));
     encode(entry.dot, out);
     put_fixed(out, entry.stamp.packed);
     if (entry.tag != 0) {
@@ -123,6 +137,12 @@ Bytes encoded(const Entries& entries) {
     if (is_counter) {
       put_varint(out, entry.first.counter);
       put_varint(out, entry.last);
+    }
+    if (has_lifetime) {
+      put_fixed(out, entry.lifetime.id);
+    }
+    if (has_end) {
+      put_varint(out, entry.lifetime.end.ms);
     }
     put_bytes(out, entry.value);
   }
@@ -187,7 +207,10 @@ const Entry* offset_of(const Entries& entries, const Entry& total) {
 
 bool is_live(const Entries& entries, const Entry& entry) {
   if (entry.kind != Entry::Kind::kTotal) {
-    return entry.kind == Entry::Kind::kValue;
+    const auto hides = [&entry](const Entry& other) {
+      return other.kind == Entry::Kind::kTombstone && is_newer(other, entry);
+    };
+    return entry.kind == Entry::Kind::kValue && std::none_of(entries.begin(), entries.end(), hides);
   }
   const Entry* offset = offset_of(entries, entry);
   return offset == nullptr || offset->last < entry.last;
@@ -206,16 +229,23 @@ Amount net_amount(const Entries& entries, const Entry& total) {
   return amount;
 }
 
-const Entry* winning_value(const Entries& entries) {
+const Entry* last_written(const Entries& entries) {
   const Entry* newest = nullptr;
   for (const Entry& entry : entries) {
-    if (entry.kind == Entry::Kind::kValue &&
+    if (is_value_or_tombstone(entry) &&
         (newest == nullptr || is_newer(entry, *newest) != KVORUM_MUTANT(kFirstValueWins))) {
       newest = &entry;
     }
   }
-  if (newest == nullptr || newest->rule == Entry::Rule::kLast ||
-      newest->rule == Entry::Rule::kUnion) {
+  return newest;
+}
+
+const Entry* winning_value(const Entries& entries) {
+  const Entry* const newest = last_written(entries);
+  if (newest == nullptr || newest->kind == Entry::Kind::kTombstone) {
+    return nullptr;
+  }
+  if (newest->rule == Entry::Rule::kLast || newest->rule == Entry::Rule::kUnion) {
     return newest;
   }
   const Entry* best = newest;
@@ -234,7 +264,7 @@ std::optional<ElementValue> value_of(const Entries& entries) {
   }
   for (const Entry& entry : entries) {
     if (entry.rule == Entry::Rule::kUnion && winner != nullptr && winner != &entry &&
-        winner->rule == entry.rule && !KVORUM_MUTANT(kLoseSketch)) {
+        winner->rule == entry.rule && is_live(entries, entry) && !KVORUM_MUTANT(kLoseSketch)) {
       value.united.push_back(entry.value);
     }
     if (entry.kind == Entry::Kind::kTotal && is_live(entries, entry)) {
@@ -248,7 +278,7 @@ std::optional<ElementValue> value_of(const Entries& entries) {
   return value.base || value.sum ? std::optional(std::move(value)) : std::nullopt;
 }
 
-// A replica's own total needs no offset: it starts a new one with its next increment.
+// Only a total that another replica may continue needs an offset.
 Entries after_reset(const Entries& entries, const Dot& dot, HybridTime stamp) {
   Entries left;
   for (const Entry& entry : entries) {
@@ -258,30 +288,59 @@ Entries after_reset(const Entries& entries, const Dot& dot, HybridTime stamp) {
         left.push_back(entry);
       }
     } else if (entry.kind == Entry::Kind::kTotal && entry.first.replica != dot.replica &&
-               is_live(entries, entry)) {
-      left.push_back({dot, stamp, Entry::Kind::kOffset, 0, entry.first, entry.last, entry.value});
+               !is_closed(entry) && is_live(entries, entry)) {
+      left.push_back(
+          {dot, stamp, Entry::Kind::kOffset, {}, 0, entry.first, entry.last, entry.value});
     }
   }
   sort_entries(left);
   return left;
 }
 
+Entries after_removal(const Entries& entries, const EntryFilter& is_removed, const Dot& dot,
+                      HybridTime stamp) {
+  Entries removed;
+  Entries kept;
+  for (const Entry& entry : entries) {
+    const auto is_kept_total = [&](const Entry& other) {
+      return other.kind == Entry::Kind::kTotal && other.first == entry.first && !is_removed(other);
+    };
+    const bool stays = entry.kind == Entry::Kind::kOffset
+                           ? std::any_of(entries.begin(), entries.end(), is_kept_total)
+                           : entry.kind == Entry::Kind::kTombstone || !is_removed(entry);
+    (stays ? kept : removed).push_back(entry);
+  }
+  const Entries offsets = after_reset(removed, dot, stamp);
+  kept.insert(kept.end(), offsets.begin(), offsets.end());
+  sort_entries(kept);
+  return kept;
+}
+
 Entries after_increment(const Entries& entries, const Dot& dot, HybridTime stamp,
-                        const Amount& amount, Bytes& storage) {
+                        const Lifetime& lifetime, const Amount& amount, Bytes& storage) {
   Entries after = entries;
   auto own = std::find_if(after.begin(), after.end(), [&dot](const Entry& entry) {
-    return entry.kind == Entry::Kind::kTotal && entry.first.replica == dot.replica;
+    return is_open_total_of(entry, dot.replica);
   });
   Amount total = amount;
-  if (own != after.end()) {
+  if (own != after.end() && own->lifetime.id == lifetime.id) {
     total += amount_of(*own);
   } else {
-    own = after.insert(own, {dot, stamp, Entry::Kind::kTotal, 0, dot});
+    if (own != after.end()) {
+      own->dot = dot;  // closes it
+    }
+    own = after.insert(after.end(), {.kind = Entry::Kind::kTotal, .first = dot});
   }
   storage.clear();
   total.encode(storage);
-  *own = {dot, stamp, Entry::Kind::kTotal, 0, own->first, dot.counter, storage};
-  sort_entries(after);
+  own->dot = dot;
+  own->stamp = stamp;
+  own->last = dot.counter;
+  own->value = storage;
+  own->lifetime = lifetime;
+  if (after.size() > 1) {
+    sort_entries(after);
+  }
   return after;
 }
 

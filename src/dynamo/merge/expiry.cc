@@ -113,10 +113,6 @@ std::optional<Expiry> winning_expiry(const Entries& entries) {
   return winner;
 }
 
-std::optional<WallMs> renewed_deadline(const Expiry& expiry, HybridTime stamp) {
-  return expiry.duration_ms > 0 ? std::optional(stamp.wall() + expiry.duration_ms) : std::nullopt;
-}
-
 std::optional<Expiry> expiry_after(const std::optional<Expiry>& before,
                                    const ExpiryChange& change) {
   using Effect = ExpiryChange::Effect;
@@ -146,15 +142,6 @@ std::optional<Expiry> expiry_after(const std::optional<Expiry>& before,
     expiry.horizon = {change.stamp.packed + 1};
   }
   return expiry;
-}
-
-// Every deadline hides the whole key, and a key without elements loses its deadline.
-std::optional<Expiry> version7_expiry_after(const std::optional<Expiry>& before,
-                                            const ExpiryChange& change) {
-  if (change.is_set) {
-    return Expiry{change.deadline};
-  }
-  return change.effect == ExpiryChange::Effect::kUpdates ? before : std::nullopt;
 }
 
 }  // namespace kvorum::dynamo

@@ -1,5 +1,5 @@
-// The expiry time of a mergeable record (docs/internals/merging.md#expiry). Merging reads no clock:
-// expiry is a view over the timestamps of the entries and the winning expiry time.
+// The expiry time of a mergeable collection (docs/internals/merging.md#expiry). Merging reads no
+// clock: expiry is a view over the timestamps of the entries and the winning expiry time.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct Expiry {
   std::optional<WallMs> deadline = std::nullopt;  // empty: the key is persistent
   // The deadline hides only entries with an earlier timestamp. Cluster version 7 has no horizon.
   HybridTime horizon = kNoHorizon;
-  std::int64_t duration_ms = 0;  // the TTL that a surviving counter gets again; 0: none
+  std::int64_t duration_ms = 0;  // of the TTL (earlier_rules.h); 0: none
   bool is_fallback = false;      // no command has set it, so it loses to any that a command has set
   bool has_passed = false;       // a fallback whose writer knew that the deadline had passed
 
@@ -33,9 +33,6 @@ bool decode(ByteView bytes, Expiry& expiry);  // false if it is malformed
 // and no deadline wins over any. Empty if there is no entry.
 std::optional<Expiry> winning_expiry(const Entries& entries);
 
-// The deadline of a counter whose last increment, at `stamp`, has survived this expiry.
-std::optional<WallMs> renewed_deadline(const Expiry& expiry, HybridTime stamp);
-
 // What a write does to a key, as far as its expiry depends on it.
 struct ExpiryChange {
   enum class Effect : std::uint8_t { kUpdates, kCreates, kLeavesEmpty };
@@ -48,9 +45,7 @@ struct ExpiryChange {
   WallMs now;
 };
 
-// Both return the expiry after the write; empty if no entry is needed.
+// The expiry after the write; empty if no entry is needed.
 std::optional<Expiry> expiry_after(const std::optional<Expiry>& before, const ExpiryChange& change);
-std::optional<Expiry> version7_expiry_after(const std::optional<Expiry>& before,
-                                            const ExpiryChange& change);
 
 }  // namespace kvorum::dynamo

@@ -31,7 +31,7 @@ class MergeRecord::Collector {
     if (record.hides_entries()) {
       // Until the record is stable, a concurrent EXPIRE or PERSIST may reveal them again.
       removes_hidden_ = is_stable(stability.limit.covers(record.context_));
-    } else if (record.leftovers_ > 0 || !retired_.empty() || record.type_ == ValueType::kNone) {
+    } else if (record.has_leftovers() || !retired_.empty() || record.type_ == ValueType::kNone) {
       record.elements_.each([this](ByteView key, ByteView bytes) { examine(key, bytes); });
     }
   }
@@ -56,7 +56,7 @@ class MergeRecord::Collector {
     if (needs_marker()) {
       Bytes marker;
       encode(unused_, marker);
-      change.put(kRetiredKey, marker);
+      change.put(kRetiredKey, {.value = marker});
     }
     change.finish(forgotten_);
   }
@@ -78,20 +78,20 @@ class MergeRecord::Collector {
     bool folded = false;
     if (key == kRetiredKey) {
       has_marker_ = true;
-      const auto is_covered = [this](const Entry& one) { return stability_.limit.covers(one.dot); };
-      if (is_stable(std::all_of(before.begin(), before.end(), is_covered))) {
+      if (is_stable(is_covered(before))) {
         add_retired(before, forgotten_);
         after.clear();
       }
-    } else if (key == kExpiryKey) {
+    } else if (key == kExpiryKey || key == kRenewalsKey) {
       // No write that could survive the removal of the key can arrive any more.
-      if (record_.type_ == ValueType::kNone &&
+      if ((key == kExpiryKey ? !record_.uses_key_expiry() : record_.has_unused_renewals()) &&
           is_stable(stability_.limit.covers(record_.context_))) {
         after.clear();
       }
     } else {
       drop_offsets(before, after);
-      folded = stability_.may_fold && fold(after);
+      drop_tombstones(before, after);
+      folded = stability_.may_fold && fold(key, after);
     }
     if (folded || after.size() != before.size()) {
       put_bytes(changes_, key);
@@ -124,29 +124,72 @@ class MergeRecord::Collector {
     }
   }
 
-  // Replaces the totals of retired replicas, and an earlier fold, with one total. It takes over the
-  // `first` and `last` of one of them. A concurrent reset has seen them all, so its offset for that
-  // one cancels the whole sum.
-  bool fold(Entries& entries) {
-    Entries totals;
-    for (const Entry& entry : entries) {
-      if (entry.kind == Entry::Kind::kTotal && is_live(entries, entry) &&
-          (is_retired(entry.dot.replica) || entry.dot.replica != entry.first.replica)) {
-        totals.push_back(entry);
+  // Once a tombstone is stable, every value that it could hide has arrived.
+  void drop_tombstones(const Entries& before, Entries& after) {
+    for (const Entry& tombstone : before) {
+      if (tombstone.kind == Entry::Kind::kTombstone &&
+          is_stable(stability_.limit.covers(tombstone.dot))) {
+        erase_entries(after, [&tombstone](const Entry& entry) {
+          return is_value_or_tombstone(entry) && !is_newer(entry, tombstone);
+        });
       }
     }
+  }
+
+  bool is_covered(const Entries& entries) const {
+    return std::all_of(entries.begin(), entries.end(),
+                       [this](const Entry& one) { return stability_.limit.covers(one.dot); });
+  }
+
+  // Folds the totals of retired replicas, and an earlier fold, within one lifetime. They must also
+  // end together, so that a concurrent write removes either all of them or none.
+  bool fold(ByteView key, Entries& entries) {
     const auto is_due = [this](const Entry& one) { return is_retired(one.dot.replica); };
-    const auto is_covered = [this](const Entry& one) { return stability_.limit.covers(one.dot); };
-    if (std::none_of(totals.begin(), totals.end(), is_due) ||
-        !is_stable(std::all_of(totals.begin(), totals.end(), is_covered))) {
+    if (std::none_of(entries.begin(), entries.end(), is_due)) {
       return false;
     }
-    Entry folded = totals.front();
+    Entries renewals;
+    if (key == kStringKey) {
+      record_.entries_of(kRenewalsKey, renewals);
+    }
+    const Lifetimes lifetimes(entries, renewals, {});
+    const auto is_foldable = [&](const Entry& one) {
+      return one.kind == Entry::Kind::kTotal &&
+             (is_due(one) || one.dot.replica != one.first.replica);
+    };
+    for (const Lifetimes::Part& anchor : lifetimes.parts()) {
+      if (!is_foldable(*anchor.entry) || is_closed(*anchor.entry)) {
+        continue;
+      }
+      Entries totals;
+      for (const Lifetimes::Part& part : lifetimes.parts()) {
+        if (is_foldable(*part.entry) && part.end == anchor.end &&
+            part.entry->lifetime.id == anchor.entry->lifetime.id) {
+          totals.push_back(*part.entry);
+        }
+      }
+      if (std::any_of(totals.begin(), totals.end(), is_due) &&
+          is_stable(is_covered(totals) && is_covered(renewals))) {
+        replace_totals(totals, *anchor.entry, entries);
+        return true;
+      }
+    }
+    return false;
+  }
+
+  // The sum takes over the `first` and `last` of one of the totals. A concurrent reset has seen
+  // them all, so its offset for that one cancels the whole sum.
+  void replace_totals(const Entries& totals, Entry folded, Entries& entries) {
     Amount sum;
     for (const Entry& total : totals) {
       sum += net_amount(entries, total);
-      folded.stamp = std::max(folded.stamp, total.stamp);
-      erase_entries(entries, [&total](const Entry& entry) { return entry.first == total.first; });
+      if (total.stamp > folded.stamp) {
+        folded.stamp = total.stamp;
+        folded.lifetime = total.lifetime;
+      }
+      erase_entries(entries, [&total](const Entry& entry) {
+        return !is_value_or_tombstone(entry) && entry.first == total.first;
+      });
     }
     amount_.clear();
     sum.encode(amount_);
@@ -154,7 +197,6 @@ class MergeRecord::Collector {
     folded.value = amount_;
     entries.push_back(folded);
     sort_entries(entries);
-    return true;
   }
 
   const MergeRecord& record_;

@@ -25,14 +25,16 @@ Sibling lost_write(const Entry& entry, Bytes value) {
 void note_lost_values(ByteView key, const Entries& before, const Entries& after,
                       std::vector<Loser>& losers) {
   const ValueType type = type_in(key);
-  const Entry* winner = after.size() > 1 ? winning_value(after) : nullptr;
-  if (winner == nullptr || type == ValueType::kNone) {
+  const Entry* const last = after.size() > 1 ? last_written(after) : nullptr;
+  if (last == nullptr || type == ValueType::kNone) {
     return;
   }
+  const bool is_deleted = last->kind == Entry::Kind::kTombstone;
+  const Entry* const winner = is_deleted ? last : winning_value(after);
   const Entry* previous = winning_value(before);
   for (const Entry& entry : after) {
     const auto is_same = [&entry](const Entry& old) { return old.dot == entry.dot; };
-    if (entry.kind != Entry::Kind::kValue || entry.value == winner->value ||
+    if (entry.kind != Entry::Kind::kValue || (entry.value == winner->value && !is_deleted) ||
         (entry.rule == winner->rule && entry.rule != Entry::Rule::kLast) ||
         (std::any_of(before.begin(), before.end(), is_same) &&
          (previous == nullptr || !is_same(*previous)))) {
@@ -43,7 +45,7 @@ void note_lost_values(ByteView key, const Entries& before, const Entries& after,
                       : Bytes(entry.value);
     losers.push_back(
         {type == ValueType::kString ? std::nullopt : std::optional<Bytes>(key.substr(1)),
-         lost_write(entry, std::move(value)), winner->dot});
+         lost_write(entry, std::move(value)), origin_of(*winner)});
   }
 }
 
@@ -211,17 +213,21 @@ bool is_plain_successor(const Row& from, const Row& ours, const Context& stable)
   ByteView previous;
   bool is_plain = true;
   HybridTime horizon;  // if a timestamp has reached it
+  bool has_key_expiry = false;
   const auto examine = [&](ByteView key, ByteView bytes) {
     is_plain = is_plain && key > std::exchange(previous, key) && !bytes.empty() &&
-               (key == kExpiryKey || (type_in(key) == type && type != ValueType::kNone)) &&
+               (type_in(key) != ValueType::kNone
+                    ? type_in(key) == type
+                    : key == kExpiryKey || (key == kRenewalsKey && type == ValueType::kString)) &&
                decode_element(key, bytes, from.context, entries);
     std::size_t values = 0;
     for (const Entry& entry : entries) {
       values += entry.kind == Entry::Kind::kValue ? 1 : 0;
-      is_plain =
-          is_plain && values <= 1 && entry.kind != Entry::Kind::kOffset && entry.stamp >= horizon;
+      is_plain = is_plain && values <= 1 && entry.kind <= Entry::Kind::kTotal &&
+                 (!has_key_expiry || (entry.stamp >= horizon && entry.lifetime.id == 0));
     }
     if (is_plain && key == kExpiryKey) {
+      has_key_expiry = true;
       horizon = winning_expiry(entries).value_or(Expiry()).horizon;
       horizon = horizon <= from.siblings.front().stamp ? horizon : HybridTime();
     }

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <numeric>
 #include <utility>
 
 #include "base/check.h"
@@ -24,7 +23,12 @@ std::uint32_t checksum_of(const Entry& entry) {
   return static_cast<std::uint32_t>(((mixed ^ (mixed >> 32)) * kOdd) >> 32) | 1;
 }
 
-bool is_valid_value(ByteView key, ByteView value) {
+bool is_valid_value(ByteView key, const Entry& entry) {
+  const ByteView value = entry.value;
+  if (key == kRenewalsKey) {
+    Renewals renewals;
+    return decode(entry, renewals);
+  }
   if (key == kRetiredKey) {
     Reader reader(value);
     Context retired;
@@ -62,9 +66,13 @@ bool decode_element(ByteView key, ByteView bytes, const Context& context, Entrie
   }
   const bool counts = type_in(key) != ValueType::kNone && type_in(key) != ValueType::kSet;
   return std::all_of(entries.begin(), entries.end(), [&](const Entry& entry) {
-    return context.covers(entry.dot) && is_valid_rule(key, entry) &&
-           (entry.kind == Entry::Kind::kValue ? is_valid_value(key, entry.value)
-                                              : counts && Amount::decode(entry.value));
+    if (!context.covers(entry.dot) || !is_valid_rule(key, entry) ||
+        (type_in(key) != ValueType::kString && entry.lifetime.id != 0)) {
+      return false;
+    }
+    return entry.kind == Entry::Kind::kValue       ? is_valid_value(key, entry)
+           : entry.kind == Entry::Kind::kTombstone ? entry.lifetime.id != 0 && entry.value.empty()
+                                                   : counts && Amount::decode(entry.value);
   });
 }
 
@@ -109,7 +117,7 @@ void MergeRecord::load_own(const Row& row) {
       count(key, entries, 1);
     }));
   }
-  if (expiry_) {
+  if (expiry_ || strings_.deadlines > 0) {
     apply_horizon();
     set_deadline();
   }
@@ -123,7 +131,9 @@ void MergeRecord::clear() {
   leftovers_ = 0;
   checksum_ = 0;
   type_ = ValueType::kNone;
-  if (expiry_) {
+  strings_ = {};
+  if (expiry_ || !first_end_.is_never()) {
+    first_end_ = {};
     expiry_.reset();
     survivors_ = {};
     hidden_before_ = {};
@@ -167,31 +177,23 @@ void MergeRecord::entries_of(ByteView key, Entries& entries) const {
   CHECK(decode(elements_.find(key), entries));
 }
 
-void MergeRecord::leave_visible(Entries& entries) const {
-  if (hides_entries()) {
-    const auto is_hidden = [this](const Entry& one) {
-      return is_written_before(one, hidden_before_);
-    };
-    entries.erase(std::remove_if(entries.begin(), entries.end(), is_hidden), entries.end());
-  }
-}
-
-std::optional<ElementValue> MergeRecord::find(ByteView name) const {
+std::optional<ElementValue> MergeRecord::find(ByteView name, WallMs now) const {
   if (type_ == ValueType::kNone) {
     return std::nullopt;
   }
   Entries entries;
-  entries_of(element_key(type_, name), entries);
-  leave_visible(entries);
+  if (type_ == ValueType::kString && name.empty()) {
+    entries_of(kStringKey, entries);
+  } else {
+    entries_of(element_key(type_, name), entries);
+  }
+  if (has_expired_part(now) && expires_in_parts()) {
+    leave_unexpired(entries, now);
+  }
+  if (hides_entries()) {
+    leave_visible(entries);
+  }
   return value_of(entries);
-}
-
-std::uint32_t MergeRecord::tag() const {
-  Entries entries;
-  entries_of(element_key(ValueType::kString, {}), entries);
-  leave_visible(entries);
-  const Entry* winner = winning_value(entries);
-  return winner != nullptr ? winner->tag : 0;
 }
 
 void MergeRecord::each(
@@ -237,34 +239,32 @@ void MergeRecord::each_entries(
   });
 }
 
-void MergeRecord::Survivors::count(ValueType type, const Entries& entries, std::size_t step) {
-  bool has_earlier = false;
-  bool has_later = false;
-  for (const Entry& entry : entries) {
-    if (is_live(entries, entry)) {
-      (entry.stamp < horizon ? has_earlier : has_later) = true;
-    }
-  }
-  elements[static_cast<std::size_t>(type)] += has_later ? step : 0;
-  whole += has_later && !has_earlier ? step : 0;
-}
-
 // Unsigned arithmetic, so that -1 subtracts.
 void MergeRecord::count(ByteView key, const Entries& entries, int sign) {
   const auto step = static_cast<std::size_t>(sign);
+  const auto short_step = static_cast<std::uint32_t>(sign);
   for (const Entry& entry : entries) {
-    checksum_ += static_cast<std::uint32_t>(sign) * checksum_of(entry);
+    checksum_ += short_step * checksum_of(entry);
   }
   if (type_in(key) != ValueType::kNone) {
     live_[static_cast<std::size_t>(type_in(key))] += is_live(entries) ? step : 0;
     for (const Entry& entry : entries) {
-      leftovers_ += entry.kind == Entry::Kind::kOffset ? step : 0;
+      leftovers_ += entry.kind >= Entry::Kind::kOffset ? step : 0;
+      if (entry.lifetime.id != 0) {
+        strings_.entries += short_step;
+        strings_.deadlines += entry.lifetime.end.is_never() ? 0 : short_step;
+      }
     }
     if (survivors_.horizon != kNoHorizon) {
       survivors_.count(type_in(key), entries, step);
     }
   } else if (key == kExpiryKey) {
     expiry_ = winning_expiry(entries);  // the last call has the new entries
+  } else if (key == kRenewalsKey) {
+    for (const Entry& entry : entries) {
+      strings_.renewals += short_step;
+      strings_.deadlines += is_persistent(entry) ? 0 : short_step;
+    }
   } else {
     leftovers_ += step * entries.size();
   }
@@ -298,7 +298,7 @@ std::array<std::optional<Entry>, MergeRecord::kTypes> MergeRecord::newest_of_typ
   each_entries([&](ValueType type, ByteView, const Entries& entries) {
     auto& best = newest[static_cast<std::size_t>(type)];
     for (const Entry& entry : entries) {
-      if (is_live(entries, entry) && entry.stamp >= hidden_before_ &&
+      if (is_live(entries, entry) && !is_written_before(entry, hidden_before_) &&
           (!best || is_newer(entry, *best))) {
         best = entry;
       }
@@ -307,46 +307,9 @@ std::array<std::optional<Entry>, MergeRecord::kTypes> MergeRecord::newest_of_typ
   return newest;
 }
 
-// Usually no timestamp has reached the horizon, so changing the TTL of a large key needs no scan.
-void MergeRecord::apply_horizon() {
-  const bool is_reached =
-      expiry_ && expiry_->horizon <= stamp_ && !KVORUM_MUTANT(kExpireLaterWrites);
-  if (const HybridTime horizon = is_reached ? expiry_->horizon : kNoHorizon;
-      horizon != survivors_.horizon) {
-    survivors_ = {horizon};
-    if (is_reached) {
-      each_entries([this](ValueType type, ByteView, const Entries& entries) {
-        survivors_.count(type, entries, 1);
-      });
-    }
-  }
-  const bool hides =
-      survivors_.any() &&
-      survivors_.whole != std::accumulate(live_.begin(), live_.end(), std::size_t{0});
-  const HybridTime hidden_before = hides ? survivors_.horizon : HybridTime();
-  if (std::exchange(hidden_before_, hidden_before) != hidden_before) {
-    view_.reset();
-  }
-}
-
-void MergeRecord::set_deadline() {
-  deadline_ = expiry_ && !survivors_.any() ? expiry_->deadline : std::nullopt;
-  if (!expiry_ || !survivors_.any() || type_ != ValueType::kString) {
-    return;
-  }
-  Entries entries;
-  entries_of(element_key(ValueType::kString, {}), entries);
-  for (const Entry& entry : entries) {
-    if (entry.kind == Entry::Kind::kTotal && entry.stamp >= survivors_.horizon &&
-        is_live(entries, entry)) {
-      deadline_ = std::max(deadline_, renewed_deadline(*expiry_, entry.stamp));
-    }
-  }
-}
-
 void MergeRecord::summarize() {
-  const bool involves_expiry =
-      expiry_ || deadline_ || survivors_.horizon != kNoHorizon || hides_entries();
+  const bool involves_expiry = expiry_ || strings_.deadlines > 0 || !first_end_.is_never() ||
+                               survivors_.horizon != kNoHorizon || hides_entries();
   if (involves_expiry) {
     apply_horizon();
   }

@@ -24,6 +24,7 @@
 #include "dynamo/merge/element_map.h"
 #include "dynamo/merge/entry.h"
 #include "dynamo/merge/expiry.h"
+#include "dynamo/merge/lifetimes.h"
 #include "dynamo/version.h"
 
 namespace kvorum::dynamo {
@@ -37,8 +38,8 @@ inline ValueType type_of(const Sibling& summary) {
   return static_cast<ValueType>(summary.tag & kSummaryTypeMask);
 }
 
-// What a command does to a key. If the key has expired, or has elements of a type that lost a
-// conflict, those are removed first.
+// What a command does to a key. If it changes anything, it first removes what has expired, and the
+// elements of a type that lost a conflict.
 struct Edit {
   struct Step {
     enum class Action : std::uint8_t { kPut, kAdd, kRemove };
@@ -50,11 +51,11 @@ struct Edit {
   };
   enum class Expiry : std::uint8_t { kKeep, kSet, kPersist };
 
-  bool clears = false;                // removes the whole key first, as DEL and SET do
-  ValueType type = ValueType::kNone;  // of the steps
-  boost::container::small_vector<Step, 1> steps;
-  std::uint32_t tag = 0;                  // of a string that is put
-  Entry::Rule rule = Entry::Rule::kLast;  // of the values that are put
+  bool clears = false;                            // removes the whole key first, as DEL and SET do
+  ValueType type = ValueType::kNone;              // of the steps
+  boost::container::small_vector<Step, 1> steps;  // a string has at most one
+  std::uint32_t tag = 0;                          // of a string that is put
+  Entry::Rule rule = Entry::Rule::kLast;          // of the values that are put
   Expiry expiry = Expiry::kKeep;
   WallMs deadline;  // kSet
 };
@@ -65,6 +66,7 @@ struct Writer {
   HybridTime stamp;
   const Context* causes = nullptr;  // in a causal keyspace: what its session has seen
   bool writes_horizons = true;      // false before cluster version 8 (expiry.h)
+  bool writes_lifetimes = false;    // Core::enable_lifetimes()
 };
 
 // One write, as the new entries of the elements that it changed. Borrows them.
@@ -118,6 +120,8 @@ class MergeRecord {
     bool obsolete = false;  // the other record has entries that were dropped here long ago
   };
   enum class Applied : std::uint8_t { kDone, kRepeated, kGap };
+  using Deadlines = boost::container::small_vector<WallMs, 2>;
+  using Unite = std::function<Bytes(const ElementValue&)>;
 
   // Replaces this record. A Row without siblings is a record without elements. False if the Row is
   // cold or malformed.
@@ -142,10 +146,16 @@ class MergeRecord {
   bool exists(WallMs now) const {
     return type_ != ValueType::kNone && (!deadline_ || *deadline_ > now);
   }
+  // Whether the key is a string whose parts have different deadlines. deadline() is the last one.
+  bool expires_in_parts() const { return first_end_ != EndTime::at(deadline_); }
+  bool has_expired_part(WallMs now) const {
+    return !first_end_.is_never() && first_end_.has_passed(now);
+  }
+  Deadlines deadlines() const;  // of all parts, in ascending order
   // The elements of type(). Values are valid until the next change.
   std::size_t size() const { return visible()[static_cast<std::size_t>(type_)]; }
-  std::optional<ElementValue> find(ByteView name) const;
-  std::uint32_t tag() const;  // of a string
+  // `now` matters only if the key expires in parts.
+  std::optional<ElementValue> find(ByteView name, WallMs now = {}) const;
   void each(const std::function<void(ByteView name, const ElementValue& value)>& visit) const;
   // Appends the names of the elements among the next `count` from `from` on, and returns where to
   // continue. Empty at the end.
@@ -180,11 +190,14 @@ class MergeRecord {
   Garbage find_garbage(const Stability& stability) const;
   void collect(const Stability& stability, const Writer& writer, Bytes* delta);
   // Whether a write has left something that collect() may remove later.
-  bool has_leftovers() const { return leftovers_ > 0 || hides_entries(); }
+  bool has_leftovers() const {
+    return leftovers_ > 0 || hides_entries() || has_unused_renewals() ||
+           (expiry_ && strings_.entries > 0 && !uses_key_expiry());
+  }
 
   // Keeps only what a reader sees, as one write with this dot. For restoring a backup.
   // `unite` combines the values of a string with Rule::kUnion.
-  void flatten(const Dot& dot, const std::function<Bytes(const ElementValue&)>& unite = {});
+  void flatten(const Dot& dot, const Unite& unite = {});
 
  private:
   class Change;
@@ -193,15 +206,22 @@ class MergeRecord {
   static constexpr std::size_t kTypes = 5;
   using Counts = std::array<std::size_t, kTypes>;  // of elements, by type
 
-  // The elements with a live entry at or after the horizon. They prove that the deadline has
-  // passed.
+  // Counts elements by their live entries. One at or after the horizon proves that the deadline has
+  // passed. The horizon does not apply to entries with a lifetime.
   struct Survivors {
     HybridTime horizon = kNoHorizon;  // kNoHorizon: they are not counted
-    Counts elements = {};
-    std::size_t whole = 0;  // those without an earlier live entry
+    Counts elements = {};             // with an entry that the horizon does not hide
+    std::size_t earlier = 0;
+    std::size_t later = 0;
 
     void count(ValueType type, const Entries& entries, std::size_t step);
-    bool any() const { return horizon != kNoHorizon && elements != Counts(); }
+    bool any() const { return later > 0; }
+  };
+  // Counts the entries that earlier releases cannot read.
+  struct StringCounts {
+    std::uint32_t entries = 0;    // with a lifetime
+    std::uint32_t renewals = 0;   // of kRenewalsKey
+    std::uint32_t deadlines = 0;  // of both kinds that have one
   };
 
   bool hides_entries() const { return hidden_before_.packed != 0; }
@@ -210,7 +230,21 @@ class MergeRecord {
   bool starts_anew(const Edit& edit, WallMs now) const {
     return edit.clears || (edit.type != ValueType::kNone && edit.type != type_) || !exists(now);
   }
+  bool is_unchanged_by(const Edit& edit, WallMs now) const;
+  bool has_lifetimes() const { return strings_.entries > 0 || strings_.renewals > 0; }
+  bool shows_lifetimes() const { return type_ == ValueType::kString && strings_.entries > 0; }
+  bool has_unused_renewals() const {
+    return strings_.renewals > 0 && live_[static_cast<std::size_t>(ValueType::kString)] == 0;
+  }
+
+  // record_expiry.cc
+  void apply_horizon();
+  void set_deadline();
+  KeyExpiry key_expiry() const;
+  bool uses_key_expiry() const;  // whether a live entry has no lifetime
+  Lifetimes lifetimes_of(const Entries& string, const KeyExpiry& key_expiry) const;
   void leave_visible(Entries& entries) const;
+  void leave_unexpired(Entries& string, WallMs now) const;
 
   // These take the keys of element_key.h.
   void entries_of(ByteView key, Entries& entries) const;
@@ -219,11 +253,10 @@ class MergeRecord {
   void store(ByteView key, ByteView entries);  // without counting
   void rewrite(const std::function<void(ByteView key, Entries& entries)>& change);
 
-  void copy_summary(const MergeRecord& from);  // draft.cc
+  void copy_summary(const MergeRecord& from);                   // draft.cc
+  Bytes flat_string(const Dot& dot, const Unite& unite) const;  // flatten.cc
   void forget(Context retired);
   void summarize();
-  void apply_horizon();
-  void set_deadline();
   bool has_mixed_types() const;
   std::array<std::optional<Entry>, kTypes> newest_of_types() const;
 
@@ -233,11 +266,13 @@ class MergeRecord {
   Counts live_ = {};
   std::size_t leftovers_ = 0;
   std::uint32_t checksum_ = 0;  // the sum over all entries
+  StringCounts strings_;
   ValueType type_ = ValueType::kNone;
   std::optional<Expiry> expiry_;  // the winning one
   Survivors survivors_;
   HybridTime hidden_before_;
   std::optional<WallMs> deadline_;  // as a reader sees it
+  EndTime first_end_;               // of any part
   mutable std::unique_ptr<RecordView> view_;
   std::size_t backlog_bytes_ = 0;  // of the names in the view's `changed`, unless that is empty
 };

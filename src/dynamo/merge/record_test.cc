@@ -164,10 +164,10 @@ Bytes pair_of(ByteView key, const Entries& entries) {
 TEST(MergeRecord, RefusesMalformedElements) {
   const Dot dot{{NodeId(1), Incarnation(1)}, 5};
   const auto value = [&](ByteView text) {
-    return Entry{dot, {1}, Entry::Kind::kValue, 0, {}, 0, text};
+    return Entry{dot, {1}, Entry::Kind::kValue, {}, 0, {}, 0, text};
   };
   const auto total = [&](ByteView text) {
-    return Entry{dot, {1}, Entry::Kind::kTotal, 0, dot, 5, text};
+    return Entry{dot, {1}, Entry::Kind::kTotal, {}, 0, dot, 5, text};
   };
   const Bytes field = element_key(ValueType::kHash, "f");
   const Bytes good = pair_of(field, {value("v"), total("\2")});

@@ -11,14 +11,19 @@
 namespace kvorum::dynamo {
 namespace {
 
-// A session that has found the key expired must not find it again on a node with a slower clock.
+// A session that has found the key or a part of it expired must not find it again on a node with a
+// slower clock.
 void describe(const MergeRecord& record, WallMs now, Result& result) {
   record.to_row(result.row, false);
   for (Sibling& summary : result.row.siblings) {
     summary.is_summary = false;
     summary.tag = 0;
-    if (summary.deadline && *summary.deadline <= now) {
-      summary.stamp = std::max(summary.stamp, HybridTime::at(*summary.deadline));
+    if (!record.has_expired_part(now)) {
+      continue;
+    }
+    for (const WallMs deadline : record.deadlines()) {
+      summary.stamp =
+          std::max(summary.stamp, deadline <= now ? HybridTime::at(deadline) : HybridTime());
     }
   }
 }
@@ -90,7 +95,7 @@ void Records::read(Partition& partition, const ReadRequest& request, Result& res
   result.existed = record.exists(now);
   describe(record, now, result);
   if (record.type() == ValueType::kString) {
-    result.row.siblings.front().tag = record.tag();
+    result.row.siblings.front().tag = record.find({}, now).value_or(ElementValue()).tag;
   }
   if (opened.large != nullptr) {
     partition.table.count_large(*opened.large);
@@ -102,7 +107,7 @@ Writer Records::begin_write(Partition& partition, const MergeRecord& record, Hyb
   self_.clock.stamp(fresh, {}, std::max(after, record.stamp()));
   partition.on_write(fresh.dot);
   delta_.clear();
-  return {fresh.dot, fresh.stamp, nullptr, self_.has_version8};
+  return {fresh.dot, fresh.stamp, nullptr, self_.has_version8, self_.has_lifetimes};
 }
 
 void Records::end_write(Partition& partition, ByteView key, const Open& opened,

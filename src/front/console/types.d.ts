@@ -104,7 +104,7 @@ interface Named {
 interface MergeEntry extends Value, Named {
   type: string;
   version: string;
-  kind: "value" | "total" | "offset";
+  kind: "value" | "total" | "offset" | "tombstone";
 }
 
 interface KeyRecord extends Value {

@@ -196,7 +196,8 @@ Result<void> Backup::read_leaderless() {
     if (page && format_ == Format::kRdb) {
       // Each page repeats the header, because a piece must not be empty.
       piece_ = rdb_.partition_header(page->partition).value_or(Bytes());
-      return rdb_.put_keys(page->partition, page->merged.records, piece_);
+      return rdb_.put_keys(page->partition, page->merged.records, deps_.cluster.clock.now().wall,
+                           piece_);
     }
     if (page) {
       encoder_.add(BackupRecords{page->partition, page->merged.keys, page->merged.records}, piece_);

@@ -44,18 +44,19 @@ void put_rdb_key_head(ByteView key, rdb::Kind kind, std::optional<WallMs> deadli
   rdb::put_string(out, key);
 }
 
-void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, Bytes& out) {
+// The file has one deadline per key, so a string leaves out the parts that have expired by `now`.
+void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, WallMs now, Bytes& out) {
   const auto kind = rdb_kind_of(record.type());
   put_rdb_key_head(key, kind, record.deadline(), out);
-  if (kind != rdb::Kind::kString) {
-    rdb::put_length(out, record.size());
-  }
   Bytes storage;
+  if (kind == rdb::Kind::kString) {
+    rdb::put_string(out, text_of(record.find({}, now).value_or(dynamo::ElementValue()), storage));
+    return;
+  }
+  rdb::put_length(out, record.size());
   record.each([&](ByteView name, const dynamo::ElementValue& value) {
     if (kind == rdb::Kind::kZset) {
       rdb::put_item(out, kind, {.name = name, .score = score_of(value)});
-    } else if (kind == rdb::Kind::kString) {
-      rdb::put_string(out, text_of(value, storage));
     } else {
       rdb::put_item(out, kind, {.name = name, .value = text_of(value, storage)});
     }
@@ -182,7 +183,7 @@ std::optional<Bytes> RdbLayout::partition_header(PartitionId partition) const {
   return out;
 }
 
-Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, Bytes& out) {
+Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs now, Bytes& out) {
   const auto* keyspace = keyspace_of(partition);
   CHECK(keyspace != nullptr, "a partition was read that is not exported");
   dynamo::Row row;
@@ -200,7 +201,7 @@ Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, Bytes&
     } else if (!record.load(row)) {
       return false;
     } else if (record.type() != dynamo::ValueType::kNone) {
-      put_rdb_key(key, record, out);
+      put_rdb_key(key, record, now, out);
     }
     return true;
   });

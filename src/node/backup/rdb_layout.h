@@ -36,7 +36,7 @@ class RdbLayout {
   // The record that precedes a partition's keys. Empty if the partition is not exported.
   std::optional<Bytes> partition_header(PartitionId partition) const;
   // Appends the keys of a MergedPage. Of several siblings, it takes the newest.
-  Result<void> put_keys(PartitionId partition, ByteView records, Bytes& out);
+  Result<void> put_keys(PartitionId partition, ByteView records, WallMs now, Bytes& out);
   // About the siblings that were left out so far.
   std::vector<std::string> warnings() const;
 

@@ -48,6 +48,9 @@ void Coordinator::tick() {
 void Coordinator::drain(Output& out, store::Batch& batch) {
   const auto now = deps_.clock.now();
   deps_.leaderless.set_clock_source(clock_source(), now);
+  if (deps_.version.allows(kLifetimesSince)) {
+    deps_.leaderless.enable_lifetimes();
+  }
   if (deps_.version.allows(kFrontiersSince)) {
     deps_.leaderless.enable_frontiers();
   }

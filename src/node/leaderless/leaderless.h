@@ -104,6 +104,7 @@ class Leaderless final : public MemoryUser {
   void note_read(const dynamo::Row& row, bool causal, WallMs now, dynamo::Token& token) {
     core_->note_read(row, causal, now, token);
   }
+  void enable_lifetimes() { core_->enable_lifetimes(); }
   void enable_frontiers() { core_->enable_frontiers(); }
   void enable_version8() { core_->enable_version8(); }
   void step(dynamo::Message message, Now now);

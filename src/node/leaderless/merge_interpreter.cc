@@ -87,13 +87,14 @@ kv::Table& MergeInterpreter::load(const Call& call) {
   }
   auto& view = record.view();
   // A view has a fixed cost of several kilobytes.
-  const bool deserves_view = call.is_large && record.bytes() > scratch_.table().page_bytes();
+  const bool deserves_view =
+      call.is_large && record.bytes() > scratch_.table().page_bytes() && !record.expires_in_parts();
   if (!deserves_view) {
     view.reset();
   }
   // Of the writes to a collection, only pops get here.
   if (!deserves_view || (is_write(command_.op) && record.type() == dynamo::ValueType::kString)) {
-    scratch_.load_all(record);
+    scratch_.load_all(record, call.now);
     return scratch_.table();
   }
   auto& table = view_of(record);
@@ -178,7 +179,7 @@ bool MergeInterpreter::read_directly(const Call& call, ReplyWriter& reply) const
   if (record.type() == dynamo::ValueType::kString &&
       (op == Op::kGet || op == Op::kStrLen || op == Op::kGetRange)) {
     Bytes storage;
-    const auto text = text_of(record.find({}).value_or(dynamo::ElementValue()), storage);
+    const auto text = text_of(record.find({}, call.now).value_or(dynamo::ElementValue()), storage);
     op == Op::kStrLen ? reply.integer(std::ssize(text))
                       : reply.bulk(op == Op::kGet ? text : kv::range_of(text, command_));
     return true;

@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::size_t kShownMergeEntries = 100;
 constexpr std::size_t kShownEntryBytes = 256;  // of an element's name, and of its value
+constexpr std::array<ByteView, 4> kEntryKindNames = {"value", "total", "offset", "tombstone"};
 
 ByteView merge_type_name(dynamo::ValueType type) {
   return type == dynamo::ValueType::kNone ? "none" : kv::descriptor_of(kv_type_of(type)).name();
@@ -44,7 +45,7 @@ void reply_record_value(const dynamo::MergeRecord& record, ReplyWriter& reply) {
 
 Bytes entry_text(dynamo::ValueType type, const dynamo::Entry& entry) {
   dynamo::ElementValue value;
-  if (entry.kind == dynamo::Entry::Kind::kValue) {
+  if (dynamo::is_value_or_tombstone(entry)) {
     value.base = entry.value.substr(0, kShownEntryBytes);
   } else {
     value.sum = dynamo::Amount::decode(entry.value);
@@ -67,9 +68,7 @@ void reply_record_entries(const dynamo::MergeRecord& record, ReplyWriter& reply)
       recorder.bulk(merge_type_name(type));
       recorder.bulk(name.substr(0, kShownEntryBytes));
       recorder.bulk(to_string(entry.dot));
-      recorder.bulk(entry.kind == dynamo::Entry::Kind::kValue   ? "value"
-                    : entry.kind == dynamo::Entry::Kind::kTotal ? "total"
-                                                                : "offset");
+      recorder.bulk(kEntryKindNames[static_cast<std::size_t>(entry.kind)]);
       recorder.bulk(entry_text(type, entry));
     }
   });

@@ -19,7 +19,7 @@ void reply_merged(const Command& command, const CoreRequests::Progress& request,
 
 // The counterpart of reply_siblings(): [[value, version, deadline ms or -1, "live" or "deleted"]].
 // With `details`, the version vector, the type and the first entries follow. An entry is [type,
-// element, version, "value" or "total" or "offset", text]. The key must be there, and not be cold.
+// element, version, kind, text]. The key must be there, and not be cold.
 // Returns the record's size.
 std::size_t reply_merge_record(const dynamo::Table& table, ByteView key, bool details,
                                ReplyWriter& reply);

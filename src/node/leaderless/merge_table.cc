@@ -11,12 +11,12 @@
 
 namespace kvorum::node {
 
-void MergeTable::load_all(const dynamo::MergeRecord& record) {
+void MergeTable::load_all(const dynamo::MergeRecord& record, WallMs now) {
   work::charge_bytes(8 * record.bytes());  // counts towards the time limit of a script
   if (record.type() != dynamo::ValueType::kString) {
     return put(pack_elements(record), record);
   }
-  const auto value = record.find({}).value_or(dynamo::ElementValue());
+  const auto value = record.find({}, now).value_or(dynamo::ElementValue());
   Bytes storage;
   table_.put(table_.look(kKey), text_of(value, storage), Version(), record.deadline());
 }
@@ -47,7 +47,7 @@ void MergeTable::refresh(const dynamo::MergeRecord& record) {
   }
   if (std::exchange(unlisted_, std::nullopt) || spot.row == nullptr ||
       table_.large(*spot.row) == nullptr) {
-    load_all(record);
+    load_all(record, {});
   } else {
     update(table_.change(spot), record);
     table_.changed(spot, Version());

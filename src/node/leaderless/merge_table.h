@@ -25,12 +25,13 @@ class MergeTable final : public dynamo::RecordView {
   std::size_t memory_bytes() const override { return sizeof(*this) + table_.memory_bytes(); }
 
   // These replace the key. The record must have elements.
-  void load_all(const dynamo::MergeRecord& record);
+  void load_all(const dynamo::MergeRecord& record, WallMs now);
   // Its type and deadline, and the elements with these distinct names. There may be none.
   void load_named(const dynamo::MergeRecord& record, std::span<const ByteView> names);
   void clear();
 
   // As the record's view: applies the changes to its elements, but not to its deadline.
+  // The record must not expire in parts.
   void refresh(const dynamo::MergeRecord& record);
   // The same for a sorted set, but it adds only about `count` elements of a new view in each call.
   // Returns whether the view is complete.

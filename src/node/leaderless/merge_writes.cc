@@ -74,7 +74,7 @@ Result<void> set_string(const Command& command, const MergeCall& call, dynamo::E
 }
 
 std::optional<dynamo::ElementValue> element_before(const MergeCall& call, ByteView name) {
-  return call.record.exists(call.now) ? call.record.find(name) : std::nullopt;
+  return call.record.exists(call.now) ? call.record.find(name, call.now) : std::nullopt;
 }
 
 // The start of a reply with two elements, of which the first is this key.
@@ -91,8 +91,8 @@ std::optional<std::int64_t> incremented(const MergeCall& call, std::int64_t delt
   if (!call.record.exists(call.now)) {
     return delta;
   }
-  const auto old =
-      call.record.type() == dynamo::ValueType::kString ? call.record.find({}) : std::nullopt;
+  const auto old = call.record.type() == dynamo::ValueType::kString ? call.record.find({}, call.now)
+                                                                    : std::nullopt;
   if (!old) {
     return std::nullopt;
   }
