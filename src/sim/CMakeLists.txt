@@ -4,7 +4,8 @@ kvorum_library(sim
           features.cc ledger.cc loss.cc probe.cc regular.cc restored_cluster.cc watch_recovery.cc
           policy_admin.cc policy_check.cc policy_data.cc policy_history.cc policy_load.cc
           merge_check.cc merge_commands.cc merge_expiry.cc
-          merge_extremes.cc merge_history.cc merge_load.cc
+          merge_extremes.cc merge_history.cc
+          merge_lifetimes.cc merge_load.cc
           merge_replicas.cc
           cluster_check.cc cluster_load.cc cluster_request.cc list_history.cc slot_map.cc
           corruption.cc placement_probes.cc swarm.cc watch_placement.cc zone_check.cc

@@ -17,13 +17,16 @@ constexpr std::uint64_t kElementNames = 3;
 constexpr std::uint64_t kShortTtlBits = 12;
 constexpr const char* kLongTtlMs = "86400000000";  // beyond any jump of a clock
 
-MergeAction draw_action(Prng& random, MergeType type) {
+MergeAction draw_action(Prng& random, MergeType type, bool may_expire) {
   const auto percent = random.below(100);
   if (percent < 6) {
     return MergeAction::kDelete;
   }
   if (percent < 14) {
     return MergeAction::kRenewal;
+  }
+  if (type == MergeType::kString && may_expire && percent < 60) {
+    return percent < 32 ? MergeAction::kRenewal : MergeAction::kSet;
   }
   if (type == MergeType::kString) {
     return percent < 22 ? MergeAction::kSet : MergeAction::kAdd;
@@ -141,7 +144,7 @@ dynamo::ValueType draw_type(Prng& random, const MergeHistory& key) {
 Caller::Args draw_merge_write(Prng& random, MergeHistory& key, bool may_expire) {
   MergeWrite write;
   const auto type = draw_type(random, key);
-  write.action = draw_action(random, type);
+  write.action = draw_action(random, type, may_expire);
   // Deletes let the writers of a key with several types race for the empty key.
   if (key.type == MergeType::kNone && random.chance(1, 6)) {
     write.action = MergeAction::kDelete;
@@ -160,6 +163,12 @@ Caller::Args draw_merge_write(Prng& random, MergeHistory& key, bool may_expire) 
   }
   key.writes.back().command += " in a script";
   return as_script(random, key, args);
+}
+
+bool has_changed_nothing(const MergeWrite& write, const wire::Reply& reply) {
+  return (write.action == MergeAction::kRenewal || write.action == MergeAction::kRemove) &&
+         (reply.type == wire::Reply::Type::kNil ||
+          (reply.type == wire::Reply::Type::kInteger && reply.integer == 0));
 }
 
 Caller::Args read_command(const MergeHistory& key, dynamo::ValueType type) {

@@ -17,6 +17,7 @@ bool draw_key_kind(Prng& random, MergeHistory& key);
 dynamo::ValueType draw_type(Prng& random, const MergeHistory& key);
 // Appends the write to the key's history.
 Caller::Args draw_merge_write(Prng& random, MergeHistory& key, bool may_expire);
+bool has_changed_nothing(const MergeWrite& write, const wire::Reply& reply);
 
 // Reads the whole key.
 Caller::Args read_command(const MergeHistory& key, dynamo::ValueType type);

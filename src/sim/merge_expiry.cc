@@ -11,14 +11,8 @@ namespace {
 
 class ExpiryChecker {
  public:
-  explicit ExpiryChecker(const MergeHistory& key) : key_(key), expires_(key.expires()) {
-    for (const MergeWrite& write : key.writes) {
-      const auto at = std::ranges::find_if(key.observations, [&write](const Observation& one) {
-        return write.ended == Ended::kOk && one.expiry && one.context == write.seen;
-      });
-      left_by_.push_back(at != key.observations.end() ? at->expiry : std::nullopt);
-    }
-  }
+  explicit ExpiryChecker(const MergeHistory& key)
+      : key_(key), expires_(key.expires()), left_by_(key.states_left()) {}
 
   // Returns the invariant that the observation breaks with respect to this write, or null.
   const char* broken(const Observation& observation, std::size_t index) const {
@@ -29,10 +23,12 @@ class ExpiryChecker {
         !observation.context.covers(write.dot) || shown->deadline == left->deadline) {
       return nullptr;
     }
-    if (shown->last == write.dot && shown->deadline && *shown->deadline <= shown->written) {
+    if (shown->last == write.dot && shown->deadline && *shown->deadline <= shown->written.wall()) {
       return "an expiry time hides only earlier writes";
     }
-    if (expires_ || !left->deadline) {
+    const bool may_be_string =
+        key_.type == dynamo::ValueType::kString || key_.type == dynamo::ValueType::kNone;
+    if (expires_ || !left->deadline || (key_.has_lifetimes && may_be_string)) {
       return nullptr;
     }
     const auto persists = [](const MergeWrite&, const ShownExpiry& state) {
@@ -42,8 +38,7 @@ class ExpiryChecker {
       return "a write keeps the expiry time that it saw";
     }
     const auto replaces = [&](const MergeWrite& other, const ShownExpiry& state) {
-      return state.deadline != left->deadline &&
-             (other.seen.covers(write.dot) || other.forgotten.covers(write.dot));
+      return state.deadline != left->deadline && other.may_have_seen(write);
     };
     const bool has_set_it =
         write.action == MergeWrite::Action::kRenewal || write.action == MergeWrite::Action::kSet;

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "sim/merge_expiry.h"
+#include "sim/merge_lifetimes.h"
 
 namespace kvorum::sim {
 namespace {
@@ -90,6 +91,18 @@ WriteSet MergeHistory::in_quorum(std::size_t r, std::size_t n) const {
 
 bool MergeHistory::expires() const { return std::ranges::any_of(writes, &MergeWrite::expires); }
 
+std::vector<std::optional<ShownExpiry>> MergeHistory::states_left() const {
+  std::vector<std::optional<ShownExpiry>> states;
+  states.reserve(writes.size());
+  for (const MergeWrite& write : writes) {
+    const auto at = std::ranges::find_if(observations, [&write](const Observation& one) {
+      return write.ended == Ended::kOk && one.expiry && one.context == write.seen;
+    });
+    states.push_back(at != observations.end() ? at->expiry : std::nullopt);
+  }
+  return states;
+}
+
 std::string MergeHistory::describe(const WriteSet& set) const {
   std::vector<ByteView> commands;
   for (std::size_t i = 0; i < writes.size(); ++i) {
@@ -102,6 +115,7 @@ std::string MergeHistory::describe(const WriteSet& set) const {
 
 std::vector<MergeHistory::Effects> MergeHistory::effects() const {
   std::vector<Effects> all(writes.size());
+  const bool keeps_expired = has_lifetimes && expires();
   for (std::size_t r = 0; r < writes.size(); ++r) {
     const auto& remover = writes[r];
     for (std::size_t i = 0; remover.ended != Ended::kFailed && i < writes.size(); ++i) {
@@ -113,11 +127,16 @@ std::vector<MergeHistory::Effects> MergeHistory::effects() const {
       const bool may_reset =
           resets(remover, write) ||
           (type == dynamo::ValueType::kNone && remover.element.first != write.element.first);
-      if (remover.expires || (i != r && may_reset && may_have_seen)) {
+      // A tombstone also hides the earlier values that its write has not seen.
+      const bool may_hide = has_lifetimes && write.action == MergeWrite::Action::kSet &&
+                            remover.action != MergeWrite::Action::kSet &&
+                            (!remover.is_binding() || !write.seen.covers(remover.dot));
+      if (remover.expires || (i != r && may_reset && (may_have_seen || may_hide))) {
         all[i].removable_at = std::min(all[i].removable_at, remover.sent);
       }
       all[r].removes[i] = i != r && write.is_binding() && resets(remover, write) &&
-                          (has_seen || remover.must_see[i]);
+                          (has_seen || remover.must_see[i]) &&
+                          !(remover.changed_nothing && keeps_expired);
     }
   }
   return all;
@@ -176,6 +195,9 @@ std::optional<Violation> MergeHistory::check_reads_before_writes() const {
 
 std::optional<Violation> MergeHistory::check() {
   if (auto violation = check_expiry_times(*this)) {
+    return violation;
+  }
+  if (auto violation = check_lifetimes(*this)) {
     return violation;
   }
   const auto all = effects();

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -49,11 +50,15 @@ struct MergeWrite {
   // The rest is for acknowledged writes.
   Instant acknowledged;
   Dot dot;
-  dynamo::Context seen;       // from its receipt
-  dynamo::Context forgotten;  // what its replica may also have seen
-  std::size_t replicas = 0;   // its W; 0 with stand-ins
-  bool lost = false;          // at some time, no replica had it
+  dynamo::Context seen;          // from its receipt
+  dynamo::Context forgotten;     // what its replica may also have seen
+  std::size_t replicas = 0;      // its W; 0 with stand-ins
+  bool lost = false;             // at some time, no replica had it
+  bool changed_nothing = false;  // by its reply
 
+  bool may_have_seen(const MergeWrite& other) const {
+    return seen.covers(other.dot) || forgotten.covers(other.dot);
+  }
   bool has_value() const {
     return action == Action::kPut || action == Action::kAdd || action == Action::kSet;
   }
@@ -64,8 +69,10 @@ struct MergeWrite {
 struct ShownExpiry {
   bool has_elements = false;
   std::optional<WallMs> deadline;
-  WallMs written;  // the timestamp of the record's last write
-  Dot last;        // that write, if the record still has its entry
+  HybridTime written;  // the timestamp of the record's last write
+  Dot last;            // that write, if the record still has its entry
+  // Of a key that is always a string: when each write that a reader may see ends.
+  std::map<std::size_t, dynamo::EndTime> ends = {};
 };
 
 // What a replica or a reply showed of a key.
@@ -104,6 +111,8 @@ class MergeHistory {
   // Checks and discards the observations. Outcomes and losses must be final.
   std::optional<Violation> check();
 
+  // By write: the state that it left on its replica. Empty if that was not observed.
+  std::vector<std::optional<ShownExpiry>> states_left() const;
   std::string describe(const WriteSet& set) const;
   std::string title() const { return name + " in " + keyspace; }
   bool expires() const;
@@ -117,6 +126,10 @@ class MergeHistory {
   std::vector<MergeWrite> writes;
   std::vector<Observation> observations;
   dynamo::Context forgotten;  // what garbage collection has removed from a replica's context
+  std::set<Dot> entry_dots;   // of all entries that a replica has had
+  // Whether it has changed on a node whose cluster version has lifetimes, or does not.
+  bool has_lifetimes = false;
+  bool has_earlier_rules = false;
 
  private:
   struct Effects {

@@ -265,7 +265,7 @@ void MergeLoad::on_reply(Client& client, const Request& request, const wire::Rep
   if (answer.is_error()) {
     on_error(client, request, answer);
   } else if (request.write) {
-    on_written(client, request, receipt);
+    on_written(client, request, answer, receipt);
   } else {
     on_read(client, request, answer, wire::field_of(receipt, "refilling").text == "yes");
   }
@@ -305,7 +305,8 @@ void MergeLoad::on_error(Client& client, const Request& request, const wire::Rep
   disconnect(client);
 }
 
-void MergeLoad::on_written(Client& client, const Request& request, const wire::Reply& receipt) {
+void MergeLoad::on_written(Client& client, const Request& request, const wire::Reply& answer,
+                           const wire::Reply& receipt) {
   auto& key = keys_[request.key];
   const auto index = request.write.value_or(0);
   auto& write = key.writes[index];
@@ -322,6 +323,7 @@ void MergeLoad::on_written(Client& client, const Request& request, const wire::R
   ++counts_["merge writes acknowledged"];
   write.ended = Ended::kOk;
   write.acknowledged = cluster_.now();
+  write.changed_nothing = has_changed_nothing(write, answer);
   write.dot = *dot;
   write.seen = *seen;
   write.forgotten = key.forgotten;

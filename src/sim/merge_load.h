@@ -82,7 +82,8 @@ class MergeLoad final : public Load {
   Duration timeout() const { return std::chrono::milliseconds(options_.give_up_ms); }
   void on_reply(Client& client, const Request& request, const wire::Reply& reply);
   void on_error(Client& client, const Request& request, const wire::Reply& error);
-  void on_written(Client& client, const Request& request, const wire::Reply& receipt);
+  void on_written(Client& client, const Request& request, const wire::Reply& answer,
+                  const wire::Reply& receipt);
   void on_read(Client& client, const Request& request, const wire::Reply& reply, bool is_refilling);
   // Null if the reply has failed the run.
   Observation* observe(MergeHistory& key, const std::string& who, const ElementValues& values);

@@ -8,6 +8,7 @@
 
 #include "base/codec.h"
 #include "model/meta.h"
+#include "node/version.h"
 #include "sim/versions.h"
 
 namespace kvorum::sim {
@@ -27,10 +28,37 @@ std::string values_text(const ElementValues& values) {
   return text;
 }
 
-ShownExpiry expiry_shown_by(const dynamo::MergeRecord& record) {
+// Reads the string just before each of its deadlines, and after the last.
+std::map<std::size_t, dynamo::EndTime> ends_shown_by(const dynamo::MergeRecord& record,
+                                                     const MergeHistory& key) {
+  std::map<std::size_t, dynamo::EndTime> ends;
+  const auto read = [&](WallMs now, std::optional<WallMs> deadline) {
+    const auto string = record.find({}, now).value_or(dynamo::ElementValue());
+    const double number = (string.base ? number_of(key.type, *string.base) : 0) +
+                          (string.sum ? string.sum->to_double() : 0);
+    const auto shown = key.writes_in({{{key.type, ""}, number}}).value_or(WriteSet());
+    for (std::size_t write = 0; write < key.writes.size(); ++write) {
+      if (shown[write]) {
+        ends[write] = dynamo::EndTime::at(deadline);
+      }
+    }
+  };
+  for (const WallMs deadline : record.deadlines()) {
+    read(deadline + -1, deadline);
+  }
+  if (!record.deadline()) {
+    read(WallMs(INT64_MAX), std::nullopt);
+  }
+  return ends;
+}
+
+ShownExpiry expiry_shown_by(const dynamo::MergeRecord& record, const MergeHistory& key) {
   ShownExpiry shown{
-      record.type() != dynamo::ValueType::kNone, record.deadline(), record.stamp().wall(), {}};
-  if (record.stamp() != HybridTime::at(shown.written)) {
+      record.type() != dynamo::ValueType::kNone, record.deadline(), record.stamp(), {}};
+  if (key.type == dynamo::ValueType::kString && !key.has_earlier_rules) {
+    shown.ends = ends_shown_by(record, key);
+  }
+  if (record.stamp() != HybridTime::at(record.stamp().wall())) {
     return shown;  // it may be ahead of its writer's clock, and equal to that of a concurrent
                    // EXPIRE
   }
@@ -44,11 +72,15 @@ ShownExpiry expiry_shown_by(const dynamo::MergeRecord& record) {
   return shown;
 }
 
-// Whether one replica's resets have left offsets for two sequences of another replica.
+// Whether one replica's resets have left offsets for two removed sequences of another replica.
 bool has_needless_offset(const dynamo::Entries& entries) {
   std::map<std::pair<ReplicaId, ReplicaId>, Dot> sequences;
-  return std::ranges::any_of(entries, [&sequences](const dynamo::Entry& entry) {
+  return std::ranges::any_of(entries, [&](const dynamo::Entry& entry) {
+    const auto is_its_total = [&entry](const dynamo::Entry& other) {
+      return other.kind == dynamo::Entry::Kind::kTotal && other.first == entry.first;
+    };
     return entry.kind == dynamo::Entry::Kind::kOffset &&
+           std::ranges::none_of(entries, is_its_total) &&
            sequences.try_emplace({entry.dot.replica, entry.first.replica}, entry.first)
                    .first->second != entry.first;
   });
@@ -72,6 +104,7 @@ void MergeReplicas::begin_process(const Server& server, bool same_disk) {
   process.disk = server.incarnation();
   process.replica = server.node().replica();
   process.deltas_held = 0;
+  process.has_lifetimes = server.hello().version >= node::kLifetimesSince;
   process.tables.clear();
   if (!same_disk) {
     given_up_.erase(server.id());
@@ -100,6 +133,7 @@ void MergeReplicas::on_iteration(const Server& server) {
     note_metadata(server);
   }
   inspect(server);
+  process.has_lifetimes = process.has_lifetimes || server.hello().version >= node::kLifetimesSince;
 }
 
 void MergeReplicas::note_metadata(const Server& server) {
@@ -168,10 +202,12 @@ ElementValues MergeReplicas::values_of(const dynamo::MergeRecord& record, std::s
   ElementValues values;
   record.each_entries([&](dynamo::ValueType type, ByteView name, const dynamo::Entries& entries) {
     const auto value = dynamo::value_of(entries);
-    if (!value) {
+    if (!value &&
+        std::ranges::count(entries, dynamo::Entry::Kind::kValue, &dynamo::Entry::kind) == 0) {
       return;
     }
-    auto& total = values[{type, std::string(name)}] = value->sum ? value->sum->to_double() : 0;
+    auto& total = values[{type, std::string(name)}] =
+        value && value->sum ? value->sum->to_double() : 0;
     for (const auto& entry : entries) {
       if (entry.kind == dynamo::Entry::Kind::kValue) {
         total += number_of(type, entry.value);
@@ -184,13 +220,17 @@ ElementValues MergeReplicas::values_of(const dynamo::MergeRecord& record, std::s
   return values;
 }
 
-void MergeReplicas::check_entries(NodeId node, const MergeHistory& key,
+void MergeReplicas::check_entries(NodeId node, MergeHistory& key,
                                   const dynamo::MergeRecord& record) {
   counts_["merge records with expired entries"] += record.hidden_before().packed != 0 ? 1 : 0;
+  counts_["merge strings with several deadlines"] += record.expires_in_parts() ? 1 : 0;
   record.each_entries([&](dynamo::ValueType type, ByteView name, const dynamo::Entries& entries) {
     const auto where = [&] {
       return fmt::format("'{}' of {} at node {}", name, key.title(), node.value());
     };
+    for (const auto& entry : entries) {
+      key.entry_dots.insert(entry.dot);
+    }
     if (has_needless_offset(entries)) {
       fail("resets do not grow a counter", where() + " has an obsolete offset");
     }
@@ -215,6 +255,7 @@ void MergeReplicas::inspect_key(NodeId node, std::size_t index, const dynamo::Ta
   if (std::exchange(copy.print, item.print) == item.print && (copy.shown || item.cold)) {
     return;
   }
+  (process.has_lifetimes ? key.has_lifetimes : key.has_earlier_rules) = true;
   const auto before =
       std::exchange(copy.context, item.print == 0 ? dynamo::Context() : table.context_of(item));
   for (const auto& [replica, counter] : before.seen()) {
@@ -250,7 +291,7 @@ void MergeReplicas::inspect_key(NodeId node, std::size_t index, const dynamo::Ta
   observation.at = cluster_.now();
   observation.shown = *copy.shown;
   observation.context = copy.context;
-  observation.expiry = expiry_shown_by(record);
+  observation.expiry = expiry_shown_by(record, key);
   observation.shown_before = copy.shown_before;
 }
 

@@ -44,6 +44,7 @@ class MergeReplicas {
     Incarnation replica;
     Index metadata;
     std::uint64_t deltas_held = 0;
+    bool has_lifetimes = false;  // before this iteration
     // The digest and the number of cold records, at the last inspection.
     std::map<PartitionId, std::pair<std::uint64_t, std::size_t>> tables;
     std::map<std::size_t, Copy> copies;
@@ -55,7 +56,7 @@ class MergeReplicas {
   void inspect(const Server& server);
   void inspect_key(NodeId node, std::size_t index, const dynamo::Table& table);
   ElementValues values_of(const dynamo::MergeRecord& record, std::size_t key);
-  void check_entries(NodeId node, const MergeHistory& key, const dynamo::MergeRecord& record);
+  void check_entries(NodeId node, MergeHistory& key, const dynamo::MergeRecord& record);
   void note_losses();
   void note_loss(std::size_t key, std::size_t index);
   void fail(const char* invariant, const std::string& why);
