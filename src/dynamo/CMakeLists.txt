@@ -1,5 +1,6 @@
 kvorum_library(dynamo
-  SOURCES answers.cc causal.cc clock.cc cold.cc core.cc cover.cc cut.cc disk.cc forward.cc get.cc
+  SOURCES agreement.cc
+          answers.cc causal.cc clock.cc cold.cc core.cc cover.cc cut.cc disk.cc forward.cc get.cc
           client_context.cc frontier.cc frontier_requests.cc frontiers.cc
           hints.cc impl.cc light.cc move.cc outbox.cc partition.cc put.cc reconcile.cc repair.cc
           plain_records.cc rounds.cc schedule.cc stable_cut.cc table.cc table_ranges.cc

@@ -59,12 +59,13 @@ void Reads::hear_answer(Partition& partition, const Asker& asker, ByteView key, 
   const auto row = said.rows.find(key);
   const bool differs = row != said.rows.end();
   const bool left_out = !differs && said.message.keys.has(key);
+  const TimeRange time = said.message.time.value_or(TimeRange());
   auto id = asker.id;
   if (asker.light) {
     const bool same = !differs && !left_out &&
                       partition.counts(2, partition.config.replicas.size(), said.message.refilling,
                                        said.message.sure_of);
-    const auto grown = hear_light(partition, asker, key, deadline, {from, same, differs});
+    const auto grown = hear_light(partition, asker, key, deadline, {from, same, differs, time});
     if (!grown) {
       return;
     }
@@ -78,7 +79,7 @@ void Reads::hear_answer(Partition& partition, const Asker& asker, ByteView key, 
   if (left_out) {
     return ask(partition, from, {id, read.print, false, asker.session}, key);
   }
-  Answer answer{from, said.cut, said.message.refilling, said.message.sure_of, nullptr};
+  Answer answer{from, said.cut, said.message.refilling, said.message.sure_of, nullptr, time};
   if (differs && partition.merges()) {
     if (!merge_answer(partition, key, row->second, answer)) {
       return;
@@ -190,10 +191,13 @@ void Reads::complete(Partition& partition, std::uint64_t id, Read& read) {
     if (partition.table.is_cold(read.request.key)) {
       return restart(id);
     }
-    if (!complete_merged(partition, id, read)) {
+    if (!agree(partition, id, read) || !complete_merged(partition, id, read)) {
       return;
     }
   } else if (same) {
+    if (!agree(partition, id, read)) {
+      return;
+    }
     if (partition.mine) {
       Nodes answered;
       for (const Answer& answer : read.answers) {
@@ -211,8 +215,8 @@ void Reads::complete(Partition& partition, std::uint64_t id, Read& read) {
     read.merged = whole;
     std::vector<Sibling> losers;
     settle(*read.merged, partition.config.conflict, losers);
-    if (!write_back(id, read, partition, whole)) {
-      return;  // until enough of them have it
+    if (!agree(partition, id, read) || !write_back(id, read, partition, whole)) {
+      return;  // until enough of them agree, and have it
     }
   }
   finish(read, Ended::kDone);
@@ -223,7 +227,7 @@ void Reads::finish(Read& read, Ended ended, Error error) {
   if (read.write) {
     auto write = std::move(read.write);
     for (const Answer& answer : read.answers) {
-      if (answer.node != self_.id.node) {
+      if (answer.node != self_.id.node && !write->unconfirmed) {
         write->result.asked.push_back(answer.node);
       }
     }
@@ -243,6 +247,7 @@ void Reads::finish(Read& read, Ended ended, Error error) {
   result.acks = read.answers.size();
   result.refilling = read.refilling;
   result.exposed = read.exposed;
+  result.decided_at = read.decided_at;
   result.coordinator = self_.id.node;
   for (const Answer& answer : read.answers) {
     if (read.request.since && answer.node != self_.id.node) {

@@ -36,6 +36,7 @@ void Writes::catch_up(const Partition& partition, std::unique_ptr<Write> write) 
   if (write->request.r > 1) {
     request.r = write->request.r;
     request.share = write->request.share;
+    request.after = write->request.after;
     if (!write->request.since) {
       request.since.reset();
     }

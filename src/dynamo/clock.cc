@@ -37,6 +37,22 @@ void Clock::rewind() {
   }
 }
 
+// Confirmed deadlines are not stored. Each was reached by some node's clock before this start, so
+// it is at most the clock skew ahead of the time that this node learns.
+void Clock::on_cluster_time() {
+  if (!KVORUM_MUTANT(kForgetExpiry)) {
+    doubt_until_ = self_.now.mono + self_.options.max_clock_skew_ms * 1ms;
+  }
+}
+
+TimeRange Clock::range() const {
+  if (self_.clock_source == ClockSource::kOwn) {
+    return {};
+  }
+  const auto [mono, wall] = self_.now;
+  return {wall, mono < doubt_until_ ? wall + (doubt_until_ - mono) / 1ms : wall};
+}
+
 // A bound from before a rewind is about to be replaced on the disk.
 void Clock::persisted(const Bounds& bounds) {
   durable_ = {bounds.counter, std::min(bounds.stamp, asked_for_.stamp)};

@@ -33,6 +33,9 @@ class Clock {
   void rewind();
   std::uint64_t rewinds() const { return rewinds_; }  // that lowered latest()
 
+  TimeRange range() const;
+  void on_cluster_time();  // this node has learned it, after its start
+
   // What must be on disk next, if anything; `waits`: writes do.
   std::optional<Bounds> next_bounds(bool waits);
   void persisted(const Bounds& bounds);
@@ -51,6 +54,7 @@ class Clock {
   const HybridTime floor_;     // earlier lives may have issued up to here
   const Instant floor_until_;  // ... which is waited for no longer than this
   const Instant own_clock_from_;
+  Instant doubt_until_;  // the time may be behind a deadline that an earlier life has confirmed
   Bounds durable_;
   Bounds asked_for_;
   bool used_ = true;  // since they were asked for

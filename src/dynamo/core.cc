@@ -44,15 +44,22 @@ void Core::load_frontier(const StoredFrontier& stored) { impl_->self.frontiers.l
 void Core::enable_lifetimes() { impl_->self.has_lifetimes = true; }
 void Core::enable_frontiers() { impl_->self.frontiers.enable(); }
 void Core::enable_version8() { impl_->self.has_version8 = true; }
+void Core::enable_expiry_agreement() { impl_->self.agrees_on_expiry = true; }
 void Core::attend(bool ever) { impl_->attend(ever); }
 void Core::retire(std::vector<NodeId> nodes) { impl_->self.retired = std::move(nodes); }
 void Core::peer(NodeId node, bool up, Incarnation incarnation, Now now) {
   impl_->at(now).peer(node, up, incarnation);
 }
 void Core::set_clock_source(ClockSource source, Now now) {
-  if (std::exchange(impl_->self.clock_source, source) != source) {
-    impl_->at(now).writes.stamp_waiting();
+  const auto before = std::exchange(impl_->self.clock_source, source);
+  if (before == source) {
+    return;
   }
+  Impl& all = impl_->at(now);
+  if (before == ClockSource::kOwn) {
+    all.self.clock.on_cluster_time();
+  }
+  all.writes.stamp_waiting();
 }
 void Core::write(WriteRequest request, Now now) { impl_->at(now).writes.write(std::move(request)); }
 void Core::read(const ReadRequest& request, Now now) { impl_->at(now).reads.read(request); }
@@ -84,6 +91,7 @@ bool Core::has_unstored_writes(Instant begun_by) const {
   return impl_->writes.has_unstored(deadline) || impl_->reads.holds_write(deadline);
 }
 HybridTime Core::clock() const { return impl_->self.clock.latest(); }
+TimeRange Core::time() const { return impl_->self.clock.range(); }
 void Core::note_read(const Row& row, bool causal, WallMs now, Token& token) {
   if (const auto counter = impl_->self.expose(row.context); counter != 0) {
     token.seen.add({impl_->self.id, counter});

@@ -184,10 +184,9 @@ struct ReadRequest {
   std::uint8_t r = 1;
   std::optional<Context> since = std::nullopt;  // what its session has seen: no less is answered
   Share share = Share::kCount;                  // others take the place of `r`
-  // With conflict=merge: the command for the interpreter, and the latest stamp of its session.
-  Bytes command = {};
-  HybridTime after = {};
-  NodeId asker = {};  // set by the core if another node has forwarded it
+  Bytes command = {};                           // with conflict=merge: for the interpreter
+  HybridTime after = {};                        // the latest stamp of its session
+  NodeId asker = {};                            // set by the core if another node has forwarded it
 };
 
 enum class Ended : std::uint8_t {
@@ -215,6 +214,8 @@ struct Result {
   Bytes reply = {};
   std::vector<Dot> exposed = {};  // read: counters that the reader's token needs (unconfirmed.h)
   NodeId asker = {};              // within the core: as in ReadRequest
+  // Read: the time by which to tell whether `row` has expired (deadlines.h). 0: any will do.
+  WallMs decided_at = {};
 };
 
 // One loser of concurrent writes, for KV.CONFLICTS.
@@ -324,6 +325,8 @@ class Core {
   void enable_lifetimes();
   // Once all nodes understand horizons (merge/expiry.h) and tails (unconfirmed.h).
   void enable_version8();
+  // Once all nodes report their time (deadlines.h).
+  void enable_expiry_agreement();
 
   // A link's handshake: who is there. Or its end.
   void peer(NodeId node, bool up, Incarnation incarnation, Now now);
@@ -354,6 +357,7 @@ class Core {
   // A session has read such a row; in a causal partition it has seen its causes as well.
   void note_read(const Row& row, bool causal, WallMs now, Token& token);
   HybridTime clock() const;  // no stamp that it has seen is later, but for those of wrong clocks
+  TimeRange time() const;    // as of the last input
   void step(Message message, Now now);
   void persisted(std::uint64_t ticket, Now now);  // every batch up to and including this one
   void tick(Now now);  // call at or after Output::wake_at; harmless at any time

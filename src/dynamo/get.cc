@@ -61,6 +61,8 @@ void Reads::Read::begin_anew() {
   cover.clear();
   copied = 0;
   exposed.clear();
+  is_disputed = false;
+  decided_at = {};
   frontiers_asked.clear();
   frontiers_from.clear();
 }
@@ -75,6 +77,7 @@ Reads::Read& Reads::add(std::uint64_t id, const ReadRequest& request, Instant de
   }
   read->request = request;
   read->deadline = deadline;
+  read->disputes = 0;
   return *read;
 }
 
@@ -170,7 +173,7 @@ void Reads::answer_alone(Partition& partition, Read& read) {
   read.print = print.fingerprint;
   print_to_others(partition, read.request.key, print, {&self_.id.node, 1});
   read.answers.push_back({self_.id.node, partition.shared_cut(), partition.is_refilling(),
-                          partition.sure_of, nullptr});
+                          partition.sure_of, nullptr, self_.clock.range()});
   read.refilling = !is_sure(1, partition.is_refilling(), partition.sure_of);
   finish(read, Ended::kDone);
 }
@@ -188,7 +191,7 @@ void Reads::look_here(Partition& partition, Read& read) {
   }
   read.asked.push_back(self_.id.node);
   read.answers.push_back({self_.id.node, partition.shared_cut(), partition.is_refilling(),
-                          partition.sure_of, nullptr});
+                          partition.sure_of, nullptr, self_.clock.range()});
 }
 
 // `all`: asks all other replicas at once, and not as many as are needed.
@@ -236,7 +239,8 @@ void Reads::restart(std::uint64_t earlier) {
   reads_.erase(at);
   read->begin_anew();
   const auto id = self_.timers.set(read->deadline);
-  begin(id, *(reads_[id] = std::move(read)), false);
+  const bool asks_all = read->disputes > 0;
+  begin(id, *(reads_[id] = std::move(read)), asks_all);
 }
 
 // The partition has moved away during the read.
@@ -290,7 +294,7 @@ bool Reads::ack(std::uint64_t id, NodeId node) {
   const Partition* partition = partitions_.find(read.request.partition);
   if (read.writes_back && partition != nullptr && is_written_back(*partition, read)) {
     finish(read, Ended::kDone);
-    end(at);
+    end(reads_.find(id));
   }
   return true;
 }
@@ -299,6 +303,10 @@ bool Reads::ask_again(std::uint64_t id) {
   if (const auto at = reads_.find(id); at != reads_.end()) {
     if (Partition* partition = partitions_.find(at->second->request.partition)) {
       Read& read = *at->second;
+      if (read.is_disputed && !read.writes_back) {
+        restart(id);
+        return false;
+      }
       ask_more(*partition, id, read, true);
       if (!read.answers.empty() && lacks_seen(*partition, read)) {
         request_frontiers(*partition, id, read, true);
@@ -322,6 +330,9 @@ bool Reads::expire(std::uint64_t id) {
   if (partition != nullptr && late.answers.size() >= late.request.r &&
       lacks_seen(*partition, late)) {
     refuse_stale(*partition, late);
+  } else if (late.disputes > 0 && !late.writes_back) {
+    finish(late, Ended::kTimeout,
+           {ErrorCode::kTimeout, "too few replicas have confirmed whether the key has expired"});
   } else {
     finish(late, Ended::kTimeout,
            {ErrorCode::kTimeout,
@@ -329,7 +340,7 @@ bool Reads::expire(std::uint64_t id) {
                 ? Bytes("reading the value from disk timed out")
                 : fmt::format("{} of {} answers", late.answers.size(), late.request.r)});
   }
-  end(at);
+  end(reads_.find(id));  // a write that waited behind this one may have begun a read
   return true;
 }
 
@@ -430,6 +441,7 @@ void Reads::ask(Partition& partition, NodeId node, const Asker& asker, ByteView 
 void Reads::send_ask(const Partition& partition, AskBatch batch) {
   Message message = partition.make(MessageType::kRead, batch.to);
   message.id = self_.timers.set();
+  message.time = self_.time_to_send();
   message.prints.reserve(batch.askers.size());
   bool light = false;
   for (const Asker& asker : batch.askers) {

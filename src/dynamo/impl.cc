@@ -320,6 +320,9 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
   answer.id = message.id;
   answer.cut = partition.stable.cut();
   answer.refilling = partition.is_refilling();
+  if (message.time) {  // this node may not know yet that the cluster version allows it
+    answer.time = self.clock.range();
+  }
   if (message.wants_cover) {
     answer.cover = partition.cover();
     answer.place.number = 1;  // Outbox::number_rows()

@@ -1,7 +1,8 @@
 // Light reads: R = 2 of a replica. The word of one other node that it has the same is all they
 // need, so nothing is kept of them but who asks for which key, and the print of our row: no row, no
 // timer of their own. What is out of the ordinary lets one grow into a read like any other: the
-// rows differ, ours was changed or left memory meanwhile, the node is silent, or may lack rows.
+// rows differ, ours was changed or left memory meanwhile, the node is silent, may lack rows, or
+// is on the other side of the key's deadline.
 #include <algorithm>
 #include <array>
 
@@ -29,8 +30,7 @@ std::optional<std::uint64_t> Reads::hear_light(Partition& partition, const Asker
   // What the other node said is about the row that we had when we asked. If we still have it, that
   // is the answer, and no read after this one finds less.
   const bool changed = item.print != asker.print;
-  if (word.same && !changed && !item.cold) {
-    end_light(partition, asker, key, word.from);
+  if (word.same && !changed && !item.cold && end_light(partition, asker, key, word)) {
     return std::nullopt;
   }
   const auto id = grow(partition.config.id, asker, key, deadline);
@@ -45,18 +45,24 @@ std::optional<std::uint64_t> Reads::hear_light(Partition& partition, const Asker
   return id;
 }
 
-void Reads::end_light(Partition& partition, const Asker& asker, ByteView key, NodeId node) {
+bool Reads::end_light(Partition& partition, const Asker& asker, ByteView key, const Word& word) {
+  KeyPrint print;  // still asker.print
+  const Row* row = partition.table.find(key, print);
+  if (row != nullptr && !light_agrees(partition, *row, word.time)) {
+    return false;
+  }
   --lights_;
   Result& result = self_.results.emplace_back();
   result.ticket = asker.id;
   result.acks = 2;
   result.coordinator = self_.id.node;
-  KeyPrint print;  // still asker.print
-  if (const Row* row = partition.table.find(key, print)) {
+  result.decided_at = self_.now.wall;
+  if (row != nullptr) {
     result.row = *row;
   }
   partition.add_dropped(partition.dropped, result.row);
-  print_to_others(partition, key, print, std::array{self_.id.node, node});
+  print_to_others(partition, key, print, std::array{self_.id.node, word.from});
+  return true;
 }
 
 // Becomes a read that has neither looked nor asked yet. Its number.

@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -64,6 +66,15 @@ struct ReachedTime {
   friend auto operator<=>(const ReachedTime&, const ReachedTime&) = default;
 };
 
+// The time by which a node decides on expiry. It treats deadlines up to `earliest` as passed, and
+// has confirmed none after `latest`. The two differ only after a start. The default is unknown.
+struct TimeRange {
+  WallMs earliest;
+  WallMs latest = WallMs(std::numeric_limits<std::int64_t>::max());
+
+  friend bool operator==(const TimeRange&, const TimeRange&) = default;
+};
+
 // A message is about one partition, and batches a turn's work for its receiver. `id` is its
 // sender's number for it and comes back in the answer; 0: no answer is wanted.
 struct Message {
@@ -105,7 +116,9 @@ struct Message {
   Share share = Share::kCount;      // kWrite
   // kReadDone, kQueryDone: a counter of the sender that the readers' tokens need (unconfirmed.h).
   std::uint64_t exposed = 0;
-  ReachedTime reached;        // kReadDone; the node sets and reads it (node/cluster/clock.h)
+  ReachedTime reached;  // kReadDone; the node sets and reads it (node/cluster/clock.h)
+  // kRead, kSync and their answers: the sender's. The receiving node advances its clock to it.
+  std::optional<TimeRange> time;
   std::uint8_t purposes = 0;  // for message traces; not sent
 
   friend bool operator==(const Message&, const Message&) = default;

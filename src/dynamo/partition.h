@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "dynamo/core.h"
+#include "dynamo/deadlines.h"
 #include "dynamo/limits.h"
 #include "dynamo/owners.h"
 #include "dynamo/self.h"
@@ -133,6 +134,11 @@ struct Partition {
   void sync();       // writes and syncs all records in this iteration
   // Has the receivers of the queued records sync them before they acknowledge them.
   void request_sync();
+
+  // agreement.cc: none yet, around the time of a request with that ReadRequest::after
+  Deadlines deadlines_around(HybridTime after) const;
+  // merge/reads.cc
+  void add_merged_deadlines(ByteView key, Deadlines& deadlines) const;
 
   // cold.cc
   void want(ByteView key, std::uint64_t print);

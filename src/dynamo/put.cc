@@ -161,6 +161,9 @@ Instant Writes::wake_at() const {
 }
 
 void Writes::go_on(std::unique_ptr<Write> write, std::optional<Error> failure) {
+  if (write->unconfirmed) {
+    return end_confirmation(*write, std::move(failure));
+  }
   const auto pipeline = write->request.pipeline;
   const auto position = write->position;
   write->caught_up = true;
@@ -248,6 +251,9 @@ bool Writes::apply(Partition& partition, Write& write) {
   const WriteRequest& request = write.request;
   if (write.collects) {
     return self_.records.collect(partition, request.key, write.result, write.patch);
+  }
+  if (write.confirmed) {
+    note_unconfirmed(partition, write);
   }
   auto why = partition.kind().write(partition, request, write.result, write.patch);
   const bool applied = !why;
@@ -381,13 +387,21 @@ void Writes::finish(Write& write, Ended ended, Error error) {
   result.acks = write.acked.size();
   result.synced = write.synced;
   result.coordinator = self_.id.node;
-  if (const Partition* partition = partitions_.find(write.request.partition)) {
+  const Partition* partition = partitions_.find(write.request.partition);
+  if (partition != nullptr) {
     result.stand_ins = write.request.sloppy &&
                        std::any_of(write.acked.begin(), write.acked.end(),
                                    [&](NodeId node) { return !partition->has_replica(node); });
   }
+  if (write.unconfirmed && ended != Ended::kUnknown && partition != nullptr) {
+    return confirm(write);
+  }
+  report(write);
+}
+
+void Writes::report(Write& write) {
   if (write.asker.node == NodeId()) {
-    self_.results.push_back(std::move(result));
+    self_.results.push_back(std::move(write.result));
   } else {
     answer(write);
   }

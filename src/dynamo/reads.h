@@ -62,6 +62,7 @@ class Reads {
     bool refilling = false;
     std::uint8_t sure_of = kAnyRead;
     std::unique_ptr<Row> row;  // null: the same as ours
+    TimeRange time;            // when it had that row
   };
   struct Read {
     ReadRequest request;
@@ -77,6 +78,9 @@ class Reads {
     Context cover;              // a session's: of those who answered
     std::uint64_t copied = 0;   // ... and the most that they have (move.cc)
     std::vector<Dot> exposed;   // as in Result
+    bool is_disputed = false;   // the answers disagree on whether the key has expired
+    int disputes = 0;           // rounds in which they did
+    WallMs decided_at;          // as in Result
     Nodes frontiers_asked;
     Nodes frontiers_from;
     std::unique_ptr<Write> write;    // that waits for what it finds; else it is our caller's
@@ -102,6 +106,7 @@ class Reads {
     NodeId from;
     bool same = false;     // it has what we had, and lacks nothing
     bool differs = false;  // ... another row, which it sent
+    TimeRange time;
   };
   struct Tally {  // of the answers from one set of replicas
     std::size_t needed = 0;
@@ -139,6 +144,12 @@ class Reads {
   void complete(Partition& partition, std::uint64_t id, Read& read);
   void finish(Read& read, Ended ended, Error error = {});
 
+  // agreement.cc
+  bool needs_agreement(const Partition& partition, const ReadRequest& request) const;
+  bool agree(const Partition& partition, std::uint64_t id, Read& read);
+  void plan_next_round(std::uint64_t id, Read& read);
+  bool light_agrees(const Partition& partition, const Row& row, const TimeRange& other) const;
+
   // cover.cc
   template <class Visit>
   static void each_lacking(const Partition& partition, const Read& read, const Visit& visit);
@@ -155,7 +166,7 @@ class Reads {
   void read_light(Partition& partition, const ReadRequest& request);
   std::optional<std::uint64_t> hear_light(Partition& partition, const Asker& asker, ByteView key,
                                           Instant deadline, Word word);
-  void end_light(Partition& partition, const Asker& asker, ByteView key, NodeId node);
+  bool end_light(Partition& partition, const Asker& asker, ByteView key, const Word& word);
   std::uint64_t grow(PartitionId partition, const Asker& asker, ByteView key, Instant deadline);
   void grow_all(AskedById::iterator at);
 

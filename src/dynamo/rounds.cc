@@ -185,6 +185,7 @@ void Rounds::advance(Round& round) {
     message.known = partition->told;
     message.cut = partition->stable.cut();
     message.cover = partition->cover();
+    message.time = self_.time_to_send();  // a new replica must know the confirmed deadlines
   }
   // A number of its own, so that an earlier answer that comes again is not taken for this one's.
   auto entry = rounds_.extract(round.id);
@@ -312,6 +313,7 @@ void Rounds::on_sync(const Message& message) {
   answer.known = partition.told;
   answer.cut = partition.stable.cut();
   answer.cover = partition.cover();
+  answer.time = self_.time_to_send();
   for (std::size_t i = 0; i < std::min(message.sums.size(), kSums); ++i) {
     const auto& [range, sum] = message.sums[i];
     if (!Table::has(range) || partition.table.sum(range) == sum) {

@@ -64,6 +64,10 @@ struct Self {
   // Message::wants_sync and frontiers came with the same cluster version.
   bool may_request_sync() const { return frontiers.is_enabled(); }
 
+  std::optional<TimeRange> time_to_send() const {
+    return agrees_on_expiry ? std::optional(clock.range()) : std::nullopt;
+  }
+
   // Freeing a large table takes seconds, so Core::tick() does it in steps.
   void discard(Table table) {
     if (table.rows() > kReleasedRows) {
@@ -94,10 +98,11 @@ struct Self {
   std::vector<ReplicaId> closed;  // Partitions::note_closed()
   std::size_t table_bytes = 0;    // the memory of all partitions' tables
   ClockSource clock_source = ClockSource::kLeader;
-  bool has_version8 = false;   // Core::enable_version8()
-  bool has_lifetimes = false;  // Core::enable_lifetimes()
-  bool flushing = false;       // in this turn
-  bool flushed = false;        // nothing is issued any more
+  bool has_version8 = false;      // Core::enable_version8()
+  bool has_lifetimes = false;     // Core::enable_lifetimes()
+  bool agrees_on_expiry = false;  // Core::enable_expiry_agreement()
+  bool flushing = false;          // in this turn
+  bool flushed = false;           // nothing is issued any more
 };
 
 }  // namespace kvorum::dynamo

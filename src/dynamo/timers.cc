@@ -28,6 +28,12 @@ void Timers::hedge(std::uint64_t id) {
   hedges_.push_back({self_.now.mono + self_.options.request_timeout / 4, id});
 }
 
+// No longer than the usual wait, so that the queue stays in order.
+void Timers::hedge(std::uint64_t id, Duration wait) {
+  const Instant at = self_.now.mono + std::min(wait, self_.options.request_timeout / 4);
+  hedges_.insert(std::ranges::upper_bound(hedges_, at, {}, &Timer::at), {at, id});
+}
+
 std::optional<std::uint64_t> Timers::take(std::deque<Timer>& timers) const {
   if (timers.empty() || timers.front().at > self_.now.mono) {
     return std::nullopt;

@@ -20,6 +20,7 @@ class Timers {
   std::uint64_t set(Instant deadline);           // ... of a read that waits since some time ago
   void set_for(std::uint64_t id);                // a number of another kind
   void hedge(std::uint64_t id);                  // asks everybody, if the answer takes long
+  void hedge(std::uint64_t id, Duration wait);
 
   // The next one whose time has come.
   std::optional<std::uint64_t> take_hedge();

@@ -31,6 +31,9 @@ struct Write {
   bool caught_up = false;  // our row has what its session has seen
   bool collects = false;   // garbage collection: no request has it, and its value is empty
   Bytes patch;             // with conflict=merge: the write, unless it travels as the whole record
+  // If its read has agreed on expiry (deadlines.h): the latest deadline that had passed, or 0.
+  std::optional<WallMs> confirmed;
+  std::optional<WallMs> unconfirmed;  // a later one that had passed when it was executed
 };
 
 // The answer to a forwarded request (forward.cc).
@@ -86,6 +89,11 @@ class Writes {
   void spread(Partition& partition, const WriteRequest& request, ByteView patch, std::uint64_t id);
   Nodes stand_ins(const Partition& partition, ByteView key) const;
   void finish(Write& write, Ended ended, Error error = {});
+  void report(Write& write);
+  // agreement.cc
+  static void note_unconfirmed(const Partition& partition, Write& write);
+  void confirm(Write& write);  // moves from it
+  void end_confirmation(Write& write, std::optional<Error> failure);
   void catch_up(const Partition& partition, std::unique_ptr<Write> write);  // causal.cc
   // forward.cc
   void forward(const Partition& partition, std::unique_ptr<Write> write);

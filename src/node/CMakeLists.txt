@@ -133,6 +133,7 @@ kvorum_library(node
         tests/node_commands_test.cc tests/node_settings_test.cc
         stats/stats_module_test.cc tests/level_stats_test.cc
         tests/ask_test.cc tests/bounded_test.cc tests/calls_test.cc tests/clients_test.cc
+        tests/quorum_expiry_test.cc
         tests/clock_test.cc tests/cluster_test.cc tests/cold_pipeline_test.cc
         tests/credentials_test.cc tests/dropped_keyspace_test.cc tests/fault_test.cc
         tests/fence_test.cc tests/figures_test.cc tests/forming_test.cc tests/integrity_test.cc

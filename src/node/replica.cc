@@ -286,7 +286,7 @@ void Replica::step(dynamo::Message message, Now now) {
     options_.observer->on_receive(message);
   }
   runtime_.set_now(now);
-  cluster_.clock.on_reached_time(message.reached);
+  cluster_.clock.on_leaderless_message(message);
   if (disk_.reserve(message)) {
     leaderless_.replica.step(std::move(message), cluster_.clock.now());
   }

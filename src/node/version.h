@@ -53,6 +53,7 @@ inline constexpr std::uint32_t kPlacementSince = 11;               // replicas= 
 inline constexpr std::uint32_t kLifetimesSince = kPreviewVersion;  // dynamo/merge/lifetimes.h
 // Forwarding, replicas= in all ordered keyspaces, and scope=partition.
 inline constexpr std::uint32_t kForwardingSince = 12;
+inline constexpr std::uint32_t kExpiryAgreementSince = kPreviewVersion;  // dynamo/deadlines.h
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

@@ -141,6 +141,11 @@ TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
   EXPECT_GT(counts["merge records with expired entries"], 0U);
 }
 
+TEST(ExpiryLoadTest, ReachesExpiriesBehindSlowLinksAndBeforeRestarts) {
+  EXPECT_GE(run_seeds(2, "corner=distant-expiry")["expiries checked"], 20U);
+  EXPECT_EQ(run_seeds(2, "corner=restarted-expiry")["expiries checked"], 6U);
+}
+
 TEST(MergeLoadTest, ARestoredBackupIsChecked) {
   EXPECT_GT(run_seeds(2, "load=merge backup_ms=1500 lose_majority_ms=0")["merge keys restored"],
             0U);

@@ -93,6 +93,11 @@ struct Options {
   std::int64_t merge_round_ms = 150;
   std::int64_t large_record_bytes = 512;
 
+  // Leaderless keys that expire under quorum requests (sim/expiry_load.h).
+  std::int64_t expiry_keys = 0;
+  std::int64_t expiry_delay_ms = 0;
+  std::int64_t expiry_restarts = 0;
+
   // Other features (sim/features.h); 0 turns each off.
   std::int64_t backup_ms = 0;
   std::int64_t eviction = 0;

@@ -13,6 +13,7 @@
 #include "sim/cluster.h"
 #include "sim/cluster_load.h"
 #include "sim/corruption.h"
+#include "sim/expiry_load.h"
 #include "sim/features.h"
 #include "sim/forwarding_check.h"
 #include "sim/free_load.h"
@@ -76,6 +77,7 @@ class World final : private Audience {
   void turned(const Server& server) override {
     probes_.on_iteration(server);
     leases_.on_iteration(server);
+    expiry_load_.on_iteration(server);
     tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
     tracks_merges() ? merges_.replicas().on_iteration(server) : void();
   }
@@ -113,12 +115,13 @@ class World final : private Audience {
   Corruption corruption_{cluster_load_.caller()};
   ScopeLoad scope_load_{features_.caller(), features_.loss()};
   ScriptTextLoad script_texts_{features_.caller()};
+  ExpiryLoad expiry_load_{features_.caller()};
   Liveness liveness_{features_.caller(), nemesis_};
   FreeLoad free_load_;
   Versions versions_;
   const std::vector<Load*> loads_{&workload_, &queues_,     &pubsub_,     &free_load_,
                                   &merges_,   &leases_,     &operator_,   &cluster_load_,
-                                  &probes_,   &corruption_, &scope_load_, &script_texts_};
+                                  &probes_,   &corruption_, &scope_load_, &script_texts_, &expiry_load_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -185,6 +188,7 @@ Outcome World::run() {
   const auto faults_end = features_.run(Instant(milliseconds(options_.faults_end_ms)), [this] {
     free_load_.stop();
     leases_.stop();
+    expiry_load_.stop();
     merges_.on_disaster();
   });
   run_until(faults_end, [this] { return idle(); });

@@ -262,6 +262,18 @@ void draw_merges(Draw& draw, Options& options) {
   options.large_record_bytes = draw.of({0, 0, 60, 150, 512});
 }
 
+// Slow links would let short-lived hints outlast their limit.
+void draw_expiry(Options& options, std::uint64_t percent) {
+  Draw draw(chance_of(options.seed, "expiry"));
+  if (founders_of(options) < 3 || options.unmount_ms > 0 || draw.maybe(percent, {1}) == 0) {
+    return;
+  }
+  options.preview = 1;
+  options.expiry_keys = 6;
+  options.expiry_delay_ms =
+      options.hint_life_ms == Options().hint_life_ms ? draw.of({15, 40, 100}) : 0;
+}
+
 // Lanes need a node that owns several partitions.
 void draw_cluster_clients(Options& options) {
   Draw draw(chance_of(options.seed, "cluster clients"));
@@ -353,6 +365,7 @@ Options draw_merge_run(std::uint64_t seed) {
       options.fence_ms = 1'000;
     }
   }
+  draw_expiry(options, 50);
   return options;
 }
 
@@ -505,6 +518,7 @@ Options draw(std::uint64_t seed) {
   draw_cluster_clients(options);
   draw_placement(options);
   draw_forwarding(options);
+  draw_expiry(options, options.free_clients > 0 || options.merge_clients > 0 ? 20 : 0);
   return options;
 }
 

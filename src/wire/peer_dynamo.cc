@@ -61,6 +61,10 @@ pb::Head make_head(const dynamo::Message& message) {
   fields.set_exposed(message.exposed);
   fields.set_reached_term(message.reached.term.value());
   fields.set_reached_ms(message.reached.time.value());
+  if (message.time) {
+    fields.set_earliest_ms(message.time->earliest.value());
+    fields.set_latest_ms(message.time->latest.value());
+  }
   const bool has_tails = std::ranges::any_of(
       message.frontiers, [](const dynamo::Frontier& one) { return !one.tails.empty(); });
   for (const auto& frontier : message.frontiers) {
@@ -203,6 +207,9 @@ Result<Frame> get_dynamo(const pb::Head& head, ByteView body) {
   }
   message.exposed = fields.exposed();
   message.reached = {Term(fields.reached_term()), WallMs(fields.reached_ms())};
+  if (fields.latest_ms() != 0) {
+    message.time = dynamo::TimeRange{WallMs(fields.earliest_ms()), WallMs(fields.latest_ms())};
+  }
   Reader tails(fields.tails());
   for (Reader frontiers(fields.frontiers()); !frontiers.done();) {
     if (message.frontiers.size() > 2 * dynamo::kFrontiers ||

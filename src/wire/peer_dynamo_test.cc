@@ -87,6 +87,9 @@ dynamo::Message any_message() {
   }
   message.exposed = *number();
   message.reached = {Term(*number()), WallMs(static_cast<std::int64_t>(*number()))};
+  if (const WallMs latest(static_cast<std::int64_t>(*number())); latest != WallMs()) {
+    message.time = dynamo::TimeRange{WallMs(static_cast<std::int64_t>(*number())), latest};
+  }
   return message;
 }
 

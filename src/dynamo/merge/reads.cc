@@ -10,6 +10,12 @@
 
 namespace kvorum::dynamo {
 
+void Partition::add_merged_deadlines(ByteView key, Deadlines& deadlines) const {
+  if (const Row* summary = table.find(key)) {
+    deadlines.add(*summary);
+  }
+}
+
 const Result* Reads::query_here(const ReadRequest& request) {
   const Context* since = request.since ? &*request.since : nullptr;
   Partition* partition = partitions_.find(request.partition);

@@ -9,18 +9,40 @@
 
 namespace kvorum::node {
 
+inline WallMs ClusterClock::log_time(Instant now) const {
+  const auto time = meta_.clock().at(now);
+  // A later leader may continue an earlier log time.
+  return time < from_replicas_.time && meta_.raft().term() <= from_replicas_.term
+             ? from_replicas_.time
+             : time;
+}
+
 Now ClusterClock::now() const {
   const auto now = runtime_.now();
-  const auto& clock = meta_.clock();
   if (KVORUM_MUTANT(kExpireByWall)) {
     return now;
   }
-  auto time = clock.at(now.mono);
-  // A later leader may continue an earlier log time.
-  if (time < from_replicas_.time && meta_.raft().term() <= from_replicas_.term) {
-    time = from_replicas_.time;
+  auto time = log_time(now.mono);
+  // If it is further ahead, the cluster continues another log time.
+  if (time < confirmed_ && confirmed_ - time <= runtime_.options().max_clock_skew_ms) {
+    time = confirmed_;
   }
-  return {now.mono, clock.known() ? time : std::max(time, now.wall)};
+  return {now.mono, meta_.clock().known() ? time : std::max(time, now.wall)};
+}
+
+void ClusterClock::on_leaderless_message(const dynamo::Message& message) {
+  on_reached_time(message.reached);
+  if (message.time) {
+    on_replica_time(message.time->earliest);
+  }
+}
+
+void ClusterClock::on_replica_time(WallMs time) {
+  if (meta_.clock().known()) {
+    const auto [mono, own] = now();
+    const auto limit = log_time(mono) + runtime_.options().max_clock_skew_ms;
+    confirmed_ = time <= limit ? std::max(time, own) : own;
+  }
 }
 
 // A follower's own clock is not enough: for a moment, it may still show an earlier leader's time.

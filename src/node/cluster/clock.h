@@ -27,7 +27,7 @@ class ClusterClock {
   // key that has already expired on the other replicas, and so lose it. Their answers to its read
   // therefore carry reached_time(), and now() is never earlier than that.
   dynamo::ReachedTime reached_time() const;
-  void on_reached_time(const dynamo::ReachedTime& reached);
+  void on_leaderless_message(const dynamo::Message& message);
   // For each message from the leader of group 0.
   void on_leader_time(Term term, WallMs log_time);
 
@@ -42,6 +42,12 @@ class ClusterClock {
   bool is_skewed() const { return skewed_; }
 
  private:
+  WallMs log_time(Instant now) const;  // without `confirmed_`
+  void on_reached_time(const dynamo::ReachedTime& reached);
+  // Advances now() to another node's, if that is at most the clock skew ahead. Neither an election
+  // nor a late leader then takes now() back, because this node is about to confirm it to a quorum.
+  void on_replica_time(WallMs time);
+
   Runtime& runtime_;
   const Metadata& metadata_;
   MetadataGroup& meta_;
@@ -49,6 +55,7 @@ class ClusterClock {
   dynamo::ReachedTime from_leader_;
   Instant from_leader_at_;
   dynamo::ReachedTime from_replicas_;
+  WallMs confirmed_;
   std::int64_t ahead_ms_ = 0;
   bool skewed_ = false;
 };

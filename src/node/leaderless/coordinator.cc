@@ -57,6 +57,9 @@ void Coordinator::drain(Output& out, store::Batch& batch) {
   if (deps_.version.allows(kHorizonsSince)) {
     deps_.leaderless.enable_version8();
   }
+  if (deps_.version.allows(kExpiryAgreementSince)) {
+    deps_.leaderless.enable_expiry_agreement();
+  }
   deps_.leaderless.drain(out, batch, done_, now);
   for (auto& message : out.leaderless) {
     if (message.type == dynamo::MessageType::kReadDone && deps_.version.allows(kReachedTimeSince)) {

@@ -86,7 +86,7 @@ const dynamo::Result* CoreRequests::query_here(PartitionId partition, const Comm
   if (!key) {
     return nullptr;
   }
-  set_read(*key, counts, true);
+  set_read(*key, counts);
   encode_for_key(command, *key, {}, read_.command);
   read_.ticket = 0;
   read_.partition = partition;
@@ -103,18 +103,15 @@ const dynamo::Result* CoreRequests::merge_here(PartitionId partition, const Comm
   return core_->write_here(merge_, now);
 }
 
-void CoreRequests::set_read(ByteView key, const Counts& counts, bool merges) {
+void CoreRequests::set_read(ByteView key, const Counts& counts) {
   read_.key = key;
   read_.r = counts.r;
   read_.share = counts.share;
   read_.since.reset();
-  read_.after = {};
+  read_.after = counts.since != nullptr ? counts.since->stamp : HybridTime();
   read_.command.clear();
   if (counts.since != nullptr) {
     read_.since = counts.since->seen;
-  }
-  if (merges) {
-    read_.after = counts.since != nullptr ? counts.since->stamp : HybridTime();
   }
 }
 
@@ -180,7 +177,7 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
     const auto ticket = add_ticket(id, i, partition);
     const auto own = counts_of ? counts_of(i) : counts;
     if (!request.write) {
-      set_read(key, own, merges);
+      set_read(key, own);
       if (merges) {
         encode_for_key(command, key, {}, read_.command);
       }
@@ -222,7 +219,7 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace,
     const auto ticket = add_ticket(id, i, partition);
     const auto own = counts_of ? counts_of(position) : counts;
     if (!writes) {
-      set_read(key, own, true);
+      set_read(key, own);
       read_.command = std::move(command);
       read_.ticket = ticket;
       read_.partition = partition;

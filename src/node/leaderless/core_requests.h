@@ -113,7 +113,7 @@ class CoreRequests {
 
  private:
   // Fills in `read_`, but for the ticket, the partition and the command.
-  void set_read(ByteView key, const Counts& counts, bool merges);
+  void set_read(ByteView key, const Counts& counts);
   // Opens the ticket of the request's key at this position.
   std::uint64_t add_ticket(std::uint64_t id, std::size_t position, PartitionId partition);
   void start_merge_write(Progress& request, dynamo::WriteRequest&& write, Now now);

@@ -182,21 +182,20 @@ std::optional<Error> failure_of(const Command& command, std::span<const dynamo::
   return Error{unknown || done > 0 ? ErrorCode::kUnknown : failed->code, std::move(text)};
 }
 
-void reply_rows(const Command& command, std::span<const dynamo::Row* const> rows, WallMs now,
-                ReplyWriter& reply) {
+void reply_rows(const Command& command, std::span<const ReadRow> rows, ReplyWriter& reply) {
   if (command.op == Op::kMGet) {
     reply.array(rows.size());
-    for (const auto* row : rows) {
-      reply_value(row, now, reply);
+    for (const auto& [row, time] : rows) {
+      reply_value(row, time, reply);
     }
     return;
   }
   if (command.op == Op::kExists) {
-    return reply.integer(std::count_if(rows.begin(), rows.end(), [now](const dynamo::Row* row) {
-      return row != nullptr && !live_siblings(*row, now).empty();
+    return reply.integer(std::count_if(rows.begin(), rows.end(), [](const ReadRow& read) {
+      return read.row != nullptr && !live_siblings(*read.row, read.time).empty();
     }));
   }
-  reply_row(command, rows.front(), now, reply);
+  reply_row(command, rows.front().row, rows.front().time, reply);
 }
 
 void reply_written(const Command& command, std::span<const dynamo::Result> results,

@@ -18,10 +18,14 @@ namespace kvorum::node {
 // as soon as some may have been written; definite only if none was.
 std::optional<Error> failure_of(const Command& command, std::span<const dynamo::Result> results);
 
+struct ReadRow {
+  const dynamo::Row* row = nullptr;
+  WallMs time;  // by which it has expired or not
+};
+
 // A read's answer. `rows`: one per key of the command, in order. Where siblings stand beside one
 // another, GET and MGET give an array of them; what tells of one value tells of the newest.
-void reply_rows(const Command& command, std::span<const dynamo::Row* const> rows, WallMs now,
-                ReplyWriter& reply);
+void reply_rows(const Command& command, std::span<const ReadRow> rows, ReplyWriter& reply);
 // A write's.
 void reply_written(const Command& command, std::span<const dynamo::Result> results,
                    ReplyWriter& reply);

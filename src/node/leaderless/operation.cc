@@ -50,6 +50,11 @@ bool keeps_siblings(const Keyspace* keyspace) {
 
 bool returns_whole_values(Op op) { return op == Op::kGet || op == Op::kMGet; }
 
+// A deadline that passes after the quorum has decided must not change the reply.
+ReadRow row_of(const dynamo::Result& result, WallMs now) {
+  return {&result.row, result.decided_at ? result.decided_at : now};
+}
+
 // Whether a change of the policies may change the W of a write.
 bool follows_policies(const Terms& terms) {
   return terms.source >= LevelSource::kPrefix ||
@@ -261,25 +266,24 @@ void LeaderlessOperation::reply(Session& session) {
       }
     }
   } else {
-    boost::container::small_vector<const dynamo::Row*, 4> rows;
+    boost::container::small_vector<ReadRow, 4> rows;
     std::size_t bytes = 0;
     for (const auto back : request.from_end) {
-      rows.push_back(&request.results[request.results.size() - 1 - back].row);
-      const auto* const newest = look(*rows.back(), now).newest;
+      rows.push_back(row_of(request.results[request.results.size() - 1 - back], now));
+      const auto* const newest = look(*rows.back().row, rows.back().time).newest;
       bytes += newest != nullptr && command.op == Op::kMGet ? newest->value.size() : 0;
     }
     if (rows.empty()) {
-      rows.push_back(&request.results.front().row);
+      rows.push_back(row_of(request.results.front(), now));
     }
     if (keeps_siblings(keyspace) && request.results.size() == 1) {
       session.leaderless.context = dynamo::context_of_read(
-          *rows.front(), returns_whole_values(command.op) && bytes <= limit, now);
+          *rows.front().row, returns_whole_values(command.op) && bytes <= limit, rows.front().time);
     }
-    bytes > limit ? reply.error(kv::over_memory_limit(limit))
-                  : reply_rows(command, rows, now, reply);
+    bytes > limit ? reply.error(kv::over_memory_limit(limit)) : reply_rows(command, rows, reply);
     if (auto* const lookups = deps_.runtime.options().kv.lookups) {
-      for (const auto* const row : rows) {
-        lookups->count(look(*row, now).count > 0);
+      for (const auto& [row, time] : rows) {
+        lookups->count(look(*row, time).count > 0);
       }
     }
   }
@@ -328,7 +332,8 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   if (terms_.with_receipt) {
     reply.array(2);
   }
-  reply_rows(command, {&row, 1}, now, reply);
+  const ReadRow read{row, now};
+  reply_rows(command, {&read, 1}, reply);
   auto& receipt = session.receipt;
   receipt = this->receipt();
   receipt.leaderless = true;
@@ -416,7 +421,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
   receipt.durable = deps_.runtime.options().durable && fsynced;
   receipt.wrote = writes() && result.dot.counter != 0;
   const auto now = deps_.tokens.time_of(session, terms_);
-  const auto live = look(result.row, now);
+  const auto live = look(result.row, row_of(result, now).time);
   receipt.siblings = live.count;
   receipt.dot = receipt.wrote ? result.dot : live.newest == nullptr ? Dot{} : live.newest->dot;
   receipt.tag = writes() || live.newest == nullptr ? 0 : live.newest->tag;
