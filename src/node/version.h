@@ -49,11 +49,11 @@ inline constexpr std::uint32_t kAdviceEvidenceSince = 8;   // Observations::Form
 // conditions=local, and with conflict=merge transactions, ZADD GT and PFADD.
 inline constexpr std::uint32_t kLocalConditionsSince = 9;
 inline constexpr std::uint32_t kScriptRedirectsSince = 10;
-inline constexpr std::uint32_t kPlacementSince = 11;               // replicas= and zones
-inline constexpr std::uint32_t kLifetimesSince = kPreviewVersion;  // dynamo/merge/lifetimes.h
+inline constexpr std::uint32_t kPlacementSince = 11;  // replicas= and zones
 // Forwarding, replicas= in all ordered keyspaces, and scope=partition.
 inline constexpr std::uint32_t kForwardingSince = 12;
-inline constexpr std::uint32_t kExpiryAgreementSince = kPreviewVersion;  // dynamo/deadlines.h
+inline constexpr std::uint32_t kLifetimesSince = 13;        // dynamo/merge/lifetimes.h
+inline constexpr std::uint32_t kExpiryAgreementSince = 13;  // dynamo/deadlines.h
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

@@ -70,8 +70,9 @@ bool fails_idle_consumer(const Timed& operation, const ProgressCheck& check) {
 
 bool sends_one_chunk_at_a_time(const Timed& operation, const ProgressCheck& check) {
   return operation.kind >= Timed::Kind::kSnapshot &&
-         is_late_by_at_most(operation, check,
-                            check.options().transfer_kb / kBusyChunkKb * check.longest_round_trip());
+         is_late_by_at_most(
+             operation, check,
+             check.options().transfer_kb / kBusyChunkKb * check.longest_round_trip());
 }
 
 constexpr ExpectedFailure kExpectedFailures[] = {

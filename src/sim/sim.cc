@@ -119,9 +119,10 @@ class World final : private Audience {
   Liveness liveness_{features_.caller(), nemesis_};
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{&workload_, &queues_,     &pubsub_,     &free_load_,
-                                  &merges_,   &leases_,     &operator_,   &cluster_load_,
-                                  &probes_,   &corruption_, &scope_load_, &script_texts_, &expiry_load_};
+  const std::vector<Load*> loads_{&workload_,   &queues_,     &pubsub_,     &free_load_,
+                                  &merges_,     &leases_,     &operator_,   &cluster_load_,
+                                  &probes_,     &corruption_, &scope_load_, &script_texts_,
+                                  &expiry_load_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
