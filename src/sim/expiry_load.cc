@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "dynamo/core.h"
 #include "model/meta.h"
 #include "node/version.h"
 #include "sim/chance.h"

@@ -9,6 +9,7 @@
 #include "sim/probe.h"
 #include "sim/request.h"
 #include "sim/restored_cluster.h"
+#include "sim/timed_transfer.h"
 
 namespace kvorum::sim {
 namespace {
@@ -24,6 +25,9 @@ void adapt_to_placement(Options& options) {
 }  // namespace
 
 Options without_conflicts(Options options) {
+  if (options.transfer > static_cast<std::int64_t>(Transfer::kSnapshot)) {
+    options.forwarding = 1;  // these transfers place a keyspace
+  }
   if (options.forwarding != 0 && options.placed == 0) {
     options.placed = 2;
   }

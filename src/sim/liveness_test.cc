@@ -1,44 +1,75 @@
-#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <cstdlib>
-#include <ctime>
+#include <fstream>
+#include <iterator>
+#include <map>
+#include <string>
 
-#include "base/words.h"
 #include "sim/expected_failures.h"
 #include "sim/sim.h"
 
 namespace kvorum::sim::liveness_test {
 namespace {
 
-TEST(Explore, Seeds) {
-  const auto from = std::strtoull(std::getenv("FROM"), nullptr, 10);
-  const auto to = std::strtoull(std::getenv("TO"), nullptr, 10);
-  const std::string settings = std::getenv("SET") ? std::getenv("SET") : "";
-  const std::string grep = std::getenv("GREP") ? std::getenv("GREP") : "";
-  for (auto seed = from; seed <= to; ++seed) {
-    auto options = draw_liveness_run(seed);
-    for (const auto word : split_words(settings)) {
-      ASSERT_TRUE(set(options, word));
+using ::testing::HasSubstr;
+
+constexpr std::uint64_t kSearchedSeeds = 100;
+
+Options three_nodes() {
+  Options options;
+  options.nodes = 3;
+  options.clients = options.operations = options.faults_end_ms = 0;
+  options.liveness = 1;
+  options.expect_failures = 0;
+  return options;
+}
+
+TEST(LivenessTest, TheCoreOfALocalClusterServesEverythingWithoutADeadNode) {
+  auto options = three_nodes();
+  options.dead_nodes = 2;
+  auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_EQ(outcome.counts["dead node"], 1U) << "the core keeps a majority";
+  for (const char* name : {"timed read", "timed write", "timed message", "timed job"}) {
+    EXPECT_GT(outcome.counts[name], 0U) << name;
+  }
+}
+
+TEST(LivenessTest, LateRepliesThatNoKnownFaultExplainsFailTheRun) {
+  auto options = three_nodes();
+  options.expect_failures = 1;
+  options.disk_min_us = 30'000;
+  const auto outcome = run(options);
+  EXPECT_EQ(outcome.kind, "the core makes progress");
+  EXPECT_THAT(outcome.why, HasSubstr("limit 25"));
+}
+
+TEST(LivenessTest, EveryExpectedFailureIsAKnownIssue) {
+  std::ifstream file("docs/known-issues.md");
+  const std::string text(std::istreambuf_iterator<char>(file), {});
+  for (const auto& failure : expected_failures()) {
+    EXPECT_NE(text.find("- **" + std::string(failure.known_issue)), std::string::npos)
+        << failure.name;
+  }
+}
+
+// Any change to the server's timing changes the runs, so other seeds may stand in for a witness.
+TEST(LivenessTest, EveryExpectedFailureStillOccurs) {
+  std::map<std::uint64_t, Outcome> outcomes;
+  for (const auto& failure : expected_failures()) {
+    const auto shows = [&](std::uint64_t seed) {
+      if (!outcomes.contains(seed)) {
+        outcomes[seed] = run(draw_liveness_run(seed));
+      }
+      return outcomes[seed].counts.contains(count_name(failure));
+    };
+    bool is_shown = shows(failure.witness);
+    for (std::uint64_t seed = 1; seed <= kSearchedSeeds && !is_shown; ++seed) {
+      is_shown = shows(seed);
     }
-    const auto began = std::clock();
-    const auto outcome = grep.empty() ? run(options) : run(options, [&](const std::string& line) {
-      if (line.find(grep) != std::string::npos) fmt::print("{}\n", line);
-    });
-    fmt::print(
-        "SEED {} n={} fw={} z={} d={} tr={} crash={} cut={} sim={} events={} cpu={}ms: {}\n   ",
-        seed, options.nodes, options.forwarding, options.zones, options.distance_ms,
-        options.transfer, options.crash_ms, options.cut_ms, outcome.simulated_ms, outcome.events,
-        (std::clock() - began) / 1000, outcome.why);
-    for (const auto& [name, count] : outcome.counts) {
-      if (name.starts_with("expected") || name == "elections" || name == "snapshots" ||
-          name.ends_with(" node") || name.ends_with(" disk") || name.ends_with(" link") ||
-          (name.starts_with("timed") && from == to))
-        fmt::print(" [{} {}]", name, count);
-    }
-    fmt::print("\n");
-    std::fflush(stdout);
+    EXPECT_TRUE(is_shown) << "'" << failure.name << "' no longer occurs. Delete its row in "
+                          << "expected_failures.cc, and its entry in docs/known-issues.md";
   }
 }
 

@@ -440,6 +440,7 @@ Options draw_liveness_run(std::uint64_t seed) {
   }
   options.transfer = draw.maybe(30, {1, 2, 3});
   if (options.transfer != 0) {
+    options.nodes = std::max<std::int64_t>(options.nodes, 4);
     options.log_keep_kb = 256;  // less than the data, so that a replica needs a snapshot
     options.zones = static_cast<Transfer>(options.transfer) == Transfer::kMove ? 0 : options.zones;
   }
