@@ -118,7 +118,7 @@ std::string search(const std::string& commands, const Promise& promise,
   const Steps of_two = steps_at("ab", commands);
   std::string found;
   const std::function<void(Steps)> extend = [&](Steps steps) {
-    if (steps.size() == test_size(2, 4)) {
+    if (std::ssize(steps) == test_size(2, 4)) {
       found = violation_in(steps, options, promise);
       return;
     }
