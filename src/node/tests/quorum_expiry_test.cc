@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "dynamo/core.h"
 #include "model/meta.h"
 #include "node/tests/test_client.h"
 #include "node/version.h"
