@@ -22,7 +22,7 @@ constexpr std::int64_t kExpiringTtlMs = 600;
 constexpr std::int64_t kProbeAheadMs = 100;  // clients start so long before the deadline
 constexpr std::int64_t kProbeBehindMs = 2'000;
 constexpr int kExpiredReplies = 3;  // after which a client stops
-constexpr Duration kProbePause = 5ms;
+constexpr Duration kExpiryProbePause = 5ms;
 constexpr Duration kKeyPause = 100ms;
 constexpr Duration kProbeTimeout = 5s;
 // The guarantee assumes that clocks differ by at most the 500 ms of max_clock_skew_ms.
@@ -138,7 +138,7 @@ void ExpiryLoad::probe(NodeId node, int replies_left) {
     if (counts) {
       has_expired ? on_expired(node) : on_alive(node, command, sent);
     }
-    cluster_.events().after(draw_exponential(random_, kProbePause),
+    cluster_.events().after(draw_exponential(random_, kExpiryProbePause),
                             [=, this] { probe(node, replies_left - (has_expired ? 1 : 0)); });
   };
   caller_.call({node, kExpiringKeyspace}, {"KV.AT", "quorum", command, key_.name}, on_reply,
