@@ -168,7 +168,7 @@ def main(report: str, preset: str, *options: str) -> int:
     tests = Tests(Report(pathlib.Path(report)), preset)
     if options[:1] == ("--reading",):
         readers = tests.reading(list(options[1:]))
-        return tests.run(["--label-exclude", "more", "--tests-regex", only(readers)])
+        return tests.run(["--label-exclude", "more|topologies", "--tests-regex", only(readers)])
     return tests.run(list(options))
 
 

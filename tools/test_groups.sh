@@ -2,6 +2,7 @@
 # The groups of `./dev test` (docs/internals/testing.md).
 
 simulated_loads=(default merge placed forwarded liveness)
+long_labels='more|topologies'  # of the tests that `./dev test` omits
 
 # Without an argument: the everyday tests, which are the unit tests and the real processes that
 # matter most.
@@ -22,7 +23,9 @@ cmd_test() {
       done
       ;;
     oldest) run_group "${groups[0]}" ;;
-    processes | simulations | sanitized | threads | fuzzed | mutants) run_group "$*" ;;
+    processes | topologies | simulations | sanitized | threads | fuzzed | mutants)
+      run_group "$*"
+      ;;
     lint) lint_phases ;;
     containers) phase containers "./dev test $*" test_containers "${@:2}" ;;
     *) phase "$1" "./dev test $*" test_preset "$@" ;;
@@ -61,10 +64,11 @@ everyday_phases() {
     say "the rolling-upgrade test starts from ${KVORUM_RELEASED//:/ and from }"
   fi
   if ! has_failed build; then
-    [ $# -gt 0 ] || set -- --label-exclude more
+    [ $# -gt 0 ] || set -- --label-exclude "$long_labels"
     phase tests "./dev test" run_ctest release "$@"
   elif program_is_built; then
-    phase tests "./dev test" run_ctest release --label-exclude more --tests-regex '^(e2e|tools)/'
+    phase tests "./dev test" run_ctest release --label-exclude "$long_labels" \
+      --tests-regex '^(e2e|tools)/'
   fi
 }
 
@@ -77,6 +81,12 @@ test_processes() {
   install_test_packages
   build_tests
   run_ctest release --label-regex more
+}
+
+test_topologies() {
+  install_test_packages
+  build_tests
+  run_ctest release --label-regex topologies
 }
 
 # A range of seeds with each load, in blocks of 50 that are remembered separately.

@@ -36,6 +36,9 @@ def verify():
     for job in expected:  # results are kept in streams
         result = rq.job.Job.fetch(f"job-{job['number']}", connection).latest_result()
         assert result.return_value == 2 * job["number"]
+    last = low.enqueue(abs, -7)
+    while not last.is_finished:
+        assert not last.is_failed
     workers = rq.Worker.all(connection)
     rq.command.send_shutdown_command(connection, workers[0].name)  # over pub/sub
     while workers[0] in rq.Worker.all(connection):

@@ -3,7 +3,6 @@
 import os
 import unittest
 
-from forwarding_harness import WithoutReplica
 from queue_harness import ApplicationTest
 
 BACKLOG = int(os.environ.get("KVORUM_BACKLOG", 20_000))
@@ -35,10 +34,6 @@ class Applications(ApplicationTest):
 
     def test_socket_io(self):
         self.run_to_end("socket_io.js", *self.ports)
-
-
-class Forwarded(WithoutReplica, Applications):
-    backlog = BACKLOG // 4
 
 
 if __name__ == "__main__":

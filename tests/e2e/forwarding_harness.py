@@ -55,5 +55,6 @@ class WithoutReplica:
     nodes = 6
 
     def tearDown(self):
-        self.assertEqual(list(filter(self.cluster.has_replica, (1, 2, 3))), [])
+        running = filter(self.cluster.pid, (1, 2, 3))
+        self.assertEqual(list(filter(self.cluster.has_replica, running)), [])
         super().tearDown()

@@ -49,25 +49,31 @@ def memory_limit(folder, limit):
         finally:
             wait_for(lambda group=group: not (group / "cgroup.procs").read_text(), "an empty group")
             group.rmdir()
+    yield unenforced_limit(folder, limit)
+
+
+def unenforced_limit(folder, limit):
+    """The arguments that run a command with a replaced /proc/meminfo."""
     (folder / "meminfo").write_text(f"MemTotal: {limit // 1024} kB\n")
     words = ["unshare", "--map-root-user", "--mount", "sh", "-c",
              'mount --bind "$0" /proc/meminfo && exec "$@"', folder / "meminfo"]
     if subprocess.run([*words, "true"], capture_output=True, check=False).returncode != 0:
-        raise unittest.SkipTest("needs a control group or user namespaces")
-    yield words
+        raise unittest.SkipTest("needs user namespaces")
+    return words
 
 
 class LimitedCluster(Cluster):
-    def __init__(self, prefix):
+    def __init__(self, prefix, nodes=3, databases=16):
         self.prefix = prefix
-        super().__init__(3, "--databases", 16)
+        super().__init__(nodes, "--databases", databases)
 
     def run_limited(self, *args):
         subprocess.run([*self.prefix, BINARY, "cluster", *map(str, args), "--data", self.data],
                        capture_output=True, timeout=120, check=True)
 
     def start(self, *extra):
-        self.run_limited("start", "--base-port", self.base, "--detach", *extra)
+        self.run_limited("start", "--nodes", self.nodes, "--base-port", self.base, "--detach",
+                         *extra)
 
     def restart(self, node):
         self.run_limited("restart", node)

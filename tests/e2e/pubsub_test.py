@@ -9,9 +9,12 @@ from harness import ClusterTest, RespError, encode, wait_for
 from redis_test import BesideRedis, Typed
 
 
-def until_marker(subscriber, publisher):
+def until_marker(subscriber, publisher, from_script=False):
     """All messages up to one that is published now."""
-    publisher.ask("PUBLISH", "marker", "marker")
+    if from_script:
+        publisher.ask("EVAL", "redis.call('PUBLISH', 'marker', 'marker')", 0)
+    else:
+        publisher.ask("PUBLISH", "marker", "marker")
     messages = []
     while (message := subscriber.read())[-1] != "marker":
         messages.append(message)
@@ -57,8 +60,10 @@ class SameAsRedis(BesideRedis):
                 args = commands.make(rng, groups) if number < 1200 else streams.make(rng)
                 if args[0].upper() not in NOT_COMPARED:
                     writer.ask(*args)
-                    yield args, [message[3:] for message in until_marker(listener, writer)]
+                    yield args, [message[3:] for message in until_marker(listener, writer, placed)]
 
+        # A plain PUBLISH can overtake the notifications of a placed keyspace.
+        placed = len(self.cluster.replicas()) < self.nodes
         self.maxDiff = None
         self.both(scenario)
 

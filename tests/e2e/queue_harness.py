@@ -33,6 +33,8 @@ def command_for(file):
 class ApplicationTest(unittest.TestCase):
     cluster_type = Cluster
     nodes = 3
+    delay_seconds = 3  # of every fourth job
+    environment = {}
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -52,42 +54,76 @@ class ApplicationTest(unittest.TestCase):
         with open(self.folder / "output", "a") as output:
             process = subprocess.Popen(
                 command, cwd=self.folder, stdout=output, stderr=output, start_new_session=True,
-                env={**os.environ, "NODE": str(node), "PORT": str(self.ports[node - 1])})
+                env={**os.environ, **self.environment, "NODE": str(node),
+                     "PORT": str(self.ports[node - 1])})
         self.addCleanup(process.wait)
         self.addCleanup(
             lambda: process.returncode is None and os.killpg(process.pid, signal.SIGKILL))
         return process
 
     def output(self):
-        return (self.folder / "output").read_text()[-5000:]
+        text = (self.folder / "output").read_text()
+        return text if len(text) < 10_000 else f"{text[:3000]}\n...\n{text[-7000:]}"
 
     def run_to_end(self, file, *arguments):
         process = self.spawn([*command_for(file), *map(str, arguments)])
         self.assertEqual(process.wait(STEP_TIMEOUT), 0, self.output())
 
-    def await_jobs(self, log, count):
-        """Fails only if the workers stop making progress."""
-        with log.open() as lines:
-            try:
-                while count > 0:
-                    count -= wait_for(lines.read, "the next job").count("\n")
-            except AssertionError:
-                self.fail(f"{count} jobs did not run:\n{self.output()}")
+    def start_worker(self, node):
+        self.workers[node] = self.spawn([*command_for(self.application), "work"], node)
 
-    def run_queue(self, file, backlog):
+    def on_worker_exit(self, node):
+        self.fail(f"the worker at node {node} exited")
+
+    def await_workers(self, condition, what):
+        def check():
+            for node, worker in self.workers.items():
+                if worker.poll() is not None:
+                    self.on_worker_exit(node)
+            return condition()
+
+        try:
+            wait_for(check, what)
+        except AssertionError as error:
+            error.add_note(self.output())
+            raise
+
+    def finished_jobs(self):
+        return (self.folder / "done.log").read_bytes().count(b"\n")
+
+    def await_jobs(self, count):
+        """Fails only if the workers stop making progress."""
+        while (done := self.finished_jobs()) < count:
+            self.await_workers(lambda: self.finished_jobs() > done, f"job {done + 1} of {count}")
+
+    def while_busy(self, backlog):
+        """Called when the workers have been started. A topology may inject faults here."""
+
+    def while_idle(self):
+        """Called when the workers have emptied the queue, before `verify` adds more jobs."""
+
+    def start_queue(self, file, backlog):
+        """Enqueues jobs, starts the workers, and returns the jobs."""
         jobs = [{"number": number, "size": 20_000 if number % 7 == 0 else 20,
-                 "delay": 3 if number % 4 == 1 else 0, "urgent": number % 4 == 2}
+                 "delay": self.delay_seconds if number % 4 == 1 else 0,
+                 "urgent": number % 4 == 2}
                 for number in range(backlog)]
         (self.folder / "jobs.json").write_text(json.dumps(jobs))
-        log = self.folder / "done.log"
-        log.touch()
+        (self.folder / "done.log").touch()
         self.run_to_end(file, "produce")
+        self.application, self.workers = file, {}
         for node in (2, 3):
-            self.spawn([*command_for(file), "work"], node)
-        self.await_jobs(log, backlog)
+            self.start_worker(node)
+        return jobs
+
+    def run_queue(self, file, backlog):
+        jobs = self.start_queue(file, backlog)
+        self.while_busy(backlog)
+        self.await_jobs(backlog)
+        self.while_idle()
         self.run_to_end(file, "verify")
 
-        done = [line.split() for line in log.read_text().splitlines()]
+        done = [line.split() for line in (self.folder / "done.log").read_text().splitlines()]
         self.assertEqual(sorted((int(number), int(size)) for number, size, _ in done),
                          [(job["number"], job["size"]) for job in jobs], "each job ran once")
         # RQ rounds due times down to seconds.

@@ -38,9 +38,12 @@ def redis_server():
 
 
 class Tools(unittest.TestCase):
+    cluster_type = Cluster
+    nodes = 3
+
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(3, "--databases", 16)
+        cls.cluster = cls.cluster_type(cls.nodes, "--databases", 16)
         cls.addClassCleanup(cls.cluster.destroy)
 
     def setUp(self):
