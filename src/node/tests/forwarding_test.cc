@@ -131,7 +131,7 @@ TEST_F(ForwardingTest, AScriptsTextIsCountedAndSentOnlyUntilACallHasRun) {
 
 TEST_F(ForwardingTest, AnInvalidTextOfEvalCannotBeLoadedInALeaderlessKeyspace) {
   auto one = plain(origin);
-  ASSERT_EQ(one.ask("KV.KEYSPACE CREATE m leaderless conflict=merge"), "OK");
+  ASSERT_EQ(one.ask("KV.KEYSPACE CREATE m leaderless conflict=merge conditions=local"), "OK");
   EXPECT_THAT(
       one.packet({"EVAL ( 1 b", "SELECT m", "SCRIPT LOAD ("}),
       ElementsAre(StartsWith("-ERR Error compiling"), "OK", StartsWith("-ERR Error compiling")));
