@@ -19,7 +19,7 @@ def hit(connection, key, window_ms, amount=1):
 
 
 class Lifetimes(Merging):
-    extra = (*MERGING_MAIN, "--preview")
+    extra = MERGING_MAIN
     keyspace = "main"
 
     def setUp(self):
@@ -99,7 +99,7 @@ class Lifetimes(Merging):
         data, port = file.with_name("new"), free_base_port(1)
         run("restore", file, "--data", data, "--nodes", 1, "--base-port", port)
         self.addCleanup(run, "cluster", "stop", "--data", data)
-        run("cluster", "start", "--data", data, "--detach", "--preview")
+        run("cluster", "start", "--data", data, "--detach")
         restored = self.enterContext(Connection(port))
         self.assertEqual(wait_for(lambda: restored.ask("GET", "visitor"), "the key"), "1")
         self.assertEqual(restored.ask("INCR", "visitor"), 2)
