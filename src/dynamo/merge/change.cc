@@ -1,6 +1,7 @@
 #include "dynamo/merge/change.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/check.h"
@@ -71,6 +72,10 @@ void MergeRecord::Change::put(ByteView key, const Entries& before, Entry value) 
   value.stamp = writer_.stamp;
   Entries after = after_reset(before, writer_.dot, writer_.stamp);
   after.push_back(value);
+  if (value.rule == Entry::Rule::kUnion) {  // it must not unite with deleted values
+    std::copy_if(before.begin(), before.end(), std::back_inserter(after),
+                 [](const Entry& entry) { return entry.kind == Entry::Kind::kTombstone; });
+  }
   sort_entries(after);
   replace(key, before, after);
 }

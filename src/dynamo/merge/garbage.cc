@@ -130,7 +130,10 @@ class MergeRecord::Collector {
       if (tombstone.kind == Entry::Kind::kTombstone &&
           is_stable(stability_.limit.covers(tombstone.dot))) {
         erase_entries(after, [&tombstone](const Entry& entry) {
-          return is_value_or_tombstone(entry) && !is_newer(entry, tombstone);
+          // The same write may have put a value after it.
+          return entry.kind == Entry::Kind::kValue
+                     ? is_newer(tombstone, entry)
+                     : entry.kind == tombstone.kind && !is_newer(entry, tombstone);
         });
       }
     }

@@ -151,6 +151,24 @@ TEST(MergeLifetimes, ARestoredKeyKeepsTheDeadlineOfEachPart) {
   EXPECT_EQ(record.find({}, deadlines[1]).value().sum.value().to_integer(), 1);
 }
 
+TEST(MergeLifetimes, ANewSketchDoesNotUniteWithDeletedOnes) {
+  EXPECT_EQ(test::show(record_after("b pfadd, a pfadd, sync")), "100+200");
+  EXPECT_EQ(test::show(record_after("b pfadd, a del, a pfadd, sync")), "300");
+  EXPECT_EQ(test::show(record_after("b pfadd, a del, a pfadd, gc")), "300");
+}
+
+TEST(MergeLifetimes, ASketchOutlastsTheTombstoneOfItsOwnTransaction) {
+  const std::vector edits = {test::parse_edit("del").value(), test::parse_edit("unite x").value()};
+  const ReplicaId replica{NodeId(1), Incarnation(1)};
+  MergeRecord record;
+  record.write(edits, {{replica, 1}, {1}, nullptr, true, true}, WallMs(1), nullptr);
+  EXPECT_EQ(test::show(record), "x");
+  const Context stable = record.context();
+  record.collect({stable, [](const Context::Seen&) { return false; }}, {{replica, 2}, {2}}, nullptr);
+  EXPECT_EQ(test::show(record), "x");
+  EXPECT_FALSE(record.has_leftovers());
+}
+
 TEST(MergeLifetimes, AValueThatLosesToADelIsReported) {
   const Timeline timeline({}, test::steps_of("b set, a del"));
   MergeRecord record = record_after("b set, a del");
