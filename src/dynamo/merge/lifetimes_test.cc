@@ -96,9 +96,10 @@ TEST(MergeLifetimes, AResetOfAClosedTotalHolds) {
 }
 
 TEST(MergeLifetimes, AKeyOfAnEarlierReleaseKeepsItsRulesUntilItIsReplaced) {
-  const std::string stored = "a count 5, sync, a upgrade, b upgrade, ";
-  EXPECT_EQ(healed(stored + "b incr", false), "2 until 6");
-  EXPECT_EQ(healed(stored + "b expire 9, a incr", false), "1 until 14");
+  const std::string stored = "a count 9, sync, a upgrade, b upgrade, ";
+  EXPECT_EQ(healed(stored + "b incr", false), "2 until 10");
+  EXPECT_EQ(healed(stored + "b expire 9, a incr", false), "2 until 14");
+  EXPECT_EQ(healed("b setex 30, a setex 9, sync, a upgrade, a incr", false), "201 until 31");
   EXPECT_EQ(healed(stored + "b setex 30, a del", false), "-");
 }
 
@@ -164,7 +165,8 @@ TEST(MergeLifetimes, ASketchOutlastsTheTombstoneOfItsOwnTransaction) {
   record.write(edits, {{replica, 1}, {1}, nullptr, true, true}, WallMs(1), nullptr);
   EXPECT_EQ(test::show(record), "x");
   const Context stable = record.context();
-  record.collect({stable, [](const Context::Seen&) { return false; }}, {{replica, 2}, {2}}, nullptr);
+  record.collect({stable, [](const Context::Seen&) { return false; }}, {{replica, 2}, {2}},
+                 nullptr);
   EXPECT_EQ(test::show(record), "x");
   EXPECT_FALSE(record.has_leftovers());
 }
