@@ -217,22 +217,21 @@ class MixedForwarding(unittest.TestCase):
 
     released = None
 
-    def start(self, program):
+    def setUp(self):
         self.cluster = cluster = Cluster(4)
         self.addCleanup(cluster.destroy)
         cluster.stop()
         shutil.rmtree(cluster.data)
-        subprocess.run([program, "cluster", "start", "--nodes", "4", "--partitions", "4",
+        subprocess.run([self.released, "cluster", "start", "--nodes", "4", "--partitions", "4",
                         "--base-port", str(cluster.base), "--data", cluster.data, "--detach",
                         "--redis-cluster", str(cluster.base + PORT_OFFSET)],
                        capture_output=True, timeout=120, check=True)
         place(cluster)
         cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", "scope=partition")
 
-    def restart(self, program, *nodes):
+    def upgrade(self, *nodes):
         for node in nodes:
-            subprocess.run([program, "cluster", "restart", str(node), "--data", self.cluster.data],
-                           capture_output=True, timeout=120, check=True)
+            self.cluster.restart(node)
         wait_for(lambda: self.cluster.ask(1, "FLUSHDB") == "OK", "all partitions")
         wait_for(lambda: self.cluster.ask(1, "KV.STATUS").count("\npartition:") == 4,
                  "node 1 with only group 0 and three partitions")
@@ -252,12 +251,12 @@ class MixedForwarding(unittest.TestCase):
             for command, reply in steps:
                 self.assertEqual(connection.read(), reply, command[:2])
 
-    def test_both_directions(self):
-        self.start(self.released)
-        self.restart(BINARY, 1)
+    def test_from_this_program_to_an_older_one(self):
+        self.upgrade(1)
         self.check_forwarding()
-        self.restart(BINARY, 2, 3, 4)
-        self.restart(self.released, 1)
+
+    def test_from_an_older_program_to_this_one(self):
+        self.upgrade(2, 3, 4)
         self.check_forwarding()
 
 
