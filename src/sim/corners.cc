@@ -264,9 +264,9 @@ constexpr Corner kCommonCorners[] = {
      "nodes=7 free_clients=16 free_operations=1500 free_keys=1 free_think_us=2000 offset_ms=2000 "
      "drift_ppm=200000 delay_mean_us=2000 clog_ms=500 fault_for_ms=2000 faults_end_ms=5000"},
     // Keys expire on the leader of group 0 before they do on the others.
-    {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 preview=1 faults_end_ms=20000"},
+    {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 faults_end_ms=20000"},
     // The cluster's time goes back behind a deadline that a quorum has confirmed.
-    {"restarted-expiry", "expiry_keys=3 expiry_restarts=1 preview=1 faults_end_ms=20000"},
+    {"restarted-expiry", "expiry_keys=3 expiry_restarts=1 faults_end_ms=20000"},
     // A stronger policy reaches some nodes late.
     {"late-policies",
      "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "

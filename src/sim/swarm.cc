@@ -268,7 +268,6 @@ void draw_expiry(Options& options, std::uint64_t percent) {
   if (founders_of(options) < 3 || options.unmount_ms > 0 || draw.maybe(percent, {1}) == 0) {
     return;
   }
-  options.preview = 1;
   options.expiry_keys = 6;
   options.expiry_delay_ms =
       options.hint_life_ms == Options().hint_life_ms ? draw.of({15, 40, 100}) : 0;

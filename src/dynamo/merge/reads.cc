@@ -10,9 +10,18 @@
 
 namespace kvorum::dynamo {
 
+// The parts of a string have their own deadlines, and its summary has only the last one.
 void Partition::add_merged_deadlines(ByteView key, Deadlines& deadlines) const {
-  if (const Row* summary = table.find(key)) {
-    deadlines.add(*summary);
+  const Row* summary = table.find(key);
+  if (summary == nullptr || summary->siblings.empty()) {
+    return;
+  }
+  if (type_of(summary->siblings.front()) != ValueType::kString || table.is_cold(key)) {
+    return deadlines.add(*summary);
+  }
+  MergeRecord scratch;
+  for (const WallMs deadline : table.record(key, scratch).deadlines()) {
+    deadlines.add(deadline);
   }
 }
 

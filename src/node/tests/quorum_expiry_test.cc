@@ -21,8 +21,7 @@ using testing::StartsWith;
 // The parameter is the conflict rule. `leader` leads group 0.
 class QuorumExpiry : public testing::TestWithParam<std::string> {
  protected:
-  explicit QuorumExpiry(std::uint32_t nodes = 3)
-      : cluster(nodes, 1, [](Options& options) { options.preview = true; }) {}
+  explicit QuorumExpiry(std::uint32_t nodes = 3) : cluster(nodes) {}
 
   void SetUp() override {
     cluster.wait_leader();
@@ -196,7 +195,7 @@ TEST_P(QuorumExpiry, RestartedReplicasAnswerForOtherDeadlinesAtOnce) {
 }
 
 TEST_P(QuorumExpiry, AnOlderProgramKeepsTheEarlierRule) {
-  TestCluster mixed(3, 1, [](Options& options) { options.preview = true; });
+  TestCluster mixed(3);
   mixed.old_programs = {3};
   mixed.old_version = kForwardingSince;
   for (std::uint32_t node = 1; node <= 3; ++node) {
@@ -300,6 +299,22 @@ TEST_P(MergedQuorumExpiry, AWriteThatFindsTheKeyExpiredHoldsForOtherQuorums) {
   ASSERT_EQ(ask_across(deadline_ms, "PERSIST k"), "0");
   cluster.isolate(leader);
   EXPECT_EQ(at(second).ask("GET k"), "nil");
+}
+
+TEST_P(MergedQuorumExpiry, TheEndOfOnePartOfACounterHoldsForOtherQuorums) {
+  auto early = at(leader);
+  auto late = at(third);
+  cluster.isolate(third);
+  ASSERT_THAT(early.packet({"INCRBY k 7", "PEXPIRE k 8000"}), ElementsAre("7", "1"));
+  const auto deadline_ms = std::stoll(early.ask("PEXPIRETIME k"));
+  ASSERT_THAT(late.packet({"KV.AT one INCR k", "KV.AT one EXPIRE k 100"}), ElementsAre("1", "1"));
+  cluster.heal();
+  cluster.run_for(1s);
+  ASSERT_EQ(early.ask("KV.AT all GET k"), "\"8\"");
+  move_leader_away(100ms);
+  ASSERT_EQ(ask_across(deadline_ms, "GET k"), "\"1\"");
+  cluster.isolate(leader);
+  EXPECT_EQ(at(second).ask("GET k"), "\"1\"");
 }
 
 // After a crash, a write waits for its timestamp, and the deadline passes between its read and its
