@@ -56,15 +56,16 @@ class QuorumExpiry : public testing::TestWithParam<std::string> {
 
   // The others' clocks then lag by the delay. They would make up for it by their wall clocks if
   // the leader's were right.
-  void move_leader_away(Duration delay) {
+  void move_leader_away() {
+    constexpr Duration kDelay = 100ms;  // much more would cause an election
     cluster.node(leader).clock_ms = 10'000;
     for (const auto other : {second, third}) {
-      cluster.delays[{NodeId(leader), NodeId(other)}] = delay;
-      cluster.delays[{NodeId(other), NodeId(leader)}] = delay;
+      cluster.delays[{NodeId(leader), NodeId(other)}] = kDelay;
+      cluster.delays[{NodeId(other), NodeId(leader)}] = kDelay;
     }
     cluster.run_for(2s);
     ASSERT_EQ(cluster.node(second).node->group(kMetaPartition)->leader(), NodeId(leader));
-    ASSERT_GT(time_of(leader) - time_of(second), delay / 2ms);
+    ASSERT_GT(time_of(leader) - time_of(second), kDelay / 2ms);
   }
   // The deadline passes on the leader just before the answers to its read arrive. The others are
   // 100 ms behind.
@@ -92,7 +93,7 @@ class QuorumExpiry : public testing::TestWithParam<std::string> {
 };
 
 TEST_P(QuorumExpiry, ADeadlineThatPassesDuringAReadHoldsForOtherQuorums) {
-  move_leader_away(100ms);
+  move_leader_away();
   const auto deadline_ms = set_expiring();
   ASSERT_EQ(ask_across(deadline_ms, "GET k"), "nil");
   cluster.isolate(leader);
@@ -101,7 +102,7 @@ TEST_P(QuorumExpiry, ADeadlineThatPassesDuringAReadHoldsForOtherQuorums) {
 }
 
 TEST_P(QuorumExpiry, ASecondRoundFindsARenewalFromBeforeTheDeadline) {
-  move_leader_away(100ms);
+  move_leader_away();
   const auto deadline_ms = set_expiring();
   auto reader = at(leader);
   auto writer = at(second);
@@ -133,10 +134,11 @@ TEST_P(QuorumExpiry, AReplyThatWaitsBehindAnotherKeepsItsQuorumsDecision) {
 // The leader's read overtakes its heartbeats. The next term begins before the others' own clocks
 // reach the deadline.
 TEST_P(QuorumExpiry, AConfirmedDeadlineOutlastsAnElection) {
-  move_leader_away(250ms);
+  move_leader_away();
   const auto deadline_ms = set_expiring();
   auto client = at(leader);
   run_until_time(leader, deadline_ms);
+  const auto expired_at = cluster.now().mono;
   cluster.delays.clear();
   cluster.deaf = {{NodeId(second), kMetaPartition}, {NodeId(third), kMetaPartition}};
   ASSERT_EQ(client.ask("GET k"), "nil");
@@ -155,11 +157,12 @@ TEST_P(QuorumExpiry, AConfirmedDeadlineOutlastsAnElection) {
   }
   EXPECT_EQ(at(second).ask("GET k"), "nil");
   EXPECT_EQ(at(third).ask("GET k"), "nil");
+  EXPECT_LT(cluster.now().mono - expired_at, 50ms);  // their own clocks are still behind
 }
 
 // Without a leader, each node continues the time that it had.
 TEST_P(QuorumExpiry, QuorumsAgreeWithoutALeader) {
-  move_leader_away(200ms);
+  move_leader_away();
   const auto deadline_ms = expire_soon({"SET k 7 PX 4000"});
   for (std::uint32_t node = 1; node <= 3; ++node) {
     cluster.deaf.insert({NodeId(node), kMetaPartition});
@@ -277,7 +280,7 @@ TEST_P(MergedQuorumExpiry, AWriteAfterAnExpiryStartsANewKeyOfAnyType) {
   struct Case {
     std::string before, after, read, expected;
   };
-  move_leader_away(100ms);
+  move_leader_away();
   for (const auto& [before, after, read, expected] :
        std::vector<Case>{{"INCRBY k 7", "INCR k", "GET k", "\"1\""},
                          {"SADD k old", "SADD k new", "SMEMBERS k", R"(["new"])"},
@@ -294,7 +297,7 @@ TEST_P(MergedQuorumExpiry, AWriteAfterAnExpiryStartsANewKeyOfAnyType) {
 }
 
 TEST_P(MergedQuorumExpiry, AWriteThatFindsTheKeyExpiredHoldsForOtherQuorums) {
-  move_leader_away(100ms);
+  move_leader_away();
   const auto deadline_ms = set_expiring();
   ASSERT_EQ(ask_across(deadline_ms, "PERSIST k"), "0");
   cluster.isolate(leader);
@@ -311,7 +314,7 @@ TEST_P(MergedQuorumExpiry, TheEndOfOnePartOfACounterHoldsForOtherQuorums) {
   cluster.heal();
   cluster.run_for(1s);
   ASSERT_EQ(early.ask("KV.AT all GET k"), "\"8\"");
-  move_leader_away(100ms);
+  move_leader_away();
   ASSERT_EQ(ask_across(deadline_ms, "GET k"), "\"1\"");
   cluster.isolate(leader);
   EXPECT_EQ(at(second).ask("GET k"), "\"1\"");
