@@ -38,7 +38,7 @@ MARKS = {
     "liveness": (
         "dead node", "frozen node", "stalled disk", "full disk", "broken link", "timed read",
         "timed write", "timed publish", "timed message", "timed job", "timed ordered forwarding",
-        "timed leaderless forwarding", "timed snapshot", "timed move", "timed backup"),
+        "timed leaderless forwarding", "timed snapshot", "timed move", "timed backup", "snapshots"),
 }
 COUNT = re.compile(r"^  (\w.*?) +(\d+)$", re.M)
 FINDING = re.compile(r"^seed \d+: (?!undecided).*\n  see it again: .*\n", re.M)

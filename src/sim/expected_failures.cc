@@ -13,6 +13,7 @@ namespace {
 using Timed = TimedOperation;
 
 constexpr Duration kLocalDelays = 5ms;  // beyond the distances
+constexpr Duration kWaitForSilentReplica = 1500ms;
 constexpr std::int64_t kBusyChunkKb = 32;
 
 bool is_late_by_at_most(const Timed& operation, const ProgressCheck& check, Duration excess) {
@@ -41,9 +42,11 @@ Duration read_index_time(const Timed& operation, const ProgressCheck& check) {
          times.at(operation.majority() - 1);
 }
 
+// The follower asks again, so a read succeeds late if one answer happens to be faster.
 bool drops_late_read_index(const Timed& operation, const ProgressCheck& check) {
   return operation.kind == Timed::Kind::kRead && operation.round_trips > 0 && operation.leader &&
-         check.is_local(operation) && has_code(operation.error, ErrorCode::kNoLeader) &&
+         check.is_local(operation) &&
+         (operation.error.empty() || has_code(operation.error, ErrorCode::kNoLeader)) &&
          read_index_time(operation, check) + kLocalDelays >=
              std::chrono::milliseconds(check.options().election_ms);
 }
@@ -55,34 +58,73 @@ bool waits_for_earlier_round(const Timed& operation, const ProgressCheck& check)
          is_late_by_at_most(operation, check, 2 * check.longest_round_trip());
 }
 
+bool is_unanswered_forwarded_write(const Timed& operation) {
+  return operation.is_leaderless && operation.kind == Timed::Kind::kWrite &&
+         !operation.has_replica() && has_code(operation.error, ErrorCode::kUnknown);
+}
+
 bool asks_frozen_replica(const Timed& operation, const ProgressCheck& check) {
-  return operation.is_leaderless && has_faulty_replica(operation, check, PermanentFault::kFrozen) &&
-         !operation.has_replica() &&
-         (operation.kind == Timed::Kind::kWrite ? has_code(operation.error, ErrorCode::kUnknown)
-                                                : operation.error.empty());
+  const bool reads_elsewhere = operation.is_leaderless && operation.kind == Timed::Kind::kRead &&
+                               (!operation.has_replica() || operation.quorum > 1);
+  return has_faulty_replica(operation, check, PermanentFault::kFrozen) &&
+         (is_unanswered_forwarded_write(operation) ||
+          (reads_elsewhere && is_late_by_at_most(operation, check, kWaitForSilentReplica)));
+}
+
+bool forwards_to_stalled_disk(const Timed& operation, const ProgressCheck& check) {
+  return is_unanswered_forwarded_write(operation) &&
+         has_faulty_replica(operation, check, PermanentFault::kStalledDisk);
+}
+
+bool repairs_full_replica(const Timed& operation, const ProgressCheck& check) {
+  return operation.is_leaderless && operation.kind == Timed::Kind::kRead && operation.quorum > 1 &&
+         has_code(operation.error, ErrorCode::kTimeout) &&
+         has_faulty_replica(operation, check, PermanentFault::kFullDisk);
+}
+
+bool forwards_to_full_leader(const Timed& operation, const ProgressCheck& check) {
+  return operation.kind == Timed::Kind::kWrite && !check.is_local(operation) &&
+         has_code(operation.error, ErrorCode::kDiskFull) &&
+         check.outage().has(operation.leader, PermanentFault::kFullDisk);
+}
+
+bool keeps_unreachable_leader(const Timed& operation, const ProgressCheck& check) {
+  const auto& outage = check.outage();
+  return operation.node == outage.link_end && check.is_local(operation) &&
+         outage.has(operation.leader, PermanentFault::kBrokenLink) &&
+         std::ranges::any_of(outage.faults,
+                             [](const auto& one) { return one.second == PermanentFault::kDead; }) &&
+         (has_code(operation.error, ErrorCode::kNoLeader) || operation.kind == Timed::Kind::kJob);
 }
 
 bool fails_idle_consumer(const Timed& operation, const ProgressCheck& check) {
   return operation.kind == Timed::Kind::kIdleWait && !check.is_local(operation) &&
          has_code(operation.error, ErrorCode::kUnknown) &&
-         check.outage().count_in_core(operation.replicas) < operation.replicas.size();
+         (has_faulty_replica(operation, check, PermanentFault::kDead) ||
+          has_faulty_replica(operation, check, PermanentFault::kFrozen) ||
+          (operation.node == check.outage().link_end &&
+           has_faulty_replica(operation, check, PermanentFault::kBrokenLink)));
 }
 
 bool sends_one_chunk_at_a_time(const Timed& operation, const ProgressCheck& check) {
+  const auto chunks = check.options().transfer_kb / kBusyChunkKb;
   return operation.kind >= Timed::Kind::kSnapshot &&
-         is_late_by_at_most(
-             operation, check,
-             check.options().transfer_kb / kBusyChunkKb * check.longest_round_trip());
+         is_late_by_at_most(operation, check, chunks * check.longest_round_trip());
 }
 
 constexpr ExpectedFailure kExpectedFailures[] = {
-    {"far leader", "With the default settings, linearizable reads can fail", 1,
-     drops_late_read_index},
-    {"serial rounds", "A few concurrent clients nearly double the latency", 1,
+    {"serial rounds", "A few concurrent clients nearly double the latency", 13,
      waits_for_earlier_round},
-    {"frozen replica", "A node that hangs with its connections open", 1, asks_frozen_replica},
-    {"idle consumer", "When a leader crashes, idle workers", 1, fails_idle_consumer},
-    {"slow transfer", "A snapshot crosses a long link very slowly", 1, sends_one_chunk_at_a_time},
+    {"far leader", "With the default settings, linearizable reads can fail", 13,
+     drops_late_read_index},
+    {"frozen replica", "A node that hangs with its connections open", 14, asks_frozen_replica},
+    {"stalled replica", "A node whose disk has stalled makes leaderless writes", 14,
+     forwards_to_stalled_disk},
+    {"full replica", "A node whose disk is full makes leaderless", 3, repairs_full_replica},
+    {"full leader", "If the leader's disk is full", 3, forwards_to_full_leader},
+    {"unreachable leader", "While a node is down, a broken link", 25, keeps_unreachable_leader},
+    {"idle consumer", "When a leader crashes, idle workers", 13, fails_idle_consumer},
+    {"slow transfer", "A snapshot crosses a long link very slowly", 8, sends_one_chunk_at_a_time},
 };
 
 }  // namespace

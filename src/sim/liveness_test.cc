@@ -8,6 +8,7 @@
 
 #include "sim/expected_failures.h"
 #include "sim/sim.h"
+#include "sim/timed_transfer.h"
 
 namespace kvorum::sim::liveness_test {
 namespace {
@@ -43,6 +44,16 @@ TEST(LivenessTest, LateRepliesThatNoKnownFaultExplainsFailTheRun) {
   const auto outcome = run(options);
   EXPECT_EQ(outcome.kind, "the core makes progress");
   EXPECT_THAT(outcome.why, HasSubstr("limit 25"));
+}
+
+TEST(LivenessTest, ATimedSnapshotIsNotReplacedByTheLog) {
+  auto options = three_nodes();
+  options.transfer = static_cast<std::int64_t>(Transfer::kSnapshot);
+  options.log_keep_kb = 256;
+  auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_EQ(outcome.counts["timed snapshot"], 1U);
+  EXPECT_GT(outcome.counts["snapshots"], 0U);
 }
 
 TEST(LivenessTest, EveryExpectedFailureIsAKnownIssue) {

@@ -137,7 +137,7 @@ void ProgressClients::call(const TimedOperation& operation, const Caller::Args& 
 
 void ProgressClients::send_request(NodeId node) {
   const auto& keyspaces = cluster_.table().keyspaces;
-  // The last one is leaderless, and gets more requests since the others are all ordered.
+  // The last one is leaderless, and gets a double share because most are ordered.
   const auto& keyspace =
       keyspaces[std::min(random_.below(keyspaces.size() + 1), std::uint64_t{keyspaces.size() - 1})];
   const auto costs = keyspace.leaderless() ? std::span<const RequestCost>(kLeaderlessCosts)

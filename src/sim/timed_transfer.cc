@@ -78,8 +78,8 @@ void TimedTransfer::fill() {
       args.emplace_back(kBulkValueKb << 10, static_cast<char>('a' + random.below(26)));
     }
     caller_.insist({leader(), keyspace_}, args);
+    caller_.insist({leader(), keyspace_}, {"SAVE"});  // the log is truncated only at checkpoints
   }
-  caller_.insist({leader(), keyspace_}, {"SAVE"});  // truncates the log
 }
 
 // False if there are too few nodes or zones.
