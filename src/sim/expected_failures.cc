@@ -15,6 +15,8 @@ using Timed = TimedOperation;
 constexpr Duration kLocalDelays = 5ms;  // beyond the distances
 constexpr Duration kWaitForSilentReplica = 1500ms;
 constexpr std::int64_t kBusyChunkKb = 32;
+constexpr Duration kBackupStartTime = 3s;
+constexpr int kBackupPartitions = 22;  // of all keyspaces of a liveness run
 
 bool is_late_by_at_most(const Timed& operation, const ProgressCheck& check, Duration excess) {
   return operation.error.empty() && operation.took <= check.limit(operation) + excess;
@@ -58,21 +60,22 @@ bool waits_for_earlier_round(const Timed& operation, const ProgressCheck& check)
          is_late_by_at_most(operation, check, 2 * check.longest_round_trip());
 }
 
-bool is_unanswered_forwarded_write(const Timed& operation) {
+bool is_failed_forwarded_write(const Timed& operation, ErrorCode code) {
   return operation.is_leaderless && operation.kind == Timed::Kind::kWrite &&
-         !operation.has_replica() && has_code(operation.error, ErrorCode::kUnknown);
+         !operation.has_replica() && has_code(operation.error, code);
 }
 
 bool asks_frozen_replica(const Timed& operation, const ProgressCheck& check) {
   const bool reads_elsewhere = operation.is_leaderless && operation.kind == Timed::Kind::kRead &&
                                (!operation.has_replica() || operation.quorum > 1);
   return has_faulty_replica(operation, check, PermanentFault::kFrozen) &&
-         (is_unanswered_forwarded_write(operation) ||
+         (is_failed_forwarded_write(operation, ErrorCode::kUnknown) ||
           (reads_elsewhere && is_late_by_at_most(operation, check, kWaitForSilentReplica)));
 }
 
 bool forwards_to_stalled_disk(const Timed& operation, const ProgressCheck& check) {
-  return is_unanswered_forwarded_write(operation) &&
+  return (is_failed_forwarded_write(operation, ErrorCode::kUnknown) ||
+          is_failed_forwarded_write(operation, ErrorCode::kClock)) &&
          has_faulty_replica(operation, check, PermanentFault::kStalledDisk);
 }
 
@@ -106,10 +109,20 @@ bool fails_idle_consumer(const Timed& operation, const ProgressCheck& check) {
            has_faulty_replica(operation, check, PermanentFault::kBrokenLink)));
 }
 
+Duration time_of_single_chunks(const ProgressCheck& check) {
+  return check.options().transfer_kb / kBusyChunkKb * check.longest_round_trip();
+}
+
 bool sends_one_chunk_at_a_time(const Timed& operation, const ProgressCheck& check) {
-  const auto chunks = check.options().transfer_kb / kBusyChunkKb;
-  return operation.kind >= Timed::Kind::kSnapshot &&
-         is_late_by_at_most(operation, check, chunks * check.longest_round_trip());
+  return (operation.kind == Timed::Kind::kSnapshot || operation.kind == Timed::Kind::kMove) &&
+         is_late_by_at_most(operation, check, time_of_single_chunks(check));
+}
+
+// It also waits for seconds before its first piece, and reads one partition after another.
+bool reads_one_piece_at_a_time(const Timed& operation, const ProgressCheck& check) {
+  const auto fixed_time = kBackupStartTime + kBackupPartitions * check.longest_round_trip();
+  return operation.kind == Timed::Kind::kBackup &&
+         is_late_by_at_most(operation, check, fixed_time + time_of_single_chunks(check));
 }
 
 constexpr ExpectedFailure kExpectedFailures[] = {
@@ -124,7 +137,8 @@ constexpr ExpectedFailure kExpectedFailures[] = {
     {"full leader", "If the leader's disk is full", 3, forwards_to_full_leader},
     {"unreachable leader", "While a node is down, a broken link", 25, keeps_unreachable_leader},
     {"idle consumer", "When a leader crashes, idle workers", 13, fails_idle_consumer},
-    {"slow transfer", "A snapshot crosses a long link very slowly", 8, sends_one_chunk_at_a_time},
+    {"slow transfer", "A snapshot crosses a long link very slowly", 5, sends_one_chunk_at_a_time},
+    {"slow backup", "A backup across regions is slow", 8, reads_one_piece_at_a_time},
 };
 
 }  // namespace

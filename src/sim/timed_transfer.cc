@@ -19,7 +19,7 @@ constexpr std::int64_t kBulkValueKb = 8;
 constexpr std::int64_t kBulkValuesPerWrite = 16;
 constexpr Duration kTransferTimeout = 60s;
 constexpr Duration kBulkReadPause = 50ms;
-constexpr std::size_t kBulkReads = 15;  // after each pause
+constexpr std::size_t kBulkReads = 25;  // after each pause; enough to count as load
 
 // A transfer may take these round trips, the time until nodes report to each other, and the time
 // of its bytes at half the bandwidth or at kRequiredKbPerSecond, whichever is slower.
