@@ -91,13 +91,20 @@ bool forwards_to_full_leader(const Timed& operation, const ProgressCheck& check)
          check.outage().has(operation.leader, PermanentFault::kFullDisk);
 }
 
-bool keeps_unreachable_leader(const Timed& operation, const ProgressCheck& check) {
-  const auto& outage = check.outage();
-  return operation.node == outage.link_end && check.is_local(operation) &&
-         outage.has(operation.leader, PermanentFault::kBrokenLink) &&
-         std::ranges::any_of(outage.faults,
-                             [](const auto& one) { return one.second == PermanentFault::kDead; }) &&
+bool cannot_reach_leader(const Timed& operation, const ProgressCheck& check) {
+  return operation.node == check.outage().link_end && check.is_local(operation) &&
+         check.outage().has(operation.leader, PermanentFault::kBrokenLink) &&
          (has_code(operation.error, ErrorCode::kNoLeader) || operation.kind == Timed::Kind::kJob);
+}
+
+bool keeps_unreachable_leader(const Timed& operation, const ProgressCheck& check) {
+  return cannot_reach_leader(operation, check) &&
+         std::ranges::any_of(check.outage().faults,
+                             [](const auto& one) { return one.second == PermanentFault::kDead; });
+}
+
+bool isolates_learner(const Timed& operation, const ProgressCheck& check) {
+  return cannot_reach_leader(operation, check) && !operation.has_replica();
 }
 
 bool fails_idle_consumer(const Timed& operation, const ProgressCheck& check) {
@@ -136,6 +143,7 @@ constexpr ExpectedFailure kExpectedFailures[] = {
     {"full replica", "A node whose disk is full makes leaderless", 3, repairs_full_replica},
     {"full leader", "If the leader's disk is full", 3, forwards_to_full_leader},
     {"unreachable leader", "While a node is down, a broken link", 25, keeps_unreachable_leader},
+    {"isolated learner", "A learner whose link to the leader is broken", 107, isolates_learner},
     {"idle consumer", "When a leader crashes, idle workers", 13, fails_idle_consumer},
     {"slow transfer", "A snapshot crosses a long link very slowly", 5, sends_one_chunk_at_a_time},
     {"slow backup", "A backup across regions is slow", 8, reads_one_piece_at_a_time},

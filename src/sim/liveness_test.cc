@@ -15,7 +15,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-constexpr std::uint64_t kSearchedSeeds = 100;
+constexpr std::uint64_t kSearchedSeeds = 200;
 
 Options three_nodes() {
   Options options;
