@@ -177,8 +177,9 @@ bool ForwardedRequest::ready(Session& session) {
     if (redirect || !receive(session)) {
       return false;
     }
-    calls_.front().result.type == ReplyHead::Type::kRedirect ? follow_redirect(session)
-                                                             : conclude(session);
+    const auto& first = calls_.front();
+    first.result.type == ReplyHead::Type::kRedirect && !first.is_unwanted ? follow_redirect(session)
+                                                                          : conclude(session);
   }
   if (is_unblocked_ && has_failed_ && kv::recorded_error(reply_).code == ErrorCode::kMoved) {
     deps_.sessions.connections().close_after_replies(session.id);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/checksum.h"
 #include "base/mutant.h"
 #include "kv/commands/execute.h"
 #include "kv/opcodes.h"
@@ -23,6 +24,11 @@ bool is_encoded_command(ByteView bytes) {
   Command command;
   Reader reader(bytes);
   return decode(reader, command);
+}
+
+bool are_keys_in(const Keyspace& keyspace, PartitionId partition, const Command& watch) {
+  return std::ranges::all_of(
+      watch.args, [&](ByteView key) { return keyspace.partition_of(slot_of(key)) == partition; });
 }
 
 bool is_malformed_call(const Command& command) {
@@ -120,6 +126,10 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
       (peer() != deps.runtime.self() &&
        (all_.is_stopping_ || !deps.partitions.group0().serves()))) {
     return_calls({});
+    return true;
+  }
+  if (command.op == Op::kWatch && !are_keys_in(*keyspace, partition_, command)) {
+    cut();
     return true;
   }
   if (is_once(command.op) && all_.admission_->needs_confirmation(command, partition_)) {

@@ -7,6 +7,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "base/check.h"
 #include "base/codec.h"
@@ -52,8 +55,8 @@ class LaneFuzzer {
     cluster_.run_for(1s);  // idle links close
     cluster_.intercept = [this](const Query& query) {
       const bool is_frame = Reader(query.command).fixed<PeerOp>() == PeerOp::kLanes;
-      if (is_frame && !opened_) {
-        opened_ = answering_link(query);
+      if (const auto link = is_frame ? answering_link(query) : std::nullopt) {
+        links_.push_back(*link);
       }
       return is_frame;
     };
@@ -63,18 +66,22 @@ class LaneFuzzer {
     Reader reader(input);
     const auto mode = reader.fixed<std::uint8_t>();
     const auto client = cluster_.connect(origin_);
-    const auto link = (mode & kToOrigin) != 0
-                          ? send_requests(client, mode >> 2)
-                          : Link{NodeId(origin_), NodeId(origin_ % kNodes + 1), 0, 0, ++inputs_};
+    if ((mode & kToOrigin) != 0) {
+      send_requests(client, mode >> 2);
+    } else {
+      links_.push_back({NodeId(origin_), NodeId(origin_ % kNodes + 1), 0, 0, ++inputs_});
+    }
+    const auto link = links_.front();
     for (std::uint64_t number = 0; reader.ok() && !reader.done(); ++number) {
       const auto piece = reader.bytes();
       deliver(link, (mode & kStreamBytes) != 0 ? as_chunk(link, number, piece) : Bytes(piece));
     }
     auto& origin = cluster_.node(origin_);
     origin.node->disconnect(client);
-    auto reset = link;
-    reset.flags |= kResets;
-    deliver(reset, {});
+    for (auto reset : std::exchange(links_, {})) {
+      reset.flags |= kResets;
+      deliver(reset, {});
+    }
     origin.connections->replies.erase(client);
   }
 
@@ -110,7 +117,7 @@ class LaneFuzzer {
     return rest += piece;
   }
 
-  Link send_requests(ConnId client, std::size_t choice) {
+  void send_requests(ConnId client, std::size_t choice) {
     const std::vector<std::vector<std::string>> pipelines = {
         {"SET b 1", "KV.RECEIPT GET b", "INCR b"},
         {"MGET a b c b", "DEL a b"},
@@ -119,12 +126,10 @@ class LaneFuzzer {
         {"KEYS *"},
         {"MULTI", "MGET a b", "EXISTS b c", "EXEC"},
         {"EVAL return(1) 0"}};
-    opened_.reset();
     for (const auto& line : pipelines[choice % pipelines.size()]) {
       cluster_.send(origin_, client, words(line));
     }
-    CHECK(cluster_.run_until([this] { return opened_.has_value(); }), "no lane was opened");
-    return opened_.value_or(Link());
+    CHECK(cluster_.run_until([this] { return !links_.empty(); }), "no lane was opened");
   }
 
   void deliver(const Link& link, ByteView rest) {
@@ -143,7 +148,7 @@ class LaneFuzzer {
   TestCluster cluster_{kNodes, 1, configure};
   std::uint32_t origin_ = 0;
   std::uint64_t inputs_ = 0;
-  std::optional<Link> opened_;
+  std::vector<Link> links_;  // that this input has opened
 };
 
 }  // namespace
