@@ -94,6 +94,9 @@ void Writes::begin(std::unique_ptr<Write> write) {
   if (auto why = why_refused(*partition, write->request)) {
     return refuse(*write, std::move(*why));
   }
+  if (!write->caught_up) {
+    write->is_for_other = !partition->coordinates;
+  }
   if (!write->caught_up && write->request.pipeline != 0) {
     write->position = order_.add(write->request.pipeline);
     if (!partition->is_behind(write->request)) {
@@ -207,6 +210,10 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
   write->synced = write->synced || partition.config.fsync;
   if (!partition.coordinates) {
     return write->collects ? void() : forward(partition, std::move(write));
+  }
+  if (write->is_for_other) {  // the partition has moved here while it waited
+    write->caught_up = false;
+    return begin(std::move(write));
   }
   const WriteRequest& request = write->request;
   const bool needs_others = !has_quorum(partition, request, {&self_.id.node, 1});

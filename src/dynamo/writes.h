@@ -27,10 +27,11 @@ struct Write {
   Result result;
   Nodes acked;
   bool forwarded = false;
-  bool synced = false;     // every ack must follow a sync
-  bool caught_up = false;  // our row has what its session has seen
-  bool collects = false;   // garbage collection: no request has it, and its value is empty
-  Bytes patch;             // with conflict=merge: the write, unless it travels as the whole record
+  bool synced = false;        // every ack must follow a sync
+  bool caught_up = false;     // our row has what its session has seen
+  bool is_for_other = false;  // it began while this node did not coordinate, so without catching up
+  bool collects = false;      // garbage collection: no request has it, and its value is empty
+  Bytes patch;  // with conflict=merge: the write, unless it travels as the whole record
   // If its read has agreed on expiry (deadlines.h): the latest deadline that had passed, or 0.
   std::optional<WallMs> confirmed;
   std::optional<WallMs> unconfirmed;  // a later one that had passed when it was executed

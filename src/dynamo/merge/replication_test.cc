@@ -354,6 +354,33 @@ TEST(MergeReplication, ASessionSeesAndRemovesItsOwnAddition) {
   }
 }
 
+TEST(MergeReplication, AWriteCatchesUpIfItsNodeBecomesACoordinatorWhileItWaits) {
+  auto setup = merging(4);
+  setup.cold = true;
+  MergingCluster cluster(setup);
+  cluster.add_members(20);
+  while (cluster.config().phase != MovePhase::kSync) {
+    ASSERT_TRUE(cluster.advance_move({1, 2, 4}));
+  }
+  deafen(cluster, 4);
+  const auto added = cluster.write(1, cluster.write_of("sadd x"));
+  cluster.settle();
+  cluster.drop_anti_entropy();
+  ASSERT_TRUE(cluster.core(4).table(kPartition)->is_cold(kMergedKey));
+
+  WriteRequest removal = cluster.write_of("srem x");
+  removal.since = cluster.result(1, added)->row.context;
+  const auto removed = cluster.write(4, removal);
+  auto& config = cluster.config();
+  config.complete = config.placement++;
+  config.phase = MovePhase::kSwitch;
+  std::swap(config.replicas, config.others);
+  cluster.configure();
+  cluster.outcome(4, removed);
+  ASSERT_EQ(cluster.result(4, removed)->coordinator, NodeId(4));
+  EXPECT_EQ(cluster.query(1, "size", 3), "20");
+}
+
 TEST(MergeReplication, ADeltaCarriesItsCauses) {
   auto setup = merging();
   setup.causal = true;
