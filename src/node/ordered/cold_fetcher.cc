@@ -64,6 +64,7 @@ void ColdFetcher::request(const std::vector<kv::ColdRow>& rows, ConnId conn) {
 }
 
 bool ColdFetcher::prepare(const std::deque<Entry>& entries) {
+  entry_missed_ = false;
   if (state_.machine->cold() == 0) {
     return true;
   }
@@ -86,7 +87,7 @@ bool ColdFetcher::prepare(const std::deque<Entry>& entries) {
     state_.machine->missing(entries[i], missing);
   }
   request(missing, ConnId());
-  apply_waits_ = waits;
+  apply_waits_ = entry_missed_ = waits;
   return !waits;
 }
 
@@ -160,7 +161,7 @@ bool ColdFetcher::restore_arrived() {
 }
 
 void ColdFetcher::on_state_replaced() {
-  apply_waits_ = partly_restored_ = false;
+  apply_waits_ = entry_missed_ = partly_restored_ = false;
   wanted_.clear();
   remaining_.clear();
   wake_value_waiters();

@@ -43,6 +43,8 @@ class ColdFetcher {
   // the values for the later entries are fetched too.
   bool prepare(const std::deque<Entry>& entries);
   bool blocks_apply() const { return apply_waits_; }
+  // Whether values were fetched for the first entry, and prepare() has not seen them yet.
+  bool has_fetched_for_entry() const { return entry_missed_; }
 
   // One fetch is in flight at a time. A long one is read and restored in parts. Unless an entry or
   // a task waits for it, it waits for WorkMemory.
@@ -81,6 +83,7 @@ class ColdFetcher {
   WriteListener& listener_;
   WorkMemory::Item memory_;
   bool apply_waits_ = false;
+  bool entry_missed_ = false;
   bool partly_restored_ = false;
   RowSet wanted_;                  // for the next fetch
   RowSet remaining_;               // of the current fetch

@@ -288,8 +288,11 @@ void Partition::fetch(Output& out) {
 
 bool Partition::evict(std::size_t rows) {
   const bool written = !checkpointer_.is_writing() || KVORUM_MUTANT(kEvictEarly);
+  // The entry may have to wait for the next iteration, and would then miss its values again.
+  const bool is_awaited =
+      cold_.blocks_apply() || (cold_.has_fetched_for_entry() && !integrity_.quarantined());
   const bool more = id() != kMetaPartition && written && !snapshots_.is_installing() &&
-                    !cold_.blocks_apply() && !cold_.is_partly_restored() && !is_locked() &&
+                    !is_awaited && !cold_.is_partly_restored() && !is_locked() &&
                     state_.machine->evict(rows);
   recorded_.set(memory_bytes());
   return more;

@@ -58,5 +58,38 @@ TEST_F(ColdPipeline, ScriptsAndSortFindTheKeysThatAWriteNamed) {
             "[\"" + std::string(100, 'v') + "\"]");
 }
 
+// The write's key arrives while the partition still looks for the keys of the reads behind it.
+TEST(ColdEntry, KeepsTheValuesThatHaveArrivedUntilItIsApplied) {
+  TestCluster cluster(1, 1, [](Options& options) {
+    options.memory_budget = 1;
+    options.checkpoint_interval = 10ms;
+    options.work_slice = std::chrono::microseconds(10);
+  });
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  const std::string value(100, 'v');
+  ASSERT_EQ(cluster.ask(1, "MSET written " + value + " read " + value), "OK");
+  constexpr std::size_t kReads = 20;
+  for (int turns = 1; turns <= 8; ++turns) {
+    cluster.run_for(300ms);
+    ASSERT_EQ(cluster.node(1).node->machine(PartitionId(1))->cold(), 2U);
+    cluster.node(1).disk_held = cluster.node(1).fetches_held = true;
+    const auto conn = cluster.connect(1);
+    cluster.send(1, conn, words("APPEND written v"));
+    cluster.run_for(1ms);
+    for (std::size_t read = 0; read < kReads; ++read) {
+      cluster.send(1, conn, words("MGET read read read read read read read read read read"));
+    }
+    cluster.node(1).disk_held = false;
+    int passed = 0;
+    const auto is_answered = [&] {
+      cluster.node(1).fetches_held = ++passed % turns != 0;
+      return cluster.replies(1, conn).size() > kReads;
+    };
+    ASSERT_TRUE(cluster.run_until(is_answered, 1s)) << "with a fetch in " << turns << " turns";
+    EXPECT_EQ(cluster.replies(1, conn).front(), std::to_string(100 + turns));
+  }
+}
+
 }  // namespace
 }  // namespace kvorum::node::cold_pipeline_test
