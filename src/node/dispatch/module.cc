@@ -20,7 +20,7 @@ DispatchModule::DispatchModule(const Deps& deps)
       once(deps.runtime, deps.cluster.version, builder, transactions),
       once_refusals({deps.sessions, deps.cluster.version, deps.cluster.keyspaces, deps.auth.users,
                      router, deps.partitions}),
-      replica({router, once_refusals, deps.eviction, deps.pubsub.hooks}),
+      replica({router, once_refusals, deps.eviction, deps.pubsub.hooks, deps.scripts.sharing}),
       pause(deps.runtime, deps.partitions),
       busy(deps.partitions),
       feed(deps.runtime, deps.sessions, deps.cluster.metadata),

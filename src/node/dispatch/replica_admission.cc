@@ -15,6 +15,9 @@ Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Reque
     if (old.reads != nullptr) {
       request.reads = std::make_unique<Request::Reads>(*old.reads);
     }
+    if (old.redirect && request.partition) {
+      deps_.scripts.prepare_redirected(session, command, *request.partition);
+    }
     prepare(command, request, false);
     encode(command, request.saved_command);
   }

@@ -6,6 +6,7 @@
 #include "node/eviction/module.h"
 #include "node/forwarding/hosted_lane.h"
 #include "node/pubsub/dispatch_hooks.h"
+#include "node/scripts/sharing.h"
 
 namespace kvorum::node {
 
@@ -16,6 +17,7 @@ class ReplicaAdmission final : public CallAdmission {
     OnceRefusals& once_refusals;
     EvictionModule& eviction;
     PubSubHooks& pubsub;
+    const ScriptSharing& scripts;
   };
 
   explicit ReplicaAdmission(const Deps& deps) : deps_(deps) {}

@@ -261,6 +261,9 @@ void ForwardedRequest::conclude(Session& session) {
   if (calls_.size() > 1) {
     merge();
   }
+  if (probe != nullptr && kv::is_recorded_error(reply_)) {
+    probe->on_lane_error(kv::recorded_error(reply_).code);
+  }
   if (kv::is_recorded_error(reply_) && (calls_.size() > 1 || first.result.path == Path::kNone)) {
     return fail_with(session, kv::recorded_error(reply_));
   }

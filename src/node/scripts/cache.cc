@@ -74,6 +74,17 @@ bool ScriptCache::is_cached_in(const Bytes& id, PartitionId partition) {
   return entry != nullptr && entry->cached_in.contains(partition);
 }
 
+void ScriptCache::forget_partitions(const Bytes& id) {
+  if (auto* const entry = use(id)) {
+    entry->cached_in.clear();
+  }
+}
+
+SharedBytes ScriptCache::find_valid(const Bytes& id) {
+  const auto* const entry = use(id);
+  return entry != nullptr && entry->is_compiled ? entry->text : replicated().resolve(id);
+}
+
 Result<Bytes> ScriptCache::compile(ByteView text) {
   if (text.size() > kv::Scripts::kLongest) {
     return fail(ErrorCode::kTooLong, "a script in a leaderless keyspace may have at most {} bytes",
@@ -101,7 +112,7 @@ Result<void> ScriptCache::add_source(const Command& script, Bytes& sources) {
   }
   if (!calls_function(script)) {
     const auto id = lower(name);
-    if (const auto text = find(id)) {
+    if (const auto text = find_valid(id)) {
       encode(ScriptSource{name, id, *text}, sources);
     }
     return {};
@@ -146,12 +157,12 @@ void ScriptCache::answer(const Command& command, WallMs now, ReplyWriter& reply)
   } else if (command.op != Op::kKnowsScripts) {
     load(command.args[0], reply);
   } else if (command.has(kShowsText)) {
-    const auto text = find(lower(command.args[0]));
+    const auto text = find_valid(lower(command.args[0]));
     text ? reply.bulk(*text) : reply.error({ErrorCode::kNoScript, "No matching script."});
   } else {
     reply.array(command.args.size());
     for (const auto id : command.args) {
-      reply.integer(find(lower(id)) != nullptr ? 1 : 0);
+      reply.integer(find_valid(lower(id)) != nullptr ? 1 : 0);
     }
   }
 }

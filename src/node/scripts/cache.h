@@ -31,6 +31,7 @@ class ScriptCache final : public MemoryUser {
   std::int64_t generation() const { return meta_.machine().scripts().catalog_state().flushed_at; }
   void note_cached_in(const Bytes& id, PartitionId partition);
   bool is_cached_in(const Bytes& id, PartitionId partition);
+  void forget_partitions(const Bytes& id);
 
   // These three serve leaderless keyspaces. The first caches the text of EVAL, and fails if that is
   // invalid. For EVALSHA and FCALL, it appends a known text to `sources` (sources.h), once.
@@ -54,6 +55,8 @@ class ScriptCache final : public MemoryUser {
 
   // Resolves names in the catalog and in this node's replicas.
   kv::Scripts& replicated();
+  // As find(), but not the texts that only ordered keyspaces have seen, which may be invalid.
+  SharedBytes find_valid(const Bytes& id);
   // Caches a valid text, and returns its SHA-1.
   Result<Bytes> compile(ByteView text);
   void load(ByteView text, ReplyWriter& reply);

@@ -33,6 +33,23 @@ class ScriptDelivery final : public ReplyProbe {
   std::int64_t generation_;
 };
 
+// For a call without its text. The partition may have evicted the script since it got it.
+class ScriptEviction final : public ReplyProbe {
+ public:
+  ScriptEviction(ScriptCache& cache, Bytes id) : cache_(cache), id_(std::move(id)) {}
+
+  void on_lane_error(ErrorCode code) override {
+    if (code == ErrorCode::kNoScript) {
+      cache_.forget_partitions(id_);
+    }
+  }
+  void on_replied(const Session&) override {}
+
+ private:
+  ScriptCache& cache_;
+  Bytes id_;
+};
+
 bool may_flush_scripts(const Session& session) {
   return std::ranges::any_of(session.queue, [](const Pending& ahead) {
     return ahead.request->kind == Request::Kind::kMetadataChange;
@@ -46,53 +63,86 @@ void ScriptSharing::prepare(Session& session, const Keyspace& keyspace, Command&
   if (keyspace.leaderless() || calls_function(script)) {
     return;
   }
-  // The leader may lag behind the replicas in which this node finds a text, but a read runs here.
-  const bool is_needed = !ScriptDirectory::has_all_texts(keyspace);
   if (has_script_text(script)) {
-    if (is_needed && script.args[0].size() <= kv::Scripts::kLongest) {
+    if (!ScriptDirectory::has_all_texts(keyspace) &&
+        script.args[0].size() <= kv::Scripts::kLongest) {
       cache_.keep(sha1_hex(script.args[0]), script.args[0]);
     }
-  } else if ((is_needed || is_write(script.op)) && !kv::legacy::ignores_script_catalog(script) &&
-             directory_.catalog().find(script.args[0]) == nullptr) {
-    attach_text(session, keyspace, script, routed);
+    return;
+  }
+  // With all texts, only a leader that lags can lack one. A read runs here, and a text in a
+  // transaction would undo a SCRIPT FLUSH that comes before EXEC.
+  const bool has_all = ScriptDirectory::has_all_texts(keyspace);
+  if (has_all && (!is_write(script.op) || session.transaction.is_open())) {
+    return;
+  }
+  // Without keys, the script begins in the first partition, and may be redirected to any other.
+  const auto slot = keyspace.partitions == 1 ? Slot() : slot_of_any_key(script);
+  const auto target = keyspace.partition_of(slot.value_or(Slot()));
+  if (may_need_text(script, target, slot || has_all)) {
+    send_once(session, script, target, slot.has_value(), routed);
   }
 }
 
-void ScriptSharing::attach_text(Session& session, const Keyspace& keyspace, Command& script,
-                                Request* routed) const {
-  // Without keys, the script can run in any partition.
-  const auto slot = keyspace.partitions == 1 ? Slot() : slot_of_any_key(script);
-  const auto target = keyspace.partition_of(slot.value_or(Slot()));
+void ScriptSharing::prepare_redirected(const Session& session, Command& script,
+                                       PartitionId target) const {
+  if (script.op == Op::kCall && script.number == static_cast<std::int64_t>(Call::evalsha) &&
+      may_need_text(script, target, true)) {
+    attach_text(session, script, target);
+  }
+}
+
+bool ScriptSharing::may_need_text(const Command& script, PartitionId target,
+                                  bool trusts_target) const {
+  if (kv::legacy::ignores_script_catalog(script) ||
+      directory_.catalog().find(script.args[0]) != nullptr) {
+    return false;
+  }
   const auto* const replica = partitions_.find(target);
-  if (const auto* const scripts = replica != nullptr ? &replica->machine().scripts() : nullptr;
-      scripts != nullptr && ((slot && scripts->find(script.args[0]) != nullptr) ||
-                             scripts->catalog_state().flushed_at > cache_.generation())) {
+  if (replica == nullptr) {
+    return true;
+  }
+  const auto& scripts = replica->machine().scripts();
+  return (!trusts_target || scripts.find(script.args[0]) == nullptr) &&
+         scripts.catalog_state().flushed_at <= cache_.generation();
+}
+
+void ScriptSharing::send_once(Session& session, Command& script, PartitionId target, bool has_keys,
+                              Request* routed) const {
+  SentScripts::Entry entry(lower(script.args[0]), has_keys ? target : PartitionId());
+  const bool is_remote = partitions_.find(target) == nullptr;
+  if (is_remote && cache_.is_cached_in(entry.first, entry.second)) {
+    if (routed != nullptr) {
+      routed->probe = std::make_unique<ScriptEviction>(cache_, std::move(entry.first));
+    }
     return;
   }
-  SentScripts::Entry entry(lower(script.args[0]), slot ? target : PartitionId());
   auto& sent = session.transaction.sent_scripts;
-  if ((replica == nullptr && cache_.is_cached_in(entry.first, entry.second)) ||
-      (sent != nullptr && sent->entries.contains(entry))) {
+  if ((sent != nullptr && sent->entries.contains(entry)) || !attach_text(session, script, target) ||
+      !is_write(script.op)) {
     return;
   }
-  const auto text =
-      directory_.covers(target) ? cache_.find(entry.first) : cache_.find_kept(entry.first);
-  if (text == nullptr || may_flush_scripts(session) || !session.account->has_room(text->size())) {
-    return;
-  }
-  const bool caches = is_write(script.op);
-  script.number = static_cast<std::int64_t>(caches ? Call::eval : Call::eval_ro);
-  script.args[0] = *text;
-  if (caches && session.transaction.is_open()) {
+  if (session.transaction.is_open()) {
     if (sent == nullptr) {
       sent = std::make_unique<SentScripts>();
       sent->charge = {*session.account, MemoryKind::kTransactions, sizeof(SentScripts)};
     }
     sent->charge.add(kTreeNodeBytes<SentScripts::Entry> + string_bytes(entry.first.size()));
     sent->entries.insert(std::move(entry));
-  } else if (caches && slot && replica == nullptr && routed != nullptr) {
+  } else if (has_keys && is_remote && routed != nullptr) {
     routed->probe = std::make_unique<ScriptDelivery>(cache_, std::move(entry));
   }
+}
+
+bool ScriptSharing::attach_text(const Session& session, Command& script, PartitionId target) const {
+  const auto id = lower(script.args[0]);
+  const auto text = directory_.covers(target) ? cache_.find(id) : cache_.find_kept(id);
+  if (text == nullptr || may_flush_scripts(session) || !session.account->has_room(text->size())) {
+    return false;
+  }
+  script.number = static_cast<std::int64_t>(is_write(script.op) ? Call::eval : Call::eval_ro);
+  script.args[0] = *text;
+  return true;
 }
 
 }  // namespace kvorum::node

@@ -18,10 +18,16 @@ class ScriptSharing {
   // `routed` is the script's request, or null inside a transaction or KV.ONCE. The script may
   // borrow its text until the next call, or until an entry is applied.
   void prepare(Session& session, const Keyspace& keyspace, Command& script, Request* routed) const;
+  // For any command that is routed again, to this partition.
+  void prepare_redirected(const Session& session, Command& script, PartitionId target) const;
 
  private:
-  void attach_text(Session& session, const Keyspace& keyspace, Command& script,
-                   Request* routed) const;
+  // `trusts_target`: it is enough if this node's replica of that partition has the script.
+  bool may_need_text(const Command& script, PartitionId target, bool trusts_target) const;
+  // Attaches the text unless the partition has already got it from this node.
+  void send_once(Session& session, Command& script, PartitionId target, bool has_keys,
+                 Request* routed) const;
+  bool attach_text(const Session& session, Command& script, PartitionId target) const;
 
   ScriptCache& cache_;
   const Partitions& partitions_;

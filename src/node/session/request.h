@@ -24,6 +24,8 @@ namespace kvorum::node {
 class ReplyProbe {
  public:
   virtual ~ReplyProbe() = default;
+  // Before on_replied(), if a lane's reply is an error.
+  virtual void on_lane_error(ErrorCode) {}
   virtual void on_replied(const Session& session) = 0;
 };
 

@@ -135,6 +135,21 @@ TEST_F(ForwardingTest, AnInvalidTextOfEvalCannotBeLoadedInALeaderlessKeyspace) {
   EXPECT_THAT(
       one.packet({"EVAL ( 1 b", "SELECT m", "SCRIPT LOAD ("}),
       ElementsAre(StartsWith("-ERR Error compiling"), "OK", StartsWith("-ERR Error compiling")));
+  EXPECT_EQ(one.ask("SCRIPT EXISTS " + sha1_hex("(")), "[0]");
+}
+
+TEST_F(ForwardingTest, ATextIsSentAgainOnceItsPartitionHasEvictedIt) {
+  const auto call = "EVALSHA " + sha1_hex("return(4)") + " 1 b";
+  auto one = plain(origin);
+  ASSERT_EQ(one.ask("EVAL_RO return(4) 1 b"), "4");
+  ASSERT_EQ(one.ask(call), "4");
+  std::vector<std::string> others;
+  for (std::size_t i = 0; i <= kv::Scripts::kMostTexts; ++i) {
+    others.push_back("EVAL return(0)--" + std::to_string(i) + " 1 b");
+  }
+  ASSERT_EQ(plain(leader(1)).packet(others).back(), "0");
+  EXPECT_THAT(one.ask(call), StartsWith("-NOSCRIPT"));
+  EXPECT_EQ(one.ask(call), "4");
 }
 
 TEST_F(ForwardingTest, ATransactionCarriesAScriptOnceAndMayBeDiscarded) {

@@ -158,13 +158,22 @@ TEST_F(SharedScripts, EvalshaWorksAtALeaderThatHasNotSeenTheEval) {
   EXPECT_EQ(ask(1, "main", "EVAL return(8) 0"), "8");
   EXPECT_EQ(ask(1, "other", "EVALSHA " + id_ + " 0"), "8");
   TestClient client(cluster_, 1, "other");
-  EXPECT_EQ(ask(1, "main", "EVAL return(9) 0"), "9");
-  EXPECT_EQ(client.packet({"MULTI", "EVALSHA " + sha1_hex("return(9)") + " 0", "EXEC"}).back(),
-            "[9]");
   EXPECT_EQ(ask(1, "main", "EVAL return(7) 0"), "7");
   EXPECT_THAT(
       client.packet({"KV.ONCE OPEN 5", "KV.ONCE 5 1 EVALSHA " + sha1_hex("return(7)") + " 0"}),
       ElementsAre("5", "7"));
+}
+
+TEST_F(SharedScripts, AQueuedEvalshaDoesNotUndoAFlush) {
+  start();
+  create("other");
+  TestClient client(cluster_, 1, "other");
+  const auto id = sha1_hex("return(9)");
+  ASSERT_EQ(ask(1, "main", "EVAL return(9) 0"), "9");
+  ASSERT_THAT(client.packet({"MULTI", "EVALSHA " + id + " 0"}), ElementsAre("OK", "QUEUED"));
+  ASSERT_EQ(ask(2, "main", "SCRIPT FLUSH"), "OK");
+  EXPECT_THAT(client.ask("EXEC"), HasSubstr("NOSCRIPT"));
+  EXPECT_EQ(client.ask("SCRIPT EXISTS " + id), "[0]");
 }
 
 TEST_F(SharedScripts, ALeaderWithAnOldCatalogWaitsInsteadOfRunningAReplacedFunction) {
