@@ -246,7 +246,11 @@ void Reads::restart(std::uint64_t earlier) {
 // The partition has moved away during the read.
 void Reads::hand_over(const Partition& partition, std::uint64_t id, Read& read) {
   if (auto write = std::move(read.write)) {
-    writes_.go_on(std::move(write));  // forwards it
+    // One that has been executed is not forwarded, and nobody has confirmed its expiry.
+    const auto failure = write->unconfirmed
+                             ? std::optional(Error{ErrorCode::kNoQuorum, "the partition has moved"})
+                             : std::nullopt;
+    writes_.go_on(std::move(write), failure);
   } else {
     queries_.forward(partition, read.request, read.deadline);
   }
