@@ -211,8 +211,8 @@ TEST_P(RealNode, ClientKillEndsThePipelineOfAClosedConnection) {
   auto client = connect();
   const auto id = std::to_string(client->call({"CLIENT", "ID"}).integer);
   Bytes requests = "INCR n\r\n";
-  for (int i = 0; i < 600; ++i) {
-    requests += "EVAL 'for i=1,1e6 do end' 0\r\nINCR n\r\n";
+  for (int i = 0; i < 1500; ++i) {
+    requests += "EVAL 'for i=1,2e5 do end' 0\r\nINCR n\r\n";
   }
   client->send(requests);
   client.reset();
@@ -220,7 +220,7 @@ TEST_P(RealNode, ClientKillEndsThePipelineOfAClosedConnection) {
       *admin_, {"EVAL", "return tostring(redis.call('INCRBY', 'n', 0) > 9)", "0"}, "true"));
   EXPECT_EQ(admin_->call({"CLIENT", "KILL", "ID", id}).integer, 1);
   ASSERT_TRUE(wait_for_clients("connected_clients", 1));
-  EXPECT_LT(admin_->call({"INCRBY", "n", "0"}).integer, 600);
+  EXPECT_LT(admin_->call({"INCRBY", "n", "0"}).integer, 1500);
 }
 
 TEST_P(RealNode, SubscribersGetEveryMessageInOrder) {
