@@ -26,8 +26,8 @@ enum Mode : std::uint8_t {
 
 constexpr std::uint32_t kNodes = 4;
 constexpr PartitionId kPartition{1};  // has the key b
-constexpr std::uint8_t kFromHost = 1;
-constexpr std::uint8_t kResets = 2;
+constexpr std::uint8_t kHostFlag = 1;
+constexpr std::uint8_t kResetFlag = 2;
 
 // The peer's end of a link.
 struct Link {
@@ -79,7 +79,7 @@ class LaneFuzzer {
     auto& origin = cluster_.node(origin_);
     origin.node->disconnect(client);
     for (auto reset : std::exchange(links_, {})) {
-      reset.flags |= kResets;
+      reset.flags |= kResetFlag;
       deliver(reset, {});
     }
     origin.connections->replies.erase(client);
@@ -99,7 +99,7 @@ class LaneFuzzer {
   static std::optional<Link> answering_link(const Query& query) {
     Reader reader(ByteView(query.command).substr(sizeof(PeerOp)));
     const auto flags = reader.fixed<std::uint8_t>();
-    Link link{query.to, query.from, kFromHost, reader.fixed<std::uint64_t>(), reader.varint()};
+    Link link{query.to, query.from, kHostFlag, reader.fixed<std::uint64_t>(), reader.varint()};
     const auto number = reader.varint();
     reader.take(2);  // nothing is acknowledged, and the chunk opens a stream
     link.stream = reader.varint();
