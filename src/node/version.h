@@ -54,6 +54,11 @@ inline constexpr std::uint32_t kPlacementSince = 11;  // replicas= and zones
 inline constexpr std::uint32_t kForwardingSince = 12;
 inline constexpr std::uint32_t kLifetimesSince = 13;        // dynamo/merge/lifetimes.h
 inline constexpr std::uint32_t kExpiryAgreementSince = 13;  // dynamo/deadlines.h
+inline constexpr std::uint32_t kConfirmedPopsSince = 14;    // in lanes
+inline constexpr std::uint32_t kFullHostsSince = 14;        // ReplyHead::Type::kRefused
+inline constexpr std::uint32_t kRemoteTrackingSince = 14;   // without a replica
+inline constexpr std::uint32_t kRelayHandoverSince = 14;    // at a clean stop
+inline constexpr std::uint32_t kReplicaQueriesSince = 14;   // from a node without a replica
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);
