@@ -148,7 +148,8 @@ kvorum_library(node
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc
-        tests/forwarding_test.cc tests/partition_scope_test.cc
+        tests/forwarding_test.cc
+        tests/host_change_test.cc tests/partition_scope_test.cc
         tests/waiting_requests_test.cc
         tests/cluster_port_test.cc tests/lanes_test.cc tests/placement_test.cc
         tests/placed_features_test.cc)

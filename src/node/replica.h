@@ -140,8 +140,8 @@ class Replica final : public Node {
   TransitionsModule transitions_;
   EvictionModule eviction_;
   AdvisorModule advisor_;
-  ForwardingModule forwarding_{{runtime_, sessions_, pipeline_, memory_, partitions_, cluster_,
-                                auth_.authorizer, ordered_.groups, eviction_.access}};
+  ForwardingModule forwarding_{{runtime_, sessions_, pipeline_, disk_, memory_, partitions_,
+                                cluster_, auth_.authorizer, ordered_.groups, eviction_.access}};
   DispatchModule dispatch_;
   StalenessModule staleness_;
   StatsModule stats_;

@@ -55,6 +55,7 @@ inline constexpr std::uint32_t kForwardingSince = 12;
 inline constexpr std::uint32_t kLifetimesSince = 13;        // dynamo/merge/lifetimes.h
 inline constexpr std::uint32_t kExpiryAgreementSince = 13;  // dynamo/deadlines.h
 inline constexpr std::uint32_t kConfirmedPopsSince = 14;    // in lanes
+inline constexpr std::uint32_t kLaneBoundsSince = 14;       // Session::lower_bound()
 inline constexpr std::uint32_t kFullHostsSince = 14;        // ReplyHead::Type::kRefused
 inline constexpr std::uint32_t kRemoteTrackingSince = 14;   // without a replica
 inline constexpr std::uint32_t kRelayHandoverSince = 14;    // at a clean stop

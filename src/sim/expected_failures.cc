@@ -85,12 +85,6 @@ bool repairs_full_replica(const Timed& operation, const ProgressCheck& check) {
          has_faulty_replica(operation, check, PermanentFault::kFullDisk);
 }
 
-bool forwards_to_full_leader(const Timed& operation, const ProgressCheck& check) {
-  return operation.kind == Timed::Kind::kWrite && !check.is_local(operation) &&
-         has_code(operation.error, ErrorCode::kDiskFull) &&
-         check.outage().has(operation.leader, PermanentFault::kFullDisk);
-}
-
 bool cannot_reach_leader(const Timed& operation, const ProgressCheck& check) {
   return operation.node == check.outage().link_end && check.is_local(operation) &&
          check.outage().has(operation.leader, PermanentFault::kBrokenLink) &&
@@ -141,7 +135,6 @@ constexpr ExpectedFailure kExpectedFailures[] = {
     {"stalled replica", "A node whose disk has stalled makes leaderless writes", 14,
      forwards_to_stalled_disk},
     {"full replica", "A node whose disk is full makes leaderless", 3, repairs_full_replica},
-    {"full leader", "If the leader's disk is full", 3, forwards_to_full_leader},
     {"unreachable leader", "While a node is down, a broken link", 25, keeps_unreachable_leader},
     {"isolated learner", "A learner whose link to the leader is broken", 107, isolates_learner},
     {"idle consumer", "When a leader crashes, idle workers", 13, fails_idle_consumer},

@@ -19,6 +19,7 @@
 #include "sim/free_load.h"
 #include "sim/leases.h"
 #include "sim/liveness.h"
+#include "sim/lower_bound_check.h"
 #include "sim/merge_load.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
@@ -226,6 +227,7 @@ Outcome World::run() {
   });
   if (options_.forwarding != 0) {
     check_forwarding(features_.caller());
+    check_lower_bound(features_.caller());
   }
   if (hosts_lanes(options_)) {
     check_client_memory(features_.caller());

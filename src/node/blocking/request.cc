@@ -192,8 +192,7 @@ void BlockingRequest::report_result(Session& session) const {
     filled.replicas = 1;
   }
   if (waiter_->saw_empty || !waiter_->reply.empty()) {  // else it was unblocked before it read
-    session.seen_partition = terms_.partition;
-    session.seen_index = filled.index;
+    session.see(terms_.partition, filled.index);
   }
 }
 

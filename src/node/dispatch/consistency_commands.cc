@@ -33,8 +33,10 @@ void reply_placement(const Keyspace& keyspace, PartitionId id, ReplyWriter& repl
 }
 
 void forget_seen(Session& session) {
-  session.seen_partition = PartitionId();
-  session.seen_index = Index();
+  session.see(PartitionId(), Index());
+  for (auto& [partition, bound] : session.other_bounds) {
+    bound = Index();
+  }
   session.leaderless.token = {};
 }
 
@@ -142,10 +144,8 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
   if (fresh) {
     forget_seen(session);
   }
-  if (fresh || (token->index && (token->partition != session.seen_partition ||
-                                 token->index > session.seen_index))) {
-    session.seen_partition = token->partition;
-    session.seen_index = token->index;
+  if (token->index) {
+    session.see(token->partition, std::max(token->index, session.lower_bound(token->partition)));
   }
   reply.status("OK");
 }

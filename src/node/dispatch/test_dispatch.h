@@ -20,7 +20,7 @@ struct DispatchFixture : QueryFixture {
       {runtime, sessions, pipeline, handlers, partitions, cluster, ordered, cluster_port.slots()}};
   EvictionModule eviction{{runtime, partitions, cluster, ordered}};
   AdvisorModule advisor{{runtime, sessions, handlers, partitions, cluster, leaderless}};
-  ForwardingModule forwarding{{runtime, sessions, pipeline, memory, partitions, cluster,
+  ForwardingModule forwarding{{runtime, sessions, pipeline, disk, memory, partitions, cluster,
                                auth.authorizer, ordered.groups, eviction.access}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, memory, partitions, cluster,
                            auth, ordered, scripts, blocking, leaderless, query, pubsub, eviction,

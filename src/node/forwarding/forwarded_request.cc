@@ -311,16 +311,12 @@ void ForwardedRequest::adopt_position(Session& session) const {
     if (call.result.written_index != 0) {
       session.writes.add({call.partition}, {call.result.written_index, call.result.written_acks});
     }
+    session.raise_bound(call.partition, call.seen());
   }
-  const auto& first = calls_.front();
-  const Index seen(first.result.seen_index);
-  if (overlaps_) {
+  if (const auto& first = calls_.front(); overlaps_) {
     session.see_several_partitions();
-  } else if (session.seen_partition == first.partition) {
-    session.seen_index = std::max(session.seen_index, seen);
-  } else if (seen) {
-    session.seen_partition = first.partition;
-    session.seen_index = seen;
+  } else if (first.result.seen_index != 0) {
+    session.see(first.partition, session.lower_bound(first.partition));
   }
 }
 

@@ -1,13 +1,21 @@
 #include "node/forwarding/host_selector.h"
 
+#include "base/mutant.h"
+
 namespace kvorum::node {
 
 NodeId HostSelector::choose(PartitionId id) const {
   if (takes_requests(partitions_.find(id))) {
     return runtime_.self();
   }
+  const auto host = choose_other(id, !KVORUM_MUTANT(kKeepFullHost));
+  return host ? host : choose_other(id, false);
+}
+
+NodeId HostSelector::choose_other(PartitionId id, bool needs_disk_room) const {
   const auto is_usable = [&](NodeId node) {
-    return cluster_.membership.is_up(node) && !avoided_.contains({id, node});
+    return cluster_.membership.is_up(node) && !avoided_.contains({id, node}) &&
+           !(needs_disk_room && has_full_disk(node));
   };
   if (const auto leader = groups_.leadership(id).leader; is_usable(leader)) {
     return leader;
@@ -25,9 +33,19 @@ void HostSelector::avoid(PartitionId id, NodeId node) {
   avoided_[{id, node}] = runtime_.now().mono + kAvoidance;
 }
 
+void HostSelector::note_full_disk(NodeId node) {
+  full_[node] = runtime_.now().mono + 2 * GroupDirectory::kReportInterval;
+}
+
+bool HostSelector::has_full_disk(NodeId node) const {
+  const auto* const report = groups_.report_of(node);
+  return full_.contains(node) || (report != nullptr && report->disk_room == 0);
+}
+
 void HostSelector::tick() {
-  std::erase_if(avoided_,
-                [this](const auto& entry) { return entry.second <= runtime_.now().mono; });
+  const auto has_ended = [this](const auto& entry) { return entry.second <= runtime_.now().mono; };
+  std::erase_if(avoided_, has_ended);
+  std::erase_if(full_, has_ended);
 }
 
 }  // namespace kvorum::node

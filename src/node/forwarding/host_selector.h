@@ -23,18 +23,25 @@ class HostSelector {
                const GroupDirectory& groups)
       : runtime_(runtime), cluster_(cluster), partitions_(partitions), groups_(groups) {}
 
-  // This node, else the leader, else another replica, which waits for the election. 0: none.
+  // This node, else the leader, else another replica, which waits for the election. Other nodes
+  // with a full disk come last. 0: none.
   NodeId choose(PartitionId id) const;
   // The node is not chosen for a moment.
   void avoid(PartitionId id, NodeId node);
+  // The node has said so, before its report does.
+  void note_full_disk(NodeId node);
+  bool has_full_disk(NodeId node) const;
   void tick();
 
  private:
+  NodeId choose_other(PartitionId id, bool needs_disk_room) const;
+
   const Runtime& runtime_;
   const ClusterModule& cluster_;
   const Partitions& partitions_;
   const GroupDirectory& groups_;
   std::map<std::pair<PartitionId, NodeId>, Instant> avoided_;  // until then
+  std::map<NodeId, Instant> full_;                             // the same
 };
 
 }  // namespace kvorum::node

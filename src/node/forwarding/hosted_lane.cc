@@ -128,6 +128,12 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     return_calls({});
     return true;
   }
+  if (is_write(command.op) && (head.flags & CallHead::kHasOtherHosts) != 0 &&
+      !deps.disk.accepts(command)) {
+    is_refusing_ = true;
+    return_calls({});
+    return true;
+  }
   if (command.op == Op::kWatch && !are_keys_in(*keyspace, partition_, command)) {
     cut();
     return true;
@@ -171,6 +177,9 @@ bool HostedLane::adopt_context(ByteView context) {
   session_.seen_index = Index(reader.varint());
   session_.blocked_before = Duration(static_cast<Duration::rep>(reader.varint()));
   user_ = reader.bytes();
+  if (reader.ok() && !reader.done() && (partition_ == kMetaPartition || partition == partition_)) {
+    session_.raise_bound(partition, Index(reader.varint()));
+  }
   if (partition_ == kMetaPartition) {
     partition_ = partition;
     const auto* const keyspace = all_.deps_.cluster.metadata.keyspace_of(partition);
@@ -195,7 +204,7 @@ void HostedLane::return_calls(Bytes replacement) {
   }
   returned_.emplace();
   body_ = std::move(replacement);
-  send({.type = ReplyHead::Type::kReturned});
+  send({.type = is_refusing_ ? ReplyHead::Type::kRefused : ReplyHead::Type::kReturned});
 }
 
 void HostedLane::on_popped(std::vector<Bytes> put_back) {

@@ -11,6 +11,7 @@
 #include "node/forwarding/lane_links.h"
 #include "node/forwarding/messages.h"
 #include "node/ordered/partitions.h"
+#include "node/resources/disk_budget.h"
 #include "node/session/pipeline.h"
 #include "node/session/sessions.h"
 
@@ -65,6 +66,7 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   std::vector<Bytes> put_back_;  // for the last call
   Charge put_back_charge_;
   std::optional<Bytes> returned_;
+  bool is_refusing_ = false;  // it returns the calls because of a full disk
   bool is_cut_ = false;
   bool lacks_memory_ = false;
   Bytes body_;
@@ -98,6 +100,7 @@ class HostedLanes {
     Pipeline& pipeline;
     const ClusterModule& cluster;
     const Partitions& partitions;
+    const DiskBudget& disk;
   };
 
   explicit HostedLanes(const Deps& deps) : deps_(deps) {}

@@ -2,6 +2,7 @@
 // connection's other lanes (docs/internals/forwarding.md).
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <utility>
@@ -17,6 +18,10 @@ class Lane;
 struct LaneCall {
   ByteView body() const { return ByteView(received).substr(0, result.body_bytes); }
   ByteView appendix() const { return ByteView(received).substr(result.body_bytes); }
+  // How new the state was that it saw. A `prefix` read shows that only in its receipt.
+  Index seen() const {
+    return Index(std::max(result.seen_index, result.path == Path::kLocal ? result.index : 0));
+  }
 
   PartitionId partition;
   NodeId host;  // that has answered; 0 in a local lane

@@ -13,8 +13,8 @@ LocalLane::LocalLane(const Deps& deps, Session& connection, PartitionId partitio
 
 void LocalLane::submit(LaneCall& call, Pending&& routed, const Command& command) {
   if (enqueue(call)) {
-    session_.seen_partition = connection_.seen_partition;
-    session_.seen_index = connection_.seen_index;
+    session_.see(connection_.seen_partition, connection_.seen_index);
+    session_.raise_bound(partition_, connection_.lower_bound(partition_));
   }
   deps_.pipeline.enqueue(session_, std::move(routed), command);
 }

@@ -12,11 +12,13 @@
 namespace kvorum::node {
 
 // From the origin. The context and the encoded command follow. Only a call to an idle lane has a
-// context: partition, session position (partition, index), nanoseconds already blocked, user.
+// context: partition, session position (partition, index), nanoseconds already blocked, user, and
+// from kLaneBoundsSince the session's lower bound in the partition.
 struct CallHead {
   enum Flag : std::uint8_t {
     kTouches = 1,   // eviction counts it as a use of its keys
     kUnblocks = 2,  // not a call: in place of a command, the recorded reply for the blocked one
+    kHasOtherHosts = 128,  // the host may answer with kRefused
   };
 
   std::uint32_t context_bytes = 0;
@@ -40,6 +42,8 @@ struct ReplyHead {
     kRedirect,
     // Neither this call nor any later one will run in this stream. A body replaces its command.
     kReturned,
+    // The same, because the host's disk is full.
+    kRefused,
   };
   enum class Hit : std::uint8_t { kUnknown, kYes, kNo };
 

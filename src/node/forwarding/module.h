@@ -13,6 +13,7 @@ class ForwardingModule {
     Runtime& runtime;
     Sessions& sessions;
     Pipeline& pipeline;
+    const DiskBudget& disk;
     const MemoryBudget& memory;
     const Partitions& partitions;
     ClusterModule& cluster;

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "base/mutant.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -14,7 +15,7 @@ constexpr std::uint64_t kMaxForwardedReplyBytes = std::uint64_t{1} << 40;
 constexpr Duration kReplacedHostSilence = 1s;
 
 bool is_valid(const ReplyHead& head) {
-  return head.type <= ReplyHead::Type::kReturned && head.path <= Path::kLease &&
+  return head.type <= ReplyHead::Type::kRefused && head.path <= Path::kLease &&
          std::max(head.body_bytes, head.appendix_bytes) < kMaxForwardedReplyBytes;
 }
 
@@ -30,6 +31,7 @@ void RemoteLane::submit(LaneCall& call) {
   if (enqueue(call)) {
     seen_partition_ = connection_.seen_partition;
     seen_index_ = connection_.seen_index;
+    lower_bound_ = connection_.lower_bound(partition_);
     blocked_before_ = std::exchange(connection_.blocked_before, {});
     needs_context_ = true;
   }
@@ -90,6 +92,8 @@ void RemoteLane::connect() {
   CHECK(!is_at_host(), "a lane changes its host while a call is there");
   is_draining_ = false;
   host_ = deps_.hosts.choose(partition_);
+  has_other_hosts_ = host_ != deps_.runtime.self() && !deps_.hosts.has_full_disk(host_) &&
+                     deps_.cluster.version.allows(kFullHostsSince);
   if (host_ != peer()) {
     host_ ? deps_.links.open(*this, host_) : close();
     needs_context_ = true;
@@ -134,7 +138,12 @@ void RemoteLane::put_head(LaneCall& call) {
     put_varint(context, seen_index_.value());
     put_varint(context, static_cast<std::uint64_t>(blocked_before_.count()));
     put_bytes(context, user != nullptr ? ByteView(user->name) : ByteView());
+    if (deps_.cluster.version.allows(kLaneBoundsSince) && !KVORUM_MUTANT(kForgetLowerBound)) {
+      put_varint(context, lower_bound_.value());
+    }
   }
+  call.head.flags &= ~CallHead::kHasOtherHosts;
+  call.head.flags |= has_other_hosts_ ? CallHead::kHasOtherHosts : 0;
   call.head.context_bytes = static_cast<std::uint32_t>(context.size());
   call.head.command_bytes = static_cast<std::uint32_t>(call.command.size());
   put_fixed(unsent_head_, call.head);
@@ -186,6 +195,10 @@ bool RemoteLane::receive(ByteView& bytes) {
 
 void RemoteLane::on_answered(LaneCall& call) {
   CHECK(sent_ > 0 && sent_ <= open_.size(), "{} of {} calls are sent", sent_, open_.size());
+  if (call.result.type == ReplyHead::Type::kRefused) {
+    deps_.hosts.note_full_disk(host_);
+    return restart();
+  }
   if (call.result.type == ReplyHead::Type::kReturned) {
     const bool is_replaced = call.writes && !call.body().empty();
     is_replaced ? void(call.command = call.body()) : deps_.hosts.avoid(partition_, host_);
@@ -198,6 +211,7 @@ void RemoteLane::on_answered(LaneCall& call) {
     seen_partition_ = partition_;
     seen_index_ = Index(call.result.seen_index);
   }
+  lower_bound_ = std::max(lower_bound_, call.seen());
   call.host = host_;
   call.is_done = true;
   open_.pop_front();

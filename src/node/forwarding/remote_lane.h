@@ -52,11 +52,13 @@ class RemoteLane final : public Lane, private LaneStream {
   NodeId host_;
   PartitionId seen_partition_;
   Index seen_index_;
+  Index lower_bound_;  // in this partition
   Duration blocked_before_{};
   std::size_t sent_ = 0;  // of `open_`, completely
   Bytes unsent_head_;     // of the record that is being sent
   ByteView unsent_command_;
   bool needs_context_ = true;
+  bool has_other_hosts_ = false;
   bool is_draining_ = false;      // it sends no further call, because there is a better host
   bool awaits_elements_ = false;  // its last call blocks, is sent, and is not finished
 

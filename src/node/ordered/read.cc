@@ -31,6 +31,10 @@ Duration bound_of(const Level& met) {
 
 constexpr std::size_t kMaxShortReplyBytes = std::size_t{4} << 20;
 
+bool lags_behind(const Partition& partition, const Session& session) {
+  return partition.machine().applied() < session.lower_bound(partition.id());
+}
+
 // It spares the reads of all other partitions a second lookup of their keys.
 bool may_have_long_strings(const Partition& partition) {
   return partition.machine().table().may_have_sparse_string() && !partition.is_locked();
@@ -137,14 +141,15 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   }
   if (everywhere()) {
     for (auto* const one : scope_.all()) {
-      barriers_.push_back(rounds_of(*one).request(session.id, deps_.runtime.now().mono, bound));
+      barriers_.push_back(rounds_of(*one).request(session.id, deps_.runtime.now().mono,
+                                                  lags_behind(*one, session) ? Duration() : bound));
     }
     return {};
   }
   auto& target = target_;
   const bool here = !session.seen_index || session.seen_partition == target.id();
   if (met.kind != LevelKind::kLinearizable && here) {
-    at_least_ = session.seen_index;
+    at_least_ = session.lower_bound(target.id());
     if (target.machine().applied() < at_least_) {
       target.read_index().wait_applied(at_least_, session.id);
     }
@@ -154,8 +159,9 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   }
   // Linearizable or bounded; or sequential in another partition than the session's, where only a
   // confirmed index keeps its order (Lev-Ari et al., Modular composition of coordination services,
-  // USENIX ATC 2016).
-  barrier_ = rounds_of(target).request(session.id, deps_.runtime.now().mono, bound);
+  // USENIX ATC 2016). A new round also covers all that the session has seen there.
+  barrier_ = rounds_of(target).request(session.id, deps_.runtime.now().mono,
+                                       !here && lags_behind(target, session) ? Duration() : bound);
   return {};
 }
 
@@ -351,8 +357,7 @@ bool OrderedRead::waits_for_nothing(const Session& session) {
     return false;
   }
   auto& target = target_;
-  const bool lags =
-      session.seen_partition == target.id() && target.machine().applied() < session.seen_index;
+  const bool lags = lags_behind(target, session);
   if (accepts_lease()) {
     // The host reads the clock after the request's bytes, so a pause cannot prolong the lease.
     return !lags && target.can_read_by_lease(deps_.runtime.now().mono);
@@ -363,8 +368,8 @@ bool OrderedRead::waits_for_nothing(const Session& session) {
   if (const auto bound = bound_of(met); bound > Duration()) {
     return !lags && target.read_index().is_within(bound, deps_.runtime.now().mono);
   }
-  return !session.seen_index || KVORUM_MUTANT(kStaleSequential) ||
-         (session.seen_partition == target.id() && !lags);
+  return KVORUM_MUTANT(kStaleSequential) ||
+         (!lags && (!session.seen_index || session.seen_partition == target.id()));
 }
 
 bool OrderedRead::fetch_values(const Session& session, const Command& command) {
@@ -545,10 +550,14 @@ void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Inde
   }
   // A prefix read may be older than what the session saw before it: it takes no place from that.
   if (terms_.met.kind != LevelKind::kPrefix) {
-    session.seen_partition = terms_.partition;
-    session.seen_index = receipt.index;
-  } else if (session.seen_partition == terms_.partition) {
-    session.seen_index = std::max(session.seen_index, receipt.index);
+    session.see(terms_.partition, receipt.index);
+  } else {
+    session.raise_bound(terms_.partition, receipt.index);
+  }
+  if (everywhere()) [[unlikely]] {
+    for (const auto* const one : scope_.all()) {
+      session.raise_bound(one->id(), one->machine().applied());
+    }
   }
   if (session.started > 1 && !session.started_in &&
       (found.version != Version() ? found.version.index() : index) > started_at_) {

@@ -95,7 +95,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   const auto voters = applied.voters(deps_.metadata.voters().size());
   session->writes.add_committed(applied.partition, applied.last_index, voters);
   if (!write.on_applied()) {
-    return;
+    return session->raise_bound(applied.partition, applied.version.index());
   }
   auto& receipt = session->receipt;
   write.begin_receipt(receipt);
@@ -108,8 +108,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   receipt.durable = deps_.runtime.options().durable;
   receipt.client = applied.client.value();
   receipt.seq = applied.seq;
-  session->seen_partition = applied.partition;
-  session->seen_index = applied.version.index();
+  session->see(applied.partition, applied.version.index());
   if (!long_reply.empty()) {
     auto streamed = std::make_unique<StreamedReply>(deps_.runtime, deps_.sessions, write.terms(),
                                                     share(std::move(long_reply)));

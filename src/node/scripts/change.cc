@@ -422,8 +422,9 @@ void ScriptChange::reply(Session& session) {
   session.receipt.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
   session.receipt.durable = deps_.runtime.options().durable;
   if (index_) {
-    session.seen_partition = session.receipt.partition = kMetaPartition;
-    session.seen_index = session.receipt.index = index_;
+    session.receipt.partition = kMetaPartition;
+    session.receipt.index = index_;
+    session.see(kMetaPartition, index_);
     session.writes.add_committed(kMetaPartition, index_, deps_.metadata.voters().size());
   }
   auto& reply = deps_.sessions.reply(session);

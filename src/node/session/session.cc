@@ -7,6 +7,31 @@
 
 namespace kvorum::node {
 
+namespace {
+
+Index& other_bound(Session& session, PartitionId partition) {
+  const auto [entry, is_new] = session.other_bounds.try_emplace(partition);
+  if (is_new) {
+    session.charges.fixed.add(sizeof *entry);
+  }
+  return entry->second;
+}
+
+}  // namespace
+
+void Session::raise_bound(PartitionId partition, Index index) {
+  if (index) {
+    auto& bound = partition == seen_partition ? seen_index : other_bound(*this, partition);
+    bound = std::max(bound, index);
+  }
+}
+
+void Session::leave_partition() {
+  if (seen_partition != kMetaPartition) {
+    other_bound(*this, seen_partition) = seen_index;
+  }
+}
+
 std::string client_flags(const Session& session) {
   const auto& tracking = session.pubsub.tracking;
   std::string flags;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <boost/container/deque.hpp>
+#include <boost/container/flat_map.hpp>
 #include <optional>
 #include <string>
 #include <vector>
@@ -86,11 +87,27 @@ struct Session {
 
   explicit Session(BlockPool& pool) : queue(PoolAllocator<Pending>(pool)) {}
 
-  // Any of them may have been used last, so the next sequential read needs a ReadIndex round.
-  void see_several_partitions() {
-    seen_partition = kMetaPartition;
-    seen_index = Index(1);
+  // Sets its position.
+  void see(PartitionId partition, Index index) {
+    if (partition != seen_partition) [[unlikely]] {
+      leave_partition();
+    }
+    seen_partition = partition;
+    seen_index = index;
   }
+  // Any of them may have been used last, so the next sequential read needs a ReadIndex round.
+  void see_several_partitions() { see(kMetaPartition, Index(1)); }
+  // Only a `prefix` read of the partition may be older than this.
+  Index lower_bound(PartitionId partition) const {
+    if (partition == seen_partition) [[likely]] {
+      return seen_index;
+    }
+    const auto found = other_bounds.find(partition);
+    return found != other_bounds.end() ? found->second : Index();
+  }
+  // Its position stays in the same partition.
+  void raise_bound(PartitionId partition, Index index);
+  void leave_partition();
   // Keeps a blocking command's wait out of timeouts, the slow log and the latency statistics.
   void discount_wait(Instant now) {
     for (auto& pending : queue) {
@@ -118,6 +135,7 @@ struct Session {
   // No later sequential read may be older than this.
   PartitionId seen_partition;
   Index seen_index;
+  boost::container::flat_map<PartitionId, Index> other_bounds;  // see lower_bound()
   Receipt receipt;  // of the last request that was no KV.* query
   WriteHistory writes;
   LeaderlessState leaderless;
