@@ -38,6 +38,9 @@ class BlockingCommand {
   // After inspect() has found nothing: whether the command runs anyway because time has passed.
   // `now` is log time.
   virtual bool is_due(WallMs /*now*/) { return false; }
+  // Before is_due(): if the command would run only to reset its consumer's idle time, a write that
+  // does so in its place. That can take no entry, so it needs no confirmation.
+  virtual std::optional<Command> take_touch(WallMs /*now*/) { return std::nullopt; }
   // The command restricted to one source, so that it takes nothing that is reserved for others.
   virtual Command for_source(std::size_t /*source*/) const { return command(); }
   // The encoded commands that put back the elements of a recorded reply.

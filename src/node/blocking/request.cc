@@ -58,14 +58,19 @@ Result<void> BlockingRequest::start(Session& session, const Command&) {
   if (!session.account->has_room(waiting_bytes_)) {
     return tl::unexpected(deps_.sessions.memory().refuse());
   }
-  waiter_ = &deps_.waiters.start(session.id, target_, std::move(command_),
-                                 std::exchange(session.blocked_before, {}));
+  session.has_popped = false;
+  waiter_ = &deps_.waiters.start(
+      session.id, target_, std::move(command_), std::exchange(session.blocked_before, {}),
+      session.hosted != nullptr ? session.hosted->wait_origin() : nullptr);
   return {};
 }
 
 bool BlockingRequest::ready(Session& session) {
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
+  }
+  if (successor_ == nullptr && waiter_->origin != nullptr) {
+    deps_.waiters.follow_origin(*waiter_);
   }
   if (successor_ == nullptr && waiter_->error && waiter_->error->code == ErrorCode::kMoved) {
     start_redirect(session);

@@ -119,18 +119,31 @@ class GroupReadCommand final : public BlockingCommand {
   }
 
   bool is_due(WallMs now) override {
-    // Resetting the idle time takes a log entry, so a consumer that polls does it once a second.
-    constexpr std::int64_t kIdlePrecisionMs = 1000;
-    const bool looks_idle =
-        !std::exchange(has_begun_, true) && seen_ms_ <= now.value() - kIdlePrecisionMs;
-    return looks_idle ||
+    return begins_idle(now) ||
            (claim_idle_ms_ && oldest_delivery_ms_ != kNoDelivery &&
             std::max<std::int64_t>(now.value() - oldest_delivery_ms_, 0) >= *claim_idle_ms_);
+  }
+
+  // It reads the consumer's history behind an ID that no entry reaches in practice.
+  std::optional<Command> take_touch(WallMs now) override {
+    if (!begins_idle(now)) {
+      return std::nullopt;
+    }
+    auto touch = command();
+    std::fill(touch.args.end() - std::ssize(demand_.sources), touch.args.end(),
+              ByteView("18446744073709551615-0"));
+    return touch;
   }
 
  private:
   static constexpr std::int64_t kMinClaimRetryMs = 100;
   static constexpr std::int64_t kMaxClaimRetryMs = 1000;
+
+  // Resetting the idle time takes a log entry, so a consumer that polls does it once a second.
+  bool begins_idle(WallMs now) {
+    constexpr std::int64_t kIdlePrecisionMs = 1000;
+    return !std::exchange(has_begun_, true) && seen_ms_ <= now.value() - kIdlePrecisionMs;
+  }
 
   Bytes consumer_;
   std::int64_t seen_ms_ = INT64_MAX;  // the earliest among its streams

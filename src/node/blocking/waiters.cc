@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "base/check.h"
+#include "base/mutant.h"
 
 namespace kvorum::node {
 namespace {
@@ -18,13 +19,21 @@ bool has_write(const Waiter& waiter) {
   return waiter.phase == Waiter::Phase::kPopping || waiter.phase == Waiter::Phase::kPuttingBack;
 }
 
+// A forwarded pop may have waited for long on another host, so a slow round does not end it. It
+// needs the round only before it times out.
+bool may_skip_read_index(const Waiter& waiter) {
+  return waiter.origin != nullptr && !waiter.command->is_read() && waiter.timer < waiter.deadline &&
+         waiter.replica->raft().leader();
+}
+
 }  // namespace
 
 Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
-                       Duration blocked_before) {
+                       Duration blocked_before, WaitOrigin* origin) {
   auto& waiter = waiters_[next_id_];
   waiter.id = next_id_++;
   waiter.conn = conn;
+  waiter.origin = origin;
   waiter.partition = replica.id();
   waiter.replica = &replica;
   waiter.command = std::move(command);
@@ -33,17 +42,40 @@ Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<Blocking
   if (timeout > 0ms && timeout <= kLongestWait) {
     waiter.deadline = waiter.arrived + timeout;
   }
+  const bool may_pop = origin == nullptr || origin->take_confirmation();
   if (stopping_) {
     close(waiter);
   } else if (waiter.command->is_read()) {
     confirm(waiter);
-  } else if (has_backlog(waiter)) {
-    pop(waiter, waiter.command->command());
-  } else {
+  } else if (!has_backlog(waiter)) {
+    if (origin != nullptr && may_pop) {
+      origin->on_unused_confirmation();
+    }
     enqueue(waiter);
     confirm(waiter);
+  } else if (may_pop) {
+    pop(waiter);
+  } else {
+    enqueue(waiter);  // reserves the element until the confirmation arrives
+    request_pop(waiter);
   }
   return waiter;
+}
+
+void Waiters::follow_origin(Waiter& waiter) {
+  // A reader reserves nothing, so it delays nobody.
+  const bool suspends = waiter.origin->is_silent() && !waiter.command->is_read();
+  if (std::exchange(waiter.is_suspended, suspends) != suspends) {
+    if (suspends) {
+      deps_.scheduler.remove(waiter.partition, waiter.id);
+    } else if (waiter.is_waiting()) {
+      enqueue(waiter);
+    }
+  }
+  if (waiter.phase == Waiter::Phase::kAsking && waiter.origin->take_confirmation()) {
+    const auto allowed = authorize(waiter);
+    allowed ? pop(waiter) : finish(waiter, allowed.error());
+  }
 }
 
 bool Waiters::interrupt(Waiter& waiter, std::optional<Error> error) {
@@ -57,6 +89,7 @@ bool Waiters::interrupt(Waiter& waiter, std::optional<Error> error) {
 void Waiters::release(Waiter& waiter, bool delivered) {
   CHECK(waiter.conn, "a waiter is released twice");
   waiter.conn = ConnId();
+  waiter.origin = nullptr;
   deps_.scheduler.remove(waiter.partition, waiter.id);
   if (waiter.phase == Waiter::Phase::kPopping && !withdraw(waiter)) {
     return;  // on_written() continues
@@ -90,7 +123,7 @@ void Waiters::drain() {
   }
   for (const auto id : events.stranded) {
     auto& waiter = waiters_.at(id);
-    interrupt(waiter, unavailable(waiter.partition));
+    interrupt(waiter, unavailable(waiter));
   }
   inspect_confirmed();
   while (first_timer_.is_due(deps_.runtime.now().mono)) {
@@ -132,7 +165,9 @@ bool Waiters::has_backlog(const Waiter& waiter) const {
 }
 
 void Waiters::enqueue(const Waiter& waiter) {
-  deps_.scheduler.add(waiter.partition, waiter.id, waiter.command->demand(), waiter.arrived);
+  if (!waiter.is_suspended) {
+    deps_.scheduler.add(waiter.partition, waiter.id, waiter.command->demand(), waiter.arrived);
+  }
 }
 
 void Waiters::confirm(Waiter& waiter) {
@@ -157,6 +192,12 @@ void Waiters::inspect_confirmed() {
 void Waiters::inspect(Waiter& waiter, Partition& partition) {
   using Readiness = BlockingCommand::Readiness;
   const auto readiness = waiter.command->inspect(partition);
+  const auto log_time = [&] { return partition.clock().at(deps_.runtime.now().mono); };
+  if (waiter.origin != nullptr && readiness == Readiness::kEmpty) {
+    if (const auto touch = waiter.command->take_touch(log_time())) {
+      partition.outbox().push(*touch, ConnId());
+    }
+  }
   if (waiter.command->is_read() && readiness == Readiness::kMustRun) {
     waiter.may_read = true;
     finish(waiter);
@@ -166,19 +207,21 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
     enqueue(waiter);
     block(waiter);
   } else if (readiness == Readiness::kMustRun ||
-             (readiness == Readiness::kEmpty &&
-              waiter.command->is_due(partition.clock().at(deps_.runtime.now().mono)))) {
-    pop(waiter, waiter.command->command());
+             (readiness == Readiness::kEmpty && waiter.command->is_due(log_time()))) {
+    request_pop(waiter);
   } else if (readiness != Readiness::kUnknown) {
     waiter.saw_empty = waiter.saw_empty || readiness == Readiness::kEmpty;
     const bool last_chance = !waiter.saw_empty && waiter.deadline <= deps_.runtime.now().mono;
-    last_chance ? pop(waiter, waiter.command->command()) : block(waiter);
+    last_chance ? request_pop(waiter) : block(waiter);
   }
 }
 
 void Waiters::block(Waiter& waiter) {
   const std::chrono::milliseconds retry(waiter.command->retry_ms());
   const Instant retry_at = retry > 0ms ? deps_.runtime.now().mono + retry : Instant::max();
+  if (waiter.origin != nullptr) {
+    waiter.origin->on_blocked(waiter.command->command());
+  }
   stopping_ ? close(waiter)
             : enter(waiter, Waiter::Phase::kBlocked, std::min(retry_at, waiter.deadline));
 }
@@ -193,14 +236,15 @@ void Waiters::close(Waiter& waiter) {
 }
 
 void Waiters::on_grant(Waiter& waiter, std::size_t source) {
-  if (!waiter.is_waiting() || stopping_ || source >= waiter.command->demand().sources.size()) {
+  if (!waiter.is_waiting() || waiter.phase == Waiter::Phase::kAsking || stopping_ ||
+      source >= waiter.command->demand().sources.size()) {
     return;
   }
   if (const auto allowed = authorize(waiter); !allowed) {
     return finish(waiter, allowed.error());
   }
   if (!waiter.command->is_read()) {
-    pop(waiter, waiter.command->for_source(source));
+    request_pop(waiter, source);
   } else if (waiter.phase == Waiter::Phase::kBlocked) {
     confirm(waiter);  // until this replica has the entries too
   }
@@ -232,13 +276,24 @@ Result<void> Waiters::authorize(const Waiter& waiter) const {
                                    : deps_.authorizer.authorize(session, parsed, args);
 }
 
-void Waiters::pop(Waiter& waiter, const Command& command) {
+void Waiters::request_pop(Waiter& waiter, std::optional<std::size_t> source) {
+  waiter.source = source;
+  if (waiter.origin == nullptr || KVORUM_MUTANT(kUnconfirmedPop)) {
+    return pop(waiter);
+  }
+  enter(waiter, Waiter::Phase::kAsking, waiter.saw_empty ? waiter.deadline : Instant::max());
+  waiter.origin->ask();
+}
+
+void Waiters::pop(Waiter& waiter) {
   CHECK(waiter.is_waiting() && waiter.reply.empty(),
         "a second pop would lose the first one's elements");
   enter(waiter, Waiter::Phase::kPopping, request_deadline());
   auto& outbox = waiter.replica->outbox();
   waiter.seals = outbox.seals();
-  outbox.push(command, outbox_owner(waiter));
+  outbox.push(
+      waiter.source ? waiter.command->for_source(*waiter.source) : waiter.command->command(),
+      outbox_owner(waiter));
 }
 
 bool Waiters::withdraw(const Waiter& waiter) {
@@ -272,11 +327,15 @@ void Waiters::on_timer(Waiter& waiter) {
     allowed ? confirm(waiter) : finish(waiter, allowed.error());
   } else if (waiter.phase == Waiter::Phase::kBlocked) {
     waiter.saw_empty ? finish(waiter) : confirm(waiter);
+  } else if (waiter.phase == Waiter::Phase::kAsking) {
+    finish(waiter);
   } else if (waiter.replica->progress().recent()) {
     waiter.phase == Waiter::Phase::kConfirming ? confirm(waiter)
                                                : enter(waiter, waiter.phase, request_deadline());
+  } else if (waiter.phase == Waiter::Phase::kConfirming && may_skip_read_index(waiter)) {
+    block(waiter);
   } else if (waiter.phase == Waiter::Phase::kConfirming || (waiter.conn && withdraw(waiter))) {
-    finish(waiter, unavailable(waiter.partition));
+    finish(waiter, unavailable(waiter));
   } else if (const auto progress = waiter.replica->progress_of(outbox_owner(waiter))) {
     enter(waiter, waiter.phase, *progress + deps_.runtime.options().request_timeout);
   } else {
@@ -334,9 +393,10 @@ Instant Waiters::request_deadline() const {
   return deps_.runtime.now().mono + deps_.runtime.options().request_timeout;
 }
 
-Error Waiters::unavailable(PartitionId partition) const {
-  const auto serves = deps_.quarantine.check(partition);
-  return serves ? deps_.health.no_leader() : serves.error();
+// After -NOLEADER, an origin tries another replica.
+Error Waiters::unavailable(const Waiter& waiter) const {
+  const auto serves = deps_.quarantine.check(waiter.partition);
+  return serves || waiter.origin != nullptr ? deps_.health.no_leader() : serves.error();
 }
 
 Waiter* Waiters::find(WaiterId id) {

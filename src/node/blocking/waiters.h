@@ -29,6 +29,7 @@ struct Waiter {
   enum class Phase : std::uint8_t {
     kConfirming,  // a ReadIndex round is under way
     kBlocked,
+    kAsking,   // its origin has not confirmed the pop yet
     kPopping,  // its command is in the outbox or the log
     kDone,
     kPuttingBack,
@@ -36,11 +37,12 @@ struct Waiter {
 
   // After an error, a pop may still be in progress.
   bool has_result() const { return phase == Phase::kDone || error.has_value(); }
-  bool is_waiting() const { return phase == Phase::kConfirming || phase == Phase::kBlocked; }
+  bool is_waiting() const { return phase < Phase::kPopping; }
   ByteView recorded_reply() const { return read != nullptr ? read->result.reply : reply; }
 
   WaiterId id = 0;
-  ConnId conn;  // 0 once the client no longer waits for it
+  ConnId conn;                   // 0 once the client no longer waits for it
+  WaitOrigin* origin = nullptr;  // of a forwarded command, while it has `conn`
   PartitionId partition;
   Partition* replica = nullptr;  // without `conn`, it may have been closed
   std::unique_ptr<BlockingCommand> command;
@@ -52,6 +54,8 @@ struct Waiter {
   std::uint64_t barrier = 0;  // its ReadIndex round
   std::uint64_t seals = 0;    // Outbox::seals() when its pop was added
   bool saw_empty = false;     // at some time after its arrival, so nil is a linearizable reply
+  bool is_suspended = false;  // out of the leader's queue, because its origin is silent
+  std::optional<std::size_t> source;  // that its next pop is restricted to
 
   bool may_read = false;           // the result of XREAD: the local replica has its reply
   std::shared_ptr<ReadTask> read;  // or it was served while the log was applied
@@ -79,7 +83,9 @@ class Waiters final : public WriteListener {
 
   // The connection is woken when the waiter has a result. The waiter lives until release().
   Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
-                Duration blocked_before);
+                Duration blocked_before, WaitOrigin* origin);
+  // Reacts to a confirmation from the waiter's origin, and to its silence.
+  void follow_origin(Waiter& waiter);
   // Ends the wait with the error, or else as a timeout. False if it does not wait any more.
   bool interrupt(Waiter& waiter, std::optional<Error> error);
   // Elements that were not `delivered` are put back.
@@ -106,7 +112,9 @@ class Waiters final : public WriteListener {
   void on_grant(Waiter& waiter, std::size_t source);
   void on_read(Waiter& waiter, std::shared_ptr<ReadTask> read);
   Result<void> authorize(const Waiter& waiter) const;
-  void pop(Waiter& waiter, const Command& command);
+  // Pops at once, or when the origin confirms. Without a source, the whole command runs.
+  void request_pop(Waiter& waiter, std::optional<std::size_t> source = std::nullopt);
+  void pop(Waiter& waiter);
   // Returns whether the pop was never sent, and now never will be.
   bool withdraw(const Waiter& waiter);
   void on_written(Waiter& waiter);
@@ -117,7 +125,7 @@ class Waiters final : public WriteListener {
 
   void enter(Waiter& waiter, Waiter::Phase phase, Instant timer);
   Instant request_deadline() const;
-  Error unavailable(PartitionId partition) const;
+  Error unavailable(const Waiter& waiter) const;
   Waiter* find(WaiterId id);
 
   Deps deps_;

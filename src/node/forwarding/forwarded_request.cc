@@ -19,12 +19,6 @@ Request::Access access_of(Op op) {
 
 Error malformed_reply() { return {ErrorCode::kUnknown, "another node sent a malformed reply"}; }
 
-bool has_valid_reply(const LaneCall& call) {
-  Reader reader(call.body());
-  kv::take_recorded_value(reader);
-  return reader.done();
-}
-
 }  // namespace
 
 std::vector<PartitionId> covered_partitions(const KeyspaceTable& table, const Keyspace& keyspace,
@@ -181,7 +175,8 @@ bool ForwardedRequest::ready(Session& session) {
     first.result.type == ReplyHead::Type::kRedirect && !first.is_unwanted ? follow_redirect(session)
                                                                           : conclude(session);
   }
-  if (is_unblocked_ && has_failed_ && kv::recorded_error(reply_).code == ErrorCode::kMoved) {
+  if (form_ == Form::kBlocking && has_failed_ &&
+      kv::recorded_error(reply_).code == ErrorCode::kMoved) {
     deps_.sessions.connections().close_after_replies(session.id);
     return false;
   }
@@ -253,7 +248,7 @@ void ForwardedRequest::conclude(Session& session) {
   if (first.is_unwanted) {
     return fail_with(session, MemoryBudget::too_long());
   }
-  if (form_ != Form::kLocal && !std::ranges::all_of(calls_, has_valid_reply)) {
+  if (form_ != Form::kLocal && !std::ranges::all_of(calls_, &LaneCall::has_valid_reply)) {
     return fail_with(session, malformed_reply());
   }
   adopt_position(session);

@@ -65,7 +65,8 @@ class ForwardedRequest final : public DataRequest {
   }
   std::size_t held_bytes() const override { return merged_.size(); }
   bool is_blocked() const override {
-    return form_ == Form::kBlocking && !calls_.empty() && !calls_.front().is_done && !is_unblocked_;
+    return form_ == Form::kBlocking && !calls_.empty() && !calls_.front().is_done &&
+           !calls_.front().may_pop && !is_unblocked_;
   }
   // With kMoved, the connection is closed in place of the reply.
   bool unblock(const std::optional<Error>& error) override;

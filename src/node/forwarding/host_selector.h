@@ -25,6 +25,7 @@ class HostSelector {
 
   // This node, else the leader, else another replica, which waits for the election. 0: none.
   NodeId choose(PartitionId id) const;
+  NodeId leader(PartitionId id) const { return groups_.leadership(id).leader; }
   // The node is not chosen for a moment.
   void avoid(PartitionId id, NodeId node);
   void tick();

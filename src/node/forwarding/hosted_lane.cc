@@ -45,6 +45,11 @@ bool is_malformed_call(const Command& command) {
 HostedLane::HostedLane(HostedLanes& all)
     : all_(all),
       session_(all.deps_.sessions.open_hosted(*this)),
+      wait_(all.deps_.runtime, session_,
+            [this](const ReplyHead& head, Bytes body) {
+              body_ = std::move(body);
+              send(head);
+            }),
       active_at_(all.deps_.runtime.now().mono),
       input_charge_(*session_.account, MemoryKind::kInput),
       output_charge_(*session_.account, MemoryKind::kOutput) {
@@ -70,7 +75,7 @@ void HostedLane::admit_calls() {
       incomplete_bytes = sizeof head + head.context_bytes + head.command_bytes;
       break;
     }
-    proceeds = admit(head, context, command);
+    proceeds = wait_.on_record(head) || admit(head, context, command);
     rest = proceeds ? reader.rest() : rest;
   }
   if (const auto taken = input_.size() - rest.size(); taken > 0) {
@@ -136,6 +141,7 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     return_calls(node::encoded(command));
     return true;
   }
+  wait_.begin(head, held_since_.has_value());
   Terms terms;
   terms.met = {head.level, head.bound_ms, head.bound_versions, head.w, head.r};
   terms.partition = partition_;
@@ -188,6 +194,17 @@ void HostedLane::try_unblock() {
   }
 }
 
+void HostedLane::check_wait() {
+  if (!wait_.is_active() || session_.queue.empty() || !peer()) {
+    return;
+  }
+  wait_.check_origin(heard_at());
+  const auto* const replica = all_.deps_.partitions.find(partition_);
+  if (wait_.check_leader(replica == nullptr || replica->raft().leader())) {
+    session_.queue.front().request->unblock(all_.deps_.cluster.health.no_leader());
+  }
+}
+
 void HostedLane::return_calls(Bytes replacement) {
   if (open_calls_ > 0) {
     returned_ = std::move(replacement);
@@ -203,6 +220,19 @@ void HostedLane::on_popped(std::vector<Bytes> put_back) {
   put_back_charge_ = {*session_.account, MemoryKind::kRequests};
   for (const auto& command : put_back_) {
     put_back_charge_.add(sizeof(Bytes) + command.size());
+  }
+}
+
+void HostedLane::put_back_undelivered() {
+  // The origin passes on no part of a reply before it has all of it.
+  const bool is_undelivered =
+      is_abandoned_ || open_calls_ > 0 || unsent_bytes_ > 0 || KVORUM_MUTANT(kDeliveredPutBack);
+  auto* const replica = all_.deps_.partitions.find(partition_);
+  if (is_undelivered && replica != nullptr && !KVORUM_MUTANT(kNoPutBack)) {
+    for (const auto& command : put_back_) {
+      replica->outbox().push(decoded(command), ConnId());
+      all_.putting_back_.insert(partition_);
+    }
   }
 }
 
@@ -308,11 +338,7 @@ void HostedLane::cut() {
 
 // At once, so that a blocked call takes no further element.
 void HostedLane::on_broken(bool is_abandoned) {
-  if (auto* const replica = is_abandoned ? all_.deps_.partitions.find(partition_) : nullptr) {
-    for (const auto& command : put_back_) {
-      replica->outbox().push(decoded(command), ConnId());
-    }
-  }
+  is_abandoned_ = is_abandoned;
   cut();
   all_.close_cut();
 }
@@ -320,6 +346,7 @@ void HostedLane::on_broken(bool is_abandoned) {
 void HostedLane::tick() {
   auto& runtime = all_.deps_.runtime;
   try_unblock();
+  check_wait();
   if (std::exchange(lacks_memory_, false)) {
     runtime.wake(session_.id);
   }
@@ -348,11 +375,17 @@ void HostedLanes::tick() {
   for (const auto& [id, lane] : lanes_) {
     lane->tick();
   }
+  std::erase_if(putting_back_, [this](PartitionId id) {
+    const auto* const replica = deps_.partitions.find(id);
+    return replica == nullptr || !replica->has_writes();
+  });
 }
 
 void HostedLanes::close_cut() {
   for (const auto id : std::exchange(cut_, {})) {
-    deps_.sessions.close(lanes_.at(id)->session());
+    auto& lane = *lanes_.at(id);
+    lane.put_back_undelivered();
+    deps_.sessions.close(lane.session());
     lanes_.erase(id);
     paused_.erase(id);
   }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 
+#include "node/forwarding/hosted_wait.h"
 #include "node/forwarding/lane_links.h"
 #include "node/forwarding/messages.h"
 #include "node/ordered/partitions.h"
@@ -26,6 +27,8 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   // Starts the calls that have arrived, as far as the limits allow.
   void admit_calls();
   void tick();
+  // At the lane's end: undoes its last pop, unless the client may have received the elements.
+  void put_back_undelivered();
 
   // HostedOutlet
   const Session& connection() const override { return session_; }
@@ -36,6 +39,7 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   ByteView user() const override { return user_; }
   void on_script_denials(ByteView denials) override { appendix_ += denials; }
   void on_popped(std::vector<Bytes> put_back) override;
+  WaitOrigin* wait_origin() override { return wait_.is_active() ? &wait_ : nullptr; }
   void cut() override;
 
  private:
@@ -48,6 +52,7 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   bool admit(const CallHead& head, ByteView context, ByteView encoded);
   bool adopt_context(ByteView context);
   void try_unblock();
+  void check_wait();
   // Hands this call and all later ones back to the origin, once the earlier ones are answered.
   void return_calls(Bytes replacement);
   // With `body_` and `appendix_`.
@@ -56,6 +61,7 @@ class HostedLane final : public LaneStream, public HostedOutlet {
 
   HostedLanes& all_;
   Session& session_;
+  HostedWait wait_;
   PartitionId partition_;
   Bytes user_;
   Bytes input_;
@@ -66,6 +72,7 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   Charge put_back_charge_;
   std::optional<Bytes> returned_;
   bool is_cut_ = false;
+  bool is_abandoned_ = false;
   bool lacks_memory_ = false;
   Bytes body_;
   kv::ReplyRecorder recorder_{body_};
@@ -105,7 +112,7 @@ class HostedLanes {
 
   void set_admission(CallAdmission& admission) { admission_ = &admission; }
   LaneStream& accept();
-  bool empty() const { return lanes_.empty(); }
+  bool empty() const { return lanes_.empty() && putting_back_.empty(); }
   void begin_shutdown() { is_stopping_ = true; }
   bool is_stopping() const { return is_stopping_; }
   // Every 100 ms.
@@ -123,6 +130,7 @@ class HostedLanes {
   std::map<ConnId, std::unique_ptr<HostedLane>> lanes_;
   std::set<ConnId> paused_;
   std::set<ConnId> cut_;
+  std::set<PartitionId> putting_back_;  // a clean stop waits for their outboxes
 
   bool is_stopping_ = false;
 };

@@ -4,6 +4,12 @@
 
 namespace kvorum::node {
 
+bool LaneCall::has_valid_reply() const {
+  Reader reader(body());
+  kv::take_recorded_value(reader);
+  return reader.done();
+}
+
 ReplyHead take_result(Session& lane, PartitionId partition, const Request& request) {
   auto& receipt = lane.receipt;
   ReplyHead head{.seen_index = lane.seen_partition == partition ? lane.seen_index.value() : 0,

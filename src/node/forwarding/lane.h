@@ -17,6 +17,7 @@ class Lane;
 struct LaneCall {
   ByteView body() const { return ByteView(received).substr(0, result.body_bytes); }
   ByteView appendix() const { return ByteView(received).substr(result.body_bytes); }
+  bool has_valid_reply() const;
 
   PartitionId partition;
   NodeId host;  // that has answered; 0 in a local lane
@@ -25,6 +26,7 @@ struct LaneCall {
   Lane* lane = nullptr;
   bool writes = false;
   bool blocks = false;
+  bool may_pop = false;    // a confirmation is outstanding (remote_wait.h)
   bool is_oldest = false;  // its request is the first of the connection
   bool is_direct = false;  // a local lane writes its long reply to the client
   bool is_done = false;

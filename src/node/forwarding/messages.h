@@ -17,6 +17,9 @@ struct CallHead {
   enum Flag : std::uint8_t {
     kTouches = 1,   // eviction counts it as a use of its keys
     kUnblocks = 2,  // not a call: in place of a command, the recorded reply for the blocked one
+    // From kConfirmedPopsSince on, which replaces kUnblocks.
+    kWaits = 16,     // a blocking call that pops only with a confirmation
+    kConfirms = 32,  // it may pop on arrival. Alone it is no call, and answers a grant
   };
 
   std::uint32_t context_bytes = 0;
@@ -40,6 +43,11 @@ struct ReplyHead {
     kRedirect,
     // Neither this call nor any later one will run in this stream. A body replaces its command.
     kReturned,
+    // The last two are for a call with kWaits, which stays open.
+    // No confirmation is outstanding. With a path, the host has reached the leader for the call. A
+    // body is its command with resolved stream IDs.
+    kWaiting = 4,
+    kGrant = 5,  // the host asks for a confirmation
   };
   enum class Hit : std::uint8_t { kUnknown, kYes, kNo };
 
@@ -67,6 +75,10 @@ struct ReplyHead {
 
 static_assert(std::has_unique_object_representations_v<CallHead> && sizeof(CallHead) == 20);
 static_assert(std::has_unique_object_representations_v<ReplyHead> && sizeof(ReplyHead) == 88);
+
+inline bool is_notice(const ReplyHead& head) {
+  return head.type == ReplyHead::Type::kWaiting || head.type == ReplyHead::Type::kGrant;
+}
 
 inline Bytes record_error(const Error& error) {
   Bytes recorded;

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "base/mutant.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -14,7 +15,8 @@ constexpr std::uint64_t kMaxForwardedReplyBytes = std::uint64_t{1} << 40;
 constexpr Duration kReplacedHostSilence = 1s;
 
 bool is_valid(const ReplyHead& head) {
-  return head.type <= ReplyHead::Type::kReturned && head.path <= Path::kLease &&
+  return (head.type <= ReplyHead::Type::kReturned || is_notice(head)) &&
+         head.path <= Path::kLease &&
          std::max(head.body_bytes, head.appendix_bytes) < kMaxForwardedReplyBytes;
 }
 
@@ -32,6 +34,9 @@ void RemoteLane::submit(LaneCall& call) {
     seen_index_ = connection_.seen_index;
     blocked_before_ = std::exchange(connection_.blocked_before, {});
     needs_context_ = true;
+  }
+  if (call.blocks && deps_.cluster.version.allows(kConfirmedPopsSince)) {
+    wait_.emplace(deps_.runtime, connection_, call, blocked_before_);
   }
   open_.size() == 1 ? connect() : request_send();
 }
@@ -52,7 +57,7 @@ void RemoteLane::resume() {
 }
 
 void RemoteLane::cancel(LaneCall&) {
-  if (!is_at_host()) {
+  if (!is_at_host() && (!wait_ || wait_->is_overdue())) {
     answer(record_error(
         {ErrorCode::kNoLeader,
          fmt::format("no replica of partition {} was reached in time; nothing was done",
@@ -64,6 +69,10 @@ void RemoteLane::unblock(Bytes reply) {
   if (!is_at_host()) {
     return answer(std::move(reply));
   }
+  if (wait_) {
+    answer(std::move(reply));
+    return restart();
+  }
   unblock_reply_ = std::move(reply);
   needs_unblock_ = true;
   request_send();
@@ -74,7 +83,9 @@ void RemoteLane::tick() {
     const auto best = deps_.hosts.choose(partition_);
     const bool is_replaced = best && best != host_;
     is_draining_ = is_draining_ || is_replaced;
-    if (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves)) {
+    const bool follows_leader = is_replaced && wait_ && received_bytes_ == 0 &&
+                                best == deps_.hosts.leader(partition_) && wait_->try_follow(best);
+    if (follows_leader || (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves))) {
       restart();
     } else if (is_replaced && host_ != deps_.runtime.self() &&
                deps_.runtime.now().mono - heard_at() >= kReplacedHostSilence) {
@@ -114,6 +125,8 @@ void RemoteLane::produce(Bytes& frame, std::size_t room) {
       }
     } else if (sent_ < open_.size() && !is_draining_) {
       put_head(*open_[sent_]);
+    } else if (wait_ && wait_->take_confirmation()) {
+      put_fixed(unsent_head_, CallHead{.flags = CallHead::kConfirms});
     } else if (std::exchange(needs_unblock_, false)) {
       put_fixed(unsent_head_,
                 CallHead{.command_bytes = static_cast<std::uint32_t>(unblock_reply_.size()),
@@ -126,6 +139,10 @@ void RemoteLane::produce(Bytes& frame, std::size_t room) {
 }
 
 void RemoteLane::put_head(LaneCall& call) {
+  if (wait_) {
+    wait_->on_send();
+    blocked_before_ = wait_->age();
+  }
   Bytes context;
   if (std::exchange(needs_context_, false)) {
     const auto* const user = connection_.login.user;
@@ -179,9 +196,21 @@ bool RemoteLane::receive(ByteView& bytes) {
   }
   if (received_bytes_ == sizeof head + size) {
     received_bytes_ = 0;
+    if (is_notice(head)) {
+      return on_notice(call);
+    }
     on_answered(call);
   }
   return true;
+}
+
+bool RemoteLane::on_notice(LaneCall& call) {
+  const bool is_expected = wait_ && wait_->on_notice();
+  if (call.result.type == ReplyHead::Type::kGrant) {
+    request_send();
+  }
+  discard_received(call);
+  return is_expected;
 }
 
 void RemoteLane::on_answered(LaneCall& call) {
@@ -194,6 +223,11 @@ void RemoteLane::on_answered(LaneCall& call) {
   if (call.result.type == ReplyHead::Type::kRedirect && !unblock_reply_.empty()) {
     return restart();
   }
+  if (wait_ && wait_->on_answered()) {
+    deps_.hosts.avoid(partition_, host_);
+    return restart();
+  }
+  wait_.reset();
   if (call.result.seen_index != 0) {
     seen_partition_ = partition_;
     seen_index_ = Index(call.result.seen_index);
@@ -210,8 +244,13 @@ void RemoteLane::on_answered(LaneCall& call) {
 }
 
 void RemoteLane::on_broken(bool) {
-  // A repeated read would see the writes behind it, and a blocked one could miss stream entries.
-  auto lost = KVORUM_MUTANT(kResentWrite) ? 0 : sent_;
+  // A repeated read would see the writes behind it. Without `wait_`, a blocked one could miss
+  // stream entries.
+  auto lost = wait_ || KVORUM_MUTANT(kResentWrite) ? 0 : sent_;
+  if (wait_ && sent_ > 0 && first().may_pop && !KVORUM_MUTANT(kResentPop)) {
+    // This closes the connection. Job libraries survive that, but not -UNKNOWN.
+    answer(record_error({ErrorCode::kMoved, {}}));
+  }
   while (lost > 0 && !open_[lost - 1]->writes && !open_[lost - 1]->blocks) {
     --lost;
   }
@@ -227,6 +266,7 @@ void RemoteLane::on_broken(bool) {
 }
 
 void RemoteLane::answer(Bytes reply) {
+  wait_.reset();
   discard_received(first());
   complete({}, std::move(reply));
   deps_.runtime.wake(connection_.id);
@@ -239,6 +279,10 @@ void RemoteLane::restart() {
   needs_unblock_ = awaits_elements_ = false;
   if (auto reply = std::exchange(unblock_reply_, {}); !reply.empty() && !open_.empty()) {
     answer(std::move(reply));
+  }
+  if (wait_) {
+    wait_->on_moved();
+    cancel(first());  // if it is overdue
   }
   if (!open_.empty()) {
     discard_received(first());

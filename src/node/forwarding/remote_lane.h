@@ -1,9 +1,12 @@
 // The origin's end of a lane whose commands are sent to a host.
 #pragma once
 
+#include <optional>
+
 #include "node/forwarding/host_selector.h"
 #include "node/forwarding/lane.h"
 #include "node/forwarding/lane_links.h"
+#include "node/forwarding/remote_wait.h"
 #include "node/session/sessions.h"
 
 namespace kvorum::node {
@@ -26,7 +29,8 @@ class RemoteLane final : public Lane, private LaneStream {
   // A host that has the call decides on its timeout.
   void cancel(LaneCall& call) override;
   void finish(const LaneCall& call) override;
-  // Ends the wait of the only call with this recorded reply, unless it has been served already.
+  // Ends the wait of the only call with this recorded reply. It must not have LaneCall::may_pop.
+  // Before kConfirmedPopsSince the host does that, unless it has served the call already.
   void unblock(Bytes reply);
   // Looks for a better host.
   void tick() override;
@@ -42,6 +46,7 @@ class RemoteLane final : public Lane, private LaneStream {
   void put_head(LaneCall& call);
   // Takes the bytes that belong to the next reply. Returns false if they are malformed.
   bool receive(ByteView& bytes);
+  bool on_notice(LaneCall& call);
   void on_answered(LaneCall& call);
   // Answers the oldest open call in its host's place.
   void answer(Bytes reply);
@@ -60,6 +65,7 @@ class RemoteLane final : public Lane, private LaneStream {
   bool is_draining_ = false;      // it sends no further call, because there is a better host
   bool awaits_elements_ = false;  // its last call blocks, is sent, and is not finished
 
+  std::optional<RemoteWait> wait_;  // for a blocking call, which is the only open one
   Bytes unblock_reply_;
   bool needs_unblock_ = false;
   std::size_t received_bytes_ = 0;  // of the next reply, with its head

@@ -28,6 +28,22 @@ class LaneOutlet {
   virtual void on_finished(const Request& request) = 0;
 };
 
+// The node of a forwarded blocking command's client, as the command's waiter sees it. The lane is
+// woken when a confirmation arrives, and when is_silent() changes.
+class WaitOrigin {
+ public:
+  virtual ~WaitOrigin() = default;
+  // Returns whether one pop is allowed now.
+  virtual bool take_confirmation() = 0;
+  virtual bool is_silent() const = 0;
+  // The call came with a confirmation, and found nothing to pop.
+  virtual void on_unused_confirmation() = 0;
+  // It waits for a grant of the leader. The command's stream IDs are resolved.
+  virtual void on_blocked(const Command& command) = 0;
+  // Requests a confirmation. Until it arrives, the waiter must not report that it is blocked.
+  virtual void ask() = 0;
+};
+
 // For a lane whose connection is on another node (forwarding/hosted_lane.h). It also finishes a
 // request that has Request::redirect, without a reply.
 class HostedOutlet : public LaneOutlet {
@@ -36,6 +52,8 @@ class HostedOutlet : public LaneOutlet {
   virtual void on_script_denials(ByteView denials) = 0;
   // The encoded commands that undo a blocking pop, should its client turn out to be gone.
   virtual void on_popped(std::vector<Bytes> put_back) = 0;
+  // For the lane's blocking command. Null before kConfirmedPopsSince.
+  virtual WaitOrigin* wait_origin() = 0;
   // As Connections::cut().
   virtual void cut() = 0;
 };

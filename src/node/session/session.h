@@ -140,6 +140,7 @@ struct Session {
   Instant timed_out_at = Instant::min();  // its last request that did
   bool ends = false;                      // the connection closes once the queue is empty
   bool has_filters = false;  // it has one of the next two, or a request has had a Pending::filter
+  bool has_popped = false;   // its last blocking command was forwarded, and returned an element
   Move move = Move::kNone;
   Sender sender = Sender::kConnected;
   std::unique_ptr<PortFilter> port_filter;

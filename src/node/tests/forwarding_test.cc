@@ -1,4 +1,5 @@
 #include "base/sha1.h"
+#include "kv/scripts.h"
 #include "node/tests/forwarding_fixture.h"
 
 namespace kvorum::node::forwarding_test {
@@ -233,7 +234,7 @@ TEST_F(ForwardingTest, AnElementOnItsWayToAClosedConnectionIsPutBack) {
   auto gone = blocked_in(origin, "BLPOP b 0");
   cluster->delays[{NodeId(leader(1)), NodeId(origin)}] = 200ms;
   cluster->ask(leader(1), "RPUSH b x");
-  cluster->run_for(50ms);
+  cluster->run_for(300ms);
   EXPECT_EQ(cluster->ask(leader(1), "LLEN b"), "0");
   cluster->node(origin).node->disconnect(gone.conn());
   cluster->run_for(50ms);
@@ -248,12 +249,15 @@ TEST_F(ForwardingTest, AnElementFromASilentHostIsPutBack) {
   auto waiting = blocked_in(origin, "BLPOP b 0");
   const auto host = leader(1);
   const auto next = holders(1)[holders(1).front() == host ? 1 : 0];
-  cluster->delays[{NodeId(host), NodeId(origin)}] = 4s;
+  cluster->delays[{NodeId(origin), NodeId(host)}] = 100ms;
   cluster->ask(host, "RPUSH b x");
-  cluster->run_for(50ms);
+  cluster->run_for(50ms);  // the confirmation is on its way
+  cluster->delays[{NodeId(host), NodeId(origin)}] = 4s;
+  cluster->run_for(100ms);
   EXPECT_EQ(cluster->ask(host, "LLEN b"), "0");
   ASSERT_EQ(cluster->ask(next, "KV.LEAD"), "OK");
-  EXPECT_THAT(await(waiting), StartsWith("-UNKNOWN"));
+  EXPECT_TRUE(
+      cluster->run_until([&] { return connections(origin).closed.contains(waiting.conn()); }));
   cluster->run_for(500ms);
   EXPECT_EQ(cluster->ask(next, "LRANGE b 0 -1"), R"(["x"])");
 }
@@ -263,6 +267,7 @@ TEST_F(ForwardingTest, AStoppingNodeDeliversWhatWasPoppedAndClosesTheRest) {
   auto closed = blocked_in(origin, "BLPOP b 0");
   cluster->delays[{NodeId(leader(1)), NodeId(origin)}] = 200ms;
   cluster->ask(leader(1), "RPUSH b x");
+  cluster->run_for(300ms);
   cluster->node(origin).node->begin_shutdown(cluster->now());
   EXPECT_EQ(await(served), R"(["b" "x"])");
   cluster->run_for(1s);

@@ -14,6 +14,8 @@
 #include "base/check.h"
 #include "base/codec.h"
 #include "model/peer_command.h"
+#include "node/blocking/blocking_command.h"
+#include "node/forwarding/messages.h"
 #include "node/tests/test_cluster.h"
 
 namespace kvorum::node {
@@ -22,6 +24,7 @@ namespace {
 enum Mode : std::uint8_t {
   kToOrigin = 1,
   kStreamBytes = 2,  // a piece continues the first lane; otherwise it follows the frame's epoch
+  kMidWait = 128,    // with kStreamBytes: the lane begins with the records of a blocking call
 };
 
 constexpr std::uint32_t kNodes = 4;
@@ -52,7 +55,8 @@ class LaneFuzzer {
       return cluster_.node(origin_).node->group(kPartition) == nullptr;
     }));
     CHECK(cluster_.run_until([this] { return cluster_.ask(origin_, "SET b 1") == "OK"; }));
-    cluster_.run_for(1s);  // idle links close
+    cluster_.ask(origin_, "RPUSH {b}jobs a b c");  // so that a host asks for confirmations
+    cluster_.run_for(1s);                          // idle links close
     cluster_.intercept = [this](const Query& query) {
       const bool is_frame = Reader(query.command).fixed<PeerOp>() == PeerOp::kLanes;
       if (const auto link = is_frame ? answering_link(query) : std::nullopt) {
@@ -73,8 +77,9 @@ class LaneFuzzer {
     }
     const auto link = links_.front();
     for (std::uint64_t number = 0; reader.ok() && !reader.done(); ++number) {
-      const auto piece = reader.bytes();
-      deliver(link, (mode & kStreamBytes) != 0 ? as_chunk(link, number, piece) : Bytes(piece));
+      auto piece = number == 0 ? opening(mode) : Bytes();
+      piece += reader.bytes();
+      deliver(link, (mode & kStreamBytes) != 0 ? as_chunk(link, number, piece) : piece);
     }
     auto& origin = cluster_.node(origin_);
     origin.node->disconnect(client);
@@ -106,6 +111,26 @@ class LaneFuzzer {
     return flags == 0 && number == 0 && reader.ok() ? std::optional(link) : std::nullopt;
   }
 
+  static Bytes opening(std::uint8_t mode) {
+    Bytes records;
+    if ((mode & kMidWait) == 0 || (mode & kStreamBytes) == 0) {
+      return records;
+    }
+    if ((mode & kToOrigin) != 0) {
+      put_fixed(records, ReplyHead{.path = Path::kReadIndex, .type = ReplyHead::Type::kWaiting});
+      put_fixed(records, ReplyHead{.type = ReplyHead::Type::kGrant});
+      return records;
+    }
+    Bytes context;
+    put_varint(context, kPartition.value());
+    context.append(4, '\0');  // no position, age or user
+    const auto pop = encoded(make_call(Call::blpop, {"{b}jobs", "0"}));
+    put_fixed(records, CallHead{.context_bytes = static_cast<std::uint32_t>(context.size()),
+                                .command_bytes = static_cast<std::uint32_t>(pop.size()),
+                                .flags = CallHead::kWaits});
+    return records + context + pop;
+  }
+
   static Bytes as_chunk(const Link& link, std::uint64_t number, ByteView piece) {
     Bytes rest;
     put_varint(rest, number);
@@ -123,6 +148,7 @@ class LaneFuzzer {
         {"MGET a b c b", "DEL a b"},
         {"WATCH b"},
         {"BLPOP b 0"},
+        {"XREAD BLOCK 0 STREAMS b $"},
         {"KEYS *"},
         {"MULTI", "MGET a b", "EXISTS b c", "EXEC"},
         {"EVAL return(1) 0"}};
