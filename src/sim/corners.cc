@@ -200,6 +200,11 @@ constexpr Corner kCommonCorners[] = {
      "forwarding=1 nodes=6 member_ms=500 clients=1 operations=60 think_us=100000 consumers=8 "
      "subscribers=4 request_timeout_ms=500 duplicate_ppm=10000 crash_ms=2000 stop_ms=1500 "
      "cut_ms=1000 fault_for_ms=500 faults_end_ms=6000"},
+    // The nodes of blocked consumers freeze, and their links outlast that.
+    {"forwarded-pops",
+     "forwarding=1 nodes=6 member_ms=3000 clients=1 operations=40 think_us=100000 consumers=8 "
+     "delay_mean_us=1000 pause_ms=1500 crash_ms=2000 clog_ms=200 fault_for_ms=1000 "
+     "faults_end_ms=4000"},
     // Divided commands reach only some of their partitions.
     {"partition-scope",
      "forwarding=1 nodes=6 member_ms=3000 clients=1 operations=60 think_us=100000 scope_clients=6 "

@@ -107,15 +107,6 @@ bool isolates_learner(const Timed& operation, const ProgressCheck& check) {
   return cannot_reach_leader(operation, check) && !operation.has_replica();
 }
 
-bool fails_idle_consumer(const Timed& operation, const ProgressCheck& check) {
-  return operation.kind == Timed::Kind::kIdleWait && !check.is_local(operation) &&
-         has_code(operation.error, ErrorCode::kUnknown) &&
-         (has_faulty_replica(operation, check, PermanentFault::kDead) ||
-          has_faulty_replica(operation, check, PermanentFault::kFrozen) ||
-          (operation.node == check.outage().link_end &&
-           has_faulty_replica(operation, check, PermanentFault::kBrokenLink)));
-}
-
 Duration time_of_single_chunks(const ProgressCheck& check) {
   return check.options().transfer_kb / kBusyChunkKb * check.longest_round_trip();
 }
@@ -144,7 +135,6 @@ constexpr ExpectedFailure kExpectedFailures[] = {
     {"full leader", "If the leader's disk is full", 3, forwards_to_full_leader},
     {"unreachable leader", "While a node is down, a broken link", 25, keeps_unreachable_leader},
     {"isolated learner", "A learner whose link to the leader is broken", 107, isolates_learner},
-    {"idle consumer", "When a leader crashes, idle workers", 13, fails_idle_consumer},
     {"slow transfer", "A snapshot crosses a long link very slowly", 5, sends_one_chunk_at_a_time},
     {"slow backup", "A backup across regions is slow", 8, reads_one_piece_at_a_time},
 };

@@ -7,6 +7,7 @@
 #include "sim/census.h"
 #include "sim/chance.h"
 #include "sim/cluster_request.h"
+#include "sim/pop_check.h"
 
 namespace kvorum::sim {
 namespace {
@@ -108,6 +109,9 @@ void check_forwarding(Caller& caller) {
     if (keyspace.is_placed()) {
       check_whole_keyspace(caller, keyspace, random);
     }
+  }
+  if (cluster.options().consumers != 0 && cluster.options().eviction == 0) {
+    check_forwarded_pops(caller);
   }
 }
 

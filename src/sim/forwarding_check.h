@@ -6,7 +6,8 @@
 namespace kvorum::sim {
 
 // Through every node, keyspace-wide commands cover all partitions, and a script has its user's
-// permissions. A blocked pop ends with its connection. Flushes the placed keyspaces.
+// permissions. A blocked pop ends with its connection. Flushes the placed keyspaces. A run
+// with consumers and no maxmemory then gets the checks of pop_check.h.
 void check_forwarding(Caller& caller);
 
 // Closes all connections. No node may then hold memory for clients.
