@@ -31,7 +31,8 @@ when "produce"
              .perform_in(job["delay"], job["number"], "x" * job["size"], Time.now.to_f + job["delay"])
   end
   stats = Sidekiq::Stats.new
-  raise "wrong backlog" unless stats.enqueued + stats.scheduled_size == jobs.size
+  backlog = stats.enqueued + stats.scheduled_size
+  raise "wrong backlog" unless ENV["WORKERS_ARE_RUNNING"] || backlog == jobs.size
 when "work"
   exec "/usr/bin/sidekiq", "-r", __FILE__, "-c", "8", "-q", "high", "-q", "low"
 when "verify"

@@ -4,6 +4,7 @@ Tests connect to nodes 1 to 3. An application's producer uses node 1, and its wo
 """
 
 import itertools
+import json
 
 from forwarding_harness import WithoutReplica
 from harness import run, wait_for
@@ -112,6 +113,25 @@ class IdleCrash(Crash, WithoutReplica):
         pass
 
 
+class TenIdleCrashes(IdleCrash):
+    """The same workers must then run a second batch of jobs."""
+
+    environment = {"WORKERS_ARE_RUNNING": "1"}
+
+    def run_queue(self, file, _):
+        backlog = self.backlog_for(file)
+        jobs = self.start_queue(file, backlog)
+        self.await_jobs(backlog)
+        for _ in range(10):
+            self.while_idle()
+        more = [{**job, "number": backlog + job["number"]} for job in jobs]
+        (self.folder / "jobs.json").write_text(json.dumps(more))
+        self.run_to_end(file, "produce")
+        self.await_jobs(2 * backlog)
+        done = (self.folder / "done.log").read_text().splitlines()
+        self.assertEqual(sorted(int(line.split()[0]) for line in done), list(range(2 * backlog)))
+
+
 class BusyCrash(Crash, WithoutReplica):
     """A forwarded write may get -UNKNOWN when the leader crashes. A worker may then exit, so it
     is restarted as by a supervisor, and the jobs that it had taken may be missing."""
@@ -138,5 +158,6 @@ TOPOLOGIES = {
     "rolling_restart": RollingRestart,
     "crash_at_followers": CrashAtFollowers,
     "idle_crash": IdleCrash,
+    "ten_idle_crashes": TenIdleCrashes,
     "busy_crash": BusyCrash,
 }

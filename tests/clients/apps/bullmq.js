@@ -17,7 +17,7 @@ async function produce() {
       priority: job.urgent ? 0 : 5,
     }),
   );
-  assert.equal(await queue.count(), jobs.length);
+  if (!process.env.WORKERS_ARE_RUNNING) assert.equal(await queue.count(), jobs.length);
 }
 
 async function work() {
