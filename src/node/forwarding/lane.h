@@ -22,6 +22,7 @@ struct LaneCall {
   Index seen() const {
     return Index(std::max(result.seen_index, result.path == Path::kLocal ? result.index : 0));
   }
+  bool has_valid_reply() const;
 
   PartitionId partition;
   NodeId host;  // that has answered; 0 in a local lane
@@ -30,6 +31,7 @@ struct LaneCall {
   Lane* lane = nullptr;
   bool writes = false;
   bool blocks = false;
+  bool may_pop = false;    // a confirmation is outstanding (remote_wait.h)
   bool is_oldest = false;  // its request is the first of the connection
   bool is_direct = false;  // a local lane writes its long reply to the client
   bool is_done = false;
