@@ -120,6 +120,10 @@ foreach(topology forwarded near_regions regions
     topology_test(${topology}/apps/${name} topologies ${topology}/apps Applications.test_${name})
   endforeach()
 endforeach()
+foreach(name bullmq sidekiq celery rq)
+  topology_test(ten_idle_crashes/apps/${name}
+                topologies ten_idle_crashes/apps Applications.test_${name})
+endforeach()
 foreach(name SameNodes SeparateNodes Leaderless)
   topology_test(neighbours/${name} neighbours ${name})
   set_tests_properties(e2e/neighbours/${name} PROPERTIES RUN_SERIAL ON)  # it takes all cores

@@ -98,6 +98,7 @@ kvorum_library(node
           dispatch/replica_admission.cc forwarding/division.cc
           forwarding/forwarded_request.cc forwarding/host_selector.cc forwarding/hosted_lane.cc
           forwarding/lane_links.cc forwarding/module.cc forwarding/remote_lane.cc
+          forwarding/hosted_wait.cc forwarding/remote_wait.cc
           slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc
           planning/replica_moves.cc planning/spread.cc ordered/group_directory.cc
           ordered/placement_report.cc ordered/tombstones.cc placement/module.cc
@@ -148,8 +149,8 @@ kvorum_library(node
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc
-        tests/forwarding_test.cc
-        tests/host_change_test.cc tests/partition_scope_test.cc
+        tests/forwarded_blocking_test.cc tests/forwarding_test.cc tests/host_change_test.cc
+        tests/partition_scope_test.cc
         tests/waiting_requests_test.cc
         tests/cluster_port_test.cc tests/lanes_test.cc tests/placement_test.cc
         tests/placed_features_test.cc)

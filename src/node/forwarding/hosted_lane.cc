@@ -125,26 +125,7 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     cut();
     return true;
   }
-  const auto* const keyspace = deps.cluster.keyspaces.of(session_);
-  if (keyspace == nullptr || !keyspace->has(partition_) ||
-      !takes_requests(deps.partitions.find(partition_)) ||
-      (peer() != deps.runtime.self() &&
-       (all_.is_stopping_ || !deps.partitions.group0().serves()))) {
-    return_calls({});
-    return true;
-  }
-  if (is_write(command.op) && (head.flags & CallHead::kHasOtherHosts) != 0 &&
-      !deps.disk.accepts(command)) {
-    is_refusing_ = true;
-    return_calls({});
-    return true;
-  }
-  if (command.op == Op::kWatch && !are_keys_in(*keyspace, partition_, command)) {
-    cut();
-    return true;
-  }
-  if (is_once(command.op) && all_.admission_->needs_confirmation(command, partition_)) {
-    return_calls(node::encoded(command));
+  if (!accepts(head, command)) {
     return true;
   }
   wait_.begin(head, held_since_.has_value());
@@ -174,6 +155,28 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
        .charge = {account, MemoryKind::kRequests, request_bytes(command)}},
       command);
   return true;
+}
+
+bool HostedLane::accepts(const CallHead& head, Command& command) {
+  const auto& deps = all_.deps_;
+  const auto* const keyspace = deps.cluster.keyspaces.of(session_);
+  if (keyspace == nullptr || !keyspace->has(partition_) ||
+      !takes_requests(deps.partitions.find(partition_)) ||
+      (peer() != deps.runtime.self() &&
+       (all_.is_stopping_ || !deps.partitions.group0().serves()))) {
+    return_calls({});
+  } else if (is_write(command.op) && (head.flags & CallHead::kHasOtherHosts) != 0 &&
+             !deps.disk.accepts(command)) {
+    is_refusing_ = true;
+    return_calls({});
+  } else if (command.op == Op::kWatch && !are_keys_in(*keyspace, partition_, command)) {
+    cut();
+  } else if (is_once(command.op) && all_.admission_->needs_confirmation(command, partition_)) {
+    return_calls(encoded(command));
+  } else {
+    return true;
+  }
+  return false;
 }
 
 bool HostedLane::adopt_context(ByteView context) {

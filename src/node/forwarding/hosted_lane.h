@@ -51,6 +51,8 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   // These two return false if the record has to wait.
   bool make_room(std::size_t record_bytes);
   bool admit(const CallHead& head, ByteView context, ByteView encoded);
+  // If not, it hands the call back or cuts the lane.
+  bool accepts(const CallHead& head, Command& command);
   bool adopt_context(ByteView context);
   void try_unblock();
   void check_wait();
