@@ -15,6 +15,7 @@ namespace {
 constexpr std::uint32_t kPublishers = 2;
 constexpr Duration kPubSubPause = 100ms;  // mean
 constexpr const char* kCachedKey = "cached";
+constexpr std::uint64_t kIncrementsPerCounter = 2;
 
 }  // namespace
 
@@ -35,15 +36,40 @@ void PubSubLoad::act(Client& client) {
                       static_cast<std::uint32_t>(client.random.below(bound_of(options_.nodes))));
     return stopping_ ? void() : connect(client, node);
   }
-  if (conn.awaited > 0 || stopping_ || conn.cached) {
+  const bool is_cached = conn.cached.contains(current_counter());
+  if (const auto id = cluster_.partition_of("main", current_counter());
+      is_cached && cluster_.placement(id) != nullptr && !cluster_.votes(conn.node, id)) {
+    ++remote_hits_;
+  }
+  if (conn.awaited > 0 || stopping_ || is_cached) {
     return cluster_.request(conn.id, {});  // like TCP keepalive
   }
-  client.publishes ? publish(client) : send(client, {{"GET", kCachedKey}});
+  client.publishes ? publish(client) : read_counter(client);
+}
+
+std::string PubSubLoad::current_counter() const {
+  return options_.forwarding == 0
+             ? kCachedKey
+             : fmt::format("{}{}", kCachedKey, increments_ / kIncrementsPerCounter);
+}
+
+void PubSubLoad::read_counter(Client& client) {
+  const auto key = client.conn.key = current_counter();
+  if (options_.forwarding != 0 && client.random.chance(1, 8)) {
+    ++increments_;
+    return send(client, {{"MULTI"}, {"GET", key}, {"INCR", key}, {"EXEC"}});
+  }
+  send(client, {{"GET", key}});
+}
+
+void PubSubLoad::on_incremented(const std::string& key, std::int64_t value) {
+  counters_[key] = std::max(counters_[key], value);
 }
 
 void PubSubLoad::connect(Client& client, NodeId node) {
   auto& random = client.random;
   client.conn = {};
+  client.conn.node = node;
   client.conn.id =
       caller_.open(node, [this, &client](const wire::Reply& push) { on_push(client.conn, push); });
   last_conn_ = std::max(last_conn_, client.conn.id);
@@ -60,7 +86,9 @@ void PubSubLoad::connect(Client& client, NodeId node) {
 void PubSubLoad::publish(Client& client) {
   const auto form = client.random.below(5);
   if (form == 0) {
-    return send(client, {{"INCR", kCachedKey}});
+    client.conn.key = current_counter();
+    ++increments_;
+    return send(client, {{"INCR", client.conn.key}});
   }
   const auto text = fmt::to_string(messages_.size());
   const auto key = fmt::format("route{}", client.random.below(4));  // selects the partition
@@ -102,8 +130,7 @@ void PubSubLoad::send(Client& client, const std::vector<Args>& commands) {
 void PubSubLoad::on_published(Connection& conn, const wire::Reply& reply) {
   const auto number = std::exchange(conn.message, std::nullopt);
   if (!number) {
-    counter_ = std::max(counter_, reply.integer);
-    return;
+    return on_incremented(conn.key, reply.integer);
   }
   const auto& result = reply.elements.empty() ? reply : reply.elements.back();
   messages_[*number].acknowledged = !result.is_error();
@@ -117,7 +144,11 @@ void PubSubLoad::on_published(Connection& conn, const wire::Reply& reply) {
 
 void PubSubLoad::on_push(Connection& conn, const wire::Reply& push) {
   if (push.elements.at(0).text == "invalidate") {
-    return conn.cached.reset();
+    const auto& keys = push.elements.at(1);
+    for (const auto& key : keys.elements) {
+      conn.cached.erase(key.text);
+    }
+    return keys.is_nil() ? conn.cached.clear() : void();
   }
   const auto number = parse_number<std::size_t>(push.elements.back().text).value_or(SIZE_MAX);
   if (number >= messages_.size() || !conn.first) {
@@ -141,8 +172,14 @@ void PubSubLoad::on_push(Connection& conn, const wire::Reply& push) {
 void PubSubLoad::on_subscriber_reply(Connection& conn, const wire::Reply& reply) {
   if (reply.type == wire::Reply::Type::kPush) {
     conn.first = messages_.size();
-  } else if (conn.first && !reply.is_error()) {
-    conn.cached = parse_number<std::int64_t>(reply.text).value_or(0);
+  } else if (conn.first && conn.awaited == 0 && !reply.is_error()) {
+    const auto& value = reply.elements.empty() ? reply : reply.elements.front();
+    if (!value.is_error()) {
+      conn.cached[conn.key] = parse_number<std::int64_t>(value.text).value_or(0);
+    }
+    if (!reply.elements.empty()) {
+      on_incremented(conn.key, reply.elements.back().integer);
+    }
   } else if (!conn.first && reply.is_error()) {
     caller_.close(conn.id);
   }
@@ -151,6 +188,13 @@ void PubSubLoad::on_subscriber_reply(Connection& conn, const wire::Reply& reply)
 void PubSubLoad::check_refused(std::size_t number) {
   if (messages_[number].refused && messages_[number].delivered) {
     fail(fmt::format("message {} was refused and delivered", number));
+  }
+}
+
+void PubSubLoad::report(Outcome& outcome) {
+  outcome.counts["messages delivered"] = delivered_;
+  if (options_.forwarding != 0) {
+    outcome.counts["cache hits without a replica"] = remote_hits_;
   }
 }
 
@@ -167,8 +211,10 @@ std::string PubSubLoad::lack_of(const Connection& conn) const {
   if (conn.awaited > 0) {
     return "a pub/sub client still waits for a reply";
   }
-  if (conn.cached && *conn.cached < counter_) {
-    return fmt::format("a client still caches {} after {} was written", *conn.cached, counter_);
+  for (const auto& [key, value] : conn.cached) {
+    if (const auto last = counters_.find(key); last != counters_.end() && value < last->second) {
+      return fmt::format("a client still caches {} after {} was written", value, last->second);
+    }
   }
   std::map<std::uint64_t, std::size_t> last_arrival;  // by publisher
   for (auto number = conn.first.value_or(SIZE_MAX); number < messages_.size(); ++number) {

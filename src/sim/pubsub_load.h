@@ -6,6 +6,9 @@
 //
 // With placement, a logged message may be late. But it must follow the earlier ones of its
 // partition without a gap, also for a subscriber that is disconnected afterwards.
+//
+// With forwarding, a new counter follows after a few increments, so that no later write repairs a
+// missed invalidation. Subscribers also increment what they read, which overtakes their reply.
 #pragma once
 
 #include <cstdint>
@@ -30,10 +33,12 @@ class PubSubLoad final : public Load {
 
   void start() override;
   std::string unfinished() const override;
-  void report(Outcome& outcome) override { outcome.counts["messages delivered"] = delivered_; }
+  void report(Outcome& outcome) override;
 
  private:
   using Args = std::vector<std::string>;
+
+  using Counters = std::map<std::string, std::int64_t>;
 
   struct Message {
     std::uint64_t conn = 0;
@@ -51,7 +56,9 @@ class PubSubLoad final : public Load {
     std::optional<std::size_t> message;           // that a publisher has sent; else an increment
     std::optional<std::size_t> first;             // message that a confirmed subscriber must get
     std::map<std::size_t, std::size_t> received;  // with the order of their arrival
-    std::optional<std::int64_t> cached;
+    std::string key;                              // of the counter in its open request
+    Counters cached;
+    NodeId node;
   };
   struct Client {
     bool publishes = false;
@@ -61,6 +68,9 @@ class PubSubLoad final : public Load {
 
   void act(Client& client);
   void connect(Client& client, NodeId node);
+  std::string current_counter() const;
+  void read_counter(Client& client);
+  void on_incremented(const std::string& key, std::int64_t value);
   void publish(Client& client);
   void send(Client& client, const std::vector<Args>& commands);
   void on_published(Connection& conn, const wire::Reply& reply);
@@ -76,7 +86,9 @@ class PubSubLoad final : public Load {
   std::deque<Client> clients_;
   std::vector<Message> messages_;
   std::map<PartitionId, std::optional<std::size_t>> last_acknowledged_;
-  std::int64_t counter_ = 0;  // the highest acknowledged value
+  Counters counters_;  // the highest acknowledged values
+  std::uint64_t increments_ = 0;
+  std::uint64_t remote_hits_ = 0;
   std::uint64_t last_conn_ = 0;
   std::uint64_t delivered_ = 0;
 };

@@ -157,7 +157,8 @@ class AcrossNodes(ClusterTest):
             cache.ask("APPEND", "own", 1)
             self.cluster.ask(3, "SET", "foreign", 1)
             self.assertEqual(target.read()[2], ["foreign"])
-            for node in (1, 3):
+            # Of six nodes, the last three have the replicas.
+            for node in (1, 3) if self.cluster.nodes == 3 else (4, 5):
                 self.cluster.kill(node)
             self.assertIsNone(target.read()[2], "without a quorum everything is invalid")
 

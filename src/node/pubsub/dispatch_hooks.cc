@@ -123,9 +123,9 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
 }
 
 void PubSubHooks::on_replied(const Session& session, const Request& request) {
-  if (request.is_forwarded()) {  // this node may not see the next change, so it invalidates now
+  if (request.is_forwarded()) {
     if (request.reads->tracked) {
-      deps_.tracking.on_read(session, std::nullopt, unpack(request.reads->keys), true);
+      deps_.remote_tracking.on_read(session, request);
     }
     return;
   }

@@ -18,6 +18,7 @@ class PubSubHooks {
     const VersionGate& version;
     const ClusterSubscribers& subscribers;
     Tracking& tracking;
+    RemoteTracking& remote_tracking;
     TrackingCommands& tracking_commands;
   };
 

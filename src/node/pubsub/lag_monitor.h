@@ -8,6 +8,11 @@
 
 namespace kvorum::node {
 
+// Whether the last applied entry is complete. Other work than applying locks the keys too.
+inline bool is_between_entries(const Partition& partition) {
+  return !partition.is_locked() || !partition.applier().has_backlog();
+}
+
 class LagMonitor {
  public:
   static constexpr Duration kInterval = 500ms;

@@ -27,17 +27,23 @@ PubSubModule::PubSubModule(const Deps& deps)
       relay(deps.runtime, deps.cluster.membership, subscriptions,
             [this](PartitionId id, Index index) { return logged.has_delivered(id, index); }),
       subscribers(subscriptions, &relay),
-      relayed(deps.runtime, deps.sessions.memory(), deps.partitions, subscriptions, relay),
+      relayed(deps.runtime, deps.sessions.memory(), deps.partitions, deps.cluster.version,
+              subscriptions, relay),
       logged(deps.cluster.metadata, deps.partitions, subscriptions, relay, relayed, deps.slots),
       tracking(deps.sessions, deps.pipeline, deps.partitions, deps.cluster.metadata,
-               deps.ordered.groups),
-      tracking_commands(deps.sessions, deps.cluster.keyspaces, tracking),
+               deps.ordered.groups, deps.cluster.version),
+      remote_tracking({deps.runtime, deps.sessions.memory(), deps.partitions, deps.cluster.metadata,
+                       deps.cluster.version, deps.ordered.groups, relay, tracking}),
+      changes(deps.partitions, deps.ordered.groups, relay),
+      tracking_commands(deps.sessions, deps.cluster.keyspaces, tracking, remote_tracking),
       requests{deps.runtime, deps.sessions, deps.partitions, subscriptions, relay, logged},
-      hooks({requests, deps.pipeline, deps.cluster.version, subscribers, tracking,
+      hooks({requests, deps.pipeline, deps.cluster.version, subscribers, tracking, remote_tracking,
              tracking_commands}),
       deps_(deps) {
   deps.ordered.partition_deps.observers.push_back(&logged);
   deps.ordered.partition_deps.observers.push_back(&tracking);
+  deps.ordered.partition_deps.observers.push_back(&remote_tracking);
+  deps.ordered.partition_deps.observers.push_back(&changes);
   deps.cluster.query_router.add(PeerOp::kRelay, relay);
   deps.pipeline.on_reads(std::bind_front(&PubSubHooks::on_replied, &hooks));
   for (const auto form : kSubscribeForms) {
@@ -55,9 +61,10 @@ void PubSubModule::on_disconnect(Session& session) {
   subscriptions.remove_all(session);
   logged.on_disconnect(session.id);
   if (subscriptions.clients() == 0) {
-    relayed.tick();  // releases the held messages
+    relayed.release_all();
   }
   tracking.disable(session);
+  remote_tracking.on_disconnect(session.id);
 }
 
 void PubSubModule::tick() {
@@ -67,8 +74,10 @@ void PubSubModule::tick() {
   }
   logged.tick(now);
   relayed.tick();
+  changes.tick(lag_monitor_, now);
+  remote_tracking.tick();
   if (tracking.clients() > 0) {
-    tracking.check_lag(lag_monitor_, now);
+    tracking.tick(lag_monitor_, now);
   }
   if (subscriptions.clients() > 0 || isolated_) {
     subscriptions.disconnect_slow();
@@ -88,6 +97,7 @@ void PubSubModule::announce_commits() {
 
 void PubSubModule::deliver() {
   logged.flush();
+  changes.flush();
   relay.process();
   peers_charge_.set(relay.memory_bytes());
   tracking.flush();
@@ -95,9 +105,16 @@ void PubSubModule::deliver() {
 
 void PubSubModule::drain(Output& out) {
   if (deps_.cluster.version.allows(kPubSubSince)) {
-    relay.set_tracking(tracking.clients() > 0);
+    relay.set_tracking(remote_tracking.update() ? TrackingDemand::kChanges
+                       : tracking.clients() > 0 ? TrackingDemand::kCommits
+                                                : TrackingDemand::kNone);
     relay.drain(out);
   }
+}
+
+bool PubSubModule::is_handed_over() const {
+  return deps_.runtime.now().mono >= stop_deadline_ || !relay.has_listeners() ||
+         (!relayed.is_handing_over() && !changes.is_handing_over() && relay.is_flushed());
 }
 
 }  // namespace kvorum::node

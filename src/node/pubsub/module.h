@@ -3,6 +3,7 @@
 
 #include "node/cluster/module.h"
 #include "node/ordered/module.h"
+#include "node/pubsub/change_source.h"
 #include "node/pubsub/dispatch_hooks.h"
 #include "node/pubsub/lag_monitor.h"
 
@@ -12,6 +13,8 @@ class PubSubModule {
  public:
   // Subscribers are disconnected when their node has had no quorum for this long.
   static constexpr Duration kIsolationTimeout = 5s;
+  // A stopping node waits this long for its peers to take over.
+  static constexpr Duration kHandoverTimeout = 2s;
 
   struct Deps {
     Runtime& runtime;
@@ -32,10 +35,18 @@ class PubSubModule {
   void tick();
   // Before the partitions are drained: listening followers should not wait for a heartbeat.
   void announce_commits();
+  // Before each drain of a partition.
+  void observe(const Partition& partition) {
+    relayed.observe(partition);
+    changes.observe(partition);
+  }
   // After the partitions are drained: writes messages and invalidations to the clients.
   void deliver();
   bool has_pending() const { return logged.has_pending() || tracking.has_pending(); }
   void drain(Output& out);
+  void begin_shutdown() { stop_deadline_ = deps_.runtime.now().mono + kHandoverTimeout; }
+  // Whether a stop would cost the clients of other nodes no message and no invalidation.
+  bool is_handed_over() const;
 
   Subscriptions subscriptions;
   Relay relay;
@@ -43,6 +54,8 @@ class PubSubModule {
   RelayedLogs relayed;
   LoggedMessages logged;
   Tracking tracking;
+  RemoteTracking remote_tracking;
+  ChangeSource changes;
   TrackingCommands tracking_commands;
   PubSubDeps requests;
   PubSubHooks hooks;
@@ -52,6 +65,7 @@ class PubSubModule {
   Charge peers_charge_{deps_.sessions.memory().shared(), MemoryKind::kPeerSubscriptions};
   LagMonitor lag_monitor_;
   bool isolated_ = false;
+  Instant stop_deadline_ = Instant::min();
 };
 
 }  // namespace kvorum::node

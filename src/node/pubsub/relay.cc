@@ -43,10 +43,22 @@ void Relay::send_logged(const RelayRecord& record) {
   }
   has_published_ = true;
   for (auto& [node, peer] : peers_) {
-    peer.skipped = true;       // a leader produces no messages while it knows of no subscriber
-    if (record.number != 0) {  // without this one, the peer could overlook a gap
+    peer.skipped = true;  // a leader produces no messages while it knows of no subscriber
+    // Without this one, the peer could overlook a gap.
+    if (record.type == RecordType::kTermBegin && record.number != 0) {
       send_ordered(peer, record);
     } else if (peer.reachable) {
+      append(peer, record);
+    }
+  }
+}
+
+void Relay::send_changes(const RelayRecord& record, const std::function<bool(NodeId)>& selects) {
+  for (auto& [node, peer] : peers_) {
+    if (peer.sender.bytes() > kMaxBacklogBytes) {
+      give_up(peer);
+    }
+    if (peer.wants_changes() && selects(node)) {
       append(peer, record);
     }
   }
@@ -92,15 +104,19 @@ void Relay::send_barriers() {
   }
 }
 
-void Relay::set_tracking(bool tracking) {
+void Relay::set_tracking(TrackingDemand tracking) {
   if (std::exchange(tracking_, tracking) == tracking) {
     return;
   }
   for (auto& [node, peer] : peers_) {
     if (peer.reachable) {
-      append(peer, {.type = RecordType::kTracking, .number = tracking});
+      append(peer, tracking_record());
     }
   }
+}
+
+RelayRecord Relay::tracking_record() const {
+  return {.type = RecordType::kTracking, .number = static_cast<std::uint64_t>(tracking_)};
 }
 
 Relay::Ticket Relay::wait(ConnId conn) {
@@ -120,6 +136,18 @@ bool Relay::is_settled(Ticket ticket) const {
 bool Relay::is_congested() const {
   return std::any_of(peers_.begin(), peers_.end(), [](const auto& entry) {
     return entry.second.sender.bytes() > BatchSender::kWindowBytes;
+  });
+}
+
+bool Relay::has_listeners() const {
+  return std::ranges::any_of(
+      peers_, [](const auto& entry) { return entry.second.reachable && entry.second.listens(); });
+}
+
+bool Relay::is_flushed() const {
+  return std::ranges::all_of(peers_, [](const auto& entry) {
+    const auto& peer = entry.second;
+    return !peer.reachable || !peer.listens() || peer.sender.unacknowledged().empty();
   });
 }
 
@@ -205,8 +233,10 @@ void Relay::process() {
 
 void Relay::drain(Output& out) {
   ++ticket_;
+  has_change_receivers_ = false;
   for (auto& entry : peers_) {
     auto& peer = entry.second;
+    has_change_receivers_ = has_change_receivers_ || peer.wants_changes();
     if ((peer.sender.unacknowledged().empty() && !peer.owes_ack) ||
         !membership_.is_up(entry.first)) {
       continue;
@@ -283,7 +313,7 @@ void Relay::resume(Peer& peer) {
   auto& batch = append(peer, {.type = RecordType::kReset, .number = peer.unannounced});
   const bool late = std::exchange(peer.unannounced, false);
   batch.has_subscriptions |= late;
-  encode(RelayRecord{.type = RecordType::kTracking, .number = tracking_}, batch.records);
+  encode(tracking_record(), batch.records);
   for (const auto kind : kTopicKinds) {
     for (const auto& [name, entry] : local_.table().of(kind)) {
       encode(RelayRecord{RecordType::kCount, kind, name, {}, entry.value.size()}, batch.records);
@@ -295,6 +325,15 @@ void Relay::resume(Peer& peer) {
   }
 }
 
+void Relay::on_tracking(Peer& peer, std::uint64_t demand) {
+  peer.tracking = static_cast<TrackingDemand>(
+      std::min(demand, static_cast<std::uint64_t>(TrackingDemand::kChanges)));
+  if (peer.wants_changes()) {
+    has_change_receivers_ = true;
+    on_change_receiver_();
+  }
+}
+
 ByteView Relay::consume(Peer& peer, ByteView records) {
   RelayRecord record;
   for (Reader reader(records); decode(reader, record); records = reader.rest()) {
@@ -303,11 +342,19 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
       case RecordType::kTermEnd:
         on_logged_record_(record);
         break;
+      case RecordType::kChanges:
+        on_changes_(record);
+        break;
+      case RecordType::kProgress:  // it is wrong if the peer has skipped a message
+        if (!awaits_announcement(peer)) {
+          on_logged_record_(record);
+        }
+        break;
       case RecordType::kLogged:
       case RecordType::kMessage:
         // It may be older than a subscription that was confirmed without the peer. Then the peer
         // has abandoned it, and says so with its acknowledgement.
-        if (peer.unannounced || peer.sender.first() <= peer.late_announcement) {
+        if (awaits_announcement(peer)) {
           return records;
         }
         if (record.type == RecordType::kLogged) {
@@ -332,7 +379,7 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
         }
         break;
       case RecordType::kTracking:
-        peer.tracking = record.number != 0;
+        on_tracking(peer, record.number);
         break;
       case RecordType::kBarrier:
         if (local_.clients() > 0 &&

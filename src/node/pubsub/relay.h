@@ -44,11 +44,22 @@ class Relay {
   void on_logged(const Publication& message, PartitionId partition, Index index);
   // Asks the peers to acknowledge once they have delivered those messages.
   void send_barriers();
-  void set_tracking(bool tracking);
+  void set_tracking(TrackingDemand tracking);
   // For the records of RelayedLogs.
   void send_logged(const RelayRecord& record);
   void on_logged_record(std::function<void(const RelayRecord&)> callback) {
     on_logged_record_ = std::move(callback);
+  }
+  // For ChangeSource: sends the record to the peers that want changes and that `selects` accepts.
+  void send_changes(const RelayRecord& record, const std::function<bool(NodeId)>& selects);
+  // Whether a reachable peer wanted changes at the last drain(), or has asked for them since.
+  bool has_change_receivers() const { return has_change_receivers_; }
+  // Called when a peer asks for changes.
+  void on_change_receiver(std::function<void()> callback) {
+    on_change_receiver_ = std::move(callback);
+  }
+  void on_changes(std::function<void(const RelayRecord&)> callback) {
+    on_changes_ = std::move(callback);
   }
   // Whether a peer may have a subscriber for it.
   bool is_wanted(const Publication& message) const;
@@ -58,6 +69,10 @@ class Relay {
   Ticket wait(ConnId conn);
   bool is_settled(Ticket ticket) const;
   bool is_congested() const;
+  // Whether a reachable peer has subscribers or tracking clients.
+  bool has_listeners() const;
+  // Whether those peers have acknowledged everything.
+  bool is_flushed() const;
   // Rises when this node gives up on a peer, or a peer on this node. The messages that arrived
   // shortly before may have been delayed for any length of time.
   std::uint64_t incidents() const { return incidents_; }
@@ -78,7 +93,7 @@ class Relay {
   template <class Visit>
   void each_listener(Visit visit) const {
     for (const auto& [node, peer] : peers_) {
-      if (peer.tracking || !peer.counts.empty()) {
+      if (peer.listens()) {
         visit(node);
       }
     }
@@ -111,9 +126,16 @@ class Relay {
     bool owes_ack = false;
     bool has_counts = false;  // until then it gets every message
     Counts counts;
-    bool tracking = false;
+    TrackingDemand tracking = TrackingDemand::kNone;
+
+    bool listens() const { return tracking != TrackingDemand::kNone || !counts.empty(); }
+    bool wants_changes() const { return reachable && tracking == TrackingDemand::kChanges; }
   };
 
+  // Whether the peer may not know of a subscription that was confirmed without it.
+  static bool awaits_announcement(const Peer& peer) {
+    return peer.unannounced || peer.sender.first() <= peer.late_announcement;
+  }
   BatchSender::Batch& append(Peer& peer, const RelayRecord& record);
   void announce(TopicKind kind, ByteView name, std::size_t subscribers, bool added);
   void send_ordered(Peer& peer, const RelayRecord& record);
@@ -121,6 +143,8 @@ class Relay {
   Sent send_message(const RelayRecord& record);
   void give_up(Peer& peer);
   void resume(Peer& peer);
+  RelayRecord tracking_record() const;
+  void on_tracking(Peer& peer, std::uint64_t demand);
   // Returns the records that wait at a barrier, or for a late announcement.
   ByteView consume(Peer& peer, ByteView records);
 
@@ -129,8 +153,11 @@ class Relay {
   Subscriptions& local_;
   HasDelivered has_delivered_;
   std::function<void(const RelayRecord&)> on_logged_record_;
+  std::function<void()> on_change_receiver_;
+  std::function<void(const RelayRecord&)> on_changes_;
   std::map<NodeId, Peer> peers_;
-  bool tracking_ = false;
+  TrackingDemand tracking_ = TrackingDemand::kNone;
+  bool has_change_receivers_ = false;
   bool has_published_ = false;
   std::uint64_t incidents_ = 0;
   Ticket ticket_ = 1;  // of this iteration

@@ -55,8 +55,33 @@ bool decode(Reader& reader, RelayRecord& record) {
   record.number = reader.varint();
   record.partition = static_cast<std::uint32_t>(reader.varint());
   record.term = record.type >= RelayRecord::Type::kTermBegin ? reader.varint() : 0;
-  return reader.ok() && record.type <= RelayRecord::Type::kTermEnd &&
+  return reader.ok() && record.type <= RelayRecord::Type::kChanges &&
          record.kind <= TopicKind::kShard;
+}
+
+Bytes encode(const ChangedRange& range) {
+  Bytes out;
+  put_varint(out, range.after.value());
+  put_varint(out, range.through.value());
+  put_varint(out, range.is_heartbeat ? 1 : 0);
+  put_varint(out, range.flushed_at.value());
+  for (const auto& change : range.changes) {
+    put_bytes(out, change.key);
+    put_varint(out, change.version.packed);
+    put_varint(out, change.is_exact ? 1 : 0);
+  }
+  return out;
+}
+
+std::optional<ChangedRange> decode_changed_range(ByteView bytes) {
+  Reader reader(bytes);
+  ChangedRange range{Index(reader.varint()), Index(reader.varint()), reader.varint() != 0,
+                     Index(reader.varint())};
+  while (reader.ok() && !reader.done()) {
+    range.changes.push_back(
+        {Bytes(reader.bytes()), Version{reader.varint()}, reader.varint() != 0});
+  }
+  return reader.ok() ? std::optional(std::move(range)) : std::nullopt;
 }
 
 }  // namespace kvorum::node

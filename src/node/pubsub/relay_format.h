@@ -3,8 +3,10 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "base/codec.h"
+#include "model/entry.h"
 #include "node/pubsub/topics.h"
 
 namespace kvorum::node {
@@ -29,12 +31,15 @@ struct RelayRecord {
     kMessage = 0,   // kind, name, payload
     kCount = 1,     // kind, name; number = the sender's subscribers
     kReset = 2,     // all counts follow; number = 1 if the sender confirmed some unannounced
-    kTracking = 3,  // number = whether the sender has tracking clients
+    kTracking = 3,  // number = a TrackingDemand
     kBarrier = 4,   // later records wait until `partition` has applied the index `number`
     // From the node that led a placed `partition` in `term` (relayed_logs.h).
-    kTermBegin = 5,  // number = the last earlier term that may have had messages
+    kTermBegin = 5,  // number = the last earlier term that may have had messages; payload =
+                     // RecentChannels, from kRelayHandoverSince
     kLogged = 6,     // kind, name, payload
     kTermEnd = 7,
+    kProgress = 8,  // the term's messages up to the index `number` have been relayed
+    kChanges = 9,   // payload = a ChangedRange
   };
 
   Type type = Type::kMessage;
@@ -48,5 +53,33 @@ struct RelayRecord {
 
 void encode(const RelayRecord& record, Bytes& out);
 bool decode(Reader& reader, RelayRecord& record);
+
+// What a node's tracking clients need from its peers.
+enum class TrackingDemand : std::uint8_t {
+  kNone = 0,
+  kCommits = 1,  // prompt news of the commits in its replicas
+  kChanges = 2,  // and the changed keys of the other partitions, from kRemoteTrackingSince
+};
+
+// No command of that entry has a later version.
+inline Version end_of_entry(Index index) { return Version::at(index, UINT16_MAX); }
+
+struct ChangedKey {
+  Bytes key;
+  Version version;
+  bool is_exact = false;  // the version is that of the command, and not just the end of its entry
+};
+
+// What a range of a partition's log has changed.
+struct ChangedRange {
+  Index after;
+  Index through;
+  bool is_heartbeat = false;  // a majority has recently confirmed the sender as the leader
+  Index flushed_at = {};      // all keys may have changed up to this entry
+  std::vector<ChangedKey> changes = {};
+};
+
+Bytes encode(const ChangedRange& range);
+std::optional<ChangedRange> decode_changed_range(ByteView bytes);
 
 }  // namespace kvorum::node

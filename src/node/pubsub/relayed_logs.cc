@@ -1,25 +1,32 @@
 #include "node/pubsub/relayed_logs.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
+#include "node/pubsub/lag_monitor.h"
 
 namespace kvorum::node {
 
 RelayedLogs::RelayedLogs(const Runtime& runtime, ClientMemory& memory, const Partitions& partitions,
-                         Subscriptions& local, Relay& relay)
+                         const VersionGate& version, Subscriptions& local, Relay& relay)
     : runtime_(runtime),
       partitions_(partitions),
+      version_(version),
       local_(local),
       relay_(relay),
-      held_(memory.shared(), MemoryKind::kOutput) {
+      held_(memory.shared(), MemoryKind::kOutput),
+      recent_(memory.shared(), MemoryKind::kSubscriptions) {
   relay.on_logged_record([this](const RelayRecord& record) { receive(record, false); });
 }
 
 RelayedLogs::Source& RelayedLogs::follow(const Partition& partition) {
   const auto id = partition.id();
   const auto term = partition.machine().applied_term();
-  // Nothing is known of the entries that it had applied before.
-  auto& source =
-      sources_.try_emplace(id, covers(partition) ? Source{term, term} : Source{}).first->second;
+  const auto [entry, is_first] = sources_.try_emplace(id);
+  auto& source = entry->second;
+  if (is_first && covers(partition)) {  // nothing is known of the entries that it had applied
+    source = {term, term, RecentChannels({term, partition.machine().applied()})};
+  }
   source.is_covered = covers(partition);
   if (partition.raft().role() == raft::Role::kLeader) {
     const bool is_new = source.led.insert(partition.raft().term()).second;
@@ -38,8 +45,11 @@ RelayedLogs::Source& RelayedLogs::follow(const Partition& partition) {
     source.led.erase(source.led.begin(), source.led.lower_bound(term));
     source.relays = source.led.contains(term);
     if (source.relays) {
-      queue({.type = RelayRecord::Type::kTermBegin, .number = source.with_messages.value()}, id,
-            term);
+      const auto recent = version_.allows(kRelayHandoverSince) ? source.recent.encode() : Bytes();
+      queue({.type = RelayRecord::Type::kTermBegin,
+             .payload = recent,
+             .number = source.with_messages.value()},
+            id, term);
     }
   }
   return source;
@@ -51,6 +61,7 @@ void RelayedLogs::add(const Partition& partition, const Publication& message) {
     return;
   }
   source.with_messages = source.applied;
+  source.recent.add(message, {source.applied, partition.machine().applied()});
   if (source.relays) {
     queue({RelayRecord::Type::kLogged, message.kind, message.channel, message.payload},
           partition.id(), source.applied);
@@ -80,6 +91,39 @@ void RelayedLogs::flush() {
 }
 
 void RelayedLogs::tick() {
+  std::erase_if(sources_,
+                [this](const auto& entry) { return partitions_.find(entry.first) == nullptr; });
+  std::size_t bytes = 0;
+  for (auto& [id, source] : sources_) {
+    if (!source.led.empty()) {
+      const auto& partition = *partitions_.find(id);
+      report_progress(partition, follow(partition));
+    }
+    bytes += source.recent.memory_bytes();
+  }
+  recent_.set(bytes);
+  release_all();
+}
+
+void RelayedLogs::report_progress(const Partition& partition, Source& source) {
+  const auto applied = partition.machine().applied();
+  if (source.relays && source.reported < applied && is_between_entries(partition) &&
+      version_.allows(kRelayHandoverSince) && (local_.clients() > 0 || relay_.has_subscribers())) {
+    source.reported = applied;
+    queue({.type = RelayRecord::Type::kProgress, .number = applied.value()}, partition.id(),
+          source.applied);
+  }
+}
+
+bool RelayedLogs::is_handing_over() const {
+  return relay_.has_subscribers() && std::ranges::any_of(sources_, [this](const auto& entry) {
+           const auto* const partition = partitions_.find(entry.first);
+           return partition != nullptr && partition->raft().role() != raft::Role::kLeader &&
+                  !entry.second.led.empty();
+         });
+}
+
+void RelayedLogs::release_all() {
   for (auto& [id, stream] : streams_) {
     release(stream);
   }
@@ -90,8 +134,20 @@ void RelayedLogs::receive(const RelayRecord& record, bool is_own) {
   const Term term(record.term);
   if (record.type == RelayRecord::Type::kLogged) {
     receive_message(stream, record, is_own);
+    if (held_.bytes() < kMaxHeldBytes) {
+      return;  // it closes no gap
+    }
   } else if (record.type == RelayRecord::Type::kTermBegin) {
-    stream.held[term] = {Term(record.number), runtime_.now().mono + kTermEndTimeout, {}, is_own};
+    stream.held[term] = {Term(record.number),
+                         runtime_.now().mono + kTermEndTimeout,
+                         RecentChannels::decode(record.payload),
+                         {},
+                         is_own};
+  } else if (record.type == RelayRecord::Type::kProgress) {
+    stream.progress[term] = Index(record.number);
+    if (stream.held.empty() && term > stream.ended) {  // this node has started during the term
+      stream.ended = term.prev();
+    }
   } else if (const auto held = stream.held.find(term); held != stream.held.end()) {
     held->second.has_ended = true;
   } else {
@@ -108,7 +164,7 @@ void RelayedLogs::receive_message(Stream& stream, const RelayRecord& record, boo
   const auto* replica = partitions_.find(PartitionId(record.partition));
   const bool overtakes_log = replica != nullptr && replica->follows_log() && !covers(*replica);
   if (overtakes_log || Term(record.term) <= stream.ended) {
-    local_.disconnect_all("a message arrived out of order");
+    local_.disconnect_receivers({&message, 1}, "a message arrived out of order");
   } else if (const auto held = stream.held.find(Term(record.term)); held != stream.held.end()) {
     auto& records = held->second.records;
     const auto before = records.size();
@@ -119,25 +175,48 @@ void RelayedLogs::receive_message(Stream& stream, const RelayRecord& record, boo
   }
 }
 
+bool RelayedLogs::Stream::has_received(LogPosition position) const {
+  const auto reported = progress.find(position.term);
+  return position.term <= ended ||
+         (reported != progress.end() && position.index <= reported->second);
+}
+
+RelayedLogs::Gap RelayedLogs::gap_before(const HeldTerm& held, const Stream& stream) const {
+  if (held.awaited <= stream.ended || KVORUM_MUTANT(kUnreportedGap)) {
+    return {};
+  }
+  if (!held.recent || !stream.has_received(held.recent->forgotten())) {
+    return {.is_unlimited = true};
+  }
+  Gap gap;
+  held.recent->each([&](const Publication& channel, LogPosition last) {
+    if (!stream.has_received(last) && local_.count(channel) > 0) {
+      gap.channels.push_back(channel);
+    }
+  });
+  return gap;
+}
+
 void RelayedLogs::release(Stream& stream) {
   while (!stream.held.empty()) {
     const auto& [term, held] = *stream.held.begin();
-    const bool has_gap = held.awaited > stream.ended && !KVORUM_MUTANT(kUnreportedGap);
-    if (has_gap && local_.clients() > 0 && runtime_.now().mono < held.deadline &&
-        held_.bytes() < kMaxHeldBytes) {
+    const auto gap = gap_before(held, stream);
+    if ((gap.is_unlimited || !gap.channels.empty()) && local_.clients() > 0 &&
+        runtime_.now().mono < held.deadline && held_.bytes() < kMaxHeldBytes) {
       return;
     }
-    if (has_gap) {
-      local_.disconnect_all("a leader failed before it had confirmed its last messages");
-    }
+    constexpr ByteView kReason = "a leader failed before it had confirmed its last messages";
+    gap.is_unlimited ? local_.disconnect_all(kReason)
+                     : local_.disconnect_receivers(gap.channels, kReason);
     RelayRecord record;
-    for (Reader reader(held.records); !has_gap && decode(reader, record);) {
+    for (Reader reader(held.records); !gap.is_unlimited && decode(reader, record);) {
       local_.deliver({record.kind, record.name, record.payload}, held.is_own);
     }
     held_.subtract(held.records.size());
     stream.ended = std::max(stream.ended, held.has_ended ? term : term.prev());
     stream.held.erase(stream.held.begin());
   }
+  stream.progress.erase(stream.progress.begin(), stream.progress.upper_bound(stream.ended));
 }
 
 }  // namespace kvorum::node

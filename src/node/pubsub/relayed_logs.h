@@ -1,13 +1,16 @@
 // The messages in the logs of placed partitions. Each is relayed by the node that led the partition
 // in the term of its entry. A receiver delivers a term's messages once the earlier terms have
-// ended. If a former leader fails before it has ended its term, the subscribers are disconnected.
+// ended. If a former leader fails before it has ended its term, the subscribers of the channels
+// that had messages after its last progress report are disconnected.
 #pragma once
 
 #include <map>
 #include <set>
 
+#include "node/cluster/version_gate.h"
 #include "node/ordered/partition.h"
 #include "node/ordered/partitions.h"
+#include "node/pubsub/recent_channels.h"
 #include "node/pubsub/relay.h"
 #include "node/pubsub/subscriptions.h"
 
@@ -21,7 +24,7 @@ class RelayedLogs {
   static constexpr std::size_t kMaxPendingBytes = std::size_t{128} << 20;
 
   RelayedLogs(const Runtime& runtime, ClientMemory& memory, const Partitions& partitions,
-              Subscriptions& local, Relay& relay);
+              const VersionGate& version, Subscriptions& local, Relay& relay);
 
   // Whether the entry that the replica is applying is relayed. All replicas agree on that.
   static bool covers(const Partition& partition) {
@@ -43,11 +46,17 @@ class RelayedLogs {
   bool has_pending() const { return !pending_.empty(); }
   void flush();
   void tick();
+  // Delivers the held messages that need not wait any longer.
+  void release_all();
+  // Whether a term that this node led has not ended yet, although it has given up the leadership.
+  bool is_handing_over() const;
 
  private:
   struct Source {
     Term applied;
     Term with_messages;  // the last one
+    RecentChannels recent = {};
+    Index reported = {};  // by the last kProgress
     std::set<Term> led = {};
     bool is_covered = false;
     bool relays = false;  // the term `applied`
@@ -55,29 +64,42 @@ class RelayedLogs {
   struct HeldTerm {
     Term awaited;
     Instant deadline;
+    std::optional<RecentChannels> recent;  // of the earlier terms
     Bytes records = {};
     bool is_own = false;
     bool has_ended = false;
   };
   struct Stream {
     Term ended;
+    std::map<Term, Index> progress;  // of the later terms
     std::map<Term, HeldTerm> held;
+
+    bool has_received(LogPosition position) const;
+  };
+  // The messages of earlier terms that this node's subscribers may have missed.
+  struct Gap {
+    bool is_unlimited = false;
+    std::vector<Publication> channels = {};
   };
 
   Source& follow(const Partition& partition);
+  void report_progress(const Partition& partition, Source& source);
   void queue(RelayRecord record, PartitionId id, Term term);
   void receive(const RelayRecord& record, bool is_own);
   void receive_message(Stream& stream, const RelayRecord& record, bool is_own);
+  Gap gap_before(const HeldTerm& held, const Stream& stream) const;
   void release(Stream& stream);
 
   const Runtime& runtime_;
   const Partitions& partitions_;
+  const VersionGate& version_;
   Subscriptions& local_;
   Relay& relay_;
   std::map<PartitionId, Source> sources_;
   std::map<PartitionId, Stream> streams_;
   Bytes pending_;  // RelayRecords for this node's subscribers
   Charge held_;
+  Charge recent_;
 };
 
 }  // namespace kvorum::node

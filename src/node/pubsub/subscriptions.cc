@@ -153,6 +153,18 @@ void Subscriptions::disconnect_all(ByteView reason) {
   disconnect_if(reason, [](const Subscriber& one) { return one.confirmed; });
 }
 
+void Subscriptions::disconnect_receivers(std::span<const Publication> messages, ByteView reason) {
+  std::set<const Session*> receivers;
+  for (const auto& message : messages) {
+    table_.match(message, [&](TopicKind, ByteView, const auto& list) {
+      receivers.insert(list.begin(), list.end());
+    });
+  }
+  disconnect_if(reason, [&](const Subscriber& one) {
+    return one.confirmed && receivers.contains(one.session);
+  });
+}
+
 void Subscriptions::disconnect(const std::set<ConnId>& conns, ByteView reason) {
   disconnect_if(reason, [&](const Subscriber& one) { return conns.contains(one.session->id); });
 }

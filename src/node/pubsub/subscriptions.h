@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -60,6 +61,8 @@ class Subscriptions {
 
   // Disconnects the confirmed subscribers, because they may have missed messages.
   void disconnect_all(ByteView reason);
+  // The same for those that subscribe to one of these messages.
+  void disconnect_receivers(std::span<const Publication> messages, ByteView reason);
   void disconnect(const std::set<ConnId>& conns, ByteView reason);
   void disconnect_unauthorized();
   void disconnect_slow();

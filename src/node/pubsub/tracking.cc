@@ -9,6 +9,7 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "node/commands/database_rights.h"
+#include "node/pubsub/relay_format.h"
 
 namespace kvorum::node {
 namespace {
@@ -19,10 +20,6 @@ bool has_database_rules(const Session& session) {
 
 std::size_t database_rules_hash(const Session& session) {
   return has_database_rules(session) ? std::hash<std::string>()(to_text(*session.login.user)) : 0;
-}
-
-bool ignores_writer(const Session& session, ConnId writer) {
-  return session.pubsub.tracking.no_loop && writer == session.id;
 }
 
 }  // namespace
@@ -37,6 +34,7 @@ std::size_t Tracking::prefix_bytes(const std::vector<ByteView>& prefixes) {
 }
 
 void Tracking::enable(const Session& session, const std::vector<ByteView>& prefixes) {
+  forwarding_clients_ += !clients_.contains(session.id) && session.door != Door::kCluster ? 1 : 0;
   auto& client = clients_[session.id];
   client.rules_hash = database_rules_hash(session);
   client.charge = {
@@ -48,12 +46,19 @@ void Tracking::enable(const Session& session, const std::vector<ByteView>& prefi
   }
 }
 
+void Tracking::confirm(ConnId conn) {
+  if (const auto client = clients_.find(conn); client != clients_.end()) {
+    client->second.is_confirmed = true;
+  }
+}
+
 void Tracking::disable(Session& session) {
   const auto client = clients_.extract(session.id);
   if (!client) {
     return;
   }
   session.pubsub.tracking = {};
+  forwarding_clients_ -= session.door != Door::kCluster ? 1 : 0;
   for (const auto& name : client.mapped().prefixes) {
     const auto prefix = prefixes_.find(name);
     CHECK(prefix != prefixes_.end(), "a prefix was removed before its last client");
@@ -93,10 +98,10 @@ void Tracking::on_read(const Session& session, std::optional<PartitionId> partit
     if (session.pubsub.tracking.broadcast) {
       if (outdated && std::any_of(prefixes.begin(), prefixes.end(),
                                   [key](const Bytes& one) { return key.starts_with(one); })) {
-        invalidate(key, {session.id}, ConnId());
+        invalidate(key, {session.id}, {});
       }
     } else if (outdated || written.contains(key)) {
-      invalidate(key, {session.id}, ConnId());
+      invalidate(key, {session.id}, {});
     } else {
       table_.add(key, session.id);
     }
@@ -108,14 +113,25 @@ void Tracking::trim() {
   while (table_.is_over_limit(sessions_.memory().limit()) ||
          (max_keys_ > 0 && std::cmp_greater(table_.keys(), max_keys_))) {
     const auto key = table_.oldest();
-    invalidate(key, table_.take(key), ConnId());
+    invalidate(key, table_.take(key), {});
   }
   table_charge_.set(table_.memory_bytes());
 }
 
 bool Tracking::sees_all_writes(const Session& session) const {
   const auto* const keyspace = metadata_.keyspaces().find(session.keyspace);
-  return keyspace == nullptr || session.door == Door::kCluster || groups_.follows_all(*keyspace);
+  return version_.allows(kRemoteTrackingSince) || keyspace == nullptr ||
+         session.door == Door::kCluster || groups_.follows_all(*keyspace);
+}
+
+void Tracking::tick(LagMonitor& monitor, Instant now) {
+  for (auto& [conn, client] : clients_) {
+    for (auto write = client.withheld.begin(); write != client.withheld.end();) {
+      write = std::exchange(write->second.is_old, true) ? send_withheld(sessions_.at(conn), write)
+                                                        : std::next(write);
+    }
+  }
+  check_lag(monitor, now);
 }
 
 void Tracking::check_lag(LagMonitor& monitor, Instant now) {
@@ -161,7 +177,7 @@ void Tracking::flush() {
     const ByteView keys[] = {key};
     for (const auto conn : readers) {
       auto* session = sessions_.find(conn);
-      if (session != nullptr && session->pubsub.tracking.on && !ignores_writer(*session, writer)) {
+      if (session != nullptr && session->pubsub.tracking.on && !withholds(*session, key, writer)) {
         send(*session, keys);
       }
     }
@@ -192,27 +208,7 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
   if (!writer && KVORUM_MUTANT(kMissInvalidation)) {
     return;
   }
-  TrackingTable::Readers readers;
-  for (const auto conn : table_.take(key)) {
-    const auto* const reader = sessions_.find(conn);
-    // A client that has changed to BCAST since it read the key is told through its prefixes.
-    if (reader == nullptr || reader->pubsub.tracking.broadcast) {
-      continue;
-    }
-    if (has_database_rules(*reader) && !may_see(*reader, partition, key)) {
-      table_.add(key, conn);  // it has read a key of that name in another database
-    } else {
-      readers.push_back(conn);
-    }
-  }
-  invalidate(key, std::move(readers), writer);
-  for (auto& [name, prefix] : prefixes_) {
-    if (!invalidate_all_ && key.starts_with(name)) {
-      auto& only_writer = prefix.changed.try_emplace({Bytes(key), partition}, writer).first->second;
-      only_writer = only_writer == writer ? writer : ConnId();
-      count_pending(key);
-    }
-  }
+  on_change(key, {partition, writer});
   if (const auto client = clients_.find(writer); client != clients_.end()) {
     const auto& session = sessions_.at(writer);
     const auto* reads =
@@ -221,6 +217,74 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
       client->second.written.emplace(key);
     }
   }
+}
+
+void Tracking::on_remote_change(PartitionId partition, ByteView key, Version write) {
+  on_change(key, {partition, ConnId(), write});
+}
+
+void Tracking::on_change(ByteView key, const Writer& writer) {
+  TrackingTable::Readers readers;
+  for (const auto conn : table_.take(key)) {
+    const auto* const reader = sessions_.find(conn);
+    // A client that has changed to BCAST since it read the key is told through its prefixes.
+    if (reader == nullptr || reader->pubsub.tracking.broadcast) {
+      continue;
+    }
+    if (has_database_rules(*reader) && !may_see(*reader, writer.partition, key)) {
+      table_.add(key, conn);  // it has read a key of that name in another database
+    } else {
+      readers.push_back(conn);
+    }
+  }
+  invalidate(key, std::move(readers), writer);
+  for (auto& [name, prefix] : prefixes_) {
+    if (!invalidate_all_ && key.starts_with(name)) {
+      prefix.changed.emplace(key, writer);
+      count_pending(key);
+    }
+  }
+}
+
+bool Tracking::withholds(const Session& session, ByteView key, const Writer& writer) {
+  if (!session.pubsub.tracking.no_loop) {
+    return false;
+  }
+  // The reply to a forwarded write waits for its changes, so its request is still queued.
+  if (writer.version == Version() || session.queue.empty()) {
+    return writer.conn == session.id;
+  }
+  auto& write = clients_.at(session.id).withheld[{writer.partition, writer.version}];
+  write.keys.emplace_back(key);
+  write.charge = {*session.account, MemoryKind::kTracking,
+                  std::max(write.charge.bytes(), kTreeNodeBytes<WithheldWrites::value_type>) +
+                      sizeof(Bytes) + string_bytes(key.size())};
+  return true;
+}
+
+void Tracking::release_withheld(Session& session, PartitionId partition, Index index,
+                                std::optional<Version> own) {
+  auto& withheld = clients_.at(session.id).withheld;
+  if (own) {
+    withheld.erase({partition, *own});
+  }
+  // A read ahead of a write can have the index of the write's entry.
+  const auto end = own                        ? *own
+                   : session.queue.size() > 1 ? Version::at(index, 0)
+                                              : end_of_entry(index);
+  for (auto write = withheld.lower_bound({partition, Version()});
+       write != withheld.end() && write->first < std::pair(partition, end);) {
+    write = send_withheld(session, write);
+  }
+}
+
+Tracking::WithheldWrites::iterator Tracking::send_withheld(Session& session,
+                                                           WithheldWrites::iterator write) {
+  for (const auto& key : write->second.keys) {
+    const ByteView keys[] = {key};
+    send(session, keys);
+  }
+  return clients_.at(session.id).withheld.erase(write);
 }
 
 void Tracking::on_state_replaced(PartitionId partition) {
@@ -241,7 +305,7 @@ bool Tracking::may_see(const Session& session, PartitionId partition, ByteView k
   });
 }
 
-void Tracking::invalidate(ByteView key, TrackingTable::Readers readers, ConnId writer) {
+void Tracking::invalidate(ByteView key, TrackingTable::Readers readers, const Writer& writer) {
   if (!readers.empty() && !invalidate_all_) {
     pending_.push_back({Bytes(key), std::move(readers), writer});
     count_pending(key);
@@ -252,6 +316,15 @@ void Tracking::invalidate_all() {
   invalidate_all_ = true;
   table_ = {};
   monitored_.clear();
+}
+
+void Tracking::invalidate_broadcast(std::optional<KeyspaceId> selected) {
+  for (const auto& [conn, client] : clients_) {
+    if (client.is_confirmed && !client.prefixes.empty() &&
+        (!selected || sessions_.at(conn).keyspace == *selected)) {
+      outdated_clients_.insert(conn);
+    }
+  }
 }
 
 void Tracking::count_pending(ByteView key) {
@@ -266,10 +339,9 @@ void Tracking::flush_prefix(const Prefix& prefix) {
   for (const auto conn : prefix.clients) {
     auto& session = sessions_.at(conn);
     keys.clear();
-    for (const auto& [change, writer] : prefix.changed) {
-      const auto& [key, partition] = change;
-      if ((keys.empty() || keys.back() != key) && !ignores_writer(session, writer) &&
-          may_see(session, partition, key)) {
+    for (const auto& [key, writer] : prefix.changed) {
+      if ((keys.empty() || keys.back() != key) && may_see(session, writer.partition, key) &&
+          !withholds(session, key, writer)) {
         keys.emplace_back(key);
       }
     }

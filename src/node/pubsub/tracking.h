@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "node/cluster/metadata.h"
+#include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
@@ -27,17 +28,20 @@ class Tracking final : public KeyObserver {
   static constexpr std::size_t kMaxPendingBytes = std::size_t{16} << 20;
 
   Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions, const Metadata& metadata,
-           const GroupDirectory& groups)
+           const GroupDirectory& groups, const VersionGate& version)
       : sessions_(sessions),
         pipeline_(pipeline),
         partitions_(partitions),
         metadata_(metadata),
-        groups_(groups) {}
+        groups_(groups),
+        version_(version) {}
 
   // What enable() charges for them.
   static std::size_t prefix_bytes(const std::vector<ByteView>& prefixes);
   // The mode is in `session.pubsub.tracking`. Prefixes are added to those that it has.
   void enable(const Session& session, const std::vector<ByteView>& prefixes);
+  // The client has been told that tracking is on, and may fill its cache.
+  void confirm(ConnId conn);
   void disable(Session& session);
   std::vector<ByteView> prefixes_of(const Session& session) const;
 
@@ -45,11 +49,21 @@ class Tracking final : public KeyObserver {
   // partition has changed since the reply was computed.
   void on_read(const Session& session, std::optional<PartitionId> partition, Args keys,
                bool outdated);
-  void check_lag(LagMonitor& monitor, Instant now);
+  // In a partition that another node has applied. `write` is the command's version, if known.
+  void on_remote_change(PartitionId partition, ByteView key, Version write);
+  // Before a forwarded reply to a NOLOOP client. Drops the invalidations of its own write, and
+  // sends the withheld ones that no later reply can claim.
+  void release_withheld(Session& session, PartitionId partition, Index index,
+                        std::optional<Version> own);
+  void invalidate_all();
+  // The same only for the BCAST clients, which may fill their caches through other connections.
+  void invalidate_broadcast(std::optional<KeyspaceId> selected = {});
+  // Every 100 ms.
+  void tick(LagMonitor& monitor, Instant now);
   // Invalidates everything for the clients whose database rules have changed, because they get
   // no invalidations from a database while they may not use it.
   void on_users_changed();
-  // Whether this node applies every write of the session's keyspace, as BCAST requires.
+  // Whether this node learns of every write of the session's keyspace, as BCAST requires.
   bool sees_all_writes(const Session& session) const;
   void flush();
   bool has_pending() const {
@@ -58,6 +72,8 @@ class Tracking final : public KeyObserver {
 
   std::int64_t& max_keys() { return max_keys_; }  // 0: only their memory is limited
   std::size_t clients() const { return clients_.size(); }
+  // Those whose commands can be forwarded, which the Cluster port never does.
+  std::size_t forwarding_clients() const { return forwarding_clients_; }
   std::size_t prefixes() const { return prefixes_.size(); }
   const TrackingTable& table() const { return table_; }
 
@@ -68,27 +84,46 @@ class Tracking final : public KeyObserver {
   void on_state_replaced(PartitionId partition) override;
 
  private:
+  struct Writer {
+    PartitionId partition = {};
+    ConnId conn = {};      // of this node
+    Version version = {};  // of a command that another node has applied
+
+    friend auto operator<=>(const Writer&, const Writer&) = default;
+  };
+  // The invalidations of a write that may turn out to be the NOLOOP client's own.
+  struct Withheld {
+    std::vector<Bytes> keys;
+    Charge charge;
+    bool is_old = false;  // it is sent at the next tick
+  };
+  using WithheldWrites = std::map<std::pair<PartitionId, Version>, Withheld>;
   struct Client {
     std::set<Bytes> prefixes;
     // Changed by its running transaction or script, which may have read them before.
     std::set<Bytes, std::less<>> written;
     Charge charge;
     std::size_t rules_hash = 0;  // 0 for a user without database rules
+    bool is_confirmed = false;
+    WithheldWrites withheld;
   };
   struct Prefix {
     std::set<ConnId> clients;
-    std::map<std::pair<Bytes, PartitionId>, ConnId>
-        changed;  // with the writer, if there was only one
+    std::set<std::pair<Bytes, Writer>> changed;
   };
   struct Invalidation {
     Bytes key;
     TrackingTable::Readers readers;
-    ConnId writer;
+    Writer writer;
   };
 
   bool may_see(const Session& session, PartitionId partition, ByteView key) const;
-  void invalidate(ByteView key, TrackingTable::Readers readers, ConnId writer);
-  void invalidate_all();
+  void on_change(ByteView key, const Writer& writer);
+  void invalidate(ByteView key, TrackingTable::Readers readers, const Writer& writer);
+  // Whether NOLOOP suppresses the invalidation, or postpones it until the writer is known.
+  bool withholds(const Session& session, ByteView key, const Writer& writer);
+  WithheldWrites::iterator send_withheld(Session& session, WithheldWrites::iterator write);
+  void check_lag(LagMonitor& monitor, Instant now);
   // Invalidates the oldest keys until the table is within its limits.
   void trim();
   void count_pending(ByteView key);
@@ -101,7 +136,9 @@ class Tracking final : public KeyObserver {
   Partitions& partitions_;
   const Metadata& metadata_;
   const GroupDirectory& groups_;
+  const VersionGate& version_;
   std::map<ConnId, Client> clients_;
+  std::size_t forwarding_clients_ = 0;
   TrackingTable table_;
   std::int64_t max_keys_ = 1'000'000;
   Charge table_charge_{sessions_.memory().shared(), MemoryKind::kTracking};

@@ -54,6 +54,25 @@ Result<void> set_caching(TrackingMode& mode, ByteView choice) {
   return {};
 }
 
+// The reply to CLIENT TRACKING ON while the node's feeds begin.
+class TrackingStart final : public Request {
+ public:
+  TrackingStart(Sessions& sessions, Tracking& tracking, RemoteTracking& remote)
+      : sessions_(sessions), tracking_(tracking), remote_(remote) {
+    timeout = kNoTimeout;
+  }
+  bool ready(Session& session) override { return remote_.await_feeds(session.id); }
+  void reply(Session& session) override {
+    tracking_.confirm(session.id);
+    sessions_.reply(session).status("OK");
+  }
+
+ private:
+  Sessions& sessions_;
+  Tracking& tracking_;
+  RemoteTracking& remote_;
+};
+
 }  // namespace
 
 Result<RequestPtr> TrackingCommands::run(Session& session, Args args) {
@@ -62,7 +81,13 @@ Result<RequestPtr> TrackingCommands::run(Session& session, Args args) {
     return std::make_unique<TransactionPart>(sessions_, "OK");
   };
   if (subcommand == "tracking" && args.size() >= 3) {
-    return configure(session, args.subspan(2)).map(ok);
+    return configure(session, args.subspan(2)).map([&]() -> RequestPtr {
+      if (session.pubsub.tracking.gate != nullptr && !remote_.await_feeds(session.id)) {
+        return std::make_unique<TrackingStart>(sessions_, tracking_, remote_);
+      }
+      tracking_.confirm(session.id);
+      return ok();
+    });
   }
   if (subcommand == "caching" && args.size() == 3) {
     return set_caching(session.pubsub.tracking, args[2]).map(ok);
@@ -184,6 +209,7 @@ Result<void> TrackingCommands::configure(Session& session, Args args) {
           prefixes.emplace_back();
         }
         mode.on = true;
+        mode.gate = session.door != Door::kCluster ? &remote_ : nullptr;
         session.pubsub.tracking = mode;
         tracking_.enable(session, prefixes);
       });

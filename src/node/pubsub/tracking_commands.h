@@ -1,8 +1,9 @@
 // CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. They take effect when they are dispatched,
-// so they do not interrupt a pipeline.
+// so they do not interrupt a pipeline. Only the first tracking clients of a node wait for feeds.
 #pragma once
 
 #include "node/cluster/keyspaces.h"
+#include "node/pubsub/remote_tracking.h"
 #include "node/pubsub/tracking.h"
 #include "node/session/request.h"
 #include "node/session/sessions.h"
@@ -13,8 +14,9 @@ class TrackingCommands {
  public:
   static constexpr std::size_t kMaxPrefixes = 1024;  // per connection
 
-  TrackingCommands(Sessions& sessions, const Keyspaces& keyspaces, Tracking& tracking)
-      : sessions_(sessions), keyspaces_(keyspaces), tracking_(tracking) {}
+  TrackingCommands(Sessions& sessions, const Keyspaces& keyspaces, Tracking& tracking,
+                   RemoteTracking& remote)
+      : sessions_(sessions), keyspaces_(keyspaces), tracking_(tracking), remote_(remote) {}
 
   // Returns the request that writes the reply, or null for other subcommands of CLIENT.
   Result<RequestPtr> run(Session& session, Args args);
@@ -35,6 +37,7 @@ class TrackingCommands {
   Sessions& sessions_;
   const Keyspaces& keyspaces_;
   Tracking& tracking_;
+  RemoteTracking& remote_;
 };
 
 }  // namespace kvorum::node

@@ -1,0 +1,142 @@
+#include "node/pubsub/recent_channels.h"
+#include "node/pubsub/relay_format.h"
+#include "node/tests/forwarding_fixture.h"
+
+namespace kvorum::node::relay_handover_test {
+namespace {
+
+class RelayHandoverTest : public ForwardingFixture {
+ protected:
+  void start_at(std::uint32_t version) {
+    start(6, {}, version);
+    place();
+    origin = outsider(1);
+  }
+  TestClient subscribe(const std::string& channel) {
+    auto one = plain(origin);
+    one.ask("SUBSCRIBE " + channel);
+    return one;
+  }
+  void publish(const std::string& channel, int number) {
+    ASSERT_EQ(plain(leader(1)).ask(
+                  fmt::format("EVAL redis.call('publish','{}','{}') 1 b", channel, number)),
+              "nil");
+  }
+  bool is_closed(const TestClient& one) { return connections(origin).closed.contains(one.conn()); }
+  // The numbers in the client's messages.
+  std::string received(const TestClient& one) {
+    std::string numbers;
+    for (const auto& reply : cluster->replies(origin, one.conn())) {
+      if (reply.starts_with(R"(["message")")) {
+        numbers += reply[reply.size() - 3];
+      }
+    }
+    return numbers;
+  }
+  void crash_leader() {
+    cluster->crash(leader(1));
+    cluster->run_for(5s);
+  }
+};
+
+TEST_F(RelayHandoverTest, CleanStopsLoseNoMessage) {
+  for (const auto version : {kRelayHandoverSince - 1, kNewestVersion}) {
+    start_at(version);
+    const auto news = subscribe("news");
+    for (int number = 1; number <= 3; ++number) {
+      publish("news", number);
+      const auto at = leader(1);
+      cluster->node(at).node->begin_shutdown(cluster->now());
+      ASSERT_TRUE(cluster->run_until([&] { return cluster->node(at).node->idle(); }));
+      cluster->crash(at);
+      cluster->run_for(3s);
+      cluster->start(at);
+      cluster->run_for(1s);
+    }
+    publish("news", 4);
+    cluster->run_for(500ms);
+    EXPECT_FALSE(is_closed(news)) << version;
+    EXPECT_EQ(received(news), "1234") << version;
+  }
+}
+
+TEST_F(RelayHandoverTest, ALeadershipTransferLosesNoMessage) {
+  const auto news = subscribe("news");
+  int number = 0;
+  for (const auto at : holders(1)) {
+    publish("news", ++number);
+    ASSERT_EQ(plain(at).ask("KV.LEAD"), "OK");
+    cluster->run_for(500ms);
+  }
+  cluster->run_for(3s);
+  EXPECT_FALSE(is_closed(news));
+  EXPECT_EQ(received(news), "123");
+}
+
+TEST_F(RelayHandoverTest, ACrashAfterAllMessagesWereRelayedDisconnectsNobody) {
+  const auto news = subscribe("news");
+  publish("news", 1);
+  cluster->run_for(300ms);
+  crash_leader();
+  publish("news", 2);
+  cluster->run_for(500ms);
+  EXPECT_FALSE(is_closed(news));
+  EXPECT_EQ(received(news), "12");
+}
+
+TEST_F(RelayHandoverTest, ALostMessageDisconnectsOnlyItsSubscribers) {
+  const auto news = subscribe("news");
+  const auto chat = subscribe("chat");
+  auto pattern = plain(origin);
+  pattern.ask("PSUBSCRIBE n*");
+  publish("chat", 1);
+  cluster->run_for(300ms);
+  cluster->intercept = [from = NodeId(leader(1))](const Query& query) {
+    return query.from == from && decode_relay_frame(query.command);
+  };
+  publish("news", 2);
+  crash_leader();
+  publish("chat", 3);
+  cluster->run_for(500ms);
+  EXPECT_TRUE(is_closed(news));
+  EXPECT_TRUE(is_closed(pattern));
+  EXPECT_FALSE(is_closed(chat));
+  EXPECT_EQ(received(chat), "13");
+}
+
+TEST_F(RelayHandoverTest, InAnOlderClusterACrashAfterAnyMessageDisconnectsAll) {
+  for (const bool publishes : {false, true}) {
+    start_at(kRelayHandoverSince - 1);
+    const auto news = subscribe("news");
+    const auto chat = subscribe("chat");
+    if (publishes) {
+      publish("news", 1);
+    }
+    crash_leader();
+    EXPECT_EQ(is_closed(news), publishes);
+    EXPECT_EQ(is_closed(chat), publishes);
+  }
+}
+
+TEST(RecentChannels, KeepsEveryChannelAfterTheForgottenPosition) {
+  constexpr std::uint64_t kMessages = 2000;
+  RecentChannels recent;
+  for (std::uint64_t i = 1; i <= kMessages; ++i) {
+    recent.add({TopicKind::kChannel, std::to_string(i), {}}, {Term(1), Index(i)});
+    ASSERT_LE(recent.memory_bytes(), RecentChannels::kMaxBytes);
+  }
+  const auto encoded = recent.encode();
+  const auto copy = RecentChannels::decode(encoded);
+  ASSERT_TRUE(copy);
+  std::uint64_t kept = 0;
+  copy->each([&](const Publication& channel, LogPosition last) {
+    EXPECT_EQ(channel.channel, std::to_string(last.index.value()));
+    ++kept;
+  });
+  EXPECT_GE(kept, 100U);
+  EXPECT_EQ(copy->forgotten().index.value() + kept, kMessages);
+  EXPECT_FALSE(RecentChannels::decode(ByteView(encoded).substr(0, encoded.size() - 1)));
+}
+
+}  // namespace
+}  // namespace kvorum::node::relay_handover_test
