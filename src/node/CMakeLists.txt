@@ -56,6 +56,7 @@ kvorum_library(node
           cluster/last_backup.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
+          pubsub/change_source.cc pubsub/recent_channels.cc pubsub/remote_tracking.cc
           pubsub/requests.cc pubsub/subscription_start.cc
           pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc
           query/listing.cc
@@ -125,6 +126,7 @@ kvorum_library(node
         ordered/transfer_queue_test.cc tests/pacing_test.cc tests/policy_test.cc
         tests/checkpoint_test.cc tests/script_limits_test.cc tests/script_redirects_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
+        tests/remote_tracking_test.cc tests/relay_handover_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc scripts/cache_test.cc
         resources/memory_plan_test.cc tests/client_memory_test.cc

@@ -464,6 +464,7 @@ void Replica::begin_shutdown(Now now) {
     blocking_.waiters.begin_shutdown();
     forwarding_.hosted.begin_shutdown();
     dispatch_.replica_waits.begin_shutdown();
+    pubsub_.begin_shutdown();
     ordered_.leadership.transfer_all();
   });
 }
@@ -471,7 +472,7 @@ void Replica::begin_shutdown(Now now) {
 bool Replica::idle() const {
   return shutdown_delay() == 0s && !ordered_.leadership.leads_others() &&
          leaderless_.replica.stopped() && sessions_.idle() && blocking_.waiters.empty() &&
-         forwarding_.hosted.empty();
+         forwarding_.hosted.empty() && pubsub_.is_handed_over();
 }
 
 const raft::Raft* Replica::group(PartitionId id) const {
@@ -507,7 +508,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   partitions_.ready().each([&](Partition& partition) {
     if (partition.needs_drain() || (first && partition.needs_slice())) {
       cluster_port_.observe(partition);
-      pubsub_.relayed.observe(partition);
+      pubsub_.observe(partition);
       partition.drain(out, batch, runtime_.now());
       staleness_.meter().observe(partition.id());
     }

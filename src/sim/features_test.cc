@@ -60,7 +60,7 @@ TEST(FeaturesTest, NodesWithoutAReplicaServeAllClients) {
   auto counts =
       run_seeds(1, "corner=forwarded-queues pipeline_clients=1 catalog_clients=1 backup_ms=500");
   for (const char* name : {"pipelines forwarded", "messages delivered", "jobs delivered",
-                           "catalog calls", "restores"}) {
+                           "catalog calls", "restores", "cache hits without a replica"}) {
     EXPECT_GT(counts[name], 0U) << name;
   }
 }

@@ -223,7 +223,17 @@ bool ForwardedRequest::receive(Session& session) {
     }
     is_done = is_done && call.is_done;
   }
-  return is_done;
+  return is_done && (session.pubsub.tracking.gate == nullptr || passes_gate(session));
+}
+
+bool ForwardedRequest::passes_gate(Session& session) const {
+  boost::container::small_vector<ReplyPosition, 1> positions;
+  for (const auto& call : calls_) {
+    const auto& result = call.result;
+    positions.push_back(
+        {call.partition, Index(result.index), Version{result.version}, result.path});
+  }
+  return session.pubsub.tracking.gate->admits(session, {positions.data(), positions.size()});
 }
 
 void ForwardedRequest::follow_redirect(Session& session) {

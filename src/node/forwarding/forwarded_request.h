@@ -85,6 +85,7 @@ class ForwardedRequest final : public DataRequest {
   void divide(const Session& session, const Command& command, Charge& charge);
   // Returns whether all calls are done.
   bool receive(Session& session);
+  bool passes_gate(Session& session) const;
   // Decides on the reply, and passes the results of the calls to the session.
   void conclude(Session& session);
   void merge();

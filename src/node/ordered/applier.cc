@@ -208,7 +208,7 @@ void Applier::after(ClientId client, std::uint64_t seq, Version version) {
     finish_reply(seq, version);
   }
   if (deps_.events.is_observed() && !detached_) {
-    for (const auto& read : deps_.events.take_reads()) {
+    for (const auto& read : deps_.events.after_command(version)) {
       deps_.worker.run_read(*read, WallMs());
     }
   }

@@ -7,6 +7,7 @@
 
 #include "base/ids.h"
 #include "kv/key_listener.h"
+#include "model/entry.h"
 
 namespace kvorum::node {
 
@@ -27,8 +28,9 @@ class KeyObserver {
   virtual void on_event(PartitionId, const kv::KeyEvent&) {}
   virtual void on_publish(PartitionId, ByteView /*channel*/, ByteView /*payload*/,
                           bool /*sharded*/) {}
-  // After each command of the log, with a transaction or a script as one. The keys may be read, and
-  // the reads that it adds run before the next command.
+  // After each command of the log, with a transaction or a script as one.
+  virtual void after_command(PartitionId, Version) {}
+  // Follows that. The keys may be read, and the reads that it adds run before the next command.
   virtual void add_reads(PartitionId, Reads&) {}
   // A snapshot or a repair has replaced the keys; the entries in between were not reported.
   virtual void on_state_replaced(PartitionId) {}
@@ -50,9 +52,10 @@ class KeyEvents final : private kv::KeyListener {
 
   bool is_observed() const { return !active_.empty(); }
 
-  KeyObserver::Reads take_reads() {
+  KeyObserver::Reads after_command(Version version) {
     KeyObserver::Reads reads;
     for (auto* observer : active_) {
+      observer->after_command(partition_, version);
       observer->add_reads(partition_, reads);
     }
     return reads;

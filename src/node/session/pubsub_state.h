@@ -4,10 +4,31 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <span>
 
+#include "model/entry.h"
+#include "model/receipt.h"
 #include "node/options.h"
 
 namespace kvorum::node {
+
+struct Session;
+
+// Where a host has run one call of a forwarded request, from its receipt.
+struct ReplyPosition {
+  PartitionId partition = {};
+  Index index = {};
+  Version version = {};
+  Path path = Path::kNone;  // the call has failed
+};
+
+// Keeps the forwarded replies of a tracking client behind the invalidations that precede them.
+class ReplyGate {
+ public:
+  virtual ~ReplyGate() = default;
+  // Whether the session's first request may reply. If not, the connection is woken later.
+  virtual bool admits(Session& session, std::span<const ReplyPosition> positions) = 0;
+};
 
 // The options of CLIENT TRACKING.
 struct TrackingMode {
@@ -20,6 +41,7 @@ struct TrackingMode {
   bool caching_next = false;  // CLIENT CACHING applies to the next command
   bool caching = false;       // ... to the one being dispatched
   ConnId redirect;
+  ReplyGate* gate = nullptr;
 
   std::int64_t reported_redirect() const {
     return on ? static_cast<std::int64_t>(redirect.value()) : -1;

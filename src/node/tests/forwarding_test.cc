@@ -364,14 +364,6 @@ TEST_F(ForwardingTest, TheHostEnforcesMaxmemoryWithinAPipeline) {
   EXPECT_EQ(one.ask("KV.ONCE 7 1 INCR b"), "1");
 }
 
-TEST_F(ForwardingTest, ATrackedReadIsInvalidatedAtOnce) {
-  auto one = plain(origin);
-  EXPECT_THAT(one.packet({"HELLO 3", "CLIENT TRACKING ON BCAST", "CLIENT TRACKING ON"}),
-              ElementsAre(testing::_, HasSubstr("BCAST needs"), "OK"));
-  one.send("GET b");
-  EXPECT_EQ(await(one, 5), R"(["invalidate" ["b"]])");
-}
-
 TEST_F(ForwardingTest, DroppingTheKeyspaceEndsItsForwardedRequests) {
   ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE ALTER db1 replicas=3"), "OK");
   settle();

@@ -44,22 +44,6 @@ TEST_F(PlacedFeaturesTest, MessagesReachEveryNodeOnceThroughAMove) {
   }
 }
 
-TEST_F(PlacedFeaturesTest, AFailedLeaderDisconnectsSubscribersOnlyIfItHadMessages) {
-  for (const bool publishes : {false, true}) {
-    start(6);
-    place();
-    const auto at = outsider(1);
-    auto subscriber = client(at);
-    subscriber.ask("SUBSCRIBE news");
-    if (publishes) {
-      publish(1);
-    }
-    cluster->crash(leader(1));
-    cluster->run_for(4s);
-    EXPECT_EQ(is_closed(at, subscriber), publishes);
-  }
-}
-
 TEST_F(PlacedFeaturesTest, NotificationsReachANodeWithoutAReplica) {
   start(6);
   place();
