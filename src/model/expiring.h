@@ -11,6 +11,10 @@ namespace kvorum {
 
 class Expiring {
  public:
+  Expiring() = default;
+  Expiring(std::size_t rows, std::uint64_t sum) : rows_(rows), sum_(sum) {}
+  friend bool operator==(const Expiring&, const Expiring&) = default;
+
   void add(WallMs deadline) {
     ++rows_;
     sum_ += static_cast<std::uint64_t>(deadline.value());
@@ -25,6 +29,7 @@ class Expiring {
   }
 
   std::size_t rows() const { return rows_; }
+  std::uint64_t sum() const { return sum_; }
   std::int64_t mean_ms(WallMs now) const {
     if (rows_ == 0) {
       return 0;

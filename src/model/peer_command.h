@@ -26,6 +26,9 @@ enum class PeerOp : std::uint8_t {
   kReplicated = 112,     // node/dispatch/replica_waits.h
   kObservations = 117,   // node/advisor/advise_command.h
   kProgress = 120,       // node/ordered/progress.h
+  kReportWanted = 123,   // send your placement report now
+  kRunningScript = 124,  // node/scripts/running.h
+  kMonitor = 125,        // node/dispatch/command_feed.h
   // These have their own encodings.
   kRelay = 95,        // node/pubsub/relay_format.h
   kStaleness = 111,   // node/staleness/probe.h

@@ -140,8 +140,6 @@ void Replica::disconnect(ConnId conn) {
   }
 }
 
-void Replica::hang_up(ConnId conn) { sessions_.at(conn).sender = Session::Sender::kHungUp; }
-
 bool Replica::is_streaming(ConnId conn) const {
   const auto& session = sessions_.at(conn);
   return session.queue.size() == 1 && Pipeline::is_streaming(session);
@@ -151,10 +149,6 @@ bool Replica::is_blocking(ConnId conn) const {
   const auto& session = sessions_.at(conn);
   return is_blocked(session) ||
          (!session.queue.empty() && session.queue.front().request->is_blocking());
-}
-
-bool Replica::is_authenticated(ConnId conn) const {
-  return sessions_.at(conn).login.user != nullptr;
 }
 
 void Replica::request(ConnId conn, Args args, Now now) {
@@ -382,6 +376,8 @@ void Replica::sweep() {
   pipeline_.cancel_overdue();
   cluster_port_.tick();
   forwarding_.tick();
+  scripts_.running.tick();
+  dispatch_.feed.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
   scans_.begin_round();
@@ -512,6 +508,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
       staleness_.meter().observe(partition.id());
     }
   });
+  scripts_.running.drain();
   if (partitions_.take_metadata_repair()) {
     cluster_.metadata.invalidate();
     auth_.users.invalidate();

@@ -61,10 +61,12 @@ class Replica final : public Node {
 
   void connect(ConnId conn, ByteView address, Door door, Now now) override;
   void disconnect(ConnId conn) override;
-  void hang_up(ConnId conn) override;
+  void hang_up(ConnId conn) override { sessions_.at(conn).sender = Session::Sender::kHungUp; }
   bool is_streaming(ConnId conn) const override;
   bool is_blocking(ConnId conn) const override;
-  bool is_authenticated(ConnId conn) const override;
+  bool is_authenticated(ConnId conn) const override {
+    return sessions_.at(conn).login.user != nullptr;
+  }
   bool may_connect(ByteView address) const override { return auth_.quotas.may_connect(address); }
   void request(ConnId conn, Args args, Now now) override;
   void room(ConnId conn, Now now) override;

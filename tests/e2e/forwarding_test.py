@@ -4,7 +4,7 @@ import unittest
 
 import http_test
 from forwarding_harness import WithoutReplica
-from harness import ClusterTest, RespError, run
+from harness import ClusterTest, run
 
 
 class Tools(WithoutReplica, ClusterTest):
@@ -15,7 +15,7 @@ class Tools(WithoutReplica, ClusterTest):
         run("cli", *port, input="SET k 1\nMULTI\nINCR k\nEXEC\n")
         self.assertEqual([self.cluster.ask(4, "DBSIZE"), self.cluster.ask(4, "GET", "k")],
                          [301, "2"])
-        self.assertRaisesRegex(RespError, "^REFUSED", self.cluster.ask, 1, "KV.DIGEST")
+        self.assertEqual(self.cluster.ask(1, "KV.DIGEST"), self.cluster.ask(4, "KV.DIGEST"))
 
     def test_the_key_inspector_names_the_type(self):
         self.cluster.ask(1, "HSET", "hash", "f", "v")

@@ -16,7 +16,10 @@ Result<void> BusyScripts::admit(const Session& session, const CommandSpec& row) 
   if (!is_affected || !session.queue.empty()) {
     return {};
   }
-  const auto runs = [this](bool function) {
+  const auto runs = [&](bool function) {
+    if (remote_.find(session.keyspace, function, threshold_ms_)) {
+      return true;
+    }
     return partitions_.ready().any([this, function](Partition& partition) {
       const auto time = partition.worker().killable_script_time();
       return time && *time / 1ms >= threshold_ms_ &&

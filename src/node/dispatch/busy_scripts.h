@@ -1,5 +1,5 @@
-// busy-reply-threshold: refuses commands with -BUSY while this node runs a long script, as Redis
-// does. It is off by default, and then the commands wait.
+// busy-reply-threshold: refuses commands with -BUSY while a long script runs at this node or in
+// the connection's keyspace, as Redis does. It is off by default, and then the commands wait.
 #pragma once
 
 #include <cstdint>
@@ -7,13 +7,15 @@
 #include "base/error.h"
 #include "node/commands/command_table.h"
 #include "node/ordered/partitions.h"
+#include "node/scripts/running.h"
 #include "node/session/session.h"
 
 namespace kvorum::node {
 
 class BusyScripts {
  public:
-  explicit BusyScripts(const Partitions& partitions) : partitions_(partitions) {}
+  BusyScripts(const Partitions& partitions, const RunningScripts& remote)
+      : partitions_(partitions), remote_(remote) {}
 
   std::int64_t& threshold_ms() { return threshold_ms_; }  // 0: off
   bool is_on() const { return threshold_ms_ > 0; }
@@ -22,6 +24,7 @@ class BusyScripts {
 
  private:
   const Partitions& partitions_;
+  const RunningScripts& remote_;
   std::int64_t threshold_ms_ = 0;
 };
 

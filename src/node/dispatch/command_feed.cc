@@ -6,13 +6,18 @@
 #include <string>
 
 #include "base/ascii.h"
+#include "model/peer_command.h"
 #include "node/commands/database_rights.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kMaxShownArgumentBytes = 4096;
 constexpr std::size_t kMaxFeedLineBytes = std::size_t{1} << 20;
+// In one tick. Further calls are dropped, so that a script cannot fill the links to other nodes.
+constexpr std::size_t kMaxRelayedFeedBytes = std::size_t{512} << 10;
+constexpr Duration kFeedRenewalInterval = 1s;
 
 void append_quoted(std::string& line, ByteView text) {
   constexpr ByteView kSpecial = "\\\"\n\r\t\a\b";
@@ -42,6 +47,9 @@ bool is_valid_once(Args args) {
   return spec != nullptr && (spec->handler == Handler::kData || spec->handler == Handler::kExec);
 }
 
+// A Cluster client monitors each master, and would see their calls several times.
+bool wants_remote_calls(const Session& monitor) { return monitor.door != Door::kCluster; }
+
 }  // namespace
 
 void CommandFeed::subscribe(Session& session) {
@@ -49,20 +57,106 @@ void CommandFeed::subscribe(Session& session) {
   if (std::ranges::find(subscribers_, session.id) == subscribers_.end()) {
     subscribers_.push_back(session.id);
   }
+  forget_ended();
+  request_script_calls();
 }
 
-void CommandFeed::send(ConnId sender, KeyspaceId keyspace, ByteView address, Args args) {
+void CommandFeed::publish_command(const Session& sender, Args args) {
+  const auto& spec = *find_command(args[0]);
+  auto conns = receivers(sender.keyspace, spec);
+  if (spec.handler == Handler::kReset) {  // a client that leaves expects the reply to that next
+    std::erase(conns, sender.id);
+  }
+  if (const auto line = format_line(sender.keyspace, sender.address, args); !line.empty()) {
+    sessions_.connections().broadcast_status(conns, line);
+  }
+}
+
+void CommandFeed::publish_script_call(PartitionId partition, Args args) {
+  const auto* const keyspace = cluster_.metadata.keyspace_of(partition);
+  const auto line = keyspace != nullptr ? format_line(keyspace->id, "lua", args) : std::string();
+  if (line.empty()) {
+    return;
+  }
+  sessions_.connections().broadcast_status(receivers(keyspace->id, *find_command(args[0])), line);
+  if (watchers_.empty() || relayed_bytes_ >= kMaxRelayedFeedBytes ||
+      groups_.leadership(partition).leader != runtime_.self()) {
+    return;
+  }
+  const auto message = PeerCommand{.op = PeerOp::kMonitor, .args = {args[0], line}}.encode();
+  relayed_bytes_ += sizeof(Query) + message.size();
+  for (const auto& [node, until] : watchers_) {
+    cluster_.queries.tell({runtime_.self(), node, 0, keyspace->id, {}, message});
+  }
+}
+
+void CommandFeed::tick() {
+  const auto now = runtime_.now().mono;
+  relayed_bytes_ = 0;
+  std::erase_if(watchers_, [&](const auto& entry) {
+    return entry.second <= now || !cluster_.membership.is_up(entry.first);
+  });
+  forget_ended();
+  if (now >= renew_at_) {
+    request_script_calls();
+  }
+}
+
+bool CommandFeed::on_query(const Query& query) {
+  const auto message = PeerCommand::decode(PeerOp::kMonitor, query.command);
+  if (message && message->args.empty()) {
+    watchers_[query.from] = runtime_.now().mono + 3 * kFeedRenewalInterval;
+    return true;
+  }
+  if (!message || message->args.size() != 2 ||
+      message->args[1].find_first_of("\r\n") != ByteView::npos) {
+    return false;
+  }
+  if (const auto* const spec = find_command(message->args[0])) {
+    auto conns = receivers(query.keyspace, *spec);
+    std::erase_if(conns, [this](ConnId conn) { return !wants_remote_calls(sessions_.at(conn)); });
+    sessions_.connections().broadcast_status(conns, message->args[1]);
+  }
+  return true;
+}
+
+void CommandFeed::request_script_calls() {
+  const auto wants = [this](ConnId conn) { return wants_remote_calls(sessions_.at(conn)); };
+  if (std::ranges::none_of(subscribers_, wants) || !cluster_.version.allows(kReplicaQueriesSince)) {
+    return;
+  }
+  renew_at_ = runtime_.now().mono + kFeedRenewalInterval;
+  const auto request = PeerCommand{PeerOp::kMonitor}.encode();
+  for (const auto node : cluster_.membership.connected_nodes()) {
+    cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, request});
+  }
+}
+
+void CommandFeed::forget_ended() {
   std::erase_if(subscribers_, [this](ConnId conn) {
     const auto* const session = sessions_.find(conn);
     return session == nullptr || !session->client.monitors || session->ends;
   });
+}
+
+std::vector<ConnId> CommandFeed::receivers(KeyspaceId keyspace, const CommandSpec& spec) {
+  forget_ended();
+  auto conns = subscribers_;
+  std::erase_if(conns, [&](ConnId conn) {
+    constexpr ByteView kViewer[] = {"MONITOR"};
+    const auto* const user = sessions_.at(conn).login.user;
+    return user == nullptr ||
+           !may_see_request(*user, kViewer, spec, {cluster_.metadata.keyspaces(), keyspace});
+  });
+  return conns;
+}
+
+std::string CommandFeed::format_line(KeyspaceId keyspace, ByteView address, Args args) const {
   const auto* const spec = find_command(args[0]);
-  const auto& row = row_of(*spec, args);
   // A mistyped ACL subcommand may contain a password.
-  if (subscribers_.empty() || row.acl.find("@admin") != ByteView::npos ||
-      spec->handler == Handler::kAcl ||
+  if (row_of(*spec, args).acl.find("@admin") != ByteView::npos || spec->handler == Handler::kAcl ||
       (spec->handler == Handler::kKvOnce && !is_valid_once(args))) {
-    return;
+    return {};
   }
   const auto ms = runtime_.now().wall.value();
   auto line = fmt::format("{}.{:03}000 [{} {}]", ms / 1000, ms % 1000, keyspace.value(), address);
@@ -75,17 +169,7 @@ void CommandFeed::send(ConnId sender, KeyspaceId keyspace, ByteView address, Arg
         spec->handler == Handler::kAuth ? i > 0 : spec->handler == Handler::kHello && i > 1;
     append_quoted(line, secret ? kRedacted : args[i]);
   }
-  auto receivers = subscribers_;
-  std::erase_if(receivers, [&](ConnId conn) {
-    constexpr ByteView kViewer[] = {"MONITOR"};
-    const auto* const user = sessions_.at(conn).login.user;
-    return user == nullptr ||
-           !may_see_request(*user, kViewer, *spec, {metadata_.keyspaces(), keyspace});
-  });
-  if (spec->handler == Handler::kReset) {  // a client that leaves expects the reply to that next
-    std::erase(receivers, sender);
-  }
-  sessions_.connections().broadcast_status(receivers, line);
+  return line;
 }
 
 }  // namespace kvorum::node

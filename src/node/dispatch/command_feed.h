@@ -1,10 +1,15 @@
 // MONITOR: sends the commands that this node receives to the connections that asked for them.
+// Scripts run at the leaders, so a node with such connections asks the others for their calls.
 #pragma once
 
+#include <cstddef>
+#include <map>
+#include <string>
 #include <vector>
 
-#include "node/cluster/metadata.h"
+#include "node/cluster/module.h"
 #include "node/commands/arguments.h"
+#include "node/ordered/group_directory.h"
 #include "node/runtime.h"
 #include "node/session/session.h"
 #include "node/session/sessions.h"
@@ -13,8 +18,9 @@ namespace kvorum::node {
 
 class CommandFeed {
  public:
-  CommandFeed(Runtime& runtime, Sessions& sessions, const Metadata& metadata)
-      : runtime_(runtime), sessions_(sessions), metadata_(metadata) {}
+  CommandFeed(Runtime& runtime, Sessions& sessions, ClusterModule& cluster,
+              const GroupDirectory& groups)
+      : runtime_(runtime), sessions_(sessions), cluster_(cluster), groups_(groups) {}
 
   // It ends when the connection closes or its flag is reset.
   void subscribe(Session& session);
@@ -25,23 +31,37 @@ class CommandFeed {
   }
   // `args` begins with the name of a command that exists.
   void publish(const Session& sender, Args args) {
-    if (has_subscribers()) {
-      send(sender.id, sender.keyspace, sender.address, args);
+    if (!subscribers_.empty()) {
+      publish_command(sender, args);
     }
   }
-  bool has_subscribers() const { return !subscribers_.empty(); }
+  bool wants_script_calls() const { return !subscribers_.empty() || !watchers_.empty(); }
   // For a script that this node runs.
-  void publish_script_call(KeyspaceId keyspace, Args args) {
-    send(ConnId(), keyspace, "lua", args);
-  }
+  void publish_script_call(PartitionId partition, Args args);
+
+  // Renews this node's request for script calls, and forgets those that others did not renew.
+  void tick();
+  // Handles a PeerOp::kMonitor. Without arguments it is that request. Otherwise it has the command
+  // name and the line of a call in the query's keyspace.
+  bool on_query(const Query& query);
 
  private:
-  void send(ConnId sender, KeyspaceId keyspace, ByteView address, Args args);
+  void publish_command(const Session& sender, Args args);
+  // Empty for a command that MONITOR omits.
+  std::string format_line(KeyspaceId keyspace, ByteView address, Args args) const;
+  // The subscribers that may see the command.
+  std::vector<ConnId> receivers(KeyspaceId keyspace, const CommandSpec& spec);
+  void forget_ended();
+  void request_script_calls();
 
   Runtime& runtime_;
   Sessions& sessions_;
-  const Metadata& metadata_;
+  ClusterModule& cluster_;
+  const GroupDirectory& groups_;
   std::vector<ConnId> subscribers_;
+  Instant renew_at_ = Instant::min();
+  std::map<NodeId, Instant> watchers_;  // the nodes that get this node's script calls, until then
+  std::size_t relayed_bytes_ = 0;       // to each of them, since the last tick
 };
 
 }  // namespace kvorum::node

@@ -13,7 +13,7 @@ enum class Extent : std::uint8_t {
   kOnePartition,
   kBlocking,  // one, in which it may wait
   kAllPartitions,
-  kThisNode,  // whichever this node has, or none
+  kThisNode,  // it needs no replica
   // Keys in several partitions.
   kDivisible,
   kIndivisible,

@@ -22,8 +22,8 @@ DispatchModule::DispatchModule(const Deps& deps)
                      router, deps.partitions}),
       replica({router, once_refusals, deps.eviction, deps.pubsub.hooks, deps.scripts.sharing}),
       pause(deps.runtime, deps.partitions),
-      busy(deps.partitions),
-      feed(deps.runtime, deps.sessions, deps.cluster.metadata),
+      busy(deps.partitions, deps.scripts.running),
+      feed(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),
       batch(deps.runtime, deps.cluster.version, deps.cluster.value_limit),
       dispatcher({deps.sessions,
                   deps.pipeline,
@@ -50,13 +50,14 @@ DispatchModule::DispatchModule(const Deps& deps)
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
                             deps.cluster.metadata, deps.partitions, deps.ordered.groups,
                             deps.leaderless.tokens, levels}),
-      replica_waits(
-          {deps.runtime, deps.sessions, deps.cluster, deps.partitions, deps.leaderless.replica}),
+      replica_waits({deps.runtime, deps.sessions, deps.cluster, deps.partitions,
+                     deps.leaderless.replica, deps.ordered.groups}),
       client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins, pause) {
   auto& handlers = deps.handlers;
   deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));
   deps.pipeline.on_redirect(std::bind_front(&ReplicaAdmission::readmit, &replica));
   deps.forwarding.hosted.set_admission(replica);
+  deps.cluster.query_router.add(PeerOp::kMonitor, feed);
   consistency_commands.bind(handlers);
   replica_waits.bind(handlers);
   client_commands.bind(handlers);

@@ -51,7 +51,7 @@ RequestPtr QueuedNodeCommands::make_request(const Parsed& parsed, Args args) con
     return std::make_unique<LocalReply>(
         sessions_, [subject](ReplyWriter& reply) { reply_help(*subject, reply); });
   }
-  if (handler == Handler::kWait || handler == Handler::kWaitAof) {
+  if (handler == Handler::kWait || handler == Handler::kWaitAof || handler == Handler::kInfo) {
     return handlers_.make_immediate(handler, args);  // as in Redis, they do not wait here
   }
   const bool is_local = cmd::spec_of(handler).has(cmd::kNodeLocal) || handler == Handler::kAcl;

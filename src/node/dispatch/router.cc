@@ -1,5 +1,6 @@
 #include "node/dispatch/router.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -14,6 +15,7 @@
 #include "model/partitions.h"
 #include "model/transaction.h"
 #include "node/blocking/commands.h"
+#include "node/cluster/forming.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/leaderless_reply.h"
@@ -106,8 +108,7 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
   }
   if (command.op == Op::kLibraries && session.queue.empty() && !around.receipt &&
       static_cast<LibraryReport>(command.number) == LibraryReport::kStats) {
-    const auto& node = deps_.scripts.kills;
-    if (auto report = report_running_function(node.sessions, node.partitions)) {
+    if (auto report = report_running_function(deps_.scripts.kills, session.keyspace)) {
       return report;
     }
   }
@@ -212,32 +213,36 @@ Result<void> Router::widen(const Keyspace& keyspace, Command& command, RouteFact
                            Route& route) const {
   const auto op = command.op;
   const bool needs_no_replica = op == Op::kSearch || changes_scripts(op);
-  facts.extent = needs_no_replica || inspects_replicas(op) ? Extent::kThisNode
-                 : covers_everything(op)                   ? Extent::kAllPartitions
-                                                           : facts.extent;
+  facts.extent = needs_no_replica        ? Extent::kThisNode
+                 : covers_everything(op) ? Extent::kAllPartitions
+                                         : facts.extent;
   if (facts.on_cluster_port && !facts.has_keys) {
     facts.is_sent_to_every_master = ClusterPort::is_sent_to_every_master(op);
-    return deps_.port.own_partitions(command).map([&](std::vector<PartitionId>&& own) {
+    return deps_.port.own_partitions(command).and_then([&](std::vector<PartitionId>&& own) {
       facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
       route.only = std::move(own);
+      return inspects_replicas(op) ? check_complete(keyspace, route.only) : Result<void>();
     });
   }
   if (needs_no_replica || !covers_everything(op)) {
     return {};
   }
   const auto& metadata = deps_.forwarded.cluster.metadata;
-  auto local = covered_partitions(metadata.keyspaces(), keyspace, command);
-  facts.has_replica = std::erase_if(local, [&](PartitionId id) {
-                        return !has_replica(*metadata.keyspace_of(id), id);
-                      }) == 0;
-  if (inspects_replicas(op) && !facts.has_replica) {
-    if (local.empty()) {
+  facts.has_replica = std::ranges::all_of(
+      covered_partitions(metadata.keyspaces(), keyspace, command),
+      [&](PartitionId id) { return has_replica(*metadata.keyspace_of(id), id); });
+  return {};
+}
+
+Result<void> Router::check_complete(const Keyspace& keyspace,
+                                    std::span<const PartitionId> own) const {
+  for (const auto id : partitions_of(keyspace)) {
+    if (!own.empty() && std::ranges::find(own, id) == own.end()) {
       return fail(ErrorCode::kRefused,
-                  "this command inspects local replicas, and this node has none of keyspace '{}'; "
-                  "KV.WHERE names the nodes that do",
-                  keyspace.name);
+                  "this node lacks partition {}, which is on {}; to cover all partitions, use the "
+                  "data port of any node",
+                  id.value(), name_nodes(deps_.ordered_reads.groups.complete_holders(id)));
     }
-    route.only = std::move(local);
   }
   return {};
 }

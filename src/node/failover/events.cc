@@ -110,10 +110,8 @@ void SentinelEvents::announce_keyspaces() {
 void SentinelEvents::begin_switch(const Bytes& name, NodeId from) {
   pending_switches_.try_emplace(name, Switch{from, {}}).first->second.at = runtime_.now().mono;
   // node-redis reacts to this event, and not to +switch-master.
-  for (const auto node : membership_.nodes()) {
-    if (node != primary_.node(name)) {
-      publish("+slave", instance(node, name, primary_.node(name)));
-    }
+  for (const auto node : primary_.replicas(name)) {
+    publish("+slave", instance(node, name, primary_.node(name)));
   }
 }
 

@@ -1,10 +1,8 @@
 #include "node/failover/module.h"
 
-#include <set>
 #include <utility>
 #include <vector>
 
-#include "model/partitions.h"
 #include "node/failover/client_view.h"
 #include "node/slots/cluster_command.h"
 #include "node/version.h"
@@ -12,10 +10,10 @@
 namespace kvorum::node {
 namespace {
 
-// Every node accepts writes, so each is a master, and lists the others as its replicas.
-void reply_role(const ClientView& view, const Membership& membership, ReplyWriter& reply) {
+// Every node accepts writes, so each is a master, and lists others as its replicas.
+void reply_role(const ClientView& view, const std::vector<NodeId>& others, ReplyWriter& reply) {
   std::vector<SlotMap::Endpoint> replicas;
-  for (const auto node : membership.connected_nodes()) {
+  for (const auto node : others) {
     const auto address = view.address(node);
     replicas.push_back({address.host, address.client_port});
   }
@@ -38,12 +36,17 @@ FailoverModule::FailoverModule(const Deps& deps)
   deps.dispatch.dispatcher.on_sentinel_port(std::bind_front(&SentinelPort::make_request, &port_));
   deps.dispatch.client_commands.on_maint_notifications(
       std::bind_front(&Departure::configure, &departure_));
-  deps.handlers.on_reply(
-      Handler::kRole, [this, &sessions = deps.sessions, &membership = deps.cluster.membership](
-                          Session& session, Args, ReplyWriter& reply) {
-        const auto socket = sessions.connections().socket(session.id);
-        reply_role(ClientView(membership, monitor_, socket.local_address), membership, reply);
-      });
+  deps.handlers.on_reply(Handler::kRole, [this](Session& session, Args, ReplyWriter& reply) {
+    const auto& membership = deps_.cluster.membership;
+    auto others = membership.connected_nodes();
+    if (const auto* keyspace = deps_.cluster.keyspaces.of(session);
+        keyspace != nullptr && keyspace->is_placed()) {
+      others = deps_.groups.residents(*keyspace);
+      std::erase_if(others, [&](NodeId node) { return !membership.is_up(node); });
+    }
+    const auto socket = deps_.sessions.connections().socket(session.id);
+    reply_role(ClientView(membership, monitor_, socket.local_address), others, reply);
+  });
 }
 
 bool FailoverModule::on_query(const Query& query) {
@@ -98,14 +101,9 @@ Primary::Holders FailoverModule::holders() const {
     return all;
   }
   for (const auto* keyspace : deps_.cluster.metadata.placed_keyspaces()) {
-    std::set<NodeId> nodes;
-    for (const auto id : partitions_of(*keyspace)) {
-      const auto resident = deps_.groups.holders(id, Residence::kResident);
-      nodes.insert(resident.begin(), resident.end());
-    }
     const auto& name =
         keyspace->id == KeyspaceId() ? deps_.runtime.options().sentinel_name : keyspace->name;
-    all[name].assign(nodes.begin(), nodes.end());
+    all[name] = deps_.groups.residents(*keyspace);
   }
   return all;
 }

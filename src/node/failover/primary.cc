@@ -20,6 +20,15 @@ NodeId Primary::node(ByteView name) const {
                                                                              : NodeId();
 }
 
+std::vector<NodeId> Primary::replicas(ByteView name) const {
+  auto nodes = membership_.nodes();
+  const auto holders = holders_.find(name);
+  std::erase_if(nodes, [&](NodeId id) {
+    return id == node(name) || (holders != holders_.end() && !has_node(holders->second, id));
+  });
+  return nodes;
+}
+
 std::vector<ByteView> Primary::names() const {
   std::vector<ByteView> all{default_name()};
   for (const auto& [name, nodes] : holders_) {

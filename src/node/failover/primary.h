@@ -29,6 +29,8 @@ class Primary {
 
   NodeId node() const { return node_; }  // 0: none yet
   NodeId node(ByteView name) const;
+  // The nodes other than the primary that have data of the master name.
+  std::vector<NodeId> replicas(ByteView name) const;
   const ByName& of_keyspaces() const { return of_keyspaces_; }
   // The configured master name comes first.
   std::vector<ByteView> names() const;

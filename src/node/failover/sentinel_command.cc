@@ -27,7 +27,7 @@ constexpr SentinelSubcommand kSentinelSubcommands[] = {
     {"master", true, true, "Describe the primary."},
     {"masters", false, true, "Describe the primary of each master name."},
     {"myid", false, false, "Return the ID of this node."},
-    {"replicas", true, true, "Describe the nodes other than the primary."},
+    {"replicas", true, true, "Describe the other nodes that have the data."},
     {"sentinels", true, false, "Describe the Sentinel ports of the other nodes."},
     {"slaves", true, true, "The same as REPLICAS, but each node has the flag disconnected."},
 };
@@ -153,9 +153,9 @@ void SentinelCommand::run_named(const ClientView& view, ByteView subcommand, Byt
   } else if (subcommand == "slaves") {
     // Predis reads from these nodes unless they are disconnected, and gives up because their ROLE
     // is master. redis-py does not check the role, and ignores this flag.
-    write_all(replicas(view, primary_.node(name), "slave,disconnected"), reply);
+    write_all(replicas(view, name, "slave,disconnected"), reply);
   } else {
-    write_all(replicas(view, primary_.node(name), "slave"), reply);
+    write_all(replicas(view, name, "slave"), reply);
   }
 }
 
@@ -185,7 +185,7 @@ std::string SentinelCommand::info(const ClientView& view, Args sections) const {
       const auto node = primary_.node(names[i]);
       text += fmt::format("master{}:name={},status={},address={},slaves={},sentinels={}\r\n", i,
                           names[i], primary_.is_usable(node) ? "ok" : "sdown",
-                          view.address(node).client_text(), replicas(view, node, "slave").size(),
+                          view.address(node).client_text(), primary_.replicas(names[i]).size(),
                           other_sentinels(view).size() + 1);
     }
   }
@@ -216,20 +216,18 @@ SentinelCommand::Fields SentinelCommand::master(const ClientView& view, ByteView
   auto fields = instance(node, Bytes(name), address.host, address.client_port, "master");
   fields.emplace_back("role-reported", "master");
   fields.emplace_back("config-epoch", std::to_string(primary_.epoch()));
-  fields.emplace_back("num-slaves", std::to_string(cluster_.membership.nodes().size() - 1));
+  fields.emplace_back("num-slaves", std::to_string(primary_.replicas(name).size()));
   fields.emplace_back("num-other-sentinels", std::to_string(other_sentinels(view).size()));
   fields.emplace_back("quorum", std::to_string(quorum()));
   return fields;
 }
 
 std::vector<SentinelCommand::Fields> SentinelCommand::replicas(const ClientView& view,
-                                                               NodeId primary,
+                                                               ByteView name,
                                                                const char* healthy_flags) const {
   std::vector<Fields> all;
-  for (const auto node : cluster_.membership.nodes()) {
-    if (node == primary) {
-      continue;
-    }
+  const auto primary = primary_.node(name);
+  for (const auto node : primary_.replicas(name)) {
     const bool down = monitor_.health(node) >= NodeHealth::kUnavailable;
     const auto address = view.address(node);
     auto& fields =

@@ -44,7 +44,7 @@ class SentinelCommand {
   Fields instance(NodeId node, std::string name, std::string host, std::uint16_t port,
                   std::string flags) const;
   Fields master(const ClientView& view, ByteView name) const;
-  std::vector<Fields> replicas(const ClientView& view, NodeId primary,
+  std::vector<Fields> replicas(const ClientView& view, ByteView name,
                                const char* healthy_flags) const;
   std::vector<Fields> other_sentinels(const ClientView& view) const;
   static void write(const Fields& fields, ReplyWriter& reply);

@@ -1,10 +1,13 @@
 #include "node/ordered/group_directory.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/mutant.h"
 #include "model/meta.h"
 #include "model/partitions.h"
+#include "node/cluster/forming.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -38,6 +41,15 @@ std::vector<NodeId> GroupDirectory::complete_holders(PartitionId id) const {
   return nodes;
 }
 
+std::vector<NodeId> GroupDirectory::residents(const Keyspace& keyspace) const {
+  std::set<NodeId> nodes;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto resident = holders(id, Residence::kResident);
+    nodes.insert(resident.begin(), resident.end());
+  }
+  return {nodes.begin(), nodes.end()};
+}
+
 std::size_t GroupDirectory::reachable_replicas(const Keyspace& keyspace) const {
   const auto is_up = [&](NodeId node) { return membership_.reaches(node); };
   auto fewest = PTRDIFF_MAX;
@@ -45,6 +57,12 @@ std::size_t GroupDirectory::reachable_replicas(const Keyspace& keyspace) const {
     fewest = std::min(fewest, std::ranges::count_if(complete_holders(id), is_up));
   }
   return static_cast<std::size_t>(fewest);
+}
+
+std::size_t GroupDirectory::reachable_copies(KeyspaceId id) const {
+  const auto* keyspace = metadata_.keyspaces().find(id);
+  return keyspace != nullptr ? std::max<std::size_t>(reachable_replicas(*keyspace), 1) - 1
+                             : membership_.connected_nodes().size();
 }
 
 std::vector<NodeId> GroupDirectory::wanted_voters(PartitionId id) const {
@@ -56,6 +74,28 @@ std::vector<NodeId> GroupDirectory::wanted_voters(PartitionId id) const {
 
 std::uint64_t GroupDirectory::placement_number(PartitionId id) const {
   return metadata_.is_placed(id) ? metadata_.keyspace_of(id)->placement.number : 0;
+}
+
+bool GroupDirectory::is_voter() const {
+  return metadata_.votes(runtime_.self()) || partitions_.any([this](const Partition& one) {
+    return one.is_resident() && metadata_.is_placed(one.id());
+  });
+}
+
+Error GroupDirectory::no_leader(PartitionId id) const {
+  if (!metadata_.is_placed(id)) {
+    return health_.no_leader();
+  }
+  const auto replicas = complete_holders(id);
+  auto gone = replicas;
+  std::erase_if(gone, [this](NodeId node) { return membership_.reaches(node); });
+  const auto cause = gone.empty() ? std::string()
+                                  : fmt::format(", of which {} {} down or unreachable",
+                                                name_nodes(gone), gone.size() == 1 ? "is" : "are");
+  return {
+      ErrorCode::kNoLeader,
+      fmt::format("no leader of partition {} was reached in time: it is on {}{}; nothing was done",
+                  id.value(), name_nodes(replicas), cause)};
 }
 
 bool GroupDirectory::is_in_contact(const Keyspace& keyspace) const {
@@ -131,6 +171,11 @@ GroupDirectory::Leadership GroupDirectory::leadership(PartitionId id) const {
 const GroupReport* GroupDirectory::find(PartitionId id) const {
   const auto found = groups_.find(id);
   return found == groups_.end() ? nullptr : &found->second;
+}
+
+const GroupReport* GroupDirectory::find_remote(PartitionId id) const {
+  const auto* const replica = partitions_.find(id);
+  return replica == nullptr || !replica->follows_log() ? find(id) : nullptr;
 }
 
 const PlacementReport* GroupDirectory::report_of(NodeId node) const {

@@ -8,6 +8,7 @@
 
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/quorum_health.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/placement_report.h"
 #include "node/runtime.h"
@@ -24,8 +25,12 @@ class GroupDirectory {
   };
 
   GroupDirectory(Runtime& runtime, const Membership& membership, const Metadata& metadata,
-                 const Partitions& partitions)
-      : runtime_(runtime), membership_(membership), metadata_(metadata), partitions_(partitions) {}
+                 const QuorumHealth& health, const Partitions& partitions)
+      : runtime_(runtime),
+        membership_(membership),
+        metadata_(metadata),
+        health_(health),
+        partitions_(partitions) {}
 
   // Of an ordered partition. One that is not placed is resident on every node.
   Residence residence(PartitionId id, NodeId node) const;
@@ -34,14 +39,22 @@ class GroupDirectory {
   std::vector<NodeId> holders(PartitionId id, Residence only) const;
   // Without the nodes that are still receiving theirs.
   std::vector<NodeId> complete_holders(PartitionId id) const;
-  // How many of those are this node or linked to it, for the partition that has the fewest.
+  // The nodes that have and keep a replica of any partition of the keyspace, ascending.
+  std::vector<NodeId> residents(const Keyspace& keyspace) const;
+  // How many complete holders are this node or linked to it, for the partition that has the fewest.
   std::size_t reachable_replicas(const Keyspace& keyspace) const;
+  // Those beyond the first, which is what WAIT can reach. For an unknown keyspace, all peers count.
+  std::size_t reachable_copies(KeyspaceId id) const;
   // The voters that the group works towards, and the number of their placement (0: it has none).
   std::vector<NodeId> wanted_voters(PartitionId id) const;
   std::uint64_t placement_number(PartitionId id) const;
+  // Whether this node is meant to vote in any group.
+  bool is_voter() const;
 
   Leadership leadership(PartitionId id) const;
   bool is_available(PartitionId id) const { return leadership(id).leader != NodeId(); }
+  // For a request that found no leader of the partition. It names the nodes to look at.
+  Error no_leader(PartitionId id) const;
   // Whether this node's replicas of an ordered keyspace know their leaders. A node may have no
   // replica of a placed keyspace, so group 0 must then know its leader too.
   bool is_in_contact(const Keyspace& keyspace) const;
@@ -55,6 +68,8 @@ class GroupDirectory {
   void forget_dropped();
   // The newest report of any leader, however old. Null if there has been none.
   const GroupReport* find(PartitionId id) const;
+  // The same, but null if this node's replica follows the log, and so knows better.
+  const GroupReport* find_remote(PartitionId id) const;
   const std::map<PartitionId, GroupReport>& all() const { return groups_; }
   // Null if the node has not reported recently.
   const PlacementReport* report_of(NodeId node) const;
@@ -74,6 +89,7 @@ class GroupDirectory {
   Runtime& runtime_;
   const Membership& membership_;
   const Metadata& metadata_;
+  const QuorumHealth& health_;
   const Partitions& partitions_;
   std::map<PartitionId, GroupReport> groups_;
   std::map<NodeId, Received> nodes_;

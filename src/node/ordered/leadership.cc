@@ -11,6 +11,7 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "model/peer_command.h"
+#include "node/cluster/forming.h"
 #include "node/options.h"
 #include "node/ordered/partition.h"
 #include "node/version.h"
@@ -34,15 +35,23 @@ Result<PartitionScope> Leadership::candidates(const Keyspace& keyspace) const {
     }
   }
   if (voting.empty()) {
-    return fail(
-        ErrorCode::kRefused,
-        "this node has no voting replica of keyspace '{}'; KV.WHERE lists the nodes of a key",
-        keyspace.name);
+    return fail(ErrorCode::kRefused, "this node has no voting replica of keyspace '{}'; {}",
+                keyspace.name, name_other_voters(keyspace, {}));
   }
   return deps_.quarantine.replicas(keyspace, voting);
 }
 
-Result<void> Leadership::request_keyspace(const Session& session) {
+std::string Leadership::name_other_voters(const Keyspace& keyspace,
+                                          const PartitionScope& own) const {
+  auto id = keyspace.first_partition;
+  while (own.contains(id)) {
+    id = id.next();
+  }
+  return fmt::format("for partition {}, send KV.LEAD to one of {}", id.value(),
+                     name_nodes(deps_.groups.holders(id, Residence::kResident)));
+}
+
+Result<std::string> Leadership::request_keyspace(const Session& session) {
   if (deps_.keyspaces.of(session) == nullptr) {
     return tl::unexpected(deps_.keyspaces.missing());
   }
@@ -58,7 +67,7 @@ Result<void> Leadership::request_keyspace(const Session& session) {
   for (const auto* replica : replicas->all()) {
     const auto leader = replica->raft().leader();
     if (!leader) {
-      return fail(ErrorCode::kNoLeader);
+      return tl::unexpected(deps_.groups.no_leader(replica->id()));
     }
     deps_.balancer.pin(*replica);
     if (leader != deps_.runtime.self()) {
@@ -70,7 +79,11 @@ Result<void> Leadership::request_keyspace(const Session& session) {
     deps_.queries.ask(session.id, Query{deps_.runtime.self(), node, 0, keyspace.id,
                                         std::move(partitions), encoded});
   }
-  return {};
+  if (replicas->all().size() == keyspace.partitions) {
+    return "OK";
+  }
+  return fmt::format("OK for {} of {} partitions; {}", replicas->all().size(), keyspace.partitions,
+                     name_other_voters(keyspace, *replicas));
 }
 
 void Leadership::on_leader_unreachable(PartitionId id) {
@@ -126,7 +139,7 @@ void LeadRequest::reply(Session& session) {
                        asked.answer ? asked.answer->reply : "silent")});
     }
   }
-  sessions_.reply(session).status("OK");
+  sessions_.reply(session).status(status_);
 }
 
 }  // namespace kvorum::node

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
+#include <utility>
 
 #include "model/command.h"
 #include "model/query.h"
@@ -12,6 +14,7 @@
 #include "node/cluster/peer_request.h"
 #include "node/cluster/queries.h"
 #include "node/cluster/version_gate.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/leader_balancer.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
@@ -33,12 +36,14 @@ class Leadership {
     const Quarantine& quarantine;
     LeaderBalancer& balancer;
     const VersionGate& version;
+    const GroupDirectory& groups;
   };
 
   explicit Leadership(const Deps& deps) : deps_(deps) {}
 
-  // Asks the leaders of the session's keyspace to transfer to this node.
-  Result<void> request_keyspace(const Session& session);
+  // Asks the leaders of the session's keyspace to transfer to this node. Returns the status
+  // for the client, which says so if this node can lead only some of the partitions.
+  Result<std::string> request_keyspace(const Session& session);
   // This node hears the leader and some others do not.
   void on_leader_unreachable(PartitionId id);
   // Returns how many of the requested partitions this node leads.
@@ -50,6 +55,8 @@ class Leadership {
  private:
   // The replicas that KV.LEAD applies to.
   Result<PartitionScope> candidates(const Keyspace& keyspace) const;
+  // Names the voters of the first partition of the keyspace that is not among `own`.
+  std::string name_other_voters(const Keyspace& keyspace, const PartitionScope& own) const;
 
   Deps deps_;
 };
@@ -59,13 +66,15 @@ class LeadRequest final : public PeerRequest {
   LeadRequest(Sessions& sessions, Queries& queries, Leadership& leadership)
       : PeerRequest(queries), sessions_(sessions), leadership_(leadership) {}
   Result<void> start(Session& session, const Command&) override {
-    return leadership_.request_keyspace(session);
+    return leadership_.request_keyspace(session).map(
+        [this](std::string&& status) { status_ = std::move(status); });
   }
   void reply(Session& session) override;
 
  private:
   Sessions& sessions_;
   Leadership& leadership_;
+  std::string status_;
 };
 
 }  // namespace kvorum::node

@@ -13,16 +13,16 @@
 namespace kvorum::node {
 
 OrderedModule::OrderedModule(const Deps& deps)
-    : groups(deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions),
+    : groups(deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.cluster.health,
+             deps.partitions),
       quarantine(deps.partitions),
       script_directory(deps.partitions, deps.cluster.metadata),
       watches(deps.cluster.version, deps.cluster.keyspaces, deps.partitions),
       keyspace_reader(deps.runtime),
-      reads{deps.runtime,           deps.sessions,        deps.memory,     deps.cluster.health,
+      reads{deps.runtime,           deps.sessions,        deps.memory,     groups,
             deps.cluster.keyspaces, deps.auth.authorizer, deps.partitions, watches,
             keyspace_reader},
-      writes{deps.sessions, deps.cluster.metadata, deps.cluster.health, deps.cluster.keyspaces,
-             deps.partitions},
+      writes{deps.sessions, deps.cluster.metadata, groups, deps.cluster.keyspaces, deps.partitions},
       write_replies({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata,
                      deps.auth.authorizer, watches}),
       reconfigurer({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
@@ -31,7 +31,7 @@ OrderedModule::OrderedModule(const Deps& deps)
                 reconfigurer, groups}),
       leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
                   deps.cluster.queries, deps.cluster.keyspaces, deps.partitions, quarantine,
-                  balancer, deps.cluster.version}),
+                  balancer, deps.cluster.version, groups}),
       voter_recovery({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.meta,
                       deps.cluster.version, deps.partitions}),
       marker_gate(deps.runtime),
@@ -53,10 +53,10 @@ OrderedModule::OrderedModule(const Deps& deps)
       QueryRouter::Handler(std::bind_front(&Partitions::on_progress, &deps.partitions)));
   auto& handlers = deps.handlers;
   for (const auto handler : {Handler::kKvRepair, Handler::kKvFault}) {
-    handlers.on_reply(handler,
-                      [&partitions = deps.partitions](Session&, Args args, ReplyWriter& reply) {
-                        integrity_command(args, partitions, reply);
-                      });
+    handlers.on_reply(
+        handler, [this, &partitions = deps.partitions](Session&, Args args, ReplyWriter& reply) {
+          integrity_command(args, partitions, groups, reply);
+        });
   }
   handlers.on_request(
       Handler::kKvLead,

@@ -1,5 +1,7 @@
 #include "node/ordered/placement_report.h"
 
+#include <algorithm>
+
 #include "base/codec.h"
 #include "model/peer_command.h"
 
@@ -36,11 +38,21 @@ Bytes PlacementReport::encode() const {
   for (const auto id : unready) {
     put(id.value());
   }
-  if (!other_placements.empty() || !evicted.empty()) {
+  const auto with_ttls = static_cast<std::size_t>(
+      std::ranges::count_if(led, [](const auto& entry) { return entry.second.ttls.has_value(); }));
+  if (!other_placements.empty() || !evicted.empty() || with_ttls > 0) {
     put_map(other_placements);
   }
-  if (!evicted.empty()) {
+  if (!evicted.empty() || with_ttls > 0) {
     put_map(evicted);
+  }
+  if (with_ttls > 0) {
+    put(with_ttls);
+  }
+  for (const auto& [id, group] : led) {
+    if (group.ttls) {
+      put(id.value(), group.ttls->keys.rows(), group.ttls->keys.sum(), group.ttls->hashes);
+    }
   }
   return out;
 }
@@ -79,6 +91,18 @@ std::optional<PlacementReport> PlacementReport::decode(ByteView bytes) {
   }
   if (!reader.rest().empty()) {
     each_partition([&](PartitionId id) { report.evicted[id] = reader.varint(); });
+  }
+  if (!reader.rest().empty()) {
+    each_partition([&](PartitionId id) {
+      const auto keys = reader.varint();
+      const auto sum = reader.varint();
+      const GroupReport::Ttls ttls{Expiring(keys, sum), reader.varint()};
+      const auto group = report.led.find(id);
+      valid = valid && group != report.led.end();
+      if (valid) {
+        group->second.ttls = ttls;
+      }
+    });
   }
   return valid && reader.done() ? std::optional(std::move(report)) : std::nullopt;
 }

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "model/expiring.h"
 #include "model/keyspace.h"
 #include "raft/message.h"
 
@@ -15,6 +16,14 @@ namespace kvorum::node {
 
 // From the leader of a partition.
 struct GroupReport {
+  // For INFO keyspace.
+  struct Ttls {
+    Expiring keys;
+    std::uint64_t hashes = 0;  // that have fields with a TTL
+
+    friend bool operator==(const Ttls&, const Ttls&) = default;
+  };
+
   NodeId leader;
   Term term;
   Index applied;
@@ -25,7 +34,8 @@ struct GroupReport {
   std::uint64_t expiring_keys = 0;
   std::int64_t fence = 0;  // kv::CatalogState::revision
   std::int64_t flushed_at = 0;
-  Bytes old_libraries = {};  // of cluster version 5: their names, each after its length
+  Bytes old_libraries = {};       // of cluster version 5: their names, each after its length
+  std::optional<Ttls> ttls = {};  // from kReplicaQueriesSince
 
   friend bool operator==(const GroupReport&, const GroupReport&) = default;
 };

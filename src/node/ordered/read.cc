@@ -311,7 +311,7 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
   }
   return target_.is_catching_up() && target_.raft().leader()
              ? Error{ErrorCode::kLoading, "this node is catching up; use another node"}
-             : deps_.health.no_leader();
+             : deps_.groups.no_leader(first_without_leader());
 }
 
 void OrderedRead::on_write_cancelled(const Session& session) {
@@ -343,6 +343,13 @@ bool OrderedRead::is_new_enough() const {
                     [this](std::uint64_t barrier, Partition* one) {
                       return rounds_of(*one).confirmed() >= barrier;
                     });
+}
+
+PartitionId OrderedRead::first_without_leader() const {
+  const auto all = scope_.all();
+  const auto found =
+      std::ranges::find_if(all, [](const Partition* one) { return !one->raft().leader(); });
+  return found != all.end() ? (*found)->id() : target_.id();
 }
 
 bool OrderedRead::waits_for_nothing(const Session& session) {
@@ -534,8 +541,9 @@ inline void OrderedRead::describe(const kv::RowRead& found, Index index, Receipt
 void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Index index) {
   auto& target = target_;
   const bool looks_inside = op == Op::kDump || op == Op::kDigest;
-  const auto unused = looks_inside ? std::make_unique<Receipt>() : nullptr;
-  auto& receipt = looks_inside ? *unused : session.receipt;
+  const bool keeps_receipt = looks_inside && session.hosted == nullptr;  // else the origin does
+  const auto unused = keeps_receipt ? std::make_unique<Receipt>() : nullptr;
+  auto& receipt = keeps_receipt ? *unused : session.receipt;
   describe(found, index, receipt);
   if (receipt.path == Path::kLocal && !looks_inside) {
     target.note_local_read();
@@ -581,7 +589,7 @@ std::optional<Error> WatchRequest::cancel(Session& session) {
     return std::nullopt;
   }
   abort_exec(session);
-  return starts_tracking_ ? deps_.health.no_leader() : OrderedRead::cancel(session);
+  return starts_tracking_ ? deps_.groups.no_leader(terms_.partition) : OrderedRead::cancel(session);
 }
 
 }  // namespace kvorum::node

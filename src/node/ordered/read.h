@@ -21,9 +21,9 @@
 #include "model/level_table.h"
 #include "node/auth/authorizer.h"
 #include "node/cluster/keyspaces.h"
-#include "node/cluster/quorum_health.h"
 #include "node/commands/arguments.h"
 #include "node/options.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/keyspace_reader.h"
 #include "node/ordered/partition.h"
 #include "node/ordered/partition_scope.h"
@@ -48,7 +48,7 @@ class OrderedRead : public DataRequest {
     Runtime& runtime;
     Sessions& sessions;
     MemoryBudget& memory;
-    const QuorumHealth& health;
+    const GroupDirectory& groups;
     const Keyspaces& keyspaces;
     Authorizer& authorizer;
     Partitions& partitions;
@@ -135,6 +135,8 @@ class OrderedRead : public DataRequest {
   bool everywhere() const { return !partition; }
   // Null if none of its replicas is.
   const Partition* quarantined() const;
+  // The target, if all of its partitions know their leaders.
+  PartitionId first_without_leader() const;
   bool accepts_lease() const { return terms_.met.kind == LevelKind::kLease; }
   // The rounds that this read can join.
   ReadIndex& rounds_of(Partition& target) const {

@@ -8,9 +8,11 @@
 
 namespace kvorum::node {
 
+class GroupDirectory;
 class Partitions;
 
 // KV.REPAIR KEEP partition, KV.REPAIR DISCARD partition, or KV.FAULT CORRUPT partition key [SILENT]
-void integrity_command(std::span<const ByteView> args, const Partitions& all, ReplyWriter& reply);
+void integrity_command(std::span<const ByteView> args, const Partitions& all,
+                       const GroupDirectory& groups, ReplyWriter& reply);
 
 }  // namespace kvorum::node

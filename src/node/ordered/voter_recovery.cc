@@ -13,11 +13,12 @@ namespace kvorum::node {
 bool VoterRecovery::is_voteless() const {
   const auto self = deps_.runtime.self();
   const auto first = deps_.metadata.registered().find(self);
-  return first != deps_.metadata.registered().end() && deps_.metadata.votes(self) &&
+  return first != deps_.metadata.registered().end() &&
          (first->second != deps_.runtime.options().incarnation ||
           deps_.metadata.has_changed_disk(self)) &&
-         std::any_of(deps_.partitions.begin(), deps_.partitions.end(), [](const auto& entry) {
-           return entry.second->is_resident() && !entry.second->raft().votes();
+         deps_.partitions.any([&](const Partition& one) {
+           return one.is_resident() && !one.raft().votes() &&
+                  (deps_.metadata.votes(self) || deps_.metadata.is_placed(one.id()));
          });
 }
 

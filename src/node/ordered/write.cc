@@ -108,7 +108,7 @@ std::optional<Error> OrderedWrite::cancel(Session& session) {
   return target_.is_locked() && target_.raft().leader()
              ? Error{ErrorCode::kNoLeader,
                      "the database is busy with a long command; nothing was done"}
-             : deps_.health.no_leader();
+             : deps_.groups.no_leader(target_.id());
 }
 
 std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool started) {

@@ -10,7 +10,7 @@
 #include "model/command.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/metadata.h"
-#include "node/cluster/quorum_health.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partition_scope.h"
 #include "node/ordered/partitions.h"
 #include "node/session/request.h"
@@ -27,7 +27,7 @@ class OrderedWrite final : public DataRequest {
   struct Deps {
     Sessions& sessions;
     const Metadata& metadata;
-    const QuorumHealth& health;
+    const GroupDirectory& groups;
     const Keyspaces& keyspaces;
     Partitions& partitions;
   };

@@ -31,7 +31,7 @@ class PlacementModule {
   PlacementModule(const PlacementModule&) = delete;  // its parts refer to one another
 
   void tick() { is_due_ = true; }
-  void on_peer_up() { reporter_.on_peer_up(); }
+  void on_peer_up() { reporter_.expedite(); }
   // After the partitions and the TransferQueue have been drained.
   void drain(store::Batch& batch) {
     if (is_due_) {

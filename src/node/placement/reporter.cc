@@ -108,6 +108,9 @@ PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& p
                      machine.table().deadlines().size(),
                      fence.revision,
                      fence.flushed_at};
+      if (deps_.cluster.version.allows(kReplicaQueriesSince)) {
+        own.led[id].ttls = GroupReport::Ttls{machine.expiring(), machine.expiring_hashes()};
+      }
       for (const auto& [name, library] : machine.scripts().libraries()) {
         put_bytes(own.led[id].old_libraries, name);
       }

@@ -28,7 +28,8 @@ class PlacementReporter {
   explicit PlacementReporter(const Deps& deps) : deps_(deps) {}
 
   void report(const std::vector<const Keyspace*>& placed);
-  void on_peer_up() { send_at_ = Instant::min(); }
+  // Makes the next report() send, even if nothing has changed.
+  void expedite() { send_at_ = Instant::min(); }
   bool on_query(const Query& query);
 
  private:

@@ -121,6 +121,11 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     recorder.integer(kill_scripts(deps_.partitions) ? 1 : 0);
     return recorded;
   }
+  if (decoded && command.op == Op::kLibraries &&
+      command.number == static_cast<std::int64_t>(LibraryReport::kStats)) {
+    reply_function_stats(deps_.partitions, recorder);
+    return recorded;
+  }
   if (PeerCommand::decode(PeerOp::kHear, query.command)) {
     recorder.integer(static_cast<std::int64_t>(deps_.metadata.keyspaces().version));
     return recorded;

@@ -61,7 +61,7 @@ Result<void> ScriptChange::start_read_rounds(const Session& session) {
   for (const auto* placed : deps_.metadata.placed_keyspaces()) {
     for (const auto id : partitions_of(*placed)) {
       if (!scripts_.groups.leadership(id).leader) {
-        return tl::unexpected(deps_.health.no_leader());
+        return tl::unexpected(scripts_.groups.no_leader(id));
       }
     }
   }
@@ -388,7 +388,7 @@ std::optional<Error> ScriptChange::cancel(Session& session) {
   if (phase_ == Phase::kChecking) {
     return read_rounds_.empty()
                ? Error{ErrorCode::kTimeout, "compiling took too long; nothing was done"}
-               : deps_.health.no_leader();
+               : scripts_.groups.no_leader(read_rounds_.begin()->first);
   }
   if (phase_ == Phase::kProposed && is_cached_load()) {
     deps_.meta.outbox().abandon(session.id);

@@ -1,8 +1,11 @@
 #include "node/scripts/kill.h"
 
+#include <fmt/format.h>
+
 #include "kv/kept_reply.h"
 #include "kv/scripts.h"
 #include "model/calls.h"
+#include "node/commands/arguments.h"
 #include "node/ordered/partition.h"
 #include "node/session/gather.h"
 #include "node/session/immediate.h"
@@ -37,25 +40,60 @@ void reply_running_function(const Worker& worker, ReplyWriter& reply) {
   reply.integer(worker.killable_script_time().value_or(Duration()) / 1ms);
 }
 
+// Asks the node that runs the function.
+class RemoteFunctionStats final : public PeerRequest {
+ public:
+  RemoteFunctionStats(const ScriptKill::Deps& deps, NodeId node)
+      : PeerRequest(deps.queries), deps_(deps), node_(node) {}
+
+  Result<void> start(Session& session, const Command& command) override {
+    queries_.ask(session.id,
+                 Query{deps_.runtime.self(), node_, 0, KeyspaceId(), {}, encoded(command)});
+    return {};
+  }
+
+  void reply(Session& session) override {
+    const auto asked = queries_.take(session.id);
+    auto& reply = deps_.sessions.reply(session);
+    if (asked.empty() || !asked.front().answer || asked.front().answer->refused ||
+        !kv::replay(asked.front().answer->reply, reply)) {
+      reply.error(
+          {ErrorCode::kTimeout,
+           fmt::format("node {} is running a function, and did not answer", node_.value())});
+    }
+  }
+
+ private:
+  const ScriptKill::Deps& deps_;
+  NodeId node_;
+};
+
 }  // namespace
 
-RequestPtr report_running_function(Sessions& sessions, const Partitions& partitions) {
-  if (find_long_function(partitions) == nullptr) {
-    return nullptr;
+void reply_function_stats(const Partitions& partitions, ReplyWriter& reply) {
+  auto* const running = find_long_function(partitions);
+  reply.map(2);
+  reply.bulk("running_script");
+  running != nullptr ? reply_running_function(running->worker(), reply) : reply.nil();
+  const auto& machine = running != nullptr ? running->machine() : partitions.machine();
+  const auto libraries = machine.scripts().resolve_libraries();
+  std::size_t functions = 0;
+  for (const auto& [name, library] : libraries) {
+    functions += library->content.functions.size();
   }
-  return std::make_unique<LocalReply>(sessions, [&partitions](ReplyWriter& reply) {
-    auto* const running = find_long_function(partitions);  // it may have ended meanwhile
-    reply.map(2);
-    reply.bulk("running_script");
-    running != nullptr ? reply_running_function(running->worker(), reply) : reply.nil();
-    const auto& machine = running != nullptr ? running->machine() : partitions.machine();
-    const auto libraries = machine.scripts().resolve_libraries();
-    std::size_t functions = 0;
-    for (const auto& [name, library] : libraries) {
-      functions += library->content.functions.size();
-    }
-    kv::reply_engines(libraries.size(), functions, reply);
-  });
+  kv::reply_engines(libraries.size(), functions, reply);
+}
+
+RequestPtr report_running_function(const ScriptKill::Deps& deps, KeyspaceId keyspace) {
+  if (find_long_function(deps.partitions) != nullptr) {
+    return std::make_unique<LocalReply>(deps.sessions, [&deps](ReplyWriter& reply) {
+      reply_function_stats(deps.partitions, reply);
+    });
+  }
+  if (const auto node = deps.running.find(keyspace, true, 0)) {
+    return std::make_unique<RemoteFunctionStats>(deps, node);
+  }
+  return nullptr;
 }
 
 bool kill_scripts(const Partitions& partitions) {
@@ -68,12 +106,11 @@ bool kill_scripts(const Partitions& partitions) {
 
 Result<void> ScriptKill::start(Session& session, const Command& command) {
   killed_ = kill_scripts(deps_.partitions);
-  Bytes encoded;
-  encode(command, encoded);
+  const auto request = encoded(command);
   const auto self = deps_.runtime.self();
   for (const auto node : deps_.membership.nodes()) {
     if (node != self && deps_.membership.is_up(node) && deps_.version.allows(kEvaluationSince)) {
-      queries_.ask(session.id, Query{self, node, 0, KeyspaceId(), {}, encoded});
+      queries_.ask(session.id, Query{self, node, 0, KeyspaceId(), {}, request});
     }
   }
   return {};

@@ -5,14 +5,14 @@
 #include "node/cluster/peer_request.h"
 #include "node/cluster/version_gate.h"
 #include "node/ordered/partitions.h"
+#include "node/scripts/running.h"
 
 namespace kvorum::node {
 
 // Stops the long-running scripts of this node. Returns whether there was one.
 bool kill_scripts(const Partitions& partitions);
-// FUNCTION STATS, which as an ordinary read would wait for the end of a function. Null if none has
-// run for long enough to be killed.
-RequestPtr report_running_function(Sessions& sessions, const Partitions& partitions);
+// Replies to FUNCTION STATS from this node's state, without waiting for a partition.
+void reply_function_stats(const Partitions& partitions, ReplyWriter& reply);
 
 class ScriptKill final : public PeerRequest {
  public:
@@ -24,6 +24,7 @@ class ScriptKill final : public PeerRequest {
     const VersionGate& version;
     Queries& queries;
     const Partitions& partitions;
+    const RunningScripts& running;
   };
 
   explicit ScriptKill(const Deps& deps) : PeerRequest(deps.queries), deps_(deps) {}
@@ -34,5 +35,9 @@ class ScriptKill final : public PeerRequest {
   const Deps& deps_;
   bool killed_ = false;
 };
+
+// FUNCTION STATS, which as an ordinary read would wait for the end of a function. Null if none has
+// run for long enough to be killed, at this node or in the keyspace.
+RequestPtr report_running_function(const ScriptKill::Deps& deps, KeyspaceId keyspace);
 
 }  // namespace kvorum::node

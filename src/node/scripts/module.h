@@ -4,6 +4,7 @@
 #include "node/ordered/module.h"
 #include "node/scripts/change.h"
 #include "node/scripts/kill.h"
+#include "node/scripts/running.h"
 #include "node/scripts/sharing.h"
 
 namespace kvorum::node {
@@ -16,7 +17,10 @@ struct ScriptsModule {
         checker(runtime),
         changes{cluster.changes,          partitions, ordered.quarantine,
                 ordered.script_directory, checker,    ordered.groups},
-        kills{runtime, sessions, cluster.membership, cluster.version, cluster.queries, partitions} {
+        running(runtime, cluster, partitions),
+        kills{runtime,    sessions, cluster.membership, cluster.version, cluster.queries,
+              partitions, running} {
+    cluster.query_router.add(PeerOp::kRunningScript, running);
   }
   ScriptsModule(const ScriptsModule&) = delete;  // its parts refer to one another
 
@@ -24,6 +28,7 @@ struct ScriptsModule {
   ScriptSharing sharing;
   ScriptChecker checker;
   ScriptChange::Deps changes;
+  RunningScripts running;
   ScriptKill::Deps kills;
 };
 

@@ -68,7 +68,7 @@ struct StalenessMeterTest : ClusterFixture {
 
   FakePositions positions;
   Partitions partitions;
-  GroupDirectory groups{runtime, cluster.membership, cluster.metadata, partitions};
+  GroupDirectory groups{runtime, cluster.membership, cluster.metadata, cluster.health, partitions};
   StalenessMeter meter{runtime, cluster, groups, positions};
   Duration inbound = 50ms;
   Duration outbound = 50ms;

@@ -50,7 +50,19 @@ std::uint64_t lazily_freed_objects(const Partitions& partitions) {
   return freed;
 }
 
+bool is_section_wanted(Args sections, ByteView name, bool is_default, bool is_in_all) {
+  return (sections.empty() && is_default) || std::ranges::any_of(sections, [&](ByteView word) {
+           return (is_in_all && same_word(word, "ALL")) ||
+                  (is_default && same_word(word, "DEFAULT")) || same_word(word, "EVERYTHING") ||
+                  same_word(word, name);
+         });
+}
+
 }  // namespace
+
+bool Info::includes_keyspaces(Args sections) {
+  return is_section_wanted(sections, "Keyspace", true, true);
+}
 
 status::Info Info::collect(Args sections, KeyspaceId selected,
                            const Session* cluster_client) const {
@@ -85,12 +97,8 @@ status::Info Info::collect(Args sections, KeyspaceId selected,
   status::Info info;
   info.sections.reserve(std::size(kSections));
   for (const auto& section : kSections) {
-    const bool wanted = (sections.empty() && section.is_default) ||
-                        std::any_of(sections.begin(), sections.end(), [&](ByteView word) {
-                          return (section.is_in_all && same_word(word, "ALL")) ||
-                                 (section.is_default && same_word(word, "DEFAULT")) ||
-                                 same_word(word, "EVERYTHING") || same_word(word, section.name);
-                        });
+    const bool wanted =
+        is_section_wanted(sections, section.name, section.is_default, section.is_in_all);
     if (wanted && (section.add != &Info::add_cpu || deps_.runtime.options().process)) {
       info.sections.push_back({section.name, {}, {}});
       (this->*section.add)(sample, info.sections.back());
@@ -259,15 +267,17 @@ void Info::add_replication(const Sample& sample, status::Section& out) const {
   for (const auto& [id, partition] : deps_.partitions) {
     applied += partition->machine().applied().value();
   }
+  for (const auto& [id, group] : deps_.groups.all()) {
+    applied += deps_.partitions.find(id) == nullptr ? group.applied.value() : 0;
+  }
   const auto* client = sample.cluster_client;
   const auto master = client != nullptr ? deps_.slots.master() : NodeId();
-  const auto* keyspace = deps_.metadata.keyspaces().find(sample.selected);
   const auto listed =
       client != nullptr ? deps_.slots.replicas() : deps_.membership.connected_nodes();
   // Clients WAIT for connected_slaves, so it counts only the copies that each of their writes gets.
-  const auto copies = keyspace != nullptr ? deps_.groups.reachable_replicas(*keyspace) : SIZE_MAX;
+  const auto copies = deps_.groups.reachable_copies(sample.selected);
   out.fields = {{"role", master ? "slave" : "master"},
-                {"connected_slaves", std::min(listed.size(), copies > 0 ? copies - 1 : 0)},
+                {"connected_slaves", std::min(listed.size(), copies)},
                 {"master_repl_offset", applied}};
   if (master) {
     const auto socket = deps_.sessions.connections().socket(client->id);
@@ -313,7 +323,7 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     std::size_t keys = 0;
     std::size_t expiring_hashes = 0;
-    std::size_t remote_expiring = 0;
+    std::size_t without_deadlines = 0;  // expiring keys in reports of older cluster versions
     Expiring expiring;
     for (const auto id : partitions_of(keyspace)) {
       if (sample.cluster_client != nullptr &&
@@ -321,10 +331,12 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
         continue;
       }
       const auto* partition = deps_.partitions.find(id);
-      const auto* reported = deps_.groups.find(id);
-      if (reported != nullptr && (partition == nullptr || !partition->follows_log())) {
+      if (const auto* reported = deps_.groups.find_remote(id)) {
+        const auto ttls = reported->ttls.value_or(GroupReport::Ttls());
         keys += reported->keys;
-        remote_expiring += reported->expiring_keys;
+        expiring.add(ttls.keys);
+        expiring_hashes += ttls.hashes;
+        without_deadlines += reported->ttls ? 0 : reported->expiring_keys;
       } else if (partition != nullptr) {
         keys += partition->machine().size();
         expiring.add(partition->machine().expiring());
@@ -336,7 +348,7 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
     }
     if (keys > 0) {
       status::Fields fields{{"keys", keys},
-                            {"expires", expiring.rows() + remote_expiring},
+                            {"expires", expiring.rows() + without_deadlines},
                             {"avg_ttl", expiring.mean_ms(deps_.clock.now().wall)}};
       // Some parsers written for Redis 7.2 reject a fourth field, so it appears only when needed.
       if (expiring_hashes > 0) {
@@ -367,7 +379,7 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
       {"write_usec", deps_.statistics.writes().histogram()},
       {"peer_port_unauthenticated", deps_.runtime.options().open_peer_port},
       {"failed_logins", deps_.logins.failures()},
-      {"voter_expected", deps_.metadata.votes(deps_.runtime.self())},
+      {"voter_expected", deps_.groups.is_voter()},
       {"disk_sync_usec", deps_.statistics.syncs().histogram()},
   };
   add_cluster_state(out.fields);
@@ -399,7 +411,7 @@ void Info::add_cluster_state(status::Fields& fields) const {
 
 bool Info::is_voter() const {
   return deps_.metadata.registered().contains(deps_.runtime.self()) &&
-         !deps_.voter_recovery.is_voteless() && deps_.metadata.votes(deps_.runtime.self());
+         !deps_.voter_recovery.is_voteless() && deps_.groups.is_voter();
 }
 
 }  // namespace kvorum::node

@@ -64,6 +64,8 @@ class Info {
   // The default sections if none is named. `cluster_client` asks on the Cluster port.
   status::Info collect(Args sections, KeyspaceId selected,
                        const Session* cluster_client = nullptr) const;
+  // Whether collect() returns the section Keyspace.
+  static bool includes_keyspaces(Args sections);
   MemoryFigures memory_figures() const;
   void reset_statistics();
 

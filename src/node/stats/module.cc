@@ -1,5 +1,7 @@
 #include "node/stats/module.h"
 
+#include <memory>
+
 #include "base/ascii.h"
 #include "model/reply.h"
 #include "model/status/status_reply.h"
@@ -7,7 +9,9 @@
 #include "node/commands/commands.h"
 #include "node/commands/database_rights.h"
 #include "node/session/session.h"
+#include "node/stats/info_request.h"
 #include "node/stats/node_settings.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -83,6 +87,14 @@ void StatsModule::bind(const Deps& deps) {
   handlers.on_reply(Handler::kInfo, [this](Session& session, Args args, ReplyWriter& reply) {
     reply.report({info.collect(args.subspan(1), session.keyspace,
                                session.door == Door::kCluster ? &session : nullptr)});
+  });
+  handlers.on_request(Handler::kInfo, [deps](Args args) -> RequestPtr {
+    if (deps.ordered.groups.all().empty() || !Info::includes_keyspaces(args.subspan(1)) ||
+        !deps.cluster.version.allows(kReplicaQueriesSince)) {
+      return nullptr;
+    }
+    return std::make_unique<InfoRequest>(deps.runtime, deps.cluster, deps.ordered.groups,
+                                         deps.handlers.make_immediate(Handler::kInfo, args));
   });
   handlers.on_reply(Handler::kMemoryReport, [this](Session&, Args args, ReplyWriter& reply) {
     reply_memory_report(args[1], info.memory_figures(), reply);

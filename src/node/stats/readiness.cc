@@ -33,7 +33,7 @@ const char* Readiness::state(bool write) const {
   const auto met = deps_.levels.resolve(*keyspace, std::nullopt, write);
   const bool needs_leader =
       write || !met || (met->kind != LevelKind::kSequential && met->kind != LevelKind::kPrefix);
-  if (needs_leader && !deps_.groups.is_in_contact(*keyspace)) {
+  if ((needs_leader && !deps_.groups.is_in_contact(*keyspace)) || is_cut_off_from(*keyspace)) {
     return "no-leader";
   }
   const bool behind = std::any_of(
@@ -77,6 +77,23 @@ bool Readiness::lacks_first_link() const {
            const auto& config = one.raft().config();
            return config.placement != 0 && one.is_resident() &&
                   std::ranges::any_of(config.voters, is_unlinked);
+         });
+}
+
+// Whether this node has nowhere to forward a partition's commands, although one of its replicas is
+// running. A partition that is down for everybody does not count: no other node would do better,
+// and all would be taken out of service.
+bool Readiness::is_cut_off_from(const Keyspace& keyspace) const {
+  const auto is_heard = [this](NodeId node) { return deps_.groups.report_of(node) != nullptr; };
+  const auto is_running = [this](NodeId node) { return may_be_running(node); };
+  const auto ids = partitions_of(keyspace);
+  return keyspace.is_placed() && std::any_of(ids.begin(), ids.end(), [&](PartitionId id) {
+           if (deps_.partitions.find(id) != nullptr) {
+             return false;
+           }
+           const auto replicas = deps_.groups.complete_holders(id);
+           return std::ranges::none_of(replicas, is_heard) &&
+                  std::ranges::any_of(replicas, is_running);
          });
 }
 

@@ -48,6 +48,7 @@ class Readiness {
   bool is_refilling() const;
   bool lacks_missed_writes() const;
   bool lacks_first_link() const;
+  bool is_cut_off_from(const Keyspace& keyspace) const;
   bool may_be_running(NodeId voter) const;
   const char* leaderless_state(const Keyspace& keyspace, bool write) const;
 

@@ -23,13 +23,11 @@ void ScriptNodeCommands::on_call(PartitionId partition, Args args, CallResult re
     return;
   }
   stats_.on_script_call(row, result == CallResult::kFailed);
-  if (!feed_.has_subscribers()) {
+  if (!feed_.wants_script_calls()) {
     return;
   }
   const Fiber::NoYield no_yield;
-  if (const auto* keyspace = metadata_.keyspace_of(partition)) {
-    feed_.publish_script_call(keyspace->id, args);
-  }
+  feed_.publish_script_call(partition, args);
 }
 
 void ScriptNodeCommands::run(PartitionId partition, Args args, ReplyWriter& reply) const {

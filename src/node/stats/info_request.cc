@@ -1,0 +1,50 @@
+#include "node/stats/info_request.h"
+
+#include "model/peer_command.h"
+
+namespace kvorum::node {
+
+InfoRequest::InfoRequest(Runtime& runtime, ClusterModule& cluster, GroupDirectory& groups,
+                         RequestPtr info)
+    : runtime_(runtime), cluster_(cluster), groups_(groups), info_(std::move(info)) {
+  constexpr Duration kReportTimeout = 500ms;
+  timeout = kReportTimeout;
+}
+
+Result<void> InfoRequest::start(Session& session, const Command& /*command*/) {
+  for (const auto node : outdated_leaders(session)) {
+    cluster_.queries.tell(
+        {runtime_.self(), node, 0, KeyspaceId(), {}, PeerCommand{PeerOp::kReportWanted}.encode()});
+  }
+  return {};
+}
+
+bool InfoRequest::ready(Session& session) {
+  if (is_cancelled_ || outdated_leaders(session).empty()) {
+    return true;
+  }
+  groups_.wake_on_report(session.id);
+  return false;
+}
+
+std::optional<Error> InfoRequest::cancel(Session& /*session*/) {
+  is_cancelled_ = true;
+  return std::nullopt;
+}
+
+std::vector<NodeId> InfoRequest::outdated_leaders(const Session& session) const {
+  std::vector<NodeId> nodes;
+  for (const auto& [source, progress] : session.writes.sources()) {
+    const auto* const report = groups_.find_remote(source.partition);
+    if (report == nullptr || report->applied.value() >= progress.position) {
+      continue;
+    }
+    const auto leader = groups_.leadership(source.partition).leader;
+    if (cluster_.membership.is_up(leader) && !has_node(nodes, leader)) {
+      nodes.push_back(leader);
+    }
+  }
+  return nodes;
+}
+
+}  // namespace kvorum::node
