@@ -64,6 +64,7 @@ kvorum_library(node
           resources/disk_budget.cc resources/memory_budget.cc resources/memory_plan.cc
           resources/work_memory.cc
           scripts/cache.cc scripts/change.cc scripts/checker.cc scripts/kill.cc scripts/sharing.cc
+          scripts/running.cc stats/info_request.cc
           session/command_gate.cc
           session/connection_state.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
@@ -147,6 +148,7 @@ kvorum_library(node
         tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc backup/partition_plan_test.cc tests/backup_test.cc
         planning/replica_plan_test.cc tests/placed_databases_test.cc
+        tests/placed_reports_test.cc
         members/replica_choice_test.cc tests/damaged_recovery_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc

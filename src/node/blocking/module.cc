@@ -5,7 +5,7 @@ namespace kvorum::node {
 BlockingModule::BlockingModule(const Deps& deps)
     : scheduler(deps.runtime, deps.cluster.membership, deps.cluster.queries, deps.partitions),
       readers(deps.partitions),
-      waiters({deps.runtime, deps.sessions, deps.cluster.health, deps.auth.authorizer,
+      waiters({deps.runtime, deps.sessions, deps.ordered.groups, deps.auth.authorizer,
                deps.partitions, deps.ordered.quarantine, scheduler, readers}),
       requests{deps.runtime,           deps.sessions,      deps.cluster.metadata,
                deps.cluster.keyspaces, deps.ordered.reads, waiters} {

@@ -396,7 +396,7 @@ Instant Waiters::request_deadline() const {
 // After -NOLEADER, an origin tries another replica.
 Error Waiters::unavailable(const Waiter& waiter) const {
   const auto serves = deps_.quarantine.check(waiter.partition);
-  return serves || waiter.origin != nullptr ? deps_.health.no_leader() : serves.error();
+  return serves || waiter.origin != nullptr ? deps_.groups.no_leader(waiter.partition) : serves.error();
 }
 
 Waiter* Waiters::find(WaiterId id) {

@@ -16,7 +16,7 @@
 #include "node/blocking/commands.h"
 #include "node/blocking/scheduler.h"
 #include "node/blocking/stream_readers.h"
-#include "node/cluster/quorum_health.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/write_listener.h"
@@ -71,7 +71,7 @@ class Waiters final : public WriteListener {
   struct Deps {
     Runtime& runtime;
     Sessions& sessions;
-    const QuorumHealth& health;
+    const GroupDirectory& groups;
     Authorizer& authorizer;
     Partitions& partitions;
     const Quarantine& quarantine;

@@ -15,7 +15,6 @@
 #include "model/partitions.h"
 #include "model/transaction.h"
 #include "node/blocking/commands.h"
-#include "node/cluster/forming.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/leaderless_reply.h"
@@ -218,10 +217,9 @@ Result<void> Router::widen(const Keyspace& keyspace, Command& command, RouteFact
                                          : facts.extent;
   if (facts.on_cluster_port && !facts.has_keys) {
     facts.is_sent_to_every_master = ClusterPort::is_sent_to_every_master(op);
-    return deps_.port.own_partitions(command).and_then([&](std::vector<PartitionId>&& own) {
+    return deps_.port.own_partitions(command).map([&](std::vector<PartitionId>&& own) {
       facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
       route.only = std::move(own);
-      return inspects_replicas(op) ? check_complete(keyspace, route.only) : Result<void>();
     });
   }
   if (needs_no_replica || !covers_everything(op)) {
@@ -231,19 +229,6 @@ Result<void> Router::widen(const Keyspace& keyspace, Command& command, RouteFact
   facts.has_replica = std::ranges::all_of(
       covered_partitions(metadata.keyspaces(), keyspace, command),
       [&](PartitionId id) { return has_replica(*metadata.keyspace_of(id), id); });
-  return {};
-}
-
-Result<void> Router::check_complete(const Keyspace& keyspace,
-                                    std::span<const PartitionId> own) const {
-  for (const auto id : partitions_of(keyspace)) {
-    if (!own.empty() && std::ranges::find(own, id) == own.end()) {
-      return fail(ErrorCode::kRefused,
-                  "this node lacks partition {}, which is on {}; to cover all partitions, use the "
-                  "data port of any node",
-                  id.value(), name_nodes(deps_.ordered_reads.groups.complete_holders(id)));
-    }
-  }
   return {};
 }
 

@@ -88,9 +88,6 @@ class Router {
   // Sets what differs for a command that concerns more than the partition of its keys.
   Result<void> widen(const Keyspace& keyspace, Command& command, RouteFacts& facts,
                      Route& route) const;
-  // The Cluster port does not forward, so it refuses KV.DUMP and KV.DIGEST if this node has only
-  // some partitions. With none in `own`, the command is local or redirected as a whole.
-  Result<void> check_complete(const Keyspace& keyspace, std::span<const PartitionId> own) const;
   Result<RequestPtr> make(const Session& session, const Keyspace& keyspace, const Command& command,
                           Terms& terms, const Route& route) const;
   // For a command whose partition and level are decided. It is never redirected.

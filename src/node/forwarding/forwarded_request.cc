@@ -272,7 +272,9 @@ void ForwardedRequest::conclude(Session& session) {
   if (kv::is_recorded_error(reply_) && (calls_.size() > 1 || first.result.path == Path::kNone)) {
     return fail_with(session, kv::recorded_error(reply_));
   }
-  fill_receipt(session.receipt);
+  if (terms_.with_receipt || (op_ != Op::kDump && op_ != Op::kDigest)) {  // as in OrderedRead
+    fill_receipt(session.receipt);
+  }
   if (first.result.hit != ReplyHead::Hit::kUnknown) {
     hit = first.result.hit == ReplyHead::Hit::kYes;
   }

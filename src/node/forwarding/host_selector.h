@@ -27,6 +27,7 @@ class HostSelector {
   // with a full disk come last. 0: none.
   NodeId choose(PartitionId id) const;
   NodeId leader(PartitionId id) const { return groups_.leadership(id).leader; }
+  Error no_leader(PartitionId id) const { return groups_.no_leader(id); }
   // The node is not chosen for a moment.
   void avoid(PartitionId id, NodeId node);
   // The node has said so, before its report does.

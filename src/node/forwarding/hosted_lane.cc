@@ -213,7 +213,7 @@ void HostedLane::check_wait() {
   wait_.check_origin(heard_at());
   const auto* const replica = all_.deps_.partitions.find(partition_);
   if (wait_.check_leader(replica == nullptr || replica->raft().leader())) {
-    session_.queue.front().request->unblock(all_.deps_.cluster.health.no_leader());
+    session_.queue.front().request->unblock(all_.deps_.groups.no_leader(partition_));
   }
 }
 

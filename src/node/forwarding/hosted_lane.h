@@ -11,6 +11,7 @@
 #include "node/forwarding/hosted_wait.h"
 #include "node/forwarding/lane_links.h"
 #include "node/forwarding/messages.h"
+#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/resources/disk_budget.h"
 #include "node/session/pipeline.h"
@@ -109,6 +110,7 @@ class HostedLanes {
     Pipeline& pipeline;
     const ClusterModule& cluster;
     const Partitions& partitions;
+    const GroupDirectory& groups;
     const DiskBudget& disk;
   };
 

@@ -58,10 +58,7 @@ void RemoteLane::resume() {
 
 void RemoteLane::cancel(LaneCall&) {
   if (!is_at_host() && (!wait_ || wait_->is_overdue())) {
-    answer(record_error(
-        {ErrorCode::kNoLeader,
-         fmt::format("no replica of partition {} was reached in time; nothing was done",
-                     partition_.value())}));
+    answer(record_error(deps_.hosts.no_leader(partition_)));
   }
 }
 

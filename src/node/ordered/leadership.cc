@@ -35,23 +35,17 @@ Result<PartitionScope> Leadership::candidates(const Keyspace& keyspace) const {
     }
   }
   if (voting.empty()) {
-    return fail(ErrorCode::kRefused, "this node has no voting replica of keyspace '{}'; {}",
-                keyspace.name, name_other_voters(keyspace, {}));
+    const auto id = keyspace.first_partition;
+    return fail(ErrorCode::kRefused,
+                "this node has no voting replica of keyspace '{}'; for partition {}, send KV.LEAD "
+                "to one of {}",
+                keyspace.name, id.value(),
+                name_nodes(deps_.groups.holders(id, Residence::kResident)));
   }
   return deps_.quarantine.replicas(keyspace, voting);
 }
 
-std::string Leadership::name_other_voters(const Keyspace& keyspace,
-                                          const PartitionScope& own) const {
-  auto id = keyspace.first_partition;
-  while (own.contains(id)) {
-    id = id.next();
-  }
-  return fmt::format("for partition {}, send KV.LEAD to one of {}", id.value(),
-                     name_nodes(deps_.groups.holders(id, Residence::kResident)));
-}
-
-Result<std::string> Leadership::request_keyspace(const Session& session) {
+Result<void> Leadership::request_keyspace(const Session& session) {
   if (deps_.keyspaces.of(session) == nullptr) {
     return tl::unexpected(deps_.keyspaces.missing());
   }
@@ -79,11 +73,7 @@ Result<std::string> Leadership::request_keyspace(const Session& session) {
     deps_.queries.ask(session.id, Query{deps_.runtime.self(), node, 0, keyspace.id,
                                         std::move(partitions), encoded});
   }
-  if (replicas->all().size() == keyspace.partitions) {
-    return "OK";
-  }
-  return fmt::format("OK for {} of {} partitions; {}", replicas->all().size(), keyspace.partitions,
-                     name_other_voters(keyspace, *replicas));
+  return {};
 }
 
 void Leadership::on_leader_unreachable(PartitionId id) {
@@ -139,7 +129,7 @@ void LeadRequest::reply(Session& session) {
                        asked.answer ? asked.answer->reply : "silent")});
     }
   }
-  sessions_.reply(session).status(status_);
+  sessions_.reply(session).status("OK");
 }
 
 }  // namespace kvorum::node

@@ -3,8 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
-#include <utility>
 
 #include "model/command.h"
 #include "model/query.h"
@@ -41,9 +39,8 @@ class Leadership {
 
   explicit Leadership(const Deps& deps) : deps_(deps) {}
 
-  // Asks the leaders of the session's keyspace to transfer to this node. Returns the status
-  // for the client, which says so if this node can lead only some of the partitions.
-  Result<std::string> request_keyspace(const Session& session);
+  // Asks the leaders of the session's keyspace to transfer to this node.
+  Result<void> request_keyspace(const Session& session);
   // This node hears the leader and some others do not.
   void on_leader_unreachable(PartitionId id);
   // Returns how many of the requested partitions this node leads.
@@ -55,8 +52,6 @@ class Leadership {
  private:
   // The replicas that KV.LEAD applies to.
   Result<PartitionScope> candidates(const Keyspace& keyspace) const;
-  // Names the voters of the first partition of the keyspace that is not among `own`.
-  std::string name_other_voters(const Keyspace& keyspace, const PartitionScope& own) const;
 
   Deps deps_;
 };
@@ -66,15 +61,13 @@ class LeadRequest final : public PeerRequest {
   LeadRequest(Sessions& sessions, Queries& queries, Leadership& leadership)
       : PeerRequest(queries), sessions_(sessions), leadership_(leadership) {}
   Result<void> start(Session& session, const Command&) override {
-    return leadership_.request_keyspace(session).map(
-        [this](std::string&& status) { status_ = std::move(status); });
+    return leadership_.request_keyspace(session);
   }
   void reply(Session& session) override;
 
  private:
   Sessions& sessions_;
   Leadership& leadership_;
-  std::string status_;
 };
 
 }  // namespace kvorum::node

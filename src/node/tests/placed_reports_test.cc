@@ -268,7 +268,6 @@ TEST_F(PartlyPlacedTest, DigestAndDumpCoverAllPartitions) {
     EXPECT_EQ(one.ask("KV.DUMP"), dump) << at;
     EXPECT_EQ(one.ask("KV.RECEIPT"), receipt) << at;
     EXPECT_THAT(one.ask("KV.RECEIPT KV.DIGEST"), HasSubstr("readindex")) << at;
-    EXPECT_THAT(client(at).ask("KV.DIGEST"), AllOf(StartsWith("-REFUSED"), HasSubstr("on nodes")));
   }
 }
 
@@ -285,15 +284,11 @@ TEST_F(PartlyPlacedTest, MemoryUsageIsTheSameAtEveryNode) {
   }
 }
 
-TEST_F(PartlyPlacedTest, LeadSaysWhichPartitionsItLeaves) {
+TEST_F(PartlyPlacedTest, LeadTakesThePartitionsOfTheNode) {
   start(6);
   place();
   const auto at = outsider(1);
-  const auto replicas = holders(1);
-  EXPECT_EQ(cluster->ask(at, "KV.LEAD"),
-            fmt::format("OK for 2 of 4 partitions; for partition 1, send KV.LEAD to one of nodes "
-                        "{}, {} and {}",
-                        replicas[0], replicas[1], replicas[2]));
+  EXPECT_EQ(cluster->ask(at, "KV.LEAD"), "OK");
   cluster->run_for(1s);
   for (std::uint32_t id = 1; id <= kPartitions; ++id) {
     EXPECT_EQ(leader(id) == at, group(at, id) != nullptr) << id;
