@@ -47,7 +47,7 @@ Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<Blocking
     close(waiter);
   } else if (waiter.command->is_read()) {
     confirm(waiter);
-  } else if (!has_backlog(waiter)) {
+  } else if (!has_backlog(waiter) || (origin != nullptr && !replica.raft().leader())) {
     if (origin != nullptr && may_pop) {
       origin->on_unused_confirmation();
     }
@@ -79,7 +79,9 @@ void Waiters::follow_origin(Waiter& waiter) {
 }
 
 bool Waiters::interrupt(Waiter& waiter, std::optional<Error> error) {
-  const bool waiting = waiter.is_waiting();
+  const bool waiting =
+      waiter.is_waiting() || (waiter.origin != nullptr && waiter.phase == Waiter::Phase::kPopping &&
+                              !waiter.error && withdraw(waiter));
   if (waiting) {
     finish(waiter, std::move(error));
   }
@@ -199,8 +201,12 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
     }
   }
   if (waiter.command->is_read() && readiness == Readiness::kMustRun) {
-    waiter.may_read = true;
-    finish(waiter);
+    // The user's permissions may have changed while it waited on another host.
+    const auto allowed = waiter.origin != nullptr && waiter.origin->is_resumed()
+                             ? authorize(waiter)
+                             : Result<void>();
+    waiter.may_read = allowed.has_value();
+    allowed ? finish(waiter) : finish(waiter, allowed.error());
   } else if (waiter.command->is_read()) {
     waiter.saw_empty = true;
     deps_.readers.add(waiter.partition, waiter.id, *waiter.command);

@@ -44,7 +44,7 @@ Result<RequestPtr> ReplicaAdmission::admit(Session& lane, Command& command, cons
 Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, const Terms& terms,
                                            bool touches) {
   auto& eviction = deps_.eviction;
-  if (eviction.limit.is_reached()) {
+  if (eviction.limit.is_reached() && !resumes_wait(lane)) {
     if (const auto proceeds = eviction.limit.admits(lane, command); !proceeds || !*proceeds) {
       return proceeds.map([](bool) { return RequestPtr(); });
     }

@@ -74,8 +74,6 @@ bool flushes_all_databases(const Command& command) {
   return command.op == Op::kFlush && command.number != 0;
 }
 
-bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
-
 // Such a script starts in the keyspace's first partition, which stops it if its first key is
 // elsewhere (kv/evaluation/redirect.h). A write follows that redirect only once it is committed, so
 // no resend can still run in the first partition. A transaction must not name or watch any key.
@@ -400,7 +398,7 @@ RequestPtr Router::make_script_change(const Session& session, const Terms& terms
 Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& keyspace,
                                       const Command& command, Terms& terms,
                                       std::span<const PartitionId> only) const {
-  if (auto fits = check_room(keyspace, command); !fits) {
+  if (auto fits = check_room(keyspace, command); !fits && !resumes_wait(session)) {
     return tl::unexpected(std::move(fits.error()));
   }
   if (command.op == Op::kWatch) {

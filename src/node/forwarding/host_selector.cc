@@ -1,5 +1,7 @@
 #include "node/forwarding/host_selector.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
 
 namespace kvorum::node {
@@ -33,7 +35,18 @@ void HostSelector::avoid(PartitionId id, NodeId node) {
   avoided_[{id, node}] = runtime_.now().mono + kAvoidance;
 }
 
-void HostSelector::note_full_disk(NodeId node) {
+bool HostSelector::has_disk_room(PartitionId id) const {
+  return !KVORUM_MUTANT(kKeepFullHost) &&
+         std::ranges::any_of(groups_.holders(id, Residence::kResident), [this](NodeId node) {
+           return cluster_.membership.is_up(node) && groups_.report_of(node) != nullptr &&
+                  !has_full_disk(node);
+         });
+}
+
+void HostSelector::on_refused(PartitionId id, NodeId node) {
+  if (has_full_disk(node) && has_disk_room(id)) {
+    avoid(id, node);  // it was chosen only because the others are avoided
+  }
   full_[node] = runtime_.now().mono + 2 * GroupDirectory::kReportInterval;
 }
 

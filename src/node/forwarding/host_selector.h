@@ -30,9 +30,11 @@ class HostSelector {
   Error no_leader(PartitionId id) const { return groups_.no_leader(id); }
   // The node is not chosen for a moment.
   void avoid(PartitionId id, NodeId node);
-  // The node has said so, before its report does.
-  void note_full_disk(NodeId node);
+  // The node has a full disk, which its report may not show yet.
+  void on_refused(PartitionId id, NodeId node);
   bool has_full_disk(NodeId node) const;
+  // Whether any reachable replica has space, even one that is avoided now.
+  bool has_disk_room(PartitionId id) const;
   void tick();
 
  private:

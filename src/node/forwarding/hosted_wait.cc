@@ -14,6 +14,7 @@ constexpr Duration kLeaderlessHostTime = 1s;
 
 void HostedWait::begin(const CallHead& call, bool was_held) {
   state_ = {.is_active = (call.flags & CallHead::kWaits) != 0,
+            .is_resumed = (call.flags & CallHead::kResumes) != 0,
             .is_confirmed = (call.flags & CallHead::kConfirms) != 0 && !was_held};
 }
 

@@ -32,6 +32,7 @@ class HostedWait final : public WaitOrigin {
   // WaitOrigin
   bool take_confirmation() override { return std::exchange(state_.is_confirmed, false); }
   bool is_silent() const override { return state_.is_silent; }
+  bool is_resumed() const override { return state_.is_resumed; }
   void on_unused_confirmation() override;
   void on_blocked(const Command& command) override;
   void ask() override;
@@ -39,6 +40,7 @@ class HostedWait final : public WaitOrigin {
  private:
   struct State {
     bool is_active = false;
+    bool is_resumed = false;
     bool is_confirmed = false;
     bool is_asked = false;
     bool is_reported = false;  // as blocked, since the last grant

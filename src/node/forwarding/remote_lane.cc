@@ -98,8 +98,9 @@ void RemoteLane::connect() {
   CHECK(!is_at_host(), "a lane changes its host while a call is there");
   is_draining_ = false;
   host_ = deps_.hosts.choose(partition_);
-  has_other_hosts_ = host_ != deps_.runtime.self() && !deps_.hosts.has_full_disk(host_) &&
-                     deps_.cluster.version.allows(kFullHostsSince);
+  has_other_hosts_ = host_ != deps_.runtime.self() &&
+                     deps_.cluster.version.allows(kFullHostsSince) &&
+                     (!deps_.hosts.has_full_disk(host_) || deps_.hosts.has_disk_room(partition_));
   if (host_ != peer()) {
     host_ ? deps_.links.open(*this, host_) : close();
     needs_context_ = true;
@@ -220,7 +221,7 @@ bool RemoteLane::on_notice(LaneCall& call) {
 void RemoteLane::on_answered(LaneCall& call) {
   CHECK(sent_ > 0 && sent_ <= open_.size(), "{} of {} calls are sent", sent_, open_.size());
   if (call.result.type == ReplyHead::Type::kRefused) {
-    deps_.hosts.note_full_disk(host_);
+    deps_.hosts.on_refused(partition_, host_);
     return restart();
   }
   if (call.result.type == ReplyHead::Type::kReturned) {
@@ -230,6 +231,9 @@ void RemoteLane::on_answered(LaneCall& call) {
   }
   if (call.result.type == ReplyHead::Type::kRedirect && !unblock_reply_.empty()) {
     return restart();
+  }
+  if (wait_ && wait_->is_outcome_unknown()) {
+    return on_broken(false);
   }
   if (wait_ && wait_->on_answered()) {
     deps_.hosts.avoid(partition_, host_);

@@ -43,6 +43,12 @@ bool RemoteWait::take_confirmation() {
   return std::exchange(is_granted_, false);
 }
 
+bool RemoteWait::is_outcome_unknown() const {
+  return call_.may_pop && call_.result.type == ReplyHead::Type::kReply && call_.has_valid_reply() &&
+         kv::is_recorded_error(call_.body()) &&
+         kv::recorded_error(call_.body()).code == ErrorCode::kUnknown;
+}
+
 bool RemoteWait::on_answered() {
   if (call_.result.type != ReplyHead::Type::kReply || !call_.has_valid_reply()) {
     return false;
@@ -60,6 +66,7 @@ void RemoteWait::on_moved() {
   call_.may_pop = is_granted_ = confirms_on_arrival_ = false;
   if (std::exchange(is_served_, false)) {
     deadline_ = request_deadline();
+    call_.head.flags |= CallHead::kResumes;
   }
 }
 

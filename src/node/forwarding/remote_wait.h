@@ -24,6 +24,8 @@ class RemoteWait {
   bool on_notice();
   // Returns whether a confirmation has to be sent now.
   bool take_confirmation();
+  // Whether the host's last record says that a confirmed pop may still take effect.
+  bool is_outcome_unknown() const;
   // For the host's last record. Returns whether another host should get the call instead.
   bool on_answered();
   // Returns whether the call moves to this leader now. It does not return to one that it has left.

@@ -36,6 +36,8 @@ class WaitOrigin {
   // Returns whether one pop is allowed now.
   virtual bool take_confirmation() = 0;
   virtual bool is_silent() const = 0;
+  // Whether the command has been waiting on another host.
+  virtual bool is_resumed() const = 0;
   // The call came with a confirmation, and found nothing to pop.
   virtual void on_unused_confirmation() = 0;
   // It waits for a grant of the leader. The command's stream IDs are resolved.

@@ -172,6 +172,12 @@ inline bool is_blocked(const Session& session) {
   return !session.queue.empty() && session.queue.front().request->is_blocked();
 }
 
+// Whether the lane's command was admitted by an earlier host, so that no limit refuses it now.
+inline bool resumes_wait(const Session& lane) {
+  const auto* const origin = lane.hosted != nullptr ? lane.hosted->wait_origin() : nullptr;
+  return origin != nullptr && origin->is_resumed();
+}
+
 // The field `flags` of CLIENT LIST.
 std::string client_flags(const Session& session);
 // The session's line in CLIENT LIST.

@@ -112,6 +112,50 @@ TEST_F(ForwardedBlockingTest, AWaiterLeavesAHostThatIsCutOffFromTheOtherReplicas
   EXPECT_EQ(await(waiting), kJob);
 }
 
+TEST_F(ForwardedBlockingTest, AHostWithoutALeaderDoesNotPopFromItsOutdatedReplica) {
+  ASSERT_EQ(cluster->ask(host, "RPUSH b x"), "1");
+  cluster->run_for(200ms);
+  for (const auto at : holders(1)) {
+    cluster->cut(follower, at);
+    cluster->cut(origin, at == follower ? origin : at);
+  }
+  cluster->run_for(4s);  // the origin has heard only that follower
+  const auto waiting = blocked_in(origin, "BLPOP b 0");
+  cluster->heal();
+  for (const auto at : holders(1)) {
+    cluster->cut(follower, at);
+  }
+  EXPECT_EQ(await(waiting), kJob);
+}
+
+TEST_F(ForwardedBlockingTest, AMovedWaiterIsNotRefusedForLackOfSpace) {
+  const auto waiting = blocked_in(origin, "BLMOVE b {b}to LEFT LEFT 0");
+  for (const auto at : holders(1)) {
+    cluster->node(at).node->step(DiskSpace{{true, 1'000'000}}, cluster->now());
+  }
+  cluster->crash(host);
+  cluster->run_for(6s);
+  cluster->node(follower).node->step(DiskSpace{{false, UINT64_MAX}}, cluster->now());
+  ASSERT_EQ(cluster->ask(follower, "RPUSH b x"), "1");
+  EXPECT_EQ(await(waiting), "\"x\"");
+}
+
+TEST_F(ForwardedBlockingTest, AMovedReaderNeedsItsPermissionStill) {
+  ASSERT_EQ(cluster->ask(host, "ACL SETUSER reader on nopass ~* +@all"), "OK");
+  cluster->run_for(500ms);
+  auto reader = plain(origin);
+  ASSERT_EQ(reader.ask("AUTH reader any"), "OK");
+  reader.send("XREAD BLOCK 0 STREAMS b $");
+  cluster->run_for(200ms);
+  ASSERT_EQ(cluster->ask(host, "ACL SETUSER reader resetkeys"), "OK");
+  cluster->run_for(500ms);
+  freeze_origin();
+  cluster->crash(host);
+  ASSERT_EQ(cluster->ask(follower, "XADD b 2-1 f secret"), "\"2-1\"");
+  freeze_origin(false);
+  EXPECT_THAT(await(reader, 2), StartsWith("-NOPERM"));
+}
+
 TEST_F(ForwardedBlockingTest, WithoutAMajorityAWaiterFailsAfterAFreshRequestTimeout) {
   const auto waiting = blocked_in(origin, "BLPOP b 0");
   cluster->run_for(6s);
