@@ -105,6 +105,28 @@ Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat) 
   return lost();
 }
 
+Result<std::optional<wire::Reply>> Client::call_in_background(std::span<const ByteView> args,
+                                                              Duration wait) {
+  background_.reset();
+  Bytes request;
+  wire::append_request(args, request);
+  auto connection = open();
+  if (!connection) {
+    return tl::unexpected(std::move(connection.error()));
+  }
+  if (auto sent = connection->send(request, options_.request_timeout); !sent) {
+    return tl::unexpected(std::move(sent.error()));
+  }
+  // Unlike receive(), this leaves the connection open after a timeout.
+  wire::ReplyParser parser;
+  parser.feed(connection->receive_bytes(wait).value_or(ByteView()));
+  auto reply = parser.next().value_or(std::nullopt);
+  if (!reply) {
+    background_ = std::move(*connection);
+  }
+  return reply;
+}
+
 void Client::part_with(std::span<const ByteView> args) {
   if (connected()) {
     Bytes request;

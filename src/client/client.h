@@ -39,6 +39,12 @@ class Client {
   // Whether the last call sent its request whole a second time.
   bool repeated() const { return repeated_; }
 
+  // Sends a request with a short reply to the current node on a second connection, and waits only
+  // for `wait`. Empty if no reply came by then. That connection stays open until the next such
+  // call, so the node goes on with the request. After an error, the request was not sent.
+  Result<std::optional<wire::Reply>> call_in_background(std::span<const ByteView> args,
+                                                        Duration wait);
+
   // Hands a request to the node if it is connected, waits for nothing, and closes the connection.
   void part_with(std::span<const ByteView> args);
 
@@ -73,6 +79,7 @@ class Client {
   bool repeated_ = false;
   bool stays_ = false;
   std::optional<Connection> connection_;
+  std::optional<Connection> background_;
 };
 
 }  // namespace kvorum::client

@@ -8,6 +8,7 @@
 #include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
 #include <functional>
+#include <future>
 #include <string>
 #include <thread>
 #include <utility>
@@ -89,6 +90,33 @@ TEST(Client, GetsTheReplyHoweverItIsCut) {
   const auto reply = client.call(kGet, Repeat::kHarmless);
   ASSERT_TRUE(reply) << reply.error().detail;
   EXPECT_EQ(reply->text, "abc");
+}
+
+TEST(Client, ABackgroundCallReturnsItsReply) {
+  FakeNode node({answer(encoded(kSet), "+OK\r\n")});
+  Client client({.endpoints = {node.endpoint()}});
+  const auto reply = client.call_in_background(kSet, 60s);
+  ASSERT_TRUE(reply && *reply);
+  EXPECT_EQ((*reply)->text, "OK");
+}
+
+TEST(Client, ABackgroundCallWithoutAReplyKeepsItsConnection) {
+  std::promise<void> returned;
+  std::promise<boost::system::error_code> next_read;
+  FakeNode node({[&](tcp::socket& socket) {
+    std::string got(encoded(kSet).size(), '\0');
+    asio::read(socket, asio::buffer(got));
+    returned.get_future().wait();
+    socket.non_blocking(true);
+    boost::system::error_code error;
+    socket.read_some(asio::buffer(got), error);
+    next_read.set_value(error);
+  }});
+  Client client({.endpoints = {node.endpoint()}});
+  const auto reply = client.call_in_background(kSet, 1ms);
+  returned.set_value();
+  EXPECT_TRUE(reply && !*reply);
+  EXPECT_EQ(next_read.get_future().get(), asio::error::would_block);
 }
 
 TEST(Client, PassesOverANodeThatIsDown) {

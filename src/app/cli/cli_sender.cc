@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "app/cli/cli_words.h"
+#include "app/draw.h"
 #include "base/ascii.h"
 #include "client/error_reply.h"
 #include "node/commands/command_table.h"
@@ -17,6 +18,9 @@ namespace {
 
 // Well below the 10 minutes after which the nodes forget an idle id.
 constexpr auto kIdleId = std::chrono::minutes(5);
+
+// How long a write waits for the other partitions of a placed keyspace to open its id.
+constexpr Duration kOpenWait = 300ms;
 
 constexpr ByteView kOpen[] = {"KV.ONCE", "OPEN"};
 
@@ -33,6 +37,17 @@ bool is_outage(const wire::Reply& reply) {
   return client::has_error_code(reply, ErrorCode::kUnknown) ||
          client::has_error_code(reply, ErrorCode::kNoLeader) ||
          client::has_error_code(reply, ErrorCode::kTimeout);
+}
+
+// `keyspace` is the reply of KV.KEYSPACE DESCRIBE.
+bool has_independent_partitions(const wire::Reply& keyspace) {
+  return !wire::field_of(keyspace, "replicas").is_nil() &&
+         wire::field_of(keyspace, "partitions").integer > 1;
+}
+
+bool has_unknown_outcome(const Result<wire::Reply>& reply) {
+  return reply ? client::has_error_code(*reply, ErrorCode::kUnknown)
+               : reply.error().code == ErrorCode::kUnknown;
 }
 
 bool is_divisible_write(std::span<const ByteView> args) {
@@ -61,6 +76,7 @@ Result<wire::Reply> CliSender::send(std::span<const ByteView> args) {
   }
   // EXEC will need a request id, and there is none to be had behind MULTI.
   if (is_key_write(args) || word == "MULTI") {
+    const bool had_id = core_ == Core::kOrdered;
     std::optional<wire::Reply> refused;
     const auto leaderless = is_leaderless(refused);
     if (!leaderless) {
@@ -69,9 +85,15 @@ Result<wire::Reply> CliSender::send(std::span<const ByteView> args) {
     if (refused) {
       return std::move(*refused);
     }
+    const bool is_partial = core_ == Core::kOrdered && is_id_partial_;
     if (word.empty()) {
-      return core_ == Core::kOrdered ? send_numbered(args)
-                                     : call(args, client::Repeat::kNever, true);
+      // Without a leader, a numbered write would get UNKNOWN instead of a definite error.
+      const bool numbers = core_ == Core::kOrdered && !(is_partial && lacks_leader(args));
+      return numbers ? send_numbered(args) : call(args, client::Repeat::kNever, true);
+    }
+    // A partition that has returned must know the id before EXEC, which is not sent twice.
+    if (is_partial && had_id && !in_transaction()) {
+      open_in_available_partitions(id_);
     }
   }
   const auto repeat = is_numbered(args)     ? client::Repeat::kNumbered
@@ -100,7 +122,7 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
   if (core_ == Core::kLeaderless || (core_ == Core::kOrdered && now - id_used_ < kIdleId)) {
     return core_ == Core::kLeaderless;
   }
-  auto reply = call(kOpen, client::Repeat::kHarmless, false);
+  auto reply = open_id();
   if (!reply) {
     return tl::unexpected(reply.error());
   }
@@ -111,8 +133,6 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
     id_used_ = now;
   } else if (reply->text.starts_with("REFUSED")) {
     core_ = Core::kLeaderless;
-  } else if (is_outage(*reply) && has_placement()) {
-    core_ = Core::kUnknown;  // an id needs all partitions, and the write only its own
   } else {
     if (reply->text.starts_with("UNKNOWN")) {  // whether there is an id now; the write was not sent
       reply->text = "TIMEOUT could not obtain a request id; nothing was done";
@@ -122,23 +142,73 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
   return core_ == Core::kLeaderless;
 }
 
-wire::Reply CliSender::describe_keyspace() {
-  if (in_transaction()) {
-    return {};
+// KV.ONCE OPEN waits for all partitions, but a write needs the id only in its own.
+Result<wire::Reply> CliSender::open_id() {
+  is_id_partial_ = false;
+  auto keyspace = ask_description();
+  if (!keyspace) {
+    return keyspace;
   }
+  if (has_independent_partitions(*keyspace)) {
+    const auto id = static_cast<std::int64_t>((draw() >> 1) | 1);
+    if (open_in_available_partitions(std::to_string(id))) {
+      return wire::Reply{wire::Reply::Type::kInteger, id, {}, {}};
+    }
+  }
+  return call(kOpen, client::Repeat::kHarmless, false);
+}
+
+// False if the node has refused the request. An id that is open already keeps its replies.
+bool CliSender::open_in_available_partitions(ByteView id) {
+  const ByteView open[] = {"KV.ONCE", "OPEN", id};
+  const auto sent = client_.call_in_background(open, kOpenWait);
+  if (!sent) {
+    return false;
+  }
+  const auto& reply = *sent;
+  if (reply && reply->is_error() && !is_outage(*reply)) {
+    return false;
+  }
+  is_id_partial_ = !reply || reply->is_error();
+  return true;
+}
+
+bool CliSender::lacks_leader(std::span<const ByteView> write) {
+  const auto command = node::unwrapped(write);
+  const auto position =
+      static_cast<std::size_t>(cmd::fixed_keys(node::find_command(command[0])->keys).first);
+  if (position >= command.size()) {
+    return false;
+  }
+  const ByteView where[] = {"KV.WHERE", command[position]};
+  const auto reply = call(where, client::Repeat::kHarmless, false).value_or(wire::Reply());
+  const auto& leader = wire::field_of(reply, "leader");
+  return !leader.is_nil() && leader.integer == 0;
+}
+
+Result<wire::Reply> CliSender::ask_description() {
   const ByteView describe[] = {"KV.KEYSPACE", "DESCRIBE",
                                keyspace_.empty() ? ByteView("0") : keyspace_};
-  return call(describe, client::Repeat::kHarmless, false).value_or(wire::Reply());
+  return call(describe, client::Repeat::kHarmless, false);
+}
+
+wire::Reply CliSender::describe_keyspace() {
+  return in_transaction() ? wire::Reply() : ask_description().value_or(wire::Reply());
 }
 
 Result<wire::Reply> CliSender::send_numbered(std::span<const ByteView> args) {
   const auto seq = std::to_string(++seq_);
   id_used_ = std::chrono::steady_clock::now();
   auto reply = call(numbered(args, id_, seq), client::Repeat::kNumbered, true);
+  // The write's partition may have been down when the id was opened.
+  if (is_id_partial_ && transaction_.empty() && reply && has_unknown_outcome(reply)) {
+    open_in_available_partitions(id_);
+    if (auto again = call(numbered(args, id_, seq), client::Repeat::kNumbered, true)) {
+      reply = std::move(again);
+    }
+  }
   // The id may be one that the nodes do not know any more.
-  const bool unknown = reply ? reply->is_error() && reply->text.starts_with("UNKNOWN")
-                             : reply.error().code == ErrorCode::kUnknown;
-  if (unknown) {
+  if (has_unknown_outcome(reply)) {
     core_ = Core::kUnknown;
   }
   // After WATCH, or a command that was not queued, the transaction cannot be sent again.

@@ -52,11 +52,13 @@ class CliSender {
   enum class Core : unsigned char { kUnknown, kOrdered, kLeaderless };
 
   Result<wire::Reply> call(std::span<const ByteView> args, client::Repeat repeat, bool is_users);
+  Result<wire::Reply> ask_description();
+  Result<wire::Reply> open_id();
+  bool open_in_available_partitions(ByteView id);
+  bool lacks_leader(std::span<const ByteView> write);
   Result<wire::Reply> send_numbered(std::span<const ByteView> args);
   Result<wire::Reply> resend_without_id(std::span<const ByteView> args);
   Result<wire::Reply> queue(std::span<const ByteView> args);
-  // Whether the selected keyspace's partitions can fail independently.
-  bool has_placement() { return !wire::field_of(describe_keyspace(), "replicas").is_nil(); }
   void set_prelude();
   void remember_settings(std::span<const ByteView> args, bool done);
   void tell_move(std::size_t connections_before, const client::Endpoint& before, bool repeated);
@@ -72,7 +74,8 @@ class CliSender {
   std::vector<std::vector<Bytes>> transaction_;  // MULTI and what followed, until something ends it
   // Of the keyspace that is selected.
   Core core_ = Core::kUnknown;
-  Bytes id_;  // kOrdered: from KV.ONCE OPEN
+  Bytes id_;                    // kOrdered: from KV.ONCE OPEN
+  bool is_id_partial_ = false;  // some partitions of a placed keyspace may not know the id
   std::uint64_t seq_ = 0;
   std::chrono::steady_clock::time_point id_used_;
 };
