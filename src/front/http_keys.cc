@@ -5,18 +5,45 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/checksum.h"
 #include "base/parse.h"
+#include "base/words.h"
 #include "front/http_console.h"
+#include "model/partitions.h"
 
 namespace kvorum::front {
 namespace {
 
+struct SkippedSlots {
+  std::uint16_t first = 0;
+  std::uint16_t last = 0;
+};
+
+// Parses ascending ranges, such as "0-4095,8192-12287".
+std::optional<std::vector<SkippedSlots>> parse_skipped_slots(ByteView text) {
+  std::vector<SkippedSlots> ranges;
+  while (!text.empty()) {
+    auto range = take_until(text, ',');
+    const auto first = parse_number<std::uint16_t>(take_until(range, '-'));
+    const auto last = parse_number<std::uint16_t>(range);
+    if (!first || !last || *first > *last || *last >= kSlotCount ||
+        (!ranges.empty() && *first <= ranges.back().last)) {
+      return std::nullopt;
+    }
+    ranges.push_back({*first, *last});
+  }
+  return ranges;
+}
+
 class KeysExchange final : public Exchange {
  public:
-  KeysExchange(Ask ask, Bytes pattern, Bytes cursor)
-      : Exchange(std::move(ask)), pattern_(std::move(pattern)), cursor_(std::move(cursor)) {}
+  KeysExchange(Ask ask, Bytes pattern, Bytes cursor, std::vector<SkippedSlots> skipped)
+      : Exchange(std::move(ask)),
+        pattern_(std::move(pattern)),
+        cursor_(std::move(cursor)),
+        skipped_(std::move(skipped)) {}
 
-  Step begin() override { return scan(); }
+  Step begin() override { return skip_slots() ? scan() : Step(respond()); }
   bool one_step() const override { return false; }
   std::size_t held() const override { return key_bytes_; }
 
@@ -61,6 +88,22 @@ class KeysExchange final : public Exchange {
     return {};
   }
 
+  // Moves the cursor past the skipped slots. Returns false, with the cursor "0", if no slot
+  // follows. A SCAN reads only one partition, so it never enters a skipped partition by itself.
+  bool skip_slots() {
+    auto slot = parse_number<std::uint64_t>(cursor_).value_or(0) >> kCursorSlotShift;
+    for (const auto& [first, last] : skipped_) {
+      if (slot >= first && slot <= last) {
+        slot = last + 1U;
+        cursor_ = std::to_string((slot % kSlotCount) << kCursorSlotShift);
+        if (slot == kSlotCount) {
+          return false;
+        }
+      }
+    }
+    return true;
+  }
+
   // COUNT doubles with each call, so a dense match overfills the page little, and a sparse one
   // advances quickly.
   Step scan() {
@@ -97,7 +140,7 @@ class KeysExchange final : public Exchange {
   }
 
   Step continue_page() {
-    if (cursor_ != "0" && keys_.size() < kPageKeys && scans_ < kMaxScans) {
+    if (cursor_ != "0" && skip_slots() && keys_.size() < kPageKeys && scans_ < kMaxScans) {
       return scan();
     }
     stage_ = Stage::kTypes;
@@ -161,6 +204,7 @@ class KeysExchange final : public Exchange {
 
   Bytes pattern_;
   Bytes cursor_;
+  std::vector<SkippedSlots> skipped_;
   Stage stage_ = Stage::kScan;
   int scans_ = 0;
   std::size_t count_ = kPageKeys;  // of the next SCAN
@@ -171,7 +215,7 @@ class KeysExchange final : public Exchange {
 }  // namespace
 
 Routed keys_exchange(const HttpRequest& request, const HttpTarget& target) {
-  constexpr ByteView kQuery[] = {"match", "cursor"};
+  constexpr ByteView kQuery[] = {"match", "cursor", "skip"};
   auto ask = parse_ask(request, target, kQuery);
   if (!ask) {
     return error_response(ask.error());
@@ -180,9 +224,15 @@ Routed keys_exchange(const HttpRequest& request, const HttpTarget& target) {
   if (cursor != nullptr && !parse_number<std::uint64_t>(*cursor)) {
     return error_response(Error{ErrorCode::kInvalidCursor, {}});
   }
+  const auto* skip = target.find("skip");
+  auto skipped = parse_skipped_slots(skip == nullptr ? ByteView() : ByteView(*skip));
+  if (!skipped) {
+    return error_response(400, "ERR",
+                          "skip must list ascending ranges of slots, such as 0-4095,8192-12287");
+  }
   const auto* pattern = target.find("match");
   return std::make_unique<KeysExchange>(std::move(*ask), pattern == nullptr ? "*" : *pattern,
-                                        cursor == nullptr ? "0" : *cursor);
+                                        cursor == nullptr ? "0" : *cursor, std::move(*skipped));
 }
 
 }  // namespace kvorum::front

@@ -5,8 +5,10 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/checksum.h"
 #include "front/http_front.h"
 #include "front/test_client.h"
+#include "model/partitions.h"
 
 namespace kvorum::front::keys_test {
 namespace {
@@ -82,7 +84,53 @@ TEST_F(KeyList, ASparseMatchTakesSeveralRequests) {
   EXPECT_TRUE(second["cursor"].is_null());
 }
 
+// Four partitions, each with one key that is named after its first slot.
+class PartitionedKeyList : public testing::Test {
+ protected:
+  std::vector<Bytes> names(ByteView query) {
+    node_.send(fmt::format("GET /v1/keys{} HTTP/1.1\r\nHost: h\r\n\r\n", query));
+    const auto response = node_.take();
+    const auto page = json::parse(response.substr(response.find("\r\n\r\n")));
+    EXPECT_TRUE(page.at("cursor").is_null());
+    std::vector<Bytes> out;
+    for (const auto& key : page.at("keys")) {
+      out.push_back(key.at("key").get<Bytes>());
+    }
+    return out;
+  }
+  static void answer(const Request& request, ReplyWriter& reply) {
+    if (request[0] == "SCAN") {
+      const std::uint64_t slot = std::stoull(request[1]) >> kCursorSlotShift;
+      reply.array(2);
+      reply.bulk(std::to_string(((slot + 4096) % kSlotCount) << kCursorSlotShift));
+      reply.array(1);
+      reply.bulk(std::to_string(slot));
+    } else if (request[0] == "KV.READABLE") {
+      reply.array(1);
+      reply.bulk(request[1]);
+    } else {
+      reply.error({ErrorCode::kNoPerm, {}});
+    }
+  }
+
+  HttpOptions options_;
+  TestClient node_{[this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
+                   [](const Request& request, ReplyWriter& reply) { answer(request, reply); }};
+};
+
+TEST_F(PartitionedKeyList, SkipsThePartitionsThatTheRequestNames) {
+  using testing::ElementsAre;
+  EXPECT_THAT(names(""), ElementsAre("0", "4096", "8192", "12288"));
+  EXPECT_THAT(names("?skip=0-4095"), ElementsAre("4096", "8192", "12288"));
+  EXPECT_THAT(names("?skip=4096-8191,8192-12287"), ElementsAre("0", "12288"));
+  EXPECT_THAT(names("?skip=0-4095,12288-16383"), ElementsAre("4096", "8192"));
+  EXPECT_THAT(names("?skip=0-16383"), ElementsAre());
+}
+
 TEST_F(KeyList, RejectsBadParameters) {
+  for (const auto* skip : {"x", "5", "5-4", "0-16384", "5-9,0-4", "0-5,5-9"}) {
+    EXPECT_EQ(get(fmt::format("?skip={}", skip))["code"], "ERR") << skip;
+  }
   EXPECT_EQ(get("?cursor=x")["code"], "ERR");
   EXPECT_EQ(get("?prefix=a")["code"], "ERR");
   EXPECT_TRUE(node_.asked().empty());

@@ -561,6 +561,9 @@ class Console(unittest.TestCase):
         self.cluster.kill(2)
         self.cluster.kill(3)
         self.expect("#placement .bad", "none", "2 .* unreachable", "3 .* unreachable")
+        self.click("#tabs [data-tab=keys]")
+        self.click("#search")
+        self.expect("#browser-note", "Slots 0-16383 have no leader")
 
     def test_cluster_start_prints_the_address(self):
         self.cluster.stop()

@@ -11,7 +11,7 @@ import { bindKeyspaceField, showKeyspaceField } from "./keyspace_field.js";
 /** @import { ApiError } from "./api.js" */
 /**
  * @typedef {{keys: Map<string, ListedKey>, cursor: ?string, isLoading: boolean,
- *   error?: ApiError}} Page
+ *   skipped: Set<string>, error?: ApiError}} Page
  */
 
 const PAGE_KEYS = 50;  // a page ends with the response that reaches this number
@@ -27,6 +27,8 @@ let search = null;
 let starts = [];  // the cursors of the pages up to the one that is shown
 /** @type {?Page} */
 let page = null;
+/** @type {PlacedPartition[]} */
+let placement = [];
 
 /** @type {(ms?: number) => string} */
 function ttlOf(ms) {
@@ -66,6 +68,11 @@ function pageNote() {
   return `Page ${starts.length}${page.cursor === null ? " (last)" : ""}: ${count}, unsorted`;
 }
 
+function skippedNote() {
+  return page.skipped.size > 0 && html("span.error",
+    ` Slots ${[...page.skipped].join(", ")} have no leader, so their keys are not listed.`);
+}
+
 function showPage() {
   const keys = [...page?.keys ?? []];
   // One sorted page of several would seem to lack the keys that are on the others.
@@ -74,19 +81,28 @@ function showPage() {
   }
   render(byId("key-list"), keys.length > 0 && html("div.rows",
     table(["Key", "Type", "TTL", "Size"], keys.map(([key, listed]) => keyRow(key, listed)))));
-  render(byId("browser-note"), page && pageNote());
+  render(byId("browser-note"), page && [pageNote(), skippedNote()]);
   byId("stop-search").hidden = !page?.isLoading;
   byId("previous-page").toggleAttribute("disabled", starts.length < 2);
   byId("next-page").toggleAttribute("disabled", !page?.cursor);
 }
 
+// The slot ranges of the searched keyspace's partitions that would make a request fail.
+const unavailableSlots = () => placement
+  .filter(({ keyspace, leader }) => keyspace === search.keyspace && !leader)
+  .map(({ first_slot: first, last_slot: last }) => `${first}-${last}`);
+
 // Each request examines a limited number of keys, so a sparse match takes many of them.
 async function loadPage() {
-  const mine = (page = { keys: new Map(), cursor: starts.at(-1), isLoading: true });
+  page = { keys: new Map(), cursor: starts.at(-1), isLoading: true, skipped: new Set() };
+  const mine = page;
   const isWanted = () => page === mine && mine.isLoading;
   showPage();
   while (isWanted()) {
-    const query = queryOf({ ...search, keyspace: utf8(search.keyspace), cursor: mine.cursor });
+    const skip = unavailableSlots();
+    skip.forEach((slots) => mine.skipped.add(slots));
+    const query = queryOf(
+      { ...search, keyspace: utf8(search.keyspace), cursor: mine.cursor, skip: skip.join(",") });
     const result = await call("", `v1/keys?${query}`).catch((error) => error);
     if (!isWanted()) {
       return;
@@ -122,6 +138,7 @@ export function showBrowser() {
 
 /** @type {(latest: ?Cluster) => void} */
 export function showBrowserForm(latest) {
+  placement = latest?.placement ?? [];
   showKeyspaceField(fields, latest?.keyspaces ?? []);
 }
 
