@@ -52,8 +52,9 @@ groups:
             {{ $labels.instance }} does not serve {{ $labels.requests }}
           description: /readyz and KV.STATUS report the reason.
 
+      # A node reports the first metric only for its own replicas, and all of those may be down.
       - alert: KvorumNoLeader
-        expr: kvorum_partition_leader == 0
+        expr: kvorum_partition_leader == 0 or ignoring (keyspace) kvorum_placement_leader == 0
         for: 1m
         labels: {severity: critical}
         annotations:

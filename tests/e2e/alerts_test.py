@@ -20,6 +20,7 @@ SYNC_BUCKET = 'kvorum_disk_sync_duration_seconds_bucket{le="%s"}'
 BACKUP = 'kvorum_last_backup_timestamp_seconds{cluster_id="%s",instance="%s"}'
 INFO = 'kvorum_node_info{cluster_id="%s",instance="%s",version="%s"}'
 MEMBERS = 'kvorum_members{cluster_id="%s",instance="%s"}'
+PLACED_LEADER = 'kvorum_placement_leader{keyspace="main",partition="7"}'
 UP = 'up{job="kvorum"}'
 CHANGING = 'kvorum_membership_changing{cluster_id="a"}'
 
@@ -31,6 +32,7 @@ HEALTHY = {
     MEMBERS % ("b", 3): "1x60",
     "kvorum_ready": "1x60",
     "kvorum_partition_leader": "2x60",
+    PLACED_LEADER: "2x60",
     "kvorum_partition_alarm": "0x60",
     "kvorum_partition_repairs_total": "1x60",
     "kvorum_peer_up": "1x60",
@@ -69,6 +71,7 @@ FAULTS = [
     (EXPIRY, f"{29 * DAY}x60", []),  # a renewal is a day late
     ("kvorum_ready", "0x60", ["NotReady"]),
     ("kvorum_partition_leader", "0x60", ["NoLeader"]),
+    (PLACED_LEADER, "0x60", ["NoLeader"]),  # no running node has a replica
     ("kvorum_partition_alarm", "1x60", ["IntegrityAlarm"]),
     ("kvorum_partition_repairs_total", "0x30 1x30", ["ReplicaRepaired"]),
     ("kvorum_peer_up", "0x60", ["PeerLinkDown"]),
