@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <thread>
@@ -9,6 +10,7 @@
 #include "app/address_flags.h"
 #include "app/members/admin.h"
 #include "app/members/member_wait.h"
+#include "app/members/placed_votes.h"
 #include "app/verbs.h"
 #include "lab/text_table.h"
 
@@ -25,7 +27,17 @@ struct MembersFlags {
   bool no_wait = false;
 };
 
-void print_members(const MemberTable& table) {
+// Prints nothing if the user may not run INFO.
+void print_placed_votes(Admin& admin, const MemberTable& table) {
+  if (std::ranges::all_of(table.members, [](const auto& one) { return one.role == "voter"; })) {
+    return;
+  }
+  if (const auto topology = admin.call({"INFO", "topology"})) {
+    fmt::print("{}", describe_placed_votes(table, topology->text));
+  }
+}
+
+void print_members(Admin& admin, const MemberTable& table) {
   lab::TextRows rows = {{"node", "address", "state", "role", "link"}};
   const bool has_zones = table.has_zones();
   if (has_zones) {
@@ -39,6 +51,7 @@ void print_members(const MemberTable& table) {
     }
   }
   fmt::print("{}", lab::text_table(rows, {{}, {}, {.min_width = 8}, {.min_width = 7}}));
+  print_placed_votes(admin, table);
   for (const auto& member : table.members) {
     if (member.announced) {
       fmt::print("node {} announces {}\n", member.id.value(), to_string(*member.announced));
@@ -82,7 +95,7 @@ Result<void> remove_node(Admin& admin, const MembersFlags& flags) {
   }
   return admin.wait_until_settled(node, true).map([&](const MemberTable& table) {
     fmt::print("node {} is removed\n", flags.node);
-    print_members(table);
+    print_members(admin, table);
   });
 }
 
@@ -147,7 +160,8 @@ void add_members_verb(CLI::App& app, int& exit_code) {
       }
       const NodeId node(flags->node);
       auto table = wait_for_admission(admin, node);
-      return (table && wait->parsed() ? wait_until_ready(admin, node) : table).map(print_members);
+      return (table && wait->parsed() ? wait_until_ready(admin, node) : table)
+          .map([&](const MemberTable& shown) { print_members(admin, shown); });
     });
     exit_code = done ? kOk : report(done.error());
   });
