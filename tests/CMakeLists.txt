@@ -27,7 +27,7 @@ list(APPEND more merge_sessions)
 list(APPEND everyday redis_cluster)
 list(APPEND everyday readme)
 list(APPEND more redis_cluster_clients placement zones)
-list(APPEND more forwarding forwarding_faults scaling)
+list(APPEND more forwarding forwarding_faults scaling placed_tools)
 list(APPEND everyday expected_failures)
 
 foreach(name build passed phases run_seeds run_tests)
