@@ -88,7 +88,7 @@ groups:
           description: The logs of both nodes give the reason.
 
       - alert: KvorumNodeCannotVote
-        expr: kvorum_voter == 0 unless kvorum_voter_expected == 0
+        expr: (kvorum_voter == 0 unless kvorum_voter_expected == 0) or kvorum_disk_lost == 1
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -76,6 +76,8 @@ constexpr Source kInfo[] = {
     {"voter", "kvorum_voter", "Whether the node is a voter", MetricType::Gauge},
     {"voter_expected", "kvorum_voter_expected", "Whether the node is meant to be a voter",
      MetricType::Gauge},
+    {"disk_lost", "kvorum_disk_lost", "Whether the node lacks a vote because it lost its disk",
+     MetricType::Gauge},
     {"lag", "kvorum_lag_entries", "Committed log entries that are not yet applied",
      MetricType::Gauge},
     {"elections", "kvorum_elections_total", "Leader elections that this node has seen",

@@ -17,7 +17,7 @@ Result<void> BusyScripts::admit(const Session& session, const CommandSpec& row) 
     return {};
   }
   const auto runs = [&](bool function) {
-    if (remote_.find(session.keyspace, function, threshold_ms_)) {
+    if (session.door != Door::kCluster && remote_.find(session.keyspace, function, threshold_ms_)) {
       return true;
     }
     return partitions_.ready().any([this, function](Partition& partition) {

@@ -50,8 +50,8 @@ DispatchModule::DispatchModule(const Deps& deps)
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
                             deps.cluster.metadata, deps.partitions, deps.ordered.groups,
                             deps.leaderless.tokens, levels}),
-      replica_waits({deps.runtime, deps.sessions, deps.cluster, deps.partitions,
-                     deps.leaderless.replica, deps.ordered.groups}),
+      replica_waits(
+          {deps.runtime, deps.sessions, deps.cluster, deps.partitions, deps.leaderless.replica}),
       client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins, pause) {
   auto& handlers = deps.handlers;
   deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));

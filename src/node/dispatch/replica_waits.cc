@@ -133,7 +133,7 @@ Result<ReplicaWaits::Wait> ReplicaWaits::make_wait(const Session& session,
   const auto limit = terms.timeout_ms == 0 ? kLongestReplicaWait
                                            : std::min(std::chrono::milliseconds(terms.timeout_ms),
                                                       kLongestReplicaWait);
-  Wait wait{session.id, session.keyspace, terms, deps_.runtime.now().mono + limit};
+  Wait wait{session.id, terms, deps_.runtime.now().mono + limit};
   bool is_synced = deps_.runtime.options().durable;
   for (const auto& entry : session.writes.sources()) {
     if (!deps_.cluster.metadata.is_dropped(entry.first.partition)) {
@@ -178,8 +178,11 @@ std::uint64_t ReplicaWaits::begin(Wait&& made) {
 
 // One copy of a write is the original, whichever node holds it.
 std::int64_t ReplicaWaits::count(const Wait& wait) const {
+  const auto& membership = deps_.cluster.membership;
   if (wait.sources.empty()) {
-    return static_cast<std::int64_t>(deps_.groups.reachable_copies(wait.keyspace));
+    return std::ranges::count_if(membership.nodes(), [&](NodeId node) {
+      return node != deps_.runtime.self() && membership.is_up(node);
+    });
   }
   std::size_t fewest = SIZE_MAX;
   std::size_t at = 0;

@@ -11,7 +11,6 @@
 #include "model/query.h"
 #include "node/cluster/module.h"
 #include "node/leaderless/leaderless.h"
-#include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
@@ -38,7 +37,6 @@ class ReplicaWaits {
     ClusterModule& cluster;
     Partitions& partitions;
     const Leaderless& leaderless;
-    const GroupDirectory& groups;
   };
 
   explicit ReplicaWaits(const Deps& deps)
@@ -55,7 +53,6 @@ class ReplicaWaits {
 
   struct Wait {
     ConnId conn;
-    KeyspaceId keyspace;  // whose replicas count if there are no sources
     WaitTerms terms;
     Instant deadline;
     WriteHistory::Sources sources = {};

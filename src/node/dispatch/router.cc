@@ -74,6 +74,8 @@ bool flushes_all_databases(const Command& command) {
   return command.op == Op::kFlush && command.number != 0;
 }
 
+bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
+
 // Such a script starts in the keyspace's first partition, which stops it if its first key is
 // elsewhere (kv/evaluation/redirect.h). A write follows that redirect only once it is committed, so
 // no resend can still run in the first partition. A transaction must not name or watch any key.
@@ -122,7 +124,11 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
     if (auto chosen = choose(session, *keyspace, command, route); !chosen) {
       return tl::unexpected(std::move(chosen.error()));
     }
-    if (route.destination == Destination::kNowhere) {
+    if (route.destination == Destination::kDivided && inspects_replicas(command.op)) {
+      if (auto kept = keep_inspection_local(*keyspace, around, route); !kept) {
+        return tl::unexpected(std::move(kept.error()));
+      }
+    } else if (route.destination == Destination::kNowhere) {
       return deps_.port.make_empty_result(command.op, around.receipt);
     }
   }
@@ -204,6 +210,27 @@ Result<void> Router::choose(const Session& session, const Keyspace& keyspace, Co
   route.destination = choose_destination(facts);
   return route.destination == Destination::kRedirect ? deps_.port.check_owner(session, slot)
                                                      : Result<void>();
+}
+
+Result<void> Router::keep_inspection_local(const Keyspace& keyspace, const Wrappers& around,
+                                           Route& route) const {
+  std::vector<PartitionId> own;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto* const replica = deps_.ordered_writes.partitions.find(id);
+    if (replica != nullptr && replica->integrity().quarantined()) {
+      return tl::unexpected(Quarantine::refusal(*replica));
+    }
+    if (takes_requests(replica)) {
+      own.push_back(id);
+    }
+  }
+  const bool is_weak = around.level && (around.level->kind == LevelKind::kEventual ||
+                                        around.level->kind == LevelKind::kPrefix);
+  if (!own.empty() && (is_weak || !deps_.operations.version.allows(kReplicaQueriesSince))) {
+    route.destination = Destination::kLocal;
+    route.only = std::move(own);
+  }
+  return {};
 }
 
 Result<void> Router::widen(const Keyspace& keyspace, Command& command, RouteFacts& facts,

@@ -85,6 +85,10 @@ class Router {
                       PartitionId id) const;
   Result<void> choose(const Session& session, const Keyspace& keyspace, Command& command,
                       Route& route) const;
+  // KV.DUMP and KV.DIGEST ask no other node at the weakest levels, if this one has any partition.
+  // Nor does another node's data stand in for a damaged replica.
+  Result<void> keep_inspection_local(const Keyspace& keyspace, const Wrappers& around,
+                                     Route& route) const;
   // Sets what differs for a command that concerns more than the partition of its keys.
   Result<void> widen(const Keyspace& keyspace, Command& command, RouteFacts& facts,
                      Route& route) const;

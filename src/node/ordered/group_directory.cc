@@ -76,12 +76,6 @@ std::uint64_t GroupDirectory::placement_number(PartitionId id) const {
   return metadata_.is_placed(id) ? metadata_.keyspace_of(id)->placement.number : 0;
 }
 
-bool GroupDirectory::is_voter() const {
-  return metadata_.votes(runtime_.self()) || partitions_.any([this](const Partition& one) {
-    return one.is_resident() && metadata_.is_placed(one.id());
-  });
-}
-
 Error GroupDirectory::no_leader(PartitionId id) const {
   if (!metadata_.is_placed(id)) {
     return health_.no_leader();

@@ -48,8 +48,6 @@ class GroupDirectory {
   // The voters that the group works towards, and the number of their placement (0: it has none).
   std::vector<NodeId> wanted_voters(PartitionId id) const;
   std::uint64_t placement_number(PartitionId id) const;
-  // Whether this node is meant to vote in any group.
-  bool is_voter() const;
 
   Leadership leadership(PartitionId id) const;
   bool is_available(PartitionId id) const { return leadership(id).leader != NodeId(); }

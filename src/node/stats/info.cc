@@ -379,7 +379,8 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
       {"write_usec", deps_.statistics.writes().histogram()},
       {"peer_port_unauthenticated", deps_.runtime.options().open_peer_port},
       {"failed_logins", deps_.logins.failures()},
-      {"voter_expected", deps_.groups.is_voter()},
+      {"voter_expected", deps_.metadata.votes(deps_.runtime.self())},
+      {"disk_lost", deps_.voter_recovery.is_voteless()},
       {"disk_sync_usec", deps_.statistics.syncs().histogram()},
   };
   add_cluster_state(out.fields);
@@ -411,7 +412,7 @@ void Info::add_cluster_state(status::Fields& fields) const {
 
 bool Info::is_voter() const {
   return deps_.metadata.registered().contains(deps_.runtime.self()) &&
-         !deps_.voter_recovery.is_voteless() && deps_.groups.is_voter();
+         !deps_.voter_recovery.is_voteless() && deps_.metadata.votes(deps_.runtime.self());
 }
 
 }  // namespace kvorum::node

@@ -7,11 +7,12 @@ namespace kvorum::node {
 InfoRequest::InfoRequest(Runtime& runtime, ClusterModule& cluster, GroupDirectory& groups,
                          RequestPtr info)
     : runtime_(runtime), cluster_(cluster), groups_(groups), info_(std::move(info)) {
-  constexpr Duration kReportTimeout = 500ms;
-  timeout = kReportTimeout;
+  timeout = kNoTimeout;
 }
 
 Result<void> InfoRequest::start(Session& session, const Command& /*command*/) {
+  constexpr Duration kReportTimeout = 500ms;
+  deadline_ = runtime_.now().mono + kReportTimeout;
   for (const auto node : outdated_leaders(session)) {
     cluster_.queries.tell(
         {runtime_.self(), node, 0, KeyspaceId(), {}, PeerCommand{PeerOp::kReportWanted}.encode()});
@@ -20,16 +21,15 @@ Result<void> InfoRequest::start(Session& session, const Command& /*command*/) {
 }
 
 bool InfoRequest::ready(Session& session) {
-  if (is_cancelled_ || outdated_leaders(session).empty()) {
+  if (runtime_.now().mono >= deadline_ || outdated_leaders(session).empty()) {
     return true;
+  }
+  if (!timer_) {
+    timer_.emplace(runtime_.timers(), [this, conn = session.id] { runtime_.wake(conn); });
+    timer_->set(deadline_);
   }
   groups_.wake_on_report(session.id);
   return false;
-}
-
-std::optional<Error> InfoRequest::cancel(Session& /*session*/) {
-  is_cancelled_ = true;
-  return std::nullopt;
 }
 
 std::vector<NodeId> InfoRequest::outdated_leaders(const Session& session) const {

@@ -22,8 +22,6 @@ class InfoRequest final : public Request {
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session& session) override;
   void reply(Session& session) override { info_->reply(session); }
-  // The reply then has the old statistics.
-  std::optional<Error> cancel(Session& session) override;
 
  private:
   // The leaders whose reports lack a write of the session, without those that are not heard.
@@ -33,7 +31,8 @@ class InfoRequest final : public Request {
   ClusterModule& cluster_;
   GroupDirectory& groups_;
   RequestPtr info_;
-  bool is_cancelled_ = false;
+  std::optional<Timer> timer_;
+  Instant deadline_;  // the reply then has the old statistics
 };
 
 }  // namespace kvorum::node

@@ -120,10 +120,9 @@ TEST_F(PlacedReportsTest, AnOlderClusterSendsNoNewMessages) {
 TEST_F(PlacedReportsTest, CountsAreThoseOfThePartition) {
   for (const auto at : {leader(1), follower(), origin}) {
     auto one = plain(at);
-    EXPECT_EQ(one.ask("WAIT 5 10"), "2") << at;
     EXPECT_THAT(one.ask("KV.AT w=3 SET k v"), AllOf(StartsWith("-LEVEL"), HasSubstr("2 of 3")));
     EXPECT_EQ(one.ask("KV.AT w=2 SET k v"), "OK");
-    EXPECT_EQ(TestClient(*cluster, at, "1").ask("WAIT 5 10"), "5") << at;
+    EXPECT_EQ(one.ask("WAIT 5 100"), "2") << at;
   }
 }
 
@@ -271,6 +270,19 @@ TEST_F(PartlyPlacedTest, DigestAndDumpCoverAllPartitions) {
   }
 }
 
+TEST_F(PartlyPlacedTest, AWeakDumpListsOnlyTheOwnReplicas) {
+  start(6);
+  place();
+  for (const std::string key : {"a", "b", "c", "d"}) {
+    ASSERT_EQ(cluster->ask(1, "SET " + key + " value"), "OK");
+  }
+  cluster->run_for(500ms);
+  const auto at = outsider(1);
+  cluster->isolate(at);
+  EXPECT_THAT(cluster->ask(at, "KV.AT eventual KV.DUMP"),
+              AllOf(HasSubstr("value"), testing::Not(HasSubstr("\"b\""))));
+}
+
 TEST_F(PartlyPlacedTest, MemoryUsageIsTheSameAtEveryNode) {
   start(6);
   place();
@@ -295,17 +307,16 @@ TEST_F(PartlyPlacedTest, LeadTakesThePartitionsOfTheNode) {
   }
 }
 
-TEST_F(PartlyPlacedTest, ALearnerOfTheMetadataVotesInItsPartitions) {
+TEST_F(PartlyPlacedTest, ALearnerOfTheMetadataReportsItsLostVotes) {
   start(6, [](Options& options) { options.vote_again_after = 600s; });
   const auto learner = group(1, 0)->config().learners.at(0).value();
   const auto info = [&] { return cluster->ask(learner, "INFO kvorum"); };
-  EXPECT_THAT(info(), AllOf(HasSubstr("\nvoter:0"), HasSubstr("voter_expected:0")));
   place();
-  EXPECT_THAT(info(), AllOf(HasSubstr("\nvoter:1"), HasSubstr("voter_expected:1")));
+  EXPECT_THAT(info(), AllOf(HasSubstr("voter_expected:0"), HasSubstr("disk_lost:0")));
   cluster->wipe(learner);
   cluster->start(learner, false);
   cluster->run_for(5s);
-  EXPECT_THAT(info(), AllOf(HasSubstr("\nvoter:0"), HasSubstr("voter_expected:1")));
+  EXPECT_THAT(info(), AllOf(HasSubstr("voter_expected:0"), HasSubstr("disk_lost:1")));
   EXPECT_THAT(cluster->ask(learner, "KV.STATUS"), HasSubstr("disk-lost"));
 }
 
