@@ -23,6 +23,13 @@ void BatchSender::close() {
   }
 }
 
+void BatchSender::await_last() {
+  const auto seq = first_ + batches_.size() - 1;
+  if (awaited_.empty() || awaited_.back() != seq) {
+    awaited_.push_back(seq);
+  }
+}
+
 void BatchSender::on_acknowledged(std::uint64_t seq) {
   for (; first_ <= seq && !batches_.empty(); ++first_) {
     if (batches_.size() == 1) {
@@ -33,6 +40,9 @@ void BatchSender::on_acknowledged(std::uint64_t seq) {
     if (sent_ > 0) {
       --sent_;
       sent_bytes_ -= size;
+    }
+    if (!awaited_.empty() && awaited_.front() == first_) {
+      awaited_.pop_front();
     }
     batches_.pop_front();
     silent_ticks_ = 0;
@@ -74,6 +84,13 @@ void BatchReceiver::add(std::uint64_t seq, ByteView records) {
   }
   if (seq >= next_) {
     waiting_.try_emplace(seq, records);
+  }
+}
+
+void BatchReceiver::preview(const std::function<void(ByteView records)>& handler) {
+  for (next_preview_ = std::max(next_preview_, next_); waiting_.contains(next_preview_);
+       ++next_preview_) {
+    handler(waiting_.at(next_preview_));
   }
 }
 

@@ -33,6 +33,12 @@ class BatchSender {
   Batch& open(std::uint64_t ticket);
   // Later records go into another batch.
   void close();
+  // Makes is_settled() depend on the batch that open() has just returned.
+  void await_last();
+  // Whether the awaited batches up to that ticket are acknowledged.
+  bool is_settled(std::uint64_t ticket) const {
+    return awaited_.empty() || batches_[awaited_.front() - first_].ticket > ticket;
+  }
   const std::deque<Batch>& unacknowledged() const { return batches_; }
   // The number of the oldest batch that may still be sent.
   std::uint64_t first() const { return first_; }
@@ -46,6 +52,7 @@ class BatchSender {
 
  private:
   std::deque<Batch> batches_;
+  std::deque<std::uint64_t> awaited_;  // batch numbers, ascending
   std::uint64_t first_ = 1;
   bool open_ = false;  // the last batch still takes records
   std::size_t closed_bytes_ = 0;
@@ -63,6 +70,8 @@ class BatchReceiver {
   // The sender has abandoned all batches below `first`.
   void skip_to(std::uint64_t first);
   void add(std::uint64_t seq, ByteView records);
+  // Passes on each batch once and in order, even if consume() is waiting at an earlier one.
+  void preview(const std::function<void(ByteView records)>& handler);
   // Passes on the batches that are next in order. Returns whether one was completed.
   bool consume(const Consume& handler);
   bool empty() const { return waiting_.empty(); }
@@ -70,6 +79,7 @@ class BatchReceiver {
 
  private:
   std::uint64_t next_ = 1;
+  std::uint64_t next_preview_ = 1;
   std::map<std::uint64_t, Bytes> waiting_;
 };
 

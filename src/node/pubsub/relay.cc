@@ -55,10 +55,7 @@ void Relay::send_logged(const RelayRecord& record) {
 
 void Relay::send_changes(const RelayRecord& record, const std::function<bool(NodeId)>& selects) {
   for (auto& [node, peer] : peers_) {
-    if (peer.sender.bytes() > kMaxBacklogBytes) {
-      give_up(peer);
-    }
-    if (peer.wants_changes() && selects(node)) {
+    if (peer.wants_changes() && peer.sender.bytes() <= kMaxChangeBacklogBytes && selects(node)) {
       append(peer, record);
     }
   }
@@ -128,8 +125,7 @@ Relay::Ticket Relay::wait(ConnId conn) {
 
 bool Relay::is_settled(Ticket ticket) const {
   return std::all_of(peers_.begin(), peers_.end(), [ticket](const auto& entry) {
-    const auto& batches = entry.second.sender.unacknowledged();
-    return !entry.second.reachable || batches.empty() || batches.front().ticket > ticket;
+    return !entry.second.reachable || entry.second.sender.is_settled(ticket);
   });
 }
 
@@ -220,6 +216,9 @@ void Relay::tick() {
 
 void Relay::process() {
   for (auto& [node, peer] : peers_) {
+    if (tracking_ == TrackingDemand::kChanges) {
+      peer.receiver.preview([this](ByteView records) { consume_changes(records); });
+    }
     if (!peer.receiver.empty() && peer.receiver.consume([this, &from = peer](ByteView records) {
           return consume(from, records);
         })) {
@@ -262,6 +261,9 @@ void Relay::drain(Output& out) {
 BatchSender::Batch& Relay::append(Peer& peer, const RelayRecord& record) {
   auto& batch = peer.sender.open(ticket_);
   encode(record, batch.records);
+  if (record.type != RecordType::kProgress && record.type != RecordType::kChanges) {
+    peer.sender.await_last();
+  }
   return batch;
 }
 
@@ -334,6 +336,15 @@ void Relay::on_tracking(Peer& peer, std::uint64_t demand) {
   }
 }
 
+void Relay::consume_changes(ByteView records) {
+  RelayRecord record;
+  for (Reader reader(records); decode(reader, record);) {
+    if (record.type == RecordType::kChanges) {
+      on_changes_(record);
+    }
+  }
+}
+
 ByteView Relay::consume(Peer& peer, ByteView records) {
   RelayRecord record;
   for (Reader reader(records); decode(reader, record); records = reader.rest()) {
@@ -342,8 +353,7 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
       case RecordType::kTermEnd:
         on_logged_record_(record);
         break;
-      case RecordType::kChanges:
-        on_changes_(record);
+      case RecordType::kChanges:  // see consume_changes()
         break;
       case RecordType::kProgress:  // it is wrong if the peer has skipped a message
         if (!awaits_announcement(peer)) {
@@ -376,6 +386,7 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
         if (record.number != 0 && peer.skipped) {
           ++peer.losses;
           peer.sender.open(ticket_);  // resent until the peer has seen the new number
+          peer.sender.await_last();
         }
         break;
       case RecordType::kTracking:

@@ -26,6 +26,8 @@ class Relay {
  public:
   // A peer with more unacknowledged bytes is treated as unreachable.
   static constexpr std::size_t kMaxBacklogBytes = std::size_t{256} << 20;
+  // A peer with more gets no changes. It notices the gap, and invalidates its clients' caches.
+  static constexpr std::size_t kMaxChangeBacklogBytes = BatchSender::kWindowBytes / 2;
 
   using Counts = TopicTable<std::uint64_t>;
   using Ticket = std::uint64_t;
@@ -65,7 +67,7 @@ class Relay {
   bool is_wanted(const Publication& message) const;
 
   // The ticket is settled, and the connection woken, when the reachable peers have acknowledged
-  // everything that is queued now.
+  // everything that is queued now, except progress reports and changes.
   Ticket wait(ConnId conn);
   bool is_settled(Ticket ticket) const;
   bool is_congested() const;
@@ -145,6 +147,8 @@ class Relay {
   void resume(Peer& peer);
   RelayRecord tracking_record() const;
   void on_tracking(Peer& peer, std::uint64_t demand);
+  // Changes do not depend on the order of messages, so nothing holds them back.
+  void consume_changes(ByteView records);
   // Returns the records that wait at a barrier, or for a late announcement.
   ByteView consume(Peer& peer, ByteView records);
 

@@ -107,9 +107,12 @@ void RelayedLogs::tick() {
 
 void RelayedLogs::report_progress(const Partition& partition, Source& source) {
   const auto applied = partition.machine().applied();
-  if (source.relays && source.reported < applied && is_between_entries(partition) &&
+  const auto now = runtime_.now().mono;
+  const bool is_due = source.reported < applied || now >= source.repeat_at;
+  if (source.relays && is_due && is_between_entries(partition) &&
       version_.allows(kRelayHandoverSince) && (local_.clients() > 0 || relay_.has_subscribers())) {
     source.reported = applied;
+    source.repeat_at = now + kProgressRepeatInterval;
     queue({.type = RelayRecord::Type::kProgress, .number = applied.value()}, partition.id(),
           source.applied);
   }

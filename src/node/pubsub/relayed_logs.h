@@ -19,6 +19,8 @@ namespace kvorum::node {
 class RelayedLogs {
  public:
   static constexpr Duration kTermEndTimeout = 2s;
+  // An idle partition repeats its progress report, for the nodes that have missed it.
+  static constexpr Duration kProgressRepeatInterval = 1s;
   static constexpr std::size_t kMaxHeldBytes = std::size_t{32} << 20;
   // Between two calls of flush(). Beyond it the subscribers are disconnected.
   static constexpr std::size_t kMaxPendingBytes = std::size_t{128} << 20;
@@ -57,6 +59,7 @@ class RelayedLogs {
     Term with_messages;  // the last one
     RecentChannels recent = {};
     Index reported = {};  // by the last kProgress
+    Instant repeat_at = {};
     std::set<Term> led = {};
     bool is_covered = false;
     bool relays = false;  // the term `applied`

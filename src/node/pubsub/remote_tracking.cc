@@ -149,8 +149,8 @@ void RemoteTracking::tick() {
   // Other connections may still read such a partition, through another of its replicas.
   if (wanted_since_ && now - checked_at_ >= Tracking::kMaxLag && !KVORUM_MUTANT(kCacheOverGap)) {
     checked_at_ = now;
-    for (const auto id : missing_feeds()) {
-      deps_.tracking.invalidate_broadcast(deps_.metadata.keyspace_of(id)->id);
+    if (!missing_feeds().empty()) {
+      deps_.tracking.invalidate_broadcast();
     }
   }
   std::erase_if(local_, [this](const auto& entry) { return replica_of(entry.first) == nullptr; });

@@ -208,7 +208,7 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
   if (!writer && KVORUM_MUTANT(kMissInvalidation)) {
     return;
   }
-  on_change(key, {partition, writer});
+  on_change(key, {partition, connection_of(writer)});
   if (const auto client = clients_.find(writer); client != clients_.end()) {
     const auto& session = sessions_.at(writer);
     const auto* reads =
@@ -217,6 +217,11 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
       client->second.written.emplace(key);
     }
   }
+}
+
+ConnId Tracking::connection_of(ConnId writer) const {
+  const auto* const lane = is_lane(writer) ? sessions_.find(writer) : nullptr;
+  return lane != nullptr && lane->hosted == nullptr ? lane->lane->connection().id : writer;
 }
 
 void Tracking::on_remote_change(PartitionId partition, ByteView key, Version write) {
@@ -318,10 +323,9 @@ void Tracking::invalidate_all() {
   monitored_.clear();
 }
 
-void Tracking::invalidate_broadcast(std::optional<KeyspaceId> selected) {
+void Tracking::invalidate_broadcast() {
   for (const auto& [conn, client] : clients_) {
-    if (client.is_confirmed && !client.prefixes.empty() &&
-        (!selected || sessions_.at(conn).keyspace == *selected)) {
+    if (client.is_confirmed && !client.prefixes.empty()) {
       outdated_clients_.insert(conn);
     }
   }

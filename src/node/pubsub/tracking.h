@@ -57,7 +57,7 @@ class Tracking final : public KeyObserver {
                         std::optional<Version> own);
   void invalidate_all();
   // The same only for the BCAST clients, which may fill their caches through other connections.
-  void invalidate_broadcast(std::optional<KeyspaceId> selected = {});
+  void invalidate_broadcast();
   // Every 100 ms.
   void tick(LagMonitor& monitor, Instant now);
   // Invalidates everything for the clients whose database rules have changed, because they get
@@ -117,6 +117,8 @@ class Tracking final : public KeyObserver {
     Writer writer;
   };
 
+  // The connection of a local lane. Any other ID is returned unchanged.
+  ConnId connection_of(ConnId writer) const;
   bool may_see(const Session& session, PartitionId partition, ByteView key) const;
   void on_change(ByteView key, const Writer& writer);
   void invalidate(ByteView key, TrackingTable::Readers readers, const Writer& writer);

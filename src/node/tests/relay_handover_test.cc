@@ -84,6 +84,22 @@ TEST_F(RelayHandoverTest, ACrashAfterAllMessagesWereRelayedDisconnectsNobody) {
   EXPECT_EQ(received(news), "12");
 }
 
+TEST_F(RelayHandoverTest, ANodeThatRestartedWhileThePartitionWasIdleKeepsItsSubscribers) {
+  subscribe("news");
+  publish("news", 1);
+  cluster->run_for(300ms);
+  cluster->crash(origin);
+  cluster->start(origin);
+  cluster->run_for(3s);
+  const auto news = subscribe("news");
+  cluster->run_for(2s);
+  crash_leader();
+  publish("news", 2);
+  cluster->run_for(500ms);
+  EXPECT_FALSE(is_closed(news));
+  EXPECT_EQ(received(news), "2");
+}
+
 TEST_F(RelayHandoverTest, ALostMessageDisconnectsOnlyItsSubscribers) {
   const auto news = subscribe("news");
   const auto chat = subscribe("chat");

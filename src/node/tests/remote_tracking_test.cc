@@ -131,6 +131,58 @@ TEST_F(RemoteTrackingTest, ADividedReadIsTrackedInEachPartition) {
   }
 }
 
+TEST_F(RemoteTrackingTest, NoLoopSkipsTheLocalPartsOfADividedWrite) {
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE ALTER main scope=partition"), "OK");
+  cluster->run_for(500ms);
+  std::uint32_t local = 2;
+  while (group(origin, local) == nullptr) {
+    ASSERT_LE(++local, kPartitions);
+  }
+  const char key = ByteView("bcda")[local - 1];
+  const auto invalidates_key = HasSubstr(fmt::format(R"("{}")", key));
+  auto one = tracking(" NOLOOP");
+  auto other = tracking();
+  ASSERT_EQ(ask(fmt::format("SET {} 1", key)), "OK");
+  run(one, {fmt::format("GET {}", key)});
+  run(other, {fmt::format("GET {}", key)});
+  const auto replies = run(one, {fmt::format("DEL b {}", key)});
+  EXPECT_THAT(replies, Contains("1"));
+  EXPECT_THAT(replies, Not(Contains(invalidates_key)));
+  EXPECT_THAT(other.last(), invalidates_key);
+}
+
+TEST_F(RemoteTrackingTest, ABacklogOfChangesInvalidatesEverything) {
+  auto one = tracking();
+  run(one, {"GET b"});
+  auto writer = plain(leader(1));
+  const auto write_long_keys = [&] {
+    cluster->delays[{NodeId(origin), NodeId(leader(1))}] = 400ms;  // the acknowledgements
+    for (int i = 0; i < 100; ++i) {
+      writer.send(fmt::format("SET {{b}}{}{} 1", i, std::string(std::size_t{32} << 10, 'k')));
+    }
+    cluster->run_for(200ms);
+    EXPECT_EQ(writer.last(), "OK");
+    writer.send("SET b 1");
+    cluster->run_for(100ms);
+    cluster->delays.clear();
+  };
+  EXPECT_THAT(after(one, write_long_keys, 3s), Contains(kInvalidatesAll));
+  EXPECT_THAT(run(one, {"GET b"}), ElementsAre("\"1\""));
+}
+
+TEST_F(RemoteTrackingTest, PublishDoesNotWaitForANodeWithoutSubscribers) {
+  const auto one = tracking();
+  const auto replicas = holders(1);
+  auto subscriber = plain(replicas[replicas.front() == leader(1) ? 1 : 0]);
+  subscriber.ask("SUBSCRIBE news");
+  auto publisher = plain(leader(1));
+  lose_changes();
+  after_write(one, "SET b 1", 200ms);  // changes and a progress report remain unacknowledged
+  publisher.send("PUBLISH news hello");
+  cluster->run_for(300ms);
+  EXPECT_EQ(publisher.last(), "1");
+}
+
 TEST_F(RemoteTrackingTest, ASilentLeaderInvalidatesEverything) {
   auto one = tracking();
   const auto broadcast = tracking(" BCAST");
