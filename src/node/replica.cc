@@ -381,6 +381,9 @@ void Replica::sweep() {
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
   scans_.begin_round();
+  if (forwarding_.hosted.is_stopping()) {
+    ordered_.leadership.transfer_all();  // a transfer can fail, and a balancer can return a group
+  }
   ordered_.reconfigurer.tick();
   ordered_.script_directory.advance_catalog(ordered_.groups);
   members_.tick();

@@ -99,6 +99,10 @@ void RelayedLogs::tick() {
       const auto& partition = *partitions_.find(id);
       report_progress(partition, follow(partition));
     }
+    if (source.recent.memory_bytes() > 0 && local_.clients() == 0 && !relay_.has_subscribers()) {
+      const auto& machine = partitions_.find(id)->machine();
+      source.recent = RecentChannels({machine.applied_term(), machine.applied()});
+    }
     bytes += source.recent.memory_bytes();
   }
   recent_.set(bytes);

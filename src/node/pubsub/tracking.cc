@@ -208,7 +208,7 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
   if (!writer && KVORUM_MUTANT(kMissInvalidation)) {
     return;
   }
-  on_change(key, {partition, connection_of(writer)});
+  on_change(key, {partition, writer});
   if (const auto client = clients_.find(writer); client != clients_.end()) {
     const auto& session = sessions_.at(writer);
     const auto* reads =
@@ -217,11 +217,6 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
       client->second.written.emplace(key);
     }
   }
-}
-
-ConnId Tracking::connection_of(ConnId writer) const {
-  const auto* const lane = is_lane(writer) ? sessions_.find(writer) : nullptr;
-  return lane != nullptr && lane->hosted == nullptr ? lane->lane->connection().id : writer;
 }
 
 void Tracking::on_remote_change(PartitionId partition, ByteView key, Version write) {

@@ -117,8 +117,6 @@ class Tracking final : public KeyObserver {
     Writer writer;
   };
 
-  // The connection of a local lane. Any other ID is returned unchanged.
-  ConnId connection_of(ConnId writer) const;
   bool may_see(const Session& session, PartitionId partition, ByteView key) const;
   void on_change(ByteView key, const Writer& writer);
   void invalidate(ByteView key, TrackingTable::Readers readers, const Writer& writer);

@@ -1,6 +1,7 @@
 #include "node/pubsub/recent_channels.h"
 #include "node/pubsub/relay_format.h"
 #include "node/tests/forwarding_fixture.h"
+#include "node/version.h"
 
 namespace kvorum::node::relay_handover_test {
 namespace {

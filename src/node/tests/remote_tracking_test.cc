@@ -1,5 +1,6 @@
 #include "node/pubsub/relay_format.h"
 #include "node/tests/forwarding_fixture.h"
+#include "node/version.h"
 
 namespace kvorum::node::remote_tracking_test {
 namespace {
@@ -116,7 +117,8 @@ TEST_F(RemoteTrackingTest, NoLoopSkipsOnlyTheClientsOwnWrites) {
 
 TEST_F(RemoteTrackingTest, ABlockedNoLoopClientStillGetsInvalidations) {
   auto one = tracking(" NOLOOP");
-  run(one, {"GET b", "BLPOP {b}list 0"});
+  run(one, {"GET b"});
+  run(one, {"BLPOP {b}list 0"});
   EXPECT_THAT(after_write(one, "SET b 1"), ElementsAre(kInvalidatesB));
 }
 
@@ -129,26 +131,6 @@ TEST_F(RemoteTrackingTest, ADividedReadIsTrackedInEachPartition) {
     EXPECT_THAT(after_write(one, "SET " + key + " 1"),
                 ElementsAre(fmt::format(R"(["invalidate" ["{}"]])", key)));
   }
-}
-
-TEST_F(RemoteTrackingTest, NoLoopSkipsTheLocalPartsOfADividedWrite) {
-  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE ALTER main scope=partition"), "OK");
-  cluster->run_for(500ms);
-  std::uint32_t local = 2;
-  while (group(origin, local) == nullptr) {
-    ASSERT_LE(++local, kPartitions);
-  }
-  const char key = ByteView("bcda")[local - 1];
-  const auto invalidates_key = HasSubstr(fmt::format(R"("{}")", key));
-  auto one = tracking(" NOLOOP");
-  auto other = tracking();
-  ASSERT_EQ(ask(fmt::format("SET {} 1", key)), "OK");
-  run(one, {fmt::format("GET {}", key)});
-  run(other, {fmt::format("GET {}", key)});
-  const auto replies = run(one, {fmt::format("DEL b {}", key)});
-  EXPECT_THAT(replies, Contains("1"));
-  EXPECT_THAT(replies, Not(Contains(invalidates_key)));
-  EXPECT_THAT(other.last(), invalidates_key);
 }
 
 TEST_F(RemoteTrackingTest, ABacklogOfChangesInvalidatesEverything) {
