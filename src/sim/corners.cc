@@ -272,6 +272,10 @@ constexpr Corner kCommonCorners[] = {
     {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 faults_end_ms=20000"},
     // The cluster's time goes back behind a deadline that a quorum has confirmed.
     {"restarted-expiry", "expiry_keys=3 expiry_restarts=1 faults_end_ms=20000"},
+    // Strings are set, renewed and expire on both sides of long network partitions.
+    {"merged-lifetimes",
+     "operations=0 keys=1 merge_clients=4 merge_ttls=1 merge_operations=3000 merge_round_ms=200 "
+     "request_timeout_ms=200 sync_ms=500 cut_ms=400 fault_for_ms=800 faults_end_ms=30000"},
     // A stronger policy reaches some nodes late.
     {"late-policies",
      "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "

@@ -158,6 +158,10 @@ const MergeLoad::Slot& MergeLoad::slot_for(Client& client, const Keyspace& keysp
     key.partition = keyspace.partition_of(slot_of(key.name));
     key.fsync = keyspace.flush_ms == 0;
     at->second.may_expire = draw_key_kind(random, key);
+    if (options_.merge_ttls != 0) {
+      key.type = dynamo::ValueType::kString;
+      at->second.may_expire = true;
+    }
   }
   return at->second;
 }

@@ -110,6 +110,7 @@ constexpr OptionInfo kTable[] = {
     {"merge_operations", &Options::merge_operations, 0, 100 * kMillion,
      "Requests of those clients"},
     {"merge_round_ms", &Options::merge_round_ms, 1, kHour, "Time between their bursts of requests"},
+    {"merge_ttls", &Options::merge_ttls, 0, 1, "1: all their keys are strings with short TTLs"},
     {"large_record_bytes", &Options::large_record_bytes, 0, kMillion,
      "Writes to larger merged records are sent as deltas"},
     {"backup_ms", &Options::backup_ms, 0, kHour, "Mean time between backups"},

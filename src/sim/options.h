@@ -91,6 +91,7 @@ struct Options {
   std::int64_t merge_clients = 0;
   std::int64_t merge_operations = 1000;
   std::int64_t merge_round_ms = 150;
+  std::int64_t merge_ttls = 0;
   std::int64_t large_record_bytes = 512;
 
   // Leaderless keys that expire under quorum requests (sim/expiry_load.h).
