@@ -277,5 +277,18 @@ TEST_F(PlanTest, EachGroupWithoutAMajorityContinuesFromItsBestLog) {
   EXPECT_EQ(Survey::decode(surveys[0].encode()), surveys[0]);
 }
 
+TEST_F(PlanTest, APlacedGroupKeepsTheEmptyVoterThatItsMajorityNeeds) {
+  found("1,2,3,4,5", {"ordered"});
+  const auto id = table.keyspaces.front().first_partition;
+  const auto survey = [&](std::uint32_t node, int index, ByteView voters) {
+    const Survey::Group group{
+        Term(2), Term(index > 0 ? 2 : 0), Index(index), Index(), true, false, node_ids(voters), 1};
+    return Survey{NodeId(node), {}, table, {{id, group}}};
+  };
+  const auto plan = RecoveryPlan::of({survey(1, 0, "1,2,3,4,5"), survey(5, 7, "1,4,5")});
+  EXPECT_FALSE(plan.heirs.contains(id));
+  EXPECT_EQ(plan.holders.at(id), node_ids("1,5"));
+}
+
 }  // namespace
 }  // namespace kvorum::node

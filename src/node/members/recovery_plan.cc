@@ -45,8 +45,15 @@ bool keeps_majority(const std::vector<Survey>& surveys, const Survey& holder, Pa
 
 void plan_placed_partition(const std::vector<Survey>& surveys, PartitionId id, RecoveryPlan& plan) {
   auto& holders = plan.holders[id];
+  // A group without an heir keeps its configuration, whose majority may need an empty voter.
+  const auto* const best = best_log(surveys, id);
+  const bool keeps_voters =
+      best != nullptr && best->groups.at(id).last_index && !plan.heirs.contains(id);
   for (const auto& survey : surveys) {
-    if (survey.groups.contains(id) && survey.groups.at(id).last_index) {
+    const auto group = survey.groups.find(id);
+    if (group != survey.groups.end() &&
+        (group->second.last_index || (keeps_voters && group->second.votes &&
+                                      has_node(best->groups.at(id).voters, survey.node)))) {
       holders.push_back(survey.node);
     }
   }

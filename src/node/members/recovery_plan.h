@@ -54,7 +54,7 @@ struct RecoveryPlan {
   // The rest is set only with a placed keyspace.
   // The next placement's number, above any that the lost nodes may have used.
   std::uint64_t placement = 0;
-  // The survivors that have entries of each partition, or else its heir.
+  // The survivors that have entries of each partition or keep their votes, or else its heir.
   std::map<PartitionId, std::vector<NodeId>> holders = {};
   // No survivor has entries of these.
   std::vector<PartitionId> emptied = {};
