@@ -13,13 +13,13 @@
 #include "sim/cluster.h"
 #include "sim/cluster_load.h"
 #include "sim/corruption.h"
+#include "sim/cut_off_checks.h"
 #include "sim/expiry_load.h"
 #include "sim/features.h"
 #include "sim/forwarding_check.h"
 #include "sim/free_load.h"
 #include "sim/leases.h"
 #include "sim/liveness.h"
-#include "sim/lower_bound_check.h"
 #include "sim/merge_load.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
@@ -228,6 +228,7 @@ Outcome World::run() {
   if (options_.forwarding != 0) {
     check_forwarding(features_.caller());
     check_lower_bound(features_.caller());
+    check_missed_invalidation(features_.caller());
   }
   if (hosts_lanes(options_)) {
     check_client_memory(features_.caller());

@@ -202,9 +202,8 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
   }
   if (waiter.command->is_read() && readiness == Readiness::kMustRun) {
     // The user's permissions may have changed while it waited on another host.
-    const auto allowed = waiter.origin != nullptr && waiter.origin->is_resumed()
-                             ? authorize(waiter)
-                             : Result<void>();
+    const auto allowed = waiter.origin != nullptr && waiter.origin->is_resumed() ? authorize(waiter)
+                                                                                 : Result<void>();
     waiter.may_read = allowed.has_value();
     allowed ? finish(waiter) : finish(waiter, allowed.error());
   } else if (waiter.command->is_read()) {
@@ -402,7 +401,8 @@ Instant Waiters::request_deadline() const {
 // After -NOLEADER, an origin tries another replica.
 Error Waiters::unavailable(const Waiter& waiter) const {
   const auto serves = deps_.quarantine.check(waiter.partition);
-  return serves || waiter.origin != nullptr ? deps_.groups.no_leader(waiter.partition) : serves.error();
+  return serves || waiter.origin != nullptr ? deps_.groups.no_leader(waiter.partition)
+                                            : serves.error();
 }
 
 Waiter* Waiters::find(WaiterId id) {

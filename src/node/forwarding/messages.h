@@ -20,7 +20,7 @@ struct CallHead {
     kUnblocks = 2,  // not a call: in place of a command, the recorded reply for the blocked one
     kHasOtherHosts = 4,  // the host may answer with kRefused
     // From kConfirmedPopsSince on, which replaces kUnblocks.
-    kResumes = 8,  // with kWaits: an earlier host has admitted it
+    kResumes = 8,    // with kWaits: an earlier host has admitted it
     kWaits = 16,     // a blocking call that pops only with a confirmation
     kConfirms = 32,  // it may pop on arrival. Alone it is no call, and answers a grant
   };

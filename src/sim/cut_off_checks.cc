@@ -1,10 +1,9 @@
-#include "sim/lower_bound_check.h"
+#include "sim/cut_off_checks.h"
 
 #include <fmt/format.h>
 
 #include <optional>
-
-#include "sim/cluster_request.h"
+#include <vector>
 
 namespace kvorum::sim {
 namespace {
@@ -15,7 +14,11 @@ struct LaggingRoute {
   std::vector<NodeId> current;  // the other replicas
 };
 
-std::optional<LaggingRoute> choose_lagging_route(Cluster& cluster, PartitionId id) {
+std::optional<LaggingRoute> choose_lagging_route(Cluster& cluster, const char* key) {
+  const auto id = cluster.partition_of("main", key);
+  if (cluster.placement(id) == nullptr) {
+    return std::nullopt;
+  }
   const auto leader = cluster.leader(id);
   LaggingRoute route;
   for (const auto node : cluster.nodes_in_service()) {
@@ -41,6 +44,12 @@ void cut_off(Cluster& cluster, NodeId node, const std::vector<NodeId>& others) {
   }
 }
 
+void heal_all_links(Cluster& cluster) {
+  FaultCommand heal;
+  heal.verb = FaultCommand::Verb::kHeal;
+  cluster.fault(heal);
+}
+
 wire::Reply await_on(Caller& caller, std::uint64_t conn, const Caller::Args& args) {
   constexpr Duration kReplyTime = 1s;
   std::optional<wire::Reply> reply;
@@ -59,14 +68,9 @@ wire::Reply await_on(Caller& caller, std::uint64_t conn, const Caller::Args& arg
 
 void check_lower_bound(Caller& caller) {
   auto& cluster = caller.cluster();
-  const auto* const main = cluster.table().find(KeyspaceId());
-  if (main == nullptr || !main->is_placed() || main->partitions < 2) {
-    return;
-  }
-  const auto tags = cluster_list_keys(main->partitions);
-  const auto key = tags[0] + "bound";
+  const char* const key = "bound";
   const Caller::Args read{"KV.AT", "bounded:30s", "GET", key};
-  const auto route = choose_lagging_route(cluster, cluster.partition_of("main", key));
+  const auto route = choose_lagging_route(cluster, key);
   if (!route) {
     return;
   }
@@ -75,7 +79,7 @@ void check_lower_bound(Caller& caller) {
   cut_off(cluster, route->lagging, route->current);
   const auto conn = caller.open(route->origin);
   if (await_on(caller, conn, {"SET", key, "new"}).text == "OK") {
-    await_on(caller, conn, {"GET", tags[1]});
+    await_on(caller, conn, {"SCRIPT", "LOAD", "return 'bound'"});  // in group 0
     cut_off(cluster, route->origin, route->current);
     if (await_on(caller, conn, read).text == "old") {
       cluster.fail(Failure::kSafety, "a connection never goes back in time",
@@ -84,9 +88,33 @@ void check_lower_bound(Caller& caller) {
     }
   }
   caller.close(conn);
-  FaultCommand heal;
-  heal.verb = FaultCommand::Verb::kHeal;
-  cluster.fault(heal);
+  heal_all_links(cluster);
+}
+
+void check_missed_invalidation(Caller& caller) {
+  constexpr Duration kInvalidationTime = 2500ms;
+  auto& cluster = caller.cluster();
+  const char* const key = "cached";
+  auto route = choose_lagging_route(cluster, key);
+  if (!route) {
+    return;
+  }
+  bool is_invalidated = false;
+  const auto conn = caller.open(route->origin, [&](const wire::Reply&) { is_invalidated = true; });
+  await_on(caller, conn, {"HELLO", "3"});
+  if (await_on(caller, conn, {"CLIENT", "TRACKING", "ON"}).text == "OK" &&
+      !await_on(caller, conn, {"GET", key}).is_error()) {
+    route->current.push_back(route->lagging);
+    cut_off(cluster, route->origin, route->current);
+    const bool is_written = caller.await({route->lagging}, {"SET", key, "new"}).text == "OK";
+    if (is_written && !caller.run_until(kInvalidationTime,
+                                        [&] { return is_invalidated || !caller.is_open(conn); })) {
+      cluster.fail(Failure::kSafety, "a node that misses writes invalidates its clients' caches",
+                   fmt::format("node {} has sent no invalidation", route->origin.value()));
+    }
+    heal_all_links(cluster);
+  }
+  caller.close(conn);
 }
 
 }  // namespace kvorum::sim
