@@ -50,7 +50,8 @@ kvorum_library(node
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
           ordered/scan_scheduler.cc ordered/series.cc ordered/transfer_queue.cc
-          ordered/watches.cc ordered/write.cc ordered/write_replies.cc
+          ordered/watches.cc
+          ordered/watch_request.cc ordered/write.cc ordered/write_replies.cc
           cluster/limit_settings.cc ordered/progress.cc ordered/script_timer.cc
           cluster/settings.cc cluster/value_limit.cc
           cluster/last_backup.cc

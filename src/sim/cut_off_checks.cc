@@ -44,10 +44,12 @@ void cut_off(Cluster& cluster, NodeId node, const std::vector<NodeId>& others) {
   }
 }
 
-void heal_all_links(Cluster& cluster) {
+void heal_all_links(Caller& caller) {
+  constexpr Duration kReconnectionTime = 1s;
   FaultCommand heal;
   heal.verb = FaultCommand::Verb::kHeal;
-  cluster.fault(heal);
+  caller.cluster().fault(heal);
+  caller.run_for(kReconnectionTime);
 }
 
 wire::Reply await_on(Caller& caller, std::uint64_t conn, const Caller::Args& args) {
@@ -88,7 +90,7 @@ void check_lower_bound(Caller& caller) {
     }
   }
   caller.close(conn);
-  heal_all_links(cluster);
+  heal_all_links(caller);
 }
 
 void check_missed_invalidation(Caller& caller) {
@@ -112,7 +114,7 @@ void check_missed_invalidation(Caller& caller) {
       cluster.fail(Failure::kSafety, "a node that misses writes invalidates its clients' caches",
                    fmt::format("node {} has sent no invalidation", route->origin.value()));
     }
-    heal_all_links(cluster);
+    heal_all_links(caller);
   }
   caller.close(conn);
 }

@@ -1,5 +1,5 @@
 // Checks that cut a node without a replica off from the replicas of `main`. They need a cluster at
-// rest, and leave it recovering.
+// rest.
 #pragma once
 
 #include "sim/caller.h"
