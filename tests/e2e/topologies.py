@@ -146,9 +146,14 @@ class BusyCrash(Crash, WithoutReplica):
         backlog = self.backlog_for(file)
         self.start_queue(file, backlog)
         self.while_busy(backlog)
-        self.await_jobs(backlog - self.JOBS_IN_FLIGHT)
+        repeated = None
+        while repeated != (repeated := self.repeated_jobs()):
+            self.assertLessEqual(repeated, self.JOBS_IN_FLIGHT, "repeated jobs")
+            self.await_jobs(backlog - self.JOBS_IN_FLIGHT + repeated)
+
+    def repeated_jobs(self):
         done = [line.split()[0] for line in (self.folder / "done.log").read_text().splitlines()]
-        self.assertLessEqual(len(done) - len(set(done)), self.JOBS_IN_FLIGHT, "repeated jobs")
+        return len(done) - len(set(done))
 
 
 TOPOLOGIES = {

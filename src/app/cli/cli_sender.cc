@@ -203,7 +203,10 @@ Result<wire::Reply> CliSender::send_numbered(std::span<const ByteView> args) {
   // The write's partition may have been down when the id was opened.
   if (is_id_partial_ && transaction_.empty() && reply && has_unknown_outcome(reply)) {
     open_in_available_partitions(id_);
-    if (auto again = call(numbered(args, id_, seq), client::Repeat::kNumbered, true)) {
+    // MOVED and NOAUTH say nothing about the first attempt.
+    if (auto again = call(numbered(args, id_, seq), client::Repeat::kNumbered, true);
+        again && !client::has_error_code(*again, ErrorCode::kMoved) &&
+        !client::has_error_code(*again, ErrorCode::kNoAuth)) {
       reply = std::move(again);
     }
   }

@@ -132,7 +132,8 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
   Terms terms;
   terms.met = {head.level, head.bound_ms, head.bound_versions, head.w, head.r};
   terms.partition = partition_;
-  const bool is_throttled = is_write(command.op) && deps.sessions.is_throttled();
+  const bool is_throttled =
+      is_write(command.op) && deps.sessions.is_throttled() && !wait_.is_resumed();
   auto request = is_throttled ? Result<RequestPtr>()
                               : all_.admission_->admit(session_, command, terms,
                                                        (head.flags & CallHead::kTouches) != 0);
