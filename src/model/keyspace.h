@@ -62,6 +62,8 @@ struct Keyspace {
                         // scope=partition: commands are atomic, and pipelines ordered, only within
                         // a partition.
   bool partition_scope = false;
+  // leaders=: the zones in which the leaders should be, best first. Empty: any.
+  std::vector<std::string> leader_zones;
   // The rest: leaderless ones alone.
   std::uint8_t n = 3;  // replicas of each partition
   std::uint8_t w = 1;  // acks of a write that names no number, and the least of any

@@ -60,6 +60,8 @@ inline constexpr std::uint32_t kFullHostsSince = 14;        // ReplyHead::Type::
 inline constexpr std::uint32_t kRemoteTrackingSince = 14;   // without a replica
 inline constexpr std::uint32_t kRelayHandoverSince = 14;    // at a clean stop
 inline constexpr std::uint32_t kReplicaQueriesSince = 14;   // from a node without a replica
+inline constexpr std::uint32_t kTransferWindowsSince = 15;  // of backups and lanes
+inline constexpr std::uint32_t kLeaderZonesSince = 15;      // leaders=
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);
