@@ -54,7 +54,7 @@ kvorum_library(node
           ordered/watch_request.cc ordered/write.cc ordered/write_replies.cc
           cluster/limit_settings.cc ordered/progress.cc ordered/script_timer.cc
           cluster/settings.cc cluster/value_limit.cc
-          cluster/last_backup.cc
+          cluster/last_backup.cc cluster/peer_health.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
           pubsub/change_source.cc pubsub/recent_channels.cc pubsub/remote_tracking.cc

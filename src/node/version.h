@@ -60,6 +60,7 @@ inline constexpr std::uint32_t kFullHostsSince = 14;        // ReplyHead::Type::
 inline constexpr std::uint32_t kRemoteTrackingSince = 14;   // without a replica
 inline constexpr std::uint32_t kRelayHandoverSince = 14;    // at a clean stop
 inline constexpr std::uint32_t kReplicaQueriesSince = 14;   // from a node without a replica
+inline constexpr std::uint32_t kPeerHealthSince = 15;       // HealthReport
 inline constexpr std::uint32_t kTransferWindowsSince = 15;  // of backups and lanes
 inline constexpr std::uint32_t kLeaderZonesSince = 15;      // leaders=
 

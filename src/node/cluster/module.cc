@@ -13,6 +13,7 @@ namespace kvorum::node {
 
 ClusterModule::ClusterModule(const Deps& deps)
     : membership(deps.runtime.options()),
+      peer_health(deps.runtime, membership),
       clock(deps.runtime, metadata, deps.meta),
       bootstrap(deps.runtime, membership, metadata, deps.meta),
       health(deps.runtime, membership, metadata, deps.meta, bootstrap),

@@ -9,6 +9,7 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/metadata_change.h"
 #include "node/cluster/metadata_group.h"
+#include "node/cluster/peer_health.h"
 #include "node/cluster/queries.h"
 #include "node/cluster/query_router.h"
 #include "node/cluster/quorum_health.h"
@@ -34,6 +35,7 @@ struct ClusterModule {
   ClusterModule(const ClusterModule&) = delete;  // its parts refer to one another
 
   Membership membership;
+  PeerHealth peer_health;
   Metadata metadata;
   ClusterClock clock;
   Bootstrap bootstrap;

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/cluster/peer_health.h"
 #include "node/runtime.h"
 #include "node/staleness/probe.h"
 #include "node/staleness/replica_layout.h"
@@ -15,11 +16,6 @@
 #include "node/staleness/write_positions.h"
 
 namespace kvorum::node {
-
-// Between the marks and reports that a node sends regardless of writes.
-inline constexpr Duration kProbeInterval = 250ms;
-// A measurement is trusted for this long. Then the staleness is the age of the last one.
-inline constexpr Duration kProbeOverdue = 3 * kProbeInterval;
 
 class LagTracker {
  public:

@@ -51,6 +51,13 @@ bool StalenessMeter::on_query(const Query& query) {
   peer.last = {probe->run, probe->sent, uptime()};
   if (probe->echo.run == runtime_.client_id()) {
     peer.clock.add({runtime_.started() + probe->echo.sent, probe->echo.received, probe->sent, now});
+    if (const auto trip = peer.clock.round_trip();
+        trip && probe->sent - probe->echo.received <= kProbeOverdue) {
+      cluster_.peer_health.on_round_trip(query.from, *trip);
+    }
+  }
+  if (probe->report) {
+    cluster_.peer_health.on_report(query.from, std::exchange(probe->report->health, {}));
   }
   const auto sent = peer.clock.to_local(probe->sent);
   if (!sent) {
@@ -97,6 +104,9 @@ void StalenessMeter::drain() {
     if (!std::exchange(has_drained_, true)) {
       tracker_.await_all();  // the partitions that were on the disk
     }
+    if (is_enabled()) {
+      cluster_.peer_health.refresh();
+    }
     send_reports();
   }
 }
@@ -132,13 +142,26 @@ void StalenessMeter::send_reports() {
   const auto self = runtime_.self();
   const auto now = runtime_.now().mono;
   send(self, std::move(marks[self]), std::nullopt);
-  const auto& own =
-      reports_[self] = {{tracker_.readings(), summarize_ ? summarize_() : Bytes()}, now, now};
+  const auto& own = reports_[self] = {
+      {tracker_.readings(), summarize_ ? summarize_() : Bytes(), own_health()}, now, now};
   for (const auto node : cluster_.membership.nodes()) {
     if (node != self) {
       send(node, std::move(marks[node]), own.content);
     }
   }
+}
+
+std::optional<HealthReport> StalenessMeter::own_health() const {
+  if (!cluster_.version.allows(kPeerHealthSince)) {
+    return std::nullopt;
+  }
+  HealthReport health{cluster_.peer_health.own_links(), {}};
+  for (const auto& [partition, placed] : layout_.partitions()) {
+    if (has_node(placed.replicas, runtime_.self()) && positions_.is_unready(partition)) {
+      health.unready.push_back(partition);
+    }
+  }
+  return health;
 }
 
 void StalenessMeter::send(NodeId to, std::vector<WriteMark> marks,

@@ -24,6 +24,7 @@ struct FakePositions final : WritePositions {
   bool is_visible(const WriteMark& mark, ReplicaId) const override {
     return mark.position <= visible;
   }
+  bool is_unready(PartitionId) const override { return false; }
 
   std::map<PartitionId, std::uint64_t> written;
   std::uint64_t visible = 0;

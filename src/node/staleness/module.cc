@@ -34,4 +34,12 @@ bool StalenessModule::is_visible(const WriteMark& mark, ReplicaId source) const 
          (table->digest() == mark.digest || core.cover_of(mark.partition, source) >= mark.position);
 }
 
+bool StalenessModule::is_unready(PartitionId id) const {
+  if (const auto* partition = deps_.partitions.find(id)) {
+    return !partition->serves() || !partition->raft().leader() || partition->is_catching_up();
+  }
+  const auto& core = deps_.leaderless.core();
+  return !core.has_data(id) || !core.refilled(id);
+}
+
 }  // namespace kvorum::node

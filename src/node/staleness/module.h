@@ -36,6 +36,7 @@ class StalenessModule final : private WritePositions {
   Incarnation replica() const override { return deps_.leaderless.replica(); }
   std::optional<WriteMark> newest(PartitionId id) const override;
   bool is_visible(const WriteMark& mark, ReplicaId source) const override;
+  bool is_unready(PartitionId id) const override;
 
   Deps deps_;
   StalenessMeter meter_;

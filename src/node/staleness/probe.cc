@@ -49,6 +49,37 @@ StalenessReading get_reading(Reader& reader) {
   return reading;
 }
 
+void put_health(Bytes& out, const HealthReport& health) {
+  put_varint(out, health.links.size());
+  for (const auto& link : health.links) {
+    put_fixed(out, link.peer.value());
+    put_varint(out, link.round_trip ? 1 : 0);
+    if (link.round_trip) {
+      put_duration(out, *link.round_trip);
+    }
+  }
+  put_varint(out, health.unready.size());
+  for (const auto id : health.unready) {
+    put_fixed(out, id.value());
+  }
+}
+
+HealthReport get_health(Reader& reader) {
+  HealthReport health;
+  for (auto left = reader.varint(); left > 0 && reader.ok(); --left) {
+    auto& link = health.links.emplace_back();
+    link.peer = NodeId(reader.fixed<NodeId::rep>());
+    if (reader.varint() != 0) {
+      link.round_trip = get_duration(reader);
+    }
+  }
+  for (auto left = reader.varint(); left > 0 && reader.ok(); --left) {
+    health.unready.emplace_back(reader.fixed<PartitionId::rep>());
+  }
+  std::ranges::sort(health.unready);
+  return health;
+}
+
 }  // namespace
 
 bool is_staleness_probe(ByteView command) {
@@ -77,6 +108,9 @@ Bytes encode_probe(const StalenessProbe& probe) {
       put_reading(out, reading);
     }
     put_bytes(out, probe.report->summary);
+    if (probe.report->health) {
+      put_health(out, *probe.report->health);
+    }
   }
   return out;
 }
@@ -106,6 +140,9 @@ std::optional<StalenessProbe> decode_probe(ByteView command) {
       report.readings.push_back(get_reading(reader));
     }
     report.summary = reader.bytes();
+    if (!reader.rest().empty()) {
+      report.health = get_health(reader);
+    }
   }
   return reader.done() ? std::optional(std::move(probe)) : std::nullopt;
 }

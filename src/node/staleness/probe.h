@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "node/cluster/peer_health.h"
 
 namespace kvorum::node {
 
@@ -57,6 +58,7 @@ struct StalenessReading {
 struct NodeReport {
   std::vector<StalenessReading> readings;
   Bytes summary;  // a status::NodeSummary as text, which the meter only carries
+  std::optional<HealthReport> health = std::nullopt;
 
   friend bool operator==(const NodeReport&, const NodeReport&) = default;
 };

@@ -18,6 +18,8 @@ class WritePositions {
   virtual std::optional<WriteMark> newest(PartitionId partition) const = 0;
   // Whether a local read sees every write up to the mark.
   virtual bool is_visible(const WriteMark& mark, ReplicaId source) const = 0;
+  // Whether a request from another node would be delayed or refused by this node's replica.
+  virtual bool is_unready(PartitionId partition) const = 0;
 };
 
 }  // namespace kvorum::node

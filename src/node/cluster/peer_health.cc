@@ -1,0 +1,187 @@
+#include "node/cluster/peer_health.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+namespace kvorum::node {
+namespace {
+
+// The first exchange of probes takes up to two intervals and a round trip.
+constexpr Duration kFirstAnswerTimeout = kProbeOverdue + 2 * kProbeInterval;
+// Fewer measurements may all be from one busy moment, such as a node's start.
+constexpr std::size_t kMinMeasuredIntervals = 3;
+
+struct RankedReplica {
+  enum class State : std::uint8_t { kReady, kUnready, kSilent, kDisconnected };
+
+  NodeId node;
+  State state;
+  std::optional<Duration> round_trip;
+
+  bool is_better_than(const RankedReplica& other) const {
+    if (state != other.state) {
+      return state < other.state;
+    }
+    return round_trip && other.round_trip && *round_trip + PeerHealth::kTie <= *other.round_trip;
+  }
+};
+
+}  // namespace
+
+bool PeerHealth::answers(NodeId node) const {
+  if (!membership_.is_up(node) || !probing_since_) {
+    return membership_.reaches(node);
+  }
+  const auto now = runtime_.now().mono;
+  const auto peer = peers_.find(node);
+  if (peer != peers_.end() && peer->second.intervals > 0 &&
+      now - peer->second.answered_at <= kProbeOverdue) {
+    return true;
+  }
+  const auto probed_since = std::max(*probing_since_, membership_.peers().at(node).up_since);
+  return now - probed_since <= kFirstAnswerTimeout;
+}
+
+const PeerHealth::Peer* PeerHealth::reporter(NodeId node) const {
+  const auto found = peers_.find(node);
+  if (found == peers_.end() || !membership_.is_up(node)) {
+    return nullptr;
+  }
+  const auto& at = found->second.reported_at;
+  return at && runtime_.now().mono - *at <= kProbeOverdue ? &found->second : nullptr;
+}
+
+std::optional<HealthReport::Link> PeerHealth::link(NodeId from, NodeId to) const {
+  using Link = HealthReport::Link;
+  if (from == runtime_.self()) {
+    const auto peer = peers_.find(to);
+    const Link own{to, peer != peers_.end() ? peer->second.round_trip : std::nullopt};
+    return answers(to) ? std::optional(own) : std::nullopt;
+  }
+  const auto* const peer = reporter(from);
+  if (peer == nullptr) {
+    return std::nullopt;
+  }
+  if (!peer->report) {
+    return Link{to, std::nullopt};
+  }
+  const auto found = std::ranges::find(peer->report->links, to, &Link::peer);
+  return found != peer->report->links.end() ? std::optional(*found) : std::nullopt;
+}
+
+bool PeerHealth::are_linked(NodeId a, NodeId b) const {
+  if (a == b) {
+    return true;
+  }
+  if (a == runtime_.self() || b == runtime_.self()) {
+    return answers(a) && answers(b);
+  }
+  if (!probing_since_) {
+    return answers(a) || answers(b);
+  }
+  const bool a_confirms = link(a, b).has_value();
+  const bool b_confirms = link(b, a).has_value();
+  return a_confirms == b_confirms ? a_confirms : reporter(a_confirms ? b : a) == nullptr;
+}
+
+std::optional<Duration> PeerHealth::round_trip(NodeId a, NodeId b) const {
+  if (a == b) {
+    return Duration();
+  }
+  if (!are_linked(a, b)) {
+    return std::nullopt;
+  }
+  std::optional<Duration> shortest;
+  for (const auto& end : {link(a, b), link(b, a)}) {
+    if (end && end->round_trip) {
+      shortest = std::min(*end->round_trip, shortest.value_or(Duration::max()));
+    }
+  }
+  return shortest;
+}
+
+bool PeerHealth::is_ready(NodeId node, PartitionId id) const {
+  const auto* const peer = reporter(node);
+  return answers(node) && (peer == nullptr || !peer->report ||
+                           !std::ranges::binary_search(peer->report->unready, id));
+}
+
+void PeerHealth::rank(PartitionId id, std::vector<NodeId>& replicas) const {
+  using State = RankedReplica::State;
+  std::vector<RankedReplica> left;
+  left.reserve(replicas.size());
+  for (const auto node : replicas) {
+    if (const auto own = link(runtime_.self(), node)) {
+      left.push_back({node, is_ready(node, id) ? State::kReady : State::kUnready,
+                      node == runtime_.self() ? Duration() : own->round_trip});
+    } else {
+      left.push_back({node, membership_.is_up(node) ? State::kSilent : State::kDisconnected, {}});
+    }
+  }
+  // Ties are not transitive, which a sort would require.
+  const auto is_unbeaten = [&left](const RankedReplica& one) {
+    return std::ranges::none_of(left, [&](const auto& other) { return other.is_better_than(one); });
+  };
+  for (auto& node : replicas) {
+    const auto best = std::ranges::find_if(left, is_unbeaten);
+    node = best->node;
+    left.erase(best);
+  }
+}
+
+void PeerHealth::on_round_trip(NodeId node, Duration time) {
+  auto& peer = peers_[node];
+  const auto now = runtime_.now().mono;
+  peer.answered_at = now;
+  // Probes that have queued up arrive together, and must not displace the other measurements.
+  if (peer.intervals == 0 || now - peer.interval_began >= kProbeInterval * 3 / 4) {
+    peer.interval_began = now;
+    peer.trips[peer.intervals++ % peer.trips.size()] = time;
+  }
+  auto& newest = peer.trips[(peer.intervals - 1) % peer.trips.size()];
+  newest = std::min(newest, time);
+  if (peer.intervals >= kMinMeasuredIntervals) {
+    peer.round_trip =
+        std::ranges::min(std::span(peer.trips).first(std::min(peer.intervals, peer.trips.size())));
+  }
+}
+
+void PeerHealth::on_report(NodeId node, std::optional<HealthReport> report) {
+  auto& peer = peers_[node];
+  peer.reported_at = runtime_.now().mono;
+  peer.report = std::move(report);
+}
+
+void PeerHealth::refresh() {
+  const auto now = runtime_.now().mono;
+  // If this node has stood still, the silence is not the fault of its peers.
+  if (!probing_since_ || now - refreshed_at_ > kProbeOverdue) {
+    probing_since_ = now;
+  }
+  refreshed_at_ = now;
+  std::erase_if(peers_, [this](const auto& entry) { return !membership_.contains(entry.first); });
+  const auto stands_out = [this](NodeId node) {
+    if (!membership_.is_up(node)) {
+      return false;
+    }
+    const auto& peer = peers_[node];
+    return !answers(node) || peer.round_trip >= kTie ||
+           (peer.report && !peer.report->unready.empty());
+  };
+  const bool was_uniform =
+      std::exchange(is_uniform_, std::ranges::none_of(membership_.nodes(), stands_out));
+  revision_ += was_uniform && is_uniform_ ? 0 : 1;
+}
+
+std::vector<HealthReport::Link> PeerHealth::own_links() const {
+  std::vector<HealthReport::Link> links;
+  for (const auto node : membership_.connected_nodes()) {
+    if (const auto own = link(runtime_.self(), node)) {
+      links.push_back(*own);
+    }
+  }
+  return links;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,99 @@
+// Which members answer, and how far apart they are. The staleness meter supplies the measurements.
+// They only guide choices: no guarantee may depend on them.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/time.h"
+#include "node/cluster/membership.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+// Between the marks and reports that a node sends regardless of writes.
+inline constexpr Duration kProbeInterval = 250ms;
+// A measurement is trusted for this long.
+inline constexpr Duration kProbeOverdue = 3 * kProbeInterval;
+
+// What a node reports about its links and replicas, from kPeerHealthSince on.
+struct HealthReport {
+  struct Link {
+    NodeId peer;
+    std::optional<Duration> round_trip;
+
+    friend bool operator==(const Link&, const Link&) = default;
+  };
+
+  std::vector<Link> links;           // to the peers that answer
+  std::vector<PartitionId> unready;  // ascending; replicas that would delay or refuse a request
+
+  friend bool operator==(const HealthReport&, const HealthReport&) = default;
+};
+
+class PeerHealth {
+ public:
+  // Round trips that differ by less are equally good.
+  static constexpr Duration kTie = 5ms;
+
+  PeerHealth(const Runtime& runtime, const Membership& membership)
+      : runtime_(runtime), membership_(membership) {}
+
+  // The link is up, and probes have recently passed in both directions. True for this node, and
+  // for a link that is too new to have been probed.
+  bool answers(NodeId node) const;
+  // Whether two members answer each other. For two peers, at least one must have reported recently,
+  // and no recent report may deny it. Reports before kPeerHealthSince deny nothing.
+  bool are_linked(NodeId a, NodeId b) const;
+  // The shortest of the last two seconds, so that load does not count as distance. Empty unless
+  // the two are linked and have measured it.
+  std::optional<Duration> round_trip(NodeId a, NodeId b) const;
+  // The node answers, and does not report that its replica of the partition is unready.
+  bool is_ready(NodeId node, PartitionId id) const;
+
+  // Reorders the replicas of a partition, best first: ready, unready, silent, disconnected, and
+  // within each of these by round trip. Ties keep their order.
+  void rank(PartitionId id, std::vector<NodeId>& replicas) const;
+  // Whether rank() would reorder no connected peers, as on a healthy LAN. As of the last refresh().
+  bool is_uniform() const { return is_uniform_; }
+  // Changes with every refresh(), unless the peers were and remain uniform.
+  std::uint64_t revision() const { return revision_; }
+
+  // A probe has arrived from a peer that has recently received one of this node.
+  void on_round_trip(NodeId node, Duration time);
+  void on_report(NodeId node, std::optional<HealthReport> report);
+  // Once per kProbeInterval, while the cluster's version has probes.
+  void refresh();
+  std::vector<HealthReport::Link> own_links() const;
+
+ private:
+  struct Peer {
+    Instant answered_at;
+    std::array<Duration, 8> trips = {};  // a ring: the shortest in each of the last intervals
+    std::size_t intervals = 0;
+    Instant interval_began;
+    std::optional<Duration> round_trip;
+    std::optional<Instant> reported_at;
+    std::optional<HealthReport> report;
+  };
+
+  // Null unless the node has reported recently.
+  const Peer* reporter(NodeId node) const;
+  // The link as `from` sees it. Empty if it does not work, or if that is unknown.
+  std::optional<HealthReport::Link> link(NodeId from, NodeId to) const;
+
+  const Runtime& runtime_;
+  const Membership& membership_;
+  std::map<NodeId, Peer> peers_;
+  std::optional<Instant> probing_since_;
+  Instant refreshed_at_;
+  bool is_uniform_ = true;
+  std::uint64_t revision_ = 0;
+};
+
+}  // namespace kvorum::node
