@@ -50,6 +50,7 @@ void Core::retire(std::vector<NodeId> nodes) { impl_->self.retired = std::move(n
 void Core::peer(NodeId node, bool up, Incarnation incarnation, Now now) {
   impl_->at(now).peer(node, up, incarnation);
 }
+void Core::set_ranking(PeerRanking ranking) { impl_->self.ranking = std::move(ranking); }
 void Core::set_clock_source(ClockSource source, Now now) {
   const auto before = std::exchange(impl_->self.clock_source, source);
   if (before == source) {

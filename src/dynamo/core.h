@@ -96,6 +96,7 @@
 #include "dynamo/message.h"
 #include "dynamo/token.h"
 #include "dynamo/version.h"
+#include "model/peer_ranking.h"
 
 namespace kvorum::dynamo {
 
@@ -330,6 +331,8 @@ class Core {
 
   // A link's handshake: who is there. Or its end.
   void peer(NodeId node, bool up, Incarnation incarnation, Now now);
+  // Decides which replicas later requests ask first. It changes no quorum.
+  void set_ranking(PeerRanking ranking);
   void set_clock_source(ClockSource source, Now now);
   void write(WriteRequest request, Now now);
   void read(const ReadRequest& request, Now now);

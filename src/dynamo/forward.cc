@@ -149,15 +149,17 @@ bool decode_result(ByteView bytes, Incarnation& receiver, Result& result) {
 }
 
 void Writes::forward(const Partition& partition, std::unique_ptr<Write> write) {
-  const Nodes up = partition.coordinators_up();
+  Nodes up = partition.coordinators_up();
   if (up.empty()) {
     return refuse(*write, {ErrorCode::kNoQuorum,
                            fmt::format("0 of {} replicas are up, w={}",
                                        partition.config.replicas.size(), write->request.w)});
   }
-  // A mergeable write depends on what its replica has seen: EXPIRE must find the INCR before it.
-  const NodeId to = up[partition.merges() ? Table::hash_of(write->request.key) % up.size()
-                                          : self_.prng.below(up.size())];
+  const auto any_of_best = [&] {
+    return self_.prng.below(self_.ranking.sort(partition.config.id, {up.data(), up.size()}));
+  };
+  const NodeId to =
+      up[partition.merges() ? partition.home_of(write->request.key, up) : any_of_best()];
   Message message = partition.make(MessageType::kWrite, to);
   // In one space with the dots, so that it is never used again, whatever crashes.
   message.id = self_.clock.number_write();

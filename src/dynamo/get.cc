@@ -376,20 +376,28 @@ std::size_t Reads::first_asked(const std::vector<NodeId>& replicas) {
                               : node.value() % replicas.size();
 }
 
+Nodes Reads::ranked(const Partition& partition, const Owners::Set& set, std::size_t first) const {
+  Nodes nodes;
+  for (std::size_t i = 0; i < set.size(); ++i) {
+    const NodeId node = set[(first + i) % set.size()];
+    if (node != self_.id.node && self_.peers.is_up(node)) {
+      nodes.push_back(node);
+    }
+  }
+  self_.ranking.sort(partition.config.id, {nodes.data(), nodes.size()});
+  return nodes;
+}
+
 // As many replicas as are still needed; if those have been silent, all that have not answered.
 void Reads::ask_more(Partition& partition, std::uint64_t id, Read& read, bool all) {
   if (read.writes_back) {
     return;
   }
   const auto lacking = first_lacking(partition, read);
-  const auto first_of = [&](const Owners::Set& set) {
-    const auto usual = first_asked(set);
-    const auto at = std::find(set.begin(), set.end(), lacking.value_or(NodeId()));
-    return at == set.end() ? usual : static_cast<std::size_t>(at - set.begin());
-  };
+  const auto preferred = lacking.value_or(NodeId());
   const auto& readable = partition.owners.readable();
   if (all) {
-    ask_from(partition, id, read, readable, first_of(readable), std::nullopt);
+    ask_from(partition, id, read, readable, preferred, std::nullopt);
     return;
   }
   std::size_t asked = 0;
@@ -398,21 +406,32 @@ void Reads::ask_more(Partition& partition, std::uint64_t id, Read& read, bool al
     const auto in_set = [&set](NodeId node) { return has_node(set, node); };
     const auto good = static_cast<std::size_t>(std::ranges::count_if(read.asked, in_set)) -
                       (counted.answered - counted.good);
-    asked += ask_from(partition, id, read, set, first_of(set),
+    asked += ask_from(partition, id, read, set, preferred,
                       counted.needed - std::min(good, counted.needed));
   });
   if (lacking && asked == 0) {  // all that were asked lack what its session has seen
-    ask_from(partition, id, read, readable, first_of(readable), 1);
+    ask_from(partition, id, read, readable, preferred, 1);
   }
 }
 
 // So many that were not asked yet; without a count, all that have not answered. Returns how many.
 std::size_t Reads::ask_from(Partition& partition, std::uint64_t id, Read& read,
-                            const Owners::Set& set, std::size_t first,
+                            const Owners::Set& set, NodeId preferred,
                             std::optional<std::size_t> count) {
+  std::span<const NodeId> order = set;
+  auto first = first_asked(set);
+  Nodes by_rank;
+  if (!self_.ranking.is_uniform()) {
+    by_rank = ranked(partition, set, std::exchange(first, 0));
+    order = {by_rank.data(), by_rank.size()};
+  }
+  if (preferred && !self_.ranking.is_silent(preferred)) {
+    const auto at = std::ranges::find(order, preferred);
+    first = at == order.end() ? first : static_cast<std::size_t>(at - order.begin());
+  }
   std::size_t done = 0;
-  for (std::size_t i = 0; i < set.size() && done < count.value_or(set.size()); ++i) {
-    const NodeId node = set[(first + i) % set.size()];
+  for (std::size_t i = 0; i < order.size() && done < count.value_or(order.size()); ++i) {
+    const NodeId node = order[(first + i) % order.size()];
     const bool asked = std::find(read.asked.begin(), read.asked.end(), node) != read.asked.end();
     if (node != self_.id.node && self_.peers.is_up(node) &&
         !(count ? asked : read.has_answered(node))) {

@@ -17,9 +17,11 @@ void Reads::read_light(Partition& partition, const ReadRequest& request) {
          !self_.peers.is_up(replicas[at])) {  // as R are up, one is
     at = (at + 1) % replicas.size();
   }
+  const NodeId to =
+      self_.ranking.is_uniform() ? replicas[at] : ranked(partition, replicas, at).front();
   ++lights_;
   const auto print = partition.table.print(request.key);
-  ask(partition, replicas[at], {request.ticket, print, true, false, request.share}, request.key);
+  ask(partition, to, {request.ticket, print, true, false, request.share}, request.key);
 }
 
 // What another node says of it. With the number of a read like any other: that goes on, with what

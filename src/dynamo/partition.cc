@@ -54,12 +54,26 @@ Nodes Partition::coordinators_up() const {
     const bool found = !up.empty();
     for (const NodeId node : owners.coordinators()) {
       if (!found && node != self->id.node && self->peers.is_up(node) &&
-          (!must_stay || owners.stays(node))) {
+          (!must_stay ||
+           (owners.stays(node) && (config.others.empty() || !self->ranking.is_silent(node))))) {
         up.push_back(node);
       }
     }
   }
   return up;
+}
+
+// A mergeable write depends on what its replica has seen: EXPIRE must find the INCR before it. So
+// distance does not count, and a silent replica displaces only its own keys.
+std::size_t Partition::home_of(ByteView key, const Nodes& coordinators) const {
+  const auto usual = Table::hash_of(key) % coordinators.size();
+  for (std::size_t i = 0; !self->ranking.is_uniform() && i < coordinators.size(); ++i) {
+    if (const auto at = (usual + i) % coordinators.size();
+        !self->ranking.is_silent(coordinators[at])) {
+      return at;
+    }
+  }
+  return usual;
 }
 
 void Partition::on_write(const Dot& dot) {

@@ -117,6 +117,8 @@ struct Partition {
            (since == nullptr || has_seen(*since));
   }
   Nodes coordinators_up() const;  // to which a request can be forwarded
+  // The index of the one among them that gets the commands of a mergeable key.
+  std::size_t home_of(ByteView key, const Nodes& coordinators) const;
   void on_write(const Dot& dot);  // that this node coordinates
   void store(ByteView key, const Row& row);
   void on_stored(bool needs_scan);

@@ -127,6 +127,8 @@ class Reads {
   void look_here(Partition& partition, Read& read);
   void answer_alone(Partition& partition, Read& read);
   std::size_t first_asked(const std::vector<NodeId>& replicas);
+  // The other replicas that are up, best first. Ties are in the set's order from `first` on.
+  Nodes ranked(const Partition& partition, const Owners::Set& set, std::size_t first) const;
   void ask_more(Partition& partition, std::uint64_t id, Read& read, bool all);
   void ask(Partition& partition, NodeId node, const Asker& asker, ByteView key);
   void send_ask(const Partition& partition, AskBatch batch);
@@ -136,7 +138,7 @@ class Reads {
   static std::size_t needed(const ReadRequest& request, const Owners::Set& set);
   bool suffices_alone(const Partition& partition, const ReadRequest& request) const;
   std::size_t ask_from(Partition& partition, std::uint64_t id, Read& read, const Owners::Set& set,
-                       std::size_t first, std::optional<std::size_t> count);
+                       NodeId preferred, std::optional<std::size_t> count);
   static Tally tally(const Partition& partition, const Read& read, const Owners::Set& set);
   static bool is_written_back(const Partition& partition, const Read& read);
   bool judge(Partition& partition, std::uint64_t id, Read& read);

@@ -79,6 +79,7 @@ struct Self {
   const ReplicaId id;
   Now now;  // of this input
   Prng prng;
+  PeerRanking ranking;
   Clock clock;
   Frontiers frontiers;
   Peers peers;

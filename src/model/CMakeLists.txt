@@ -1,6 +1,6 @@
 kvorum_library(model
   SOURCES command.cc entry.cc fault.cc history.cc keyspace.cc level.cc main_words.cc meta.cc
-          members.cc peer_command.cc placement.cc policy.cc provided_level.cc receipt.cc spelling.cc
+          members.cc peer_command.cc peer_ranking.cc placement.cc policy.cc provided_level.cc receipt.cc spelling.cc
           commands/table.cc
           status/decode.cc status/info.cc status/text.cc
   DEPS base

@@ -268,6 +268,16 @@ constexpr Corner kCommonCorners[] = {
     {"unsynced-clocks",
      "nodes=7 free_clients=16 free_operations=1500 free_keys=1 free_think_us=2000 offset_ms=2000 "
      "drift_ppm=200000 delay_mean_us=2000 clog_ms=500 fault_for_ms=2000 faults_end_ms=5000"},
+    // Nodes without a replica have one in their zone, or only distant ones.
+    {"near-replicas",
+     "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=6 zones=3 distance_ms=100"},
+    {"far-replicas",
+     "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=6 distance_ms=150"},
+    // A replica keeps its connections, but cannot serve.
+    {"frozen-replica",
+     "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=5 frozen_nodes=1"},
+    {"stalled-replica",
+     "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=5 stalled_disks=1"},
     // Keys expire on the leader of group 0 before they do on the others.
     {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 faults_end_ms=20000"},
     // The cluster's time goes back behind a deadline that a quorum has confirmed.

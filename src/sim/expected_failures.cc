@@ -13,7 +13,6 @@ namespace {
 using Timed = TimedOperation;
 
 constexpr Duration kLocalDelays = 5ms;  // beyond the distances
-constexpr Duration kWaitForSilentReplica = 1500ms;
 constexpr std::int64_t kBusyChunkKb = 32;
 constexpr Duration kBackupStartTime = 3s;
 constexpr int kBackupPartitions = 22;  // of all keyspaces of a liveness run
@@ -24,11 +23,6 @@ bool is_late_by_at_most(const Timed& operation, const ProgressCheck& check, Dura
 
 bool is_request(const Timed& operation) {
   return operation.kind == Timed::Kind::kRead || operation.kind == Timed::Kind::kWrite;
-}
-
-bool has_faulty_replica(const Timed& operation, const ProgressCheck& check, PermanentFault fault) {
-  return std::ranges::any_of(operation.replicas,
-                             [&](NodeId node) { return check.outage().has(node, fault); });
 }
 
 // From the node to the leader, from there to a majority in the core, and back.
@@ -58,31 +52,6 @@ bool waits_for_earlier_round(const Timed& operation, const ProgressCheck& check)
   return !operation.is_leaderless && operation.round_trips > 0 &&
          (is_request(operation) || operation.kind == Timed::Kind::kJob) &&
          is_late_by_at_most(operation, check, 2 * check.longest_round_trip());
-}
-
-bool is_failed_forwarded_write(const Timed& operation, ErrorCode code) {
-  return operation.is_leaderless && operation.kind == Timed::Kind::kWrite &&
-         !operation.has_replica() && has_code(operation.error, code);
-}
-
-bool asks_frozen_replica(const Timed& operation, const ProgressCheck& check) {
-  const bool reads_elsewhere = operation.is_leaderless && operation.kind == Timed::Kind::kRead &&
-                               (!operation.has_replica() || operation.quorum > 1);
-  return has_faulty_replica(operation, check, PermanentFault::kFrozen) &&
-         (is_failed_forwarded_write(operation, ErrorCode::kUnknown) ||
-          (reads_elsewhere && is_late_by_at_most(operation, check, kWaitForSilentReplica)));
-}
-
-bool forwards_to_stalled_disk(const Timed& operation, const ProgressCheck& check) {
-  return (is_failed_forwarded_write(operation, ErrorCode::kUnknown) ||
-          is_failed_forwarded_write(operation, ErrorCode::kClock)) &&
-         has_faulty_replica(operation, check, PermanentFault::kStalledDisk);
-}
-
-bool repairs_full_replica(const Timed& operation, const ProgressCheck& check) {
-  return operation.is_leaderless && operation.kind == Timed::Kind::kRead && operation.quorum > 1 &&
-         has_code(operation.error, ErrorCode::kTimeout) &&
-         has_faulty_replica(operation, check, PermanentFault::kFullDisk);
 }
 
 bool cannot_reach_leader(const Timed& operation, const ProgressCheck& check) {
@@ -122,10 +91,6 @@ constexpr ExpectedFailure kExpectedFailures[] = {
      waits_for_earlier_round},
     {"far leader", "With the default settings, linearizable reads can fail", 13,
      drops_late_read_index},
-    {"frozen replica", "A node that hangs with its connections open", 14, asks_frozen_replica},
-    {"stalled replica", "A node whose disk has stalled makes leaderless writes", 14,
-     forwards_to_stalled_disk},
-    {"full replica", "A node whose disk is full makes leaderless", 3, repairs_full_replica},
     {"unreachable leader", "While a node is down, a broken link", 25, keeps_unreachable_leader},
     {"isolated learner", "A learner whose link to the leader is broken", 107, isolates_learner},
     {"slow transfer", "A snapshot crosses a long link very slowly", 5, sends_one_chunk_at_a_time},

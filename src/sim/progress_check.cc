@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "model/partitions.h"
+#include "model/peer_ranking.h"
 #include "sim/expected_failures.h"
 
 namespace kvorum::sim {
@@ -94,8 +95,41 @@ bool ProgressCheck::is_local(const TimedOperation& operation) const {
 }
 
 Duration ProgressCheck::limit(const TimedOperation& operation) const {
-  const auto round_trips = operation.round_trips + (is_local(operation) ? 0 : 1);
-  return round_trips * longest_round_trip() + operation.extra_time + kLocalWork;
+  // A leaderless read is not forwarded: the client's node asks the replicas itself.
+  const auto network =
+      operation.is_leaderless && operation.kind == TimedOperation::Kind::kRead
+          ? std::max(operation.round_trips, 1) * distance(operation, operation.quorum)
+          : operation.round_trips * longest_round_trip() + forwarding_time(operation);
+  return network + operation.extra_time + kLocalWork;
+}
+
+Duration ProgressCheck::forwarding_time(const TimedOperation& operation) const {
+  using Kind = TimedOperation::Kind;
+  if (is_local(operation)) {
+    return {};
+  }
+  if (operation.kind != Kind::kRead && operation.kind != Kind::kWrite) {
+    return longest_round_trip();
+  }
+  if (operation.is_leaderless || operation.round_trips == 0) {
+    return distance(operation, 1);
+  }
+  // Its round trips include the way to the leader, and a detour needs a reason.
+  const bool is_direct = outage_.faults.empty() && !operation.level.starts_with("bounded");
+  return is_direct ? PeerRanking::kTie : longest_round_trip();
+}
+
+Duration ProgressCheck::distance(const TimedOperation& operation, std::size_t count) const {
+  std::vector<Duration> trips;
+  for (const auto node : operation.replicas) {
+    const bool lacks_leader =
+        node == outage_.link_end && outage_.has(operation.leader, PermanentFault::kBrokenLink);
+    if (outage_.is_in_core(node) && !lacks_leader) {
+      trips.push_back(round_trip(options(), operation.node, node));
+    }
+  }
+  std::ranges::sort(trips);
+  return count <= trips.size() ? trips.at(count - 1) : longest_round_trip();
 }
 
 Duration ProgressCheck::longest_round_trip() const {

@@ -70,6 +70,9 @@ class ProgressCheck {
   const std::map<std::string, std::uint64_t>& counts() const { return counts_; }
 
  private:
+  // The round trip to the farthest of the `count` nearest replicas that can serve the operation.
+  Duration distance(const TimedOperation& operation, std::size_t count) const;
+  Duration forwarding_time(const TimedOperation& operation) const;
   std::string describe(const TimedOperation& operation) const;
 
   Cluster& cluster_;

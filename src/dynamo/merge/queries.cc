@@ -37,7 +37,8 @@ bool Queries::send(const Partition& partition, std::uint64_t id, Query& query) {
   if (up.empty()) {
     return false;
   }
-  Message message = partition.make(MessageType::kQuery, up[query.turn++ % up.size()]);
+  const auto home = partition.home_of(query.request.key, up);  // which gets its writes
+  Message message = partition.make(MessageType::kQuery, up[(home + query.turn++) % up.size()]);
   message.id = id;
   message.command = encode_query(query.request);
   message.share = query.request.share;
@@ -51,7 +52,7 @@ void Queries::forward(const Partition& partition, const ReadRequest& request, In
     return;  // its sender asks another replica
   }
   const std::uint64_t id = self_.timers.set(deadline);
-  Query query{request, Table::hash_of(request.key)};  // first the replica that gets its writes
+  Query query{request, 0};
   if (!send(partition, id, query)) {
     return reads_.refuse(
         request, {ErrorCode::kNoQuorum, fmt::format("0 of {} replicas are up, r={}",

@@ -4,6 +4,8 @@
 #include <span>
 #include <utility>
 
+#include "base/mutant.h"
+
 namespace kvorum::node {
 namespace {
 
@@ -11,21 +13,6 @@ namespace {
 constexpr Duration kFirstAnswerTimeout = kProbeOverdue + 2 * kProbeInterval;
 // Fewer measurements may all be from one busy moment, such as a node's start.
 constexpr std::size_t kMinMeasuredIntervals = 3;
-
-struct RankedReplica {
-  enum class State : std::uint8_t { kReady, kUnready, kSilent, kDisconnected };
-
-  NodeId node;
-  State state;
-  std::optional<Duration> round_trip;
-
-  bool is_better_than(const RankedReplica& other) const {
-    if (state != other.state) {
-      return state < other.state;
-    }
-    return round_trip && other.round_trip && *round_trip + PeerHealth::kTie <= *other.round_trip;
-  }
-};
 
 }  // namespace
 
@@ -101,35 +88,6 @@ std::optional<Duration> PeerHealth::round_trip(NodeId a, NodeId b) const {
   return shortest;
 }
 
-bool PeerHealth::is_ready(NodeId node, PartitionId id) const {
-  const auto* const peer = reporter(node);
-  return answers(node) && (peer == nullptr || !peer->report ||
-                           !std::ranges::binary_search(peer->report->unready, id));
-}
-
-void PeerHealth::rank(PartitionId id, std::vector<NodeId>& replicas) const {
-  using State = RankedReplica::State;
-  std::vector<RankedReplica> left;
-  left.reserve(replicas.size());
-  for (const auto node : replicas) {
-    if (const auto own = link(runtime_.self(), node)) {
-      left.push_back({node, is_ready(node, id) ? State::kReady : State::kUnready,
-                      node == runtime_.self() ? Duration() : own->round_trip});
-    } else {
-      left.push_back({node, membership_.is_up(node) ? State::kSilent : State::kDisconnected, {}});
-    }
-  }
-  // Ties are not transitive, which a sort would require.
-  const auto is_unbeaten = [&left](const RankedReplica& one) {
-    return std::ranges::none_of(left, [&](const auto& other) { return other.is_better_than(one); });
-  };
-  for (auto& node : replicas) {
-    const auto best = std::ranges::find_if(left, is_unbeaten);
-    node = best->node;
-    left.erase(best);
-  }
-}
-
 void PeerHealth::on_round_trip(NodeId node, Duration time) {
   auto& peer = peers_[node];
   const auto now = runtime_.now().mono;
@@ -155,23 +113,23 @@ void PeerHealth::on_report(NodeId node, std::optional<HealthReport> report) {
 
 void PeerHealth::refresh() {
   const auto now = runtime_.now().mono;
-  // If this node has stood still, the silence is not the fault of its peers.
-  if (!probing_since_ || now - refreshed_at_ > kProbeOverdue) {
-    probing_since_ = now;
-  }
-  refreshed_at_ = now;
+  const auto previous = std::exchange(refreshed_at_, now);
+  probing_since_ = probing_since_.value_or(now);
   std::erase_if(peers_, [this](const auto& entry) { return !membership_.contains(entry.first); });
-  const auto stands_out = [this](NodeId node) {
-    if (!membership_.is_up(node)) {
-      return false;
+  std::vector<PeerRanking::Peer> ranked;
+  for (const auto node : membership_.connected_nodes()) {
+    auto& peer = peers_[node];
+    // If this node has stood still, the silence since then is not the peer's fault.
+    if (now - previous > 2 * kProbeInterval && previous - peer.answered_at <= kProbeOverdue) {
+      peer.answered_at = now;
     }
-    const auto& peer = peers_[node];
-    return !answers(node) || peer.round_trip >= kTie ||
-           (peer.report && !peer.report->unready.empty());
-  };
-  const bool was_uniform =
-      std::exchange(is_uniform_, std::ranges::none_of(membership_.nodes(), stands_out));
-  revision_ += was_uniform && is_uniform_ ? 0 : 1;
+    ranked.push_back({node, !answers(node) && !KVORUM_MUTANT(kSilentReplicaAsked),
+                      KVORUM_MUTANT(kDistanceIgnored) ? std::nullopt : peer.round_trip});
+    if (peer.report && !KVORUM_MUTANT(kUnreadyReplicaAsked)) {
+      ranked.back().unready = peer.report->unready;
+    }
+  }
+  ranking_ = PeerRanking(std::move(ranked));
 }
 
 std::vector<HealthReport::Link> PeerHealth::own_links() const {

@@ -4,13 +4,13 @@
 
 #include <array>
 #include <cstddef>
-#include <cstdint>
 #include <map>
 #include <optional>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "model/peer_ranking.h"
 #include "node/cluster/membership.h"
 #include "node/runtime.h"
 
@@ -38,9 +38,6 @@ struct HealthReport {
 
 class PeerHealth {
  public:
-  // Round trips that differ by less are equally good.
-  static constexpr Duration kTie = 5ms;
-
   PeerHealth(const Runtime& runtime, const Membership& membership)
       : runtime_(runtime), membership_(membership) {}
 
@@ -53,16 +50,8 @@ class PeerHealth {
   // The shortest of the last two seconds, so that load does not count as distance. Empty unless
   // the two are linked and have measured it.
   std::optional<Duration> round_trip(NodeId a, NodeId b) const;
-  // The node answers, and does not report that its replica of the partition is unready.
-  bool is_ready(NodeId node, PartitionId id) const;
-
-  // Reorders the replicas of a partition, best first: ready, unready, silent, disconnected, and
-  // within each of these by round trip. Ties keep their order.
-  void rank(PartitionId id, std::vector<NodeId>& replicas) const;
-  // Whether rank() would reorder no connected peers, as on a healthy LAN. As of the last refresh().
-  bool is_uniform() const { return is_uniform_; }
-  // Changes with every refresh(), unless the peers were and remain uniform.
-  std::uint64_t revision() const { return revision_; }
+  // Of the connected peers, as of the last refresh().
+  const PeerRanking& ranking() const { return ranking_; }
 
   // A probe has arrived from a peer that has recently received one of this node.
   void on_round_trip(NodeId node, Duration time);
@@ -92,8 +81,7 @@ class PeerHealth {
   std::map<NodeId, Peer> peers_;
   std::optional<Instant> probing_since_;
   Instant refreshed_at_;
-  bool is_uniform_ = true;
-  std::uint64_t revision_ = 0;
+  PeerRanking ranking_;
 };
 
 }  // namespace kvorum::node

@@ -3,31 +3,57 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 
-NodeId HostSelector::choose(PartitionId id) const {
+NodeId HostSelector::choose(PartitionId id, bool needs_leader) const {
   if (takes_requests(partitions_.find(id))) {
     return runtime_.self();
   }
-  const auto host = choose_other(id, !KVORUM_MUTANT(kKeepFullHost));
-  return host ? host : choose_other(id, false);
+  const auto host = choose_other(id, needs_leader, !KVORUM_MUTANT(kKeepFullHost));
+  return host ? host : choose_other(id, needs_leader, false);
 }
 
-NodeId HostSelector::choose_other(PartitionId id, bool needs_disk_room) const {
+NodeId HostSelector::choose_other(PartitionId id, bool needs_leader, bool needs_disk_room) const {
   const auto is_usable = [&](NodeId node) {
     return cluster_.membership.is_up(node) && !avoided_.contains({id, node}) &&
            !(needs_disk_room && has_full_disk(node));
   };
-  if (const auto leader = groups_.leadership(id).leader; is_usable(leader)) {
+  const auto& ranking = cluster_.peer_health.ranking();
+  // Older nodes do not report that a replica is unready.
+  const bool is_ranked = !ranking.is_uniform() && cluster_.version.allows(kPeerHealthSince) &&
+                         !KVORUM_MUTANT(kLeaderHostsAll);
+  const auto leader = groups_.leadership(id).leader;
+  const bool has_leader = is_usable(leader);
+  if (has_leader && !is_ranked) {
     return leader;
   }
-  for (const auto node : groups_.holders(id, Residence::kResident)) {
-    if (is_usable(node) && groups_.report_of(node) != nullptr) {  // a node that hangs sends none
-      return node;
-    }
+  const bool heads_for_leader = has_leader && needs_leader && !ranking.is_silent(leader);
+  auto hosts = groups_.holders(id, Residence::kResident);
+  std::erase_if(hosts, [&](NodeId node) {
+    return node == leader || !is_usable(node) || groups_.report_of(node) == nullptr ||
+           (heads_for_leader && !is_on_the_way(node, leader));
+  });
+  if (has_leader) {
+    hosts.insert(hosts.begin(), leader);
   }
-  return {};
+  ranking.sort(id, hosts);
+  return hosts.empty() ? NodeId() : hosts.front();
+}
+
+bool HostSelector::is_on_the_way(NodeId host, NodeId leader) const {
+  const auto& health = cluster_.peer_health;
+  const auto direct = health.round_trip(runtime_.self(), leader);
+  const auto to_host = health.round_trip(runtime_.self(), host);
+  const auto onward = health.round_trip(host, leader);
+  return direct && to_host && onward &&
+         (*to_host + *onward < *direct + PeerRanking::kTie || KVORUM_MUTANT(kHostDetour));
+}
+
+bool HostSelector::is_worth_moving(PartitionId id, NodeId host, NodeId chosen) const {
+  const auto& ranking = cluster_.peer_health.ranking();
+  return chosen == leader(id) || (!ranking.is_ready(host, id) && ranking.is_ready(chosen, id));
 }
 
 void HostSelector::avoid(PartitionId id, NodeId node) {

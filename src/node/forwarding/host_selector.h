@@ -23,9 +23,11 @@ class HostSelector {
                const GroupDirectory& groups)
       : runtime_(runtime), cluster_(cluster), partitions_(partitions), groups_(groups) {}
 
-  // This node, else the leader, else another replica, which waits for the election. Other nodes
-  // with a full disk come last. 0: none.
-  NodeId choose(PartitionId id) const;
+  // This node, else the best replica by PeerRanking, and the leader on a tie. Other nodes with a
+  // full disk come last. A call that needs the leader takes no detour. 0: none.
+  NodeId choose(PartitionId id, bool needs_leader) const;
+  // Whether a blocked call should leave its host for the chosen one.
+  bool is_worth_moving(PartitionId id, NodeId host, NodeId chosen) const;
   NodeId leader(PartitionId id) const { return groups_.leadership(id).leader; }
   Error no_leader(PartitionId id) const { return groups_.no_leader(id); }
   // The node is not chosen for a moment.
@@ -38,7 +40,8 @@ class HostSelector {
   void tick();
 
  private:
-  NodeId choose_other(PartitionId id, bool needs_disk_room) const;
+  NodeId choose_other(PartitionId id, bool needs_leader, bool needs_disk_room) const;
+  bool is_on_the_way(NodeId host, NodeId leader) const;
 
   const Runtime& runtime_;
   const ClusterModule& cluster_;

@@ -11,12 +11,18 @@ namespace {
 
 constexpr std::uint64_t kMaxForwardedReplyBytes = std::uint64_t{1} << 40;
 
-// A lane waits no longer for a silent host if there is a better one.
+// A lane waits no longer for a silent host if there is a better one, unless that host still leads.
 constexpr Duration kReplacedHostSilence = 1s;
 
 bool is_valid(const ReplyHead& head) {
   return head.type <= ReplyHead::Type::kGrant && head.path <= Path::kLease &&
          std::max(head.body_bytes, head.appendix_bytes) < kMaxForwardedReplyBytes;
+}
+
+bool involves_leader(const LaneCall& call) {
+  const auto level = call.head.level;
+  return call.writes || call.blocks || level == LevelKind::kLinearizable ||
+         level == LevelKind::kLease;
 }
 
 ByteView take_up_to(ByteView& bytes, std::size_t count) {
@@ -77,14 +83,16 @@ void RemoteLane::unblock(Bytes reply) {
 
 void RemoteLane::tick() {
   if (is_at_host()) {
-    const auto best = deps_.hosts.choose(partition_);
+    const auto best = deps_.hosts.choose(partition_, needs_leader_);
     const bool is_replaced = best && best != host_;
     is_draining_ = is_draining_ || is_replaced;
-    const bool follows_leader = is_replaced && wait_ && received_bytes_ == 0 &&
-                                best == deps_.hosts.leader(partition_) && wait_->try_follow(best);
-    if (follows_leader || (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves))) {
+    const bool moves_wait = is_replaced && wait_ && received_bytes_ == 0 &&
+                            deps_.hosts.is_worth_moving(partition_, host_, best) &&
+                            wait_->try_follow(best);
+    if (moves_wait || (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves))) {
       restart();
     } else if (is_replaced && host_ != deps_.runtime.self() &&
+               host_ != deps_.hosts.leader(partition_) &&
                deps_.runtime.now().mono - heard_at() >= kReplacedHostSilence) {
       close(awaits_elements_);
       on_broken(false);
@@ -97,7 +105,8 @@ void RemoteLane::tick() {
 void RemoteLane::connect() {
   CHECK(!is_at_host(), "a lane changes its host while a call is there");
   is_draining_ = false;
-  host_ = deps_.hosts.choose(partition_);
+  needs_leader_ = involves_leader(first());
+  host_ = deps_.hosts.choose(partition_, needs_leader_);
   has_other_hosts_ = host_ != deps_.runtime.self() &&
                      deps_.cluster.version.allows(kFullHostsSince) &&
                      (!deps_.hosts.has_full_disk(host_) || deps_.hosts.has_disk_room(partition_));

@@ -28,10 +28,8 @@ class RemoteWait {
   bool is_outcome_unknown() const;
   // For the host's last record. Returns whether another host should get the call instead.
   bool on_answered();
-  // Returns whether the call moves to this leader now. It does not return to one that it has left.
-  bool try_follow(NodeId leader) {
-    return !call_.may_pop && std::exchange(followed_, leader) != leader;
-  }
+  // Returns whether the call moves to this host now. It does not return to one that it has left.
+  bool try_follow(NodeId host) { return !call_.may_pop && std::exchange(followed_, host) != host; }
   // The call has left its host without an effect.
   void on_moved();
 

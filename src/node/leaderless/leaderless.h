@@ -98,6 +98,7 @@ class Leaderless final : public MemoryUser {
   void peer(NodeId node, bool up, Incarnation replica, Now now) {
     core_->peer(node, up, replica, now);
   }
+  void set_ranking(const PeerRanking& ranking) { core_->set_ranking(ranking); }
   void set_clock_source(dynamo::ClockSource source, Now now) {
     core_->set_clock_source(source, now);
   }
@@ -118,6 +119,8 @@ class Leaderless final : public MemoryUser {
   bool is_disk_behind() const {
     return unwritten_bytes_ > plan_.writing_bytes || (unwritten_bytes_ > 0 && is_overrun());
   }
+  // Of the oldest write that the disk has not completed; 0: none.
+  std::uint64_t awaited_ticket() const { return flights_.empty() ? 0 : flights_.front().ticket; }
   void ticketed(std::uint64_t ticket);
   void persisted(std::uint64_t ticket, Now now);
   // When the core needs its next tick(), as of the last drain().

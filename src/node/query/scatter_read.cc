@@ -157,17 +157,15 @@ Result<void> ScatterRead::ask_partitions(ConnId conn, const Keyspace& keyspace,
     if (deps_.reader.holds(keyspace, partition)) {
       continue;
     }
-    NodeId chosen;
-    for (const auto node : deps_.groups.complete_holders(partition)) {
-      if (deps_.membership.is_up(node) &&
-          (!chosen || (parts.contains(node) && !parts.contains(chosen)))) {
-        chosen = node;
-      }
-    }
-    if (!chosen) {
+    auto nodes = deps_.groups.complete_holders(partition);
+    std::erase_if(nodes, [this](NodeId node) { return !deps_.membership.is_up(node); });
+    if (nodes.empty()) {
       return fail(ErrorCode::kNoQuorum, "no replica of partition {} is up", partition.value());
     }
-    parts[chosen].push_back(partition);
+    nodes.resize(deps_.ranking.sort(partition, nodes));
+    const auto asked =
+        std::ranges::find_if(nodes, [&](NodeId node) { return parts.contains(node); });
+    parts[asked != nodes.end() ? *asked : nodes.front()].push_back(partition);
   }
   Bytes encoded;
   encode(command, encoded);

@@ -8,6 +8,7 @@
 
 #include "model/command.h"
 #include "model/keyspace.h"
+#include "model/peer_ranking.h"
 #include "model/reply.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/membership.h"
@@ -34,6 +35,7 @@ class ScatterRead final : public DataRequest {
     Sessions& sessions;
     MemoryBudget& memory;
     Membership& membership;
+    const PeerRanking& ranking;
     Queries& queries;
     const Keyspaces& keyspaces;
     const SessionTokens& tokens;

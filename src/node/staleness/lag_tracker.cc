@@ -107,6 +107,12 @@ StalenessReading LagTracker::read(const Stream& stream) const {
   return {keyspace, source, State::kCurrent, std::max(stream.delay, waited)};
 }
 
+bool LagTracker::is_behind(StreamId id) const {
+  const auto found = streams_.find(id);
+  return found != streams_.end() && !found->second.waiting.empty() &&
+         runtime_.now().mono - found->second.waiting.front().arrived > kProbeOverdue;
+}
+
 std::vector<StalenessReading> LagTracker::readings() const {
   std::map<SeriesId, StalenessReading> worst;
   for (const auto& [id, stream] : streams_) {

@@ -34,6 +34,8 @@ class LagTracker {
   void poll();
   // For each keyspace and source, the worst of its partitions.
   std::vector<StalenessReading> readings() const;
+  // Whether a write that the source has announced is overdue.
+  bool is_behind(StreamId id) const;
 
   // Makes all configured streams awaited, each until one of its marks is visible.
   void await_all();

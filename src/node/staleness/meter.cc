@@ -96,19 +96,21 @@ void StalenessMeter::observe(PartitionId partition) {
   }
 }
 
-void StalenessMeter::drain() {
+bool StalenessMeter::drain() {
   tracker_.poll();
-  if (report_.is_due(runtime_.now().mono)) {
-    report_.set(runtime_.now().mono + kProbeInterval);
-    refresh_layout();
-    if (!std::exchange(has_drained_, true)) {
-      tracker_.await_all();  // the partitions that were on the disk
-    }
-    if (is_enabled()) {
-      cluster_.peer_health.refresh();
-    }
-    send_reports();
+  if (!report_.is_due(runtime_.now().mono)) {
+    return false;
   }
+  report_.set(runtime_.now().mono + kProbeInterval);
+  refresh_layout();
+  if (!std::exchange(has_drained_, true)) {
+    tracker_.await_all();  // the partitions that were on the disk
+  }
+  if (is_enabled()) {
+    cluster_.peer_health.refresh();
+  }
+  send_reports();
+  return true;
 }
 
 void StalenessMeter::refresh_layout() {
@@ -157,7 +159,9 @@ std::optional<HealthReport> StalenessMeter::own_health() const {
   }
   HealthReport health{cluster_.peer_health.own_links(), {}};
   for (const auto& [partition, placed] : layout_.partitions()) {
-    if (has_node(placed.replicas, runtime_.self()) && positions_.is_unready(partition)) {
+    const bool lags = !placed.leaderless && !observed_.contains(partition) &&
+                      tracker_.is_behind({partition, NodeId()});
+    if (lags || (has_node(placed.replicas, runtime_.self()) && positions_.is_unready(partition))) {
       health.unready.push_back(partition);
     }
   }

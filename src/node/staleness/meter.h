@@ -55,8 +55,9 @@ class StalenessMeter {
   bool on_query(const Query& query);
   // The partition may have had a write in this iteration.
   void observe(PartitionId partition);
-  // After the replicas have applied the writes of this iteration.
-  void drain();
+  // After the replicas have applied the writes of this iteration. Returns whether it has
+  // refreshed PeerHealth and sent the regular reports.
+  bool drain();
 
   // The lines of INFO staleness: one for each keyspace, replica and source.
   std::vector<status::Record> records() const;

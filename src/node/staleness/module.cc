@@ -3,12 +3,24 @@
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr Duration kOverdueDiskWrite = 2s;
+
+}  // namespace
 
 void StalenessModule::drain() {
   if (const auto partition = deps_.leaderless.core().last_written()) {
     meter_.observe(partition);
   }
-  meter_.drain();
+  if (!meter_.drain()) {
+    return;
+  }
+  deps_.leaderless.set_ranking(deps_.cluster.peer_health.ranking());
+  if (const auto ticket = deps_.leaderless.awaited_ticket(); ticket != awaited_ticket_) {
+    awaited_ticket_ = ticket;
+    awaited_since_ = deps_.runtime.now().mono;
+  }
 }
 
 std::optional<WriteMark> StalenessModule::newest(PartitionId id) const {
@@ -39,7 +51,10 @@ bool StalenessModule::is_unready(PartitionId id) const {
     return !partition->serves() || !partition->raft().leader() || partition->is_catching_up();
   }
   const auto& core = deps_.leaderless.core();
-  return !core.has_data(id) || !core.refilled(id);
+  const bool is_stalled =
+      awaited_ticket_ != 0 && deps_.runtime.now().mono - awaited_since_ >= kOverdueDiskWrite;
+  return !core.has_data(id) || !core.refilled(id) || deps_.fencing.in_doubt() ||
+         deps_.disk.is_low() || is_stalled;
 }
 
 }  // namespace kvorum::node

@@ -4,8 +4,10 @@
 #include <optional>
 
 #include "node/cluster/module.h"
+#include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
 #include "node/ordered/partitions.h"
+#include "node/resources/disk_budget.h"
 #include "node/runtime.h"
 #include "node/staleness/meter.h"
 #include "node/staleness/write_positions.h"
@@ -19,7 +21,9 @@ class StalenessModule final : private WritePositions {
     const Partitions& partitions;
     ClusterModule& cluster;
     const GroupDirectory& groups;
-    const Leaderless& leaderless;
+    Leaderless& leaderless;
+    const Fencing& fencing;
+    const DiskBudget& disk;
   };
 
   explicit StalenessModule(const Deps& deps)
@@ -40,6 +44,8 @@ class StalenessModule final : private WritePositions {
 
   Deps deps_;
   StalenessMeter meter_;
+  std::uint64_t awaited_ticket_ = 0;  // of the leaderless replica, at the last report
+  Instant awaited_since_;
 };
 
 }  // namespace kvorum::node
