@@ -244,6 +244,15 @@ class FaultParser {
 
 }  // namespace
 
+std::size_t count_fault_nodes(ByteView subcommand) {
+  const auto name = lower(subcommand.substr(0, kLongestWord));
+  const auto* const shape = std::ranges::find(kShapes, ByteView(name), &Shape::word);
+  if (shape == std::end(kShapes) || shape->takes == kNoNodes) {
+    return 0;
+  }
+  return (shape->takes & kOneNode) != 0 ? 1 : 2;
+}
+
 Result<FaultCommand> parse_fault(std::span<const ByteView> words, std::span<const NodeId> members,
                                  ByteView error_prefix) {
   return FaultParser(words, members).parse().map_error([error_prefix](const Error& error) {

@@ -57,6 +57,9 @@ struct FaultCommand {
 Result<FaultCommand> parse_fault(std::span<const ByteView> words, std::span<const NodeId> members,
                                  ByteView error_prefix = "KV.FAULT: ");
 
+// How many of the arguments after a subcommand can be nodes.
+std::size_t count_fault_nodes(ByteView subcommand);
+
 // Between nodes, over a connection that no fault touches: a command, or the answer to one.
 struct FaultFrame {
   enum class Kind : std::uint8_t { kCommand, kDone, kRefused };

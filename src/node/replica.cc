@@ -307,7 +307,7 @@ Result<void> Replica::fault(ByteView command, Now now) {
 
 void Replica::fault_answered(const FaultAnswer& answer, Now now) {
   runtime_.set_now(now);
-  if (const auto conn = cluster_.faults.answered(answer)) {
+  if (const auto conn = cluster_.faults.answered(answer, now)) {
     runtime_.wake(*conn);
   }
 }

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/words.h"
+#include "model/node_zones.h"
 #include "node/output.h"
 
 namespace kvorum::node {
@@ -13,6 +14,18 @@ namespace {
 
 constexpr ByteView kForbidden =
     "KV.FAULT is disabled: this server was started without --faults, or runs in the simulator";
+constexpr ByteView kNoRuleSet = "; nothing was done";
+// Each call takes a connection. With so many open, the next link of a zone waits.
+constexpr std::size_t kFaultCallWindow = 8;
+
+NodeZones zones_of_members(const Membership& membership) {
+  NodeZones zones;
+  for (const auto node : membership.nodes()) {
+    const auto* member = membership.list().find(node);
+    zones[node] = member == nullptr ? "" : member->zone;
+  }
+  return zones;
+}
 
 Error generic(std::string text) { return {ErrorCode::kGeneric, std::move(text)}; }
 
@@ -33,40 +46,40 @@ void Faults::begin(ConnId conn, std::span<const ByteView> words, Now now) {
     open.error = generic(std::string(kForbidden));
     return;
   }
-  auto command = parse_fault(words, membership_.nodes());
-  if (!command) {
-    open.error = command.error();
+  auto expanded = expand_fault(words, zones_of_members(membership_));
+  if (!expanded) {
+    open.error = expanded.error();
     return;
   }
-  open.command = *command;
-  if (command->verb != FaultCommand::Verb::kStatus) {
-    start(conn, open, now);
+  open.commands = std::move(expanded->commands);
+  open.names_zone = expanded->names_zone;
+  if (open.commands.front().verb != FaultCommand::Verb::kStatus) {
+    advance(conn, open, now);
   }
 }
 
-void Faults::start(ConnId conn, Open& open, Now now) {
-  const auto& command = open.command;
+void Faults::advance(ConnId conn, Open& open, Now now) {
+  while (open.started < open.commands.size() && open.calls < kFaultCallWindow) {
+    start(conn, open, open.started++, now);
+  }
+}
+
+void Faults::start(ConnId conn, Open& open, std::size_t index, Now now) {
+  const auto& command = open.commands[index];
   if (command.verb != FaultCommand::Verb::kRule) {
     put_in_force(command, now);
     for (const auto node : membership_.nodes()) {
       if (node != self_ && could_have(node, command)) {
-        call(conn, open, node);
+        send(open, {conn, index, node, NodeId()}, now);
       }
     }
     return;
   }
-  if (command.a == self_ || command.b == self_) {
-    put_in_force(command, now);
-    return;
+  Call call{conn, index, command.a, command.b};
+  if (open.names_zone ? command.b < command.a : !command.a || command.b == self_) {
+    std::swap(call.to, call.fallback);
   }
-  for (const auto end : {command.b, command.a}) {
-    if (end) {
-      open.ends.push_back(end);
-    }
-  }
-  const auto first = open.ends.back();
-  open.ends.pop_back();
-  call(conn, open, first);
+  send(open, call, now);
 }
 
 bool Faults::could_have(NodeId node, const FaultCommand& command) const {
@@ -83,10 +96,16 @@ bool Faults::put_in_force(const FaultCommand& command, Now now) {
   return true;
 }
 
-void Faults::call(ConnId conn, Open& open, NodeId to) {
+void Faults::send(Open& open, const Call& call, Now now) {
+  const auto& command = open.commands[call.command];
+  if (call.to == self_) {
+    put_in_force(command, now);
+    open.has_set_rule = true;
+    return;
+  }
   ++open.calls;
-  calls_[next_call_] = {conn, to};
-  outgoing_.push_back({next_call_++, to, open.command.text});
+  calls_[next_call_] = call;
+  outgoing_.push_back({next_call_++, call.to, command.text});
 }
 
 bool Faults::settled(ConnId conn) const {
@@ -100,10 +119,16 @@ void Faults::finish(ConnId conn, ReplyWriter& reply, Now now) {
   CHECK_EQ(found->second.calls, 0U);
   const auto open = std::move(found->second);
   open_.erase(found);
-  if (open.error) {
-    return reply.error(*open.error);
+  if (open.error && open.has_set_rule) {
+    ByteView why = open.error->detail;
+    why.remove_suffix(why.ends_with(kNoRuleSet) ? kNoRuleSet.size() : 0);
+    return reply.error(Error{ErrorCode::kUnknown,
+                             fmt::format("the rule may cover only a part of the zone: {}", why)});
   }
-  if (open.command.verb != FaultCommand::Verb::kStatus) {
+  if (const auto& error = open.error ? open.error : open.skipped; error && !open.has_set_rule) {
+    return reply.error(*error);
+  }
+  if (open.commands.front().verb != FaultCommand::Verb::kStatus) {
     return reply.status("OK");
   }
   const auto lines = table_.describe(now.mono);
@@ -143,41 +168,41 @@ Result<void> Faults::apply(ByteView text, Now now) {
   return {};
 }
 
-std::optional<ConnId> Faults::answered(const FaultAnswer& answer) {
+std::optional<ConnId> Faults::answered(const FaultAnswer& answer, Now now) {
   const auto found = calls_.find(answer.id);
   if (found == calls_.end()) {
     return std::nullopt;
   }
-  const auto [conn, to] = found->second;
+  const auto call = found->second;
   calls_.erase(found);
-  auto& open = open_.at(conn);
+  auto& open = open_.at(call.conn);
   CHECK_GT(open.calls, 0U);
   --open.calls;
-  if (open.command.verb == FaultCommand::Verb::kRule) {
-    settle_rule(conn, open, to, answer);
+  if (open.commands.front().verb == FaultCommand::Verb::kRule) {
+    settle_rule(open, call, answer, now);
   } else {
-    settle_healing(open, to, answer);
+    settle_healing(open, call.to, answer);
   }
-  return open.calls == 0 ? std::optional(conn) : std::nullopt;
+  advance(call.conn, open, now);
+  return open.calls == 0 ? std::optional(call.conn) : std::nullopt;
 }
 
-void Faults::settle_rule(ConnId conn, Open& open, NodeId to, const FaultAnswer& answer) {
+// An unknown outcome replaces any other error, and is never replaced by one.
+void Faults::settle_rule(Open& open, const Call& call, const FaultAnswer& answer, Now now) {
   if (answer.kind == FaultAnswer::Kind::kDone) {
-    return;
-  }
-  if (answer.kind == FaultAnswer::Kind::kUnknown) {
+    open.has_set_rule = true;
+  } else if (answer.kind == FaultAnswer::Kind::kUnknown) {
     open.error = Error{ErrorCode::kUnknown,
                        fmt::format("node {} did not answer ({}): the rule may be in force there",
-                                   to.value(), answer.why)};
+                                   call.to.value(), answer.why)};
   } else if (answer.kind == FaultAnswer::Kind::kRefused) {
-    open.error = generic(answer.why);
-  } else if (open.ends.empty()) {
-    open.error = generic(fmt::format("KV.FAULT: node {} was not reached ({}); nothing was done",
-                                     to.value(), answer.why));
+    open.error = open.error.value_or(generic(answer.why));
+  } else if (call.fallback) {
+    send(open, {call.conn, call.command, call.fallback, NodeId()}, now);
   } else {
-    const auto other = open.ends.back();
-    open.ends.pop_back();
-    call(conn, open, other);
+    auto& error = answer.kind == FaultAnswer::Kind::kAbsent ? open.skipped : open.error;
+    error = error.value_or(generic(fmt::format("KV.FAULT: node {} was not reached ({}){}",
+                                               call.to.value(), answer.why, kNoRuleSet)));
   }
 }
 

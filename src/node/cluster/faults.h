@@ -5,6 +5,9 @@
 // that is an end, else at the first named one that answers. Healing and releasing go to all nodes
 // that could have such a rule. Between nodes the commands take connections of their own, so that a
 // cut never keeps its own healing out.
+//
+// A command with a zone becomes one command per link. Each goes to the end with the lower id first,
+// so that a repetition replaces the rule, whichever node receives it.
 #pragma once
 
 #include <cstdint>
@@ -43,7 +46,7 @@ class Faults {
   Result<void> apply(ByteView text, Now now);
   // The answer to a call, unless nobody waits for it any more. The connection whose command is
   // settled by it.
-  std::optional<ConnId> answered(const FaultAnswer& answer);
+  std::optional<ConnId> answered(const FaultAnswer& answer, Now now);
 
   // This node's rules, without their message counts.
   std::vector<std::string> rules(Instant now) const { return table_.describe(now, false); }
@@ -53,20 +56,26 @@ class Faults {
 
  private:
   struct Open {
-    FaultCommand command;
-    std::vector<NodeId> ends;  // kRule: who else may be asked, the next one last
-    std::size_t calls = 0;     // without an answer
+    std::vector<FaultCommand> commands;
+    bool names_zone = false;
+    std::size_t started = 0;  // of the commands
+    std::size_t calls = 0;    // without an answer
+    bool has_set_rule = false;
     std::optional<Error> error;
+    std::optional<Error> skipped;  // a rule whose nodes are down; an error only if no rule was set
   };
   struct Call {
     ConnId conn;
+    std::size_t command = 0;
     NodeId to;
+    NodeId fallback;  // the other end of a rule's link, unless it has been tried
   };
 
-  void start(ConnId conn, Open& open, Now now);
+  void advance(ConnId conn, Open& open, Now now);
+  void start(ConnId conn, Open& open, std::size_t index, Now now);
   bool put_in_force(const FaultCommand& command, Now now);
-  void call(ConnId conn, Open& open, NodeId to);
-  void settle_rule(ConnId conn, Open& open, NodeId to, const FaultAnswer& answer);
+  void send(Open& open, const Call& call, Now now);
+  void settle_rule(Open& open, const Call& call, const FaultAnswer& answer, Now now);
   static void settle_healing(Open& open, NodeId to, const FaultAnswer& answer);
   bool could_have(NodeId node, const FaultCommand& command) const;
 

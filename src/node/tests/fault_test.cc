@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "model/node_zones.h"
 #include "node/fault_table.h"
 #include "node/tests/test_cluster.h"
 
@@ -99,6 +100,12 @@ TEST_F(Table, RulesExpire) {
 // Node 1 of three with --faults; the test is its network.
 class Asked : public testing::Test {
  protected:
+  explicit Asked(std::size_t nodes = 3, const std::vector<std::string>& zones = {})
+      : cluster_(nodes, 1, [assigned = assign_zones(zones, nodes)](Options& options) {
+          options.faults = true;
+          options.zone = assigned.at(options.self);
+        }) {}
+
   void SetUp() override {
     cluster_.wait_leader();
     conn_ = cluster_.connect(1);
@@ -130,7 +137,7 @@ class Asked : public testing::Test {
   const std::vector<std::string>& replies() { return cluster_.replies(1, conn_); }
   Node& node() { return *cluster_.node(1).node; }
 
-  TestCluster cluster_{3, 1, [](Options& options) { options.faults = true; }};
+  TestCluster cluster_;
   ConnId conn_;
   std::uint64_t last_ = 0;
   std::size_t rules_ = 0;
@@ -216,6 +223,46 @@ TEST_F(Asked, ARuleOfAnotherNodesClientIsTaken) {
   cluster_.run_for(2s);
   ask("KV.FAULT status");
   EXPECT_EQ(replies().back(), "[]");
+}
+
+// The odd nodes are in eu, and the even ones in us.
+class AskedWithZones : public Asked {
+ protected:
+  AskedWithZones() : Asked(7, {"eu", "us"}) { cluster_.run_for(3s); }
+
+  // Answers the calls for nodes 2, 4 and 6.
+  std::string reply_after(std::initializer_list<Kind> answers) {
+    EXPECT_EQ(ask("KV.FAULT disk us 5ms").size(), answers.size());
+    auto back = answers.size();
+    for (const auto kind : answers) {
+      answer(kind, --back);
+    }
+    return replies().back();
+  }
+};
+
+TEST_F(AskedWithZones, TheLowerEndOfEachLinkKeepsTheRule) {
+  EXPECT_THAT(ask("KV.FAULT cut 4 eu"), ElementsAre("3: cut 4 3", "4: cut 4 5", "4: cut 4 7"));
+  EXPECT_EQ(rules_, 1u);
+  EXPECT_THAT(answer(Kind::kAbsent), ElementsAre("7: cut 4 7"));
+}
+
+TEST_F(AskedWithZones, AtMostEightCallsAreOpen) {
+  EXPECT_EQ(ask("KV.FAULT cut eu us").size(), 8u);
+  EXPECT_THAT(answer(Kind::kDone, 7), ElementsAre("6: cut 7 6"));
+  for (std::uint64_t back = 0; back < 8; ++back) {
+    EXPECT_THAT(replies(), IsEmpty());
+    answer(Kind::kDone, back);
+  }
+  EXPECT_THAT(replies(), ElementsAre("OK"));
+}
+
+TEST_F(AskedWithZones, ADefiniteErrorMeansThatNoRuleWasSet) {
+  using enum FaultAnswer::Kind;
+  EXPECT_EQ(reply_after({kAbsent, kDone, kAbsent}), "OK");
+  EXPECT_EQ(reply_after({kRefused, kRefused, kAbsent}), "-ERR why");
+  EXPECT_THAT(reply_after({kRefused, kDone, kDone}), testing::StartsWith("-UNKNOWN"));
+  EXPECT_THAT(reply_after({kRefused, kUnknown, kRefused}), testing::StartsWith("-UNKNOWN"));
 }
 
 TEST(Faults, AreRefusedWithoutTheFlag) {
