@@ -15,6 +15,7 @@ struct ClusterFlags {
   StartOptions start;
   std::string data = "./kvorum-data";
   std::string node;
+  std::optional<std::string> zone;
   bool hard = false;
   bool force = false;
 };
@@ -75,6 +76,8 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
   add_data(start, *flags);
   start->add_option("--nodes", options.nodes, "Number of nodes (default 3)")
       ->check(CLI::Range(1u, kMaxNodes));
+  start->add_option("--zones", options.zones,
+                    "Assign these zones to the nodes in turn, such as eu,us,ap");
   start
       ->add_option("--base-port", options.base_port,
                    "Node i serves Redis clients on this port + i - 1, peers 1000 above and HTTP "
@@ -146,8 +149,10 @@ void add_cluster_verb(CLI::App& app, int& exit_code) {
   status->callback([flags, &exit_code] { exit_code = cluster_status(flags->data); });
 
   auto* add = cluster->add_subcommand("add", "Add a node, and wait until it has its data");
+  add->add_option("--zone", flags->zone,
+                  "One of the cluster's zones (default: the one with the fewest nodes)");
   add_data(add, *flags);
-  add->callback([flags, &exit_code] { exit_code = cluster_add(flags->data); });
+  add->callback([flags, &exit_code] { exit_code = cluster_add(flags->data, flags->zone); });
 
   auto* remove = cluster->add_subcommand("remove", "Move a node's data away, and remove it");
   remove->add_option("node", flags->node, "Its number, or `leader`")->required();
@@ -157,15 +162,15 @@ void add_cluster_verb(CLI::App& app, int& exit_code) {
   remove->callback(
       [flags, &exit_code] { exit_code = cluster_remove(flags->data, flags->node, flags->force); });
 
-  auto* kill = cluster->add_subcommand("kill", "Stop one node");
-  kill->add_option("node", flags->node, "Its number, or `leader`")->required();
+  auto* kill = cluster->add_subcommand("kill", "Stop one node or zone");
+  kill->add_option("node", flags->node, "Its number, `leader`, or a zone")->required();
   kill->add_flag("--hard", flags->hard, "Use SIGKILL, to imitate a crash");
   add_data(kill, *flags);
   kill->callback(
       [flags, &exit_code] { exit_code = cluster_kill(flags->data, flags->node, flags->hard); });
 
-  auto* restart = cluster->add_subcommand("restart", "Restart one node");
-  restart->add_option("node", flags->node, "Its number, or `leader`")->required();
+  auto* restart = cluster->add_subcommand("restart", "Restart one node or zone");
+  restart->add_option("node", flags->node, "Its number, `leader`, or a zone")->required();
   add_data(restart, *flags);
   restart->callback([flags, &exit_code] { exit_code = cluster_restart(flags->data, flags->node); });
 }

@@ -23,6 +23,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::streamoff kLogTail = 4096;
+constexpr const char* kZonesFile = "zones.txt";
 
 void erase_node_table(std::string& text, NodeId node) {
   constexpr std::string_view kHeader = "\n[[node]]";
@@ -85,6 +86,25 @@ Result<void> ClusterDir::erase_nodes(const std::vector<NodeId>& nodes) const {
     *count = std::min(*count, static_cast<std::uint8_t>(config->nodes.size()));
   }
   return write_config(*config);
+}
+
+NodeZones ClusterDir::zones() const {
+  NodeZones zones;
+  std::ifstream file(root_ / kZonesFile);
+  std::uint32_t id = 0;
+  for (std::string zone; file >> id >> zone;) {
+    zones[NodeId(id)] = zone;
+  }
+  return zones;
+}
+
+Result<void> ClusterDir::write_zones(const NodeZones& zones) const {
+  std::string text;
+  for (const auto& [node, zone] : zones) {
+    text += zone.empty() ? "" : std::to_string(node.value()) + ' ' + zone + '\n';
+  }
+  return text.empty() && this->zones().empty() ? Result<void>()
+                                               : replace_file(root_ / kZonesFile, text);
 }
 
 Result<void> ClusterDir::lock(bool create) {
@@ -181,6 +201,9 @@ Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string&
   }
   if (*first_start) {
     command.push_back("--init");
+  }
+  if (const auto all = zones(); all.contains(node)) {
+    command.insert(command.end(), {"--zone", all.at(node)});
   }
   if (traces_) {
     command.insert(command.end(), {"--trace", trace_path(node)});

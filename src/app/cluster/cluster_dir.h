@@ -11,6 +11,7 @@
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "base/error.h"
+#include "model/node_zones.h"
 
 namespace kvorum::app {
 
@@ -33,6 +34,10 @@ class ClusterDir {
   Result<void> write_config(const ClusterConfig& config) const;
   Result<void> append_node(const NodeConfig& node) const;
   Result<void> erase_nodes(const std::vector<NodeId>& nodes) const;
+
+  // The --zone of each node that has one. Removed nodes stay, so that an empty zone is remembered.
+  NodeZones zones() const;
+  Result<void> write_zones(const NodeZones& zones) const;
 
   // Creates the directory if asked to. Fails while another `kvorum cluster` command changes the
   // same cluster; goes on until this object is destroyed or unlock() is called.

@@ -6,6 +6,7 @@
 #include "app/cli/shell_line.h"
 #include "app/cluster/cluster_ops.h"
 #include "app/cluster/cluster_run.h"
+#include "app/cluster/cluster_zones.h"
 #include "app/members/admin.h"
 #include "app/verbs.h"
 
@@ -56,7 +57,8 @@ Result<MemberTable> wait_unlocked(ClusterDir& dir, Admin& admin, NodeId id, bool
   return admin.wait_until_settled(id, gone);
 }
 
-Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin) {
+Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin,
+                      const std::optional<std::string>& zone) {
   const auto node = admin.members().and_then([&](const MemberTable& table) {
     return next_node(config, std::max(table.next_id, config.nodes.back().id.next()));
   });
@@ -64,6 +66,9 @@ Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin
     return tl::unexpected(node.error());
   }
   const auto id = node->id;
+  if (auto added = add_to_zone(dir, config, id, zone); !added) {
+    return added;
+  }
   auto started =
       dir.mark_formed(id).and_then([&](bool) { return dir.append_node(*node); }).and_then([&] {
         return start_node(dir, *node, to_string(admin.endpoint()));
@@ -75,7 +80,9 @@ Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin
     return started;
   }
   return wait_unlocked(dir, admin, id, false).map([&](const MemberTable&) {
-    fmt::print("node {} has joined: redis-cli {}{}\n", id.value(),
+    const auto zones = dir.zones();
+    fmt::print("node {} has joined{}: redis-cli {}{}\n", id.value(),
+               zones.contains(id) ? " zone " + zones.at(id) : "",
                address_flags(node->host, node->resp_port),
                tls_flags(config.tls_ca.empty() ? config.tls : config.tls_ca));
   });
@@ -101,12 +108,12 @@ Result<void> remove_node(ClusterDir& dir, Admin& admin, NodeId id, bool force) {
 
 }  // namespace
 
-int cluster_add(const std::string& data) {
+int cluster_add(const std::string& data, const std::optional<std::string>& zone) {
   ClusterDir dir(data);
   hold_signals();
   const auto added = open_for_change(dir).and_then([&](const ClusterConfig& config) {
     return connect_to_cluster(dir, config, NodeId()).and_then([&](Admin admin) {
-      return add_node(dir, config, admin);
+      return add_node(dir, config, admin, zone);
     });
   });
   return added ? kOk : report(added.error());

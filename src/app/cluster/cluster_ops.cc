@@ -40,19 +40,52 @@ Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
   return *leader;
 }
 
-void print_row(const NodeConfig& node, const std::optional<Process>& process) {
+void print_row(const NodeConfig& node, const std::optional<Process>& process,
+               const std::string& zone) {
   const auto pid = process ? std::to_string(process->pid()) : "-";
   const auto status = process ? ask_status(node) : fail(ErrorCode::kGeneric, "down");
   const auto cell = [&](auto member) {
     return status ? fmt::to_string(status->node.*member) : "-";
   };
-  fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}{}\n", node.id.value(),
+  fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}{}{}\n", node.id.value(),
              status    ? "up"
              : process ? "silent"
                        : "down",
              pid, node.resp_port, cell(&status::Node::role), cell(&status::Node::leader),
              cell(&status::Node::term), cell(&status::Node::applied),
+             zone.empty() ? "" : "  " + zone,
              process && !status ? "  " + printable(status.error().detail) : "");
+}
+
+// As open_node(), or all nodes of a zone.
+Result<std::vector<NodeConfig>> open_nodes(ClusterDir& dir, const std::string& word) {
+  auto zones = dir.zones();
+  if (zones.empty() || word == "leader" || parse_number<std::uint32_t>(word)) {
+    return open_node(dir, word).map([](const NodeConfig& node) { return std::vector{node}; });
+  }
+  return open_for_change(dir).and_then([&](ClusterConfig config) {
+    std::erase_if(zones, [&](const auto& entry) { return config.find(entry.first) == nullptr; });
+    return nodes_in_zone(zones, word).map([&](const std::vector<NodeId>& ids) {
+      std::erase_if(config.nodes, [&](const NodeConfig& node) { return !has_node(ids, node.id); });
+      return config.nodes;
+    });
+  });
+}
+
+Result<void> restart_node(const ClusterDir& dir, const NodeConfig& node) {
+  const auto id = node.id.value();
+  if (const auto process = dir.find(node.id)) {
+    process->signal(SIGTERM);
+    if (!process->wait(kStopPatience)) {
+      return fail(ErrorCode::kTimeout,
+                  "node {} did not stop in time; try: {} cluster kill {} --hard{}", id,
+                  program_word(), id, data_flag(dir.shown()));
+    }
+  }
+  hold_signals();
+  return start_node(dir, node, {})
+      .and_then([&] { return dir.config(); })
+      .and_then([&](const ClusterConfig& config) { return apply_delays(dir, config, node); });
 }
 
 }  // namespace
@@ -114,60 +147,57 @@ int cluster_status(const std::string& data) {
   if (!config) {
     return complain(kBadInput, config.error().detail);
   }
+  auto zones = dir.zones();
   fmt::print("cluster {:016x} in {}\n", config->cluster.value(), dir.shown());
-  fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}\n", "node", "state", "pid", "port",
-             "role", "leader", "term", "applied");
+  fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}{}\n", "node", "state", "pid",
+             "port", "role", "leader", "term", "applied", zones.empty() ? "" : "  zone");
   for (const auto& node : config->nodes) {
-    print_row(node, dir.find(node.id));
+    print_row(node, dir.find(node.id), zones[node.id]);
   }
   return kOk;
 }
 
 int cluster_kill(const std::string& data, const std::string& word, bool hard) {
   ClusterDir dir(data);
-  const auto node = open_node(dir, word);
-  if (!node) {
-    return report(node.error());
+  const auto nodes = open_nodes(dir, word);
+  if (!nodes) {
+    return report(nodes.error());
   }
-  const auto id = node->id;
-  const auto process = dir.find(id);
-  if (!process) {
-    return complain(kFailed, fmt::format("node {} is not running", id.value()));
+  std::vector<Member> stopping;
+  for (const auto& node : *nodes) {
+    if (auto process = dir.find(node.id)) {
+      process->signal(hard ? SIGKILL : SIGTERM);
+      stopping.push_back({node, std::move(*process)});
+    }
   }
-  process->signal(hard ? SIGKILL : SIGTERM);
-  if (!process->wait(kStopPatience)) {
-    return complain(kFailed, fmt::format("node {} did not stop in time; use --hard", id.value()));
+  if (stopping.empty()) {
+    return complain(kFailed, nodes->size() == 1
+                                 ? fmt::format("node {} is not running", nodes->front().id.value())
+                                 : fmt::format("no node of zone {} is running", word));
   }
-  fmt::print("node {} {}\n", id.value(), hard ? "killed" : "stopped");
+  for (const auto& [node, process] : stopping) {
+    if (!process.wait(kStopPatience)) {
+      return complain(kFailed,
+                      fmt::format("node {} did not stop in time; use --hard", node.id.value()));
+    }
+    fmt::print("node {} {}\n", node.id.value(), hard ? "killed" : "stopped");
+  }
   return kOk;
 }
 
 int cluster_restart(const std::string& data, const std::string& word) {
   ClusterDir dir(data);
-  const auto node = open_node(dir, word);
-  if (!node) {
-    return report(node.error());
+  const auto nodes = open_nodes(dir, word);
+  if (!nodes) {
+    return report(nodes.error());
   }
-  const auto id = node->id;
-  if (const auto process = dir.find(id)) {
-    process->signal(SIGTERM);
-    if (!process->wait(kStopPatience)) {
-      return complain(kFailed,
-                      fmt::format("node {} did not stop in time; try: {} cluster kill {} --hard{}",
-                                  id.value(), program_word(), id.value(), data_flag(data)));
+  for (const auto& node : *nodes) {
+    if (const auto restarted = restart_node(dir, node); !restarted) {
+      return complain(kFailed, restarted.error().detail);
     }
+    fmt::print("node {} is running: redis-cli {}\n", node.id.value(),
+               address_flags(node.host, node.resp_port));
   }
-  hold_signals();
-  if (const auto up = start_node(dir, *node, {}); !up) {
-    return complain(kFailed, up.error().detail);
-  }
-  const auto delayed =
-      dir.config().and_then([&](const auto& config) { return apply_delays(dir, config, *node); });
-  if (!delayed) {
-    return complain(kFailed, delayed.error().detail);
-  }
-  fmt::print("node {} is running: redis-cli {}\n", id.value(),
-             address_flags(node->host, node->resp_port));
   return kOk;
 }
 

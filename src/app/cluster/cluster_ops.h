@@ -22,6 +22,7 @@ struct StartOptions {
   std::optional<std::uint32_t> base_port;
   std::optional<std::uint32_t> databases;
   std::optional<std::string> store;
+  std::optional<std::string> zones;  // separated by commas
   std::optional<std::uint64_t> memory_budget_bytes;
   std::optional<std::vector<std::string>> http_origins;
   MainWords main;
@@ -44,7 +45,7 @@ Result<ClusterConfig> open_for_change(ClusterDir& dir);
 // By its number, or `leader`, to be changed.
 Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word);
 
-int cluster_add(const std::string& data);
+int cluster_add(const std::string& data, const std::optional<std::string>& zone);
 int cluster_remove(const std::string& data, const std::string& node, bool force);
 int cluster_start(const StartOptions& options);
 int cluster_stop(const std::string& data);

@@ -14,6 +14,7 @@
 #include "app/cluster/cluster_links.h"
 #include "app/cluster/cluster_ops.h"
 #include "app/cluster/cluster_run.h"
+#include "app/cluster/cluster_zones.h"
 #include "app/draw.h"
 #include "app/members/admin.h"
 #include "app/verbs.h"
@@ -175,9 +176,13 @@ void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool deta
   fmt::print("{} node{} of cluster {:016x} serve{}; data and logs in {}\n", config.nodes.size(),
              config.nodes.size() == 1 ? "" : "s", config.cluster.value(),
              config.nodes.size() == 1 ? "s" : "", dir.shown());
+  const auto zones = dir.zones();
   for (const auto& node : config.nodes) {
     fmt::print("  node {}   redis-cli {}{}", node.id.value(),
                address_flags(node.host, node.resp_port), tls);
+    if (zones.contains(node.id)) {
+      fmt::print("   zone {}", zones.at(node.id));
+    }
     for (std::size_t i = 0; i < kProtocolCount; ++i) {
       if (const auto port = node.more_ports[i]; port != 0) {
         fmt::print("   {} on port {}", kProtocols[i].title, port);
@@ -393,8 +398,10 @@ int cluster_start(const StartOptions& options) {
   ClusterDir dir(options.data);
   const bool exists = dir.has_config();
   const auto plan = plan_start(options, dir);
-  if (!plan) {
-    return complain(kBadInput, plan.error().detail);
+  const auto zones = plan.and_then(
+      [&](const StartPlan& one) { return plan_zones(dir, one.config, options.zones); });
+  if (!zones) {
+    return complain(kBadInput, zones.error().detail);
   }
   const auto* config = &plan->config;
   if (exists) {
@@ -420,7 +427,9 @@ int cluster_start(const StartOptions& options) {
     return complain(kFailed, locked.error().detail);
   }
   if (!exists) {
-    if (const auto written = dir.write_config(*config); !written) {
+    const auto written =
+        dir.write_zones(*zones).and_then([&] { return dir.write_config(*config); });
+    if (!written) {
       return complain(kFailed, written.error().detail);
     }
   }
@@ -431,6 +440,7 @@ int cluster_start(const StartOptions& options) {
     return complain(kFailed, members.error().detail);
   }
   auto prepared = options.session ? set_session_policy(members->front().config) : Result<void>();
+  prepared = prepared && !exists ? await_zones(dir, *config) : prepared;
   prepared = prepared ? set_delays(dir, *plan) : prepared;
   if (!prepared) {
     stop_all(*members);

@@ -138,7 +138,7 @@ constexpr FlagLabel kValueNames[] = {
      "--port --base-port --probe-port --sentinel --redis-cluster --memcached --three-byte"},
     {"", "HOST:PORT", "--join --feed"},
     {"", "ADDRESS", "--announce"},
-    {"", "LIST", "--peers"},
+    {"", "LIST", "--peers --zones"},
     {"", "NAME", "--zone"},
     {"", "URL", "--url --target"},
     {"", "ORIGIN", "--http-origin"},
