@@ -24,7 +24,7 @@ kvorum_library(lab
   TESTS applications/application_test.cc comparison_test.cc variant_test.cc
         at_level_test.cc delay_files_test.cc node_watch_test.cc produced_test.cc read_age_test.cc
         run_logs_test.cc run_page_test.cc scenario_test.cc seed_run_test.cc side_by_side_test.cc
-        applications/merging_test.cc writers_test.cc
+        applications/merging_test.cc scenario_zones_test.cc writers_test.cc
         run_trace_test.cc siblings_test.cc sim_play_test.cc tally_test.cc ../check/test_history.cc)
 kvorum_cold(kvorum_lab)
 target_include_directories(kvorum_lab PRIVATE ${generated})

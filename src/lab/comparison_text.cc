@@ -95,6 +95,24 @@ std::string summary_text(const std::vector<LevelResult>& results) {
   return "\nsummary:\n" + indented_table(rows);
 }
 
+std::string zones_text(const std::vector<LevelResult>& results) {
+  if (results.front().zones.empty()) {
+    return {};
+  }
+  TextRows rows(1, {"level"});
+  for (const auto& one : results.front().zones) {
+    rows[0].insert(rows[0].end(), {one.zone + ": read", "write", "wait"});
+  }
+  for (const auto& result : results) {
+    auto& row = rows.emplace_back(1, result.name());
+    for (const auto& one : result.zones) {
+      row.insert(row.end(), {median_text(one.read_ms), median_text(one.write_ms),
+                             duration_text(one.worst_wait_ms)});
+    }
+  }
+  return "\nmedian latency and worst wait in each zone:\n" + indented_table(rows);
+}
+
 std::string invariant_text(const Application& application,
                            const std::vector<LevelResult>& results) {
   TextRows rows;
@@ -117,7 +135,7 @@ std::string invariant_text(const Application& application,
 std::string answer_text(const Comparison& comparison) {
   const auto* application = application_of(comparison.scenario);
   auto text = application != nullptr ? invariant_text(*application, comparison.results) : "";
-  text += summary_text(comparison.results);
+  text += summary_text(comparison.results) + zones_text(comparison.results);
   if (const auto notes = comparison_notes(comparison); !notes.empty()) {
     text += fmt::format("\nnote: {}\n", fmt::join(notes, "\nnote: "));
   }
@@ -149,6 +167,13 @@ TextRows detail_rows(const std::vector<LevelResult>& results) {
     const auto stale = summarize(result.side.tally.stale_ms);
     return stale.count == 0 ? "-" : fmt::format("{:.1f} / {:.1f}", stale.p50_ms, stale.max_ms);
   });
+  for (std::size_t i = 0; i < results.front().zones.size(); ++i) {
+    add_row(fmt::format("zone {}: read / write p50", results.front().zones[i].zone),
+            [i](const LevelResult& result) {
+              return median_text(result.zones[i].read_ms) + " / " +
+                     median_text(result.zones[i].write_ms);
+            });
+  }
   for (const auto& entry : results.front().worst_wait_ms) {
     add_row(fmt::format("client {}: worst wait, ms", entry.first), [&](const LevelResult& result) {
       return fmt::format("{:.1f}", result.worst_wait_ms.at(entry.first));

@@ -125,7 +125,9 @@ void read_row(const Json& row, const std::string& path, NodeId from, std::size_t
 Result<void> fit(const std::vector<std::uint16_t>& ports, std::vector<LinkDelay> delays,
                  Scenario& scenario) {
   const auto nodes = static_cast<std::uint32_t>(ports.size());
-  if (nodes < scenario.nodes && (!scenario.clients.empty() || scenario.load)) {
+  // Further nodes would join zones whose names have been resolved already.
+  const bool fits = scenario.zones.empty() ? nodes >= scenario.nodes : nodes == scenario.nodes;
+  if (!fits && (!scenario.clients.empty() || scenario.load)) {
     return fail(ErrorCode::kConfig, "the file: has {} servers, and the scenario {} nodes", nodes,
                 scenario.nodes);
   }

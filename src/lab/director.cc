@@ -9,6 +9,7 @@
 #include "lab/conflict_losses.h"
 #include "lab/expect.h"
 #include "lab/fault_log.h"
+#include "lab/form.h"
 #include "lab/nearest.h"
 #include "lab/quiet.h"
 #include "lab/quorums.h"
@@ -19,6 +20,7 @@ namespace {
 
 constexpr Duration kLeastPatience = 15s;
 constexpr Duration kQuietPatience = 60s;
+constexpr Duration kLeaderMoveTimeout = 60s;
 // A scenario that does not wait until it is quiet is looked at all the same, if it takes no longer.
 constexpr Duration kMoment = 2s;
 constexpr std::size_t kFewKeys = 100;
@@ -43,7 +45,8 @@ class Director {
 
  private:
   Result<void> set_up();
-  Result<FaultCommand> put_links(const std::string& words);
+  Result<void> place_leader();
+  Result<ExpandedFault> put_links(const std::string& words);
   Result<void> put_delays();
   Result<void> attend(Recorder& recorder, std::size_t clients);
   Duration turn(Duration now) const;
@@ -72,10 +75,36 @@ Result<void> Director::set_up() {
       return tl::unexpected(quiet.error());
     }
   }
-  return put_delays();
+  return place_leader().and_then([this] { return put_delays(); });
 }
 
-Result<FaultCommand> Director::put_links(const std::string& words) {
+Result<void> Director::place_leader() {
+  if (scenario_.leaders.empty()) {
+    return {};
+  }
+  if (const auto formation = form(scenario_); formation && formation->main.leaderless()) {
+    return {};
+  }
+  const auto option = fmt::format("leaders={}", fmt::join(scenario_.leaders, ","));
+  if (const auto altered = venue_.ask({"KV.KEYSPACE", "ALTER", "main", option}, true); !altered) {
+    return tl::unexpected(altered.error());
+  }
+  auto zones = scenario_.node_zones();
+  const auto& home = scenario_.leaders.front();
+  const auto deadline = venue_.now() + kLeaderMoveTimeout;
+  while (zones[venue_.leader().value_or(NodeId())] != home) {
+    if (auto fine = venue_.look(); !fine) {
+      return fine;
+    }
+    if (venue_.now() >= deadline) {
+      return fail(ErrorCode::kTimeout, "the leader did not move to zone {}", home);
+    }
+    venue_.pause(kTurn);
+  }
+  return {};
+}
+
+Result<ExpandedFault> Director::put_links(const std::string& words) {
   auto command = parse_links(scenario_, words);
   if (!command) {
     return command;
@@ -120,13 +149,15 @@ Result<NodeId> Director::find_leader() {
 Result<void> Director::act_on_links(Recorder& recorder, const std::string& words) {
   recorder.add_fault(FaultVerb::kLinks, NodeId(), words);
   const auto asked_ns = recorder.now_ns();
-  const auto command = put_links(words);
-  if (!command) {
-    return tl::unexpected(command.error());
+  const auto fault = put_links(words);
+  if (!fault) {
+    return tl::unexpected(fault.error());
   }
   // A span covers only the time in which the fault is certainly in effect.
-  const bool begins = command->verb == FaultCommand::Verb::kRule;
-  faults_.links(*command, words, begins ? recorder.now_ns() : asked_ns);
+  const auto done_ns = recorder.now_ns();
+  for (const auto& command : fault->commands) {
+    faults_.links(command, words, command.verb == FaultCommand::Verb::kRule ? done_ns : asked_ns);
+  }
   return {};
 }
 
@@ -142,10 +173,17 @@ Result<void> Director::act(Recorder& recorder, const FaultAction& action) {
     }
     node = *leader;
   }
-  const auto text = fmt::format("{} node {}", to_string(action.verb), node->value());
-  recorder.add_fault(action.verb, *node, text);
-  faults_.node(action.verb, *node, recorder.now_ns());
-  return venue_.act(action.verb, *node);
+  auto nodes = action.rest_of_zone;
+  nodes.insert(nodes.begin(), *node);
+  for (const auto one : nodes) {
+    const auto text = fmt::format("{} node {}", to_string(action.verb), one.value());
+    recorder.add_fault(action.verb, one, text);
+    faults_.node(action.verb, one, recorder.now_ns());
+    if (auto done = venue_.act(action.verb, one); !done) {
+      return done;
+    }
+  }
+  return {};
 }
 
 // Until the next look at timed faults, or the time of the next one.
@@ -287,14 +325,10 @@ const char* to_string(FaultVerb verb) {
   return "links";
 }
 
-Result<FaultCommand> parse_links(const Scenario& scenario, const std::string& words) {
-  std::vector<NodeId> members;
-  for (std::uint32_t id = 1; id <= scenario.nodes; ++id) {
-    members.emplace_back(id);
-  }
+Result<ExpandedFault> parse_links(const Scenario& scenario, const std::string& words) {
   const auto parts = split_words(words);
   const std::vector<ByteView> views(parts.begin(), parts.end());
-  return parse_fault(views, members);
+  return expand_fault(views, scenario.node_zones());
 }
 
 Duration patience_of(const Scenario& scenario) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace kvorum::lab {
@@ -17,7 +18,17 @@ const char* what_is(FaultVerb verb) {
 void FaultLog::close(std::size_t at, std::int64_t now_ns) {
   auto& span = open_[at].span;
   span.to_ns = std::min(span.to_ns, now_ns);
-  closed_.push_back(std::move(span));
+  // The links of a zone share a span.
+  const auto same = std::ranges::find_if(closed_, [&span](const FaultSpan& other) {
+    return other.from_ns == span.from_ns && other.to_ns == span.to_ns && other.text == span.text;
+  });
+  if (same == closed_.end()) {
+    closed_.push_back(std::move(span));
+  } else {
+    std::set<NodeId> nodes(same->nodes.begin(), same->nodes.end());
+    nodes.insert(span.nodes.begin(), span.nodes.end());
+    same->nodes.assign(nodes.begin(), nodes.end());
+  }
   open_.erase(open_.begin() + static_cast<std::ptrdiff_t>(at));
 }
 

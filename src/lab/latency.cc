@@ -8,6 +8,7 @@
 #include <map>
 #include <numeric>
 
+#include "lab/availability.h"
 #include "lab/text_table.h"
 
 namespace kvorum::lab {
@@ -105,6 +106,31 @@ std::vector<ClientTime> client_times(const RunRecord& record) {
   return out;
 }
 
+void add_zone_latencies(const RunRecord& record, std::vector<ZoneLatency>& zones) {
+  const auto& names = record.scenario.zones;
+  if (names.empty()) {
+    return;
+  }
+  while (zones.size() < names.size()) {
+    zones.push_back({names[zones.size()], {}, {}});
+  }
+  std::map<std::uint32_t, ZoneLatency*> homes;  // by client
+  for (const auto& request : record.history) {
+    auto& zone = zones[(request.node - 1) % zones.size()];
+    homes.try_emplace(request.client, &zone);
+    if (!request.final && request.ended == Ended::kOk) {
+      (request.op == HistoryOp::kGet ? zone.read_ms : zone.write_ms)
+          .push_back(static_cast<double>(request.end_ns - request.start_ns) / kMillisecond);
+    }
+  }
+  for (const auto& wait : client_waits(record)) {
+    if (auto* home = homes[wait.client]) {
+      home->worst_wait_ms = std::max(home->worst_wait_ms,
+                                     static_cast<double>(wait.to_ns - wait.from_ns) / kMillisecond);
+    }
+  }
+}
+
 std::string latency_table(const RunRecord& record) {
   const auto ms = [](double value) { return fmt::format("{:.3f}", value); };
   TextRows lines = {
@@ -123,6 +149,15 @@ std::string latency_table(const RunRecord& record) {
   for (const auto& time : client_times(record)) {
     fmt::format_to(at, "client {:<4}  {:>5} operation{}  in {:.3f} ms\n", time.client,
                    time.operations, time.operations == 1 ? " " : "s", time.ms);
+  }
+  std::vector<ZoneLatency> zones;
+  add_zone_latencies(record, zones);
+  const auto median = [&ms](const std::vector<double>& times) {
+    return times.empty() ? "-" : ms(summarize(times).p50_ms) + " ms";
+  };
+  for (const auto& one : zones) {
+    fmt::format_to(at, "zone {}: read p50 {}, write p50 {}, worst wait {} ms\n", one.zone,
+                   median(one.read_ms), median(one.write_ms), ms(one.worst_wait_ms));
   }
   return out;
 }

@@ -42,7 +42,17 @@ struct ClientTime {
 };
 std::vector<ClientTime> client_times(const RunRecord& record);  // by number
 
-// Both as text, in aligned columns.
+// Of the requests that the nodes of one zone received.
+struct ZoneLatency {
+  std::string zone;
+  std::vector<double> read_ms;
+  std::vector<double> write_ms;
+  double worst_wait_ms = 0;  // of the clients that began there
+};
+// Adds a run to `zones`, which gets the order of the scenario's zones.
+void add_zone_latencies(const RunRecord& record, std::vector<ZoneLatency>& zones);
+
+// All of these as text, in aligned columns.
 std::string latency_table(const RunRecord& record);
 
 }  // namespace kvorum::lab

@@ -50,10 +50,15 @@ void add_verdict(const RunRecord& record, LevelResult& result) {
 }
 
 std::size_t count_missed_faults(const RunRecord& record) {
-  auto planned = std::ssize(record.scenario.faults);
+  std::ptrdiff_t planned = 0;
+  for (const auto& fault : record.scenario.faults) {
+    planned += 1 + std::ssize(fault.action.rest_of_zone);
+  }
   for (const auto& client : record.scenario.clients) {
-    planned += std::ranges::count_if(
-        client.steps, [](const Step& step) { return std::holds_alternative<FaultAction>(step); });
+    for (const auto& step : client.steps) {
+      const auto* action = std::get_if<FaultAction>(&step);
+      planned += action == nullptr ? 0 : 1 + std::ssize(action->rest_of_zone);
+    }
   }
   return static_cast<std::size_t>(
       planned - std::ranges::count(record.events, EventKind::kFault, &Event::kind));
@@ -100,6 +105,7 @@ std::vector<check::Verdict> add_run(const RunRecord& record, std::chrono::nanose
     result.timeline = {record.took_ns, availability(record, kTimelineSlices), record.faults};
   }
   add_latencies(record, result);
+  add_zone_latencies(record, result.zones);
   add_verdict(record, result);
   result.cost.messages += record.cost.messages;
   result.cost.syncs += record.cost.syncs;

@@ -12,6 +12,7 @@
 #include "lab/applications/invariant.h"
 #include "lab/availability.h"
 #include "lab/expect.h"
+#include "lab/latency.h"
 #include "lab/side_by_side.h"
 #include "model/keyspace.h"
 
@@ -41,6 +42,7 @@ struct LevelResult {
   std::vector<double> client_ms;  // of each client, from the common start to its end
   std::map<std::uint32_t, double> worst_wait_ms;   // by client
   std::optional<std::size_t> conflict_losses = 0;  // empty: a node did not report them
+  std::vector<ZoneLatency> zones;
   Cost cost;
   std::string model;  // that the level guarantees
   PlayResult result = PlayResult::kMet;

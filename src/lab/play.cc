@@ -40,8 +40,8 @@ class Threads final : public Venue {
     return reply ? no_error(words, std::move(*reply)) : reply;
   }
   Result<wire::Reply> search(const std::string& key) override { return stage_.search(key); }
-  Result<void> put_links(const FaultCommand& command, const std::string& words) override {
-    return stage_.put_links(command, words);
+  Result<void> put_links(const ExpandedFault& fault, const std::string& words) override {
+    return stage_.put_links(fault, words);
   }
   std::optional<NodeId> leader() override { return stage_.leader(); }
   Result<void> act(FaultVerb verb, NodeId node) override { return stage_.act(verb, node); }

@@ -26,7 +26,7 @@ struct PlayOptions {
 Result<RunRecord> play(const Scenario& scenario, Stage& stage, const PlayOptions& options);
 
 // What FaultAction::words say about the scenario's links.
-Result<FaultCommand> parse_links(const Scenario& scenario, const std::string& words);
+Result<ExpandedFault> parse_links(const Scenario& scenario, const std::string& words);
 
 // How long a request may take in such a cluster, with its delays.
 Duration patience_of(const Scenario& scenario);

@@ -8,6 +8,7 @@
 #include "lab/scenario_words.h"
 #include "model/keyspace.h"
 #include "model/level_table.h"
+#include "model/members.h"
 
 namespace kvorum::lab {
 namespace {
@@ -85,12 +86,40 @@ void read_keyspace(const Object& file, Scenario& scenario) {
   }
 }
 
-// A node, or 0 for each.
-std::uint32_t read_end(const Object& object, std::string_view name, std::uint32_t nodes) {
+std::vector<std::string> read_zone_list(const Object& file, std::string_view name,
+                                        std::uint32_t nodes) {
+  std::vector<std::string> zones;
+  for (const auto& [path, json] : file.list(name)) {
+    zones.push_back(read_value(*json, path, file.problem()));
+  }
+  if (const auto valid = check_zone_list(zones, nodes); !valid) {
+    file.problem().add(file.path_of(name), "{}", valid.error().detail);
+    return {};
+  }
+  return zones;
+}
+
+void read_zones(const Object& file, Scenario& scenario) {
+  scenario.zones = read_zone_list(file, "zones", scenario.nodes);
+  scenario.leaders = read_zone_list(file, "leaders", scenario.nodes);
+  for (const auto& zone : scenario.leaders) {
+    if (const auto known = nodes_in_zone(scenario.node_zones(), zone); !known) {
+      file.problem().add(file.path_of("leaders"), "{}", known.error().detail);
+    }
+  }
+}
+
+// A node or the nodes of a zone. Empty: all but those of the other end.
+std::vector<NodeId> read_end(const Object& object, std::string_view name,
+                             const Scenario& scenario) {
   const auto* end = object.find(name);
   if (end == nullptr || *end == "*") {
-    return 0;
+    return {};
   }
+  if (auto zone = read_zone(object, name, scenario); !zone.empty()) {
+    return zone;
+  }
+  const auto nodes = scenario.nodes;
   const auto node = end->is_number_integer() ? end->get<std::int64_t>() : 0;
   if (!end->is_number_integer()) {
     object.problem().add(object.path_of(name), "must be a node's number or \"*\"");
@@ -98,7 +127,12 @@ std::uint32_t read_end(const Object& object, std::string_view name, std::uint32_
     object.problem().add(object.path_of(name), "node {} is not in the cluster of {}", end->dump(),
                          nodes);
   }
-  return static_cast<std::uint32_t>(node);
+  return {NodeId(static_cast<std::uint32_t>(node))};
+}
+
+bool is_at_end(std::uint32_t node, const std::vector<NodeId>& end,
+               const std::vector<NodeId>& other) {
+  return end.empty() ? !has_node(other, NodeId(node)) : has_node(end, NodeId(node));
 }
 
 DelayRange read_delay(const Object& object) {
@@ -124,16 +158,16 @@ void read_delays(const Object& file, Scenario& scenario) {
   std::map<std::pair<std::uint32_t, std::uint32_t>, DelayRange> links;
   for (const auto& [path, json] : file.list("delays")) {
     const Object object(*json, path, words_of("delay"), file.problem());
-    const auto from = read_end(object, "from", scenario.nodes);
-    const auto to = read_end(object, "to", scenario.nodes);
+    const auto from = read_end(object, "from", scenario);
+    const auto to = read_end(object, "to", scenario);
     const auto delay = read_delay(object);
     if (file.problem().found()) {
       return;
     }
     for (std::uint32_t a = 1; a <= scenario.nodes; ++a) {
       for (std::uint32_t b = 1; b <= scenario.nodes; ++b) {
-        const bool named = from != 0 && to != 0;
-        if ((from == 0 || from == a) && (to == 0 || to == b) && (named || a != b)) {
+        const bool named = from.size() == 1 && to.size() == 1;
+        if (is_at_end(a, from, to) && is_at_end(b, to, from) && (named || a != b)) {
           links[{a, b}] = delay;
         }
       }
@@ -158,7 +192,7 @@ void read_faults(const Object& file, Scenario& scenario) {
       fault.after =
           read_await(Object(*after, object.path_of("after"), words_of("after"), file.problem()));
     }
-    fault.action = read_action(object, scenario.nodes);
+    fault.action = read_action(object, scenario);
     scenario.faults.push_back(std::move(fault));
   }
 }
@@ -179,6 +213,7 @@ void read_file(const Object& file, bool older, Scenario& scenario) {
   file.text("name", scenario.name);
   file.text("teaches", scenario.teaches);
   file.number("nodes", 1, kMostNodes, scenario.nodes);
+  read_zones(file, scenario);
   read_ports(file, scenario);
   read_keyspace(file, scenario);
   for (const auto& [key, value] : file.entries("initial")) {

@@ -16,6 +16,7 @@
 #include "check/verdict.h"
 #include "model/history.h"
 #include "model/level.h"
+#include "model/node_zones.h"
 
 namespace kvorum::lab {
 
@@ -75,6 +76,7 @@ struct FaultAction {
   FaultVerb verb = FaultVerb::kKill;
   std::optional<NodeId> node;  // all but kLinks; empty: whoever leads partition 1 by then
   std::string words;           // kLinks: what stands behind KV.FAULT ("cut 1 2 for 500ms")
+  std::vector<NodeId> rest_of_zone = {};  // if the file names a zone, `node` is its first node
 };
 
 // What a client does, one after the other. A fault among them comes between two of its requests.
@@ -130,6 +132,8 @@ struct Scenario {
   std::string teaches;  // one or two sentences; may be empty
   std::uint32_t nodes = 3;
   std::vector<std::uint16_t> ports;  // per node for clients; 0 or empty: chosen
+  std::vector<std::string> zones;    // assigned to the nodes in turn
+  std::vector<std::string> leaders;  // preferred zones, best first; ignored at leaderless levels
   // The keyspace `main`, in the words of `kvorum cluster start`.
   Level level;
   std::optional<std::uint32_t> partitions;
@@ -155,6 +159,7 @@ struct Scenario {
   bool has_repeat = false;  // the file or the command line sets it
   std::optional<std::uint64_t> seed;
 
+  NodeZones node_zones() const { return assign_zones(zones, nodes); }
   bool merges() const { return conflict == "merge"; }
 };
 

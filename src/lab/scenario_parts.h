@@ -14,8 +14,11 @@ namespace kvorum::lab {
 void read_level(const Object& object, std::optional<Level>& out);
 // The fields `client` and `requests`.
 Await read_await(const Object& object);
+// The nodes of the zone that a field names. Empty if it names none; an unknown one is a problem.
+std::vector<NodeId> read_zone(const Object& object, std::string_view name,
+                              const Scenario& scenario);
 // The fields `do` and `node`.
-FaultAction read_action(const Object& object, std::uint32_t nodes);
+FaultAction read_action(const Object& object, const Scenario& scenario);
 void read_clients(const Object& file, Scenario& scenario);
 void read_workload(const Object& object, Scenario& scenario);
 // The field `application` of a workload whose other fields have been read.

@@ -16,13 +16,10 @@ constexpr std::int64_t kMostOperations = 1'000'000;
 constexpr std::int64_t kMostKeys = 100'000;
 
 // The words of KV.FAULT.
-void read_links(const Object& object, const std::vector<std::string>& words, std::uint32_t nodes,
-                FaultAction& action) {
-  std::vector<NodeId> members;
-  for (std::uint32_t node = 1; node <= nodes; ++node) {
-    members.emplace_back(node);
-  }
-  const auto command = parse_fault(std::vector<ByteView>(words.begin(), words.end()), members, "");
+void read_links(const Object& object, const std::vector<std::string>& words,
+                const Scenario& scenario, FaultAction& action) {
+  const auto command =
+      expand_fault(std::vector<ByteView>(words.begin(), words.end()), scenario.node_zones(), "");
   if (!command) {
     object.problem().add(object.path_of("do"), "{}", command.error().detail);
   }
@@ -33,24 +30,30 @@ void read_links(const Object& object, const std::vector<std::string>& words, std
   action.words = fmt::format("{}", fmt::join(words, " "));
 }
 
-void read_fault_node(const Object& object, std::uint32_t nodes, FaultAction& action) {
+void read_fault_node(const Object& object, const Scenario& scenario, FaultAction& action) {
   const auto* node = object.require("node");
   if (node == nullptr || *node == "leader") {
+    return;
+  }
+  if (const auto zone = read_zone(object, "node", scenario); !zone.empty()) {
+    action.node = zone.front();
+    action.rest_of_zone.assign(zone.begin() + 1, zone.end());
     return;
   }
   if (!node->is_number_integer()) {
     return object.problem().add(object.path_of("node"), "must be a node's number or \"leader\"");
   }
   const auto number = node->get<std::int64_t>();
-  if (number < 1 || number > nodes) {
+  if (number < 1 || number > scenario.nodes) {
     return object.problem().add(object.path_of("node"), "node {} is not in the cluster of {}",
-                                node->dump(), nodes);
+                                node->dump(), scenario.nodes);
   }
   action.node = NodeId(static_cast<std::uint32_t>(number));
 }
 
 // Of two words for two ways of counting, the one that is there.
-NodeId read_client_node(const Object& object, std::uint32_t client, std::uint32_t nodes) {
+NodeId read_client_node(const Object& object, std::uint32_t client, const Scenario& scenario) {
+  const auto nodes = scenario.nodes;
   const bool older = object.find("server_number") != nullptr;
   const auto name = older ? "server_number" : "node";
   const auto* value = object.find(name);
@@ -59,6 +62,9 @@ NodeId read_client_node(const Object& object, std::uint32_t client, std::uint32_
   }
   if (value == nullptr) {
     return NodeId(1 + client % nodes);
+  }
+  if (const auto zone = read_zone(object, "node", scenario); !zone.empty()) {
+    return zone.front();
   }
   if (!value->is_number_integer()) {
     object.problem().add(object.path_of(name), "must be a whole number");
@@ -100,7 +106,7 @@ Operation read_operation(const Object& object, const RequestShape& shape) {
   return out;
 }
 
-Step read_step(const Object& object, std::uint32_t nodes) {
+Step read_step(const Object& object, const Scenario& scenario) {
   std::string word;
   object.require("type");
   object.text("type", word);
@@ -125,12 +131,15 @@ Step read_step(const Object& object, std::uint32_t nodes) {
     return read_await(object);
   }
   if (shape->type == "fault") {
-    return read_action(object, nodes);
+    return read_action(object, scenario);
   }
   if (shape->type == "move") {
+    if (const auto zone = read_zone(object, "node", scenario); !zone.empty()) {
+      return Move{zone.front()};
+    }
     std::uint32_t node = 1;
     object.require("node");
-    object.number("node", 1, nodes, node);
+    object.number("node", 1, scenario.nodes, node);
     return Move{NodeId(node)};
   }
   Sleep sleep{{Duration(), std::chrono::seconds(1)}};
@@ -203,7 +212,20 @@ Await read_await(const Object& object) {
   return out;
 }
 
-FaultAction read_action(const Object& object, std::uint32_t nodes) {
+std::vector<NodeId> read_zone(const Object& object, std::string_view name,
+                              const Scenario& scenario) {
+  const auto* value = object.find(name);
+  if (value == nullptr || !value->is_string() || scenario.zones.empty()) {
+    return {};
+  }
+  const auto nodes = nodes_in_zone(scenario.node_zones(), value->get<std::string>());
+  if (!nodes) {
+    object.problem().add(object.path_of(name), "{}", nodes.error().detail);
+  }
+  return nodes.value_or(std::vector<NodeId>());
+}
+
+FaultAction read_action(const Object& object, const Scenario& scenario) {
   FaultAction out;
   std::string text;
   object.require("do");
@@ -217,12 +239,12 @@ FaultAction read_action(const Object& object, std::uint32_t nodes) {
   }
   out.verb = *verb;
   if (out.verb == FaultVerb::kLinks) {
-    read_links(object, words, nodes, out);
+    read_links(object, words, scenario, out);
   } else if (words.size() > 1) {
     object.problem().add(object.path_of("do"),
                          "'{}' takes no arguments; give its node in the field 'node'", first);
   } else {
-    read_fault_node(object, nodes, out);
+    read_fault_node(object, scenario, out);
   }
   return out;
 }
@@ -242,12 +264,12 @@ void read_clients(const Object& file, Scenario& scenario) {
     if (!numbers.insert(client.number).second) {
       file.problem().add(object.path_of("client"), "two clients have the number {}", client.number);
     }
-    client.node = read_client_node(object, client.number, scenario.nodes);
+    client.node = read_client_node(object, client.number, scenario);
     read_level(object, client.level);
     object.require("requests");
     for (const auto& [at, request] : object.list("requests")) {
       client.steps.push_back(
-          read_step(Object(*request, at, words_of("request"), file.problem()), scenario.nodes));
+          read_step(Object(*request, at, words_of("request"), file.problem()), scenario));
     }
   }
 }

@@ -14,6 +14,8 @@ constexpr Word kScenarioFields[] = {
     {"teaches", "teaches"},
     {"nodes", "nodes"},
     {"num_servers", "nodes"},
+    {"zones", "zones"},
+    {"leaders", "leaders"},
     {"level", "level"},
     {"consistency_level", "level"},
     {"partitions", "partitions"},

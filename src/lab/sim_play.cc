@@ -30,6 +30,7 @@ sim::Options options_of(const Scenario& scenario, const Formation& formation, st
   sim::Options options;
   options.seed = seed;
   options.nodes = scenario.nodes;
+  options.zone_names = scenario.zones;
   options.main = formation.main;
   options.read_level = *parse_level(formation.level);  // `main` was described by it
   options.election_ms = in_ms(formation.election_timeout);
@@ -91,7 +92,7 @@ class SimVenue final : public Venue {
     asker_.go_to(node);
     return ask(words, true);
   }
-  Result<void> put_links(const FaultCommand& command, const std::string& words) override;
+  Result<void> put_links(const ExpandedFault& fault, const std::string& words) override;
   std::optional<NodeId> leader() override { return cluster_.leader(kFirstPartition); }
   Result<void> act(FaultVerb verb, NodeId node) override;
   Result<void> mend() override;
@@ -153,7 +154,13 @@ Result<void> SimVenue::start() {
     cluster_.start(NodeId(id));
   }
   const auto deadline = now() + kStartPatience;
-  while (!cluster_.unrest().empty()) {
+  const auto lacks_zones = [this] {
+    const auto& members = cluster_.members().members;
+    return !scenario_.zones.empty() &&
+           (members.empty() ||
+            std::ranges::any_of(members, std::ranges::empty, &ClusterMember::zone));
+  };
+  while (lacks_zones() || !cluster_.unrest().empty()) {
     pause(kRestInterval);
     if (auto fine = look(); !fine) {
       return fine;
@@ -177,12 +184,14 @@ Result<wire::Reply> SimVenue::ask(const std::vector<std::string>& words, bool is
   return *answer ? no_error(words, std::move(**answer)) : std::move(*answer);
 }
 
-Result<void> SimVenue::put_links(const FaultCommand& command, const std::string& words) {
-  if (command.verb == FaultCommand::Verb::kRule && is_of_node(command.kind) &&
-      command.kind != FaultKind::kRate) {
-    return fail(ErrorCode::kGeneric, "'{}' is not simulated; it needs real processes", words);
+Result<void> SimVenue::put_links(const ExpandedFault& fault, const std::string& words) {
+  for (const auto& command : fault.commands) {
+    if (command.verb == FaultCommand::Verb::kRule && is_of_node(command.kind) &&
+        command.kind != FaultKind::kRate) {
+      return fail(ErrorCode::kGeneric, "'{}' is not simulated; it needs real processes", words);
+    }
+    cluster_.fault(command);
   }
-  cluster_.fault(command);
   return {};
 }
 

@@ -23,7 +23,7 @@ std::optional<NodeId> Stage::leader() {
   return id > 0 ? std::optional(NodeId(id)) : std::nullopt;
 }
 
-Result<void> Stage::put_links(const FaultCommand& /*command*/, const std::string& words) {
+Result<void> Stage::put_links(const ExpandedFault& /*fault*/, const std::string& words) {
   auto command = split_words(words);
   command.insert(command.begin(), "KV.FAULT");
   if (auto reply = ask(command, client::Repeat::kHarmless);

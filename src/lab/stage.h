@@ -44,7 +44,7 @@ class Stage {
   // Whoever leads partition 1 now, if anybody does.
   virtual std::optional<NodeId> leader();
   // `words` are those of the command, behind KV.FAULT.
-  virtual Result<void> put_links(const FaultCommand& command, const std::string& words);
+  virtual Result<void> put_links(const ExpandedFault& fault, const std::string& words);
   // What each node holds of the key, in the form of KV.SEARCH's answer.
   virtual Result<wire::Reply> search(const std::string& key);
   // Everything that the play before left goes.

@@ -38,7 +38,7 @@ class Venue {
     return ask({"KV.SEARCH", key, "VECTORS"}, true);
   }
   // `words` are those of the command, behind KV.FAULT.
-  virtual Result<void> put_links(const FaultCommand& command, const std::string& words) = 0;
+  virtual Result<void> put_links(const ExpandedFault& fault, const std::string& words) = 0;
   virtual std::optional<NodeId> leader() = 0;  // of partition 1
   // Anything but kLinks. Has happened when it returns; a restarted node answers by then.
   virtual Result<void> act(FaultVerb verb, NodeId node) = 0;

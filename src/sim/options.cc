@@ -214,6 +214,9 @@ NodeAddress address_of(NodeId node) { return {fmt::format("node{}", node.value()
 
 // Each zone has one of the first nodes, and the others are distributed unevenly.
 std::string zone_of(const Options& options, NodeId node) {
+  if (const auto& names = options.zone_names; !names.empty()) {
+    return names[(node.value() - 1) % names.size()];
+  }
   if (options.zones == 0) {
     return {};
   }

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/error.h"
 #include "model/keyspace.h"
@@ -40,8 +41,9 @@ struct Options {
   std::int64_t hint_life_ms = 10'800'000;
   std::int64_t fence_ms = 86'400'000;
   std::int64_t vote_again_ms = 10'000;
-  std::optional<Keyspace> main;  // empty: ordered, in `partitions`
-  Level read_level;              // of reads that name none
+  std::optional<Keyspace> main;         // empty: ordered, in `partitions`
+  Level read_level;                     // of reads that name none
+  std::vector<std::string> zone_names;  // of a scenario, assigned in turn; replaces `zones`
 
   // The load.
   std::int64_t clients = 16;

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "access/password.h"
+#include "app/cluster/cluster_zones.h"
 #include "app/files.h"
 #include "app/init/certificates.h"
 #include "client/login.h"
@@ -113,6 +114,9 @@ Result<std::unique_ptr<ProcessStage>> ProcessStage::start(const lab::Scenario& s
   if (auto written = stage->dir_.write_config(stage->config_); !written) {
     return tl::unexpected(std::move(written.error()));
   }
+  if (auto written = stage->dir_.write_zones(scenario.node_zones()); !written) {
+    return tl::unexpected(std::move(written.error()));
+  }
   if (traced) {
     stage->dir_.enable_traces();
   }
@@ -123,6 +127,9 @@ Result<std::unique_ptr<ProcessStage>> ProcessStage::start(const lab::Scenario& s
   for (auto& one : *members) {
     const auto id = one.config.id;
     stage->member(id) = std::move(one);
+  }
+  if (auto spread = await_zones(stage->dir_, stage->config_); !spread) {
+    return tl::unexpected(std::move(spread.error()));
   }
   if (auto whole = stage->await_whole(); !whole) {
     return tl::unexpected(std::move(whole.error()));

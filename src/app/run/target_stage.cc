@@ -34,7 +34,9 @@ std::string refusal(const lab::Scenario& scenario, const lab::FaultAction& actio
   if (action.verb != lab::FaultVerb::kLinks) {
     return fmt::format("'{}' is not supported with --target", to_string(action.verb));
   }
-  const auto command = lab::parse_links(scenario, action.words);
+  const auto command = lab::parse_links(scenario, action.words).map([](const ExpandedFault& fault) {
+    return fault.commands.front();
+  });
   if (!command) {
     return command.error().detail;
   }
@@ -58,6 +60,9 @@ Result<void> check(const lab::Scenario& scenario, const Target& target) {
   if (target.wait >= scenario.nodes) {
     return fail(ErrorCode::kConfig, "--wait {}: there are {} replicas", target.wait,
                 scenario.nodes - 1);
+  }
+  if (!scenario.leaders.empty()) {
+    return fail(ErrorCode::kConfig, "'leaders' is not supported with --target");
   }
   if (!scenario.delays.empty()) {
     return fail(ErrorCode::kConfig, "delays are not supported with --target");
@@ -316,19 +321,23 @@ Result<void> TargetStage::follow(NodeId id, NodeId master) {
   return {};
 }
 
-Result<void> TargetStage::put_links(const FaultCommand& command, const std::string& /*words*/) {
+Result<void> TargetStage::put_links(const ExpandedFault& fault, const std::string& /*words*/) {
   using Verb = FaultCommand::Verb;
+  const auto& command = fault.commands.front();
+  const auto covers = [&fault](NodeId a, NodeId b) {
+    return std::ranges::any_of(fault.commands, [&](const auto& one) { return one.covers(a, b); });
+  };
   const bool releases = command.verb == Verb::kRelease;
   if (releases || command.verb == Verb::kHeal) {
     std::erase_if(broken_, [&](const auto& link) {
-      return command.covers(std::get<1>(link), std::get<2>(link)) &&
+      return covers(std::get<1>(link), std::get<2>(link)) &&
              (!releases || std::get<0>(link) == FaultKind::kHold);
     });
   }
   const NodeId end(static_cast<std::uint32_t>(nodes_.size()) + 1);
   for (NodeId low(1); command.verb == Verb::kRule && low < end; low = low.next()) {
     for (auto high = low.next(); high < end; high = high.next()) {
-      if (command.covers(low, high)) {
+      if (covers(low, high)) {
         broken_.emplace(command.kind, low, high);
       }
     }

@@ -41,7 +41,7 @@ class TargetStage final : public lab::Stage {
   const lab::RedisDialect* sampler() const override { return &dialect_; }
   std::string system() const override { return system_; }
   std::optional<NodeId> leader() override { return master_; }
-  Result<void> put_links(const FaultCommand& command, const std::string& words) override;
+  Result<void> put_links(const ExpandedFault& fault, const std::string& words) override;
   Result<wire::Reply> search(const std::string& key) override;
   Result<void> clear() override;
 
