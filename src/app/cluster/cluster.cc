@@ -76,8 +76,10 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
   add_data(start, *flags);
   start->add_option("--nodes", options.nodes, "Number of nodes (default 3)")
       ->check(CLI::Range(1u, kMaxNodes));
-  start->add_option("--zones", options.zones,
-                    "Assign these zones to the nodes in turn, such as eu,us,ap");
+  // Bound directly, an empty list would count as no flag.
+  start->add_option_function<std::string>(
+      "--zones", [flags](const std::string& list) { flags->start.zones = list; },
+      "Assign these zones to the nodes in turn, such as eu,us,ap");
   start
       ->add_option("--base-port", options.base_port,
                    "Node i serves Redis clients on this port + i - 1, peers 1000 above and HTTP "
