@@ -31,7 +31,7 @@ Index Raft::Core::append_own(EntryType type, SharedBytes payload) {
   entry.cache_checksum();
   const Index index = entry.index;
   if (type == EntryType::kConfig) {
-    end_lease();
+    lease_.on_config_changed(now_.mono);
     note_config(entry);
   }
   log_.append(std::move(entry));
@@ -414,17 +414,24 @@ void Raft::Core::send_again(Peer& peer) {
 // and would be slower for every copy. False: the position is no longer known here.
 bool Raft::Core::ask_what_came(Peer& peer) {
   const Index through = peer.sent_through();
-  const auto term = log_.term_at(through);
-  if (!term) {
+  if (!send_empty_append(peer, through)) {
     return false;
   }
   trace("asks n{} whether it has {}", peer.node.value(), through.value());
-  Message ask = make(MessageType::kAppend, peer.node);
-  ask.log_index = through;
-  ask.log_term = *term;
-  ask.commit = log_.commit();
-  send(std::move(ask));
   arm_retry(peer);
+  return true;
+}
+
+bool Raft::Core::send_empty_append(Peer& peer, Index behind) {
+  const auto term = log_.term_at(behind);
+  if (!term) {
+    return false;
+  }
+  Message append = make(MessageType::kAppend, peer.node);
+  append.log_index = behind;
+  append.log_term = *term;
+  append.commit = log_.commit();
+  send(std::move(append));
   return true;
 }
 

@@ -53,6 +53,22 @@ bool Raft::Core::awaits_commit(const Peer& peer) const {
          (peer.wants_commits || (peer.notify > peer.commit_told && available >= peer.notify));
 }
 
+// The last committed entry that the follower has once everything that was sent has arrived.
+Index Raft::Core::sent_commit(const Peer& peer) const {
+  return std::min(peer.state == PeerState::kReplicate ? peer.sent_through() : peer.match,
+                  log_.commit());
+}
+
+// A nearer majority has committed what this follower waits for. Unlike a heartbeat, an append makes
+// it check its log, so its own acknowledgement is not needed first.
+void Raft::Core::notify_before_ack(Peer& peer) {
+  const Index through = sent_commit(peer);
+  if (through >= peer.notify && !KVORUM_MUTANT(kCommitAfterAck) &&
+      send_empty_append(peer, through)) {
+    peer.commit_told = through;
+  }
+}
+
 Message Raft::Core::make_reply(MessageType type, NodeId leader) const {
   Message reply = make(type, leader);
   reply.wants_commits = now_.mono < wants_commits_until_;
@@ -63,9 +79,10 @@ Message Raft::Core::make_reply(MessageType type, NodeId leader) const {
 // acknowledged.
 void Raft::Core::send_heartbeat(Peer& peer) {
   Message beat = make(MessageType::kHeartbeat, peer.node);
-  beat.commit = std::min(peer.match, log_.commit());
-  beat.round = read_round_;
-  beat.sent_at = leases_enabled_ ? now_.mono : Instant();
+  beat.commit =
+      KVORUM_MUTANT(kHeartbeatPastMatch) ? log_.commit() : std::min(peer.match, log_.commit());
+  beat.round = reads_.last_round();
+  beat.sent_at = lease_.is_enabled() ? now_.mono : Instant();
   peer.commit_told = std::max(peer.commit_told, beat.commit);
   send(std::move(beat));
 }
@@ -74,7 +91,7 @@ void Raft::Core::on_heartbeat(const Message& message) {
   follow_commit(message.commit);
   Message reply = make_reply(MessageType::kHeartbeatReply, message.from);
   reply.round = message.round;
-  promise_lease(message, reply);
+  lease_.promise(message, reply, now_.mono);
   if (message.commit > log_.last()) {
     reply.reject = true;
     reply.hint_index = log_.end().index;
@@ -92,14 +109,14 @@ void Raft::Core::on_heartbeat_reply(const Message& message) {
     on_lost_data(*peer, message);
   } else {
     peer->wants_commits = message.wants_commits;
-    peer->read_round = std::max(peer->read_round, std::min(message.round, read_round_));
-    on_lease_promise(*peer, message);
+    peer->read_round = std::max(peer->read_round, std::min(message.round, reads_.last_round()));
+    peer->promised_at = std::max(peer->promised_at, Lease::start_of_promise(message, now_.mono));
   }
 }
 
 void Raft::Core::announce_commit(NodeId follower) {
   if (Peer* peer = role_ == Role::kLeader ? find_peer(follower) : nullptr) {
-    peer->notify = std::max(peer->notify, std::min(peer->match, log_.commit()));
+    peer->notify = std::max(peer->notify, sent_commit(*peer));
   }
 }
 

@@ -45,6 +45,15 @@ TEST_F(CommitNotice, GoesOnlyToFollowersWithLocalReads) {
   }
 }
 
+TEST_F(CommitNotice, DoesNotWaitForTheAcknowledgementOfAWaitingFollower) {
+  cluster.node(3).disk_paused = true;
+  ASSERT_TRUE(cluster.propose(1, "x", 3));
+  cluster.drain(1);
+  cluster.settle();
+  EXPECT_EQ(cluster.raft(3).commit(), cluster.raft(1).last_index());
+  EXPECT_EQ(heartbeats, 0);
+}
+
 TEST_F(CommitNotice, EndsASecondAfterTheLastLocalRead) {
   cluster.raft(2).note_local_read();
   cluster.run_for(800ms);

@@ -13,9 +13,11 @@
 #include <vector>
 
 #include "quorum/quorum.h"
+#include "raft/lease.h"
 #include "raft/log.h"
 #include "raft/progress.h"
 #include "raft/raft.h"
+#include "raft/read_queue.h"
 
 namespace kvorum::raft {
 
@@ -43,7 +45,6 @@ class Raft::Core {
   // read.cc
   void read_barrier(std::uint64_t tag, Now now);
   void lease_barrier(std::uint64_t tag, Now now);
-  // lease.cc
   bool has_lease(Instant now) const;
   // elect.cc
   void transfer(NodeId target, Now now);
@@ -57,7 +58,7 @@ class Raft::Core {
     return log_.bytes();
   }
   void set_tracing(bool on) { tracing_ = on; }
-  void enable_leases() { leases_enabled_ = options_.leases; }
+  void enable_leases() { lease_.enable(); }
   Role role() const { return role_; }
   Term term() const { return term_; }
   NodeId leader() const { return leader_; }
@@ -77,22 +78,6 @@ class Raft::Core {
     Index last;  // of the log, as far as it was not truncated since
     Term term;
     NodeId vote;
-  };
-  // A read barrier: our own, under the caller's tag, or a follower's batch.
-  struct Read {
-    NodeId from;
-    std::uint64_t tag = 0;
-    bool accepts_lease = false;
-  };
-  struct ReadRound {
-    std::uint64_t round = 0;
-    Index index;
-    std::vector<Read> reads;
-  };
-  struct ReadBatch {  // asked of the leader
-    std::uint64_t number = 0;
-    Instant deadline;
-    std::vector<std::uint64_t> tags;
   };
   struct Transfer {
     NodeId target;
@@ -133,6 +118,7 @@ class Raft::Core {
   // elect.cc
   bool may_help(const Message& ask) const;
   bool leader_is_alive() const;
+  bool has_promised() const { return now_.mono < lease_.promised_until(); }
   Duration grace() const;
   void arm_election_timer();
   Instant next_startup_election() const;
@@ -180,12 +166,15 @@ class Raft::Core {
   void on_retry(Peer& peer);
   void send_again(Peer& peer);
   bool ask_what_came(Peer& peer);
+  bool send_empty_append(Peer& peer, Index behind);
   void arm_retry(Peer& peer);
 
   // commit.cc
   void advance_commit();
   void follow_commit(Index index);
   bool awaits_commit(const Peer& peer) const;
+  Index sent_commit(const Peer& peer) const;
+  void notify_before_ack(Peer& peer);
   Message make_reply(MessageType type, NodeId leader) const;
   void on_heartbeat(const Message& message);
   void on_heartbeat_reply(const Message& message);
@@ -196,21 +185,9 @@ class Raft::Core {
   void on_read_index_reply(const Message& message);
   bool open_read_round();
   void confirm_reads();
-  void add_read(const Read& read);
-  void answer_read(const Read& read, Index index, bool by_lease);
+  void add_read(const ReadQueue::Read& read);
+  void answer_read(const ReadQueue::Read& read, Index index, bool by_lease);
   void ask_leader_for_reads();
-  void send_read_batch(bool accepts_lease);
-  void fail_own_reads();
-  void fail_read_batches();
-  void expire_read_batches();
-
-  // lease.cc
-  bool has_promised() const { return now_.mono < promised_until_; }
-  void assume_promise();
-  void promise_lease(const Message& heartbeat, Message& reply);
-  void on_lease_promise(Peer& peer, const Message& reply);
-  void give_up_lease();
-  void end_lease();
 
   // snapshot.cc
   void begin_snapshot(Peer& peer);
@@ -276,17 +253,8 @@ class Raft::Core {
   std::map<NodeId, std::size_t>
       chunk_reads_;  // asked of the host and not answered, earlier leaderships included
 
-  // Reads.
-  std::vector<Read> reads_;  // no round or batch yet
-  std::deque<ReadRound> rounds_;
-  std::uint64_t read_round_ = 0;
-  std::deque<ReadBatch> batches_;
-  std::uint64_t read_batch_ = 0;
-
-  // Leases.
-  bool leases_enabled_ = false;
-  Instant promised_until_ = Instant::min();  // it neither votes nor stands before, in any term
-  Instant lease_after_ = Instant::min();     // as leader: only later heartbeats give it a lease
+  ReadQueue reads_{options_, now_};
+  Lease lease_{options_, now_.mono};
 
   // Follower.
   std::optional<Index> ack_;            // the turn's acks are cumulative: one goes out
@@ -299,8 +267,6 @@ class Raft::Core {
   std::vector<Message> send_now_;
   std::vector<Message> send_persisted_;
   std::vector<SnapshotWrite> snapshot_writes_;
-  std::vector<ReadReady> reads_ready_;
-  std::vector<std::uint64_t> failed_reads_;
   std::vector<LoadRequest> loads_;
   std::vector<SnapshotRead> snapshot_reads_;
   std::optional<SnapshotMeta> installed_;

@@ -44,8 +44,9 @@ bool Raft::Core::leader_is_alive() const {
 // promise to a leader.
 void Raft::Core::arm_election_timer() {
   const auto spread = static_cast<std::uint64_t>(options_.election_timeout.count());
-  election_at_ = std::max(now_.mono + grace() + options_.election_timeout, promised_until_) +
-                 Duration(static_cast<Duration::rep>(prng_.below(spread)));
+  election_at_ =
+      std::max(now_.mono + grace() + options_.election_timeout, lease_.promised_until()) +
+      Duration(static_cast<Duration::rep>(prng_.below(spread)));
   election_at_ = std::min(election_at_, next_startup_election());
 }
 
@@ -81,13 +82,13 @@ void Raft::Core::become_follower(Term term, NodeId leader) {
   const bool waited = role_ != Role::kFollower;
   if (led) {
     trace("steps down");
-    fail_own_reads();
+    reads_.on_step_down();
     peers_.clear();
     transfer_.reset();
     notify_.clear();
   }
   if (term > term_ || leader != leader_) {
-    fail_read_batches();
+    reads_.on_leader_changed();
   }
   if (term > term_) {
     term_ = term;
@@ -175,7 +176,7 @@ void Raft::Core::become_leader() {
   votes_.clear();
   incoming_.reset();
   led_since_ = now_.mono;
-  lease_after_ = Instant::min();
+  lease_.on_elected();
   heartbeat_at_ = now_.mono + options_.heartbeat;  // the first entry goes out at once
   // Raft paper, section 8: entries of earlier terms commit with the first one of this term, and so
   // do reads begin.
@@ -348,7 +349,7 @@ void Raft::Core::advance_transfer() {
     transfer_.reset();
   } else if (peer->match == log_.last()) {
     transfer_->told = true;
-    give_up_lease();
+    lease_.on_transfer();
     send(make(MessageType::kTimeoutNow, peer->node));
   }
 }

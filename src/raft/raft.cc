@@ -134,13 +134,7 @@ Raft::Core::Core(const Options& options, Restored restored, Now now)
       note_config(entry);
     }
   }
-  // An answer to the batch of an earlier life must not look like one to ours, even under an equal
-  // seed.
-  Prng numbers(options_.seed ^ static_cast<std::uint64_t>(now.wall.value()) * 0x9e3779b97f4a7c15 ^
-               static_cast<std::uint64_t>(now.mono.time_since_epoch().count()));
-  read_batch_ = numbers.next();
   shown_ = {role_, leader_, term_};
-  assume_promise();
   opened_at_ = now.mono;
   arm_election_timer();
 }
@@ -302,7 +296,7 @@ void Raft::Core::step(const Persisted& persisted, Now now) {
 
 void Raft::Core::tick(Now now) {
   now_ = now;
-  expire_read_batches();
+  reads_.expire(now.mono);
   if (role_ != Role::kLeader) {
     if (now.mono >= election_at_) {
       on_election_timeout();
@@ -331,6 +325,9 @@ void Raft::Core::drain(Output& out, Now now) {
     confirm_reads();
     for (auto& [id, peer] : peers_) {
       replicate(peer);
+      if (peer.notify > std::max(peer.commit_told, peer.match)) {
+        notify_before_ack(peer);
+      }
       const bool asked = round && is_voter(id);
       if (asked || awaits_commit(peer) || now.mono >= heartbeat_at_) {
         send_heartbeat(peer);
@@ -350,8 +347,7 @@ void Raft::Core::drain(Output& out, Now now) {
   }
   drain_persist(out);
   out.send_now.swap(send_now_);
-  out.reads.swap(reads_ready_);
-  out.failed_reads.swap(failed_reads_);
+  reads_.drain(out);
   out.unled.swap(unled_);
   out.false_leader = std::exchange(false_leader_, NodeId());
   out.loads.swap(loads_);
@@ -402,10 +398,7 @@ void Raft::Core::drain_apply(Output& out) {
 }
 
 Instant Raft::Core::wake_at() const {
-  Instant at = Instant::max();
-  if (!batches_.empty()) {
-    at = batches_.front().deadline;
-  }
+  Instant at = reads_.deadline();
   if (role_ != Role::kLeader) {
     return std::min(at, election_at_);
   }

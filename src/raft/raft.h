@@ -49,7 +49,7 @@ struct Options {
   std::size_t catch_up_bytes = std::size_t{64} << 10;
   CatchUpPace* pace = nullptr;  // of entries in memory; null: none. The caller paces disk reads
   std::size_t inflight_bytes = std::size_t{16} << 20;  // per follower, sent and not acknowledged
-  std::size_t inflight_messages = 64;                  // per follower
+  std::size_t inflight_messages = 256;                 // per follower
   std::size_t window_bytes = std::size_t{64} << 20;  // applied entries kept in memory for followers
   std::size_t uncommitted_bytes = std::size_t{64} << 20;  // beyond: propose() refuses
   // Receives each new chunk of a snapshot, in order, before it is acknowledged. Returning false
@@ -139,7 +139,8 @@ struct Output {
   std::optional<SnapshotMeta>
       installed;  // a whole snapshot is on disk: switch the state machine before `apply`
   std::vector<ReadReady> reads;
-  std::vector<std::uint64_t> failed_reads;  // tags; ask again (leadership moved)
+  // Tags to ask again for. If the leader was only slow, its answer still comes in `reads`.
+  std::vector<std::uint64_t> failed_reads;
   std::vector<LoadRequest> loads;
   std::vector<SnapshotRead> snapshot_reads;
   // Voters that would stand for election while this node hears a leader, and miss links

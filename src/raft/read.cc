@@ -9,7 +9,7 @@ namespace kvorum::raft {
 
 void Raft::Core::read_barrier(std::uint64_t tag, Now now) {
   now_ = now;
-  reads_.push_back({options_.self, tag});
+  reads_.add({options_.self, tag});
 }
 
 void Raft::Core::lease_barrier(std::uint64_t tag, Now now) {
@@ -17,11 +17,11 @@ void Raft::Core::lease_barrier(std::uint64_t tag, Now now) {
   add_read({options_.self, tag, true});
 }
 
-void Raft::Core::add_read(const Read& read) {
+void Raft::Core::add_read(const ReadQueue::Read& read) {
   if (read.accepts_lease && has_lease(now_.mono)) {
     answer_read(read, log_.commit(), true);
   } else {
-    reads_.push_back(read);
+    reads_.add(read);
   }
 }
 
@@ -43,18 +43,16 @@ void Raft::Core::on_read_index(const Message& message) {
 // know what is (thesis, 6.4, step 1).
 bool Raft::Core::open_read_round() {
   const bool ready = KVORUM_MUTANT(kReadBeforeOwnEntry) || log_.commit() >= first_own_;
-  if (reads_.empty() || !ready) {
+  if (!reads_.has_waiting() || !ready) {
     return false;
   }
-  read_round_ += KVORUM_MUTANT(kReuseConfirmation) && read_round_ > 0 ? 0 : 1;
-  rounds_.push_back({read_round_, log_.commit(), std::move(reads_)});
-  reads_.clear();
-  trace("opens read round {} at {}", read_round_, log_.commit().value());
+  reads_.open_round(log_.commit());
+  trace("opens read round {} at {}", reads_.last_round(), log_.commit().value());
   return true;
 }
 
 void Raft::Core::confirm_reads() {
-  if (rounds_.empty()) {
+  if (!reads_.has_rounds()) {
     return;
   }
   const auto confirmed = quorum::reached(voters(), [this](NodeId id) -> std::uint64_t {
@@ -62,21 +60,19 @@ void Raft::Core::confirm_reads() {
       return 0;
     }
     const auto peer = peers_.find(id);
-    return peer == peers_.end() ? read_round_ : peer->second.read_round;
+    return peer == peers_.end() ? reads_.last_round() : peer->second.read_round;
   });
-  while (!rounds_.empty() &&
-         (rounds_.front().round <= confirmed || KVORUM_MUTANT(kReadWithoutQuorum))) {
-    trace("read round {} is confirmed at {}", rounds_.front().round, rounds_.front().index.value());
-    for (const Read& read : rounds_.front().reads) {
-      answer_read(read, rounds_.front().index, false);
+  while (const auto round = reads_.take_round(confirmed)) {
+    trace("read round {} is confirmed at {}", round->number, round->index.value());
+    for (const auto& read : round->reads) {
+      answer_read(read, round->index, false);
     }
-    rounds_.pop_front();
   }
 }
 
-void Raft::Core::answer_read(const Read& read, Index index, bool by_lease) {
+void Raft::Core::answer_read(const ReadQueue::Read& read, Index index, bool by_lease) {
   if (read.from == options_.self) {
-    reads_ready_.push_back({read.tag, index, by_lease});
+    reads_.succeed({read.tag, index, by_lease});
     return;
   }
   Peer* peer = find_peer(read.from);
@@ -94,23 +90,20 @@ void Raft::Core::answer_read(const Read& read, Index index, bool by_lease) {
   send(std::move(reply));
 }
 
-// Followers' reads are forgotten: they fail them themselves when they see the term or the leader
-// change.
-void Raft::Core::fail_own_reads() {
-  for (const Read& read : reads_) {
-    if (read.from == options_.self) {
-      failed_reads_.push_back(read.tag);
-    }
+bool Raft::Core::has_lease(Instant now) const {
+  if (role_ != Role::kLeader || !lease_.is_enabled() || log_.commit() < first_own_ ||
+      log_.commit() < config_index()) {
+    return false;
   }
-  reads_.clear();
-  for (const ReadRound& round : rounds_) {
-    for (const Read& read : round.reads) {
-      if (read.from == options_.self) {
-        failed_reads_.push_back(read.tag);
-      }
+  const auto start = quorum::reached(voters(), [this](NodeId id) {
+    if (!counts(id)) {
+      return Instant::min();
     }
-  }
-  rounds_.clear();
+    // The leader itself votes only after it has stepped down.
+    const auto peer = peers_.find(id);
+    return peer == peers_.end() ? Instant::max() : peer->second.promised_at;
+  });
+  return lease_.holds(start, now);
 }
 
 // ---- The follower.
@@ -118,64 +111,23 @@ void Raft::Core::fail_own_reads() {
 // Sends one message for the reads that accept a lease, and one for the others. Without a leader,
 // they wait for one.
 void Raft::Core::ask_leader_for_reads() {
-  if (reads_.empty() || !leader_) {
+  if (!reads_.has_waiting() || !leader_) {
     return;
   }
-  send_read_batch(false);
-  send_read_batch(true);
-  reads_.clear();
-}
-
-void Raft::Core::send_read_batch(bool accepts_lease) {
-  ReadBatch batch{0, now_.mono + options_.election_timeout, {}};
-  for (const Read& read : reads_) {
-    if (read.accepts_lease == accepts_lease) {
-      batch.tags.push_back(read.tag);
+  for (const bool accepts_lease : {false, true}) {
+    if (const auto batch =
+            reads_.open_batch(accepts_lease, now_.mono + options_.election_timeout)) {
+      Message ask = make(MessageType::kReadIndex, leader_);
+      ask.tag = *batch;
+      ask.by_lease = accepts_lease;
+      send(std::move(ask));
     }
   }
-  if (batch.tags.empty()) {
-    return;
-  }
-  batch.number = ++read_batch_;
-  Message ask = make(MessageType::kReadIndex, leader_);
-  ask.tag = batch.number;
-  ask.by_lease = accepts_lease;
-  send(std::move(ask));
-  batches_.push_back(std::move(batch));
 }
 
 void Raft::Core::on_read_index_reply(const Message& message) {
-  const auto batch = std::find_if(batches_.begin(), batches_.end(),
-                                  [&](const ReadBatch& b) { return b.number == message.tag; });
-  if (batch == batches_.end()) {
-    return;  // given up, or a repeat
-  }
-  for (const std::uint64_t tag : batch->tags) {
-    if (message.reject) {
-      failed_reads_.push_back(tag);
-    } else {
-      reads_ready_.push_back({tag, message.log_index, message.by_lease});
-    }
-  }
-  batches_.erase(batch);
-  if (!message.reject) {
+  if (reads_.on_reply(message) && !message.reject) {
     follow_commit(message.commit);
-  }
-}
-
-void Raft::Core::fail_read_batches() {
-  for (const ReadBatch& batch : batches_) {
-    failed_reads_.insert(failed_reads_.end(), batch.tags.begin(), batch.tags.end());
-  }
-  batches_.clear();
-}
-
-// The question or its answer was lost, or the leader is cut off.
-void Raft::Core::expire_read_batches() {
-  while (!batches_.empty() && batches_.front().deadline <= now_.mono) {
-    const auto& tags = batches_.front().tags;
-    failed_reads_.insert(failed_reads_.end(), tags.begin(), tags.end());
-    batches_.pop_front();
   }
 }
 
