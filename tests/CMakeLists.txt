@@ -112,10 +112,6 @@ foreach(topology forwarded near_regions regions
   if(NOT topology MATCHES "restart|crash")
     list(APPEND applications channels socket_io)  # they have no workers
   endif()
-  if(topology STREQUAL regions)
-    # The ReadIndex fault in expected_failures.toml disconnects it in some runs only.
-    list(REMOVE_ITEM applications socket_io)
-  endif()
   foreach(name ${applications})
     topology_test(${topology}/apps/${name} topologies ${topology}/apps Applications.test_${name})
   endforeach()

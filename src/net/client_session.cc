@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "net/client_port.h"
+#include "node/commands/short_replies.h"
 
 namespace kvorum::net {
 namespace {
@@ -146,6 +147,7 @@ void ClientSession::parse() {
     ++requests_;
     port_.schedule_turn();
     if (status == Status::kRequest) {
+      window_ += window_ < kMaxOpen && node::has_short_reply(front_->args()) ? 1 : 0;
       node.request(id_, front_->args(), now);
     } else {
       fatal_ = status == Status::kFatal;

@@ -91,7 +91,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   static constexpr Duration kGreetingPatience = 10s;       // of TLS
   static constexpr std::uint64_t kRequestsPerTurn = 1024;  // so that no client starves the others
   // Requests without an answer. Fewer for a client whose answers are large, as all of them may come
-  // in one turn.
+  // in one turn. A request whose answer is known to be short widens the window by its own place.
   static constexpr std::uint64_t kMaxOpen = 1024;
   static constexpr std::uint64_t kFirstOpen = 4;
 

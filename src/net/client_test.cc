@@ -97,6 +97,21 @@ TEST_P(Client, TenThousandPipelinedRequestsAreAllAnsweredAndDoNotStarveOthers) {
   EXPECT_LE(most, 2048u);
 }
 
+TEST_P(Client, WritesWithShortRepliesDoNotCountAgainstTheFirstWindow) {
+  TestServer server(server_options());
+  server.start();
+  TestClient client(server.client_port());
+  Bytes all;
+  for (int i = 0; i < 40; ++i) {
+    all += command({"SET", "k", "v"});
+  }
+  client.send(all);
+  for (int i = 0; i < 40; ++i) {
+    client.receive();
+  }
+  EXPECT_EQ(number(client.text({"MOST"})), 40U);
+}
+
 TEST_P(Client, AClientThatOnlyStoppedSendingGetsItsReplies) {
   TestServer server(server_options());
   server.start();

@@ -97,7 +97,8 @@ kvorum_library(node
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
           stats/rate_history.cc stats/topology.cc
           forwarding/lane.cc forwarding/local_lane.cc
-          session/combined_reply.cc
+          session/combined_reply.cc ordered/overlap.cc commands/short_replies.cc
+          pubsub/upcoming_subscriptions.cc
           dispatch/replica_admission.cc forwarding/division.cc
           forwarding/forwarded_request.cc forwarding/host_selector.cc forwarding/hosted_lane.cc
           forwarding/lane_links.cc forwarding/module.cc forwarding/remote_lane.cc
@@ -155,7 +156,7 @@ kvorum_library(node
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc
         tests/forwarded_blocking_test.cc tests/forwarding_test.cc tests/host_change_test.cc
-        tests/partition_scope_test.cc
+        tests/partition_scope_test.cc tests/overlap_test.cc
         tests/waiting_requests_test.cc
         tests/cluster_port_test.cc tests/lanes_test.cc tests/placement_test.cc
         tests/placed_features_test.cc)

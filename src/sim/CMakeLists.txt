@@ -15,7 +15,7 @@ kvorum_library(sim
           operator.cc versions_move.cc versions_read.cc refusals.cc watch.cc workload.cc
           versions_context.cc
           expected_failures.cc liveness.cc cut_off_checks.cc
-          progress_check.cc progress_clients.cc timed_transfer.cc
+          progress_check.cc progress_clients.cc timed_overlap.cc timed_transfer.cc
   DEPS base model wire dynamo node store
   LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*
              Sim.TakingOneKind*

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <vector>
 
 #include "sim/errors.h"
 
@@ -12,46 +11,12 @@ namespace {
 
 using Timed = TimedOperation;
 
-constexpr Duration kLocalDelays = 5ms;  // beyond the distances
 constexpr std::int64_t kBusyChunkKb = 32;
 constexpr Duration kBackupStartTime = 3s;
 constexpr int kBackupPartitions = 22;  // of all keyspaces of a liveness run
 
 bool is_late_by_at_most(const Timed& operation, const ProgressCheck& check, Duration excess) {
   return operation.error.empty() && operation.took <= check.limit(operation) + excess;
-}
-
-bool is_request(const Timed& operation) {
-  return operation.kind == Timed::Kind::kRead || operation.kind == Timed::Kind::kWrite;
-}
-
-// From the node to the leader, from there to a majority in the core, and back.
-Duration read_index_time(const Timed& operation, const ProgressCheck& check) {
-  std::vector<Duration> times;
-  for (const auto node : operation.replicas) {
-    if (node == operation.leader || check.outage().is_in_core(node)) {
-      times.push_back(round_trip(check.options(), operation.leader, node));
-    }
-  }
-  std::ranges::sort(times);
-  return round_trip(check.options(), operation.node, operation.leader) +
-         times.at(operation.majority() - 1);
-}
-
-// The follower asks again, so a read succeeds late if one answer happens to be faster.
-bool drops_late_read_index(const Timed& operation, const ProgressCheck& check) {
-  return operation.kind == Timed::Kind::kRead && operation.round_trips > 0 && operation.leader &&
-         check.is_local(operation) &&
-         (operation.error.empty() || has_code(operation.error, ErrorCode::kNoLeader)) &&
-         read_index_time(operation, check) + kLocalDelays >=
-             std::chrono::milliseconds(check.options().election_ms);
-}
-
-// A request waits for the batch or the ReadIndex round before it, which takes as long as its own.
-bool waits_for_earlier_round(const Timed& operation, const ProgressCheck& check) {
-  return !operation.is_leaderless && operation.round_trips > 0 &&
-         (is_request(operation) || operation.kind == Timed::Kind::kJob) &&
-         is_late_by_at_most(operation, check, 2 * check.longest_round_trip());
 }
 
 bool cannot_reach_leader(const Timed& operation, const ProgressCheck& check) {
@@ -87,10 +52,6 @@ bool reads_one_piece_at_a_time(const Timed& operation, const ProgressCheck& chec
 }
 
 constexpr ExpectedFailure kExpectedFailures[] = {
-    {"serial rounds", "A few concurrent clients nearly double the latency", 13,
-     waits_for_earlier_round},
-    {"far leader", "With the default settings, linearizable reads can fail", 13,
-     drops_late_read_index},
     {"unreachable leader", "While a node is down, a broken link", 25, keeps_unreachable_leader},
     {"isolated learner", "A learner whose link to the leader is broken", 107, isolates_learner},
     {"slow transfer", "A snapshot crosses a long link very slowly", 5, sends_one_chunk_at_a_time},

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/members/member_plan.h"
+#include "sim/timed_overlap.h"
 #include "sim/timed_transfer.h"
 
 namespace kvorum::sim {
@@ -51,6 +52,9 @@ void Liveness::run() {
   await_health();
   if (cluster_.failure() != Failure::kNone) {
     return;
+  }
+  if (cluster_.options().transfer == 0) {
+    time_overlap(caller_, kPlainKeyspace);
   }
   time_transfer(caller_, check_, kPlainKeyspace);
   await_health();

@@ -24,16 +24,10 @@ def work():
     app.worker_main(["worker", "--concurrency=2", f"--hostname=worker{os.getpid()}"])
 
 
-def value_of(result):
-    while "POLL_RESULTS" in os.environ and not result.ready():
-        pass
-    return result.get()
-
-
 def verify():
-    assert value_of(chord(total.s([number, 1]) for number in range(5))(total.s())) == 15
+    assert chord(total.s([number, 1]) for number in range(5))(total.s()).get() == 15
     for job in jobs.load():
-        assert value_of(app.AsyncResult(f"job-{job['number']}")) == 2 * job["number"]
+        assert app.AsyncResult(f"job-{job['number']}").get() == 2 * job["number"]
     while len(app.control.ping(limit=2, timeout=5)) < 2:  # a broadcast over pub/sub
         pass
 

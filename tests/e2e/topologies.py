@@ -38,9 +38,6 @@ class NearRegionsCluster(RegionsCluster):
 class Regions:
     cluster_type = RegionsCluster
     backlog = 20
-    # Celery can miss a result's message (docs/known-issues.md). It does so only in some runs, so
-    # that cannot be an expected failure.
-    environment = {"POLL_RESULTS": "1"}
 
 
 class NearRegions(Regions):

@@ -20,8 +20,7 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   if (session.settings > 0) {
     pending.request = std::make_unique<Deferred>(args);
     pending.is_once = call.is_once_write();
-    session.queue.push_back(std::move(pending));
-    return;
+    return defer(session, std::move(pending));
   }
   const auto word = session.transaction.is_open() ? transaction_word(call) : ByteView();
   if (auto admitted = admit(session, call, !word.empty(), pending); !admitted) {
@@ -31,6 +30,11 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
     deps_.transactions.release();
     deps_.once.release();
   }
+}
+
+void Dispatcher::defer(Session& session, Pending&& pending) {
+  session.queue.push_back(std::move(pending));
+  deps_.pubsub.on_deferred(session);
 }
 
 void Dispatcher::refuse_request(Session& session, const Invocation& call, Error error, bool is_exec,
@@ -60,7 +64,7 @@ void Dispatcher::reject(Session& session, const Error& error, bool close, Instan
 void Dispatcher::readmit(Session& session, Pending&& pending) {
   if (const auto* deferred = pending.as<Deferred>()) {
     if (session.settings > 0) {  // behind the next one; its arguments need no copying
-      return session.queue.push_back(std::move(pending));
+      return defer(session, std::move(pending));
     }
     deps_.batch.end();  // the metadata may have changed in this iteration
     return dispatch(session, deferred->args(), pending.arrived);

@@ -72,6 +72,7 @@ class Dispatcher {
   void readmit(Session& session, Pending&& pending);
 
  private:
+  void defer(Session& session, Pending&& pending);
   // During a pause, a long script, at the memory limit or behind a slow disk: the request that
   // holds the command, or null.
   Result<RequestPtr> hold(const Session& session, const Invocation& call);

@@ -227,7 +227,7 @@ void Applier::finish_reply(std::uint64_t seq, Version version) {
 
 void Applier::refused(ClientId client, std::uint64_t) {
   if (client == outbox().client()) {
-    deps_.proposer.resend();
+    deps_.proposer.on_refused();
   }
 }
 

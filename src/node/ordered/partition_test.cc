@@ -18,7 +18,7 @@ struct ReadIndexTest : RuntimeFixture {
     effects.reads.push_back({round, index});
     reads.finish_rounds(effects, applied);
   }
-  ReadIndex reads{runtime, ReadIndex::Confirmation::kMajority};
+  ReadIndex reads{runtime, ReadIndex::Confirmation::kMajority, {}};
 };
 
 TEST_F(ReadIndexTest, ReadsShareRoundAndWaitUntilItsIndexIsApplied) {
@@ -29,6 +29,13 @@ TEST_F(ReadIndexTest, ReadsShareRoundAndWaitUntilItsIndexIsApplied) {
   reads.finish_rounds({}, Index(5));
   EXPECT_EQ(reads.confirmed(), round);
   EXPECT_THAT(runtime.take_woken(), ElementsAre(ConnId(1), ConnId(2)));
+}
+
+TEST_F(ReadIndexTest, TheLowestOfSeveralAnswersCounts) {
+  const auto round = reads.request(ConnId(1), now().mono);
+  confirm(round, Index(5), Index(4));
+  confirm(round, Index(9), Index(5));
+  EXPECT_EQ(reads.confirmed(), round);
 }
 
 TEST_F(ReadIndexTest, StalenessCountsFromRequestNotConfirmation) {

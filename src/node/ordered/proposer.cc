@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
 #include "model/entry.h"
 #include "node/cluster/version_marker.h"
 #include "raft/raft.h"
@@ -10,10 +11,8 @@
 namespace kvorum::node {
 namespace {
 
-// Runs on their way at a time. While they are, what clients send gathers for the next one: under
-// load fewer and larger entries, messages and syncs. A second one would use the time that the disks
-// take, and cost more than that in syncs and messages.
-constexpr std::size_t kRunsInFlight = 1;
+// While runs are in flight, what clients send gathers for the next one (overlap.h): under load
+// fewer and larger entries, messages and syncs.
 constexpr std::size_t kGatherBytes = std::size_t{16} << 10;  // that do not wait in any case
 
 // Two groups of clients that take turns cost twice the syncs and messages of one. So when a run is
@@ -45,16 +44,45 @@ void Proposer::on_transfer(NodeId peer, Now now) {
   }
 }
 
-void Proposer::on_applied(std::uint64_t done_before, Now now) {
-  const auto done = outbox_.done() - done_before;
-  resend_wait_ = done == 0 ? resend_wait_ : Duration();
-  if (done == 0 || !outbox_.runs().empty()) {
+// Every run behind a lost one is refused, and the first resend already has them all.
+void Proposer::on_refused() {
+  if (outbox_.runs().empty()) {
     return;
   }
-  awaited_ = outbox_.has_open() ? outbox_.open_commands() + done : 0;
-  gather_.set(awaited_ == 0
-                  ? Instant::max()
-                  : now.mono + std::min((now.mono - sealed_at_) / kGatherPart, kGatherMost));
+  const auto allowed_at = resent_at_ + resend_interval();
+  if (runtime_.now().mono >= allowed_at || KVORUM_MUTANT(kResendPerRefusal)) {
+    resend_ = true;
+  } else {
+    refused_through_ = outbox_.runs().back().last_seq();
+    delayed_resend_.set(allowed_at);
+  }
+}
+
+Duration Proposer::resend_interval() const {
+  const auto timeout = runtime_.options().election_timeout;
+  return 2 * std::min(overlap_.usual_duration().value_or(timeout), timeout);
+}
+
+void Proposer::on_applied(std::uint64_t done_before, Now now) {
+  if (outbox_.done() != done_before) {
+    on_progress(outbox_.done() - done_before, now);
+  }
+  const auto next = overlap_.next_start();
+  next_run_.set(outbox_.has_open() && next > now.mono ? next : Instant::max());
+}
+
+void Proposer::on_progress(std::uint64_t commands, Now now) {
+  const auto took = overlap_.on_finished(outbox_.done(), now.mono);
+  resend_wait_ = Duration();
+  if (delayed_resend_.is_set()) {
+    delayed_resend_.set(outbox_.done() >= refused_through_ ? Instant::max()
+                                                           : now.mono + resend_interval());
+  }
+  if (outbox_.runs().empty()) {
+    awaited_ = outbox_.has_open() ? outbox_.open_commands() + commands : 0;
+    gather_.set(awaited_ == 0 ? Instant::max()
+                              : now.mono + std::min(took / kGatherPart, kGatherMost));
+  }
 }
 
 void Proposer::delay(Duration time) {
@@ -69,6 +97,10 @@ bool Proposer::is_delayed() const {
 }
 
 void Proposer::tick(Now now) {
+  if (delayed_resend_.is_due(now.mono)) {
+    resend_ = true;
+    delayed_resend_.cancel();
+  }
   if (gather_.is_due(now.mono)) {
     awaited_ = 0;
     gather_.cancel();
@@ -114,10 +146,7 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
     resend_wait_ = std::min(2 * std::max(resend_wait_, least), kResendMost * least);
   }
   if (!holds_back()) {
-    unsent_runs_ += outbox_.seal(version_.current());
-    sealed_at_ = now.mono;
-    awaited_ = 0;
-    gather_.cancel();
+    seal(now);
   }
   const auto& runs = outbox_.runs();
   auto fresh = std::min(resend_ ? runs.size() : unsent_runs_, runs.size());
@@ -128,7 +157,10 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
     }
     return;
   }
-  resend_ = false;
+  if (std::exchange(resend_, false)) {
+    resent_at_ = now.mono;
+    delayed_resend_.cancel();
+  }
   for (auto run = runs.end() - static_cast<std::ptrdiff_t>(fresh); run != runs.end(); ++run) {
     if (!leads) {
       out.forwards.push_back({group_.id(), runtime_.self(), leader, run->bytes});
@@ -151,8 +183,18 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
                                        : Instant::max());
 }
 
+void Proposer::seal(Now now) {
+  if (const auto added = outbox_.seal(version_.current()); added > 0) {
+    unsent_runs_ += added;
+    overlap_.on_started(outbox_.runs().back().last_seq(), now.mono);
+  }
+  awaited_ = 0;
+  gather_.cancel();
+}
+
 bool Proposer::holds_back() const {
-  const bool waits = outbox_.runs().size() >= kRunsInFlight || outbox_.open_commands() < awaited_;
+  const bool waits = (!outbox_.runs().empty() && runtime_.now().mono < overlap_.next_start()) ||
+                     outbox_.open_commands() < awaited_;
   return waits && outbox_.open_bytes() < kGatherBytes;
 }
 

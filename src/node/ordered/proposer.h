@@ -8,6 +8,7 @@
 #include "model/forward.h"
 #include "node/cluster/version_gate.h"
 #include "node/ordered/evaluator.h"
+#include "node/ordered/overlap.h"
 #include "node/ordered/raft_group.h"
 #include "node/outbox.h"
 #include "node/output.h"
@@ -24,7 +25,9 @@ class Proposer {
         group_(group),
         outbox_(runtime.client_id()),
         gather_(runtime.timers(), on_timer),
+        next_run_(runtime.timers(), on_timer),
         resend_timer_(runtime.timers(), on_timer),
+        delayed_resend_(runtime.timers(), on_timer),
         delay_(runtime.timers(), on_timer) {}
 
   Outbox& outbox() { return outbox_; }
@@ -34,6 +37,8 @@ class Proposer {
   void on_forward(const Forward& forward);
   // What was sent may be lost.
   void resend() { resend_ = true; }
+  // The state machine has skipped a run, because an earlier one is missing.
+  void on_refused();
   // A long message to or from the peer is in transit, so its silence does not mean loss.
   void on_transfer(NodeId peer, Now now);
   // The commands after `done_before` were applied in this iteration.
@@ -56,18 +61,26 @@ class Proposer {
   void follow_leader();
   // Whether the open run waits for more commands.
   bool holds_back() const;
+  void seal(Now now);
+  void on_progress(std::uint64_t commands, Now now);
+  // How long a resend may take to have its effect.
+  Duration resend_interval() const;
 
   Runtime& runtime_;
   const VersionGate& version_;
   RaftGroup& group_;
   Outbox outbox_;
-  Instant sealed_at_;        // of the last run
+  Overlap overlap_;
   std::size_t awaited_ = 0;  // commands that the open run waits for, until gather_ is due
   Timer gather_;
+  Timer next_run_;
   std::size_t unsent_runs_ = 0;  // at the back of the outbox, refused by Raft for now
   bool resend_ = false;
   Timer resend_timer_;
   Duration resend_wait_{};  // doubles with each resend that had no effect
+  Instant resent_at_ = Instant::min();
+  Timer delayed_resend_;  // after a refusal, until refused_through_ is applied
+  std::uint64_t refused_through_ = 0;
   Timer delay_;
   std::vector<Forwarded> forwarded_;
   NodeId sent_to_;

@@ -1,6 +1,6 @@
 #include "node/ordered/read_index.h"
 
-#include <utility>
+#include <algorithm>
 
 #include "base/mutant.h"
 
@@ -49,39 +49,48 @@ void ReadIndex::on_applied(Index applied_index) {
 }
 
 void ReadIndex::start_rounds(RaftGroup& group, Now now) {
-  const auto start = [&](std::uint64_t tag) {
-    if (accepts_lease(tag)) {
-      group.raft().lease_barrier(tag, group.log_now(now));
-    } else {
-      group.raft().read_barrier(tag, group.log_now(now));
-    }
-  };
-  if (group.raft().leader()) {
-    for (const auto tag : std::exchange(retry_tags_, {})) {
-      start(tag);
-    }
-  }
   if (is_round_due()) {
     barrier_open_ = false;
-    start(waiting_.back().tag);
+    last_started_ = waiting_.back().tag;
+    is_answered_ = false;
+    overlap_.on_started(last_started_, now.mono);
+  } else if (!must_retry_ || !group.raft().leader()) {
+    return;
+  }
+  must_retry_ = false;
+  if (accepts_lease(last_started_)) {
+    group.raft().lease_barrier(last_started_, group.log_now(now));
+  } else {
+    group.raft().read_barrier(last_started_, group.log_now(now));
+  }
+}
+
+// A round that was repeated can get several answers. All are valid, and the lowest is applied
+// first.
+void ReadIndex::on_answer(const raft::ReadReady& read) {
+  const auto round = std::ranges::find(waiting_, read.tag, &Round::tag);
+  if (round != waiting_.end() && (!round->index || read.index < *round->index)) {
+    round->index = read.index;
+    round->by_lease = read.by_lease;
+  }
+  if (read.tag == last_started_) {
+    is_answered_ = true;
+    must_retry_ = false;
   }
 }
 
 void ReadIndex::finish_rounds(const raft::Output& effects, Index applied_index) {
+  if (waiting_.empty()) {
+    return;
+  }
   for (const auto& read : effects.reads) {
-    for (auto& waiting : waiting_) {
-      if (waiting.tag == read.tag) {
-        waiting.index = read.index;
-        waiting.by_lease = read.by_lease;
-      }
-    }
+    on_answer(read);
   }
   for (const auto tag : effects.failed_reads) {
-    if (accepts_lease(tag) == accepts_lease(next_tag_)) {
-      retry_tags_.push_back(tag);
-    }
+    must_retry_ = must_retry_ || (tag == last_started_ && !is_answered_);
   }
-  // A later barrier's confirmation holds for the earlier ones too: it began after they did.
+  // A later barrier's confirmation holds for the earlier ones too: it began after they did. So only
+  // the last one is repeated.
   std::size_t ready = 0;
   for (std::size_t i = 0; i < waiting_.size(); ++i) {
     const bool applied =
@@ -90,6 +99,10 @@ void ReadIndex::finish_rounds(const raft::Output& effects, Index applied_index) 
       ready = i + 1;
     }
   }
+  if (ready > 0) {
+    overlap_.on_finished(waiting_[ready - 1].tag, runtime_.now().mono);
+  }
+  next_round_.set(barrier_open_ && !is_round_due() ? overlap_.next_start() : Instant::max());
   for (; ready > 0; --ready) {
     confirmed_ = waiting_.front().tag;
     confirmed_by_lease_ = waiting_.front().by_lease;

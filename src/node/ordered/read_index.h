@@ -1,5 +1,5 @@
-// The reads that wait for a ReadIndex round or for an applied index. One round is in flight at a
-// time, and all reads that arrive meanwhile share the next.
+// The reads that wait for a ReadIndex round or for an applied index. All reads that arrive until
+// the next round may start (overlap.h) share it.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "node/options.h"
+#include "node/ordered/overlap.h"
 #include "node/ordered/raft_group.h"
 #include "node/runtime.h"
 #include "raft/raft.h"
@@ -20,9 +21,10 @@ class ReadIndex {
   // shares a round that depends on clocks.
   enum class Confirmation : std::uint8_t { kMajority, kLeaseOrMajority };
 
-  ReadIndex(Runtime& runtime, Confirmation confirmation)
+  ReadIndex(Runtime& runtime, Confirmation confirmation, const Timer::Callback& on_timer)
       : runtime_(runtime),
-        next_tag_(confirmation == Confirmation::kMajority ? 1 : kFirstLeaseTag) {}
+        next_tag_(confirmation == Confirmation::kMajority ? 1 : kFirstLeaseTag),
+        next_round_(runtime.timers(), on_timer) {}
 
   // Joins the next round, or one that began less than `bound` ago, and returns its number. The
   // connection is woken when confirmed() reaches that.
@@ -39,7 +41,9 @@ class ReadIndex {
   void on_applied(Index applied_index);
 
   bool has_rounds() const { return !waiting_.empty(); }
-  bool is_round_due() const { return barrier_open_ && waiting_.size() == 1; }
+  bool is_round_due() const {
+    return barrier_open_ && runtime_.now().mono >= overlap_.next_start();
+  }
   void start_rounds(RaftGroup& group, Now now);
   // Takes Raft's results, and wakes the reads whose index is applied.
   void finish_rounds(const raft::Output& effects, Index applied_index);
@@ -62,6 +66,8 @@ class ReadIndex {
 
   static bool accepts_lease(std::uint64_t tag) { return tag >= kFirstLeaseTag; }
 
+  void on_answer(const raft::ReadReady& read);
+
   Runtime& runtime_;
   std::uint64_t next_tag_;
   std::uint64_t confirmed_ = 0;
@@ -69,7 +75,11 @@ class ReadIndex {
   Instant confirmed_as_of_;
   bool barrier_open_ = false;  // the last round has not started, and still takes readers
   std::deque<Round> waiting_;
-  std::vector<std::uint64_t> retry_tags_;
+  std::uint64_t last_started_ = 0;
+  bool is_answered_ = true;  // that round
+  bool must_retry_ = false;
+  Overlap overlap_;
+  Timer next_round_;
   std::vector<IndexWaiter> index_waiters_;
 };
 

@@ -35,6 +35,8 @@ class PubSubHooks {
   // prefix such as KV.AT.
   Result<RequestPtr> intercept(Session& session, const Parsed& parsed, Args args, bool wrapped);
 
+  void on_deferred(Session& session) { deps_.requests.logged.upcoming().on_deferred(session); }
+
   bool prepares(const Session& session, const Command& command) const {
     return session.pubsub.tracking.on || deps_.requests.logged.reports_misses() ||
            may_publish(command);

@@ -27,6 +27,7 @@ void LoggedMessages::each_notification(PartitionId partition, const kv::KeyEvent
 }
 
 void LoggedMessages::tick(Instant now) {
+  upcoming_.tick();
   for (auto& [conn, start] : early_) {
     start.update(now);
   }
@@ -69,8 +70,8 @@ bool LoggedMessages::has_delivered(PartitionId id, Index index) const {
 }
 
 bool LoggedMessages::observes(PartitionId partition) const {
-  return partition != kMetaPartition &&
-         (local_.clients() > 0 || relay_.has_subscribers() || writes_.contains(partition));
+  return partition != kMetaPartition && (local_.clients() > 0 || !upcoming_.empty() ||
+                                         relay_.has_subscribers() || writes_.contains(partition));
 }
 
 void LoggedMessages::on_publish(PartitionId partition, ByteView channel, ByteView payload,
@@ -127,6 +128,9 @@ void LoggedMessages::add(PartitionId partition, const Publication& message) {
   }
   const auto index = replica->machine().applied();
   relay_.on_logged(message, partition, index);
+  if (!upcoming_.empty()) {
+    upcoming_.on_message(partition, message, slots_.owns_applied_entry(partition));
+  }
   if (local_.count(message) == 0) {
     return;
   }

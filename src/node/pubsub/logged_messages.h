@@ -15,6 +15,7 @@
 #include "node/pubsub/relayed_logs.h"
 #include "node/pubsub/subscription_start.h"
 #include "node/pubsub/subscriptions.h"
+#include "node/pubsub/upcoming_subscriptions.h"
 
 namespace kvorum::node {
 
@@ -27,14 +28,20 @@ class LoggedMessages final : public KeyObserver {
         local_(local),
         relay_(relay),
         relayed_(relayed),
-        slots_(slots) {}
+        slots_(slots),
+        upcoming_(partitions, local) {}
+
+  UpcomingSubscriptions& upcoming() { return upcoming_; }
 
   // The connection has subscribed before this node reached `start`. If a message for it comes up
   // until then, nobody knows whether it is due, so the connection is closed.
   void on_early_subscription(ConnId conn, SubscriptionStart start) {
     early_.insert_or_assign(conn, std::move(start));
   }
-  void on_disconnect(ConnId conn) { early_.erase(conn); }
+  void on_disconnect(ConnId conn) {
+    early_.erase(conn);
+    upcoming_.forget(conn);
+  }
   void tick(Instant now);
   void configure(EventClasses classes) { classes_ = classes; }
   bool reports_misses() const { return is_enabled(kMissEvents); }
@@ -69,6 +76,7 @@ class LoggedMessages final : public KeyObserver {
   Relay& relay_;
   RelayedLogs& relayed_;
   const SlotMap& slots_;
+  UpcomingSubscriptions upcoming_;
   EventClasses classes_ = 0;
   std::map<ConnId, SubscriptionStart> early_;
   std::set<ConnId> in_doubt_;                      // of those, with a message in pending_

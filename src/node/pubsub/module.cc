@@ -7,20 +7,6 @@
 #include "model/meta.h"
 
 namespace kvorum::node {
-namespace {
-
-constexpr struct {
-  Handler handler;
-  TopicKind kind;
-  bool subscribes;
-} kSubscribeForms[] = {{Handler::kSubscribe, TopicKind::kChannel, true},
-                       {Handler::kUnsubscribe, TopicKind::kChannel, false},
-                       {Handler::kPSubscribe, TopicKind::kPattern, true},
-                       {Handler::kPUnsubscribe, TopicKind::kPattern, false},
-                       {Handler::kSSubscribe, TopicKind::kShard, true},
-                       {Handler::kSUnsubscribe, TopicKind::kShard, false}};
-
-}  // namespace
 
 PubSubModule::PubSubModule(const Deps& deps)
     : subscriptions(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata, deps.slots),
@@ -48,7 +34,7 @@ PubSubModule::PubSubModule(const Deps& deps)
   deps.pipeline.on_reads(std::bind_front(&PubSubHooks::on_replied, &hooks));
   for (const auto form : kSubscribeForms) {
     deps.handlers.on_request(form.handler, [this, form](Args args) -> RequestPtr {
-      return std::make_unique<SubscribeRequest>(requests, form.kind, form.subscribes, args);
+      return std::make_unique<SubscribeRequest>(requests, form, args);
     });
   }
   deps.cluster.settings.define(

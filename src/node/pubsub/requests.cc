@@ -26,19 +26,21 @@ Result<void> PublishBarrier::start(Session& session, const Command&) {
   return {};
 }
 
-SubscribeRequest::SubscribeRequest(const PubSubDeps& deps, TopicKind topic_kind, bool subscribes,
-                                   Args args)
+SubscribeRequest::SubscribeRequest(const PubSubDeps& deps, const SubscribeForm& form, Args args)
     : deps_(deps),
-      topic_kind_(topic_kind),
-      subscribes_(subscribes),
+      form_(form),
       command_name_(lower(args[0])),
       names_(args.begin() + 1, args.end()) {
   timeout = kCatchUpTimeout;
 }
 
 Result<void> SubscribeRequest::start(Session& session, const Command&) {
+  start_ = deps_.logged.upcoming().begin(session, form_, names_);
+  if (start_) {
+    return {};
+  }
   // Only a subscription needs certainty. Its end waits for the messages that this node knows of.
-  if (subscribes_ || deps_.partitions.any([](const Partition& partition) {
+  if (form_.subscribes || deps_.partitions.any([](const Partition& partition) {
         return partition.lag() > 0 || partition.machine().applied() < partition.raft().last_index();
       })) {
     start_.emplace(deps_.partitions, session.id, deps_.runtime.now().mono);
@@ -49,22 +51,25 @@ Result<void> SubscribeRequest::start(Session& session, const Command&) {
 bool SubscribeRequest::ready(Session& session) {
   if (ticket_ == 0 && has_caught_up()) {
     change(session);
-    if (subscribes_ && start_ && !start_->is_reached()) {
+    if (form_.subscribes && start_ && !start_->is_reached()) {
       deps_.logged.on_early_subscription(session.id, std::move(*start_));
     }
     incidents_ = deps_.relay.incidents();
     ticket_ = deps_.relay.wait(session.id);
     timeout = kNoTimeout;
+    deps_.logged.upcoming().deliver(session);
   }
   return ticket_ != 0 && deps_.relay.is_settled(ticket_);
 }
 
 void SubscribeRequest::reply(Session& session) {
+  deps_.logged.upcoming().end(session.id);
   if (!admitted_) {
     return deps_.sessions.reply(session).error(admitted_.error());
   }
   auto& connections = deps_.sessions.connections();
-  if (subscribes_ && deps_.relay.incidents() != incidents_ && !session.pushes.messages.empty()) {
+  if (form_.subscribes && deps_.relay.incidents() != incidents_ &&
+      !session.pushes.messages.empty()) {
     session.pushes = {};
     deps_.local.disconnect({session.id}, "their first messages came over a link that failed");
     return connections.omit_reply(session.id);
@@ -98,20 +103,21 @@ bool SubscribeRequest::has_caught_up() {
 
 void SubscribeRequest::change(Session& session) {
   deps_.logged.flush();
-  admitted_ = subscribes_ ? deps_.local.check_room(session, topic_kind_, names_) : Result<void>();
+  admitted_ =
+      form_.subscribes ? deps_.local.check_room(session, form_.kind, names_) : Result<void>();
   if (!admitted_) {
     return;
   }
   if (names_.empty()) {
-    names_ = deps_.local.names_of(session, topic_kind_);
+    names_ = deps_.local.names_of(session, form_.kind);
   }
   for (const auto& name : names_) {
     // The permissions may have changed since the command was checked.
-    if (subscribes_ && !Subscriptions::is_authorized(session, topic_kind_, name)) {
+    if (form_.subscribes && !Subscriptions::is_authorized(session, form_.kind, name)) {
       return deps_.sessions.connections().cut(session.id);
     }
-    subscribes_ ? deps_.local.add(session, topic_kind_, name)
-                : deps_.local.remove(session, topic_kind_, name);
+    form_.subscribes ? deps_.local.add(session, form_.kind, name)
+                     : deps_.local.remove(session, form_.kind, name);
     counts_.push_back(subscription_count(session));
   }
   if (names_.empty()) {
@@ -121,7 +127,7 @@ void SubscribeRequest::change(Session& session) {
 
 std::int64_t SubscribeRequest::subscription_count(const Session& session) const {
   const auto& [channels, patterns, shard_channels] = session.pubsub.subscriptions;
-  return topic_kind_ == TopicKind::kShard ? shard_channels : channels + patterns;
+  return form_.kind == TopicKind::kShard ? shard_channels : channels + patterns;
 }
 
 }  // namespace kvorum::node

@@ -64,7 +64,7 @@ class SubscribeRequest final : public Request {
  public:
   static constexpr Duration kCatchUpTimeout = 1s;
 
-  SubscribeRequest(const PubSubDeps& deps, TopicKind topic_kind, bool subscribes, Args args);
+  SubscribeRequest(const PubSubDeps& deps, const SubscribeForm& form, Args args);
   Result<void> start(Session& session, const Command&) override;
   bool ready(Session& session) override;
   void reply(Session& session) override;
@@ -81,8 +81,7 @@ class SubscribeRequest final : public Request {
   std::int64_t subscription_count(const Session& session) const;
 
   const PubSubDeps& deps_;
-  TopicKind topic_kind_;
-  bool subscribes_;
+  SubscribeForm form_;
   Bytes command_name_;
   std::vector<Bytes> names_;
   std::vector<std::int64_t> counts_;  // after each name

@@ -37,6 +37,11 @@ std::vector<Bytes> Subscriptions::names_of(const Session& session, TopicKind kin
   return {names.begin(), names.end()};
 }
 
+bool Subscriptions::has(ConnId conn, TopicKind kind, ByteView name) const {
+  const auto found = subscribers_.find(conn);
+  return found != subscribers_.end() && found->second.names[index_of(kind)].contains(Bytes(name));
+}
+
 std::size_t Subscriptions::count(const Publication& message) const {
   std::size_t total = 0;
   table_.match(message, [&](TopicKind, ByteView, const auto& list) { total += list.size(); });
@@ -124,29 +129,34 @@ void Subscriptions::remove_all(Session& session) {
 
 std::size_t Subscriptions::deliver(const Publication& message, bool is_own) {
   std::size_t total = 0;
+  table_.match(message, [&](TopicKind kind, ByteView name, const auto& subscribers) {
+    total += deliver_to(subscribers, kind, name, message, is_own);
+  });
+  return total;
+}
+
+std::size_t Subscriptions::deliver_to(const std::vector<Session*>& subscribers, TopicKind kind,
+                                      ByteView name, const Publication& message, bool is_own) {
   const auto source =
       message.kind == TopicKind::kChannel ? notified_keyspace(message.channel) : std::nullopt;
   std::vector<Session*> allowed;
-  table_.match(message, [&](TopicKind kind, ByteView name, const auto& subscribers) {
-    if (source) {
-      allowed = notification_receivers(subscribers, kind, name, message.channel,
-                                       {metadata_.keyspaces(), *source});
-      if (*source != KeyspaceId() || (!is_own && slots_.is_sharded())) {
-        std::erase_if(allowed, [](const Session* one) { return one->door == Door::kCluster; });
-      }
+  if (source) {
+    allowed = notification_receivers(subscribers, kind, name, message.channel,
+                                     {metadata_.keyspaces(), *source});
+    if (*source != KeyspaceId() || (!is_own && slots_.is_sharded())) {
+      std::erase_if(allowed, [](const Session* one) { return one->door == Door::kCluster; });
     }
-    const auto& receivers = source ? allowed : subscribers;
-    total += receivers.size();
-    if (kind == TopicKind::kPattern) {
-      const ByteView elements[] = {"pmessage", name, message.channel, message.payload};
-      pipeline_.broadcast(receivers, elements);
-    } else {
-      const ByteView elements[] = {kind == TopicKind::kShard ? "smessage" : "message", name,
-                                   message.payload};
-      pipeline_.broadcast(receivers, elements);
-    }
-  });
-  return total;
+  }
+  const auto& receivers = source ? allowed : subscribers;
+  if (kind == TopicKind::kPattern) {
+    const ByteView elements[] = {"pmessage", name, message.channel, message.payload};
+    pipeline_.broadcast(receivers, elements);
+  } else {
+    const ByteView elements[] = {kind == TopicKind::kShard ? "smessage" : "message", name,
+                                 message.payload};
+    pipeline_.broadcast(receivers, elements);
+  }
+  return receivers.size();
 }
 
 void Subscriptions::disconnect_all(ByteView reason) {

@@ -43,6 +43,7 @@ class Subscriptions {
   std::size_t clients() const { return subscribers_.size(); }
   std::uint64_t disconnections() const { return disconnections_; }
   std::vector<Bytes> names_of(const Session& session, TopicKind kind) const;
+  bool has(ConnId conn, TopicKind kind, ByteView name) const;
   std::size_t count(const Publication& message) const;
 
   static bool is_authorized(const Session& session, TopicKind kind, ByteView name);
@@ -58,6 +59,9 @@ class Subscriptions {
   // Cluster clients subscribe at every master, so they get it only if it `is_own`: from this node's
   // partitions or clients.
   std::size_t deliver(const Publication& message, bool is_own);
+  // The same for some subscribers of one matching name.
+  std::size_t deliver_to(const std::vector<Session*>& subscribers, TopicKind kind, ByteView name,
+                         const Publication& message, bool is_own);
 
   // Disconnects the confirmed subscribers, because they may have missed messages.
   void disconnect_all(ByteView reason);
