@@ -180,9 +180,10 @@ Routed policy_command(Words command, const Result<Words>& arguments,
 
 Routed keyspace_policies_exchange(Method method, const HttpTarget& target) {
   if (method == Method::kPut) {
-    return policy_command({"KV.KEYSPACE", "ALTER"},
-                          policy_arguments(target, {"keyspace"}, {"level", "w", "r", "durability"}),
-                          policy_changed);
+    return policy_command(
+        {"KV.KEYSPACE", "ALTER"},
+        policy_arguments(target, {"keyspace"}, {"level", "w", "r", "durability", "leaders"}),
+        policy_changed);
   }
   if (const auto arguments = policy_arguments(target, {}); !arguments) {
     return error_response(arguments.error());

@@ -1,6 +1,7 @@
 #include "model/keyspace.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -19,6 +20,7 @@ namespace kvorum {
 namespace {
 
 constexpr std::size_t kMaxName = 64;
+constexpr std::size_t kMaxLeaderZones = 8;
 // Divisible by every number of members up to four, and by six: all hold as many.
 constexpr std::uint32_t kLeaderlessPartitions = 12;
 constexpr ByteView kCausalWord = "level=causal";
@@ -53,6 +55,23 @@ Result<std::uint32_t> parse_durability(ByteView word) {
   return parse_duration(word.substr(kInterval.size()),
                         {.resolution = 1ms, .min = 1ms, .max = Keyspace::kMaxFlushMs * 1ms})
       .map([](Duration interval) { return static_cast<std::uint32_t>(interval / 1ms); });
+}
+
+// "eu,us", or "any" for none.
+bool take_leader_zones(ByteView list, std::vector<std::string>& zones) {
+  zones.clear();
+  if (list == "any") {
+    return true;
+  }
+  for (auto rest = list; !rest.empty();) {
+    const auto zone = take_until(rest, ',');
+    if (!is_zone_name(zone) || zone == "any" || std::ranges::count(zones, zone) > 0 ||
+        zones.size() == kMaxLeaderZones) {
+      return false;
+    }
+    zones.emplace_back(zone);
+  }
+  return !zones.empty() && !list.ends_with(',');
 }
 
 // "2:00000000000000ab 5:..."
@@ -125,6 +144,9 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
   if (keyspace.partition_scope) {
     out += fmt::format("{}\n", kPartitionScopeLine);
   }
+  if (!keyspace.leader_zones.empty()) {
+    out += fmt::format("+leaders {}\n", fmt::join(keyspace.leader_zones, ","));
+  }
   if (keyspace.local_conditions) {
     out += fmt::format("{}\n", kLocalConditionsLine);
   }
@@ -155,6 +177,9 @@ bool decode_policy(ByteView line, Keyspace& keyspace) {
     return true;
   }
   const auto kind = take_until(line, ' ');
+  if (kind == "+leaders") {
+    return !keyspace.leaderless() && take_leader_zones(line, keyspace.leader_zones);
+  }
   if (kind == "+transition") {
     const auto number = [&line]<class Int>(Int& into) {
       const auto value = parse_number<Int>(take_until(line, ' '));
@@ -196,6 +221,13 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
     reason = fmt::format("id must be between 1 and {}", Keyspace::kMaxChosenId);
     keyspace.id = KeyspaceId(parse_number<std::uint32_t>(value).value_or(0));
     return keyspace.id != KeyspaceId(0) && keyspace.id.value() <= Keyspace::kMaxChosenId;
+  }
+  if (name == "leaders") {
+    reason = keyspace.leaderless()
+                 ? "it has no leaders"
+                 : fmt::format("use any, or up to {} different zones with commas between them",
+                               kMaxLeaderZones);
+    return !keyspace.leaderless() && take_leader_zones(value, keyspace.leader_zones);
   }
   if (name == "scope" && !keyspace.leaderless()) {
     reason = "use keyspace or partition";
@@ -536,7 +568,7 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
         name == "ordered" || name == "leaderless") {
       return fail(ErrorCode::kGeneric,
                   "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, "
-                  "durability, conditions, replicas and scope",
+                  "durability, conditions, replicas, scope and leaders",
                   name);
     }
     if (auto taken =

@@ -94,6 +94,7 @@ function keyspaceTable(all) {
           [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`,
             conditions && ` conditions=${conditions}`)],
         keyspace.replicas && [" ", html("small", `replicas=${keyspace.replicas}`)],
+        keyspace.leaders && [" ", html("small", `leaders=${keyspace.leaders}`)],
         keyspace.scope === "partition" && [" ", html("small", "scope=partition")]),
         html("td", rowButton("Edit", name, { "data-keyspace": name })));
     }));

@@ -153,6 +153,7 @@ interface KeyspacePolicy {
   transition?: string;
   replicas?: number;
   scope?: "keyspace" | "partition";
+  leaders?: string;
   n?: number;
   w?: number;
   r?: number;

@@ -1,6 +1,7 @@
 #include "node/cluster/keyspaces.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -17,7 +18,7 @@
 namespace kvorum::node {
 namespace {
 
-void reply_keyspace(const Keyspace& keyspace, ReplyWriter& reply) {
+void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away, ReplyWriter& reply) {
   const auto number = [&](ByteView name, std::int64_t value) {
     reply.bulk(name);
     reply.integer(value);
@@ -29,7 +30,7 @@ void reply_keyspace(const Keyspace& keyspace, ReplyWriter& reply) {
   const bool has_level = keyspace.causal || keyspace.level;
   reply.map((keyspace.leaderless() ? 10 : 4) + (has_level ? 1 : 0) + (keyspace.transition ? 1 : 0) +
             (keyspace.local_conditions ? 1 : 0) + (keyspace.is_placed() ? 1 : 0) +
-            (keyspace.partition_scope ? 1 : 0));
+            (keyspace.partition_scope ? 1 : 0) + (keyspace.leader_zones.empty() ? 0 : 2));
   text("name", keyspace.name);
   number("id", keyspace.id.value());
   text("core", keyspace.leaderless() ? "leaderless" : "ordered");
@@ -39,6 +40,10 @@ void reply_keyspace(const Keyspace& keyspace, ReplyWriter& reply) {
   }
   if (keyspace.partition_scope) {
     text("scope", "partition");
+  }
+  if (!keyspace.leader_zones.empty()) {
+    text("leaders", fmt::to_string(fmt::join(keyspace.leader_zones, ",")));
+    number("leaders-away", static_cast<std::int64_t>(leaders_away));
   }
   if (keyspace.leaderless()) {
     number("n", keyspace.n);
@@ -145,7 +150,10 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
         return tl::unexpected(std::move(met.error()));
       }
     }
-    if (auto fits = check_create_(*keyspace); !fits) {
+    if (auto fits = check_leader_zones(*keyspace, list, version_).and_then([&] {
+          return check_create_(*keyspace);
+        });
+        !fits) {
       return tl::unexpected(std::move(fits.error()));
     }
     return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kCreate,
@@ -167,10 +175,13 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
 void Keyspaces::describe(Args args, ReplyWriter& reply) const {
   const auto word = upper(args[1]);
   const bool is_verbose = args.size() == 3 && same_word(args[2], "VERBOSE");
+  const auto describe_one = [&](const Keyspace& keyspace) {
+    reply_keyspace(keyspace, count_leaders_away(keyspace, membership_.list(), leader_of_), reply);
+  };
   if (word == "LIST" && (args.size() == 2 || is_verbose)) {
     reply.array(metadata_.keyspaces().keyspaces.size());
     for (const auto& keyspace : metadata_.keyspaces().keyspaces) {
-      is_verbose ? reply_keyspace(keyspace, reply) : reply.bulk(keyspace.name);
+      is_verbose ? describe_one(keyspace) : reply.bulk(keyspace.name);
     }
     return;
   }
@@ -179,12 +190,11 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
         {ErrorCode::kGeneric,
          "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | CREATE name "
          "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
-         "[partitions=] [durability=] [level=] [scope=] | ALTER name [level=] [w=] [r=] "
-         "[durability=] [conditions=] [replicas=] [scope=]"});
+         "[partitions=] [durability=] [level=] [scope=] [leaders=] | ALTER name [level=] [w=] [r=] "
+         "[durability=] [conditions=] [replicas=] [scope=] [leaders=]"});
   }
   const auto* keyspace = metadata_.keyspaces().find(args[2]);
-  keyspace != nullptr ? reply_keyspace(*keyspace, reply)
-                      : reply.error({ErrorCode::kNoKeyspace, {}});
+  keyspace != nullptr ? describe_one(*keyspace) : reply.error({ErrorCode::kNoKeyspace, {}});
 }
 
 }  // namespace kvorum::node

@@ -5,6 +5,7 @@
 
 #include "model/keyspace.h"
 #include "model/reply.h"
+#include "node/cluster/leader_zones.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/metadata_change.h"
@@ -33,6 +34,7 @@ class Keyspaces {
   void on_alter(Handlers::Factory factory) { alter_ = std::move(factory); }
   // For ALTER with replicas=.
   void on_place(Handlers::Factory factory) { place_ = std::move(factory); }
+  void set_leader_lookup(LeaderLookup lookup) { leader_of_ = std::move(lookup); }
 
   // Null if the session's keyspace was dropped, or the cluster has not formed.
   const Keyspace* of(const Session& session) const {
@@ -59,6 +61,7 @@ class Keyspaces {
   const MetadataChange::Deps& changes_;
   Handlers::Factory alter_;
   Handlers::Factory place_;
+  LeaderLookup leader_of_ = [](PartitionId) { return NodeId(); };
   CreateCheck check_create_ = [](const Keyspace&) { return Result<void>(); };
 };
 

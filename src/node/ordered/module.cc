@@ -51,6 +51,8 @@ OrderedModule::OrderedModule(const Deps& deps)
   deps.cluster.query_router.add(
       PeerOp::kProgress,
       QueryRouter::Handler(std::bind_front(&Partitions::on_progress, &deps.partitions)));
+  deps.cluster.keyspaces.set_leader_lookup(
+      [this](PartitionId id) { return groups.leadership(id).leader; });
   auto& handlers = deps.handlers;
   for (const auto handler : {Handler::kKvRepair, Handler::kKvFault}) {
     handlers.on_reply(

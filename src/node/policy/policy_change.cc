@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "model/meta.h"
 #include "model/provided_level.h"
+#include "node/cluster/leader_zones.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -50,6 +51,15 @@ Result<void> check_remaining_nodes(const Keyspace& keyspace, const MemberList& l
                 keyspace.name, replicas, remaining);
   }
   return {};
+}
+
+// Has a placed keyspace planned again if one of its partitions has no replica in its home zone.
+void request_home_replicas(Keyspace& keyspace, const MemberList& list) {
+  const auto home = home_nodes(keyspace, list);
+  if (std::ranges::any_of(keyspace.placement.replicas,
+                          [&](const auto& nodes) { return lacks_home(nodes, home); })) {
+    keyspace.placement.nodes.clear();
+  }
 }
 
 }  // namespace
@@ -107,6 +117,13 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
   if (keyspace.local_conditions && !version_.allows(kLocalConditionsSince)) {
     return fail(ErrorCode::kRefused,
                 "conditions=local is not available until all nodes run this version");
+  }
+  if (keyspace.leader_zones != before.leader_zones) {
+    const auto& list = deps_.metadata.keyspaces().members;
+    if (auto valid = check_leader_zones(keyspace, list, version_); !valid) {
+      return tl::unexpected(std::move(valid.error()));
+    }
+    request_home_replicas(keyspace, list);
   }
   before.local_conditions = keyspace.local_conditions;  // it needs no transition
   const auto met = provided(keyspace, std::nullopt);

@@ -8,6 +8,7 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "node/cluster/forming.h"
+#include "node/cluster/leader_zones.h"
 #include "node/ordered/partition.h"
 #include "node/stats/certificate_expiry.h"
 
@@ -151,6 +152,10 @@ std::vector<std::string> Status::notes() const {
     notes.emplace_back(warning);
   }
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    const auto leader_of = [this](PartitionId id) { return deps_.groups.leadership(id).leader; };
+    if (auto note = describe_leaders_away(keyspace, deps_.membership, leader_of); !note.empty()) {
+      notes.push_back(std::move(note));
+    }
     // The note omits the prefix, which is as private as a key.
     if (std::ranges::any_of(keyspace.prefixes.all(), [](const PrefixPolicy& policy) {
           return policy.prefix.ends_with('*');

@@ -1,0 +1,33 @@
+// The keyspace option leaders=, as it relates to the members and their zones.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "model/keyspace.h"
+#include "node/cluster/version_gate.h"
+
+namespace kvorum::node {
+
+// Returns 0 if no leader is known.
+using LeaderLookup = std::function<NodeId(PartitionId)>;
+
+// Whether CREATE or ALTER may store the keyspace's preference.
+Result<void> check_leader_zones(const Keyspace& keyspace, const MemberList& list,
+                                const VersionGate& version);
+
+// The active members of the first preferred zone that has any.
+std::vector<NodeId> home_nodes(const Keyspace& keyspace, const MemberList& list);
+// Whether there are home nodes, and `nodes` has none of them.
+bool lacks_home(const std::vector<NodeId>& nodes, const std::vector<NodeId>& home);
+
+// The partitions that have no leader in the first preferred zone; 0 without a preference.
+std::size_t count_leaders_away(const Keyspace& keyspace, const MemberList& list,
+                               const LeaderLookup& leader_of);
+// For KV.STATUS. Empty if the preference is met.
+std::string describe_leaders_away(const Keyspace& keyspace, const Membership& membership,
+                                  const LeaderLookup& leader_of);
+
+}  // namespace kvorum::node
