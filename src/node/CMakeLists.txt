@@ -78,7 +78,8 @@ kvorum_library(node
           backup/partition_plan.cc backup/rdb_layout.cc backup/sync_request.cc
           leaderless/stored_records.cc ordered/marker_gate.cc
           auth/password_reset.cc ordered/leader_balancer.cc ordered/reconfigurer.cc
-          cluster/leader_zones.cc
+          cluster/leader_zones.cc ordered/leader_choice.cc ordered/leader_tenure.cc
+          ordered/link_history.cc planning/home_voters.cc
           members/controller.cc members/member_change.cc members/member_plan.cc
           members/members_command.cc members/messages.cc members/module.cc members/observer.cc
           planning/placement_plan.cc members/recovery.cc members/recovery_plan.cc

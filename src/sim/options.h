@@ -27,6 +27,8 @@ struct Options {
   std::int64_t forwarding = 0;
   std::int64_t preview = 0;
   std::int64_t zones = 0;
+  std::int64_t home_ms = 0;
+  std::int64_t leader_probes = 0;
   std::int64_t partitions = 1;
   std::int64_t election_ms = 300;
   std::int64_t heartbeat_ms = 50;

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "model/meta.h"
 #include "node/members/member_plan.h"
+#include "node/planning/home_voters.h"
 #include "node/planning/placement_plan.h"
 #include "node/planning/replica_moves.h"
 
@@ -40,7 +41,8 @@ void MemberController::tick() {
     return;
   }
   const bool leads = deps_.meta.raft().role() == raft::Role::kLeader &&
-                     deps_.cluster.version.allows(kMembershipSince) && (changing || !stored);
+                     deps_.cluster.version.allows(kMembershipSince) &&
+                     (changing || !stored || needs_home_voter(known));
   if (leads || has_new_address() || deps_.observer.has_new_zone()) {
     auto table = known;
     if (has_new_address()) {
@@ -75,6 +77,9 @@ void MemberController::lead(KeyspaceTable& table) {
     stopping_since_ = now;
   }
   const auto view = deps_.observer.view();
+  if (!is_changing(table)) {
+    return add_home_voter(table, view);
+  }
   advance_members(table, view, stopping_since_.value_or(now) + kStopTimeout <= now);
   for (auto& keyspace : table.keyspaces) {
     if (keyspace.leaderless()) {

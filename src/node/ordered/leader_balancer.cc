@@ -1,118 +1,212 @@
 #include "node/ordered/leader_balancer.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <set>
 
 #include "model/partitions.h"
 #include "node/ordered/partition.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
 
-// Of a leadership and of a link. Longer than a node takes to stop after it has given up its groups.
-constexpr Duration kSettleTime = 5s;
+// Election timeouts for the target to catch up, to be elected, and to be heard.
+constexpr int kTimeoutsPerTransfer = 4;
+
+const char* describe_target(LeaderMove::Reason reason) {
+  switch (reason) {
+    case LeaderMove::Reason::kLink:
+      return "reaches more replicas";
+    case LeaderMove::Reason::kZone:
+      return "is in a preferred zone";
+    case LeaderMove::Reason::kDistance:
+      return "is nearer to a majority";
+    case LeaderMove::Reason::kCount:
+      break;
+  }
+  return "leads fewer partitions";
+}
+
+std::optional<std::size_t> zone_position(const Keyspace* keyspace, const ClusterMember* member) {
+  if (keyspace == nullptr || member == nullptr) {
+    return std::nullopt;
+  }
+  const auto& zones = keyspace->leader_zones;
+  const auto found = std::ranges::find(zones, member->zone);
+  return found == zones.end() ? std::nullopt
+                              : std::optional(static_cast<std::size_t>(found - zones.begin()));
+}
 
 }  // namespace
 
 void LeaderBalancer::pin(const Partition& partition) {
-  tenures_[partition.id()].pinned_through = partition.raft().term().next();
+  tenures_[partition.id()].pin_through(partition.raft().term().next());
+}
+
+bool LeaderBalancer::is_better_linked(PartitionId id, NodeId leader) const {
+  bool has_more = false;
+  for (const auto node : deps_.groups.holders(id)) {
+    if (deps_.health.answers(node)) {
+      has_more = has_more || !deps_.health.are_linked(leader, node);
+    } else if (deps_.health.are_linked(leader, node)) {
+      return false;
+    }
+  }
+  return has_more;
 }
 
 void LeaderBalancer::tick() {
-  std::erase_if(tenures_,
-                [this](const auto& entry) { return deps_.metadata.is_dropped(entry.first); });
+  sample_links();
+  std::erase_if(tenures_, [this](const auto& entry) {
+    return deps_.partitions.find(entry.first) == nullptr;
+  });
+  for (const auto& [id, replica] : deps_.partitions) {
+    const auto& partition = *replica;
+    tenures_[id].observe(
+        partition.raft().term(), partition.raft().leader(), deps_.runtime.now().mono,
+        [&](NodeId former) { return was_displaced(situation_of(partition), former); });
+  }
+  balance({kMetaPartition}, false);
   std::vector<PartitionId> singles;
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
-    if (!keyspace.leaderless() && keyspace.partitions > 1) {
+    if (keyspace.leaderless()) {
+      continue;
+    }
+    if (!keyspace.is_placed() || keyspace.partitions > 1) {
       const auto ids = partitions_of(keyspace);
       balance({ids.begin(), ids.end()}, keyspace.is_placed());
-    } else if (keyspace.is_placed() && deps_.groups.is_available(keyspace.first_partition)) {
+    } else if (deps_.groups.is_available(keyspace.first_partition)) {
       singles.push_back(keyspace.first_partition);
     }
   }
   balance(singles, true);
 }
 
+// Older nodes do not report their links, and would move leaders back to distant voters.
+void LeaderBalancer::sample_links() {
+  const bool has_reports = deps_.version.allows(kPeerHealthSince);
+  const auto link = [this, has_reports](NodeId a, NodeId b) -> LinkHistory::Link {
+    if (has_reports) {
+      return {deps_.health.are_linked(a, b), deps_.health.round_trip(a, b)};
+    }
+    return {deps_.membership.reaches(a) && deps_.membership.reaches(b)};
+  };
+  links_.add(deps_.runtime.self(),
+             {deps_.runtime.now().mono, deps_.membership.nodes(),
+              deps_.membership.connected_nodes(), link, deps_.runtime.pacer().is_busy()});
+}
+
+bool LeaderBalancer::is_settled(NodeId node) const {
+  return node == deps_.runtime.self() ||
+         (deps_.membership.is_up(node) &&
+          deps_.membership.peers().at(node).up_since + LeaderBackoff::kCountWait <=
+              deps_.runtime.now().mono);
+}
+
+// All leaders decide on the same counts, so only the one with the most evens them out. In a placed
+// keyspace, that one may share no partition with the one that has fewest, so each moves one group.
 void LeaderBalancer::balance(const std::vector<PartitionId>& ids, bool is_placed) {
   const auto self = deps_.runtime.self();
-  const auto now = deps_.runtime.now().mono;
-  std::map<NodeId, std::size_t> led;
-  for (const auto node : is_placed ? deps_.membership.nodes() : deps_.metadata.voters()) {
-    if (node == self || (deps_.membership.is_up(node) &&
-                         deps_.membership.peers().at(node).up_since + kSettleTime <= now)) {
-      led[node] = 0;
-    }
-  }
-  bool all_led = true;
+  Counts led;
   for (const auto id : ids) {
-    const auto group = deps_.groups.leadership(id);
-    if (auto& tenure = tenures_[id]; std::exchange(tenure.term, group.term) != group.term) {
-      tenure.since = now;
-    }
-    const auto leader = led.find(group.leader);
-    all_led = all_led && leader != led.end();
-    if (leader != led.end()) {
-      ++leader->second;
-    }
+    ++led[deps_.groups.leadership(id).leader];
   }
-  if (all_led && is_placed) {
-    return balance_placed(ids, led);
-  }
-  const auto count = [](const auto& entry) { return entry.second; };
-  if (!all_led || std::ranges::max_element(led, {}, count)->first != self) {
+  if (!led.contains(self)) {
     return;
   }
+  bool balances_counts =
+      std::ranges::all_of(led, [this](const auto& entry) { return is_settled(entry.first); }) &&
+      (is_placed || std::ranges::max_element(led, {}, &Counts::value_type::second)->first == self);
   for (const auto id : ids) {
-    auto& [target, fewest] = *std::ranges::min_element(led, {}, count);
-    if (led[self] > fewest + 1 && transfer(id, target)) {
+    auto* const partition = deps_.partitions.find(id);
+    if (partition == nullptr || partition->raft().role() != raft::Role::kLeader) {
+      continue;
+    }
+    if (const auto move = choose(*partition, led, balances_counts)) {
+      transfer(*partition, *move);
       --led[self];
-      ++fewest;
+      ++led[move->target];
+      balances_counts = balances_counts && !is_placed;
     }
   }
 }
 
-// One transfer at a time, because the other leaders decide on the same counts.
-void LeaderBalancer::balance_placed(const std::vector<PartitionId>& ids,
-                                    const std::map<NodeId, std::size_t>& led) {
-  std::set<std::tuple<std::size_t, PartitionId, NodeId>> choices;
-  for (const auto id : ids) {
-    const auto& keyspace = *deps_.metadata.keyspace_of(id);
-    const auto i = keyspace.ordinal(id);
-    for (const auto node : keyspace.placement.replicas[i]) {
-      if (!keyspace.placement.is_moving(i) && led.contains(node) &&
-          led.at(node) + 1 < led.at(deps_.runtime.self())) {
-        choices.emplace(led.at(node), id, node);
-      }
-    }
+LeaderSituation LeaderBalancer::situation_of(const Partition& partition) const {
+  const auto* const keyspace = deps_.metadata.keyspace_of(partition.id());
+  const auto& config = partition.raft().config();
+  const auto replicas = links_.bits_of(deps_.groups.holders(partition.id()));
+  const bool is_moving = keyspace != nullptr && keyspace->is_placed() &&
+                         keyspace->placement.is_moving(keyspace->ordinal(partition.id()));
+  LeaderSituation group;
+  group.leader = partition.raft().leader();
+  group.stranded = links_.stranded();
+  // Across a broken link, the leaders see different counts.
+  group.balances_counts = !is_moving && !links_.has_broken_link(replicas);
+  group.voters.reserve(config.voters.size());
+  for (const auto node : config.voters) {
+    group.voters.push_back({node, zone_position(keyspace, deps_.membership.list().find(node)),
+                            links_.distance_to_majority(node, config.voters),
+                            links_.links_of(node) & replicas});
   }
-  for (const auto& [count, id, node] : choices) {
-    if (transfer(id, node)) {
-      return;
-    }
-  }
+  return group;
 }
 
-bool LeaderBalancer::transfer(PartitionId id, NodeId target) {
-  auto* const replica = deps_.partitions.find(id);
-  if (replica == nullptr) {
-    return false;
+std::optional<LeaderMove> LeaderBalancer::choose(const Partition& partition, const Counts& led,
+                                                 bool balances_counts) const {
+  auto group = situation_of(partition);
+  group.is_pinned = tenures_.at(partition.id()).is_pinned();
+  group.balances_counts = group.balances_counts && balances_counts;
+  const auto peers = partition.raft().progress();
+  for (auto& voter : group.voters) {
+    voter.led = led.contains(voter.node) ? led.at(voter.node) : 0;
+    if (const auto peer = std::ranges::find(peers, voter.node, &raft::Progress::node);
+        peer != peers.end()) {
+      voter.eligibility = eligibility(partition, *peer);
+    }
   }
-  auto& partition = *replica;
-  const auto& group = partition.raft();
-  const auto& tenure = tenures_.at(id);
-  const bool may = tenure.since + kSettleTime <= deps_.runtime.now().mono &&
-                   group.term() > tenure.pinned_through &&
-                   std::ranges::any_of(group.progress(), [&](const raft::Progress& peer) {
-                     return peer.node == target && peer.voter && peer.trusted &&
-                            deps_.reconfigurer.is_caught_up(group, peer);
-                   });
-  if (may && partition.is_locked()) {
-    partition.when_idle(Partition::IdleAction::kBalance,
-                        [this, id, target] { transfer(id, target); });
-  } else if (may) {
-    partition.mutable_raft().transfer(target, deps_.runtime.now());
+  return choose_leader(group);
+}
+
+Eligibility LeaderBalancer::eligibility(const Partition& partition,
+                                        const raft::Progress& peer) const {
+  const auto id = partition.id();
+  if (!peer.voter || !peer.trusted || !deps_.reconfigurer.is_caught_up(partition, peer) ||
+      !deps_.health.ranking().is_ready(peer.node, id) ||
+      !has_node(deps_.groups.wanted_voters(id), peer.node)) {
+    return Eligibility::kNone;
   }
-  return may;
+  const auto now = deps_.runtime.now().mono;
+  return std::min(
+      tenures_.at(id).eligibility(peer.node, now),
+      is_settled(peer.node) ? links_.eligibility(peer.node, now) : Eligibility::kForLink);
+}
+
+void LeaderBalancer::transfer(Partition& partition, LeaderMove move) {
+  const auto begin = [this, &partition, move, term = partition.raft().term()] {
+    auto& tenure = tenures_.at(partition.id());
+    const auto is_target = [&](const raft::Progress& peer) {
+      return peer.node == move.target && eligibility(partition, peer) != Eligibility::kNone;
+    };
+    if (partition.raft().term() != term ||
+        std::ranges::none_of(partition.raft().progress(), is_target) ||
+        (tenure.is_pinned() && move.reason != LeaderMove::Reason::kLink)) {
+      return;  // things have changed while the partition was locked
+    }
+    deps_.runtime.log(
+        LogLevel::kInfo,
+        fmt::format("partition {}: transferring leadership to node {}, which {}",
+                    partition.id().value(), move.target.value(), describe_target(move.reason)));
+    const auto now = deps_.runtime.now();
+    tenure.on_transfer(move.target,
+                       now.mono + kTimeoutsPerTransfer * deps_.runtime.options().election_timeout);
+    partition.mutable_raft().transfer(move.target, now);
+  };
+  if (partition.is_locked()) {
+    partition.when_idle(Partition::IdleAction::kBalance, begin);
+  } else {
+    begin();
+  }
 }
 
 }  // namespace kvorum::node

@@ -1,16 +1,19 @@
-// Spreads the leaders of each ordered keyspace evenly over the voters. The node that leads most of
-// a keyspace's partitions gives some to the one that leads fewest. In a placed keyspace, those two
-// may share no partition, so each leader compares itself with its followers. All placed
-// keyspaces with one partition are balanced together.
+// Moves the groups that this node leads to where choose_leader() wants them
+// (docs/internals/leaders.md).
 #pragma once
 
+#include <cstddef>
 #include <map>
 #include <vector>
 
-#include "model/keyspace.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/peer_health.h"
+#include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
+#include "node/ordered/leader_choice.h"
+#include "node/ordered/leader_tenure.h"
+#include "node/ordered/link_history.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/reconfigurer.h"
 #include "node/runtime.h"
@@ -26,28 +29,36 @@ class LeaderBalancer {
     Partitions& partitions;
     const Reconfigurer& reconfigurer;
     const GroupDirectory& groups;
+    const PeerHealth& health;
+    const VersionGate& version;
   };
 
   explicit LeaderBalancer(const Deps& deps) : deps_(deps) {}
 
   // This node has asked to lead the partition, and keeps it until the election after that.
   void pin(const Partition& partition);
+  // Whether this node has links to all replicas that the leader has links to, and to more.
+  bool is_better_linked(PartitionId id, NodeId leader) const;
+  // Once a second.
   void tick();
 
  private:
-  struct Tenure {
-    Term term;
-    Instant since;
-    Term pinned_through;
-  };
+  using Counts = std::map<NodeId, std::size_t>;
 
+  void sample_links();
+  bool is_settled(NodeId node) const;
+  // The counts of these groups are balanced together.
   void balance(const std::vector<PartitionId>& ids, bool is_placed);
-  void balance_placed(const std::vector<PartitionId>& ids,
-                      const std::map<NodeId, std::size_t>& led);
-  bool transfer(PartitionId id, NodeId target);
+  // Without the counts, and with no voter eligible.
+  LeaderSituation situation_of(const Partition& partition) const;
+  std::optional<LeaderMove> choose(const Partition& partition, const Counts& led,
+                                   bool balances_counts) const;
+  Eligibility eligibility(const Partition& partition, const raft::Progress& peer) const;
+  void transfer(Partition& partition, LeaderMove move);
 
   Deps deps_;
-  std::map<PartitionId, Tenure> tenures_;
+  LinkHistory links_;
+  std::map<PartitionId, LeaderTenure> tenures_;  // of this node's replicas
 };
 
 }  // namespace kvorum::node

@@ -80,16 +80,23 @@ void Leadership::on_leader_unreachable(PartitionId id) {
   const auto* of = id == kMetaPartition ? deps_.metadata.keyspaces().find(KeyspaceId())
                                         : deps_.metadata.keyspace_of(id);
   const auto* replica = deps_.partitions.find(id);
-  if (replica == nullptr || !deps_.membership.reaches_all() || of == nullptr) {
+  if (replica == nullptr || of == nullptr) {
     return;
   }
   const auto leader = replica->raft().leader();
+  if (!deps_.version.allows(kPeerHealthSince)) {
+    if (!deps_.membership.reaches_all()) {
+      return;
+    }
+    deps_.balancer.pin(*replica);  // without reports of the links, the balancer would undo this
+  } else if (!deps_.balancer.is_better_linked(id, leader)) {
+    return;
+  }
   deps_.runtime.log(LogLevel::kInfo,
                     fmt::format("partition {}: some nodes cannot reach the leader, node {}; this "
-                                "node reaches all of them, and requests a leadership transfer",
+                                "node reaches them, and requests a leadership transfer",
                                 id.value(), leader.value()));
   auto encoded = PeerCommand{PeerOp::kLead}.encode();
-  deps_.balancer.pin(*replica);
   deps_.queries.tell(Query{deps_.runtime.self(), leader, 0, of->id, {id}, std::move(encoded)});
 }
 

@@ -1,5 +1,5 @@
 // Leadership transfer on request. KV.LEAD moves a keyspace's leaders to the node that the client
-// uses. A node that reaches all others asks by itself when some of them cannot reach the leader.
+// uses. A follower asks by itself when voters that it reaches cannot reach the leader.
 #pragma once
 
 #include <cstdint>

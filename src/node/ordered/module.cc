@@ -28,7 +28,7 @@ OrderedModule::OrderedModule(const Deps& deps)
       reconfigurer({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
                     deps.cluster.version, deps.partitions, groups}),
       balancer({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions,
-                reconfigurer, groups}),
+                reconfigurer, groups, deps.cluster.peer_health, deps.cluster.version}),
       leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
                   deps.cluster.queries, deps.cluster.keyspaces, deps.partitions, quarantine,
                   balancer, deps.cluster.version, groups}),

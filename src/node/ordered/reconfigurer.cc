@@ -1,6 +1,7 @@
 #include "node/ordered/reconfigurer.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 #include "model/entry.h"
@@ -25,7 +26,24 @@ raft::Config promoted(raft::Config config, NodeId node, Incarnation disk) {
 
 }  // namespace
 
+void Reconfigurer::sample_commits() {
+  if (deps_.runtime.now().mono < sample_at_) {
+    return;
+  }
+  sample_at_ = deps_.runtime.now().mono + kLagInterval;
+  auto earlier = std::exchange(commits_, {});
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (partition->raft().role() == raft::Role::kLeader) {
+      const auto commit = partition->raft().commit();
+      commits_.insert(earlier.extract(id));
+      auto& samples = commits_.try_emplace(id, CommitSamples{commit, commit}).first->second;
+      samples.older = std::exchange(samples.newer, commit);
+    }
+  }
+}
+
 void Reconfigurer::tick() {
+  sample_commits();
   if (!deps_.version.allows(kVoterRecoverySince)) {
     return;
   }
@@ -71,9 +89,11 @@ bool Reconfigurer::has_applied(PartitionId id, NodeId node) const {
           std::ranges::count(report->unready, id) == 0);
 }
 
-bool Reconfigurer::is_caught_up(const raft::Raft& group, const raft::Progress& peer) const {
+bool Reconfigurer::is_caught_up(const Partition& partition, const raft::Progress& peer) const {
+  const auto& group = partition.raft();
+  const auto samples = commits_.find(partition.id());
   return answers(peer) && peer.match >= group.config_index() &&
-         peer.match + kMaxVoterLag >= group.commit() &&
+         peer.match >= (samples == commits_.end() ? group.commit() : samples->second.older) &&
          deps_.membership.peers().at(peer.node).hello.incarnation ==
              deps_.metadata.disk_of(peer.node);
 }
@@ -110,7 +130,7 @@ std::optional<raft::Config> Reconfigurer::with_voter(const Partition& partition,
     if (peer.voter && (named ? named : first->second) != disk) {
       return demoted(config, peer.node);  // it returns with its new disk
     }
-    if (!peer.voter && is_caught_up(group, peer) && has_applied(partition.id(), peer.node) &&
+    if (!peer.voter && is_caught_up(partition, peer) && has_applied(partition.id(), peer.node) &&
         !KVORUM_MUTANT(kKeepLearner)) {
       return promoted(config, peer.node, disk);
     }
@@ -144,7 +164,7 @@ std::optional<raft::Config> Reconfigurer::without_voter(Partition& partition,
   }
   if (!has_node(voters_, deps_.runtime.self())) {
     const auto heir = std::ranges::find_if(peers, [&](const raft::Progress& peer) {
-      return counts(peer) && is_wanted(peer) && is_caught_up(group, peer);
+      return counts(peer) && is_wanted(peer) && is_caught_up(partition, peer);
     });
     if (heir != peers.end()) {
       partition.mutable_raft().transfer(heir->node, deps_.runtime.now());

@@ -3,6 +3,7 @@
 // voters answers. A leader that is to be demoted transfers leadership first.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -19,6 +20,7 @@ namespace kvorum::node {
 class Reconfigurer {
  public:
   static constexpr std::uint64_t kMaxVoterLag = 256;  // entries
+  static constexpr Duration kLagInterval = 500ms;
 
   struct Deps {
     Runtime& runtime;
@@ -33,12 +35,19 @@ class Reconfigurer {
 
   // Proposes the next change in each group, at once or after the evaluation in progress.
   void tick();
-  // Whether the follower answers, with the disk that is to vote for it, and lags little.
-  bool is_caught_up(const raft::Raft& group, const raft::Progress& peer) const;
+  // Whether the follower answers, with the disk that is to vote for it, and has what was committed
+  // one to two kLagIntervals ago. A distant follower always lacks newer entries.
+  bool is_caught_up(const Partition& partition, const raft::Progress& peer) const;
 
  private:
   using Peers = std::vector<raft::Progress>;
 
+  struct CommitSamples {
+    Index older;
+    Index newer;
+  };
+
+  void sample_commits();
   void propose_next(Partition& partition);
   std::optional<raft::Config> with_learners(const Partition& partition) const;
   std::optional<raft::Config> with_voter(const Partition& partition, const Peers& peers) const;
@@ -48,6 +57,8 @@ class Reconfigurer {
   bool answers(const raft::Progress& peer) const;
 
   Deps deps_;
+  std::map<PartitionId, CommitSamples> commits_;  // of the groups that this node leads
+  Instant sample_at_ = Instant::min();
   std::vector<NodeId> voters_;   // wanted
   std::uint64_t placement_ = 0;  // its number; 0: the partition is on all nodes
 };

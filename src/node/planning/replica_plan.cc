@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "model/partitions.h"
+#include "node/cluster/leader_zones.h"
 #include "node/cluster/metadata.h"
 #include "node/planning/spread.h"
 
@@ -34,7 +36,9 @@ class ReplicaPlanner {
       domains_.try_emplace(node, table.members.find(node)->address.host);
     }
     for (const auto* keyspace : placed_in(table)) {
-      drafts_.push_back({*keyspace, keyspace->placement.replicas, avoided_nodes(*keyspace)});
+      drafts_.push_back(
+          {*keyspace, keyspace->placement.replicas, avoided_nodes(*keyspace),
+           KVORUM_MUTANT(kNoHomeReplica) ? Nodes() : home_nodes(*keyspace, table.members)});
       update_loads(drafts_.back(), std::plus());
     }
   }
@@ -63,7 +67,11 @@ class ReplicaPlanner {
     const Keyspace& keyspace;
     Placement::Sets sets;
     Nodes avoided;
+    Nodes home;
 
+    bool keeps_home(const Nodes& set, NodeId from, NodeId to) const {
+      return has_node(home, to) || !lacks_home(nodes_except(set, {from}), home);
+    }
     auto count_on(NodeId node) const {
       return std::ranges::count_if(sets, [node](const Nodes& set) { return has_node(set, node); });
     }
@@ -100,7 +108,8 @@ class ReplicaPlanner {
     const auto n = std::min<std::size_t>(draft.keyspace.placement.wanted_n, active_.size());
     update_loads(draft, std::minus());
     for (const auto& avoided : {draft.avoided, Nodes()}) {
-      if (auto sets = spread_replicas(draft.sets, n, active_, avoided, domains_, loads_)) {
+      if (auto sets =
+              spread_replicas(draft.sets, n, active_, avoided, domains_, loads_, draft.home)) {
         draft.sets = std::move(*sets);
         break;
       }
@@ -138,7 +147,7 @@ class ReplicaPlanner {
         auto& set = draft.sets[draft.keyspace.ordinal(id)];
         const auto weight = weight_of(id);
         if (weight + weight / 4 < gap && gain(weight) > gain(best_weight) &&
-            may_replace(set, from, to) && !lacks_room(to, id) &&
+            may_replace(set, from, to) && draft.keeps_home(set, from, to) && !lacks_room(to, id) &&
             !is_survivor(draft.keyspace, id, from)) {
           best = &set;
           best_weight = weight;

@@ -1,8 +1,10 @@
 #include "node/planning/spread.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "model/members.h"
+#include "node/cluster/leader_zones.h"
 
 namespace kvorum::node {
 namespace {
@@ -29,12 +31,20 @@ class Spreader {
     }
   }
 
+  void set_home(const Nodes& home) { home_ = home; }
+
   // Returns false if there are too few nodes.
   bool resize(Nodes& set) {
     const auto load_of = [this](NodeId node) { return rank(node); };
     const auto excess = [&](NodeId node) {
-      return std::pair(count_in_domain(domains_, set, node) > per_domain_, rank(node));
+      return std::tuple(count_in_domain(domains_, set, node) > per_domain_,
+                        !is_last_at_home(set, node), rank(node));
     };
+    if (lacks_home(set, home_) && !lacks_home(open_, home_)) {
+      auto free = home_;
+      std::erase_if(free, [this](NodeId node) { return !has_node(open_, node); });
+      ++load_[set.emplace_back(std::ranges::min(free, {}, load_of))];
+    }
     while (set.size() > n_ || pick_across(domains_, set, per_domain_).size() < set.size()) {
       const auto most = std::ranges::max_element(set, {}, excess);
       --load_[*most];
@@ -72,6 +82,10 @@ class Spreader {
   std::pair<std::size_t, std::uint64_t> rank(NodeId node) {
     return {load_[node], other_loads_[node]};
   }
+  bool is_last_at_home(const Nodes& set, NodeId node) const {
+    const auto is_at_home = [this](NodeId one) { return has_node(home_, one); };
+    return is_at_home(node) && std::ranges::count_if(set, is_at_home) == 1;
+  }
   bool fits(const Nodes& set, NodeId node) const {
     return !has_node(set, node) && count_in_domain(domains_, set, node) < per_domain_;
   }
@@ -79,6 +93,7 @@ class Spreader {
   bool shift(NodeId from, NodeId to) {
     const auto set = std::ranges::find_if(sets_, [&](const Nodes& one) {
       return has_node(one, from) && !has_node(one, to) &&
+             (has_node(home_, to) || !is_last_at_home(one, from)) &&
              (count_in_domain(domains_, {from}, to) > 0 || fits(one, to));
     });
     if (set == sets_.end()) {
@@ -93,6 +108,7 @@ class Spreader {
   Placement::Sets& sets_;
   std::size_t n_;
   Nodes open_;
+  Nodes home_;
   const FailureDomains& domains_;
   NodeLoads other_loads_;
   std::size_t per_domain_;  // replicas of one partition, at most
@@ -105,8 +121,10 @@ std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t
                                                const std::vector<NodeId>& nodes,
                                                const std::vector<NodeId>& full,
                                                const FailureDomains& domains,
-                                               const NodeLoads& other_loads) {
+                                               const NodeLoads& other_loads,
+                                               const std::vector<NodeId>& home) {
   Spreader spreader(sets, n, nodes, full, domains, other_loads);
+  spreader.set_home(home);
   for (auto& set : sets) {
     if (!spreader.resize(set)) {
       return std::nullopt;

@@ -14,11 +14,12 @@ using NodeLoads = std::map<NodeId, std::uint64_t>;
 // Gives each partition `n` of `nodes`, so that all hold about as many and few partitions move. No
 // domain gets a majority of a partition, if that can be avoided. `full` nodes keep what they have
 // and get no more. Nothing: there are too few others. `other_loads` decides between nodes that
-// hold equally many.
+// hold equally many. Each partition gets one of the `home` nodes, unless all are full.
 std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
                                                const std::vector<NodeId>& nodes,
                                                const std::vector<NodeId>& full,
                                                const FailureDomains& domains = {},
-                                               const NodeLoads& other_loads = {});
+                                               const NodeLoads& other_loads = {},
+                                               const std::vector<NodeId>& home = {});
 
 }  // namespace kvorum::node
