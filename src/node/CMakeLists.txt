@@ -127,6 +127,7 @@ kvorum_library(node
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
+        ordered/leader_choice_test.cc tests/leader_zones_test.cc
         ordered/series_test.cc tests/large_writes_test.cc
         ordered/transfer_queue_test.cc tests/pacing_test.cc tests/policy_test.cc
         tests/checkpoint_test.cc tests/script_limits_test.cc tests/script_redirects_test.cc

@@ -214,6 +214,17 @@ constexpr Corner kCommonCorners[] = {
     {"zones",
      "placed=2 nodes=8 spares=2 zones=3 partitions=4 free_clients=1 free_operations=100 "
      "zone_ms=2000 fault_for_ms=500 faults_end_ms=6000"},
+    // The preferred zone changes, and may have no voter.
+    {"leader-homes",
+     "nodes=8 zones=8 member_ms=60000 clients=2 operations=100 think_us=150000 home_ms=500 "
+     "zone_ms=3000 cut_ms=3000 fault_for_ms=500 faults_end_ms=7000"},
+    // ... or no replica.
+    {"placed-homes",
+     "forwarding=1 nodes=5 zones=5 partitions=3 member_ms=60000 clients=2 operations=100 "
+     "think_us=150000 home_ms=500 zone_ms=3000 fault_for_ms=500 faults_end_ms=7000"},
+    // A leader crashes twice, loses a link, and then is far away.
+    {"leader-probes",
+     "zones=3 partitions=3 clients=1 operations=10 heartbeat_ms=100 leader_probes=1"},
     // A volatile policy has to make room.
     {"eviction", "clients=2 operations=300 think_us=30000 eviction=2 faults_end_ms=5000"},
     // All disks are replaced, one after another.

@@ -19,22 +19,6 @@ bool is_late_by_at_most(const Timed& operation, const ProgressCheck& check, Dura
   return operation.error.empty() && operation.took <= check.limit(operation) + excess;
 }
 
-bool cannot_reach_leader(const Timed& operation, const ProgressCheck& check) {
-  return operation.node == check.outage().link_end && check.is_local(operation) &&
-         check.outage().has(operation.leader, PermanentFault::kBrokenLink) &&
-         (has_code(operation.error, ErrorCode::kNoLeader) || operation.kind == Timed::Kind::kJob);
-}
-
-bool keeps_unreachable_leader(const Timed& operation, const ProgressCheck& check) {
-  return cannot_reach_leader(operation, check) &&
-         std::ranges::any_of(check.outage().faults,
-                             [](const auto& one) { return one.second == PermanentFault::kDead; });
-}
-
-bool isolates_learner(const Timed& operation, const ProgressCheck& check) {
-  return cannot_reach_leader(operation, check) && !operation.has_replica();
-}
-
 Duration time_of_single_chunks(const ProgressCheck& check) {
   return check.options().transfer_kb / kBusyChunkKb * check.longest_round_trip();
 }
@@ -52,8 +36,6 @@ bool reads_one_piece_at_a_time(const Timed& operation, const ProgressCheck& chec
 }
 
 constexpr ExpectedFailure kExpectedFailures[] = {
-    {"unreachable leader", "While a node is down, a broken link", 25, keeps_unreachable_leader},
-    {"isolated learner", "A learner whose link to the leader is broken", 107, isolates_learner},
     {"slow transfer", "A snapshot crosses a long link very slowly", 5, sends_one_chunk_at_a_time},
     {"slow backup", "A backup across regions is slow", 8, reads_one_piece_at_a_time},
 };

@@ -39,7 +39,8 @@ Options without_conflicts(Options options) {
     options.member_ms = options.member_ms > 0 ? options.member_ms : 1'000;
     options.other_list = options.unmount_ms = 0;
   }
-  if (options.liveness != 0) {
+  if (options.liveness != 0 || options.leader_probes != 0) {
+    options.home_ms = 0;
     options.member_ms = 0;  // the core's quorums must not change
   }
   if (options.lose_majority_ms > 0 || evicts_any_key(options)) {

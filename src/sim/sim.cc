@@ -18,6 +18,7 @@
 #include "sim/features.h"
 #include "sim/forwarding_check.h"
 #include "sim/free_load.h"
+#include "sim/leader_homes.h"
 #include "sim/leases.h"
 #include "sim/liveness.h"
 #include "sim/merge_load.h"
@@ -117,13 +118,14 @@ class World final : private Audience {
   ScopeLoad scope_load_{features_.caller(), features_.loss()};
   ScriptTextLoad script_texts_{features_.caller()};
   ExpiryLoad expiry_load_{features_.caller()};
+  LeaderHomes homes_{features_.caller()};
   Liveness liveness_{features_.caller(), nemesis_};
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{&workload_,   &queues_,     &pubsub_,     &free_load_,
-                                  &merges_,     &leases_,     &operator_,   &cluster_load_,
-                                  &probes_,     &corruption_, &scope_load_, &script_texts_,
-                                  &expiry_load_};
+  const std::vector<Load*> loads_{&workload_,    &queues_,     &pubsub_,     &free_load_,
+                                  &merges_,      &leases_,     &operator_,   &cluster_load_,
+                                  &probes_,      &corruption_, &scope_load_, &script_texts_,
+                                  &expiry_load_, &homes_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -233,6 +235,8 @@ Outcome World::run() {
   if (hosts_lanes(options_)) {
     check_client_memory(features_.caller());
   }
+  homes_.check_arrival();
+  probe_leaders(features_.caller());
   Outcome outcome;
   tell(outcome);
   return outcome;

@@ -285,6 +285,8 @@ void draw_cluster_clients(Options& options) {
 void draw_zones(Draw& draw, Options& options) {
   options.zones = draw.maybe(40, {3, 3, 4});
   options.zone_ms = options.zones > 0 ? draw.of({2'000, 5'000}) : 0;
+  options.home_ms =
+      options.zones > 0 ? Draw(chance_of(options.seed, "homes")).maybe(60, {500, 2'000}) : 0;
 }
 
 // For some of the seeds that have cluster clients.

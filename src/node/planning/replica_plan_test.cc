@@ -93,6 +93,19 @@ TEST_F(ReplicaPlanTest, NewKeyspacesAvoidALargeOne) {
   EXPECT_THAT(loads(), Each(5 * kGiB));
 }
 
+TEST_F(ReplicaPlanTest, EveryPartitionKeepsAReplicaInItsHomeZone) {
+  add_nodes(5, 5);
+  place(3, kGiB, 4);
+  settle();
+  table.keyspaces.front().leader_zones = {"gone", "z1", "z2"};
+  repeat_alter();
+  settle();
+  const auto& sets = table.keyspaces.front().placement.replicas;
+  EXPECT_THAT(sets, Each(testing::Contains(NodeId(1))));
+  add_nodes(4, 5);
+  settle([&] { EXPECT_THAT(sets, Each(testing::Contains(testing::AnyOf(NodeId(1), NodeId(6))))); });
+}
+
 TEST_F(ReplicaPlanTest, AJoiningNodeGetsOnlyItsShare) {
   add_nodes(3);
   place(12, kGiB);

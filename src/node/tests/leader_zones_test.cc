@@ -1,0 +1,244 @@
+// Where the leaders of whole clusters go, with and without leaders=.
+#include "node/tests/placement_fixture.h"
+#include "node/version.h"
+
+namespace kvorum::node::leader_zones_test {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+class LeaderZones : public PlacementFixture {
+ protected:
+  // Nodes get the zones z1, z2, ... in turn.
+  void start_in_zones(std::uint32_t count, std::uint32_t zones,
+                      std::uint32_t version = kNewestVersion) {
+    start(
+        count,
+        [this, zones](Options& options) {
+          options.zone = fmt::format("{}{}", zone_prefix, (options.self.value() - 1) % zones + 1);
+          options.main.partitions = partitions;
+          options.databases = 1;
+          options.heartbeat *= slowdown;
+          options.election_timeout *= slowdown;
+        },
+        version);
+    settle();
+  }
+  // Few groups and few heartbeats make an hour cheap.
+  void start_for_an_hour(std::uint32_t partition_count) {
+    partitions = partition_count;
+    slowdown = 5;
+    start_in_zones(3, 3);
+  }
+  std::string admin(const std::string& line) { return cluster->ask(any(), line); }
+  std::string prefer(const std::string& zones) {
+    return admin("KV.KEYSPACE ALTER main leaders=" + zones);
+  }
+  std::uint32_t led_by(std::uint32_t node) {
+    std::uint32_t count = 0;
+    for (std::uint32_t id = 1; id <= partitions; ++id) {
+      count += group(node, id) != nullptr && group(node, id)->role() == raft::Role::kLeader ? 1 : 0;
+    }
+    return count;
+  }
+  bool gets_all(std::uint32_t node, Duration limit = 10s) {
+    return cluster->run_until([&] { return led_by(node) == partitions; }, limit);
+  }
+  std::uint64_t terms() {
+    std::uint64_t sum = 0;
+    for (std::uint32_t id = 1; id <= partitions; ++id) {
+      sum += group(holders(id).back(), id)->term().value();
+    }
+    return sum;
+  }
+  void expect_rest(Duration time = 12s) {
+    cluster->run_for(1s);
+    const auto before = terms();
+    cluster->run_for(time);
+    EXPECT_EQ(terms(), before);
+  }
+  void set_round_trip(std::uint32_t node, Duration time) {
+    for (const auto other : nodes) {
+      if (other != node) {
+        cluster->delays[{NodeId(node), NodeId(other)}] = time / 2;
+        cluster->delays[{NodeId(other), NodeId(node)}] = time / 2;
+      }
+    }
+  }
+  // Sends writes without waiting for their replies.
+  void write_for(std::uint32_t node, Duration time) {
+    for (const auto end = cluster->now().mono + time; cluster->now().mono < end;) {
+      cluster->send(node, cluster->connect(node), {"INCR", "b"});
+      cluster->run_for(10ms);
+    }
+  }
+
+  std::uint32_t partitions = kPartitions;
+  int slowdown = 1;
+  std::string zone_prefix = "z";
+};
+
+TEST_F(LeaderZones, InvalidPreferencesAreRefused) {
+  start_in_zones(3, 3);
+  EXPECT_EQ(prefer("z1,mars"), "-ERR unknown zone 'mars'; the zones are z1, z2, z3");
+  for (const auto* zones :
+       {"", ",", "z1,", ",z1", "z1,z1", "z1,any", "z\n1", "a,b,c,d,e,f,g,h,i"}) {
+    EXPECT_THAT(prefer(zones), HasSubstr("is not a valid option")) << zones;
+  }
+  EXPECT_THAT(admin("KV.KEYSPACE CREATE k leaders=mars"), HasSubstr("unknown zone"));
+  EXPECT_THAT(admin("KV.KEYSPACE ALTER fast leaders=z1"), HasSubstr("it has no leaders"));
+  EXPECT_EQ(admin("KV.KEYSPACE CREATE k leaders=z2,z1"), "OK");
+  EXPECT_THAT(admin("KV.KEYSPACE DESCRIBE k"), HasSubstr("\"z2,z1\""));
+  EXPECT_EQ(admin("KV.KEYSPACE ALTER k leaders=any"), "OK");
+  EXPECT_THAT(admin("KV.KEYSPACE DESCRIBE k"), Not(HasSubstr("leaders")));
+}
+
+TEST_F(LeaderZones, AnOlderClusterRefusesThemAndStillRepairsALink) {
+  start_in_zones(3, 3, kLeaderZonesSince - 1);
+  EXPECT_THAT(prefer("z1"), HasSubstr("until all nodes run this version"));
+  ASSERT_EQ(admin("KV.LEAD"), "OK");
+  ASSERT_TRUE(gets_all(1));
+  cluster->cut(1, 2);
+  EXPECT_TRUE(gets_all(3));
+  expect_rest();
+}
+
+TEST_F(LeaderZones, LeadersSpreadWithinTheirZone) {
+  start_in_zones(5, 3);
+  ASSERT_EQ(prefer("z2"), "OK");
+  EXPECT_TRUE(cluster->run_until([&] { return led_by(2) == 2 && led_by(5) == 2; }));
+  expect_rest();
+  EXPECT_THAT(admin("KV.STATUS"), Not(HasSubstr("prefers")));
+}
+
+TEST_F(LeaderZones, ALostHomeCostsNoAvailabilityAndIsReported) {
+  start_in_zones(3, 3);
+  ASSERT_EQ(prefer("z3,z2"), "OK");
+  ASSERT_TRUE(gets_all(3));
+  cluster->crash(3);
+  cluster->run_for(1500ms);
+  increment_to(1);
+  EXPECT_TRUE(gets_all(2));
+  EXPECT_THAT(admin("KV.STATUS"),
+              HasSubstr("zone 'z3', which leads 0 of its 4 partition(s). No node"));
+  EXPECT_THAT(admin("KV.KEYSPACE DESCRIBE main"), testing::ContainsRegex("leaders-away.{1,3}4"));
+  cluster->run_for(3s);
+  cluster->start(3);
+  expect_rest(25s);
+  EXPECT_TRUE(gets_all(3));
+}
+
+TEST_F(LeaderZones, AZoneOfLearnersGetsAVoter) {
+  start_in_zones(6, 6);
+  const auto learner = group(1, 1)->config().learners.at(0).value();
+  ASSERT_EQ(prefer(fmt::format("z{}", learner)), "OK");
+  EXPECT_TRUE(gets_all(learner));
+  EXPECT_EQ(table().members.voters().size(), kMaxVoters);
+}
+
+TEST_F(LeaderZones, EveryPlacedPartitionGetsAReplicaAtHome) {
+  start_in_zones(5, 5);
+  place();
+  ASSERT_EQ(prefer("z4"), "OK");
+  settle();
+  EXPECT_TRUE(gets_all(4));
+  expect_rest();
+  expect_replicas(3);
+}
+
+TEST_F(LeaderZones, ARestoreIntoOtherZonesKeepsThePreferenceAndReportsIt) {
+  start_in_zones(3, 3);
+  ASSERT_EQ(prefer("z3"), "OK");
+  increment_to(1);
+  zone_prefix = "other";
+  restore(download(1));
+  increment_to(2);
+  EXPECT_THAT(admin("KV.STATUS"), HasSubstr("No active member is in that zone"));
+  EXPECT_EQ(admin("KV.KEYSPACE ALTER main scope=partition"), "OK");
+}
+
+TEST_F(LeaderZones, ADistantLeaderMovesUnlessItIsPinned) {
+  partitions = 1;
+  start_in_zones(3, 3);
+  const auto far = leader(0);
+  ASSERT_EQ(cluster->ask(far, "KV.LEAD"), "OK");
+  ASSERT_TRUE(gets_all(far));
+  set_round_trip(far, 150ms);
+  expect_rest(70s);
+  EXPECT_NE(leader(0), far);
+}
+
+TEST_F(LeaderZones, ATransferOverALongLinkSucceedsUnderLoad) {
+  partitions = 1;
+  start_in_zones(3, 3);
+  set_round_trip(1, 200ms);
+  set_round_trip(2, 200ms);
+  for (int round = 0; round < 3; ++round) {
+    const auto from = leader(1);
+    const auto to = from % 3 + 1;
+    const auto before = terms();
+    write_for(from, 500ms);
+    cluster->send(to, cluster->connect(to), {"KV.LEAD"});
+    write_for(from, 1500ms);
+    ASSERT_EQ(leader(1), to);
+    EXPECT_EQ(terms(), before + 1);
+  }
+  ASSERT_EQ(prefer(fmt::format("z{}", leader(1) % 3 + 1)), "OK");
+  expect_rest();
+}
+
+TEST_F(LeaderZones, ABrokenLinkIsRepairedBesideADeadNodeAndPinsNothing) {
+  partitions = 1;
+  start_in_zones(4, 4);
+  ASSERT_EQ(prefer("z1"), "OK");
+  ASSERT_TRUE(gets_all(1));
+  cluster->crash(4);
+  cluster->cut(1, 2);
+  EXPECT_TRUE(gets_all(3));
+  expect_rest(40s);
+  cluster->heal();
+  EXPECT_TRUE(gets_all(1, 40s));
+}
+
+TEST_F(LeaderZones, ALearnerGetsALeaderThatItReaches) {
+  partitions = 1;
+  start_in_zones(6, 3);
+  const auto learner = group(1, 1)->config().learners.at(0).value();
+  cluster->cut(learner, leader(1));
+  cluster->run_for(5s);
+  EXPECT_EQ(cluster->ask(learner, "SET k v"), "OK");
+  expect_rest();
+}
+
+TEST_F(LeaderZones, AHomeThatFailsOnceAMinuteCausesFewChangesInAnHour) {
+  start_for_an_hour(1);
+  ASSERT_EQ(prefer("z1"), "OK");
+  ASSERT_TRUE(gets_all(1));
+  cluster->run_for(2s);
+  const auto before = terms();
+  for (int minute = 0; minute < 60; ++minute) {
+    cluster->isolate(1);
+    cluster->run_for(10s);
+    cluster->heal();
+    cluster->run_for(50s);
+  }
+  EXPECT_LE(terms() - before, 15U);
+}
+
+// Each phase is longer than the window of LinkHistory, which hides faster jitter.
+TEST_F(LeaderZones, JitterAroundTheDistanceLimitCausesFewChangesInAnHour) {
+  start_for_an_hour(3);
+  set_round_trip(2, 200ms);
+  set_round_trip(3, 200ms);
+  cluster->run_for(15s);
+  const auto before = terms();
+  for (int phase = 0; phase < 48; ++phase) {
+    set_round_trip(1, phase % 2 == 0 ? 340ms : 270ms);
+    cluster->run_for(75s);
+  }
+  EXPECT_EQ(terms() - before, 1U);
+}
+
+}  // namespace
+}  // namespace kvorum::node::leader_zones_test
