@@ -127,6 +127,30 @@ Result<std::optional<wire::Reply>> Client::call_in_background(std::span<const By
   return reply;
 }
 
+Result<void> Client::send(std::span<const ByteView> args) {
+  if (!connection_) {
+    return fail(ErrorCode::kIo, "the connection was lost");
+  }
+  Bytes request;
+  wire::append_request(args, request);
+  auto sent = connection_->send(request, options_.request_timeout);
+  if (!sent) {
+    connection_.reset();
+  }
+  return sent;
+}
+
+Result<wire::Reply> Client::receive() {
+  if (!connection_) {
+    return fail(ErrorCode::kIo, "the connection was lost");
+  }
+  auto reply = connection_->receive(options_.request_timeout);
+  if (!reply) {
+    connection_.reset();
+  }
+  return reply;
+}
+
 void Client::part_with(std::span<const ByteView> args) {
   if (connected()) {
     Bytes request;

@@ -45,6 +45,10 @@ class Client {
   Result<std::optional<wire::Reply>> call_in_background(std::span<const ByteView> args,
                                                         Duration wait);
 
+  // For a pipeline on the connection of the last call(). Nothing is repeated after an error.
+  Result<void> send(std::span<const ByteView> args);
+  Result<wire::Reply> receive();
+
   // Hands a request to the node if it is connected, waits for nothing, and closes the connection.
   void part_with(std::span<const ByteView> args);
 

@@ -3,6 +3,12 @@
 #include <algorithm>
 
 namespace kvorum::dynamo {
+namespace {
+
+constexpr Duration kHintStepTime = 10ms;  // of the round trip, for each kHintRows
+constexpr std::int64_t kMaxHintScale = 16;
+
+}  // namespace
 
 void Hints::keep(NodeId node, const Partition& partition, ByteView key, Bytes row) {
   auto& hints = hints_[node];
@@ -107,6 +113,9 @@ void Hints::send(NodeId node) {
   if (hints.empty() || !self_.peers.is_up(node) || flight.id != 0) {
     return;
   }
+  // Longer steps across a long link, as in anti-entropy.
+  const auto max_rows = kHintRows * static_cast<std::size_t>(std::clamp<std::int64_t>(
+                                        flight.round_trip / kHintStepTime, 1, kMaxHintScale));
   std::optional<Message> message;
   std::size_t bytes = 0;
   for (auto at = hints.begin(); at != hints.end() && bytes < kBatchBytes;) {
@@ -133,7 +142,7 @@ void Hints::send(NodeId node) {
       forget(node, Key(name));
       continue;
     }
-    if (message && (message->partition != name.first || message->rows.size() >= kHintRows)) {
+    if (message && (message->partition != name.first || message->rows.size() >= max_rows)) {
       break;
     }
     if (!message) {
@@ -158,7 +167,9 @@ void Hints::on_rows_done(NodeId node, std::uint64_t id) {
     return;
   }
   const auto keys = std::move(flight->second.keys);
+  const auto sent = flight->second.deadline - self_.options.request_timeout;
   flight->second = {};
+  flight->second.round_trip = self_.now.mono - sent;
   for (const Key& key : keys) {
     const auto at = hints_[node].find(key);
     if (at != hints_[node].end() && at->second.under_way) {

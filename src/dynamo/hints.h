@@ -42,6 +42,7 @@ class Hints {
     std::uint64_t id = 0;
     Instant deadline;
     std::vector<Key> keys;
+    Duration round_trip{};  // of the flight before it
   };
   // Merges it with the one that is kept already. False: it is malformed.
   bool keep_row(NodeId node, const Partition& partition, ByteView key, ByteView bytes);

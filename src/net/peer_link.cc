@@ -200,6 +200,7 @@ void PeerLink::fall(const std::string& why) {
   channel_.close();
   dialer_.cancel();
   out_.clear();
+  report_backlog(false);
   faults_.out().clear();
   next_address_ = was_up ? 0 : (next_address_ + 1) % addresses_.size();
   if (!retired_ && (was_up || log_limit_.allow(Loop::now().mono))) {
@@ -331,6 +332,15 @@ void PeerLink::tell_moving() {
   }
 }
 
+void PeerLink::report_backlog(bool has_backlog) {
+  if (std::exchange(has_backlog_, has_backlog) != has_backlog) {
+    node_->set_backlog(peer_.node, has_backlog);
+    if (!has_backlog) {
+      loop_.schedule_turn();
+    }
+  }
+}
+
 void PeerLink::flush() {
   queue_heartbeats();
   if (writing_ || out_.unsent() == 0 || state_ < State::kGreeting) {
@@ -340,6 +350,7 @@ void PeerLink::flush() {
   const auto sent = out_.send(channel_.socket().native_handle(), channel_.tls());
   const auto taken = out_.sent_bytes() - before;
   node_->add_peer_bytes(taken);
+  report_backlog(sent == OutBuffer::Sent::kSome);
   switch (sent) {
     case OutBuffer::Sent::kAll:
       overfull_ = false;

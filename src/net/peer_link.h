@@ -89,6 +89,7 @@ class PeerLink {
   void queue_heartbeats();
   bool sends_in_parts(const Bytes& payload) const;
   void tell_moving();
+  void report_backlog(bool has_backlog);
 
   Loop& loop_;
   const ServerOptions& options_;
@@ -115,6 +116,7 @@ class PeerLink {
   bool reads_parts_ = false;    // the peer does
   bool reads_batches_ = false;  // of heartbeats
   bool writing_ = false;        // waiting until the socket takes more
+  bool has_backlog_ = false;    // as the node knows it
   bool overfull_ = false;       // told once per link that messages are dropped
   std::optional<Incarnation> incarnation_;
 

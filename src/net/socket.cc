@@ -17,6 +17,7 @@ using IntOption = asio::detail::socket_option::integer<IPPROTO_TCP, TCP_KEEPIDLE
 using IntervalOption = asio::detail::socket_option::integer<IPPROTO_TCP, TCP_KEEPINTVL>;
 using CountOption = asio::detail::socket_option::integer<IPPROTO_TCP, TCP_KEEPCNT>;
 using UserTimeout = asio::detail::socket_option::integer<IPPROTO_TCP, TCP_USER_TIMEOUT>;
+using UnsentLimit = asio::detail::socket_option::integer<IPPROTO_TCP, TCP_NOTSENT_LOWAT>;
 
 constexpr int kClientIdleSeconds = 300;
 constexpr int kPeerIdleSeconds = 2;
@@ -24,6 +25,8 @@ constexpr int kProbeSeconds = 1;
 constexpr int kProbes = 3;
 constexpr int kPeerSilenceMs =
     3000;  // sent bytes that stay unacknowledged for so long break a link
+// A longer backlog stays in PeerQueue, where heartbeats overtake it and transfers can see it.
+constexpr int kPeerUnsentBytes = 256 << 10;
 
 // A socket whose other end is gone refuses options; reading or writing tells soon enough.
 void set_options(Socket& socket, int idle_seconds) {
@@ -44,6 +47,7 @@ void set_peer_options(Socket& socket) {
   set_options(socket, kPeerIdleSeconds);
   ErrorOf ignored;
   socket.set_option(UserTimeout(kPeerSilenceMs), ignored);
+  socket.set_option(UnsentLimit(kPeerUnsentBytes), ignored);
 }
 
 NativeSocket::NativeSocket(Socket socket) : handle_(-1) {

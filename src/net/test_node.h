@@ -67,6 +67,8 @@ class TestNode final : public node::Node {
   bool writes(PartitionId) const override { return false; }
   bool idle() const override { return waiting_.empty(); }
   void add_peer_bytes(std::size_t sent) override { peer_bytes_ += sent; }
+  void set_backlog(NodeId, bool has_backlog) override { has_backlog_ = has_backlog; }
+  bool has_backlog() const { return has_backlog_; }
 
  private:
   struct Waiting {

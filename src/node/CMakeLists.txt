@@ -76,6 +76,8 @@ kvorum_library(node
           backup/backup.cc backup/checker.cc backup/cut.cc backup/format.cc
           backup/leaderless_copy.cc backup/module.cc backup/replica_pages.cc backup/restorer.cc
           backup/partition_plan.cc backup/rdb_layout.cc backup/sync_request.cc
+          backup/page_plan.cc backup/stream_reader.cc backup/stream_sender.cc
+          forwarding/lane_window.cc
           leaderless/stored_records.cc ordered/marker_gate.cc
           auth/password_reset.cc ordered/leader_balancer.cc ordered/reconfigurer.cc
           cluster/leader_zones.cc ordered/leader_choice.cc ordered/leader_tenure.cc

@@ -117,6 +117,8 @@ class Node {
   virtual void check_schedule() const {}
 
   virtual void add_peer_bytes(std::size_t sent) = 0;  // to other nodes, as frames, for INFO
+  // Whether messages to the peer are waiting for its socket. Bulk transfers pause meanwhile.
+  virtual void set_backlog(NodeId peer, bool has_backlog) = 0;
 };
 
 }  // namespace kvorum::node

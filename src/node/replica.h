@@ -102,6 +102,9 @@ class Replica final : public Node {
   Term reported_term(PartitionId id) const override;
   void check_schedule() const override;
   void add_peer_bytes(std::size_t sent) override { statistics_.on_peer_bytes(sent); }
+  void set_backlog(NodeId peer, bool has_backlog) override {
+    runtime_.windows().set_backlog(peer, has_backlog && !KVORUM_MUTANT(kIgnoredBacklog));
+  }
 
  private:
   // The node-wide periodic work: every 100 ms, and every second.

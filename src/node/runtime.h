@@ -11,6 +11,7 @@
 #include "node/output.h"
 #include "node/pacer.h"
 #include "node/timer_queue.h"
+#include "raft/transfer_windows.h"
 
 namespace kvorum::node {
 
@@ -30,6 +31,7 @@ class Runtime {
   std::uint64_t iteration() const { return iteration_; }  // of the event loop, from 1
 
   Pacer& pacer() { return pacer_; }
+  raft::TransferWindows& windows() { return windows_; }
   TimerQueue& timers() { return timers_; }
   // Starts the next iteration at once, for work that is done in slices.
   void continue_at_once() { continues_ = true; }
@@ -58,6 +60,7 @@ class Runtime {
   ClientId client_id_;
   Prng random_;
   Pacer pacer_;
+  raft::TransferWindows windows_;
   TimerQueue timers_;
   bool continues_ = false;
   std::vector<LogLine> log_;

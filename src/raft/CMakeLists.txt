@@ -1,6 +1,6 @@
 kvorum_library(raft
   SOURCES append.cc commit.cc elect.cc lease.cc log.cc member.cc progress.cc raft.cc read.cc
-          read_queue.cc snapshot.cc
+          read_queue.cc snapshot.cc transfer_windows.cc
   DEPS base model quorum
   LONG_TESTS Fuzz.* LargeMoveModel.*
   TESTS commit_test.cc contract_test.cc fuzz_test.cc lease_test.cc move_model_test.cc

@@ -380,8 +380,8 @@ void Raft::Core::on_peer_heard(Peer& peer) {
 // message moves, nothing is known to be lost.
 void Raft::Core::on_retry(Peer& peer) {
   peer.retry_at = Instant::max();
-  if (peer.snapshot && std::exchange(peer.snapshot->is_held, false)) {
-    send_again(peer);
+  if (peer.snapshot && peer.snapshot->chunks.has_unsent() && !is_silent(peer)) {
+    advance_snapshot(peer);
   } else if (now_.mono < peer.moved_at + options_.election_timeout) {
     arm_retry(peer);
   } else if (!is_silent(peer)) {
@@ -400,12 +400,8 @@ void Raft::Core::send_again(Peer& peer) {
     peer.probe_from(peer.match.next());
   } else if (peer.state == PeerState::kProbe) {
     peer.probe_sent = false;
-  } else if (peer.snapshot->outstanding) {
-    trace("sends chunk {} to n{} again", peer.snapshot->chunk, peer.node.value());
-    send(Message(*peer.snapshot->outstanding));
-    arm_retry(peer);
-  } else if (!peer.snapshot->reading) {
-    begin_snapshot(peer);
+  } else {
+    retry_snapshot(peer);
   }
 }
 

@@ -191,7 +191,9 @@ class Raft::Core {
 
   // snapshot.cc
   void begin_snapshot(Peer& peer);
-  void read_chunk(Peer& peer, std::uint64_t chunk);
+  void advance_snapshot(Peer& peer);
+  void retry_snapshot(Peer& peer);
+  void on_chunk_rejected(Peer& peer, std::uint64_t chunk);
   void on_snapshot(const Message& message);
   void on_snapshot_reply(const Message& message);
   void install(const SnapshotMeta& meta);

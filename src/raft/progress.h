@@ -8,6 +8,7 @@
 #include <deque>
 #include <optional>
 
+#include "raft/chunk_queue.h"
 #include "raft/raft.h"
 
 namespace kvorum::raft {
@@ -20,7 +21,7 @@ namespace kvorum::raft {
 enum class PeerState : std::uint8_t {
   kProbe,      // one message at a time, until it is known where the logs agree
   kReplicate,  // optimistic: `next` runs ahead of the acks, bounded by Inflight
-  kSnapshot,   // chunks, one outstanding
+  kSnapshot,   // chunks, limited by TransferWindows
 };
 const char* to_string(PeerState state);
 
@@ -44,15 +45,18 @@ class Inflight {
   std::size_t bytes_ = 0;
 };
 
-// A snapshot on its way to a follower. The outstanding chunk is kept, so that it can be sent again.
+// A snapshot on its way to a follower.
 struct SnapshotSend {
-  bool is_held = false;  // `outstanding` waits for Peer::paused_until
-  std::uint64_t stream =
-      0;                    // its number, in Message::tag: replies to an earlier stream don't count
-  std::uint64_t chunk = 0;  // being read, or outstanding
-  bool reading = false;     // asked of the host
+  SnapshotSend(std::uint64_t number, TransferWindows* windows, NodeId follower)
+      : stream(number), chunks(windows, follower) {}
+
+  std::uint64_t stream;  // its number, in Message::tag: replies to an earlier stream don't count
   std::optional<SnapshotMeta> meta;  // known from chunk 0 on
-  std::optional<Message> outstanding;
+  ChunkQueue<SnapshotChunk> chunks;
+  bool reading = false;   // the next chunk is asked of the host
+  bool has_last = false;  // all chunks have been read
+  // So many chunks existed at the last rewind. Their rejections cause no other before a timeout.
+  std::uint64_t read_at_rewind = 0;
 };
 
 struct Peer {

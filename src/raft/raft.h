@@ -24,6 +24,7 @@
 namespace kvorum::raft {
 
 struct SnapshotWrite;
+class TransferWindows;
 
 // Limits what a follower receives of committed entries while the others commit without it.
 class CatchUpPace {
@@ -48,6 +49,7 @@ struct Options {
   // Of committed entries, per follower and drain(); the rest follows within a millisecond.
   std::size_t catch_up_bytes = std::size_t{64} << 10;
   CatchUpPace* pace = nullptr;  // of entries in memory; null: none. The caller paces disk reads
+  TransferWindows* windows = nullptr;                  // for snapshots; null: one chunk at a time
   std::size_t inflight_bytes = std::size_t{16} << 20;  // per follower, sent and not acknowledged
   std::size_t inflight_messages = 256;                 // per follower
   std::size_t window_bytes = std::size_t{64} << 20;  // applied entries kept in memory for followers

@@ -5,25 +5,82 @@
 #include "raft/core.h"
 
 namespace kvorum::raft {
+namespace {
+
+constexpr Duration kBacklogPoll = 2ms;
+
+Message with_chunk(Message message, const SnapshotSend& stream, const SnapshotChunk& chunk) {
+  message.snapshot = *stream.meta;
+  message.tag = stream.stream;
+  message.chunk = chunk.chunk;
+  message.last_chunk = chunk.last;
+  message.data = chunk.data;
+  return message;
+}
+
+// The next retry begins a new snapshot.
+void abandon(SnapshotSend& stream) {
+  stream.chunks.acknowledge_before(stream.chunks.next_to_read());
+  stream.reading = false;
+}
+
+}  // namespace
 
 // ---- The leader.
 
 void Raft::Core::begin_snapshot(Peer& peer) {
   peer.probe_from(std::max(peer.next, peer.match.next()));
   peer.state = PeerState::kSnapshot;
-  peer.snapshot.emplace();
-  peer.snapshot->stream = ++snapshot_stream_;
+  peer.snapshot.emplace(++snapshot_stream_, options_.windows, peer.node);
   trace("begins a snapshot for n{}", peer.node.value());
-  read_chunk(peer, 0);
+  advance_snapshot(peer);
 }
 
-void Raft::Core::read_chunk(Peer& peer, std::uint64_t chunk) {
-  peer.snapshot->chunk = chunk;
-  peer.snapshot->reading = true;
-  peer.snapshot->outstanding.reset();
-  peer.retry_at = Instant::max();
-  snapshot_reads_.push_back({peer.node, chunk});
-  ++chunk_reads_[peer.node];
+// Sends at most one chunk, asks for the next, and sets the timer. The host paces the reads.
+void Raft::Core::advance_snapshot(Peer& peer) {
+  SnapshotSend& stream = *peer.snapshot;
+  auto& chunks = stream.chunks;
+  Duration pause = kBacklogPoll;
+  if (chunks.may_send() && now_.mono >= peer.paused_until) {
+    const auto& chunk = chunks.take_unsent();
+    send(with_chunk(make(MessageType::kSnapshot, peer.node), stream, chunk));
+    pace_move(peer, chunk.data.size());
+    pause = std::chrono::milliseconds(1 + chunk.data.size() / TransferWindows::kBytesPerMs);
+  }
+  if (!stream.reading && !stream.has_last && chunks.may_read()) {
+    stream.reading = true;
+    snapshot_reads_.push_back({peer.node, chunks.next_to_read()});
+    ++chunk_reads_[peer.node];
+  }
+  if (chunks.has_unsent()) {
+    peer.retry_at = std::max(now_.mono + pause, peer.paused_until);
+  } else if (stream.reading) {
+    peer.retry_at = Instant::max();
+  } else {
+    arm_retry(peer);
+  }
+}
+
+// The follower may only be slow, so two chunks stand for the window: the answer to the newest
+// either acknowledges all of it or reports a gap.
+void Raft::Core::retry_snapshot(Peer& peer) {
+  SnapshotSend& stream = *peer.snapshot;
+  const auto& chunks = stream.chunks;
+  if (chunks.empty() && !stream.reading) {
+    return begin_snapshot(peer);
+  }
+  const auto resend = [&](std::uint64_t number) {
+    trace("sends chunk {} to n{} again", number, peer.node.value());
+    send(with_chunk(make(MessageType::kSnapshot, peer.node), stream, chunks.at(number)));
+  };
+  if (chunks.next_to_send() > chunks.oldest()) {
+    resend(chunks.oldest());
+  }
+  if (chunks.next_to_send() > chunks.oldest() + 1) {
+    resend(chunks.next_to_send() - 1);
+  }
+  stream.read_at_rewind = 0;
+  advance_snapshot(peer);
 }
 
 void Raft::Core::step(SnapshotChunk chunk, Now now) {
@@ -39,59 +96,65 @@ void Raft::Core::step(SnapshotChunk chunk, Now now) {
   stream.reading = false;
   if (!chunk.meta) {
     trace("has no snapshot for n{} yet", chunk.to.value());
+    abandon(stream);
     arm_retry(*peer);
     return;
   }
-  CHECK_EQ(chunk.chunk, stream.chunk);
+  CHECK_EQ(chunk.chunk, stream.chunks.next_to_read());
   CHECK_LE(chunk.meta->index, log_.commit());
   if (stream.meta && *stream.meta != *chunk.meta) {
     begin_snapshot(*peer);
     return;
   }
-  stream.meta = chunk.meta;
-  Message message = make(MessageType::kSnapshot, peer->node);
-  message.snapshot = std::move(*chunk.meta);
-  message.tag = stream.stream;
-  message.chunk = chunk.chunk;
-  message.last_chunk = chunk.last;
-  message.data = std::move(chunk.data);
-  stream.outstanding = message;
-  const auto due = peer->paused_until;
-  pace_move(*peer, message.data.size());
-  stream.is_held = now.mono < due;
-  if (stream.is_held) {
-    peer->retry_at = due;  // on_retry() sends it
-    return;
-  }
-  arm_retry(*peer);
-  send(std::move(message));
+  stream.meta = std::exchange(chunk.meta, std::nullopt);
+  stream.has_last = chunk.last;
+  stream.chunks.push(std::move(chunk));
+  advance_snapshot(*peer);
 }
 
+// A follower writes chunks in order, so an acknowledgement covers all earlier ones.
 void Raft::Core::on_snapshot_reply(const Message& message) {
   Peer* peer = find_peer(message.from);
   if (peer == nullptr || !peer->snapshot || peer->snapshot->stream != message.tag ||
-      !peer->snapshot->outstanding || peer->snapshot->chunk != message.chunk) {
+      !peer->snapshot->chunks.contains(message.chunk)) {
     return;
   }
   SnapshotSend& stream = *peer->snapshot;
-  peer->retry_wait = Duration::zero();
   if (message.reject) {
-    trace("n{} wants the snapshot from its beginning", peer->node.value());
-    // One rejection is normal after a restart. More suggest that the next transfer will fail too.
-    const auto next_pause = std::clamp(2 * peer->snapshot_pause, options_.election_timeout,
-                                       8 * options_.election_timeout);
-    if (const auto pause = std::exchange(peer->snapshot_pause, next_pause);
-        pause == Duration::zero()) {
-      begin_snapshot(*peer);
-    } else {
-      stream.outstanding.reset();
-      peer->retry_at = now_.mono + pause;
-    }
-  } else if (stream.outstanding->last_chunk) {
+    return on_chunk_rejected(*peer, message.chunk);
+  }
+  peer->retry_wait = Duration::zero();
+  if (stream.chunks.at(message.chunk).last) {
     trace("n{} has the snapshot at {}", peer->node.value(), stream.meta->index.value());
     on_ack(*peer, stream.meta->index);
   } else {
-    read_chunk(*peer, stream.chunk + 1);
+    stream.chunks.acknowledge_before(message.chunk + 1);
+    advance_snapshot(*peer);
+  }
+}
+
+void Raft::Core::on_chunk_rejected(Peer& peer, std::uint64_t chunk) {
+  SnapshotSend& stream = *peer.snapshot;
+  if (chunk != stream.chunks.oldest()) {  // after a gap; the follower keeps what it has
+    if (chunk >= stream.read_at_rewind) {
+      trace("goes back to chunk {} for n{}", stream.chunks.oldest(), peer.node.value());
+      stream.read_at_rewind = stream.chunks.next_to_read();
+      stream.chunks.rewind();
+      advance_snapshot(peer);
+    }
+    return;
+  }
+  trace("n{} wants the snapshot from its beginning", peer.node.value());
+  peer.retry_wait = Duration::zero();
+  // One rejection is normal after a restart. More suggest that the next transfer will fail too.
+  const auto next_pause =
+      std::clamp(2 * peer.snapshot_pause, options_.election_timeout, 8 * options_.election_timeout);
+  if (const auto pause = std::exchange(peer.snapshot_pause, next_pause);
+      pause == Duration::zero()) {
+    begin_snapshot(peer);
+  } else {
+    abandon(stream);
+    peer.retry_at = now_.mono + pause;
   }
 }
 

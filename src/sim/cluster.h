@@ -133,6 +133,9 @@ class Cluster final : private Hosts, private ServerHost {
     servers_.at(node)->connected(peer, std::move(hello));
   }
   void disconnected(NodeId node, NodeId peer) override { servers_.at(node)->disconnected(peer); }
+  void backlog(NodeId node, NodeId peer, bool has_backlog) override {
+    servers_.at(node)->backlog(peer, has_backlog);
+  }
   void packet(NodeId from, NodeId to, Bytes frames) override {
     servers_.at(to)->packet(from, std::move(frames));
   }

@@ -11,6 +11,7 @@ constexpr Duration kRetry = 20ms;  // between attempts to connect
 // A sender notices a dead connection after a while, as with TCP's time-outs.
 constexpr Duration kNoticeMin = 100ms;
 constexpr Duration kNoticeMean = 500ms;
+constexpr std::int64_t kSocketBytes = 256 << 10;  // unsent, as in net/socket.cc
 
 using std::chrono::microseconds;
 
@@ -66,9 +67,24 @@ Duration Network::travel_time(Link& link, std::size_t bytes) {
   }
   link.busy_until = std::max(link.busy_until, events_.now());
   if (link.bytes_per_second > 0) {
+    const auto queued = (link.busy_until - events_.now()) / 1ms * link.bytes_per_second / 1000;
+    longest_queue_bytes_ = std::max(longest_queue_bytes_, queued);
     link.busy_until += Duration(1s) * static_cast<std::int64_t>(bytes) / link.bytes_per_second;
   }
   return link.busy_until - events_.now() + link.distance;
+}
+
+void Network::update_backlog(NodeId from, NodeId to) {
+  auto& link = links_.at({from, to});
+  const auto room_at = link.busy_until - Duration(1s) * kSocketBytes / link.bytes_per_second;
+  const bool has_backlog = events_.now() < room_at;
+  if (std::exchange(link.has_backlog, has_backlog) != has_backlog) {
+    events_.at(events_.now(),
+               [this, from, to, has_backlog] { hosts_.backlog(from, to, has_backlog); });
+  }
+  if (has_backlog) {
+    events_.at(room_at, [this, from, to] { update_backlog(from, to); });
+  }
 }
 
 void Network::send(NodeId from, NodeId to, Bytes frames) {
@@ -100,6 +116,9 @@ void Network::transmit(NodeId from, NodeId to, Bytes frames) {
 void Network::deliver(NodeId from, NodeId to, Duration takes, Bytes frames) {
   auto& link = links_.at({from, to});
   auto arrival = events_.now() + takes + link.clogged + travel_time(link, frames.size());
+  if (link.bytes_per_second > 0 && !link.has_backlog) {
+    update_backlog(from, to);
+  }
   if (!chance(link.disorder, options_.reorder_ppm)) {
     arrival = link.last_arrival = std::max(arrival, link.last_arrival);
   }

@@ -27,6 +27,8 @@ class Hosts {
   virtual Bytes hello(NodeId node) const = 0;     // its handshake frame
   virtual void connected(NodeId node, NodeId peer, Bytes hello) = 0;
   virtual void disconnected(NodeId node, NodeId peer) = 0;
+  // The node's socket to the peer has filled up, or has room again.
+  virtual void backlog(NodeId /*node*/, NodeId /*peer*/, bool /*has_backlog*/) {}
   virtual void packet(NodeId from, NodeId to, Bytes frames) = 0;
 };
 
@@ -59,6 +61,8 @@ class Network {
   void calm();
   void resume() { calm_ = false; }
 
+  // The most bytes that a packet has had to wait for since the last call.
+  std::int64_t take_longest_queue() { return std::exchange(longest_queue_bytes_, 0); }
   std::uint64_t packets() const { return packets_; }
   std::uint64_t lost() const { return lost_; }
 
@@ -75,9 +79,11 @@ class Network {
     Duration distance{};                // one way
     std::int64_t bytes_per_second = 0;  // 0: no limit
     Instant busy_until{};               // with the packets that it has accepted
+    bool has_backlog = false;
     Prng delays, losses, duplicates, disorder, damages, dials, notices;
   };
 
+  void update_backlog(NodeId from, NodeId to);
   void try_link(NodeId from, NodeId to);
   void break_link(NodeId from, NodeId to, bool tell);
   void notice_later(NodeId from, NodeId to);
@@ -98,6 +104,7 @@ class Network {
   std::set<std::pair<NodeId, NodeId>> cuts_;
   LinkFaults faults_;
   bool calm_ = false;
+  std::int64_t longest_queue_bytes_ = 0;
   std::uint64_t packets_ = 0;
   std::uint64_t lost_ = 0;
 };

@@ -179,8 +179,9 @@ constexpr OptionInfo kTable[] = {
     {"stalled_disks", &Options::stalled_disks, 0, 29, "Nodes whose disk completes nothing"},
     {"full_disks", &Options::full_disks, 0, 29, "Nodes whose disk stays full"},
     {"broken_link", &Options::broken_link, 0, 1, "1: two nodes cannot reach each other"},
-    {"transfer", &Options::transfer, 0, 3,
-     "Timed before that phase; 0: none, 1: a snapshot, 2: a replica move, 3: a backup"},
+    {"transfer", &Options::transfer, 0, 5,
+     "Timed before that phase; 0: none, 1: a snapshot, 2: a replica move, 3: a backup, "
+     "4: forwarded values, 5: a backup of leaderless keys"},
     {"transfer_kb", &Options::transfer_kb, 128, 1 << 16, "Size of the transferred data"},
     {"expect_failures", &Options::expect_failures, 0, 1,
      "0: the known faults of the server also fail that phase"},

@@ -23,6 +23,7 @@ struct TimedOperation {
     kSnapshot,
     kMove,
     kBackup,
+    kValue,  // a long one, written or read through a node without a replica
   };
 
   bool has_replica() const { return has_node(replicas, node); }

@@ -296,6 +296,13 @@ void Server::connected(NodeId peer, Bytes hello) { take(PeerUp{peer, std::move(h
 void Server::disconnected(NodeId peer) { take(PeerDown{peer}); }
 void Server::packet(NodeId from, Bytes frames) { take(Packet{from, std::move(frames)}); }
 
+void Server::backlog(NodeId peer, bool has_backlog) {
+  if (running()) {
+    node_->set_backlog(peer, has_backlog);
+    schedule(std::max(events_.now() + kWakeUp, busy_until_));
+  }
+}
+
 void Server::take(Input input) {
   if (!running()) {
     return;

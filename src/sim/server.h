@@ -108,6 +108,7 @@ class Server final : private node::Connections {
 
   void connected(NodeId peer, Bytes hello);
   void disconnected(NodeId peer);
+  void backlog(NodeId peer, bool has_backlog);
   void packet(NodeId from, Bytes frames);
   void connect(ConnId conn, node::Door door = node::Door::kLogin);
   void request(ConnId conn, Bytes bytes);

@@ -9,7 +9,7 @@
 namespace kvorum::sim {
 
 // The values of the option `transfer`.
-enum class Transfer : std::uint8_t { kNone, kSnapshot, kMove, kBackup };
+enum class Transfer : std::uint8_t { kNone, kSnapshot, kMove, kBackup, kValue, kLeaderlessBackup };
 
 // Fills the keyspace, which is ordered, not placed and has one partition, and transfers it while
 // its leader serves reads. The cluster must be healthy and the network calm, as they are

@@ -2,7 +2,9 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <array>
+#include <chrono>
 #include <memory>
 #include <utility>
 
@@ -13,6 +15,9 @@
 #include "client/client.h"
 #include "client/error_reply.h"
 #include "node/backup/checker.h"
+#include "node/pacer.h"
+#include "node/version.h"
+#include "raft/transfer_windows.h"
 
 namespace kvorum::app {
 namespace {
@@ -31,9 +36,8 @@ class NodeSource {
       : client_({.endpoints = {endpoint}, .request_timeout = kBackupReplyTimeout}) {}
 
   Result<Bytes> next() {
-    const std::array<ByteView, 2> request{"KV.BACKUP", started_ ? "NEXT" : "START"};
-    auto reply =
-        client_.call(request, started_ ? client::Repeat::kNever : client::Repeat::kHarmless);
+    const std::array<ByteView, 2> start{"KV.BACKUP", "START"};
+    auto reply = started_ ? next_reply() : client_.call(start, client::Repeat::kHarmless);
     client_.stay(true);
     if (!reply && started_) {
       return fail(ErrorCode::kIo, "the connection to {} broke", to_string(client_.endpoint()));
@@ -51,8 +55,21 @@ class NodeSource {
     return std::move(reply->text);
   }
 
+  // Keeps enough requests open to fill the link with the small pieces of a busy node. Before
+  // kTransferWindowsSince, their timeouts would make the node give up on healthy replicas.
+  void on_header(const node::BackupHeader& header) {
+    if (header.cluster_version >= node::kTransferWindowsSince) {
+      const auto round_trip = std::min(time_ping(), time_ping());
+      depth_ = std::max<std::size_t>(
+          raft::TransferWindows::bytes_for(round_trip) / node::Pacer::kSmallChunkBytes, 1);
+    }
+  }
+
   // Only this process knows that the file is safe. Servers before 0.4.0 report a syntax error.
   void report_completion() {
+    while (open_ > 0 && client_.receive()) {  // those behind the end of the file
+      --open_;
+    }
     const std::array<ByteView, 2> request{"KV.BACKUP", "DONE"};
     const auto reply = client_.call(request, client::Repeat::kNever);
     if (!reply || (reply->is_error() && reply->text != "ERR syntax error")) {
@@ -62,7 +79,28 @@ class NodeSource {
   }
 
  private:
+  // An error reply takes a round trip too.
+  Duration time_ping() {
+    const std::array<ByteView, 1> request{"PING"};
+    const auto began = std::chrono::steady_clock::now();
+    return client_.call(request, client::Repeat::kNever) ? std::chrono::steady_clock::now() - began
+                                                         : Duration();
+  }
+
+  Result<wire::Reply> next_reply() {
+    const std::array<ByteView, 2> request{"KV.BACKUP", "NEXT"};
+    for (; open_ < depth_; ++open_) {
+      if (const auto sent = client_.send(request); !sent) {
+        return tl::unexpected(sent.error());
+      }
+    }
+    --open_;
+    return client_.receive();
+  }
+
   client::Client client_;
+  std::size_t depth_ = 1;
+  std::size_t open_ = 0;
   bool started_ = false;
 };
 
@@ -81,12 +119,16 @@ int take_backup(BackupFlags& flags) {
     return node.next().and_then(
         [&](Bytes bytes) { return file.write(bytes).map([&] { return std::move(bytes); }); });
   };
+  const auto on_frame = [&node](const node::BackupFrame& frame) {
+    if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
+      node.on_header(*header);
+    }
+    return Result<void>();
+  };
   const auto taken =
-      file.open(flags.out)
-          .and_then([&] {
-            return input.read(download, [](const node::BackupFrame&) { return Result<void>(); });
-          })
-          .and_then([&] { return file.commit(); });
+      file.open(flags.out).and_then([&] { return input.read(download, on_frame); }).and_then([&] {
+        return file.commit();
+      });
   if (!taken) {
     return report_no_backup(taken.error());
   }

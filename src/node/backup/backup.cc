@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "model/partitions.h"
 #include "node/ordered/partition.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -50,6 +51,9 @@ Result<std::optional<Bytes>> Backup::make_piece() {
       return tl::unexpected(begun.error());
     }
     phase_ = Phase::kOrdered;
+    if (deps_.cluster.version.allows(kTransferWindowsSince)) {
+      open_streams();
+    }
   }
   if (!exported_) {
     return tl::unexpected(exported_.error());
@@ -82,6 +86,31 @@ Result<void> Backup::begin_file() {
   time_ = first.time;
   encoder_.add(first, piece_);
   return {};
+}
+
+void Backup::open_streams() {
+  const bool as_rdb = format_ == Format::kRdb;
+  std::map<NodeId, std::vector<PartitionId>> sources;
+  for (const auto& [id, captured] : cut_.captured()) {
+    if (captured.source && (!as_rdb || rdb_.partition_header(id))) {
+      sources[captured.source].push_back(id);
+    }
+  }
+  for (const auto& [node, ids] : sources) {
+    // The other half remains for what this node sends.
+    const auto memory_bytes = deps_.runtime.windows().limit() / 2 / sources.size();
+    streams_.try_emplace(node, deps_.runtime, deps_.cluster.queries,
+                         StreamReader::Setup{conn_, cut_.id(), node, ids, as_rdb, memory_bytes});
+  }
+}
+
+void Backup::on_message(const BackupMessage& message, NodeId from) {
+  if (const auto stream = streams_.find(from);
+      stream != streams_.end() && message.number == cut_.id()) {
+    stream->second.on_message(message);
+  } else {
+    cut_.on_message(message, from);
+  }
 }
 
 BackupHeader Backup::header() {
@@ -145,8 +174,11 @@ void Backup::read(PartitionId id, CapturedPartition& captured) {
     reading_ = true;
     return;
   }
-  auto piece =
-      remote_.next(cut_.id(), captured.source, id, {.max_bytes = piece_bytes(), .as_rdb = as_rdb});
+  const auto stream = streams_.find(captured.source);
+  auto piece = stream != streams_.end()
+                   ? stream->second.next()
+                   : remote_.next(cut_.id(), captured.source, id,
+                                  {.max_bytes = piece_bytes(), .as_rdb = as_rdb});
   if (!piece) {
     exported_ = tl::unexpected(piece.error());
     deps_.runtime.wake(conn_);
@@ -221,10 +253,20 @@ void Backup::end_file() {
   phase_ = Phase::kEnded;
 }
 
+void Backup::close(Output& out) {
+  cut_.close(out);
+  if (leaderless_) {
+    leaderless_->close();
+  }
+}
+
 void Backup::drain(Output& out) {
   cut_.drain(out);
   if (cut_.outcome() && !std::exchange(has_woken_, true)) {
     deps_.runtime.wake(conn_);
+  }
+  if (phase_ == Phase::kLeaderless && leaderless_) {
+    leaderless_->drain();
   }
   if (auto job = std::exchange(read_, std::nullopt)) {
     out.fetches.emplace_back(std::move(*job));

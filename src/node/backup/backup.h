@@ -8,6 +8,7 @@
 #include "node/backup/leaderless_copy.h"
 #include "node/backup/rdb_layout.h"
 #include "node/backup/remote_reader.h"
+#include "node/backup/stream_reader.h"
 
 namespace kvorum::node {
 
@@ -39,14 +40,15 @@ class Backup {
 
   void drain(Output& out);
   void on_cursor(CursorDone done);
-  void on_message(const BackupMessage& message, NodeId from) { cut_.on_message(message, from); }
-  void close(Output& out) { cut_.close(out); }
+  void on_message(const BackupMessage& message, NodeId from);
+  void close(Output& out);
 
  private:
   enum class Phase : std::uint8_t { kCutting, kOrdered, kLeaderless, kEnded };
 
   Result<std::optional<Bytes>> make_piece();
   Result<void> begin_file();
+  void open_streams();
   BackupHeader header();
   std::size_t piece_bytes() const;
   void read_ordered();
@@ -64,6 +66,7 @@ class Backup {
   Phase phase_ = Phase::kCutting;
   BackupCut cut_;
   RemoteReader remote_{deps_.runtime, deps_.cluster.queries, conn_};
+  std::map<NodeId, StreamReader> streams_;  // by source
   std::optional<WallMs> time_;
   std::optional<LeaderlessCopy> leaderless_;
   BackupEncoder encoder_;

@@ -85,6 +85,17 @@ bool BackupCut::should_wait_for_checkpoints() const {
                      [](const auto& one) { return one.second->checkpointer().is_writing(); });
 }
 
+// A marker travels to its leader, from there to a majority, and back: the safe part of the pause
+// must cover two round trips.
+Duration BackupCut::first_pause() const {
+  Duration longest{};
+  for (const auto node : deps_.membership.connected_nodes()) {
+    longest = std::max(longest, deps_.runtime.windows().round_trip(node));
+  }
+  const auto travel = KVORUM_MUTANT(kShortMarkerPause) ? 0ms : longest / 1ms * 3ms;
+  return std::min<Duration>(kFirstMarkerPause + travel, BackupMarker::kMaxPause);
+}
+
 void BackupCut::begin_attempt() {
   CHECK(!committed_ && capture_ == nullptr && sources_.empty(), "a cut must not mix two attempts");
   keyspaces_ = deps_.metadata.keyspaces();
@@ -101,7 +112,7 @@ void BackupCut::begin_attempt() {
   }
   started_ = deps_.runtime.now().mono;
   marker_ = {deps_.runtime.random().next() | 1, static_cast<std::uint32_t>(ids_.size()),
-             std::clamp(2 * marker_.pause, kFirstMarkerPause, BackupMarker::kMaxPause)};
+             std::clamp(2 * marker_.pause, first_pause(), BackupMarker::kMaxPause)};
   const auto payload = marker_.encode();
   std::vector<PartitionId> local;
   for (auto* const replica : *replicas) {

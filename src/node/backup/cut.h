@@ -55,6 +55,7 @@ class BackupCut {
   Instant next_deadline() const;
   Duration timeout() const;
   bool should_wait_for_checkpoints() const;
+  Duration first_pause() const;
   void begin_attempt();
   void check_markers();
   void capture(Output& out);

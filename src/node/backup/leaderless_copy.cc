@@ -2,99 +2,182 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
-#include "base/check.h"
+#include "base/mutant.h"
 #include "model/partitions.h"
-#include "node/backup/messages.h"
 #include "node/cluster/forming.h"
+#include "node/version.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kMaxAskedRanges = 512;
+// Requests that are late by less than this are made up for.
+constexpr Duration kPageBurst = 2ms;
+
+}  // namespace
 
 LeaderlessCopy::LeaderlessCopy(const Deps& deps, const KeyspaceTable& keyspaces, ConnId conn)
     : deps_(deps), conn_(conn) {
   for (const auto& keyspace : keyspaces.keyspaces) {
     if (keyspace.leaderless()) {
-      const auto partitions = partitions_of(keyspace);
-      remaining_.insert(remaining_.end(), partitions.begin(), partitions.end());
+      for (const auto id : partitions_of(keyspace)) {
+        plan_.add({id});
+      }
     }
   }
 }
 
 Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
-  const auto partition = remaining_.front();
-  const auto* const keyspace = deps_.cluster.metadata.keyspace_of(partition);
+  const auto* const keyspace =
+      !asked_.empty() || ask_next()
+          ? deps_.cluster.metadata.keyspace_of(asked_.front().range.partition)
+          : nullptr;
   if (keyspace == nullptr) {
     return fail(ErrorCode::kRefused, "a leaderless keyspace was dropped during the backup");
   }
-  if (!std::exchange(asked_, true)) {
-    ask_replicas(*keyspace);
-  }
-  if (!read_own_replica(*keyspace) || !deps_.cluster.queries.settled(conn_)) {
+  deadline_ =
+      deadline_.value_or(deps_.runtime.now().mono + deps_.runtime.options().request_timeout);
+  needs_wake_ = !is_settled();
+  if (!read_own_replica(*keyspace) || needs_wake_) {
     return std::nullopt;
   }
-  asked_ = has_waited_ = false;
-  return take_answers(*keyspace)
-      .and_then([&] {
-        return merge_pages(std::exchange(pages_, {}), keyspace->conflict,
-                           deps_.cluster.clock.now().wall);
-      })
-      .map([&](MergedPage merged) {
-        first_hash_ = merged.next_hash.value_or(0);
-        if (!merged.next_hash) {
-          remaining_.pop_front();
-        }
-        return std::optional(Page{partition, std::move(merged)});
-      });
+  auto asked = std::move(asked_.front());
+  asked_.pop_front();
+  share_.set(share_.bytes() - asked.expected_bytes);
+  deadline_.reset();
+  has_waited_ = false;
+  if (!take_answers(*keyspace, asked)) {
+    pages_.clear();
+    asked.range.is_large = true;
+    plan_.add(asked.range);
+    deps_.runtime.wake(conn_);
+    return std::nullopt;
+  }
+  return merge(*keyspace, asked.range).map([](Page page) {
+    return std::optional(std::move(page));
+  });
 }
 
-void LeaderlessCopy::ask_replicas(const Keyspace& keyspace) {
-  CHECK(pages_.empty() && !reads_own_, "the previous page is not merged yet");
+void LeaderlessCopy::drain() {
+  pause_.cancel();
+  while (!asked_.empty() && ask_next()) {
+  }
+  if (needs_wake_ && is_settled()) {
+    needs_wake_ = false;
+    deps_.runtime.wake(conn_);
+  }
+}
+
+bool LeaderlessCopy::ask_next() {
+  const auto* const keyspace =
+      plan_.empty() ? nullptr : deps_.cluster.metadata.keyspace_of(plan_.front().partition);
+  if (keyspace == nullptr) {
+    return false;
+  }
+  const auto partition = plan_.front().partition;
+  const auto& windows = deps_.runtime.windows();
+  std::size_t window = 0;
+  std::size_t peers = 0;
+  for (const auto node : keyspace->replicas(partition, deps_.cluster.membership.founders())) {
+    window = std::max(window, windows.bytes(node));
+    peers += node != deps_.runtime.self() ? 1 : 0;
+  }
+  const bool reads_ahead = window > 0 && !plan_.front().is_large &&
+                           deps_.cluster.version.allows(kTransferWindowsSince) &&
+                           !KVORUM_MUTANT(kOnePageInFlight);
+  const auto now = deps_.runtime.now().mono;
+  if (!asked_.empty()) {
+    if (!reads_ahead || asked_.size() >= kMaxAskedRanges ||
+        share_.bytes() >= std::min(peers * window, windows.limit() / 2)) {
+      return false;
+    }
+    if (now < ask_at_) {
+      pause_.set(ask_at_);
+      return false;
+    }
+  }
+  // The replicas answer at once, so the requests keep the pace of a busy node.
+  const auto bytes =
+      std::min(plan_.expected_bytes(partition).value_or(SIZE_MAX), kReplicaPageBytes);
+  const auto paced_bytes = plan_.expected_bytes(partition) ? bytes : Pacer::kSmallChunkBytes;
+  ask_at_ = std::clamp(ask_at_, now - kPageBurst, now) +
+            Pacer::kPause * static_cast<std::int64_t>(paced_bytes) /
+                static_cast<std::int64_t>(Pacer::kSmallChunkBytes);
+  share_.set(share_.bytes() + peers * bytes);
+  asked_.push_back({plan_.take(reads_ahead), peers * bytes});
+  ask_replicas(*keyspace, asked_.back(), asked_.size() > 1);
+  return true;
+}
+
+void LeaderlessCopy::ask_replicas(const Keyspace& keyspace, AskedRange& asked, bool is_ahead) {
   const auto& membership = deps_.cluster.membership;
   const auto self = deps_.runtime.self();
-  const BackupMessage message{BackupMessage::Type::kReadPage, {remaining_.front()}, first_hash_};
-  for (const auto node : keyspace.replicas(message.partitions.front(), membership.founders())) {
+  const auto& range = asked.range;
+  const PageRequest request{range.partition, range.first_hash, range.last_hash, is_ahead};
+  for (const auto node : keyspace.replicas(range.partition, membership.founders())) {
     if (node == self) {
-      reads_own_ = true;
+      asked.reads_own = true;
     } else if (silent_.contains(node) || !membership.is_up(node)) {
       note_missing(keyspace, node, "it could not be reached");
     } else {
-      deps_.cluster.queries.ask(conn_, message.to_query(self, node));
+      asked.queries.emplace_back(node,
+                                 deps_.cluster.queries.ask(owner_, request.to_query(self, node)));
     }
   }
 }
 
+bool LeaderlessCopy::is_settled() const {
+  return deps_.runtime.now().mono >= deadline_.value_or(Instant::max()) ||
+         std::ranges::all_of(asked_.front().queries, [this](const auto& query) {
+           return silent_.contains(query.first) ||
+                  deps_.cluster.queries.is_answered(owner_, query.second);
+         });
+}
+
 bool LeaderlessCopy::read_own_replica(const Keyspace& keyspace) {
-  if (!reads_own_) {
+  auto& asked = asked_.front();
+  if (!asked.reads_own) {
     return true;
   }
-  auto page =
-      deps_.pages.read(remaining_.front(), first_hash_, conn_, std::exchange(has_waited_, true));
-  reads_own_ = page && !*page;
+  const auto& range = asked.range;
+  auto page = deps_.pages.read({range.partition, range.first_hash, range.last_hash}, conn_,
+                               std::exchange(has_waited_, true));
+  asked.reads_own = page && !*page;
   if (!page) {
     note_missing(keyspace, deps_.runtime.self(), page.error().detail);
   } else if (*page) {
     add_page(keyspace, deps_.runtime.self(), std::move(**page));
   }
-  return !reads_own_;
+  return !asked.reads_own;
 }
 
-Result<void> LeaderlessCopy::take_answers(const Keyspace& keyspace) {
-  for (const auto& [query, answer] : deps_.cluster.queries.take(conn_)) {
+bool LeaderlessCopy::take_answers(const Keyspace& keyspace, const AskedRange& asked) {
+  bool fits = true;
+  for (const auto& [node, id] : asked.queries) {
+    const auto answer = deps_.cluster.queries.take(owner_, id).answer;
     const auto refused = answer ? answer->refused : ErrorCode::kTimeout;
     if (auto page = answer && !refused ? ReplicaPage::decode(answer->reply) : std::nullopt) {
-      add_page(keyspace, query.to, std::move(*page));
+      add_page(keyspace, node, std::move(*page));
+    } else if (refused == ErrorCode::kBusy && !asked.range.is_large) {
+      fits = false;
     } else if (refused == ErrorCode::kTimeout) {
-      silent_.insert(query.to);
-      note_missing(keyspace, query.to, "it could not be reached");
+      silent_.insert(node);
+      note_missing(keyspace, node, "it could not be reached");
     } else {
-      note_missing(keyspace, query.to,
-                   answer && refused ? answer->reply : "its answer was malformed");
+      note_missing(keyspace, node, answer && refused ? answer->reply : "its answer was malformed");
     }
   }
-  if (pages_.empty()) {
-    const auto replicas =
-        keyspace.replicas(remaining_.front(), deps_.cluster.membership.founders());
+  return fits;
+}
+
+Result<LeaderlessCopy::Page> LeaderlessCopy::merge(const Keyspace& keyspace,
+                                                   const PagePlan::Range& range) {
+  const auto pages = std::exchange(pages_, {});
+  if (pages.empty()) {
+    const auto replicas = keyspace.replicas(range.partition, deps_.cluster.membership.founders());
     // The replicas may have changed since they were asked.
     const auto reason = missing_.find({keyspace.name, replicas.front()});
     return fail(ErrorCode::kNoQuorum,
@@ -102,7 +185,15 @@ Result<void> LeaderlessCopy::take_answers(const Keyspace& keyspace) {
                 keyspace.name, name_nodes(replicas),
                 reason != missing_.end() ? reason->second : "the partition has just moved");
   }
-  return {};
+  std::size_t longest = 0;
+  for (const auto& page : pages) {
+    longest = std::max(longest, page.records.size());
+  }
+  return merge_pages(pages, keyspace.conflict, deps_.cluster.clock.now().wall)
+      .map([&](MergedPage merged) {
+        plan_.on_page(range, merged.next_hash, longest);
+        return Page{range.partition, std::move(merged)};
+      });
 }
 
 void LeaderlessCopy::add_page(const Keyspace& keyspace, NodeId node, ReplicaPage page) {

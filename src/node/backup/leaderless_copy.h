@@ -1,4 +1,5 @@
-// Goes through the leaderless partitions for a backup, one merged page at a time.
+// Goes through the leaderless partitions for a backup, one merged page at a time. It asks distant
+// replicas for pages ahead, so the pages of different partitions may alternate.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "node/backup/page_plan.h"
 #include "node/backup/replica_pages.h"
 #include "node/cluster/module.h"
 #include "node/runtime.h"
@@ -29,30 +31,51 @@ class LeaderlessCopy {
 
   LeaderlessCopy(const Deps& deps, const KeyspaceTable& keyspaces, ConnId conn);
 
-  bool is_done() const { return remaining_.empty(); }
+  bool is_done() const { return plan_.empty() && asked_.empty(); }
   // Returns nothing while it waits for replicas; the connection is then woken.
   Result<std::optional<Page>> next_page();
+  // Forgets the open queries.
+  void close() { deps_.cluster.queries.take(owner_); }
+  void drain();
   // One for each keyspace and node whose replicas were not read completely.
   std::vector<std::string> warnings() const;
 
  private:
-  void ask_replicas(const Keyspace& keyspace);
+  struct AskedRange {
+    PagePlan::Range range;
+    std::size_t expected_bytes = 0;  // from all other replicas
+    bool reads_own = false;
+    std::vector<std::pair<NodeId, std::uint64_t>> queries = {};
+  };
+
+  // Asks for the next range, if the window and the pace allow it. Returns whether it did.
+  bool ask_next();
+  void ask_replicas(const Keyspace& keyspace, AskedRange& asked, bool is_ahead);
+  // Whether the oldest range has all the answers that it will get.
+  bool is_settled() const;
   // Returns whether this node's replica has answered.
   bool read_own_replica(const Keyspace& keyspace);
-  Result<void> take_answers(const Keyspace& keyspace);
+  // Returns false if a replica found the page too large to be read ahead.
+  bool take_answers(const Keyspace& keyspace, const AskedRange& asked);
+  Result<Page> merge(const Keyspace& keyspace, const PagePlan::Range& range);
   void add_page(const Keyspace& keyspace, NodeId node, ReplicaPage page);
   void note_missing(const Keyspace& keyspace, NodeId node, ByteView reason);
 
   Deps deps_;
   ConnId conn_;
-  std::deque<PartitionId> remaining_;
-  std::uint64_t first_hash_ = 0;
+  // The connection may run other commands between two pieces, so the queries have their own owner.
+  ConnId owner_{~conn_.value()};
+  PagePlan plan_;
+  std::deque<AskedRange> asked_;  // oldest first
+  raft::TransferWindows::Share share_{&deps_.runtime.windows()};
+  Instant ask_at_ = Instant::min();
+  Timer pause_{deps_.runtime.timers()};
   std::set<NodeId> silent_;  // not asked again, since each page would wait for them
   std::map<std::pair<std::string, NodeId>, std::string> missing_;
 
-  // Of the current page.
-  bool asked_ = false;
-  bool reads_own_ = false;
+  // Of the oldest range.
+  std::optional<Instant> deadline_;  // once the client waits for it
+  bool needs_wake_ = false;
   bool has_waited_ = false;
   std::vector<ReplicaPage> pages_;
 };

@@ -20,6 +20,9 @@ struct BackupMessage {
     kReadRecords,  // body = a RecordsRequest; answered with a RecordsPiece
     kKeep,         // the capture is still needed
     kRelease,      // either node has given it up
+    // From kTransferWindowsSince on, these replace kReadRecords (stream_sender.h).
+    kStream,  // body = a StreamCredit, for these partitions in this order
+    kPiece,   // from the source; body = a StreamPiece
   };
 
   Type type = Type::kLogMarker;

@@ -26,9 +26,7 @@ constexpr Duration kBackupIdleTimeout = std::chrono::minutes(10);
 class BackupModule::PieceRequest final : public Request {
  public:
   PieceRequest(BackupModule& module, bool starts) : module_(module), starts_(starts) {
-    if (starts) {
-      timeout = kNoTimeout;  // the cut has its own
-    }
+    timeout = kNoTimeout;  // each step of a backup has its own
   }
 
   Result<void> start(Session& session, const Command&) override {
@@ -47,11 +45,6 @@ class BackupModule::PieceRequest final : public Request {
     }
     const auto bytes = std::exchange(*piece_, std::nullopt).value_or(Bytes());
     bytes.empty() ? writer.nil() : writer.bulk(bytes);
-  }
-  // The backup goes on without silent replicas, and waits for a slow disk.
-  std::optional<Error> cancel(Session& session) override {
-    module_.deps_.cluster.queries.give_up(session.id);
-    return std::nullopt;
   }
 
  private:
@@ -203,9 +196,9 @@ bool BackupModule::on_query(const Query& query) {
   } else if (const auto source = sources_.find(message->number); source != sources_.end()) {
     source->second.on_message(*message, query);
   } else if (message->type == Type::kReadRecords) {
-    deps_.cluster.queries.reply({query.to, query.from, query.id, ErrorCode::kRefused,
-                                 "it has restarted, or has given up this backup"});
-  } else if (message->type == Type::kKeep) {
+    deps_.cluster.queries.reply(
+        {query.to, query.from, query.id, ErrorCode::kRefused, Bytes(BackupSource::kEndedReason)});
+  } else if (message->type == Type::kKeep || message->type == Type::kStream) {
     deps_.cluster.queries.tell(
         BackupMessage{Type::kRelease, message->partitions, message->number}.to_query(query.to,
                                                                                      query.from));

@@ -1,12 +1,6 @@
 #include "node/backup/remote_reader.h"
 
 namespace kvorum::node {
-namespace {
-
-constexpr Duration kFirstReadRetry = 1s;  // doubles with each attempt
-constexpr int kMaxReadAttempts = 5;
-
-}  // namespace
 
 Result<std::optional<RecordsPiece>> RemoteReader::next(std::uint64_t marker, NodeId source,
                                                        PartitionId id, RecordsRequest request) {
@@ -31,7 +25,7 @@ Result<std::optional<RecordsPiece>> RemoteReader::next(std::uint64_t marker, Nod
   if (retry_.is_pending()) {
     return std::nullopt;
   }
-  if (attempts_ == kMaxReadAttempts) {
+  if (attempts_ == BackupSource::kMaxReadAttempts) {
     return fail(ErrorCode::kTimeout, "node {} has stopped sending partition {}", source.value(),
                 id.value());
   }
@@ -40,7 +34,7 @@ Result<std::optional<RecordsPiece>> RemoteReader::next(std::uint64_t marker, Nod
       conn_,
       BackupMessage{BackupMessage::Type::kReadRecords, {id}, marker, request.encode()}.to_query(
           runtime_.self(), source));
-  retry_.set(runtime_.now().mono + kFirstReadRetry * (1 << attempts_++));
+  retry_.set(runtime_.now().mono + BackupSource::kFirstReadRetry * (1 << attempts_++));
   return std::nullopt;
 }
 

@@ -1,4 +1,5 @@
-// Reads the records of the partitions that other nodes have captured (source.h).
+// Reads the records of the partitions that other nodes have captured (source.h), one piece per
+// round trip. From kTransferWindowsSince on, StreamReader replaces it.
 #pragma once
 
 #include "node/backup/source.h"

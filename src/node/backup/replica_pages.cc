@@ -14,10 +14,9 @@
 namespace kvorum::node {
 namespace {
 
-// A page ends at the first hash after either limit.
-constexpr std::size_t kReplicaPageBytes = std::size_t{256} << 10;
+constexpr std::size_t kMaxPageAheadBytes = 4 * kReplicaPageBytes;
 constexpr std::size_t kReplicaPageRecords = 1024;
-constexpr std::size_t kBusyPageDivisor = 8;  // of both, while the node serves clients
+constexpr std::size_t kBusyPageDivisor = 8;  // of bytes and records, while the node serves clients
 
 constexpr std::uint8_t kPageIsRefilling = 1;
 constexpr std::uint8_t kPageHasContext = 2;
@@ -25,12 +24,13 @@ constexpr std::uint8_t kPageHasContext = 2;
 struct PageItems {
   std::vector<dynamo::Table::Item> items;
   std::optional<std::uint64_t> next_hash;
+  std::size_t bytes = 0;
 };
 
-PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash, bool is_busy) {
+PageItems page_items(const dynamo::Table& table, const PageRequest& request, bool is_busy) {
+  const auto first_hash = request.first_hash;
   const std::size_t divisor = is_busy ? kBusyPageDivisor : 1;
   PageItems page;
-  std::size_t bytes = 0;
   for (auto range = dynamo::Table::range_of(first_hash, dynamo::Table::kDepth);
        dynamo::Table::has(range); ++range.number) {
     for (const auto& print : table.prints(range)) {
@@ -38,14 +38,14 @@ PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash, bool 
           (!page.items.empty() && page.items.back().hash == print.hash)) {
         continue;
       }
-      if (bytes >= kReplicaPageBytes / divisor ||
+      if (print.hash > request.last_hash || page.bytes >= kReplicaPageBytes / divisor ||
           page.items.size() >= kReplicaPageRecords / divisor) {
         page.next_hash = print.hash;
         return page;
       }
       table.each_of(print.hash, [&](const dynamo::Table::Item& item) {
         page.items.push_back(item);
-        bytes += item.key.size() + item.bytes;
+        page.bytes += item.key.size() + item.bytes;
       });
     }
   }
@@ -75,6 +75,25 @@ bool merge_replica_row(PagedRow& into, dynamo::Row& from, const dynamo::Context&
 }
 
 }  // namespace
+
+Query PageRequest::to_query(NodeId from, NodeId to) const {
+  Bytes body;
+  if (last_hash != UINT64_MAX || is_ahead) {
+    put_fixed(body, last_hash);
+    put_varint(body, is_ahead ? 1 : 0);
+  }
+  return BackupMessage{BackupMessage::Type::kReadPage, {partition}, first_hash, body}.to_query(from,
+                                                                                               to);
+}
+
+PageRequest PageRequest::of(const Query& query) {
+  const auto message = BackupMessage::of(query).value_or(BackupMessage());
+  Reader reader(message.body);
+  const PageRequest request{query.partitions.front(), message.number,
+                            std::max(reader.fixed<std::uint64_t>(), message.number),
+                            reader.varint() != 0};
+  return reader.done() ? request : PageRequest{request.partition, request.first_hash};
+}
 
 Bytes ReplicaPage::encode() const {
   Bytes out;
@@ -141,8 +160,9 @@ Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conf
   return merged;
 }
 
-Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::uint64_t first_hash,
-                                                    ConnId conn, bool again) {
+Result<std::optional<ReplicaPage>> PageReader::read(const PageRequest& request, ConnId conn,
+                                                    bool again) {
+  const auto partition = request.partition;
   const auto& core = leaderless_.core();
   if (const auto sure = fencing_.check_doubt(); !sure) {
     return tl::unexpected(sure.error());
@@ -150,7 +170,10 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
   if (!core.has_data(partition)) {
     return fail(ErrorCode::kNoQuorum, "it has no replica of partition {}", partition.value());
   }
-  auto [items, next_hash] = page_items(*core.table(partition), first_hash, pacer_.is_busy());
+  auto [items, next_hash, bytes] = page_items(*core.table(partition), request, pacer_.is_busy());
+  if (request.is_ahead && bytes > kMaxPageAheadBytes) {
+    return fail(ErrorCode::kBusy, "the page is too large to be read ahead");
+  }
   const auto cold = std::ranges::find(items, true, &dynamo::Table::Item::cold);
   if (cold != items.end() && (!again || cold->hash == items.front().hash)) {
     for (const auto& item : items) {
@@ -162,7 +185,7 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
                    !core.refilled(partition),
                    {},
                    core.implied_context(partition)};
-  CHECK(!page.next_hash || *page.next_hash > first_hash, "a page must make progress");
+  CHECK(!page.next_hash || *page.next_hash > request.first_hash, "a page must make progress");
   Bytes scratch;
   for (const auto& item : items) {
     if (!page.next_hash || item.hash < *page.next_hash) {
@@ -174,8 +197,7 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
 }
 
 void PageReader::serve(const Query& query, bool again) {
-  const auto message = BackupMessage::of(query).value_or(BackupMessage());
-  auto page = read(query.partitions.front(), message.number, ConnId(), again);
+  auto page = read(PageRequest::of(query), ConnId(), again);
   if (page && !*page) {
     return held_.push_back(query);
   }

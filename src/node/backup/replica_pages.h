@@ -14,6 +14,21 @@
 
 namespace kvorum::node {
 
+// A page ends at the first hash after so many bytes.
+inline constexpr std::size_t kReplicaPageBytes = std::size_t{256} << 10;
+
+// Where a page begins, and where it ends at the latest.
+struct PageRequest {
+  PartitionId partition;
+  std::uint64_t first_hash = 0;
+  std::uint64_t last_hash = UINT64_MAX;
+  bool is_ahead = false;  // other pages are on their way, so a large one is refused with kBusy
+
+  // The last two fields need kTransferWindowsSince.
+  Query to_query(NodeId from, NodeId to) const;
+  static PageRequest of(const Query& query);
+};
+
 struct ReplicaPage {
   std::optional<std::uint64_t> next_hash;  // where the next page begins; nothing after the last
   bool refilling = false;                  // the replica may lack records
@@ -42,8 +57,7 @@ class PageReader {
 
   // Returns nothing while values are being fetched; `conn` is then woken. `again`: it has waited
   // before, and returns the records up to the first cold one, so that eviction cannot starve it.
-  Result<std::optional<ReplicaPage>> read(PartitionId partition, std::uint64_t first_hash,
-                                          ConnId conn, bool again);
+  Result<std::optional<ReplicaPage>> read(const PageRequest& request, ConnId conn, bool again);
 
   // The same for another node.
   void serve(const Query& query, bool again = false);

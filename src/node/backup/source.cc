@@ -60,14 +60,21 @@ BackupSource::BackupSource(const Deps& deps, NodeId receiver, const BackupMarker
 void BackupSource::on_message(const BackupMessage& message, const Query& query) {
   heard_at_ = deps_.runtime.now().mono;
   has_ended_ = has_ended_ || message.type == BackupMessage::Type::kRelease;
-  if (message.type == BackupMessage::Type::kKeep && piece_ == 0 && capture_.is_done()) {
+  if (message.type == BackupMessage::Type::kKeep && piece_ == 0 && !stream_ && capture_.is_done()) {
     for (const auto& [id, captured] : capture_.captured()) {  // the first ones may be lost
       tell({BackupMessage::Type::kCaptured, {id}, marker_.id, captured.encode()});
     }
   }
   if (const auto request = RecordsRequest::decode(message.body);
-      request && message.type == BackupMessage::Type::kReadRecords) {
+      request && message.type == BackupMessage::Type::kReadRecords && !stream_) {
     read(*request, query);
+  }
+  if (const auto credit = StreamCredit::decode(message.body);
+      credit && message.type == BackupMessage::Type::kStream && piece_ == 0) {
+    if (!stream_) {
+      stream_.emplace(deps_.runtime, deps_.queries, receiver_, message);
+    }
+    stream_->on_credit(*credit);
   }
 }
 
@@ -76,19 +83,25 @@ void BackupSource::read(const RecordsRequest& request, const Query& query) {
     query_ = query.id;
     return answer();
   }
-  const auto id = query.partitions.front();
-  const auto captured = capture_.captured().find(id);
-  if (request.piece < piece_ || !encoded_ || !capture_.is_done() ||
-      captured == capture_.captured().end() || captured->second.cursor == nullptr) {
-    return;
+  if (request.piece > piece_ && encoded_ &&
+      start_read(query.partitions.front(), request.max_bytes, request.as_rdb)) {
+    query_ = query.id;
+    piece_ = request.piece;
+    encoded_.reset();
   }
-  query_ = query.id;
-  piece_ = request.piece;
-  encoded_.reset();
-  const auto bytes = deps_.runtime.pacer().chunk_bytes(Pacer::kBackup, request.max_bytes);
+}
+
+bool BackupSource::start_read(PartitionId id, std::size_t max_bytes, bool as_rdb) {
+  const auto captured = capture_.captured().find(id);
+  if (!capture_.is_done() || captured == capture_.captured().end() ||
+      captured->second.cursor == nullptr) {
+    return false;
+  }
+  const auto bytes = deps_.runtime.pacer().chunk_bytes(Pacer::kBackup, max_bytes);
   const kv::ExportLimits limits{bytes, deps_.runtime.options().kv.command_memory_bytes};
   read_ = {marker_.id, id, std::move(captured->second.cursor),
-           request.as_rdb ? std::optional(limits) : std::nullopt, bytes};
+           as_rdb ? std::optional(limits) : std::nullopt, bytes};
+  return true;
 }
 
 void BackupSource::on_cursor(CursorDone done) {
@@ -110,12 +123,20 @@ void BackupSource::on_cursor(CursorDone done) {
     done.exported =
         fail(ErrorCode::kTooLong, "a key is larger than {} bytes", Answer::kMaxRecordBytes);
   }
-  encoded_ = done.exported.map([&piece] { return piece.encode(); });
+  auto result = done.exported.map([&piece] { return piece.encode(); });
+  if (stream_) {
+    return stream_->on_read(std::move(result), piece.is_last);
+  }
+  encoded_ = std::move(result);
   answer();
 }
 
 bool BackupSource::drain(Output& out) {
   const auto now = deps_.runtime.now().mono;
+  if (stream_ && !has_ended_) {
+    const auto id = stream_->advance();
+    has_ended_ = id && !start_read(*id, stream_->credit().piece_bytes, stream_->credit().as_rdb);
+  }
   if (auto job = std::exchange(read_, std::nullopt)) {
     out.fetches.emplace_back(std::move(*job));
   }

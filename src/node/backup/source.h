@@ -5,6 +5,7 @@
 
 #include "node/backup/capture.h"
 #include "node/backup/messages.h"
+#include "node/backup/stream_sender.h"
 #include "node/cluster/queries.h"
 #include "node/runtime.h"
 
@@ -32,6 +33,10 @@ struct RecordsPiece {
 class BackupSource {
  public:
   static constexpr Duration kKeepInterval = 5s;
+  // A receiver's wait for a piece, which doubles with each attempt.
+  static constexpr Duration kFirstReadRetry = 1s;
+  static constexpr int kMaxReadAttempts = 5;
+  static constexpr ByteView kEndedReason = "it has restarted, or has given up this backup";
 
   struct Deps {
     Runtime& runtime;
@@ -51,6 +56,8 @@ class BackupSource {
  private:
   void tell(const BackupMessage& message) const;
   void read(const RecordsRequest& request, const Query& query);
+  // Returns false if the partition has no open cursor.
+  bool start_read(PartitionId id, std::size_t max_bytes, bool as_rdb);
   void answer() const;
 
   Deps deps_;
@@ -63,6 +70,9 @@ class BackupSource {
   bool has_ended_ = false;
   bool has_told_commit_ = false;
   std::optional<CursorJob> read_;  // to be sent to the disk
+  std::optional<StreamSender> stream_;
+
+  // For kReadRecords.
   std::uint64_t query_ = 0;
   std::uint64_t piece_ = 0;                         // the last one that was requested
   std::optional<Result<Bytes>> encoded_ = Bytes();  // that piece, once it is read

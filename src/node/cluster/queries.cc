@@ -15,6 +15,14 @@ bool all_answered(const std::vector<Queries::Asked>& questions) {
                      [](const Queries::Asked& asked) { return asked.answer.has_value(); });
 }
 
+template <class Questions>
+auto find_question(Questions& questions, std::uint64_t id) {
+  const auto found =
+      std::ranges::find(questions, id, [](const Queries::Asked& asked) { return asked.query.id; });
+  CHECK(found != questions.end(), "query {} is not open", id);
+  return found;
+}
+
 // What we say of who says nothing.
 Answer refusal(const Query& query, ErrorCode code, ByteView why) {
   return {query.to, query.from, query.id, code, Bytes(why)};
@@ -22,8 +30,8 @@ Answer refusal(const Query& query, ErrorCode code, ByteView why) {
 
 }  // namespace
 
-void Queries::ask(ConnId conn, Query query) {
-  outgoing_.push_back(ask_self(conn, std::move(query)));
+std::uint64_t Queries::ask(ConnId conn, Query query) {
+  return outgoing_.emplace_back(ask_self(conn, std::move(query))).id;
 }
 
 Query Queries::ask_self(ConnId conn, Query query) {
@@ -50,6 +58,22 @@ std::vector<Queries::Asked> Queries::take(ConnId conn) {
   }
   CHECK(!open_.empty() || conns_.empty(), "a query outlives its request");
   return questions;
+}
+
+bool Queries::is_answered(ConnId conn, std::uint64_t id) const {
+  return find_question(open_.at(conn), id)->answer.has_value();
+}
+
+Queries::Asked Queries::take(ConnId conn, std::uint64_t id) {
+  auto& questions = open_.at(conn);
+  const auto found = find_question(questions, id);
+  auto asked = std::move(*found);
+  questions.erase(found);
+  conns_.erase(id);
+  if (questions.empty()) {
+    open_.erase(conn);
+  }
+  return asked;
 }
 
 void Queries::give_up(ConnId conn) {

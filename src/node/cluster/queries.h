@@ -24,8 +24,8 @@ class Queries {
   // Ids rise from `first_id`: drawn anew at each start, so that no answer to an earlier life fits.
   explicit Queries(std::uint64_t first_id) : next_id_(first_id) {}
 
-  // Gives it its id and sends it with the next drain().
-  void ask(ConnId conn, Query query);
+  // Sends it with the next drain(), and returns its id.
+  std::uint64_t ask(ConnId conn, Query query);
   // Returns it with its id instead, for this node to pass the answer to answered().
   Query ask_self(ConnId conn, Query query);
   // For nobody: the answer is not waited for.
@@ -36,6 +36,9 @@ class Queries {
   bool settled(ConnId conn) const;
   // All of the connection's questions; none of them is known any more.
   std::vector<Asked> take(ConnId conn);
+  // The same for one of them, which must be open.
+  bool is_answered(ConnId conn, std::uint64_t id) const;
+  Asked take(ConnId conn, std::uint64_t id);
   // The client's patience is over: who has not answered is silent.
   void give_up(ConnId conn);
 

@@ -90,8 +90,8 @@ void HostedLane::admit_calls() {
 }
 
 bool HostedLane::make_room(std::size_t record_bytes) {
-  const auto needed = record_bytes + kWindowBytes;  // the last piece may bring further calls
-  if (record_bytes <= kWindowBytes || needed <= input_.capacity()) {
+  const auto needed = record_bytes + kChunkBytes;  // the last piece may bring further calls
+  if (record_bytes <= kChunkBytes || needed <= input_.capacity()) {
     return true;
   }
   if (!session_.account->has_hosted_room(needed)) {
@@ -253,7 +253,7 @@ bool HostedLane::has_room() {
   if (!body_.empty()) {
     charge_buffers();  // a long reply is recorded in parts
   }
-  return unsent_bytes_ < kWindowBytes;
+  return unsent_bytes_ < kChunkBytes;
 }
 
 bool HostedLane::has_memory(std::size_t reply_bytes) {
@@ -292,7 +292,7 @@ void HostedLane::send(ReplyHead head) {
     active_at_ = all_.deps_.runtime.now().mono;
   }
   unsent_bytes_ += sizeof head + body_.size() + appendix_.size();
-  if (output_.empty() || output_.back().size() >= kWindowBytes) {
+  if (output_.empty() || output_.back().size() >= kChunkBytes) {
     output_.emplace_back();
   }
   put_fixed(output_.back(), head);

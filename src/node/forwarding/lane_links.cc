@@ -43,7 +43,7 @@ void LaneStream::schedule() {
 
 void LaneStream::release() {
   released_ += std::exchange(received_, 0);
-  if (released_ >= kWindowBytes / 2) {
+  if (released_ >= kChunkBytes / 2) {
     request_send();
   }
 }
@@ -57,8 +57,11 @@ void LaneStream::close(bool abandons) {
   }
 }
 
-LaneLinks::LaneLinks(Runtime& runtime, ClusterModule& cluster, Accept accept)
-    : runtime_(runtime), cluster_(cluster), accept_(std::move(accept)) {
+LaneLinks::LaneLinks(Runtime& runtime, ClusterModule& cluster, ClientMemory& memory, Accept accept)
+    : runtime_(runtime),
+      cluster_(cluster),
+      accept_(std::move(accept)),
+      window_budget_{runtime, cluster.version, memory} {
   cluster.query_router.add(PeerOp::kLanes, *this);
 }
 
@@ -70,8 +73,13 @@ void LaneLinks::open(LaneStream& stream, NodeId host) {
     link.peer = host;
     link.epoch = {runtime_.client_id().value(), ++last_id_};
     link.heard_at = runtime_.now().mono;
+    link.is_distant = is_distant(host);
   }
   attach(stream, link, ++last_id_);
+}
+
+bool LaneLinks::is_distant(NodeId peer) const {
+  return runtime_.windows().bytes(peer) > LaneWindow::kInitialBytes;
 }
 
 void LaneLinks::attach(LaneStream& stream, LaneLink& link, std::uint64_t id) {
@@ -79,7 +87,8 @@ void LaneLinks::attach(LaneStream& stream, LaneLink& link, std::uint64_t id) {
   CHECK(is_unique && stream.link_ == nullptr, "stream {} is opened twice", id);
   stream.link_ = &link;
   stream.id_ = id;
-  stream.room_ = LaneStream::kWindowBytes;
+  stream.room_ = LaneWindow::kInitialBytes;
+  stream.window_.reset();
   stream.received_ = stream.released_ = 0;
   stream.is_new_ = !link.is_host;
   stream.is_due_ = false;
@@ -103,6 +112,7 @@ void LaneLinks::tick() {
   std::vector<Key> ended;
   for (auto& [key, link] : links_) {
     link.needs_frame = true;  // it shows that this node is alive, and that no frame is missing
+    link.is_distant = link.is_distant || is_distant(link.peer);
     if ((link.streams.empty() && link.closes.empty() && !link.is_host) ||
         (link.peer != runtime_.self() && link.heard_at <= silent_since)) {
       ended.push_back(key);
@@ -145,19 +155,26 @@ Bytes LaneLinks::next_frame(LaneLink& link) {
 }
 
 void LaneLinks::put_chunk(LaneStream& stream, Bytes& frame) {
-  CHECK_LE(stream.room_, LaneStream::kWindowBytes);
-  CHECK_LE(stream.received_ + stream.released_, LaneStream::kWindowBytes);
+  CHECK_LE(stream.room_, LaneWindow::kMaxBytes);
+  CHECK_LE(stream.received_ + stream.released_, stream.window_.bytes());
   stream.is_due_ = false;
   put_fixed(frame, std::exchange(stream.is_new_, false) ? ChunkType::kOpen : ChunkType::kData);
   put_varint(frame, stream.id_);
-  put_varint(frame, std::exchange(stream.released_, 0));
+  auto credit = std::exchange(stream.released_, 0);
+  if (stream.link_->is_distant && credit > 0) {
+    credit = stream.window_.credit_for(credit, stream.peer(), window_budget_);
+  }
+  put_varint(frame, credit);
   put_fixed(frame, std::uint32_t{0});
   const auto start = frame.size();
-  stream.produce(frame, stream.room_);
+  stream.produce(frame, std::min(stream.room_, LaneStream::kChunkBytes));
   const auto size = static_cast<std::uint32_t>(frame.size() - start);
   std::memcpy(&frame[start - sizeof size], &size, sizeof size);
   CHECK_LE(size, stream.room_);
   stream.room_ -= size;
+  if (size == LaneStream::kChunkBytes && stream.room_ > 0) {
+    stream.request_send();
+  }
 }
 
 void LaneLinks::send(NodeId peer, Bytes frame) {
@@ -212,7 +229,9 @@ LaneLink* LaneLinks::link_for(Key key, LaneLink::Epoch epoch) {
   }
   newest = epoch;
   break_link(key);
-  return &(links_[key] = {peer, true, epoch, runtime_.now().mono});
+  auto& link = links_[key] = {peer, true, epoch, runtime_.now().mono};
+  link.is_distant = is_distant(peer);
+  return &link;
 }
 
 bool LaneLinks::receive_chunk(LaneLink& link, Reader& reader) {
@@ -238,9 +257,9 @@ bool LaneLinks::receive_chunk(LaneLink& link, Reader& reader) {
     stream.on_broken(type == ChunkType::kAbandon);
     return true;
   }
-  // The peer may release only what it was sent, and send only what fits into the window.
-  if (released > LaneStream::kWindowBytes - stream.room_ ||
-      bytes.size() > LaneStream::kWindowBytes - stream.received_ - stream.released_) {
+  // The peer may grant at most the largest window, and send only what fits into ours.
+  if (released > LaneWindow::kMaxBytes - stream.room_ || bytes.size() > LaneStream::kChunkBytes ||
+      bytes.size() > stream.window_.bytes() - stream.received_ - stream.released_) {
     return false;
   }
   if (stream.room_ == 0 && released > 0) {

@@ -11,6 +11,7 @@
 
 #include "base/codec.h"
 #include "node/cluster/module.h"
+#include "node/forwarding/lane_window.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -20,8 +21,8 @@ struct LaneLink;
 // One end of a lane.
 class LaneStream {
  public:
-  // At most this much is sent that the other end has not released.
-  static constexpr std::size_t kWindowBytes = std::size_t{128} << 10;
+  // The most that one call of produce() or consume() carries.
+  static constexpr std::size_t kChunkBytes = LaneWindow::kInitialBytes;
 
   LaneStream() = default;
   LaneStream(const LaneStream&) = delete;
@@ -57,6 +58,7 @@ class LaneStream {
   std::size_t room_ = 0;
   std::size_t received_ = 0;  // and not released
   std::size_t released_ = 0;  // and not reported
+  LaneWindow window_;         // for what it receives
   bool is_new_ = false;
   bool is_due_ = false;
 };
@@ -74,6 +76,7 @@ struct LaneLink {
   std::uint64_t received_frames = 0;
   std::size_t unacknowledged_bytes = 0;
   std::size_t unreported_bytes = 0;
+  bool is_distant = false;   // the windows of its lanes may grow
   bool needs_frame = false;  // even an empty one
   std::map<std::uint64_t, LaneStream*> streams = {};
   std::deque<std::uint64_t> due = {};
@@ -85,7 +88,7 @@ class LaneLinks {
  public:
   using Accept = std::function<LaneStream&()>;
 
-  LaneLinks(Runtime& runtime, ClusterModule& cluster, Accept accept);
+  LaneLinks(Runtime& runtime, ClusterModule& cluster, ClientMemory& memory, Accept accept);
   LaneLinks(const LaneLinks&) = delete;
 
   void open(LaneStream& stream, NodeId host);
@@ -103,9 +106,10 @@ class LaneLinks {
  private:
   using Key = std::pair<NodeId, bool>;  // LaneLink::peer and is_host
 
+  bool is_distant(NodeId peer) const;
   static void attach(LaneStream& stream, LaneLink& link, std::uint64_t id);
-  static void put_chunk(LaneStream& stream, Bytes& frame);
-  static Bytes next_frame(LaneLink& link);
+  void put_chunk(LaneStream& stream, Bytes& frame);
+  Bytes next_frame(LaneLink& link);
   void send(NodeId peer, Bytes frame);
   // Returns false if the frame is malformed.
   bool receive(NodeId from, ByteView frame);
@@ -117,6 +121,7 @@ class LaneLinks {
   Runtime& runtime_;
   ClusterModule& cluster_;
   Accept accept_;
+  LaneWindow::Budget window_budget_;
   std::map<Key, LaneLink> links_;
   std::map<NodeId, LaneLink::Epoch> newest_;  // of each origin; a duplicate must not reopen a link
   std::vector<Bytes> own_frames_;

@@ -3,7 +3,8 @@
 namespace kvorum::node {
 
 ForwardingModule::ForwardingModule(const Deps& deps)
-    : links(deps.runtime, deps.cluster, [this]() -> LaneStream& { return hosted.accept(); }),
+    : links(deps.runtime, deps.cluster, deps.sessions.memory(),
+            [this]() -> LaneStream& { return hosted.accept(); }),
       hosts(deps.runtime, deps.cluster, deps.partitions, deps.groups),
       local({deps.runtime, deps.sessions, deps.pipeline}),
       remote({deps.runtime, deps.sessions, deps.cluster, links, hosts}),

@@ -57,7 +57,7 @@ void RemoteLane::finish(const LaneCall& call) {
 
 void RemoteLane::resume() {
   if (!is_full(connection_) || (deps_.sessions.has_room(connection_) &&
-                                deps_.sessions.has_memory(connection_, kWindowBytes))) {
+                                deps_.sessions.has_memory(connection_, kChunkBytes))) {
     release();
   }
 }

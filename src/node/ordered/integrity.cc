@@ -155,13 +155,15 @@ void Integrity::on_message(IntegrityMessage message, Instant now) {
       break;
     case IntegrityMessage::Type::kRequestChunk:
       if (!quarantined_ && !damaged_) {
-        source_.on_request(message, now);
+        const bool has_window = deps_.version.allows(kTransferWindowsSince);
+        source_.on_request(message, now, has_window ? &deps_.runtime.windows() : nullptr);
         request_at_ = source_.needs_checkpoint() ? now : request_at_;
       }
       break;
     case IntegrityMessage::Type::kChunk:
-      if (target_) {
-        chunk_ = std::move(message);
+      if (target_ && chunks_share_.bytes() < 2 * raft::TransferWindows::kMaxBytes) {
+        chunks_share_.set(chunks_share_.bytes() + sizeof message + message.data.size());
+        chunks_.push_back(std::move(message));
       }
       break;
   }
@@ -246,7 +248,7 @@ void Integrity::on_state_replaced() {
   quarantined_ = damaged_ = no_majority_ = unverified_ = switching_ = false;
   proposer_.step_down_at(Instant::max());
   request_at_ = Instant::min();
-  chunk_.reset();
+  drop_chunks();
   tally_.reset();
 }
 
@@ -357,9 +359,32 @@ void Integrity::end_quarantine(std::deque<Entry>& committed, store::Batch& batch
   batch.operations.emplace_back(store::DropGeneration{partition_, std::exchange(incoming_, {})});
   save(batch);
   quarantined_ = false;
-  chunk_.reset();
+  drop_chunks();
   proposer_.step_down_at(Instant::max());
   note(LogLevel::kWarn, "this replica serves requests again without a repair");
+}
+
+void Integrity::write_chunks(store::Batch& batch, Instant now) {
+  for (std::size_t bytes = 0; !chunks_.empty() && bytes < kTransferChunkBytes;
+       chunks_.pop_front()) {
+    const auto& chunk = chunks_.front();
+    chunks_share_.set(chunks_share_.bytes() - sizeof chunk - chunk.data.size());
+    if (!deps_.disk.reserve(chunk.data.size())) {
+      continue;
+    }
+    const bool cold = deps_.memory.available_to(partition_) == 0;
+    if (const auto loaded = target_->on_chunk(chunk, cold, batch, now); !loaded) {
+      note(LogLevel::kError, fmt::format("rejected the checkpoint of node {}: {}",
+                                         chunk.peer.value(), loaded.error().detail));
+    }
+    bytes += chunk.data.size();
+    writing_ = true;
+  }
+}
+
+void Integrity::drop_chunks() {
+  chunks_.clear();
+  chunks_share_.set(0);
 }
 
 bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed, Output& out,
@@ -376,18 +401,10 @@ bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed,
   for (; !committed.empty(); committed.pop_front()) {
     target_->hold(std::move(committed.front()));
   }
-  if (writing_ || switching_) {  // one chunk at a time, so a slow disk slows the transfer
+  if (writing_ || switching_) {  // one write at a time, so a slow disk slows the transfer
     return false;
   }
-  const auto chunk = std::exchange(chunk_, std::nullopt);
-  if (chunk && deps_.disk.reserve(chunk->data.size())) {
-    const bool cold = deps_.memory.available_to(partition_) == 0;
-    if (const auto loaded = target_->on_chunk(*chunk, cold, batch, now); !loaded) {
-      note(LogLevel::kError, fmt::format("rejected the checkpoint of node {}: {}",
-                                         chunk->peer.value(), loaded.error().detail));
-    }
-    writing_ = true;
-  }
+  write_chunks(batch, now);
   if (const auto request = target_->next_request(now)) {
     out.queries.push_back(to_query(*request, deps_.runtime.self(), partition_));
   }

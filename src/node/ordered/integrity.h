@@ -88,6 +88,8 @@ class Integrity {
   void on_repair_written() { writing_ = false; }
 
  private:
+  void write_chunks(store::Batch& batch, Instant now);
+  void drop_chunks();
   void alarm(ByteView text);
   void note(LogLevel level, ByteView text);
   void found_damage();
@@ -126,7 +128,8 @@ class Integrity {
   std::vector<NodeId> voters_;  // of a placed partition; no other node can repair it
   NodeId witness_;
   std::optional<RepairTarget> target_;
-  std::optional<IntegrityMessage> chunk_;  // received and not yet written
+  std::deque<IntegrityMessage> chunks_;  // received and not yet written
+  raft::TransferWindows::Share chunks_share_{&deps_.runtime.windows()};
   bool writing_ = false;
   bool switching_ = false;  // the disk is given a new state that is not yet installed in memory
   std::uint64_t repairs_ = 0;

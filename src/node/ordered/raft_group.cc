@@ -38,6 +38,7 @@ void RaftGroup::open(raft::Restored restored,
   group.leases = id_ != kMetaPartition;  // no client reads group 0, and it forms without delay
   group.window_bytes = std::min<std::uint64_t>(kWindowBytes, runtime_.options().log_keep_bytes);
   group.pace = &runtime_.pacer();
+  group.windows = &runtime_.windows();
   group.load_chunk = std::move(load_chunk);
   clock_ = LogClock(restored.last_stamp, now.mono);
   core_ = std::make_unique<raft::Raft>(group, std::move(restored), now);

@@ -5,23 +5,22 @@
 
 namespace kvorum::node {
 
-void RepairSource::on_request(const IntegrityMessage& request, Instant now) {
+void RepairSource::on_request(const IntegrityMessage& request, Instant now,
+                              raft::TransferWindows* windows) {
   const auto found = transfers_.find(request.peer);
   if (found == transfers_.end() || found->second.id != request.transfer) {
     if (request.chunk != 0) {
       return;
     }
-    transfers_[request.peer] = Transfer();
+    transfers_.erase(request.peer);
   }
-  auto& transfer = transfers_[request.peer];
+  auto& transfer = transfers_.try_emplace(request.peer, windows, request.peer).first->second;
   transfer.id = request.transfer;
   transfer.expires = now + kIdleTimeout;
-  if (transfer.chunk && request.chunk == transfer.wanted + 1) {
-    transfer.wanted = request.chunk;
-    transfer.chunk.reset();
-    transfer.must_read = true;
+  if (request.chunk == transfer.chunks.oldest()) {  // the target has waited in vain
+    transfer.chunks.rewind();
   }
-  transfer.must_send |= request.chunk == transfer.wanted;
+  transfer.chunks.acknowledge_before(request.chunk);
 }
 
 bool RepairSource::needs_checkpoint() const {
@@ -32,7 +31,6 @@ void RepairSource::on_checkpoint(Index index) {
   for (auto& [peer, transfer] : transfers_) {
     if (!transfer.index) {
       transfer.index = index;
-      transfer.must_read = true;
     }
   }
 }
@@ -40,8 +38,11 @@ void RepairSource::on_checkpoint(Index index) {
 void RepairSource::on_read(raft::SnapshotChunk chunk) {
   const auto found = transfers_.find(chunk.to);
   if (found != transfers_.end() && chunk.meta && chunk.meta->index == found->second.index &&
-      chunk.chunk == found->second.wanted) {
-    found->second.chunk = std::move(chunk);
+      chunk.chunk == found->second.chunks.next_to_read()) {
+    auto& transfer = found->second;
+    transfer.is_reading = false;
+    transfer.has_last = chunk.last;
+    transfer.chunks.push(std::move(chunk));
   }
 }
 
@@ -58,21 +59,26 @@ void RepairSource::drain(const DigestTally& tally, std::vector<DiskJob>& reads,
       reads.emplace_back(SnapshotJob{partition_, {peer, SnapshotJob::kClose}, true});
       continue;
     }
-    if (std::exchange(transfer.must_read, false)) {
-      reads.emplace_back(SnapshotJob{partition_, {peer, transfer.wanted}, true});
-    }
     if (!transfer.digest) {
       transfer.digest = tally.verified_digest(transfer.index);
     }
-    if (transfer.digest && transfer.chunk && std::exchange(transfer.must_send, false)) {
+    auto& chunks = transfer.chunks;
+    for (std::size_t sent = 0;
+         transfer.digest && sent < kTransferChunkBytes && chunks.may_send();) {
+      const auto& chunk = chunks.take_unsent();
+      sent += chunk.data.size();
       messages.push_back({.type = IntegrityMessage::Type::kChunk,
                           .peer = peer,
                           .index = transfer.index,
                           .digest = *transfer.digest,
                           .transfer = transfer.id,
-                          .chunk = transfer.wanted,
-                          .last = transfer.chunk->last,
-                          .data = transfer.chunk->data});
+                          .chunk = chunk.chunk,
+                          .last = chunk.last,
+                          .data = chunk.data});
+    }
+    if (transfer.index && !transfer.is_reading && !transfer.has_last && chunks.may_read()) {
+      transfer.is_reading = true;
+      reads.emplace_back(SnapshotJob{partition_, {peer, chunks.next_to_read()}, true});
     }
   }
   std::erase_if(transfers_, [now](const auto& one) { return now >= one.second.expires; });

@@ -9,6 +9,7 @@
 #include "node/disk.h"
 #include "node/ordered/digest_tally.h"
 #include "node/ordered/integrity_message.h"
+#include "raft/chunk_queue.h"
 
 namespace kvorum::node {
 
@@ -18,7 +19,10 @@ class RepairSource {
 
   explicit RepairSource(PartitionId partition) : partition_(partition) {}
 
-  void on_request(const IntegrityMessage& request, Instant now);
+  // A request acknowledges the chunks before the one that it names. With `windows`, later chunks
+  // follow unasked, which a target before kTransferWindowsSince would not keep.
+  void on_request(const IntegrityMessage& request, Instant now,
+                  raft::TransferWindows* windows = nullptr);
   bool needs_checkpoint() const;
   bool repairs(NodeId peer) const { return transfers_.contains(peer); }
   // The checkpoint at this check entry is the latest one on disk.
@@ -30,14 +34,15 @@ class RepairSource {
 
  private:
   struct Transfer {
+    Transfer(raft::TransferWindows* windows, NodeId peer) : chunks(windows, peer) {}
+
     std::uint64_t id = 0;
     Instant expires;
     Index index;                          // of the checkpoint; 0: none yet
     std::optional<std::uint64_t> digest;  // once verified
-    std::uint64_t wanted = 0;             // chunk number
-    bool must_read = false;
-    bool must_send = false;
-    std::optional<raft::SnapshotChunk> chunk;  // kept in case it is lost on the way
+    raft::ChunkQueue<raft::SnapshotChunk> chunks;
+    bool is_reading = false;
+    bool has_last = false;
   };
 
   PartitionId partition_;

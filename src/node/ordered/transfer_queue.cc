@@ -46,9 +46,11 @@ void TransferQueue::add(DiskJob job, Output& out) {
     out.disk.emplace_back(CursorJob{.partition = snapshot->partition, .peer = peer});
   }
   // A paced transfer rests for as long as its last chunk took, so it slows down on loaded machines.
+  // With a window, that time would mostly be a wait for the link.
   auto& queue = queues_[peer];
   const auto now = runtime_.now().mono;
-  const auto took = now - std::min(now, queue.released_at);
+  const auto took =
+      runtime_.windows().bytes(peer) > 0 ? Duration() : now - std::min(now, queue.released_at);
   queue.jobs.push_back({std::move(job), opens, now + std::min(took, kMaxTransferRest)});
 }
 
@@ -96,6 +98,10 @@ Instant TransferQueue::release(NodeId peer, Queue& queue, Output& out) {
     auto& job = jobs.front().job;
     auto* const snapshot = std::get_if<SnapshotJob>(&job);
     if (snapshot == nullptr || snapshot->request.chunk != SnapshotJob::kClose) {
+      if (const auto until = jobs.front().rested_at + raft::TransferWindows::kMaxBacklogWait;
+          now < until && runtime_.windows().has_backlog(peer)) {
+        return until;
+      }
       if (const auto paced_to = pacer.ready_at(peer); paced_to != Instant::min()) {
         if (const auto ready_at = std::max(paced_to, jobs.front().rested_at); now < ready_at) {
           return ready_at;

@@ -1,5 +1,6 @@
 // Passes the partitions' reads for other nodes (log entries, snapshots, repair) to the reading
-// thread, at the Pacer's rate. Reads for one peer keep their order, which Raft relies on.
+// thread, at the Pacer's rate and not while the peer's socket has a backlog. Reads for one peer
+// keep their order, which Raft relies on.
 //
 // Only the cursor of a snapshot is opened on the writing thread, so that it sees a known
 // checkpoint. A log read needs no order with writes: it covers committed entries that are already

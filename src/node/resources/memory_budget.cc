@@ -128,7 +128,7 @@ void MemoryBudget::drain(Output& out) {
   if (runtime_.options().memory_budget == 0) {
     return;
   }
-  auto reserved = writing_.bytes();
+  auto reserved = writing_.bytes() + runtime_.windows().held_bytes();
   for (auto* user : tracked_) {
     reserved += user->unwritten_bytes();
     user->fetch(out);

@@ -33,7 +33,9 @@ class MemoryUser {
 
 class MemoryBudget {
  public:
-  explicit MemoryBudget(Runtime& runtime) : runtime_(runtime) {}
+  explicit MemoryBudget(Runtime& runtime) : runtime_(runtime) {
+    runtime.windows().set_limit(plan().work_bytes / 2);
+  }
   void add(MemoryUser& user) { tracked_.push_back(&user); }
 
   std::size_t used() const;
