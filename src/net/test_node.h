@@ -97,6 +97,7 @@ class TestNode final : public node::Node {
   Instant wake_at_ = Instant::max();
   std::uint64_t ticket_ = 0;
   std::size_t peer_bytes_ = 0;
+  bool has_backlog_ = false;
   std::size_t requests_ = 0;
   std::size_t most_ = 0;
   bool held_ = false;

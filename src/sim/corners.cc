@@ -297,6 +297,19 @@ constexpr Corner kCommonCorners[] = {
     {"merged-lifetimes",
      "operations=0 keys=1 merge_clients=4 merge_ttls=1 merge_operations=3000 merge_round_ms=200 "
      "request_timeout_ms=200 sync_ms=500 cut_ms=400 fault_for_ms=800 faults_end_ms=30000"},
+    // Bulk data crosses long links.
+    {"distant-snapshot",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=1 transfer_kb=4096 log_keep_kb=256 bandwidth_kb=4096"},
+    {"distant-backup",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=3"},
+    {"distant-values",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=4 transfer_kb=8192"},
+    {"distant-pages",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=5 transfer_kb=4096"},
     // A stronger policy reaches some nodes late.
     {"late-policies",
      "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "

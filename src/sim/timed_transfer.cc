@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kv/machine.h"
+#include "node/backup/format.h"
 #include "sim/chance.h"
 
 namespace kvorum::sim {
@@ -27,6 +28,25 @@ constexpr int kTransferRoundTrips = 12;
 constexpr Duration kTransferReportTime = 1s;
 constexpr std::int64_t kRequiredKbPerSecond = 8 << 10;
 
+constexpr Duration kRoundTripMeasuringTime = 3s;
+// Other messages wait behind at most this much of a snapshot.
+constexpr std::int64_t kMaxSnapshotQueueBytes = 1 << 20;
+constexpr std::int64_t kLongValueKb = 256;
+
+// The keys of fill() that a backup has in the keyspace.
+std::int64_t count_bulk_keys(ByteView file, const Keyspace& keyspace) {
+  node::BackupDecoder decoder;
+  decoder.feed(file);
+  std::int64_t keys = 0;
+  for (auto frame = decoder.next(); frame && *frame; frame = decoder.next()) {
+    if (const auto* records = std::get_if<node::BackupRecords>(&**frame);
+        records != nullptr && keyspace.has(records->partition)) {
+      keys += static_cast<std::int64_t>(records->keys);
+    }
+  }
+  return keys;
+}
+
 class TimedTransfer {
  public:
   TimedTransfer(Caller& caller, ProgressCheck& check, std::string keyspace)
@@ -40,13 +60,17 @@ class TimedTransfer {
   void snapshot();
   void move();
   void backup();
+  void leaderless_backup();
+  void values();
 
  private:
   using Kind = TimedOperation::Kind;
 
   NodeId leader() const { return cluster_.leader(partition_).value_or(NodeId(1)); }
   NodeId farthest_from_leader(bool votes) const;
-  void fill();
+  void fill(const std::string& keyspace);
+  void measure_round_trips();
+  void download(const std::string& filled);
   bool place(std::size_t replicas);
   bool place_and_fill();
   bool has_replicas(std::size_t count) const;
@@ -59,6 +83,7 @@ class TimedTransfer {
   ProgressCheck& check_;
   std::string keyspace_;
   PartitionId partition_;
+  std::int64_t keys_ = 0;
 };
 
 // Prefers the nodes that vote in the partition, or those that do not.
@@ -69,7 +94,7 @@ NodeId TimedTransfer::farthest_from_leader(bool votes) const {
   });
 }
 
-void TimedTransfer::fill() {
+void TimedTransfer::fill(const std::string& keyspace) {
   auto random = chance_of(options_.seed, "bulk values");
   for (std::int64_t key = 0; key * kBulkValueKb < options_.transfer_kb;) {
     Caller::Args args{"MSET"};
@@ -77,15 +102,23 @@ void TimedTransfer::fill() {
       args.push_back(fmt::format("bulk{}", key));
       args.emplace_back(kBulkValueKb << 10, static_cast<char>('a' + random.below(26)));
     }
-    caller_.insist({leader(), keyspace_}, args);
+    caller_.insist({leader(), keyspace}, args);
+    keys_ = key;
     caller_.insist({leader(), keyspace_}, {"SAVE"});  // the log is truncated only at checkpoints
   }
+}
+
+// Real nodes have known their distances long before a transfer.
+void TimedTransfer::measure_round_trips() {
+  cluster_.network().resume();
+  caller_.run_for(kRoundTripMeasuringTime);
+  cluster_.network().calm();
 }
 
 // False if there are too few nodes or zones.
 bool TimedTransfer::place(std::size_t replicas) {
   const Caller::Args args{"KV.KEYSPACE", "ALTER", keyspace_, fmt::format("replicas={}", replicas)};
-  return replicas <= founders_of(options_) && !caller_.await({leader()}, args).is_error();
+  return replicas <= founders_of(options_) && !caller_.await_last(leader(), {args}).is_error();
 }
 
 bool TimedTransfer::has_replicas(std::size_t count) const {
@@ -98,7 +131,8 @@ bool TimedTransfer::place_and_fill() {
   const bool is_placed = place(kMinPlacedReplicas) && caller_.run_until(kTransferTimeout, [this] {
     return has_replicas(kMinPlacedReplicas);
   });
-  fill();
+  fill(keyspace_);
+  measure_round_trips();
   return is_placed;
 }
 
@@ -115,6 +149,7 @@ void TimedTransfer::measure(Kind kind, NodeId node,
   const std::vector<Caller::Args> reads(kBulkReads, {"KV.AT", "prefix", "GET", "absent"});
   caller_.send(conn, {"SELECT", keyspace_}, kTransferTimeout, ignore);
   cluster_.network().resume();
+  cluster_.network().take_longest_queue();
   std::optional<std::string> error;
   caller_.run_until(operation.extra_time + kTransferTimeout, [&] {
     caller_.send_all(conn, reads, kTransferTimeout, ignore);
@@ -122,19 +157,24 @@ void TimedTransfer::measure(Kind kind, NodeId node,
     error = outcome();
     return error.has_value();
   });
+  if (const auto queued = cluster_.network().take_longest_queue();
+      kind == Kind::kSnapshot && queued > kMaxSnapshotQueueBytes) {
+    error = fmt::format("a packet waited behind {} bytes", queued);
+  }
   check_.finish(std::move(operation), error.value_or("no end"));
   cluster_.network().calm();
   caller_.close(conn);
 }
 
 void TimedTransfer::snapshot() {
+  measure_round_trips();
   const auto receiver = farthest_from_leader(true);
   const auto applied = [this](NodeId node) {
     const auto& server = *cluster_.servers().at(node);
     return server.running() ? server.node().machine(partition_)->applied() : Index();
   };
   cluster_.kill(receiver);
-  fill();
+  fill(keyspace_);
   const auto target = applied(leader());
   cluster_.start(receiver);
   measure(Kind::kSnapshot, receiver, [&] {
@@ -143,29 +183,73 @@ void TimedTransfer::snapshot() {
 }
 
 void TimedTransfer::move() {
-  if (place_and_fill() && place(kMinPlacedReplicas + 1)) {
+  const bool is_placed = place_and_fill();
+  cluster_.network().resume();
+  if (is_placed && place(kMinPlacedReplicas + 1)) {
     measure(Kind::kMove, leader(), [this] {
       return has_replicas(kMinPlacedReplicas + 1) ? std::optional(std::string()) : std::nullopt;
     });
   }
+  cluster_.network().calm();
 }
 
 // Through a node without a replica, so that the data crosses a link.
 void TimedTransfer::backup() {
   place_and_fill();
+  download(keyspace_);
+}
+
+void TimedTransfer::leaderless_backup() {
+  caller_.insist({leader()}, {"KV.KEYSPACE", "CREATE", "bulk", "leaderless", "partitions=2"});
+  caller_.run_for(kTransferReportTime);
+  fill("bulk");
+  measure_round_trips();
+  download("bulk");
+}
+
+void TimedTransfer::download(const std::string& filled) {
   const auto receiver = farthest_from_leader(false);
   const auto conn = caller_.open(receiver);
   std::optional<std::string> outcome;
+  Bytes file;
   Caller::Done on_piece = [&](const wire::Reply& reply) {
-    if (reply.is_error() || reply.is_nil()) {
+    if (reply.is_error()) {
       outcome = reply.text;
+    } else if (reply.is_nil()) {
+      const auto keys = count_bulk_keys(file, *cluster_.table().find(ByteView(filled)));
+      outcome = keys == keys_ ? "" : fmt::format("{} of {} keys", keys, keys_);
     } else {
+      file += reply.text;
       caller_.send(conn, {"KV.BACKUP", "NEXT"}, kTransferTimeout, on_piece);
     }
   };
   caller_.send(conn, {"KV.BACKUP", "START"}, kTransferTimeout, on_piece);
   measure(Kind::kBackup, receiver, [&outcome] { return outcome; });
   caller_.close(conn);
+}
+
+// One pipeline writes them through a node without a replica, and another reads them.
+void TimedTransfer::values() {
+  if (!place_and_fill()) {
+    return;
+  }
+  const auto origin = farthest_from_leader(false);
+  const auto value_kb = std::min(kLongValueKb, options_.max_value_kb);
+  const std::string value(static_cast<std::size_t>(value_kb) << 10, 'v');
+  for (const auto& command : {Caller::Args{"SET", "long", value}, Caller::Args{"GET", "long"}}) {
+    std::vector pipeline(static_cast<std::size_t>(options_.transfer_kb / value_kb) + 1, command);
+    pipeline.front() = {"SELECT", keyspace_};
+    auto missing = pipeline.size();
+    std::string error;
+    const auto conn = caller_.open(origin);
+    caller_.send_all(conn, pipeline, kTransferTimeout, [&](const wire::Reply& reply) {
+      --missing;
+      error = reply.is_error() ? reply.text : error;
+    });
+    measure(Kind::kValue, origin,
+            [&] { return missing == 0 ? std::optional(error) : std::nullopt; });
+    caller_.close(conn);
+  }
 }
 
 }  // namespace
@@ -179,6 +263,10 @@ void time_transfer(Caller& caller, ProgressCheck& check, const std::string& keys
       return transfer.move();
     case Transfer::kBackup:
       return transfer.backup();
+    case Transfer::kValue:
+      return transfer.values();
+    case Transfer::kLeaderlessBackup:
+      return transfer.leaderless_backup();
     case Transfer::kNone:
       return;
   }
