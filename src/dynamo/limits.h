@@ -1,6 +1,7 @@
 // How much of everything the core keeps, sends or looks at.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -40,6 +41,10 @@ inline constexpr std::size_t kStepRows = 128;
 inline constexpr std::size_t kStepPrints = 1024;
 inline constexpr std::int64_t kMaxStepScale = 32;
 inline constexpr std::size_t kPushBytes = std::size_t{256} << 10;
+// The bytes of a step that may have so many records: kBatchBytes at the largest scale.
+constexpr std::size_t step_bytes(std::size_t rows) {
+  return std::clamp(rows * (kBatchBytes / kStepRows / kMaxStepScale), kPushBytes, kBatchBytes);
+}
 inline constexpr std::uint32_t kLeaves = 1u << (4 * Table::kDepth);
 static_assert(Table::kFanOut == 1 << 4);
 // What one event-loop iteration examines in the search for records that can be dropped.

@@ -197,7 +197,7 @@ bool Partition::answer_hashes(const Message& message, Message& answer) {
   std::size_t bytes = 0;
   bool whole = true;
   for (const KeyPrint& print : message.prints) {
-    if (bytes >= kPushBytes) {
+    if (bytes >= step_bytes(message.prints.size())) {
       answer.prints.push_back(print);
       continue;
     }

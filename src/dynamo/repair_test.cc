@@ -60,6 +60,27 @@ TEST(Reads, OfAllReplicasBeginAnewWhenOneComesBackAsAnother) {
   EXPECT_EQ(cluster.show(1, *cluster.result(1, read)), "v");
 }
 
+TEST(Hints, StepsAreLongerAcrossALongLink) {
+  Cluster cluster({});
+  cluster.run_for(2s);
+  cluster.isolate(3);
+  for (int i = 0; i < 1000; ++i) {
+    cluster.put(1, std::to_string(i), "v");
+  }
+  cluster.settle();
+  cluster.heal();
+  cluster.pass(150ms);
+  std::vector<std::size_t> steps;
+  cluster.loses = [&](const Message& message) {
+    if (message.type == MessageType::kRows && (message.purposes & kForHint) != 0) {
+      steps.push_back(message.rows.size());
+    }
+    return false;
+  };
+  cluster.settle();
+  EXPECT_THAT(steps, testing::ElementsAre(256, 744));
+}
+
 TEST(Hints, AReplicaThatWasDownGetsWhatItMissedAtOnce) {
   Cluster cluster({});
   cluster.run_for(2s);

@@ -209,7 +209,7 @@ std::size_t Rounds::step_scale(const Round& round) {
 void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
   std::size_t bytes = 0;
   const auto rows = kStepRows * step_scale(round);
-  while (!round.pushes.empty() && bytes < kPushBytes && message.rows.size() < rows) {
+  while (!round.pushes.empty() && bytes < step_bytes(rows) && message.rows.size() < rows) {
     auto& [key, row] = round.pushes.front();
     const auto held = row.empty() ? partition.table.item(key) : Table::Item();
     if (held.cold) {
@@ -228,7 +228,7 @@ void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
   round.cold = bytes == 0 && !round.pushes.empty();
   std::size_t wanted = 0;
   for (std::size_t i = 0;
-       round.cold && i < std::min(rows, round.pushes.size()) && wanted < kPushBytes; ++i) {
+       round.cold && i < std::min(rows, round.pushes.size()) && wanted < step_bytes(rows); ++i) {
     const auto& [key, row] = round.pushes[i];
     const auto held = row.empty() ? partition.table.item(key) : Table::Item();
     wanted += key.size() + row.size() + held.bytes;

@@ -286,6 +286,17 @@ TEST(Peers, AFullQueueDropsAndSaysSoOnce) {
   EXPECT_EQ(ask_until(other, {"RECEIVED"}, want), want);
 }
 
+TEST(Peers, TheNodeLearnsWhenABacklogBeginsAndEnds) {
+  Pair pair;
+  pair.start();
+  TestClient one(pair.one.client_port());
+  TestClient two(pair.two.client_port());
+  meet(one, two);
+  EXPECT_EQ(one.call({"BACKLOGS"}).text, "");
+  one.call({"LONG", "2", "8000000"});
+  EXPECT_EQ(ask_until(one, {"BACKLOGS"}, "+-"), "+-");
+}
+
 TEST(Peers, TheLongestRunPasses) {
   Pair pair;
   pair.start();

@@ -228,6 +228,9 @@ void TestNode::answer_count(const Waiting& waiting, ReplyWriter& reply) {
   if (name == "BIG" || name == "FIT") {
     return reply.bulk(Bytes(*parse_number<std::size_t>(waiting.args.at(1)), 'x'));
   }
+  if (name == "BACKLOGS") {
+    return reply.bulk(backlogs_);
+  }
   if (name == "RECEIVED") {
     Bytes all;
     for (const auto& text : received_) {

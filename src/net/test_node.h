@@ -67,8 +67,7 @@ class TestNode final : public node::Node {
   bool writes(PartitionId) const override { return false; }
   bool idle() const override { return waiting_.empty(); }
   void add_peer_bytes(std::size_t sent) override { peer_bytes_ += sent; }
-  void set_backlog(NodeId, bool has_backlog) override { has_backlog_ = has_backlog; }
-  bool has_backlog() const { return has_backlog_; }
+  void set_backlog(NodeId, bool has_backlog) override { backlogs_ += has_backlog ? '+' : '-'; }
 
  private:
   struct Waiting {
@@ -97,7 +96,7 @@ class TestNode final : public node::Node {
   Instant wake_at_ = Instant::max();
   std::uint64_t ticket_ = 0;
   std::size_t peer_bytes_ = 0;
-  bool has_backlog_ = false;
+  Bytes backlogs_;  // + for each beginning, and - for each end
   std::size_t requests_ = 0;
   std::size_t most_ = 0;
   bool held_ = false;

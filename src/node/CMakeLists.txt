@@ -154,6 +154,7 @@ kvorum_library(node
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
         tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc backup/partition_plan_test.cc tests/backup_test.cc
+        tests/distant_transfers_test.cc
         planning/replica_plan_test.cc tests/placed_databases_test.cc
         tests/placed_reports_test.cc
         members/replica_choice_test.cc tests/damaged_recovery_test.cc

@@ -12,6 +12,7 @@
 #include "base/prng.h"
 #include "base/test_size.h"
 #include "raft/test_cluster.h"
+#include "raft/transfer_windows.h"
 
 namespace kvorum::raft::test::fuzz_test {
 namespace {
@@ -27,7 +28,7 @@ struct Odds {
 
 class Storm {
  public:
-  explicit Storm(std::uint64_t seed) : prng_(seed), cluster_(setup(prng_, seed)) {
+  explicit Storm(std::uint64_t seed) : prng_(seed), cluster_(setup(prng_, seed, windows_)) {
     learners_ = cluster_.raft(1).config().learners;
     cluster_.on_drain = [this](Node& node) { judge(node); };
     odds_ = {prng_.below(20), prng_.below(10),     prng_.below(60),     prng_.below(6),
@@ -47,17 +48,19 @@ class Storm {
   std::size_t snapshots() const { return snapshots_; }
 
  private:
-  static ClusterSetup setup(Prng& prng, std::uint64_t seed) {
+  static ClusterSetup setup(Prng& prng, std::uint64_t seed, TransferWindows& windows) {
     ClusterSetup setup;
     const auto voters = 1 + prng.below(5);
     setup.voters.clear();
     for (unsigned id = 1; id <= voters; ++id) {
       setup.voters.push_back(id);
+      windows.set_round_trip(NodeId(id), seed % 2 == 0 ? 150ms : 0ms);
     }
     if (prng.chance(1, 3)) {
       setup.learners.push_back(static_cast<unsigned>(voters + 1));
     }
     setup.seed = seed;
+    setup.options.windows = &windows;
     setup.options.append_bytes = 50 + prng.below(400);
     setup.options.inflight_messages = 1 + prng.below(8);
     setup.options.inflight_bytes = 100 + prng.below(4000);
@@ -285,6 +288,7 @@ class Storm {
   }
 
   Prng prng_;
+  TransferWindows windows_;
   Cluster cluster_;
   Odds odds_{};
   std::vector<NodeId> learners_;

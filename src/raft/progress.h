@@ -55,6 +55,7 @@ struct SnapshotSend {
   ChunkQueue<SnapshotChunk> chunks;
   bool reading = false;   // the next chunk is asked of the host
   bool has_last = false;  // all chunks have been read
+  Instant sent_at;        // of the last chunk
   // So many chunks existed at the last rewind. Their rejections cause no other before a timeout.
   std::uint64_t read_at_rewind = 0;
 };

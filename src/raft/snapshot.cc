@@ -41,9 +41,11 @@ void Raft::Core::advance_snapshot(Peer& peer) {
   SnapshotSend& stream = *peer.snapshot;
   auto& chunks = stream.chunks;
   Duration pause = kBacklogPoll;
-  if (chunks.may_send() && now_.mono >= peer.paused_until) {
+  const bool has_waited = now_.mono >= stream.sent_at + TransferWindows::kMaxBacklogWait;
+  if ((has_waited ? chunks.has_unsent() : chunks.may_send()) && now_.mono >= peer.paused_until) {
     const auto& chunk = chunks.take_unsent();
     send(with_chunk(make(MessageType::kSnapshot, peer.node), stream, chunk));
+    stream.sent_at = now_.mono;
     pace_move(peer, chunk.data.size());
     pause = std::chrono::milliseconds(1 + chunk.data.size() / TransferWindows::kBytesPerMs);
   }

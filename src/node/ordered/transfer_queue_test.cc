@@ -86,6 +86,15 @@ TEST_F(TransferQueueTest, AnOversizedChunkIsPaidForWithTimeOrWithCredit) {
   EXPECT_EQ(drain(), 1U);
 }
 
+TEST_F(TransferQueueTest, ABacklogDelaysReadsForALimitedTime) {
+  runtime.windows().set_backlog(kPeer, true);
+  EXPECT_EQ(drain({load(), load(NodeId(3))}), 1U);
+  elapse(raft::TransferWindows::kMaxBacklogWait);
+  EXPECT_EQ(drain({load()}), 1U);
+  runtime.windows().set_backlog(kPeer, false);
+  EXPECT_EQ(drain(), 1U);
+}
+
 TEST_F(TransferQueueTest, LaterJobsWaitForTheCursorOfASnapshot) {
   EXPECT_EQ(drain({SnapshotJob{kMain, {kPeer, 0}}, load()}), 0U);
   ASSERT_EQ(out.disk.size(), 1U);
