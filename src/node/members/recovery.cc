@@ -40,7 +40,7 @@ class Recovery::StepRequest final : public PeerRequest {
     for (const auto node : nodes_) {
       query_.to = node;
       node == query_.from ? recovery_.on_query(queries_.ask_self(session.id, query_))
-                          : queries_.ask(session.id, query_);
+                          : void(queries_.ask(session.id, query_));
     }
     return {};
   }
