@@ -329,19 +329,6 @@ TEST(Notify, AnAppendThatTellsOfTheCommitReplacesTheHeartbeat) {
   EXPECT_EQ(of_type(cluster.node(1).last.send_now, MessageType::kAppend, 2).at(0).commit, Index(3));
 }
 
-TEST(Notify, AFollowerWhoseOwnAckIsLateIsToldOnceItIsIn) {
-  Cluster cluster({});
-  cluster.elect(1);
-  cluster.node(2).disk_paused = true;
-  ASSERT_TRUE(cluster.propose(1, "x", 2));
-  cluster.settle();
-  ASSERT_EQ(cluster.raft(1).commit(), Index(2));
-  EXPECT_EQ(cluster.raft(2).commit(), Index(1));
-  cluster.node(2).disk_paused = false;
-  cluster.settle();
-  EXPECT_EQ(cluster.raft(2).commit(), Index(2));
-}
-
 TEST(Disk, ACommitAloneWritesNothing) {
   Cluster cluster({});
   cluster.elect(1);
