@@ -4,4 +4,4 @@ kvorum_library(model
           commands/table.cc node_zones.cc
           status/decode.cc status/info.cc status/text.cc
   DEPS base
-  TESTS fault_test.cc model_test.cc node_zones_test.cc policy_test.cc status/status_test.cc)
+  TESTS fault_test.cc model_test.cc peer_ranking_test.cc node_zones_test.cc policy_test.cc status/status_test.cc)

@@ -140,6 +140,7 @@ kvorum_library(node
         resources/memory_plan_test.cc tests/client_memory_test.cc
         outbox_test.cc scheduling_test.cc tests/idle_partitions_test.cc
         session/block_pool_test.cc session/pipeline_test.cc session/test_connections.cc
+        cluster/peer_health_test.cc tests/nearest_test.cc
         staleness/meter_test.cc tests/staleness_test.cc
         tests/node_commands_test.cc tests/node_settings_test.cc
         stats/stats_module_test.cc tests/level_stats_test.cc

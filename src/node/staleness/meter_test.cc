@@ -261,6 +261,18 @@ TEST(StalenessProbe, SurvivesEncodingAndRejectsTruncatedBytes) {
   }
 }
 
+TEST_F(StalenessMeterTest, ReportsItsHealthOnlyOnceAllNodesCanReadIt) {
+  start(kPeerHealthSince - 1);
+  EXPECT_FALSE(sent().back().report.value().health);
+  meta.set(kVersionRowKey, std::to_string(kPeerHealthSince));
+  commit();
+  for (int interval = 0; interval < 3; ++interval) {
+    receive({});
+    run_for(kProbeInterval);
+  }
+  EXPECT_EQ(sent().back().report.value().health, (HealthReport{{{NodeId(2), 100ms}}, {}}));
+}
+
 TEST(VisibilityWindow, KeepsOnlyTheNewestSamples) {
   VisibilityWindow window;
   for (int sample = 1; sample <= 1000; ++sample) {
