@@ -197,7 +197,7 @@ void Faults::settle_rule(Open& open, const Call& call, const FaultAnswer& answer
                                    call.to.value(), answer.why)};
   } else if (answer.kind == FaultAnswer::Kind::kRefused) {
     open.error = open.error.value_or(generic(answer.why));
-  } else if (call.fallback) {
+  } else if (call.fallback && call.fallback != call.to) {
     send(open, {call.conn, call.command, call.fallback, NodeId()}, now);
   } else {
     auto& error = answer.kind == FaultAnswer::Kind::kAbsent ? open.skipped : open.error;

@@ -237,7 +237,7 @@ class AskedWithZones : public Asked {
     for (const auto kind : answers) {
       answer(kind, --back);
     }
-    return replies().back();
+    return replies().empty() ? "no reply" : replies().back();
   }
 };
 
