@@ -4,8 +4,6 @@ docs/reference/feature-benchmarks.md has the method."""
 import argparse
 import contextlib
 import csv
-import datetime
-import os
 import pathlib
 import re
 import statistics
@@ -15,6 +13,7 @@ from typing import Iterator
 
 from systems import NODES, ROOT, VALUE, Ours
 from harness import Connection, encode, wait_for
+from page_tables import write_section
 
 PAGE = pathlib.Path(ROOT, "docs", "reference", "feature-benchmarks.md")
 ROUNDS = 3
@@ -159,15 +158,6 @@ def table_line(row: Row) -> str:
             f"{value / baseline:.2f} |")
 
 
-def write_page(lines: list[str]) -> None:
-    model = re.findall(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
-    machine = f"{os.cpu_count()} cores" + (f" ({model[0]})" if model else "")
-    before, _, after = re.split(r"(?s)(?<=<!-- merge -->\n)(.*)(?=<!-- /merge -->)",
-                                PAGE.read_text("utf-8"))
-    table = "\n".join([f"{machine}, {datetime.date.today()}:", "", *lines])
-    PAGE.write_text(f"{before}\n{table}\n\n{after}", "utf-8")
-
-
 PARTS = {"collections": collections, "counters": counters, "memory": memory}
 
 
@@ -186,7 +176,7 @@ def main() -> None:
                 lines.append(table_line(row))
                 print(lines[-1], flush=True)
     if options.write:
-        write_page(lines)
+        write_section(PAGE, "merge", lines)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from typing import Sequence
+from typing import Any, Sequence
 
 ROOT = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
@@ -135,7 +135,7 @@ class Processes:
         self.dir = tempfile.mkdtemp(prefix=f"{self.name}-")
         self.members = {}
 
-    def port(self, node):
+    def port(self, node: int) -> int:
         return self.base + node - 1
 
     def folder(self, node):
@@ -146,7 +146,7 @@ class Processes:
     def command(self, node):
         raise NotImplementedError
 
-    def start(self, node):
+    def start(self, node: int) -> None:
         with open(os.path.join(self.folder(node), "output"), "ab") as output:
             self.members[node] = subprocess.Popen(self.command(node), stdout=output, stderr=output)
 
@@ -163,7 +163,7 @@ class Processes:
     def save(self):
         """As Ours.save()."""
 
-    def close(self):
+    def close(self) -> None:
         for node in self.members:
             self.kill(node)
         shutil.rmtree(self.dir, ignore_errors=True)
@@ -234,7 +234,7 @@ class Etcd(Processes):
     name = "etcd"
     packages = "etcd-server golang-go golang-etcd-server-dev"
 
-    def __init__(self):
+    def __init__(self) -> None:
         super().__init__()
         for node in NODES:
             self.start(node)
@@ -246,11 +246,11 @@ class Etcd(Processes):
                     and os.path.isdir("/usr/share/gocode/src/go.etcd.io/etcd"))
 
     @staticmethod
-    def version():
+    def version() -> str:
         words = subprocess.run(["etcd", "--version"], capture_output=True, text=True, check=True)
         return re.search(r"etcd Version: (\S+)", words.stdout)[1]
 
-    def command(self, node):
+    def command(self, node: int) -> list[str]:
         def url(number, offset):
             return f"http://127.0.0.1:{self.port(number) + offset}"
 
@@ -261,7 +261,7 @@ class Etcd(Processes):
                 "--initial-advertise-peer-urls", url(node, 1000),
                 "--initial-cluster", every, "--initial-cluster-state", "new"]
 
-    def ask(self, node, path, timeout=5.0, **body):
+    def ask(self, node: int, path: str, timeout: float = 5.0, **body: object) -> Any:
         connection = http.client.HTTPConnection("127.0.0.1", self.port(node), timeout=timeout)
         try:
             connection.request("POST", path, json.dumps(body))
@@ -273,7 +273,7 @@ class Etcd(Processes):
         finally:
             connection.close()
 
-    def leader(self):
+    def leader(self) -> int | None:
         for node in NODES:
             with contextlib.suppress(OSError):
                 status = self.ask(node, "/v3/maintenance/status")
@@ -282,7 +282,7 @@ class Etcd(Processes):
         return None
 
     @staticmethod
-    def pair(name, value):
+    def pair(name: str, value: str) -> dict[str, object]:
         return {"key": base64.b64encode(name.encode()).decode(),
                 "value": base64.b64encode(value.encode()).decode()}
 
