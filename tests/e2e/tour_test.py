@@ -48,6 +48,12 @@ class TrialClusters(unittest.TestCase):
         self.assertGreater(reader.follow("operating/limits.md"), 12)
         self.assertGreater(reader.follow("operating/scaling.md"), 18)
 
+    def test_the_guide_to_regions(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-"))
+        base = free_base_port(6)
+        reader = self.enterContext(PageRunner(folder, base, cluster_ports(7101, base, 6)))
+        self.assertGreater(reader.follow("operating/regions.md"), 14)
+
 
 class CourseFormats(unittest.TestCase):
     def test_every_command_in_reading_order(self):
