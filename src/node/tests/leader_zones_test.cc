@@ -66,6 +66,11 @@ class LeaderZones : public PlacementFixture {
       }
     }
   }
+  void break_link(std::uint32_t a, std::uint32_t b) {
+    cluster->cut(a, b);
+    cluster->node(a).node->peer_down(NodeId(b), cluster->now());
+    cluster->node(b).node->peer_down(NodeId(a), cluster->now());
+  }
   // Sends writes without waiting for their replies.
   void write_for(std::uint32_t node, Duration time) {
     for (const auto end = cluster->now().mono + time; cluster->now().mono < end;) {
@@ -99,7 +104,7 @@ TEST_F(LeaderZones, AnOlderClusterRefusesThemAndStillRepairsALink) {
   EXPECT_THAT(prefer("z1"), HasSubstr("until all nodes run this version"));
   ASSERT_EQ(admin("KV.LEAD"), "OK");
   ASSERT_TRUE(gets_all(1));
-  cluster->cut(1, 2);
+  break_link(1, 2);
   EXPECT_TRUE(gets_all(3));
   expect_rest();
 }
@@ -194,7 +199,7 @@ TEST_F(LeaderZones, ABrokenLinkIsRepairedBesideADeadNodeAndPinsNothing) {
   ASSERT_EQ(prefer("z1"), "OK");
   ASSERT_TRUE(gets_all(1));
   cluster->crash(4);
-  cluster->cut(1, 2);
+  break_link(1, 2);
   EXPECT_TRUE(gets_all(3));
   expect_rest(40s);
   cluster->heal();
@@ -205,7 +210,7 @@ TEST_F(LeaderZones, ALearnerGetsALeaderThatItReaches) {
   partitions = 1;
   start_in_zones(6, 3);
   const auto learner = group(1, 1)->config().learners.at(0).value();
-  cluster->cut(learner, leader(1));
+  break_link(learner, leader(1));
   cluster->run_for(5s);
   EXPECT_EQ(cluster->ask(learner, "SET k v"), "OK");
   expect_rest();
