@@ -146,7 +146,7 @@ LeaderSituation LeaderBalancer::situation_of(const Partition& partition) const {
   group.voters.reserve(config.voters.size());
   for (const auto node : config.voters) {
     group.voters.push_back({node, zone_position(keyspace, deps_.membership.list().find(node)),
-                            links_.distance_to_majority(node, config.voters),
+                            links_.distance_to_majority(node, config.voters, group.leader),
                             links_.links_of(node) & replicas});
   }
   return group;

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <functional>
 #include <set>
 
 #include "base/prng.h"
@@ -133,27 +135,6 @@ TEST(LeaderTenureTest, ATransferThatAlwaysFailsIsRarelyRepeated) {
   EXPECT_EQ(attempts, 8);
 }
 
-// The home's faults are too short for LinkHistory to notice.
-TEST(LeaderTenureTest, AHomeThatLosesItsLeaderOnceAMinuteCausesFewChanges) {
-  const NodeId home(1);
-  LeaderTenure tenure;
-  auto leader = home;
-  std::uint64_t changes = 0;
-  for (int second = 0; second < 3600; ++second) {
-    const Instant now(second * 1s);
-    tenure.observe(Term(1 + changes), leader, now, [&](NodeId former) { return former == home; });
-    if (leader == home && second % 60 == 0) {
-      leader = NodeId(2);
-      ++changes;
-    } else if (leader != home && tenure.eligibility(home, now) == kForPreference) {
-      tenure.on_transfer(leader = home, now + 2s);
-      ++changes;
-    }
-  }
-  EXPECT_GT(changes, 4U);
-  EXPECT_LE(changes, 15U);
-}
-
 // As node 1 sees three members.
 struct LinkHistoryTest : testing::Test {
   void pass(int seconds, Duration round_trip = 1ms, bool is_busy = false) {
@@ -167,7 +148,7 @@ struct LinkHistoryTest : testing::Test {
       history.add(NodeId(1), {now += 1s, nodes, connected, link, is_busy});
     }
   }
-  auto distance() const { return history.distance_to_majority(NodeId(1), nodes); }
+  auto distance() const { return history.distance_to_majority(NodeId(1), nodes, NodeId(1)); }
   Eligibility after_healing(std::uint32_t node) {
     broken.clear();
     pass(1);
@@ -185,6 +166,7 @@ TEST_F(LinkHistoryTest, LoadIsNoDistance) {
   pass(3600, 80ms, true);
   pass(30, 80ms);
   EXPECT_EQ(distance(), 1ms);
+  EXPECT_EQ(history.distance_to_majority(NodeId(2), nodes, NodeId(1)), 80ms);
   pass(30, 80ms);
   EXPECT_EQ(distance(), 80ms);
   pass(1, 2ms, true);
@@ -216,6 +198,94 @@ TEST_F(LinkHistoryTest, OnlyALastingBreakStrandsAMember) {
   EXPECT_EQ(history.stranded(), 0U);
   pass(1);
   EXPECT_EQ(history.stranded(), 0b100U);
+}
+
+// Three groups on three nodes, with instant elections and transfers. Only node 1 has faults.
+class LeaderHour : public testing::Test {
+ protected:
+  // `links_at` returns the state of node 1's links. The result is that of the most restless group.
+  std::uint64_t count_changes(const std::function<LinkHistory::Link(int second)>& links_at) {
+    history_ = {};
+    groups_ = {{NodeId(1)}, {NodeId(has_home ? 1 : 2)}, {NodeId(has_home ? 1 : 3)}};
+    for (int second = 0; second < 3600; ++second) {
+      const auto own = links_at(second);
+      const auto link = [&](NodeId a, NodeId) {
+        return a == NodeId(1) ? own : LinkHistory::Link{true, other_round_trip};
+      };
+      history_.add(NodeId(2), {now_ += 1s, nodes_, nodes_, link});
+      for (auto& group : groups_) {
+        if (group.leader == NodeId(1) && !own.works) {
+          group.elect(NodeId(2));
+        }
+        balance(group);
+      }
+    }
+    return std::ranges::max(groups_, {}, &Group::changes).changes;
+  }
+
+  bool has_home = false;
+  Duration other_round_trip = 1ms;
+
+ private:
+  struct Group {
+    NodeId leader;
+    std::uint64_t changes = 0;
+    LeaderTenure tenure = {};
+
+    void elect(NodeId node) {
+      leader = node;
+      ++changes;
+    }
+  };
+
+  LeaderSituation situation_of(const Group& group) const {
+    LeaderSituation situation{.leader = group.leader, .voters = {}, .balances_counts = true};
+    for (const auto node : nodes_) {
+      situation.voters.push_back(
+          {node, has_home && node == NodeId(1) ? std::optional<std::size_t>(0) : std::nullopt,
+           history_.distance_to_majority(node, nodes_, group.leader), history_.links_of(node),
+           static_cast<std::size_t>(std::ranges::count(groups_, node, &Group::leader)),
+           std::min(history_.eligibility(node, now_), group.tenure.eligibility(node, now_))});
+    }
+    return situation;
+  }
+  void balance(Group& group) {
+    group.tenure.observe(Term(1 + group.changes), group.leader, now_,
+                         [&](NodeId former) { return was_displaced(situation_of(group), former); });
+    if (const auto move = choose_leader(situation_of(group))) {
+      group.tenure.on_transfer(move->target, now_ + 2s);
+      group.elect(move->target);
+    }
+  }
+
+  std::vector<NodeId> nodes_{NodeId(1), NodeId(2), NodeId(3)};
+  std::vector<Group> groups_;
+  LinkHistory history_;
+  Instant now_;
+};
+
+TEST_F(LeaderHour, ANodeThatFailsOnceAMinuteCausesAtMost15Changes) {
+  for (const bool is_home : {true, false}) {
+    has_home = is_home;
+    for (const int outage : {1, 3, 10, 25}) {
+      const auto changes = count_changes(
+          [outage](int second) { return LinkHistory::Link{second % 60 < 60 - outage}; });
+      EXPECT_GE(changes, 2U) << is_home << ' ' << outage;
+      EXPECT_LE(changes, 15U) << is_home << ' ' << outage;
+    }
+  }
+}
+
+TEST_F(LeaderHour, JitterAroundADistanceLimitMovesALeaderAtMostOnce) {
+  for (const Duration limit : {20ms, 105ms}) {
+    other_round_trip = limit == 20ms ? 2ms : 70ms;
+    for (const int phase : {5, 75}) {
+      const auto jitter = [&](int second) {
+        return LinkHistory::Link{true, limit + (second / phase % 2 == 0 ? -2ms : 2ms)};
+      };
+      EXPECT_EQ(count_changes(jitter), phase < LinkHistory::kDistanceWindow ? 0U : 1U);
+    }
+  }
 }
 
 }  // namespace

@@ -15,7 +15,8 @@ void LinkHistory::Distance::add(Duration round_trip, bool is_busy) {
   // A peer may report any number, and the choice of a leader calculates with it.
   constexpr Duration kLongest = 60s;
   unmeasured_for = 0;
-  current = std::min(current, std::clamp(round_trip, Duration(), kLongest));
+  latest = std::clamp(round_trip, Duration(), kLongest);
+  current = std::min(current, latest);
   if (!is_busy && ++idle_samples == kDistanceWindow) {
     previous = std::exchange(current, Duration::max());
     idle_samples = 0;
@@ -92,7 +93,8 @@ bool LinkHistory::has_broken_link(MemberBits nodes) const {
 }
 
 std::optional<Duration> LinkHistory::distance_to_majority(NodeId voter,
-                                                          const std::vector<NodeId>& voters) const {
+                                                          const std::vector<NodeId>& voters,
+                                                          NodeId leader) const {
   std::vector<Duration> trips;
   trips.reserve(voters.size());
   for (const auto other : voters) {
@@ -100,7 +102,8 @@ std::optional<Duration> LinkHistory::distance_to_majority(NodeId voter,
       trips.emplace_back();
     } else if (const auto known = distances_.find(std::minmax(voter, other));
                known != distances_.end()) {
-      trips.push_back(std::min(known->second.current, known->second.previous));
+      const auto& link = known->second;
+      trips.push_back(voter == leader ? std::min(link.current, link.previous) : link.latest);
     }
   }
   std::ranges::sort(trips);

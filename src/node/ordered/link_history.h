@@ -41,9 +41,10 @@ class LinkHistory {
   MemberBits stranded() const { return stranded_; }
   // Whether two of these members are running and have no link.
   bool has_broken_link(MemberBits nodes) const;
-  // Empty if too few of the voter's links are measured.
-  std::optional<Duration> distance_to_majority(NodeId voter,
-                                               const std::vector<NodeId>& voters) const;
+  // The leader counts with its shortest recent round trips, and a follower with its latest ones, so
+  // that neither load nor an outdated minimum moves a leader. Empty if too few links are measured.
+  std::optional<Duration> distance_to_majority(NodeId voter, const std::vector<NodeId>& voters,
+                                               NodeId leader) const;
   Eligibility eligibility(NodeId node, Instant now) const;
 
  private:
@@ -60,6 +61,7 @@ class LinkHistory {
   struct Distance {
     Duration current = Duration::max();
     Duration previous = Duration::max();
+    Duration latest{};
     int idle_samples = 0;
     int unmeasured_for = 0;
 

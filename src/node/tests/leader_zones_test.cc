@@ -19,17 +19,9 @@ class LeaderZones : public PlacementFixture {
           options.zone = fmt::format("{}{}", zone_prefix, (options.self.value() - 1) % zones + 1);
           options.main.partitions = partitions;
           options.databases = 1;
-          options.heartbeat *= slowdown;
-          options.election_timeout *= slowdown;
         },
         version);
     settle();
-  }
-  // Few groups and few heartbeats make an hour cheap.
-  void start_for_an_hour(std::uint32_t partition_count) {
-    partitions = partition_count;
-    slowdown = 5;
-    start_in_zones(3, 3);
   }
   std::string admin(const std::string& line) { return cluster->ask(any(), line); }
   std::string prefer(const std::string& zones) {
@@ -80,7 +72,6 @@ class LeaderZones : public PlacementFixture {
   }
 
   std::uint32_t partitions = kPartitions;
-  int slowdown = 1;
   std::string zone_prefix = "z";
 };
 
@@ -214,35 +205,6 @@ TEST_F(LeaderZones, ALearnerGetsALeaderThatItReaches) {
   cluster->run_for(5s);
   EXPECT_EQ(cluster->ask(learner, "SET k v"), "OK");
   expect_rest();
-}
-
-TEST_F(LeaderZones, AHomeThatFailsOnceAMinuteCausesFewChangesInAnHour) {
-  start_for_an_hour(1);
-  ASSERT_EQ(prefer("z1"), "OK");
-  ASSERT_TRUE(gets_all(1));
-  cluster->run_for(2s);
-  const auto before = terms();
-  for (int minute = 0; minute < 60; ++minute) {
-    cluster->isolate(1);
-    cluster->run_for(10s);
-    cluster->heal();
-    cluster->run_for(50s);
-  }
-  EXPECT_LE(terms() - before, 15U);
-}
-
-// Each phase is longer than the window of LinkHistory, which hides faster jitter.
-TEST_F(LeaderZones, JitterAroundTheDistanceLimitCausesFewChangesInAnHour) {
-  start_for_an_hour(3);
-  set_round_trip(2, 200ms);
-  set_round_trip(3, 200ms);
-  cluster->run_for(15s);
-  const auto before = terms();
-  for (int phase = 0; phase < 48; ++phase) {
-    set_round_trip(1, phase % 2 == 0 ? 340ms : 270ms);
-    cluster->run_for(75s);
-  }
-  EXPECT_EQ(terms() - before, 1U);
 }
 
 }  // namespace
