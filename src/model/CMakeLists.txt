@@ -1,7 +1,9 @@
 kvorum_library(model
   SOURCES command.cc entry.cc fault.cc history.cc keyspace.cc level.cc main_words.cc meta.cc
-          members.cc peer_command.cc peer_ranking.cc placement.cc policy.cc provided_level.cc receipt.cc spelling.cc
+          members.cc peer_command.cc peer_ranking.cc placement.cc policy.cc provided_level.cc
+          receipt.cc spelling.cc
           commands/table.cc node_zones.cc
           status/decode.cc status/info.cc status/text.cc
   DEPS base
-  TESTS fault_test.cc model_test.cc peer_ranking_test.cc node_zones_test.cc policy_test.cc status/status_test.cc)
+  TESTS fault_test.cc model_test.cc peer_ranking_test.cc node_zones_test.cc policy_test.cc
+          status/status_test.cc)
