@@ -42,6 +42,12 @@ bool Evaluator::submit(SharedBytes run, NodeId from, bool needs_evaluation, Now 
   if (place != queue_.end()) {  // resent, perhaps with commands withdrawn
     queued_bytes_ -= place->run->size();
   } else if (queued_bytes_ - (series_ ? queue_.front().run->size() : 0) < kMaxQueuedBytes) {
+    // A run that was lost goes before its successors, unless work on the queue has begun.
+    if (!batch_ && !series_) {
+      place = std::ranges::find_if(queue_, [&](const Queued& one) {
+        return one.client == head->client && one.first_seq > head->first_seq;
+      });
+    }
     place = queue_.emplace(place);
   } else {
     return false;

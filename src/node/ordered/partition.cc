@@ -235,6 +235,11 @@ bool Partition::end_iteration() {
     runtime.continue_at_once();
   }
   const bool idle = is_idle();
+  if (!idle) {
+    proposer_.end_iteration(now);
+    read_index_.end_iteration();
+    lease_index_.end_iteration();
+  }
   if (!poll_.is_pending() && (!idle || has_key_due_by(now + kHousekeepingInterval))) {
     poll_.set(raft::next_heartbeat(now, runtime.options().heartbeat));
   }

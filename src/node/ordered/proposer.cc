@@ -64,14 +64,10 @@ Duration Proposer::resend_interval() const {
 }
 
 void Proposer::on_applied(std::uint64_t done_before, Now now) {
-  if (outbox_.done() != done_before) {
-    on_progress(outbox_.done() - done_before, now);
+  const auto commands = outbox_.done() - done_before;
+  if (commands == 0) {
+    return;
   }
-  const auto next = overlap_.next_start();
-  next_run_.set(outbox_.has_open() && next > now.mono ? next : Instant::max());
-}
-
-void Proposer::on_progress(std::uint64_t commands, Now now) {
   const auto took = overlap_.on_finished(outbox_.done(), now.mono);
   resend_wait_ = Duration();
   if (delayed_resend_.is_set()) {

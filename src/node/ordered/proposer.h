@@ -49,6 +49,11 @@ class Proposer {
 
   bool needs_drain() const;
   void drain(Evaluator& evaluator, Output& out, Now now);
+  // Also after an iteration without a drain, in which commands may have arrived.
+  void end_iteration(Instant now) {
+    const auto next = overlap_.next_start();
+    next_run_.set(outbox_.has_open() && next > now ? next : Instant::max());
+  }
 
  private:
   struct Forwarded {
@@ -62,7 +67,6 @@ class Proposer {
   // Whether the open run waits for more commands.
   bool holds_back() const;
   void seal(Now now);
-  void on_progress(std::uint64_t commands, Now now);
   // How long a resend may take to have its effect.
   Duration resend_interval() const;
 

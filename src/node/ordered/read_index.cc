@@ -102,7 +102,6 @@ void ReadIndex::finish_rounds(const raft::Output& effects, Index applied_index) 
   if (ready > 0) {
     overlap_.on_finished(waiting_[ready - 1].tag, runtime_.now().mono);
   }
-  next_round_.set(barrier_open_ && !is_round_due() ? overlap_.next_start() : Instant::max());
   for (; ready > 0; --ready) {
     confirmed_ = waiting_.front().tag;
     confirmed_by_lease_ = waiting_.front().by_lease;

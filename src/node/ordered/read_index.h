@@ -47,6 +47,9 @@ class ReadIndex {
   void start_rounds(RaftGroup& group, Now now);
   // Takes Raft's results, and wakes the reads whose index is applied.
   void finish_rounds(const raft::Output& effects, Index applied_index);
+  void end_iteration() {
+    next_round_.set(barrier_open_ && !is_round_due() ? overlap_.next_start() : Instant::max());
+  }
 
  private:
   // The two kinds of rounds share Raft's tags.
