@@ -381,11 +381,6 @@ void Replica::sweep() {
   dispatch_.feed.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
-  for (const auto node : cluster_.membership.nodes()) {
-    if (const auto time = cluster_.peer_health.round_trip(options_.self, node)) {
-      runtime_.windows().set_round_trip(node, *time);
-    }
-  }
   scans_.begin_round();
   if (forwarding_.hosted.is_stopping()) {
     ordered_.leadership.transfer_all();  // a transfer can fail, and a balancer can return a group

@@ -387,6 +387,8 @@ void Raft::Core::on_retry(Peer& peer) {
   } else if (!is_silent(peer)) {
     peer.retry_wait = std::min(2 * peer.retry_wait, 8 * options_.election_timeout);
     send_again(peer);
+  } else if (peer.snapshot) {
+    on_snapshot_silence(peer);
   }
 }
 

@@ -193,6 +193,7 @@ class Raft::Core {
   void begin_snapshot(Peer& peer);
   void advance_snapshot(Peer& peer);
   void retry_snapshot(Peer& peer);
+  void on_snapshot_silence(Peer& peer);
   void on_chunk_rejected(Peer& peer, std::uint64_t chunk);
   void on_snapshot(const Message& message);
   void on_snapshot_reply(const Message& message);

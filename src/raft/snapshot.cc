@@ -8,6 +8,7 @@ namespace kvorum::raft {
 namespace {
 
 constexpr Duration kBacklogPoll = 2ms;
+constexpr Duration kMaxSnapshotSilence = 60s;
 
 Message with_chunk(Message message, const SnapshotSend& stream, const SnapshotChunk& chunk) {
   message.snapshot = *stream.meta;
@@ -83,6 +84,15 @@ void Raft::Core::retry_snapshot(Peer& peer) {
   }
   stream.read_at_rewind = 0;
   advance_snapshot(peer);
+}
+
+// A dead follower must not keep the memory that other transfers need for their windows.
+void Raft::Core::on_snapshot_silence(Peer& peer) {
+  if (const auto deadline = peer.alive_at() + kMaxSnapshotSilence; now_.mono < deadline) {
+    peer.retry_at = deadline;
+  } else {
+    abandon(*peer.snapshot);
+  }
 }
 
 void Raft::Core::step(SnapshotChunk chunk, Now now) {

@@ -118,6 +118,12 @@ void TimedOverlap::run() {
   await_replies();
   request(follower_, "INCR", true);  // no later entry carries its commit
   await_replies();
+  for (const auto* const command : {"INCR", "GET"}) {  // only its timer starts the second one
+    request(leader_, command, true);
+    caller_.run_for(node::Overlap::kMinInterval / 2);
+    request(leader_, command, true);
+    await_replies();
+  }
   lose_a_batch();
   if (!complaint_.empty() && group().term() == term && group().config_index() == config &&
       group().role() == raft::Role::kLeader) {

@@ -212,9 +212,10 @@ void PageReader::serve(const Query& query, bool again) {
   queries_.reply(std::move(answer));
 }
 
+// Values arrive in the order of their pages, so those behind a waiting page are not read again.
 void PageReader::on_fetched() {
   for (const auto& query : std::exchange(held_, {})) {
-    serve(query, true);
+    held_.empty() ? serve(query, true) : held_.push_back(query);
   }
 }
 

@@ -89,7 +89,14 @@ void RemoteLane::tick() {
     const bool moves_wait = is_replaced && wait_ && received_bytes_ == 0 &&
                             deps_.hosts.is_worth_moving(partition_, host_, best) &&
                             wait_->try_follow(best);
-    if (moves_wait || (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves))) {
+    // A follower that has lost its leader would hold them until their timeout.
+    const bool moves_reads = is_replaced && received_bytes_ == 0 &&
+                             !deps_.cluster.peer_health.ranking().is_ready(host_, partition_) &&
+                             deps_.cluster.peer_health.ranking().is_ready(best, partition_) &&
+                             std::ranges::none_of(open_, [](const LaneCall* call) {
+                               return call->writes || call->blocks;
+                             });
+    if (moves_wait || moves_reads || (is_draining_ && KVORUM_MUTANT(kBusyLaneMoves))) {
       restart();
     } else if (is_replaced && host_ != deps_.runtime.self() &&
                host_ != deps_.hosts.leader(partition_) &&

@@ -17,9 +17,10 @@ void LinkHistory::Distance::add(Duration round_trip, bool is_busy) {
   unmeasured_for = 0;
   latest = std::clamp(round_trip, Duration(), kLongest);
   current = std::min(current, latest);
-  if (!is_busy && ++idle_samples == kDistanceWindow) {
+  fill += is_busy ? 1 : kBusySamplesPerIdle;
+  if (fill >= kDistanceWindow * kBusySamplesPerIdle) {
     previous = std::exchange(current, Duration::max());
-    idle_samples = 0;
+    fill = 0;
   }
 }
 

@@ -18,6 +18,7 @@ class LinkHistory {
   // Both count samples. A shorter fault may only mean that some reports are late.
   static constexpr int kLastingFault = 3;
   static constexpr int kDistanceWindow = 30;
+  static constexpr int kBusySamplesPerIdle = 10;
 
   struct Link {
     bool works = false;  // in both directions
@@ -56,13 +57,13 @@ class LinkHistory {
     int stranded_for = 0;
     LeaderBackoff backoff;
   };
-  // The shortest round trips of this window and of the one before. Only samples without load fill
-  // a window, so load never makes a link longer.
+  // The shortest round trips of this window and of the one before. Samples under load fill a
+  // window more slowly, so that a peak of load does not make a link longer.
   struct Distance {
     Duration current = Duration::max();
     Duration previous = Duration::max();
     Duration latest{};
-    int idle_samples = 0;
+    int fill = 0;
     int unmeasured_for = 0;
 
     void add(Duration round_trip, bool is_busy);

@@ -37,7 +37,7 @@ class ReplicaPlanner {
     }
     for (const auto* keyspace : placed_in(table)) {
       drafts_.push_back(
-          {*keyspace, keyspace->placement.replicas, avoided_nodes(*keyspace),
+          {*keyspace, keyspace->placement.replicas, avoided_nodes(*keyspace, table.members),
            KVORUM_MUTANT(kNoHomeReplica) ? Nodes() : home_nodes(*keyspace, table.members)});
       update_loads(drafts_.back(), std::plus());
     }
@@ -90,8 +90,10 @@ class ReplicaPlanner {
     }
   }
 
-  // A partition that has lost a replica does not wait for the best node, if another can take it.
-  Nodes avoided_nodes(const Keyspace& keyspace) const {
+  // A partition that has lost a replica, or needs one at home, does not wait for the best node, if
+  // another can take it.
+  Nodes avoided_nodes(const Keyspace& keyspace, const MemberList& list) const {
+    const auto home = home_nodes(keyspace, list);
     auto able = active_;
     for (const auto id : partitions_of(keyspace)) {
       const auto& set = keyspace.placement.replicas[keyspace.ordinal(id)];
@@ -99,6 +101,12 @@ class ReplicaPlanner {
         std::erase_if(able, [&](NodeId node) {
           return !has_node(set, node) && !receiving_obstacle(node, id, false, view_).empty();
         });
+      } else if (lacks_home(set, home)) {
+        auto blocked = home;
+        std::erase_if(blocked, [&](NodeId node) {
+          return receiving_obstacle(node, id, false, view_).empty();
+        });
+        able = blocked == home ? able : nodes_except(able, blocked);
       }
     }
     return nodes_except(active_, able);

@@ -17,6 +17,11 @@ void StalenessModule::drain() {
     return;
   }
   deps_.leaderless.set_ranking(deps_.cluster.peer_health.ranking());
+  for (const auto node : deps_.cluster.membership.nodes()) {
+    if (const auto time = deps_.cluster.peer_health.round_trip(deps_.runtime.self(), node)) {
+      deps_.runtime.windows().set_round_trip(node, *time);
+    }
+  }
   if (const auto ticket = deps_.leaderless.awaited_ticket(); ticket != awaited_ticket_) {
     awaited_ticket_ = ticket;
     awaited_since_ = deps_.runtime.now().mono;
@@ -48,7 +53,9 @@ bool StalenessModule::is_visible(const WriteMark& mark, ReplicaId source) const 
 
 bool StalenessModule::is_unready(PartitionId id) const {
   if (const auto* partition = deps_.partitions.find(id)) {
-    return !partition->serves() || !partition->raft().leader() || partition->is_catching_up();
+    return !partition->serves() || partition->is_catching_up() ||
+           !deps_.cluster.peer_health.answers(partition->raft().leader()) ||
+           !deps_.partitions.group0().serves() || deps_.disk.is_low();
   }
   const auto& core = deps_.leaderless.core();
   const bool is_stalled =
