@@ -119,7 +119,7 @@ def main() -> None:
     flags = parser.parse_args()
     if flags.size_mb < 1 or flags.round_trip_ms < 2:
         parser.error("the size must be at least 1 MB, and the round trip at least 2 ms")
-    with contextlib.closing(ForwardingCluster(4, "--faults")) as cluster:
+    with contextlib.closing(ForwardingCluster(4)) as cluster:
         seconds, new_terms = measure(cluster, flags.size_mb, flags.round_trip_ms)
     print(f"kvorum {systems.Ours.version()}, {flags.size_mb} MB per transfer, round trips of "
           f"{flags.round_trip_ms} ms.\n\n| Transfer | Seconds | MB/s |\n|---|---:|---:|")

@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "kv/machine.h"
+#include "model/meta.h"
+#include "model/partitions.h"
 #include "node/backup/format.h"
 #include "sim/chance.h"
 
@@ -32,6 +34,9 @@ constexpr Duration kRoundTripMeasuringTime = 3s;
 // Other messages wait behind at most this much of a snapshot.
 constexpr std::int64_t kMaxSnapshotQueueBytes = 1 << 20;
 constexpr std::int64_t kLongValueKb = 256;
+// Unless a leader changes, a backup's first attempt at a cut must succeed.
+constexpr int kCutRoundTrips = 4;
+constexpr Duration kCutWorkTime = 400ms;
 
 // The keys of fill() that a backup has in the keyspace.
 std::int64_t count_bulk_keys(ByteView file, const Keyspace& keyspace) {
@@ -67,6 +72,7 @@ class TimedTransfer {
   using Kind = TimedOperation::Kind;
 
   NodeId leader() const { return cluster_.leader(partition_).value_or(NodeId(1)); }
+  std::vector<std::optional<NodeId>> all_leaders() const;
   NodeId farthest_from_leader(bool votes) const;
   void fill(const std::string& keyspace);
   void measure_round_trips();
@@ -85,6 +91,16 @@ class TimedTransfer {
   PartitionId partition_;
   std::int64_t keys_ = 0;
 };
+
+std::vector<std::optional<NodeId>> TimedTransfer::all_leaders() const {
+  std::vector leaders{cluster_.leader(kMetaPartition)};
+  for (const auto& keyspace : cluster_.table().keyspaces) {
+    for (const auto id : partitions_of(keyspace)) {
+      leaders.push_back(keyspace.leaderless() ? std::nullopt : cluster_.leader(id));
+    }
+  }
+  return leaders;
+}
 
 // Prefers the nodes that vote in the partition, or those that do not.
 NodeId TimedTransfer::farthest_from_leader(bool votes) const {
@@ -212,9 +228,14 @@ void TimedTransfer::download(const std::string& filled) {
   const auto conn = caller_.open(receiver);
   std::optional<std::string> outcome;
   Bytes file;
+  const auto leaders = all_leaders();
+  const auto cut_deadline =
+      cluster_.events().now() + kCutRoundTrips * check_.longest_round_trip() + kCutWorkTime;
   Caller::Done on_piece = [&](const wire::Reply& reply) {
     if (reply.is_error()) {
       outcome = reply.text;
+    } else if (file.empty() && cluster_.events().now() > cut_deadline && all_leaders() == leaders) {
+      outcome = "a late cut";
     } else if (reply.is_nil()) {
       const auto keys = count_bulk_keys(file, *cluster_.table().find(ByteView(filled)));
       outcome = keys == keys_ ? "" : fmt::format("{} of {} keys", keys, keys_);
