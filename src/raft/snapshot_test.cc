@@ -102,6 +102,16 @@ TEST_F(SnapshotWindow, ARestartedFollowerGetsANewStream) {
   EXPECT_EQ(streams.size(), 2U);
 }
 
+TEST_F(SnapshotWindow, ADeadFollowerReleasesItsWindow) {
+  cluster.node(3).disk_paused = true;
+  begin();
+  cluster.crash(3);
+  cluster.run_for(61s);
+  EXPECT_EQ(windows.held_bytes(), 0U);
+  cluster.restart(3);
+  finish();
+}
+
 TEST_F(SnapshotWindow, ABacklogLeavesOneChunkInFlight) {
   windows.set_backlog(kFollower, true);
   cluster.node(3).disk_paused = true;

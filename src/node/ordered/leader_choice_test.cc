@@ -161,9 +161,9 @@ struct LinkHistoryTest : testing::Test {
   Instant now;
 };
 
-TEST_F(LinkHistoryTest, LoadIsNoDistance) {
+TEST_F(LinkHistoryTest, APeakOfLoadIsNoDistance) {
   pass(1);
-  pass(3600, 80ms, true);
+  pass(200, 80ms, true);
   pass(30, 80ms);
   EXPECT_EQ(distance(), 1ms);
   EXPECT_EQ(history.distance_to_majority(NodeId(2), nodes, NodeId(1)), 80ms);
@@ -171,6 +171,8 @@ TEST_F(LinkHistoryTest, LoadIsNoDistance) {
   EXPECT_EQ(distance(), 80ms);
   pass(1, 2ms, true);
   EXPECT_EQ(distance(), 2ms);
+  pass(600, 80ms, true);
+  EXPECT_EQ(distance(), 80ms);
 }
 
 TEST_F(LinkHistoryTest, ADeadNodeIsNeitherStrandedNorTheFaultOfOthers) {

@@ -106,6 +106,24 @@ TEST_F(ReplicaPlanTest, EveryPartitionKeepsAReplicaInItsHomeZone) {
   settle([&] { EXPECT_THAT(sets, Each(testing::Contains(testing::AnyOf(NodeId(1), NodeId(6))))); });
 }
 
+TEST_F(ReplicaPlanTest, AHomeNodeThatIsDownDelaysNoReplica) {
+  add_nodes(10, 5);
+  place(1, kGiB, 12);
+  settle();
+  auto& keyspace = table.keyspaces.front();
+  keyspace.leader_zones = {"z1"};
+  std::erase(view.up, NodeId(6));
+  auto before = keyspace.placement.replicas;
+  keyspace.placement.nodes.clear();
+  for (int step = 0; step < 100; ++step) {
+    report_completion();
+    advance_replica_moves(table, view);
+  }
+  EXPECT_NE(keyspace.placement.replicas, before);
+  EXPECT_THAT(keyspace.placement.replicas,
+              Each(testing::Contains(testing::AnyOf(NodeId(1), NodeId(6)))));
+}
+
 TEST_F(ReplicaPlanTest, AJoiningNodeGetsOnlyItsShare) {
   add_nodes(3);
   place(12, kGiB);

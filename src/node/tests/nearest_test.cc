@@ -120,6 +120,12 @@ TEST_F(NearestHostTest, AReplicaWithoutALeaderIsPassedOverUntilItHasOne) {
   EXPECT_EQ(host_of(one, "SET b 2"), near_);
 }
 
+TEST_F(NearestHostTest, AReadLeavesAReplicaThatLosesItsLeader) {
+  auto one = plain(origin);
+  cluster->deaf.insert({NodeId(near_), PartitionId(1)});
+  EXPECT_NE(host_of(one, "GET b"), near_);
+}
+
 TEST_F(NearestHostTest, AReplicaWithAStalledDiskDoesNotStopWrites) {
   cluster->node(near_).disk_held = true;
   plain(leader_).ask("SET b 1");
