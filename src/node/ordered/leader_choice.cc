@@ -101,7 +101,11 @@ bool was_displaced(const LeaderSituation& group, NodeId former) {
 void LeaderBackoff::on_fault(Instant now) {
   const bool repeats =
       factor_ > 0 && now - fault_at_ < kResetAfter && !KVORUM_MUTANT(kConstantBackoff);
-  factor_ = repeats ? std::min<std::int64_t>(2 * factor_, kMaxWait / kCountWait) : 1;
+  if (!repeats) {
+    factor_ = 1;
+  } else if (now - fault_at_ >= kCountWait) {  // otherwise the same fault continues
+    factor_ = std::min<std::int64_t>(2 * factor_, kMaxWait / kCountWait);
+  }
   fault_at_ = now;
 }
 

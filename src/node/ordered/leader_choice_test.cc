@@ -135,6 +135,15 @@ TEST(LeaderTenureTest, ATransferThatAlwaysFailsIsRarelyRepeated) {
   EXPECT_EQ(attempts, 8);
 }
 
+TEST(LeaderTenureTest, ADisplacedLeaderWaitsAlthoughNoSampleShowedAFault) {
+  LeaderTenure tenure;
+  const auto displaced = [](NodeId) { return true; };
+  tenure.observe(Term(1), NodeId(1), Instant(), displaced);
+  tenure.observe(Term(2), NodeId(2), Instant(1s), displaced);
+  EXPECT_EQ(tenure.eligibility(NodeId(1), Instant(30s)), kForCount);
+  EXPECT_EQ(tenure.eligibility(NodeId(3), Instant(30s)), kForPreference);
+}
+
 // As node 1 sees three members.
 struct LinkHistoryTest : testing::Test {
   void pass(int seconds, Duration round_trip = 1ms, bool is_busy = false) {

@@ -64,7 +64,9 @@ void LinkHistory::add(NodeId self, const Sample& sample) {
       }
       member.was_healthy = true;
     } else if (member.was_healthy && sees_most) {
-      member.faulty_for = std::min(member.faulty_for + 1, kLastingFault);
+      // Late reports cannot explain the loss of all links, so that counts at once.
+      member.faulty_for =
+          is_running ? std::min(member.faulty_for + 1, kLastingFault) : kLastingFault;
     }
     const bool is_stranded = is_running && node != self && !has_node(sample.connected, node);
     member.stranded_for = is_stranded ? std::min(member.stranded_for + 1, kLastingFault) : 0;
