@@ -11,6 +11,7 @@
 namespace kvorum::sim {
 namespace {
 
+constexpr Duration kHomeVoterTimeout = 20s;
 constexpr Duration kHomecomingTimeout = 930s;  // more than the longest backoff
 constexpr Duration kLeaderRestTime = 8s;       // more than a new leader waits
 constexpr int kLeaderRestAttempts = 6;
@@ -25,15 +26,18 @@ std::string home_zone(const Cluster& cluster, const Keyspace& keyspace) {
   return {};
 }
 
-// Empty if there is none.
-std::string find_leader_away(const Cluster& cluster) {
+using RoleTest = std::function<bool(NodeId, PartitionId)>;
+
+// Names a partition for which no node of its home zone has the role. Empty if there is none.
+std::string find_empty_home(const Cluster& cluster, const RoleTest& has_role) {
   for (const auto& keyspace : cluster.table().keyspaces) {
     const auto home = home_zone(cluster, keyspace);
     for (const auto id : partitions_of(keyspace)) {
-      const auto leader = home.empty() ? std::nullopt : cluster.leader(id);
-      if (!home.empty() && (!leader || zone_of(cluster.options(), *leader) != home)) {
-        return fmt::format("partition {} prefers {}, and its leader is node {}", id.value(), home,
-                           leader.value_or(NodeId()).value());
+      const auto serves = [&](const ClusterMember& member) {
+        return member.zone == home && has_role(member.id, id);
+      };
+      if (!home.empty() && std::ranges::none_of(cluster.members().members, serves)) {
+        return fmt::format("partition {} prefers {}", id.value(), home);
       }
     }
   }
@@ -42,9 +46,17 @@ std::string find_leader_away(const Cluster& cluster) {
 
 void require_leaders_home(Caller& caller) {
   auto& cluster = caller.cluster();
-  if (!caller.run_until(kHomecomingTimeout, [&] { return find_leader_away(cluster).empty(); })) {
-    cluster.fail(Failure::kLiveness, "leaders come home", find_leader_away(cluster));
-  }
+  const auto require = [&](const char* role, Duration timeout, const RoleTest& has_role) {
+    if (!caller.run_until(timeout, [&] { return find_empty_home(cluster, has_role).empty(); })) {
+      cluster.fail(
+          Failure::kLiveness, "leaders come home",
+          fmt::format("{}, and has no {} there", find_empty_home(cluster, has_role), role));
+    }
+  };
+  require("voter", kHomeVoterTimeout,
+          [&](NodeId node, PartitionId id) { return cluster.votes(node, id); });
+  require("leader", kHomecomingTimeout,
+          [&](NodeId node, PartitionId id) { return cluster.leader(id) == node; });
 }
 
 void require_leaders_at_rest(Caller& caller) {
@@ -89,9 +101,9 @@ class LeaderProbes {
   }
 
   void break_link() {
-    prefer(zone_of(cluster_.options(), kOther));
     cluster_.fault(rule(FaultKind::kCut, kOther, 25s));
     caller_.run_for(8s);
+    prefer(zone_of(cluster_.options(), kOther));
     require_no_election(15s, "although only node 3 has all links");
   }
 
