@@ -22,9 +22,26 @@ void StalenessModule::drain() {
       deps_.runtime.windows().set_round_trip(node, *time);
     }
   }
-  if (const auto ticket = deps_.leaderless.awaited_ticket(); ticket != awaited_ticket_) {
-    awaited_ticket_ = ticket;
-    awaited_since_ = deps_.runtime.now().mono;
+  check_disk();
+}
+
+void StalenessModule::check_disk() {
+  const auto now = deps_.runtime.now().mono;
+  auto earlier = std::exchange(disk_waits_, {});
+  is_disk_stalled_ = false;
+  const auto add = [&](const DiskWaits::key_type& wait) {
+    disk_waits_.insert(earlier.extract(wait));
+    const auto since = disk_waits_.try_emplace(wait, now).first->second;
+    is_disk_stalled_ = is_disk_stalled_ || now - since >= kOverdueDiskWrite;
+  };
+  if (const auto ticket = deps_.leaderless.awaited_ticket(); ticket != 0) {
+    add({std::nullopt, ticket});
+  }
+  for (const auto& [id, partition] : deps_.partitions) {
+    const auto& raft = partition->raft();
+    if (raft.persisted() < raft.last_index() && !partition->is_catching_up()) {
+      add({id, raft.persisted().value()});
+    }
   }
 }
 
@@ -52,16 +69,17 @@ bool StalenessModule::is_visible(const WriteMark& mark, ReplicaId source) const 
 }
 
 bool StalenessModule::is_unready(PartitionId id) const {
+  if (is_disk_stalled_) {
+    return true;  // a follower still applies entries, but only until the leader's window is full
+  }
   if (const auto* partition = deps_.partitions.find(id)) {
     return !partition->serves() || partition->is_catching_up() ||
            !deps_.cluster.peer_health.answers(partition->raft().leader()) ||
            !deps_.partitions.group0().serves() || deps_.disk.is_low();
   }
   const auto& core = deps_.leaderless.core();
-  const bool is_stalled =
-      awaited_ticket_ != 0 && deps_.runtime.now().mono - awaited_since_ >= kOverdueDiskWrite;
   return !core.has_data(id) || !core.refilled(id) || deps_.fencing.in_doubt() ||
-         deps_.disk.is_low() || is_stalled;
+         deps_.disk.is_low();
 }
 
 }  // namespace kvorum::node

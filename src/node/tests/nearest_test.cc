@@ -126,11 +126,12 @@ TEST_F(NearestHostTest, AReadLeavesAReplicaThatLosesItsLeader) {
   EXPECT_NE(host_of(one, "GET b"), near_);
 }
 
-TEST_F(NearestHostTest, AReplicaWithAStalledDiskDoesNotStopWrites) {
+TEST_F(NearestHostTest, AReplicaWithAStalledDiskIsPassedOverBeforeItFallsBehind) {
   cluster->node(near_).disk_held = true;
   plain(leader_).ask("SET b 1");
-  cluster->run_for(2s);
-  EXPECT_EQ(plain(origin).ask("INCR b"), "2");
+  cluster->run_for(3s);
+  auto one = plain(origin);
+  EXPECT_NE(host_of(one, "INCR b"), near_);
 }
 
 TEST_F(NearestHostTest, RequestsAndWaitersLeaveAFrozenReplica) {
