@@ -349,6 +349,8 @@ void Raft::Core::advance_transfer() {
     transfer_.reset();
   } else if (peer->match == log_.last()) {
     transfer_->told = true;
+    // A new entry within the next round trip would cost the target its votes.
+    transfer_->deadline = now_.mono + options_.election_timeout;
     lease_.on_transfer();
     send(make(MessageType::kTimeoutNow, peer->node));
   }

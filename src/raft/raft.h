@@ -231,8 +231,8 @@ class Raft {
   // for another leader. Entries that only the lost nodes had are gone.
   void take_over(const Config& config, Term term, Now now);
 
-  // Leader: hand over to a voter, or to the most up-to-date one (target 0). Gives up after one
-  // election time-out.
+  // Leader: hand over to a voter, or to the most up-to-date one (target 0). Gives up if catching
+  // up or standing takes it an election time-out.
   void transfer(NodeId target, Now now);
 
   void drain(Output& out, Now now);

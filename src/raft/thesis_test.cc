@@ -587,6 +587,24 @@ TEST(Thesis310, ATransferIsGivenUpAfterAnElectionTimeout) {
   EXPECT_TRUE(cluster.propose(1, "x"));
 }
 
+TEST(Thesis310, ATargetThatWasSlowToCatchUpStillHasTimeToStand) {
+  Cluster cluster({});
+  cluster.elect(1);
+  cluster.node(2).disk_paused = true;
+  ASSERT_TRUE(cluster.propose(1, "x"));
+  cluster.raft(1).transfer(NodeId(2), cluster.now());
+  cluster.run_for(200ms);
+  cluster.write(2);
+  cluster.isolate(3);
+  while (!cluster.network().empty() && cluster.network().front().type != MessageType::kTimeoutNow) {
+    cluster.deliver_at(0);
+  }
+  cluster.pass(200ms);
+  cluster.tick(1);
+  EXPECT_EQ(cluster.raft(1).role(), Role::kLeader);
+  EXPECT_FALSE(cluster.propose(1, "y"));
+}
+
 TEST(Thesis310, OnlyAVoterCanTakeOver) {
   Cluster cluster({.voters = {1, 2, 3}, .learners = {4}});
   cluster.elect(1);
