@@ -53,7 +53,8 @@ TEST(DiskSyncTime, IsMeasuredOncePerGroupCommitAndOnlyWithASync) {
 struct StatsModuleTest : DispatchFixture {
   Statistics statistics{runtime, sessions};
   MembersModule members{{runtime, handlers, partitions, ordered, cluster, leaderless}};
-  StalenessModule staleness{{runtime, partitions, cluster, ordered.groups, leaderless.replica}};
+  StalenessModule staleness{
+      {runtime, partitions, cluster, ordered.groups, leaderless.replica, leaderless.fencing, disk}};
   StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,
                      auth, ordered, leaderless, members, dispatch, pubsub, eviction,
                      staleness.meter(), cluster_port.slots()}};
