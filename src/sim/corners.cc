@@ -222,6 +222,8 @@ constexpr Corner kCommonCorners[] = {
     {"placed-homes",
      "forwarding=1 nodes=5 zones=5 partitions=3 member_ms=60000 clients=2 operations=100 "
      "think_us=150000 home_ms=500 zone_ms=3000 fault_for_ms=500 faults_end_ms=7000"},
+    // A link stays broken, often between a learner and a leader.
+    {"learner-link", "nodes=8 partitions=3 clients=1 operations=10 liveness=1 broken_link=1"},
     // A leader crashes twice, loses a link, and then is far away.
     {"leader-probes",
      "zones=3 partitions=3 clients=1 operations=10 heartbeat_ms=100 leader_probes=1"},
