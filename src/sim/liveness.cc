@@ -12,6 +12,7 @@ namespace {
 constexpr const char* kPlainKeyspace = "plain";  // placed only by a timed transfer
 constexpr const char* kLooseKeyspace = "loose";  // leaderless
 constexpr Duration kHealthTimeout = 60s;
+constexpr Duration kRegistrationTime = 2s;  // of all addresses, which can move replicas
 constexpr Duration kTimeBeforeOutage = 500ms;
 constexpr Duration kSettlingTime = 10s;
 constexpr Duration kMeasuringTime = 4s;
@@ -49,6 +50,7 @@ void Liveness::run() {
   nemesis_.heal();
   create_keyspace(create_command(kPlainKeyspace));
   create_keyspace({"KV.KEYSPACE", "CREATE", kLooseKeyspace, "leaderless", "partitions=4"});
+  caller_.run_for(kRegistrationTime);
   await_health();
   if (cluster_.failure() != Failure::kNone) {
     return;

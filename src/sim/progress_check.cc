@@ -8,6 +8,7 @@
 
 #include "model/partitions.h"
 #include "model/peer_ranking.h"
+#include "node/ordered/overlap.h"
 #include "sim/expected_failures.h"
 
 namespace kvorum::sim {
@@ -100,7 +101,11 @@ Duration ProgressCheck::limit(const TimedOperation& operation) const {
       operation.is_leaderless && operation.kind == TimedOperation::Kind::kRead
           ? std::max(operation.round_trips, 1) * distance(operation, operation.quorum)
           : operation.round_trips * longest_round_trip() + forwarding_time(operation);
-  return network + operation.extra_time + kLocalWork;
+  // An ordered request may wait for the next batch.
+  const auto batching = operation.is_leaderless ? Duration()
+                                                : operation.round_trips * longest_round_trip() /
+                                                      node::Overlap::kMaxInFlight;
+  return network + batching + operation.extra_time + kLocalWork;
 }
 
 Duration ProgressCheck::forwarding_time(const TimedOperation& operation) const {

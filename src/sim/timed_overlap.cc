@@ -15,6 +15,7 @@ namespace {
 constexpr int kBatchesInFlight = node::Overlap::kMaxInFlight;
 constexpr Duration kOverlapLocalWork = 25ms;
 constexpr Duration kOverlapTimeout = 10s;
+constexpr Duration kOverlapMeasuringTime = 3s;  // until the nodes know their round trips
 
 class TimedOverlap {
  public:
@@ -136,12 +137,15 @@ void TimedOverlap::run() {
 
 void time_overlap(Caller& caller, const std::string& keyspace) {
   auto& cluster = caller.cluster();
-  const auto leader = cluster.leader(cluster.partition_of(keyspace, ""));
-  if (leader && cluster.options().distance_ms > 0 && cluster.options().nodes > 1) {
-    cluster.network().resume();
-    TimedOverlap(caller, keyspace, *leader).run();
-    cluster.network().calm();
+  if (cluster.options().distance_ms == 0 || cluster.options().nodes == 1) {
+    return;
   }
+  cluster.network().resume();
+  caller.run_for(kOverlapMeasuringTime);
+  if (const auto leader = cluster.leader(cluster.partition_of(keyspace, ""))) {
+    TimedOverlap(caller, keyspace, *leader).run();
+  }
+  cluster.network().calm();
 }
 
 }  // namespace kvorum::sim

@@ -6,6 +6,11 @@
 #include "node/version.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr Duration kAvoidance = 300ms;
+
+}  // namespace
 
 NodeId HostSelector::choose(PartitionId id, bool needs_leader) const {
   if (takes_requests(partitions_.find(id))) {
@@ -18,6 +23,7 @@ NodeId HostSelector::choose(PartitionId id, bool needs_leader) const {
 NodeId HostSelector::choose_other(PartitionId id, bool needs_leader, bool needs_disk_room) const {
   const auto is_usable = [&](NodeId node) {
     return cluster_.membership.is_up(node) && !avoided_.contains({id, node}) &&
+           !(needs_leader && unled_.contains({id, node})) &&
            !(needs_disk_room && has_full_disk(node));
   };
   const auto& ranking = cluster_.peer_health.ranking();
@@ -57,8 +63,11 @@ bool HostSelector::is_worth_moving(PartitionId id, NodeId host, NodeId chosen) c
 }
 
 void HostSelector::avoid(PartitionId id, NodeId node) {
-  constexpr Duration kAvoidance = 300ms;
   avoided_[{id, node}] = runtime_.now().mono + kAvoidance;
+}
+
+void HostSelector::on_no_leader(PartitionId id, NodeId node) {
+  unled_[{id, node}] = runtime_.now().mono + kAvoidance;
 }
 
 bool HostSelector::has_disk_room(PartitionId id) const {
@@ -84,6 +93,7 @@ bool HostSelector::has_full_disk(NodeId node) const {
 void HostSelector::tick() {
   const auto has_ended = [this](const auto& entry) { return entry.second <= runtime_.now().mono; };
   std::erase_if(avoided_, has_ended);
+  std::erase_if(unled_, has_ended);
   std::erase_if(full_, has_ended);
 }
 

@@ -32,6 +32,8 @@ class HostSelector {
   Error no_leader(PartitionId id) const { return groups_.no_leader(id); }
   // The node is not chosen for a moment.
   void avoid(PartitionId id, NodeId node);
+  // The same for calls that need the leader. The node can still serve weak reads.
+  void on_no_leader(PartitionId id, NodeId node);
   // The node has a full disk, which its report may not show yet.
   void on_refused(PartitionId id, NodeId node);
   bool has_full_disk(NodeId node) const;
@@ -48,6 +50,7 @@ class HostSelector {
   const Partitions& partitions_;
   const GroupDirectory& groups_;
   std::map<std::pair<PartitionId, NodeId>, Instant> avoided_;  // until then
+  std::map<std::pair<PartitionId, NodeId>, Instant> unled_;    // the same
   std::map<NodeId, Instant> full_;                             // the same
 };
 

@@ -252,7 +252,7 @@ void RemoteLane::on_answered(LaneCall& call) {
     return on_broken(false);
   }
   if (wait_ && wait_->on_answered()) {
-    deps_.hosts.avoid(partition_, host_);
+    deps_.hosts.on_no_leader(partition_, host_);
     return restart();
   }
   wait_.reset();

@@ -7,7 +7,8 @@
 
 namespace kvorum::node {
 
-void Overlap::on_started(std::uint64_t number, Instant now) {
+void Overlap::on_started(std::uint64_t number, Instant now, Duration distance) {
+  distance_ = distance;
   in_flight_.push_back({number, now});
   plan();
 }
@@ -28,12 +29,13 @@ Duration Overlap::on_finished(std::uint64_t number, Instant now) {
 void Overlap::plan() {
   if (in_flight_.empty()) {
     next_start_ = Instant::min();
-  } else if ((usual_ && *usual_ <= kMinInterval) || std::ssize(in_flight_) >= kMaxInFlight ||
+  } else if (distance_ < kMinDistance || std::ssize(in_flight_) >= kMaxInFlight ||
              KVORUM_MUTANT(kSerialRounds)) {
     next_start_ = Instant::max();
   } else {
-    next_start_ =
-        in_flight_.back().at + std::max(kMinInterval, usual_.value_or(Duration()) / kMaxInFlight);
+    // The way to the leader and on to a majority takes at most three times the distance.
+    const auto expected = std::min(usual_.value_or(Duration()), 3 * distance_);
+    next_start_ = in_flight_.back().at + std::max(kMinInterval, expected / kMaxInFlight);
   }
 }
 

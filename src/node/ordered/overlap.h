@@ -1,5 +1,5 @@
 // Decides when a partition may start another run of writes or another ReadIndex round while earlier
-// ones are in flight. Where they are quick, one at a time makes the largest batches. Over a long
+// ones are in flight. On a LAN, one at a time makes the largest batches. Over a long
 // link, a request would then wait for the round trip of another before its own.
 #pragma once
 
@@ -15,9 +15,10 @@ class Overlap {
  public:
   static constexpr int kMaxInFlight = 16;
   static constexpr Duration kMinInterval = 5ms;
+  static constexpr Duration kMinDistance = 2ms;
 
-  // Numbers must rise.
-  void on_started(std::uint64_t number, Instant now);
+  // Numbers must rise. `distance` is the longest round trip to a voter.
+  void on_started(std::uint64_t number, Instant now, Duration distance);
   // All up to this number have finished. Returns how long the newest of them took.
   Duration on_finished(std::uint64_t number, Instant now);
 
@@ -36,6 +37,7 @@ class Overlap {
 
   std::vector<Started> in_flight_;
   std::optional<Duration> usual_;
+  Duration distance_{};
   Instant next_start_ = Instant::min();
 };
 

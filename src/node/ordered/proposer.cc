@@ -182,7 +182,7 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
 void Proposer::seal(Now now) {
   if (const auto added = outbox_.seal(version_.current()); added > 0) {
     unsent_runs_ += added;
-    overlap_.on_started(outbox_.runs().back().last_seq(), now.mono);
+    overlap_.on_started(outbox_.runs().back().last_seq(), now.mono, group_.distance());
   }
   awaited_ = 0;
   gather_.cancel();

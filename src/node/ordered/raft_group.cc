@@ -61,6 +61,14 @@ void RaftGroup::advance_clock(Now now) {
   }
 }
 
+Duration RaftGroup::distance() const {
+  Duration longest{};
+  for (const auto voter : core_->config().voters) {
+    longest = std::max(longest, runtime_.windows().round_trip(voter));
+  }
+  return longest;
+}
+
 void RaftGroup::observe(const raft::Message& message, Now now) {
   const bool leads = message.type == raft::MessageType::kAppend ||
                      message.type == raft::MessageType::kHeartbeat ||

@@ -32,6 +32,8 @@ class RaftGroup {
   // The time to pass to Raft: its wall clock is log time, with which a leader stamps entries.
   Now log_now(Now now);
   void advance_clock(Now now);
+  // The longest round trip to a voter, without load.
+  Duration distance() const;
 
   // Takes the leader's log time and commit index from a message.
   void observe(const raft::Message& message, Now now);

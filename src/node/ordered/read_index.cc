@@ -53,7 +53,7 @@ void ReadIndex::start_rounds(RaftGroup& group, Now now) {
     barrier_open_ = false;
     last_started_ = waiting_.back().tag;
     is_answered_ = false;
-    overlap_.on_started(last_started_, now.mono);
+    overlap_.on_started(last_started_, now.mono, group.distance());
   } else if (!must_retry_ || !group.raft().leader()) {
     return;
   }

@@ -74,7 +74,10 @@ bool UpcomingSubscriptions::add(Session& session, const SubscribeForm& form, Arg
     }
     bytes += decltype(table_)::entry_bytes(form.kind, name);
   }
-  if (!session.account->fits(bytes)) {
+  // The subscription itself needs its memory while this copy still exists.
+  const auto& memory = session.account->memory();
+  if (memory.used(MemoryKind::kRequests) + bytes > memory.limit() / 8 ||
+      !session.account->fits(2 * bytes)) {
     return false;
   }
   auto& added = queues_[session.id].emplace_back(

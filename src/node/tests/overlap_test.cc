@@ -13,27 +13,27 @@ namespace kvorum::node::overlap_test {
 using testing::ElementsAre;
 using testing::HasSubstr;
 
-TEST(Overlap, QuickBatchesGoOneAtATimeEvenAfterAStall) {
+TEST(Overlap, ASlowBatchIsNoDistance) {
   Overlap overlap;
-  overlap.on_started(1, Instant(0s));
+  overlap.on_started(1, Instant(0s), 1ms);
   overlap.on_finished(1, Instant(5s));
-  overlap.on_started(2, Instant(6s));
-  overlap.on_finished(2, Instant(6s + 1ms));
   EXPECT_EQ(overlap.next_start(), Instant::min());
-  overlap.on_started(3, Instant(7s));
+  overlap.on_started(2, Instant(6s), 1ms);
   EXPECT_EQ(overlap.next_start(), Instant::max());
+  overlap.on_started(3, Instant(7s), 80ms);
+  EXPECT_EQ(overlap.next_start(), Instant(7s + 15ms));
 }
 
 TEST(Overlap, SixteenSlowBatchesAreSpreadOverTheirDuration) {
   Overlap overlap;
-  overlap.on_started(1, Instant(0s));
+  overlap.on_started(1, Instant(0s), 80ms);
   overlap.on_finished(1, Instant(160ms));
   Instant now(1s);
   for (std::uint64_t number = 2; number <= 16; ++number, now += 10ms) {
-    overlap.on_started(number, now);
+    overlap.on_started(number, now, 80ms);
     EXPECT_EQ(overlap.next_start(), now + 10ms);
   }
-  overlap.on_started(17, now);
+  overlap.on_started(17, now, 80ms);
   EXPECT_EQ(overlap.next_start(), Instant::max());
   EXPECT_EQ(overlap.on_finished(2, now + 10ms), 160ms);
   EXPECT_EQ(overlap.next_start(), now + 10ms);
@@ -65,6 +65,7 @@ struct DistantFollower : testing::Test {
         cluster.delays[{NodeId(from), NodeId(to)}] = 80ms;
       }
     }
+    cluster.run_for(3s);  // the nodes measure the distances
     ASSERT_EQ(cluster.ask(2, "SET k v"), "OK");
     ASSERT_EQ(cluster.ask(2, "GET k"), "\"v\"");
   }
