@@ -39,6 +39,10 @@ class Regions:
     cluster_type = RegionsCluster
     backlog = 20
 
+    def run_queue(self, file, backlog):
+        # Priorities show only if far more jobs wait than these libraries run at once.
+        super().run_queue(file, backlog if file.endswith(".py") else 160)
+
 
 class NearRegions(Regions):
     cluster_type = NearRegionsCluster
