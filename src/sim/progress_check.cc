@@ -105,7 +105,12 @@ Duration ProgressCheck::limit(const TimedOperation& operation) const {
   const auto batching = operation.is_leaderless ? Duration()
                                                 : operation.round_trips * longest_round_trip() /
                                                       node::Overlap::kMaxInFlight;
-  return network + batching + operation.extra_time + kLocalWork;
+  // The pub/sub load runs scripts. The writes behind one wait with it for the previous commit.
+  const bool follows_scripts = options().subscribers > 0 && operation.keyspace == "main" &&
+                               (operation.kind == TimedOperation::Kind::kWrite ||
+                                operation.kind == TimedOperation::Kind::kJob);
+  return network + batching + (follows_scripts ? longest_round_trip() : Duration()) +
+         operation.extra_time + kLocalWork;
 }
 
 Duration ProgressCheck::forwarding_time(const TimedOperation& operation) const {

@@ -13,6 +13,7 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "node/backup/format.h"
+#include "node/members/member_plan.h"
 #include "sim/chance.h"
 
 namespace kvorum::sim {
@@ -218,6 +219,8 @@ void TimedTransfer::backup() {
 void TimedTransfer::leaderless_backup() {
   caller_.insist({leader()}, {"KV.KEYSPACE", "CREATE", "bulk", "leaderless", "partitions=2"});
   caller_.run_for(kTransferReportTime);
+  // Each step of a move would start the cut again.
+  caller_.run_until(kTransferTimeout, [this] { return !node::is_changing(cluster_.table()); });
   fill("bulk");
   measure_round_trips();
   download("bulk");

@@ -1,13 +1,14 @@
 """Both channel layers of channels_redis, with one instance per node (the ports are arguments)."""
 
 import asyncio
+import os
 import sys
 
 from channels_redis.core import RedisChannelLayer
 from channels_redis.pubsub import RedisPubSubChannelLayer
 
 MESSAGES = [{"type": "chat", "text": str(number).ljust(0 if number % 10 else 20_000)}
-            for number in range(80)]
+            for number in range(int(os.environ.get("MESSAGES", 80)))]
 
 
 async def join(sender, layer):

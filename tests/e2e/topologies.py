@@ -38,6 +38,7 @@ class NearRegionsCluster(RegionsCluster):
 class Regions:
     cluster_type = RegionsCluster
     backlog = 20
+    environment = {"MESSAGES": "20"}  # Channels drops a message that has waited for a minute
 
     def run_queue(self, file, backlog):
         # Priorities show only if far more jobs wait than these libraries run at once.
