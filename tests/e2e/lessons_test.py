@@ -60,6 +60,11 @@ def without_leader(scenario):
     scenario["faults"][0]["node"] = 1
 
 
+def with_local_writes(scenario):
+    """Only a few runs in a hundred show the anomaly."""
+    scenario.update(level="eventual", repeat=100)
+
+
 def without_merging(scenario):
     scenario["conflict"] = "lww"
 
@@ -94,7 +99,7 @@ REMOVALS = (
      "NO   linearizable is violated"),
     ("store-buffering", "one order of writes", level("eventual"),
      "NO   never client 0 read b = 0"),
-    ("two-writers-two-readers", "one order of writes", level("eventual"), "NO   sequential holds"),
+    ("two-writers-two-readers", "one order of writes", with_local_writes, "NO   sequential holds"),
     ("causal-not-sequential", "local writes", level("sequential"), "NO   sequential is violated"),
     ("question-and-answer", "causal reads", level("one"), "NO   never client 2 read answer"),
     ("question-and-answer", "dependencies", "forget-causes", "NO   never client 2 read answer"),
@@ -124,7 +129,7 @@ REMOVALS = (
 )
 # These show what a level costs.
 WITHOUT_MECHANISM = {"three-writers-eventual", "three-writers-sequential",
-                     "three-writers-linearizable"}
+                     "three-writers-linearizable", "three-regions"}
 
 
 class Lessons(unittest.TestCase):
