@@ -11,7 +11,7 @@
 
 namespace kvorum {
 
-enum class Mutant : std::uint8_t {
+enum class Mutant : std::uint16_t {
   kNone,
 #define KVORUM_MUTANT_ROW(name, word, corner, text) name,
 #include "base/mutants.def"

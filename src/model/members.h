@@ -57,6 +57,7 @@ struct ClusterMember {
   bool moved = false;     // has changed its address, so configuration files may be out of date
   bool forced = false;    // is leaving, and is lost if it goes down meanwhile
   std::string zone = {};  // --zone; empty: none
+  bool away = false;      // was silent for replace-replicas-after, and receives no replicas
 
   friend bool operator==(const ClusterMember&, const ClusterMember&) = default;
 };

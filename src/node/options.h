@@ -84,6 +84,8 @@ struct Options {
   std::size_t key_memory_limit = 0;
   std::size_t outbox_bytes = std::size_t{64}
                              << 20;  // waiting client commands; above: clients are paused
+  // Of log entries and leaderless records on their way to disk.
+  std::size_t unwritten_bytes = std::size_t{64} << 20;
   std::uint64_t log_keep_bytes = std::uint64_t{64}
                                  << 20;  // applied entries kept on disk for followers that lag
   // Of a leaderless partition's log, before it is cut. Longer ones save little, and all keep one.

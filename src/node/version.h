@@ -63,6 +63,8 @@ inline constexpr std::uint32_t kReplicaQueriesSince = 14;   // from a node witho
 inline constexpr std::uint32_t kPeerHealthSince = 15;       // HealthReport
 inline constexpr std::uint32_t kTransferWindowsSince = 15;  // of backups and lanes
 inline constexpr std::uint32_t kLeaderZonesSince = 15;      // leaders=
+// Stalled disks in HealthReport, cancelled removals, and members that are away.
+inline constexpr std::uint32_t kHealingSince = 16;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);
