@@ -85,7 +85,7 @@ kvorum_library(node
           members/controller.cc members/member_change.cc members/member_plan.cc
           members/members_command.cc members/messages.cc members/module.cc members/observer.cc
           planning/placement_plan.cc members/recovery.cc members/recovery_plan.cc
-          planning/replica_plan.cc
+          planning/replica_plan.cc planning/voter_plan.cc
           members/replica_choice.cc
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           transitions/controller.cc transitions/message.cc transitions/module.cc

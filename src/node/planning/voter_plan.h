@@ -1,0 +1,18 @@
+// Which members vote in the groups that are on every node.
+#pragma once
+
+#include <span>
+
+#include "model/keyspace.h"
+#include "node/planning/replica_moves.h"
+
+namespace kvorum::node {
+
+bool can_vote(NodeId node, const ClusterView& view);
+
+// Learners that are up come first.
+// Zones do not reduce the voters below what a policy of `keyspaces` needs.
+void fill_voters(MemberList& list, const ClusterView& view,
+                 std::span<const Keyspace> keyspaces = {});
+
+}  // namespace kvorum::node
