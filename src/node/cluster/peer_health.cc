@@ -88,6 +88,14 @@ std::optional<Duration> PeerHealth::round_trip(NodeId a, NodeId b) const {
   return shortest;
 }
 
+bool PeerHealth::has_stalled_disk(NodeId node) const {
+  if (node == runtime_.self()) {
+    return is_own_disk_stalled_;
+  }
+  const auto* const peer = reporter(node);
+  return peer != nullptr && peer->report && peer->report->has_stalled_disk;
+}
+
 void PeerHealth::on_round_trip(NodeId node, Duration time) {
   auto& peer = peers_[node];
   const auto now = runtime_.now().mono;

@@ -32,6 +32,7 @@ struct HealthReport {
 
   std::vector<Link> links;           // to the peers that answer
   std::vector<PartitionId> unready;  // ascending; replicas that would delay or refuse a request
+  bool has_stalled_disk = false;     // from kHealingSince on
 
   friend bool operator==(const HealthReport&, const HealthReport&) = default;
 };
@@ -50,12 +51,16 @@ class PeerHealth {
   // The shortest of the last two seconds, so that load does not count as distance. Empty unless
   // the two are linked and have measured it.
   std::optional<Duration> round_trip(NodeId a, NodeId b) const;
+  // Of this node, or of a peer that has recently reported it. Such a node answers, and stores
+  // nothing.
+  bool has_stalled_disk(NodeId node) const;
   // Of the connected peers, as of the last refresh().
   const PeerRanking& ranking() const { return ranking_; }
 
   // A probe has arrived from a peer that has recently received one of this node.
   void on_round_trip(NodeId node, Duration time);
   void on_report(NodeId node, std::optional<HealthReport> report);
+  void set_own_disk_stalled(bool is_stalled) { is_own_disk_stalled_ = is_stalled; }
   // Once per kProbeInterval, while the cluster's version has probes.
   void refresh();
   std::vector<HealthReport::Link> own_links() const;
@@ -82,6 +87,7 @@ class PeerHealth {
   std::optional<Instant> probing_since_;
   Instant refreshed_at_;
   PeerRanking ranking_;
+  bool is_own_disk_stalled_ = false;
 };
 
 }  // namespace kvorum::node

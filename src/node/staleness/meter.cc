@@ -158,6 +158,8 @@ std::optional<HealthReport> StalenessMeter::own_health() const {
     return std::nullopt;
   }
   HealthReport health{cluster_.peer_health.own_links(), {}};
+  health.has_stalled_disk = cluster_.version.allows(kHealingSince) &&
+                            cluster_.peer_health.has_stalled_disk(runtime_.self());
   for (const auto& [partition, placed] : layout_.partitions()) {
     const bool lags = !placed.leaderless && !observed_.contains(partition) &&
                       tracker_.is_behind({partition, NodeId()});

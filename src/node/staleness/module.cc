@@ -23,6 +23,7 @@ void StalenessModule::drain() {
     }
   }
   check_disk();
+  deps_.cluster.peer_health.set_own_disk_stalled(is_disk_stalled_);
 }
 
 void StalenessModule::check_disk() {

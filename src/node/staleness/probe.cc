@@ -62,6 +62,9 @@ void put_health(Bytes& out, const HealthReport& health) {
   for (const auto id : health.unready) {
     put_fixed(out, id.value());
   }
+  if (health.has_stalled_disk) {
+    put_varint(out, 1);
+  }
 }
 
 HealthReport get_health(Reader& reader) {
@@ -77,6 +80,7 @@ HealthReport get_health(Reader& reader) {
     health.unready.emplace_back(reader.fixed<PartitionId::rep>());
   }
   std::ranges::sort(health.unready);
+  health.has_stalled_disk = !reader.rest().empty() && reader.varint() != 0;
   return health;
 }
 
