@@ -73,6 +73,7 @@ class Nemesis {
   void take_down(Server& server, bool power);
   void crash(Prng& prng);
   void fail_zone(Prng& prng);
+  void crash_for_long(Prng& prng);
   void stop(Prng& prng);
   void freeze(Prng& prng);
   void slow(Prng& prng);

@@ -111,6 +111,10 @@ struct Options {
   std::int64_t replace_ms = 0;
   std::int64_t lose_majority_ms = 0;
 
+  // Healing (sim/healing.h).
+  std::int64_t heal_ms = 0;
+  std::int64_t heal_history = 0;
+
   // The network. Chances are for each packet, in millionths.
   std::int64_t delay_min_us = 50;
   std::int64_t delay_mean_us = 100;
@@ -138,6 +142,7 @@ struct Options {
   std::int64_t slow_ms = 0;
   std::int64_t cut_ms = 0;
   std::int64_t zone_ms = 0;
+  std::int64_t absence_ms = 0;
   std::int64_t clog_ms = 0;
   std::int64_t late_table_ms = 0;
   std::int64_t disk_slow_ms = 0;
@@ -214,12 +219,14 @@ Options draw_merge_run(std::uint64_t seed);
 Options draw_placed_run(std::uint64_t seed);
 // The same with clients of the ordinary port.
 Options draw_forwarded_run(std::uint64_t seed);
+// Either of these, with healing.
+Options draw_healing_run(std::uint64_t seed);
 // A run with a liveness phase, and the server's default timeouts.
 Options draw_liveness_run(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
-// "load=merge", "load=placed", "load=forwarded" and "load=liveness" replace all options with such a
-// run of the seed.
+// "load=merge", "load=placed", "load=forwarded", "load=healing" and "load=liveness" replace all
+// options with such a run of the seed.
 // "corner=NAME" replaces them with those of a corner case (sim/corners.h).
 Result<void> set(Options& options, std::string_view assignment);
 

@@ -58,6 +58,8 @@ class Watch {
 
   // The nodes that have ever had entries of the partition.
   const std::set<NodeId>& holders(PartitionId id) const { return groups_.at(id).holders; }
+  // The newest committed one; empty if the partition still has its first.
+  const raft::Config& config(PartitionId id) const { return groups_.at(id).config; }
 
   std::uint64_t elections() const { return elections_; }
   std::uint64_t committed() const { return committed_; }
