@@ -158,6 +158,11 @@ constexpr Corner kCommonCorners[] = {
      "stop_ms=8000 pause_ms=3000 cut_ms=1500 clog_ms=300 disk_slow_ms=3000 disk_fail_ms=10000 "
      "disk_full_ms=5000 disk_lost_ms=3000 corrupt_ms=20000 late_table_ms=1000 fault_for_ms=400 "
      "faults_end_ms=15000"},
+    // Removals are cancelled, or another node dies meanwhile and is replaced.
+    {"interrupted-removals",
+     "placed=2 nodes=9 spares=4 member_ms=50 partitions=2 clients=2 operations=300 think_us=100000 "
+     "free_clients=2 free_operations=300 free_think_us=100000 request_timeout_ms=500 "
+     "clog_ms=1000 fault_for_ms=300 faults_end_ms=20000"},
     // Replicas move back and forth while some nodes go by an old keyspace table.
     {"late-tables",
      "placed=1 nodes=7 member_ms=50 partitions=6 cluster_clients=1 request_timeout_ms=500 "

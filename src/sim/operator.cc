@@ -14,6 +14,7 @@ namespace {
 
 constexpr Duration kCommandTimeout = 2s;
 constexpr Duration kCommandPause = 30ms;
+constexpr Duration kMeanInterruptionDelay = 400ms;
 constexpr std::uint64_t kSlowMoveRate = 64 << 10;  // bytes per second
 
 }  // namespace
@@ -25,6 +26,10 @@ Caller::Args Operator::Step::command() const {
       return {"KV.MEMBERS", "REMOVE", id};
     case Kind::kForce:
       return {"KV.MEMBERS", "REMOVE", id, "FORCE"};
+    case Kind::kIgnoreZones:
+      return {"KV.MEMBERS", "REMOVE", id, "IGNOREZONES"};
+    case Kind::kCancel:
+      return {"KV.MEMBERS", "CANCEL", id};
     case Kind::kReplicas:
       return {"KV.KEYSPACE", "ALTER", keyspace, fmt::format("replicas={}", value)};
     case Kind::kMoveRate:
@@ -148,23 +153,66 @@ void Operator::plan() {
       is_first_placement = is_first_placement || keyspace.placement.complete == 0;
     }
   }
-  const bool has_spare = next_spare_.value() <= cluster_.servers().size();
   const bool may_remove = active.size() > replicas && all_whole_();
   const auto victim = active[prng_.below(active.size())];
   const auto kind = prng_.below(5);
   const bool destroys = may_remove && kind % 2 == 1 && allows_disk_loss();
-  const bool adds = has_spare && (kind < 3 || !may_remove);
+  const bool adds = has_spare() && (kind < 3 || !may_remove);
   if (destroys) {
     ++counts_["members destroyed"];
     cluster_.destroy(victim);
     steps_.push_back({Step::Kind::kForce, victim});
-  } else if (may_remove && (kind >= 3 || !has_spare)) {
+  } else if (may_remove && (kind >= 3 || !has_spare())) {
     steps_.push_back({Step::Kind::kRemove, victim});
   }
   if (adds) {
     const Step add{Step::Kind::kAdd, std::exchange(next_spare_, next_spare_.next())};
     // No node can join during the first placement, which may be waiting for the destroyed one.
     prng_.chance(1, 2) && !is_first_placement ? steps_.push_front(add) : steps_.push_back(add);
+  }
+}
+
+bool Operator::has_spare() const { return next_spare_.value() <= cluster_.servers().size(); }
+
+void Operator::interrupt_later(NodeId leaving) {
+  const auto delay = draw_exponential(prng_, kMeanInterruptionDelay);
+  cluster_.events().after(delay, [this, leaving, pauses = pauses_] {
+    if (!stopping_ && pauses == pauses_ && steps_.empty()) {
+      interrupt(leaving);
+      send();
+    }
+  });
+}
+
+// The replacement joins first, since too few nodes may be left without it.
+void Operator::interrupt(NodeId leaving) {
+  const auto& list = cluster_.members();
+  const bool destroys = has_node(list.in_state(MemberState::kLeaving), leaving) && has_spare() &&
+                        all_whole_() && allows_disk_loss() && prng_.chance(1, 2);
+  if (!destroys || prng_.chance(1, 3)) {
+    steps_.push_back({Step::Kind::kCancel, leaving});
+  }
+  if (destroys) {
+    const auto active = list.in_state(MemberState::kActive);
+    const auto victim = active[prng_.below(active.size())];
+    ++counts_["members destroyed during a removal"];
+    cluster_.destroy(victim);
+    steps_.push_back({Step::Kind::kAdd, std::exchange(next_spare_, next_spare_.next())});
+    steps_.push_back({Step::Kind::kForce, victim});
+  }
+}
+
+void Operator::check_cancelled(NodeId node) {
+  const auto& list = cluster_.members();
+  const auto active = list.in_state(MemberState::kActive);
+  const bool all_vote = active.size() <= kMaxVoters &&
+                        std::ranges::all_of(list.members, [](const ClusterMember& member) {
+                          return member.zone.empty() && !member.away;
+                        });
+  if (!has_node(active, node) || (all_vote && !has_node(list.voters(), node))) {
+    cluster_.fail(
+        Failure::kSafety, "cancelled removal",
+        fmt::format("node {} is not a full member again: {}", node.value(), encode(list)));
   }
 }
 
@@ -217,23 +265,35 @@ void Operator::retry() {
 
 void Operator::on_reply(const wire::Reply& reply) {
   caller_.close(conn_);
-  if (lacks_zones(reply) && steps_.front().kind != Step::Kind::kForce) {
-    ++counts_["changes refused for zones"];
+  auto& sent = steps_.front();
+  if (lacks_zones(reply) && sent.kind == Step::Kind::kRemove && prng_.chance(1, 4)) {
+    sent.kind = Step::Kind::kIgnoreZones;
+  }
+  const bool cancels = sent.kind == Step::Kind::kCancel;
+  const bool insists = sent.kind == Step::Kind::kForce || sent.kind == Step::Kind::kIgnoreZones;
+  if (cancels ? has_code(reply, ErrorCode::kRefused) : lacks_zones(reply) && !insists) {
+    ++counts_[cancels ? "cancellations refused" : "changes refused for zones"];
     steps_.pop_front();
     return steps_.empty() ? void() : retry();
   }
   if (reply.is_error()) {
+    sent.may_repeat = sent.may_repeat || !has_code(reply, ErrorCode::kBusy);
     return retry();
   }
   const auto step = steps_.front();
   steps_.pop_front();
   ++counts_[step.kind == Step::Kind::kAdd ? "members added"
             : step.removes()              ? "members removed"
+            : cancels                     ? "removals cancelled"
                                           : "placement changes"];
   if (step.kind == Step::Kind::kAdd) {
     cluster_.servers().at(step.node)->admit(
         decode_members(reply.elements.at(1).text).value_or(MemberList()));
     cluster_.start(step.node);
+  } else if (cancels) {
+    check_cancelled(step.node);
+  } else if (step.kind == Step::Kind::kRemove && !step.may_repeat && prng_.chance(1, 2)) {
+    interrupt_later(step.node);
   }
   steps_.empty() ? void() : retry();
 }

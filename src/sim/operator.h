@@ -3,6 +3,8 @@
 // until it succeeds or zones forbid it. Like the nemesis, it never costs the cluster a majority of
 // its disks. With `placed`, it also changes the number of replicas of `main`, and the rate of their
 // moves. With `forwarding`, it does so for every ordered keyspace.
+//
+// It interrupts some removals: it cancels them, or destroys and replaces another member, or both.
 #pragma once
 
 #include <cstdint>
@@ -43,18 +45,33 @@ class Operator final : public Load {
 
  private:
   struct Step {
-    enum class Kind : std::uint8_t { kAdd, kRemove, kForce, kReplicas, kMoveRate };
+    enum class Kind : std::uint8_t {
+      kAdd,
+      kRemove,
+      kForce,
+      kIgnoreZones,
+      kCancel,
+      kReplicas,
+      kMoveRate
+    };
     Kind kind = Kind::kAdd;
     NodeId node;
     std::uint64_t value = 0;
     std::string keyspace = {};
+    bool may_repeat = false;  // an earlier attempt may still take effect
 
-    bool removes() const { return kind == Kind::kRemove || kind == Kind::kForce; }
+    bool removes() const {
+      return kind == Kind::kRemove || kind == Kind::kForce || kind == Kind::kIgnoreZones;
+    }
     Caller::Args command() const;
   };
 
   void wait();
   void plan();
+  bool has_spare() const;
+  void interrupt_later(NodeId leaving);
+  void interrupt(NodeId leaving);
+  void check_cancelled(NodeId node);
   const Keyspace& choose_keyspace();
   void plan_replicas(const Keyspace& keyspace, std::size_t nodes);
   bool has_three_voters() const;

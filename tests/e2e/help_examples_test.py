@@ -24,7 +24,7 @@ CLIENTS = ["", "ready", "cli", "advise", "members", "members list", "backup", "r
            "import", "bench"]
 LOCAL_CLUSTER = ["cluster start", "cluster status", "cluster kill", "cluster restart",
                  "cluster add", "cluster remove", "cluster stop", "cluster"]
-MEMBERSHIP = ["members wait", "members replace", "members remove"]
+MEMBERSHIP = ["members wait", "members cancel", "members replace", "members remove"]
 
 
 def examples(command):

@@ -40,6 +40,7 @@ constexpr HelpPage kHelpPages[] = {
     {"kvorum members list", "kvorum members list --data ./kvorum-data"},
     {"kvorum members wait", "kvorum members wait 4 -p 7001"},
     {"kvorum members remove", "kvorum members remove 4 -p 7001"},
+    {"kvorum members cancel", "kvorum members cancel 4 -p 7001"},
     {"kvorum members replace", "kvorum members replace 3 4 -p 7001"},
     {"kvorum ready",
      "kvorum ready -p 7001 --wait 30s\n"

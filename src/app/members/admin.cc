@@ -115,6 +115,7 @@ Result<MemberTable> Admin::members() {
     table.formation = Formation(
         parse_number<std::uint64_t>(field_of(reply, "bootstrap-id").text, 16).value_or(0));
     table.settled = field_of(reply, "settled").integer != 0;
+    table.version = field_of(reply, "version").integer;
     table.next_id = node_field(reply, "next-id");
     for (const auto& row : field_of(reply, "members").elements) {
       table.members.push_back(
@@ -142,6 +143,7 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
   auto heard = std::chrono::steady_clock::now();
   auto shown_at = heard;
   std::string shown;
+  std::int64_t newest = 0;
   for (;; std::this_thread::sleep_for(kPollInterval)) {
     auto table = members();
     if (held_signal(Duration(0)) != 0) {
@@ -159,6 +161,12 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
     if (table->settled && (!node || (table->find(node) == nullptr) == gone)) {
       return table;
     }
+    // A member that lags behind may not have heard of the removal yet.
+    if (const auto* row = table->find(node);
+        gone && row != nullptr && row->state == "active" && table->version > newest) {
+      return fail(ErrorCode::kGeneric, "the removal of node {} was cancelled", node.value());
+    }
+    newest = std::max(newest, table->version);
     if (node && !gone && table->find(node) == nullptr && node < table->next_id) {
       return fail(ErrorCode::kGeneric, "node {} was removed", node.value());
     }
@@ -175,9 +183,17 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
 }
 
 // A removal is also refused while the cluster version is too old, which FORCE does not change.
-Result<void> Admin::remove(NodeId node, bool force) {
+Result<void> Admin::remove(NodeId node, bool force, bool ignore_zones) {
   std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
   auto removed = call(args);
+  // Only when it is needed, because earlier releases do not know the option.
+  if (ignore_zones && !removed && removed.error().detail.find("IGNOREZONES") != std::string::npos) {
+    args.emplace_back("IGNOREZONES");
+    removed = call(args);
+    if (removed) {
+      complain(kOk, "warning: after this removal, the loss of one zone can cost a majority");
+    }
+  }
   if (!removed && removed.error().code == ErrorCode::kRefused &&
       removed.error().detail.find(kNeedsForceMarker) != std::string::npos) {
     const auto warning = fmt::format("node {} is down. {}", node.value(), kNeedsForceMarker);

@@ -51,6 +51,7 @@ struct MemberTable {
   NodeId next_id;
   std::vector<Row> members;
   std::vector<Move> moves;
+  std::int64_t version = 0;  // of the member list; 0 from releases that cannot cancel a removal
 
   const Row* find(NodeId id) const;
   bool has_zones() const;
@@ -67,9 +68,10 @@ class Admin {
   Result<MemberTable> members();
   // Also says on standard error what it waits for. It goes on with other members if this node
   // stops. `node`: first it waits until that one is active, or with `gone` until it is not listed.
+  // The latter fails if the removal is cancelled.
   Result<MemberTable> wait_until_settled(NodeId node = {}, bool gone = false);
   // Asks on standard input before it forces the removal of a node that is down, unless `force`.
-  Result<void> remove(NodeId node, bool force);
+  Result<void> remove(NodeId node, bool force, bool ignore_zones = false);
   const client::Endpoint& endpoint() const { return client_.endpoint(); }
 
  private:

@@ -24,6 +24,7 @@ struct MembersFlags {
   std::uint32_t node = 0;
   std::uint32_t successor = 0;
   bool force = false;
+  bool ignore_zones = false;
   bool no_wait = false;
 };
 
@@ -90,12 +91,31 @@ Result<MemberTable> wait_for_admission(Admin& admin, NodeId node) {
 
 Result<void> remove_node(Admin& admin, const MembersFlags& flags) {
   const NodeId node(flags.node);
-  if (auto removed = admin.remove(node, flags.force); !removed || flags.no_wait) {
+  if (auto removed = admin.remove(node, flags.force, flags.ignore_zones);
+      !removed || flags.no_wait) {
     return removed.map([&] { fmt::print("node {} is being removed\n", flags.node); });
   }
   return admin.wait_until_settled(node, true).map([&](const MemberTable& table) {
     fmt::print("node {} is removed\n", flags.node);
     print_members(admin, table);
+  });
+}
+
+// The command names the node, so that it may be sent twice.
+Result<void> keep_node(Admin& admin, NodeId node) {
+  return admin.members().and_then([&](const MemberTable& table) -> Result<void> {
+    const auto leaving = std::ranges::find_if(table.members, [node](const auto& member) {
+      return member.state == "leaving" && (!node || member.id == node);
+    });
+    const bool is_leaving = leaving != table.members.end();
+    if (!node && !is_leaving) {
+      return fail(ErrorCode::kGeneric, "no node is leaving");
+    }
+    const auto id = fmt::to_string((node ? node : leaving->id).value());
+    return admin.call({"KV.MEMBERS", "CANCEL", id}).map([&](const wire::Reply&) {
+      fmt::print("node {} {}\n", id,
+                 is_leaving ? "stays: its removal is cancelled" : "is not being removed");
+    });
   });
 }
 
@@ -146,19 +166,29 @@ void add_members_verb(CLI::App& app, int& exit_code) {
     verb->add_flag(
         "--force", flags->force,
         "Remove it even if it is down, and lose the leaderless writes that it alone has");
+    verb->add_flag("--ignore-zones", flags->ignore_zones,
+                   "Remove it even if one zone then holds a majority of some replicas");
     verb->add_flag("--no-wait", flags->no_wait, "Return once the removal has begun");
   }
   replace->add_option("new-node", flags->successor, "The id of a node that was started with --join")
       ->required()
       ->check(CLI::Range(1U, kMaxNodeId));
+  auto* cancel = members->add_subcommand("cancel", "Withdraw a pending removal, and keep the node");
+  cancel
+      ->add_option("node", flags->node,
+                   "The id of the node to keep (default: the one that is leaving)")
+      ->check(CLI::Range(1U, kMaxNodeId));
   members->footer("To add a node, start it with `kvorum server --join HOST:PORT`.");
-  members->callback([flags, wait, remove, replace, &exit_code] {
+  members->callback([flags, wait, remove, replace, cancel, &exit_code] {
     const auto done = resolve_address(flags->address).and_then([&] {
       Admin admin(flags->address.endpoint);
       if (remove->parsed() || replace->parsed()) {
         return remove->parsed() ? remove_node(admin, *flags) : replace_node(admin, *flags);
       }
       const NodeId node(flags->node);
+      if (cancel->parsed()) {
+        return keep_node(admin, node);
+      }
       auto table = wait_for_admission(admin, node);
       return (table && wait->parsed() ? wait_until_ready(admin, node) : table)
           .map([&](const MemberTable& shown) { print_members(admin, shown); });

@@ -11,13 +11,7 @@ Result<void> MemberChange::start(Session& session, const Command&) {
   const auto view = observer_.view();
   auto table = deps_.metadata.keyspaces();
   store_founders(table, deps_.membership);
-  const auto* removal = std::get_if<Removal>(&action_);
-  auto changed = removal != nullptr
-                     ? remove_member(table, removal->node, removal->force, view)
-                     : add_member(table, std::get<Applicant>(action_), view).map([this](NodeId id) {
-                         added_ = id;
-                       });
-  if (!changed) {
+  if (auto changed = apply_to(table, view); !changed) {
     return changed;
   }
   if (!version_.allows(kMembershipSince)) {
@@ -27,6 +21,22 @@ Result<void> MemberChange::start(Session& session, const Command&) {
   const TableUpdate update(deps_.metadata.keyspaces(), table);
   propose(session, update.command(), table.version);
   return {};
+}
+
+Result<void> MemberChange::apply_to(KeyspaceTable& table, const ClusterView& view) {
+  if (const auto* removal = std::get_if<Removal>(&action_)) {
+    return remove_member(table, *removal, view);
+  }
+  if (const auto* applicant = std::get_if<Applicant>(&action_)) {
+    return add_member(table, *applicant, view).map([this](NodeId id) { added_ = id; });
+  }
+  if (!version_.allows(kHealingSince)) {
+    return fail(ErrorCode::kRefused,
+                "cancelling a removal needs cluster version {}: start all nodes with this release, "
+                "or replace those that are down",
+                kHealingSince);
+  }
+  return cancel_removal(table, std::get<Cancellation>(action_).node, view);
 }
 
 Result<void> MemberChange::raise_version(const Session& session, const ClusterView& view) {

@@ -1,5 +1,5 @@
-// KV.MEMBERS ADD and REMOVE. They reply once group 0 has the change and all reachable nodes know
-// it; MemberController carries it out.
+// KV.MEMBERS ADD, REMOVE and CANCEL. They reply once group 0 has the change and all reachable nodes
+// know it; MemberController carries it out.
 #pragma once
 
 #include <utility>
@@ -14,11 +14,10 @@ namespace kvorum::node {
 
 class MemberChange final : public MetadataChange {
  public:
-  struct Removal {
+  struct Cancellation {
     NodeId node;
-    bool force = false;
   };
-  using Action = std::variant<Applicant, Removal>;
+  using Action = std::variant<Applicant, Removal, Cancellation>;
 
   MemberChange(const Deps& deps, VersionGate& version, const ClusterObserver& observer,
                Action action)
@@ -32,6 +31,7 @@ class MemberChange final : public MetadataChange {
   void reply(Session& session) override;
 
  private:
+  Result<void> apply_to(KeyspaceTable& table, const ClusterView& view);
   // Removing the one node that holds the cluster version back raises it first.
   Result<void> raise_version(const Session& session, const ClusterView& view);
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "model/error_markers.h"
 #include "model/partitions.h"
 #include "node/cluster/forming.h"
@@ -22,15 +23,40 @@ bool holds_leaderless_data(const KeyspaceTable& table, NodeId node) {
   });
 }
 
-Result<void> check_no_other_change(const MemberList& list, NodeId node) {
+bool is_pending(const ClusterMember& member) {
+  return member.state != MemberState::kActive && member.state != MemberState::kLost;
+}
+
+std::string how_to_end_change(const ClusterMember& member, const ClusterView& view) {
+  if (member.state == MemberState::kStopping) {
+    return "try again in a few seconds";
+  }
+  const bool up = has_node(view.up, member.id);
+  return fmt::format("{}, or run `kvorum members {} {}`", up ? "wait for it" : "start it",
+                     up && member.state == MemberState::kLeaving ? "cancel" : "remove",
+                     member.id.value());
+}
+
+Result<void> check_no_other_change(const MemberList& list, NodeId node, const ClusterView& view) {
   for (const auto& member : list.members) {
-    if (member.id != node && member.state != MemberState::kActive &&
-        member.state != MemberState::kLost) {
-      return fail(ErrorCode::kBusy, "one change at a time: node {} at {} is still {}",
-                  member.id.value(), member.address.client_text(), to_string(member.state));
+    if (member.id != node && is_pending(member)) {
+      return fail(ErrorCode::kBusy, "one change at a time: node {} at {} is still {}; {}",
+                  member.id.value(), member.address.client_text(), to_string(member.state),
+                  how_to_end_change(member, view));
     }
   }
   return {};
+}
+
+// A pending change may wait for a dead member, whose removal may need a replacement first. So each
+// member that is down makes room for one more join.
+bool has_room_for_join(const MemberList& list, const ClusterView& view) {
+  const auto needs_replacement = [&view](const ClusterMember& member) {
+    return member.state != MemberState::kJoining && member.state != MemberState::kStopping &&
+           !has_node(view.up, member.id) && !KVORUM_MUTANT(kReplacementWaits);
+  };
+  return std::ranges::count_if(list.members, is_pending) <=
+         std::ranges::count_if(list.members, needs_replacement);
 }
 
 // The member that the applicant is, if any.
@@ -110,7 +136,8 @@ Result<void> check_placed_majorities(const KeyspaceTable& table, NodeId node,
       if (has_node(voters, node) &&
           !holds_for_majority(voters, [&](NodeId voter) { return can_vote(voter, view); })) {
         return fail(ErrorCode::kNoQuorum,
-                    "removing node {} needs a majority of partition {}, which is on {}",
+                    "removing node {} needs a majority of partition {}, which is on {}. Start "
+                    "those that are down; if they are lost for good, run `kvorum recover`",
                     node.value(), id.value(), name_nodes(voters));
       }
     }
@@ -126,7 +153,9 @@ Result<void> check_zones_remain(const KeyspaceTable& table, const MemberList& be
     if (const auto left = check_zones(table.members, replicas);
         !left && check_zones(before, replicas) &&
         table.members.in_state(MemberState::kActive).size() >= replicas) {
-      return fail(ErrorCode::kRefused, "the removal would leave {}; add a node in its zone first",
+      return fail(ErrorCode::kRefused,
+                  "the removal would leave {}; add a node in its zone first, or use --ignore-zones "
+                  "(IGNOREZONES)",
                   left.error().detail);
     }
   }
@@ -142,32 +171,48 @@ Result<void> check_no_first_placement(const KeyspaceTable& table, const ClusterV
     const auto ids = partitions_of(keyspace);
     if (keyspace.is_placed() && keyspace.placement.complete == 0 &&
         !std::all_of(ids.begin(), ids.end(), has_heard)) {
-      return fail(ErrorCode::kBusy, "one change at a time: keyspace '{}' is still being placed",
+      return fail(ErrorCode::kBusy,
+                  "one change at a time: keyspace '{}' is still being placed; that needs a leader "
+                  "in each of its partitions",
                   keyspace.name);
     }
   }
   return {};
 }
 
-Result<void> check_levels(const KeyspaceTable& table, std::size_t nodes) {
+// How to have one more active member when `node` is gone.
+std::string how_to_gain_node(const MemberList& list, NodeId node) {
+  for (const auto& member : list.members) {
+    if (member.state == MemberState::kJoining) {
+      return fmt::format("wait until node {} has joined", member.id.value());
+    }
+  }
+  const auto leaving = nodes_except(list.in_state(MemberState::kLeaving), {node});
+  return leaving.empty() ? "add a node first"
+                         : fmt::format("add a node first, or run `kvorum members cancel {}`",
+                                       leaving.front().value());
+}
+
+Result<void> check_levels(const KeyspaceTable& table, NodeId node) {
+  const auto nodes = table.members.in_state(MemberState::kActive).size();
+  const auto advice = how_to_gain_node(table.members, node);
   for (const auto& keyspace : table.keyspaces) {
     if (keyspace.leaderless() && std::max(keyspace.w, keyspace.r) > nodes) {
-      return fail(ErrorCode::kLevel,
-                  "keyspace '{}' has w={} r={}, and only {} would be left: add a node first",
-                  keyspace.name, keyspace.w, keyspace.r, nodes);
+      return fail(ErrorCode::kLevel, "keyspace '{}' has w={} r={}, and only {} would be left: {}",
+                  keyspace.name, keyspace.w, keyspace.r, nodes, advice);
     }
     if (keyspace.is_placed() && keyspace.placement.wanted_n > nodes) {
       return fail(ErrorCode::kRefused,
-                  "keyspace '{}' has replicas={}, and only {} would be left: add a node first",
-                  keyspace.name, keyspace.placement.wanted_n, nodes);
+                  "keyspace '{}' has replicas={}, and only {} would be left: {}", keyspace.name,
+                  keyspace.placement.wanted_n, nodes, advice);
     }
     const auto usable =
         keyspace.leaderless() || keyspace.is_placed() ? nodes : table.members.voters().size();
     if (const auto level = level_beyond(keyspace, usable)) {
       return fail(ErrorCode::kLevel,
-                  "keyspace '{}' has a policy with the level {}, and only {} would be left: add a "
-                  "node first, or change the policy",
-                  keyspace.name, to_string(*level), usable);
+                  "keyspace '{}' has a policy with the level {}, and only {} would be left: {}, or "
+                  "change the policy",
+                  keyspace.name, to_string(*level), usable, advice);
     }
   }
   return {};
@@ -188,12 +233,40 @@ bool may_activate(const MemberList& list, NodeId node, const ClusterView& view) 
          });
 }
 
+bool has_data_or_vote(const KeyspaceTable& table, NodeId node, const ClusterView& view) {
+  return std::ranges::any_of(table.keyspaces,
+                             [node](const Keyspace& one) { return one.placement.names(node); }) ||
+         std::ranges::any_of(view.configurations,
+                             [node](const auto& voters) { return has_node(voters, node); });
+}
+
 bool is_released(const KeyspaceTable& table, NodeId node, const ClusterView& view) {
-  return view.groups_settled &&
-         std::ranges::none_of(table.keyspaces,
-                              [node](const Keyspace& one) { return one.placement.names(node); }) &&
-         std::ranges::none_of(view.configurations,
-                              [node](const auto& voters) { return has_node(voters, node); });
+  return view.groups_settled && !has_data_or_vote(table, node, view);
+}
+
+// Reverses the moves off `node` that have changed no voter yet. If the report is out of date, the
+// new number makes this an ordinary move back.
+void keep_replicas_on(NodeId node, Keyspace& keyspace, const MemberList& list,
+                      const ClusterView& view) {
+  const auto stays = [&list](NodeId holder) {
+    const auto* member = list.find(holder);
+    return member != nullptr && member->state == MemberState::kActive && !member->away;
+  };
+  auto& placement = keyspace.placement;
+  const auto number = placement.number + 1;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto i = keyspace.ordinal(id);
+    if (placement.residence(i, node) != Residence::kLeaving || !view.groups.contains(id)) {
+      continue;
+    }
+    if (const auto& voters = view.groups.at(id).config.voters;
+        voters == placement.others[i] && voters.size() == placement.wanted_n &&
+        std::ranges::all_of(voters, stays)) {
+      placement.others[i] = placement.holders(i);
+      placement.replicas[i] = voters;
+      placement.number = number;
+    }
+  }
 }
 
 }  // namespace
@@ -243,7 +316,10 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
                 kMaxMembers, kMaxNodeId);
   }
   return check_network(list, applicant, view.self)
-      .and_then([&] { return check_no_other_change(list, id); })
+      .and_then([&] {
+        return has_room_for_join(list, view) ? Result<void>()
+                                             : check_no_other_change(list, id, view);
+      })
       .and_then([&] { return check_no_first_placement(table, view); })
       .map([&] {
         list.members.insert(std::ranges::lower_bound(list.members, id, {}, &ClusterMember::id),
@@ -252,7 +328,8 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
       });
 }
 
-Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view) {
+Result<void> remove_member(KeyspaceTable& table, const Removal& removal, const ClusterView& view) {
+  const auto node = removal.node;
   auto& list = table.members;
   auto* member = list.find(node);
   if (member == nullptr && !list.is_removed(node)) {
@@ -262,7 +339,7 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
   if (member == nullptr || member->state >= MemberState::kStopping) {
     return {};
   }
-  member->forced = member->forced || force;
+  member->forced = member->forced || removal.force;
   if (member->state == MemberState::kLeaving && up) {
     return {};
   }
@@ -270,24 +347,67 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
   const bool was_active = member->state == MemberState::kActive;
   member->state = up ? MemberState::kLeaving : MemberState::kLost;
   member->voter = false;
-  const auto remaining = list.in_state(MemberState::kActive).size();
-  if (remaining == 0) {
-    return fail(ErrorCode::kGeneric, "node {} is the last voter", node.value());
+  if (list.in_state(MemberState::kActive).empty()) {
+    return fail(ErrorCode::kGeneric, "node {} is the last voter: {}", node.value(),
+                how_to_gain_node(list, node));
   }
   fill_voters(list, view);
   return check_quorum_without(list, node, view)
       .and_then([&] { return check_placed_majorities(table, node, view); })
-      .and_then([&] { return up ? check_no_other_change(list, node) : Result<void>(); })
-      .and_then([&] { return was_active ? check_levels(table, remaining) : Result<void>(); })
-      .and_then([&] { return up ? check_zones_remain(table, before) : Result<void>(); })
+      .and_then([&] { return up ? check_no_other_change(list, node, view) : Result<void>(); })
+      .and_then([&] { return was_active ? check_levels(table, node) : Result<void>(); })
+      .and_then([&] {
+        return up && !removal.ignores_zones ? check_zones_remain(table, before) : Result<void>();
+      })
       .and_then([&]() -> Result<void> {
-        if (!up && !force && holds_leaderless_data(table, node) && has_node(view.replicas, node) &&
-            !has_node(view.fenced, node)) {
+        if (!up && !removal.force && holds_leaderless_data(table, node) &&
+            has_node(view.replicas, node) && !has_node(view.fenced, node)) {
           return fail(ErrorCode::kRefused, "node {} is down. {}. Start it first, or use FORCE",
                       node.value(), kNeedsForceMarker);
         }
         return {};
       });
+}
+
+Result<void> cancel_removal(KeyspaceTable& table, NodeId node, const ClusterView& view) {
+  auto& list = table.members;
+  const auto leaving = list.in_state(MemberState::kLeaving);
+  if (!node && leaving.empty()) {
+    return fail(ErrorCode::kGeneric, "no node is leaving");
+  }
+  node = node ? node : leaving.front();
+  auto* member = list.find(node);
+  if (member == nullptr && !list.is_removed(node)) {
+    return fail(ErrorCode::kGeneric, "there is no node {}", node.value());
+  }
+  const auto state = member != nullptr ? member->state : MemberState::kLost;
+  if (state == MemberState::kJoining) {
+    return fail(ErrorCode::kGeneric,
+                "node {0} is joining; to cancel that, run `kvorum members remove {0}`",
+                node.value());
+  }
+  if (state == MemberState::kActive ||
+      (state != MemberState::kLeaving && KVORUM_MUTANT(kLateCancel))) {
+    return {};
+  }
+  // One that has nothing may have been removed while it was joining, and never have caught up.
+  if (state != MemberState::kLeaving || !has_data_or_vote(table, node, view)) {
+    return fail(ErrorCode::kRefused,
+                "it is too late to cancel the removal of node {}. To add its machine again, start "
+                "it with --join and an empty data directory",
+                node.value());
+  }
+  member->state = MemberState::kActive;
+  member->forced = false;
+  if (!KVORUM_MUTANT(kCancelWithoutVote)) {
+    fill_voters(list, view, table.keyspaces);
+  }
+  if (can_vote(node, view)) {
+    for (auto* const keyspace : placed_in(table)) {
+      keep_replicas_on(node, *keyspace, list, view);
+    }
+  }
+  return {};
 }
 
 void set_zone(KeyspaceTable& table, NodeId node, const std::string& zone, const ClusterView& view) {
@@ -361,7 +481,7 @@ void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan) {
 void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue) {
   auto& list = table.members;
   for (const auto node : list.in_state(MemberState::kLeaving)) {
-    if (auto next = table; list.find(node)->forced && remove_member(next, node, true, view)) {
+    if (auto next = table; list.find(node)->forced && remove_member(next, {node, true}, view)) {
       list = next.members;
     }
   }
@@ -395,8 +515,10 @@ void check_member_transitions(const MemberList& before, const MemberList& after)
       CHECK(after.is_removed(was.id), "id {} could be reused", was.id.value());
       continue;
     }
-    CHECK(member->state >= was.state, "node {} goes back from {} to {}", was.id.value(),
-          to_string(was.state), to_string(member->state));
+    const bool is_cancelled =
+        was.state == MemberState::kLeaving && member->state == MemberState::kActive;
+    CHECK(member->state >= was.state || is_cancelled, "node {} goes back from {} to {}",
+          was.id.value(), to_string(was.state), to_string(member->state));
     CHECK(was.voter || !member->voter || member->state == MemberState::kActive,
           "node {} gets a vote while it is {}", was.id.value(), to_string(member->state));
   }

@@ -20,6 +20,12 @@ struct Applicant {
   std::string via = {};  // the host at which it reached this node
 };
 
+struct Removal {
+  NodeId node;
+  bool force = false;  // accepts the loss of leaderless writes that only a node that is down has
+  bool ignores_zones = false;  // accepts that one zone may then hold a majority
+};
+
 // Stores the founders and their leaderless placement in the table, unless it has a member list.
 void store_founders(KeyspaceTable& table, const Membership& membership);
 
@@ -27,8 +33,10 @@ void store_founders(KeyspaceTable& table, const Membership& membership);
 // kBusy: it may succeed later.
 Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
                           const ClusterView& view);
-// `force` accepts the loss of leaderless writes that only a node that is down has.
-Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view);
+Result<void> remove_member(KeyspaceTable& table, const Removal& removal, const ClusterView& view);
+// Makes a leaving node active again; one that is active stays so. Node 0: the one that is leaving.
+// kRefused: it is too late.
+Result<void> cancel_removal(KeyspaceTable& table, NodeId node, const ClusterView& view);
 void set_zone(KeyspaceTable& table, NodeId node, const std::string& zone, const ClusterView& view);
 // For a recovery: a handshake may have brought a newer list than any surviving log has. Nodes that
 // it has removed stay as lost ones, because the older placements still name them.

@@ -129,10 +129,21 @@ Result<RequestPtr> MembersCommand::make_request(Args args) {
   if (word == "ADD" && args.size() >= 5 && args.size() % 2 == 1) {
     return parse_applicant(args.subspan(2)).map(change);
   }
-  const bool force = args.size() == 4 && same_word(args[3], "FORCE");
-  if (word == "REMOVE" && (args.size() == 3 || force)) {
-    return parse_node_id(args[2]).map([&](NodeId node) {
-      return change(MemberChange::Removal{node, force});
+  if (word == "REMOVE" && args.size() >= 3) {
+    const auto has = [options = args.subspan(3)](ByteView name) {
+      return std::ranges::any_of(options, [name](ByteView one) { return same_word(one, name); });
+    };
+    const bool force = has("FORCE");
+    const bool ignores_zones = has("IGNOREZONES");
+    if (args.size() == 3U + (force ? 1 : 0) + (ignores_zones ? 1 : 0)) {
+      return parse_node_id(args[2]).map([&](NodeId node) {
+        return change(Removal{node, force, ignores_zones});
+      });
+    }
+  }
+  if (word == "CANCEL" && args.size() <= 3) {
+    return (args.size() == 3 ? parse_node_id(args[2]) : NodeId()).map([&](NodeId node) {
+      return change(MemberChange::Cancellation{node});
     });
   }
   if (word == "PROBE" && args.size() == 4) {
@@ -156,7 +167,8 @@ void MembersCommand::reply(Args args, ReplyWriter& reply) const {
     return reply.bulk(cluster_.changes.runtime.options().shared_config);
   }
   reply.error(
-      {ErrorCode::kSyntax, "syntax error; try KV.MEMBERS LIST, or KV.MEMBERS REMOVE node [FORCE]"});
+      {ErrorCode::kSyntax,
+       "syntax error; try KV.MEMBERS LIST, REMOVE node [FORCE] [IGNOREZONES], or CANCEL [node]"});
 }
 
 void MembersCommand::list(ReplyWriter& reply) const {
@@ -168,7 +180,7 @@ void MembersCommand::list(ReplyWriter& reply) const {
                        view.groups_settled && view.voteless.empty() &&
                        view.configurations.size() == 1 &&
                        view.configurations.front() == list.voters();
-  reply.map(6);
+  reply.map(7);
   put_field(reply, "node", view.self.value());
   put_field(reply, "bootstrap-id", fmt::format("{:016x}", cluster_.bootstrap.formation().value()));
   put_field(reply, "settled", settled ? 1 : 0);
@@ -202,6 +214,7 @@ void MembersCommand::list(ReplyWriter& reply) const {
   for (const auto& move : moves) {
     reply_move(move, reply);
   }
+  put_field(reply, "version", list.version);
 }
 
 void MembersCommand::fill_status(status::NodeStatus& result) const {

@@ -55,7 +55,7 @@ struct PlanTest : testing::Test {
   }
   std::string refusal(std::uint32_t id, bool force = false) const {
     auto copy = table;
-    const auto removed = remove_member(copy, NodeId(id), force, view);
+    const auto removed = remove_member(copy, {NodeId(id), force}, view);
     return removed ? "" : removed.error().detail;
   }
 
@@ -103,7 +103,7 @@ TEST_F(PlanTest, DataStaysWithItsOwnerIfTheNewOneIsLost) {
   while (step() != MovePhase::kSync) {
   }
   std::erase(view.up, NodeId(4));
-  ASSERT_TRUE(remove_member(table, NodeId(4), true, view));
+  ASSERT_TRUE(remove_member(table, {NodeId(4), true}, view));
   finish_move();
   EXPECT_EQ(fast().placement.replicas, before);
 }
@@ -115,7 +115,7 @@ TEST_F(PlanTest, DataReturnsToItsOldOwnerIfTheNewOneIsLostAfterTheSwitch) {
   while (step() != MovePhase::kDrain) {
   }
   std::erase(view.up, NodeId(4));
-  ASSERT_TRUE(remove_member(table, NodeId(4), true, view));
+  ASSERT_TRUE(remove_member(table, {NodeId(4), true}, view));
   finish_move();
   EXPECT_EQ(fast().placement.replicas, before);
 }
@@ -181,7 +181,7 @@ TEST_F(PlanTest, AJoinerVotesOnceAMajorityReachesIt) {
 TEST_F(PlanTest, ALearnerTakesTheVoteOfALeavingNode) {
   found("1,2,3,4,5,6,7");
   std::erase(view.up, NodeId(6));
-  ASSERT_TRUE(remove_member(table, NodeId(2), false, view));
+  ASSERT_TRUE(remove_member(table, {NodeId(2), false}, view));
   EXPECT_EQ(table.members.voters(), node_ids("1,3,4,5,7"));
 }
 
@@ -189,7 +189,9 @@ TEST_F(PlanTest, OneChangeAtATimeButForNodesThatAreDown) {
   found("1,2,3,4,5");
   join(6);
   EXPECT_EQ(add_member(table, {address_of(7)}, view).error().code, ErrorCode::kBusy);
-  EXPECT_EQ(refusal(2), "one change at a time: node 6 at host6:7001 is still joining");
+  EXPECT_EQ(refusal(2),
+            "one change at a time: node 6 at host6:7001 is still joining; wait for it, or run "
+            "`kvorum members remove 6`");
   EXPECT_EQ(refusal(6), "");
   std::erase(view.up, NodeId(2));
   EXPECT_EQ(refusal(2, true), "");
@@ -199,7 +201,7 @@ TEST_F(PlanTest, ALeavingNodeThatGoesDownIsLostOnlyIfItsRemovalWasForced) {
   for (const bool force : {false, true}) {
     table = {};
     found("1,2,3,4");
-    ASSERT_TRUE(remove_member(table, NodeId(2), force, view));
+    ASSERT_TRUE(remove_member(table, {NodeId(2), force}, view));
     advance_members(table, view, false);
     EXPECT_EQ(table.members.find(NodeId(2))->state, MemberState::kLeaving);
     std::erase(view.up, NodeId(2));
@@ -221,7 +223,7 @@ TEST_F(PlanTest, APolicyThatNeedsTheNodeKeepsIt) {
   fast().prefixes.set("lock:", *parse_level("w=3"));
   EXPECT_TRUE(refusal(3).starts_with("keyspace 'fast' has a policy with the level w=3, and"));
   fast().prefixes.set("lock:", *parse_level("w=2"));
-  EXPECT_TRUE(remove_member(table, NodeId(3), false, view));
+  EXPECT_TRUE(remove_member(table, {NodeId(3), false}, view));
 }
 
 TEST_F(PlanTest, AnOrderedPolicyThatNeedsTheMajorityKeepsTheNode) {
@@ -244,7 +246,7 @@ TEST_F(PlanTest, AnAddressIdentifiesAMemberThatIsDownAndIdsAreNotReused) {
   EXPECT_EQ(add_member(table, {address_of(3)}, view).error().code, ErrorCode::kBusy);
   std::erase(view.up, NodeId(3));
   EXPECT_EQ(add_member(table, {address_of(3)}, view), NodeId(3));
-  ASSERT_TRUE(remove_member(table, NodeId(3), true, view));
+  ASSERT_TRUE(remove_member(table, {NodeId(3), true}, view));
   EXPECT_FALSE(add_member(table, {address_of(9), NodeId(3)}, view));
   EXPECT_EQ(add_member(table, {address_of(3)}, view), NodeId(4));
 }
