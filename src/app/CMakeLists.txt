@@ -37,6 +37,7 @@ kvorum_library(app
           import/source_url.cc import/stream_spool.cc import/target.cc import/target_info.cc
           import/aux_fields.cc import/determinism.cc import/splitting.cc
           import/aof_age.cc import/source_users.cc import/user_import.cc
+          import/backup_cursor.cc import/backup_file.cc import/selection.cc import/write_filter.cc
           import/temp_file.cc import/translation.cc import/verifier.cc
   DEPS base model access wire front rdb dynamo kv node store net client trace sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB

@@ -68,6 +68,7 @@ constexpr HelpPage kHelpPages[] = {
      "kvorum restore monday.backup --data ./divided --partitions main=12"},
     {"kvorum import",
      "kvorum import dump.rdb -p 7001 --replace\n"
+     "kvorum import monday.backup -p 7001 --only-db 0 --map-db 0=9\n"
      "kvorum import redis://127.0.0.1:6379 --data ./kvorum-data --replace --verify"},
     {"kvorum export", "kvorum export dump.rdb -p 7001"},
     {"kvorum run",

@@ -1,8 +1,9 @@
-// Which database of the target receives each database of the source (--map-db).
+// Which database of the target receives each database of the source (--map-db, --only-db).
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "base/error.h"
 
@@ -34,7 +35,14 @@ class DatabaseMap {
     return from;
   }
 
+  // Leaves out the other databases of the source, and its functions.
+  void restrict_to(std::uint64_t from) { only_ = from; }
+  std::optional<std::uint64_t> only() const { return only_; }
+  bool includes(std::uint64_t from) const { return only_.value_or(from) == from; }
+  bool includes_functions() const { return !only_; }
+
  private:
+  std::optional<std::uint64_t> only_;
   std::map<std::uint64_t, std::uint64_t> targets_;  // by source
   std::map<std::uint64_t, std::uint64_t> sources_;  // by target
 };

@@ -8,9 +8,11 @@
 #include "app/import/aof_reader.h"
 #include "app/import/aux_fields.h"
 #include "app/import/replayer.h"
+#include "app/import/write_filter.h"
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
+#include "node/backup/rdb_layout.h"
 
 namespace kvorum::app::importer {
 
@@ -43,6 +45,9 @@ Result<Dataset> Dataset::check(std::vector<Part> parts, const DatabaseMap& mappi
 }
 
 Result<void> Dataset::add_to_scope(std::uint64_t source_database) {
+  if (!mapping_.includes(source_database)) {
+    return {};
+  }
   return mapping_.target_of(source_database).map([this](std::uint64_t database) {
     summary_.scope.databases.insert(database);
   });
@@ -54,6 +59,10 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
   const rdb::FileVisitor visitor{
       .on_key =
           [&](const rdb::Key& key) {
+            if (!mapping_.includes(key.database)) {
+              summary_.skipped_databases.insert(key.database);
+              return Result<void>();
+            }
             ++summary_.keys;
             if (!part.is_download) {
               key_hashes.push_back(key_hash(key.database, key.name));
@@ -63,7 +72,7 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
             }
             return add_to_scope(key.database);
           },
-      .on_library = [this](ByteView) { summary_.scope.functions = true; },
+      .on_library = [this](ByteView) { summary_.scope.functions = mapping_.includes_functions(); },
       .on_property =
           [&](ByteView name, ByteView value) {
             if (name == "repl-stream-db") {
@@ -84,6 +93,19 @@ Result<void> Dataset::check_commands(Part& part, const rdb::ReadOptions& options
   const auto note = [&](Arguments command) {
     database = selected_database(command).value_or(database);
     if (!changes_data(command)) {
+      return Result<void>();
+    }
+    const auto effect = effect_of(command, database, mapping_);
+    if (effect == WriteEffect::kNeedsOtherDatabase) {
+      return Result<void>(fail(ErrorCode::kConfig,
+                               "--only-db cannot replay {} {}, which may involve another database; "
+                               "rewrite the file with BGREWRITEAOF first",
+                               upper(command[0]), shown(command.size() > 1 ? command[1] : "")));
+    }
+    if (effect == WriteEffect::kNone) {
+      if (!mapping_.includes(database)) {
+        summary_.skipped_databases.insert(database);
+      }
       return Result<void>();
     }
     ++summary_.commands;
@@ -146,7 +168,8 @@ class Dataset::Pass {
   Result<void> on_key(const rdb::Key& key) {
     last_database_ = key.database;
     last_key_ = key.name;
-    if (!dataset_.is_current(*part_, key) || is_duplicate(key)) {
+    if (!dataset_.mapping_.includes(key.database) || !dataset_.is_current(*part_, key) ||
+        is_duplicate(key)) {
       return {};
     }
     return dataset_.mapping_.target_of(key.database).and_then([&](std::uint64_t database) {
@@ -175,6 +198,9 @@ class Dataset::Pass {
 
   // Every shard has a copy of each library, whose first line is "#!lua name=NAME".
   void on_library(ByteView code) {
+    if (!dataset_.mapping_.includes_functions()) {
+      return;
+    }
     const auto line = code.substr(0, code.find('\n'));
     const auto start = line.find("name=");
     const auto rest = start == ByteView::npos ? line : line.substr(start + 5);
@@ -189,8 +215,12 @@ class Dataset::Pass {
   }
 
   void on_aux_field(ByteView name, ByteView value) {
+    if (name == node::kRdbTagProperty) {
+      return visitor_.on_property ? visitor_.on_property(name, value) : void();
+    }
     const auto kind = classify_aux_field(name, value);
-    if (kind == AuxField::kMemberTtl && last_database_) {
+    if (kind == AuxField::kMemberTtl && last_database_ &&
+        dataset_.mapping_.includes(*last_database_)) {
       on_omission_(key_text(*last_database_, last_key_),
                    "the TTLs of its members (KeyDB); the key is imported without them");
     } else if (kind == AuxField::kSearch) {

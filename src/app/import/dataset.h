@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_set>
 #include <vector>
@@ -33,9 +34,10 @@ class Dataset {
  public:
   struct Summary {
     Scope scope;
-    std::uint64_t keys = 0;          // in the snapshots
-    std::uint64_t commands = 0;      // the writes that follow them
-    bool has_relative_ttls = false;  // in the replication stream
+    std::set<std::uint64_t> skipped_databases;  // of the source, because of --only-db
+    std::uint64_t keys = 0;                     // in the snapshots
+    std::uint64_t commands = 0;                 // the writes that follow them
+    bool has_relative_ttls = false;             // in the replication stream
     bool is_aof_base = false;
   };
 
@@ -51,6 +53,7 @@ class Dataset {
 
   rdb::ReadOptions read_options(Console& console, ByteView phase) const;
   // Reports each key and library of the snapshots once, from the first part that has it.
+  // The only property that it reports is the tag of the next key.
   Result<void> read(
       const rdb::ReadOptions& options, const rdb::FileVisitor& visitor,
       const OnOmission& on_omission = [](const std::string&, const std::string&) {}) const;

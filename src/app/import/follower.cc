@@ -6,6 +6,7 @@
 
 #include "app/import/determinism.h"
 #include "app/import/loader.h"
+#include "app/import/write_filter.h"
 #include "app/units.h"
 #include "base/ascii.h"
 #include "base/parse.h"
@@ -116,7 +117,8 @@ Result<void> Follower::apply_command(Stream& stream, Arguments command) {
     return kept.size() > 1 ? stream.replayer.replay(kept) : Result<void>();
   } else if (may_have_other_result(command) || is_script(command)) {
     doubt(fmt::format("{} can have another result in kvorum", upper(command[0])));
-  } else if (streams_.size() > 1 && is_named(command, {"FUNCTION"})) {
+  } else if (streams_.size() > 1 && is_named(command, {"FUNCTION"}) &&
+             to_.info.mapping.includes_functions()) {
     doubt("each shard changes its functions separately");
   }
   return stream.replayer.replay(command);
@@ -162,7 +164,8 @@ Result<void> Follower::reload(Stream& stream, Snapshot snapshot) {
         stream.replayer.restart(dataset.parts()[0].stream_database);
         stream.heartbeat_after.reset();
         stream.has_heartbeat = false;
-        const Scope scope{to_.info.databases, streams_.size() == 1};
+        const Scope scope{to_.info.databases,
+                          streams_.size() == 1 && to_.info.mapping.includes_functions()};
         return create_databases(to_.target, to_.info, dataset.summary().scope.databases,
                                 to_.console)
             .and_then([&] { return make_empty(to_.target, scope, stream.shard.slots); })
@@ -319,6 +322,9 @@ Result<void> Follower::count_late_writes(Stream& stream, std::uint64_t& count) {
     while (stream.parser.next() == ParseStatus::kRequest) {
       const auto command = stream.parser.args();
       database = selected_database(command).value_or(database);
+      if (effect_of(command, database, to_.info.mapping) == WriteEffect::kNone) {
+        continue;
+      }
       const auto mapped = to_.info.mapping.target_of(database);
       if (is_named(command, {"DEL", "UNLINK", "HDEL"}) && mapped &&
           to_.info.databases.contains(*mapped)) {

@@ -27,11 +27,13 @@ Result<importer::JobOptions> import_options(const ImportFlags& flags) {
   for (const ByteView mapping : flags.mappings) {
     const auto equals = mapping.find('=');
     const auto from = parse_number<std::uint64_t>(mapping.substr(0, equals));
-    if (!from || equals >= mapping.size() - 1) {
+    if ((!from && !options.only) || equals >= mapping.size() - 1) {
       return fail(ErrorCode::kConfig, "--map-db: {} must have the form FROM=TO, such as 20=5",
                   shown(mapping));
     }
-    if (!options.destinations.emplace(*from, mapping.substr(equals + 1)).second) {
+    if (options.only) {
+      options.only->mappings.emplace_back(mapping.substr(0, equals), mapping.substr(equals + 1));
+    } else if (!options.destinations.emplace(*from, mapping.substr(equals + 1)).second) {
       return fail(ErrorCode::kConfig, "--map-db: database {} is mapped twice", *from);
     }
   }
@@ -72,11 +74,11 @@ int run_import(ImportFlags& flags) {
 void add_import_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ImportFlags>();
   auto& job = flags->job;
-  auto* verb = app.add_subcommand("import", "Copy the data of Redis or Valkey into a cluster");
+  auto* verb =
+      app.add_subcommand("import", "Copy data from Redis, Valkey or a backup into a cluster");
   verb->add_option("SOURCE", flags->sources,
-                   "RDB files or their directory, an AOF file or appendonlydir, - for standard "
-                   "input, or "
-                   "redis[s]://[user:password@]host[:port]")
+                   "RDB files or their directory, an AOF file or appendonlydir, a kvorum backup, - "
+                   "for standard input, or redis[s]://[user:password@]host[:port]")
       ->required();
   flags->address.config_selects_node = false;
   add_address_flags(verb, flags->address);
@@ -93,6 +95,14 @@ void add_import_verb(CLI::App& app, int& exit_code) {
   verb->add_flag("--verify", job.verify, "Compare source and target afterwards");
   verb->add_flag("--verify-only", job.verify_only, "Compare them, and write nothing")
       ->excludes(follow, replace, users, acl_file);
+  verb->add_option_function<std::string>(
+          "--only-db",
+          [&job](const std::string& database) {
+            job.only = {database, {}};
+          },
+          "Copy only this database, or this keyspace of a backup, and no functions")
+      ->type_name("DATABASE")
+      ->excludes(users, acl_file);
   verb->add_option("--map-db", flags->mappings,
                    "FROM=TO copies a database to another number or to a keyspace; can be repeated")
       ->type_name("MAPPING")

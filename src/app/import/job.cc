@@ -1,15 +1,20 @@
 #include "app/import/job.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <utility>
 
 #include "app/import/aof_reader.h"
+#include "app/import/backup_file.h"
 #include "app/import/determinism.h"
 #include "app/import/loader.h"
 #include "app/import/repair.h"
 #include "app/import/source_files.h"
 #include "app/import/verifier.h"
+#include "app/import/write_filter.h"
 #include "app/units.h"
 #include "app/verbs.h"
 #include "base/ascii.h"
@@ -58,11 +63,38 @@ Result<void> Job::connect() {
   if (options_.server) {
     source_.emplace(*options_.server);
   }
-  return Target::open(options_.target)
-      .and_then([this](Target target) {
-        return inspect_target(target_.emplace(std::move(target)), options_.destinations);
+  return Target::open(options_.target).and_then([this](Target target) {
+    target_.emplace(std::move(target));
+    return options_.only ? inspect_selection(*options_.only)
+                         : inspect_target(*target_, options_.destinations, false)
+                               .map([this](TargetInfo info) { info_ = std::move(info); });
+  });
+}
+
+Result<void> Job::inspect_selection(const SelectionFlags& flags) {
+  return open_source_files(options_.paths, console_)
+      .and_then([&](std::vector<Part> files) {
+        files_ = std::move(files);
+        return select_database(flags, files_);
       })
-      .map([this](TargetInfo info) { info_ = std::move(info); });
+      .and_then([this](const Selection& selection) {
+        backup_keyspace_ = selection.keyspace;
+        std::map<std::uint64_t, std::string> destinations;
+        if (selection.destination) {
+          destinations[selection.database] = *selection.destination;
+        }
+        return inspect_target(*target_, destinations, backup_keyspace_.has_value())
+            .map([&](TargetInfo info) {
+              info_ = std::move(info);
+              info_.restrict_to(selection.database);
+            });
+      })
+      .and_then([this] {
+        for (const auto destination : info_.databases) {
+          target_->select(destination);  // fails early for a user without access to it
+        }
+        return target_->status();
+      });
 }
 
 Result<void> Job::plan_users() {
@@ -133,21 +165,52 @@ Result<Dataset> Job::fetch() {
   auto parts = source_ ? download(*source_, false, console_).map([](Download shards) {
     return std::move(shards.parts);
   })
-                       : open_source_files(options_.paths, console_);
+                       : take_files();
   return parts.and_then([this](std::vector<Part>& all) { return check(std::move(all)); });
+}
+
+Result<std::vector<Part>> Job::take_files() {
+  if (!options_.only) {
+    return open_source_files(options_.paths, console_).and_then([](std::vector<Part> files) {
+      return check_has_no_backup(files).map([&] { return std::move(files); });
+    });
+  }
+  auto files = std::exchange(files_, {});
+  if (!backup_keyspace_) {
+    return files;
+  }
+  return convert_backup(files[0], *backup_keyspace_, WallMs(target_->now_ms()), console_)
+      .map([](Part converted) {
+        std::vector<Part> parts;
+        parts.push_back(std::move(converted));
+        return parts;
+      });
+}
+
+// A wrong number, or a backup from after the loss, must not look like a successful restore.
+Result<void> Job::check_selection_has_data(const Dataset::Summary& summary) const {
+  if (!options_.only || options_.follow || !summary.scope.databases.empty()) {
+    return {};
+  }
+  const auto& others = summary.skipped_databases;
+  return fail(ErrorCode::kConfig, "--only-db: the {} has no keys in database {}{}{}",
+              backup_keyspace_ ? "backup" : "source", options_.only->database,
+              others.empty() ? "" : "; it uses ", fmt::join(others, ", "));
 }
 
 Result<Dataset> Job::check(std::vector<Part> parts) {
   return Dataset::check(std::move(parts), info_.mapping, console_)
       .and_then([this](Dataset dataset) {
         return info_.check_databases(dataset.summary().scope.databases, !options_.verify_only)
+            .and_then([&] { return check_selection_has_data(dataset.summary()); })
             .map([&] { return std::move(dataset); });
       });
 }
 
 // A source that is followed may write to any database later.
 Scope Job::scope_of(const Dataset& dataset) const {
-  return options_.follow ? Scope{info_.databases, true} : dataset.summary().scope;
+  return options_.follow ? Scope{info_.databases, info_.mapping.includes_functions()}
+                         : dataset.summary().scope;
 }
 
 Result<void> Job::load(const Dataset& dataset) {
@@ -202,14 +265,19 @@ Result<void> Job::replay(const Dataset& dataset) {
   };
   Replayer replayer(destination(), dataset.summary().scope.databases, all_slots(), list);
   const auto options = dataset.read_options(console_, "Replaying");
+  std::uint64_t database = 0;  // the replayer sees a SELECT in a transaction only at its end
   const auto replay_one = [&](Arguments command) {
-    report_uncertain(replayer.database(), command);
+    database = selected_database(command).value_or(database);
+    if (effect_of(command, database, info_.mapping) != WriteEffect::kNone) {
+      report_uncertain(database, command);
+    }
     return replayer.replay(command);
   };
   Result<void> replayed;
   for (const auto& part : dataset.parts()) {
     if (replayed && part.commands_offset) {
-      replayer.restart(0);
+      database = 0;
+      replayer.restart(database);
       replayed = read_commands(part.file.bytes(), *part.commands_offset, options, replay_one)
                      .map([](std::size_t) {});
     }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "app/import/follower.h"
+#include "app/import/selection.h"
 #include "app/import/user_import.h"
 
 namespace kvorum::app::importer {
@@ -15,7 +16,8 @@ struct JobOptions {
   std::vector<std::string> paths;  // of files or directories, if there is no server
   std::optional<SourceServer> server;
   client::Endpoint target;
-  std::map<std::uint64_t, std::string> destinations;  // --map-db
+  std::map<std::uint64_t, std::string> destinations;  // --map-db, without --only-db
+  std::optional<SelectionFlags> only;
   std::string acl_file;
   bool users = false;  // those of the server
   bool follow = false;
@@ -33,11 +35,14 @@ class Job {
 
  private:
   Result<void> connect();
+  Result<void> inspect_selection(const SelectionFlags& flags);
   Result<void> plan_users();
   Result<void> copy_users();
   Result<void> copy();
   Result<void> copy_and_follow();
   Result<Dataset> fetch();
+  Result<std::vector<Part>> take_files();
+  Result<void> check_selection_has_data(const Dataset::Summary& summary) const;
   Result<Dataset> check(std::vector<Part> parts);
   Scope scope_of(const Dataset& dataset) const;
   Result<void> load(const Dataset& dataset);
@@ -54,6 +59,8 @@ class Job {
   std::optional<Target> target_;
   TargetInfo info_;
   std::optional<SourceCluster> source_;
+  std::vector<Part> files_;  // with --only-db, they are opened before the target is inspected
+  std::optional<Keyspace> backup_keyspace_;
   std::optional<UserImport> users_;
   PostponedDeadlines postponed_;
   std::string state_ = "Nothing was written.";  // follows an error message

@@ -28,12 +28,16 @@ Bytes groups_payload(const std::vector<rdb::Group>& groups) {
 
 Result<void> Loader::load(const Dataset& dataset,
                           const std::function<bool(const rdb::Key&)>& is_wanted) {
+  Bytes next_tag;
   const auto on_key = [&](const rdb::Key& key) {
-    return !is_wanted || is_wanted(key) ? load_key(key) : Result<void>();
+    const auto tag = std::exchange(next_tag, {});
+    return !is_wanted || is_wanted(key) ? load_key(key, tag) : Result<void>();
   };
   options_ = dataset.read_options(console_, "Importing");
-  const rdb::FileVisitor visitor{.on_key = on_key,
-                                 .on_library = [this](ByteView code) { load_library(code); }};
+  const rdb::FileVisitor visitor{
+      .on_key = on_key,
+      .on_library = [this](ByteView code) { load_library(code); },
+      .on_property = [&next_tag](ByteView, ByteView tag) { next_tag = tag; }};
   const auto read = dataset.read(options_, visitor, std::bind_front(&Console::omit, &console_));
   const auto drained = target_.drain();
   return read ? drained : read;
@@ -51,7 +55,7 @@ void Loader::load_library(ByteView code) {
   });
 }
 
-Result<void> Loader::load_key(const rdb::Key& key) {
+Result<void> Loader::load_key(const rdb::Key& key, ByteView tag) {
   const auto kind = key.info.kind;
   if (key.deadline_ms && postponed_ == nullptr && *key.deadline_ms <= target_.now_ms()) {
     ++counts_.expired;
@@ -73,8 +77,8 @@ Result<void> Loader::load_key(const rdb::Key& key) {
                             : std::to_string(*key.deadline_ms);
   const bool is_one_command =
       kind == rdb::Kind::kString && key.info.longest <= info_.max_value_bytes;
-  auto written = is_one_command               ? write_string(key, deadline)
-                 : kind == rdb::Kind::kString ? write_long_string(key)
+  auto written = is_one_command               ? write_string(key, deadline, tag)
+                 : kind == rdb::Kind::kString ? write_long_string(key, tag)
                  : kind == rdb::Kind::kStream ? write_stream(key)
                                               : write_collection(key);
   if (!is_one_command && !deadline.empty()) {
@@ -94,15 +98,24 @@ void Loader::send(const rdb::Key& key, Arguments request) {
   });
 }
 
-Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline) {
+Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteView tag) {
   const auto write = [&](const rdb::Item& item) {
-    deadline.empty() ? send(key, {"SET", key.name, item.name})
-                     : send(key, {"SET", key.name, item.name, "PXAT", deadline});
+    request_.assign({"SET", key.name, item.name});
+    if (!deadline.empty()) {
+      request_.insert(request_.end(), {"PXAT", deadline});
+    }
+    if (!tag.empty()) {
+      request_.insert(request_.end(), {"TAG", tag});
+    }
+    send(key, request_);
   };
   return rdb::read_value(key.value, options_, {.on_item = write}).map([](const auto&) {});
 }
 
-Result<void> Loader::write_long_string(const rdb::Key& key) {
+Result<void> Loader::write_long_string(const rdb::Key& key, ByteView tag) {
+  if (!tag.empty()) {
+    send(key, {"SET", key.name, "", "TAG", tag});
+  }
   const auto write = [&](const rdb::Item& item) {
     write_in_pieces(key.name, item.name, info_.max_value_bytes,
                     [&](Arguments request) { send(key, request); });

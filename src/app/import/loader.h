@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <vector>
 
 #include "app/import/batch.h"
 #include "app/import/dataset.h"
@@ -27,13 +28,13 @@ class Loader {
   Result<void> load(const Dataset& dataset,
                     const std::function<bool(const rdb::Key&)>& is_wanted = nullptr);
   // Writes one key that does not exist. Its value must have been checked.
-  Result<void> load_key(const rdb::Key& key);
+  Result<void> load_key(const rdb::Key& key, ByteView tag = {});
   const Counts& counts() const { return counts_; }
 
  private:
   void load_library(ByteView code);
-  Result<void> write_string(const rdb::Key& key, ByteView deadline);
-  Result<void> write_long_string(const rdb::Key& key);
+  Result<void> write_string(const rdb::Key& key, ByteView deadline, ByteView tag);
+  Result<void> write_long_string(const rdb::Key& key, ByteView tag);
   Result<void> write_collection(const rdb::Key& key);
   void write_field_with_ttl(const rdb::Key& key, const rdb::Item& field);
   Result<void> write_stream(const rdb::Key& key);
@@ -50,6 +51,7 @@ class Loader {
   PostponedDeadlines* postponed_;
   rdb::ReadOptions options_{.accepts_obsolete = true};
   Batch batch_;
+  std::vector<ByteView> request_;
   Counts counts_;
   // Keys are numbered from 1, so that replies can tell them apart.
   std::uint64_t current_ = 0;

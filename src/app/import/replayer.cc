@@ -7,6 +7,7 @@
 #include "app/import/long_string.h"
 #include "app/import/splitting.h"
 #include "app/import/translation.h"
+#include "app/import/write_filter.h"
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "rdb/payload.h"
@@ -110,6 +111,21 @@ Result<void> Replayer::execute(Arguments command) {
   if (!changes_data(command)) {
     return {};
   }
+  switch (effect_of(command, database_, to_.info.mapping)) {
+    case WriteEffect::kAsWritten:
+      return execute_write(command);
+    case WriteEffect::kDeletesKey:
+      return execute_write(std::array<ByteView, 2>{"DEL", command[1]});
+    case WriteEffect::kNeedsOtherDatabase:
+      on_loss_(loss_of(command, "it involves a database that is not imported"));
+      break;
+    case WriteEffect::kNone:
+      break;
+  }
+  return {};
+}
+
+Result<void> Replayer::execute_write(Arguments command) {
   if (!writes_selected_database(command, database_, to_.info.mapping)) {
     return execute_without_database(command);
   }

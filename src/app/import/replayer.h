@@ -64,6 +64,7 @@ class Replayer {
 
  private:
   Result<void> execute(Arguments command);
+  Result<void> execute_write(Arguments command);
   Result<void> execute_without_database(Arguments command);
   Result<void> send_translated(Arguments command);
   Result<std::uint64_t> open_database(std::uint64_t source_database);

@@ -11,6 +11,7 @@
 #include "app/import/aof_age.h"
 #include "app/import/aof_reader.h"
 #include "base/parse.h"
+#include "node/backup/format.h"
 #include "wire/resp.h"
 
 namespace kvorum::app::importer {
@@ -156,9 +157,10 @@ Result<std::vector<Part>> open_listed_files(const Path& manifest, ByteView text,
 Result<std::vector<Part>> open_single_file(const std::string& path, Snapshot file) {
   const auto bytes = file.bytes();
   const bool has_snapshot = begins_with_snapshot(bytes);
-  if (!has_snapshot && !begins_with_command(bytes)) {
+  if (!has_snapshot && !begins_with_command(bytes) && !node::is_backup(bytes)) {
     const auto format = container_format(bytes);
-    return fail(ErrorCode::kFormat, "{}: this is not an RDB file or an append-only file{}", path,
+    return fail(ErrorCode::kFormat,
+                "{}: this is not an RDB file, an append-only file or a kvorum backup{}", path,
                 bytes.empty()    ? ": it is empty"
                 : format.empty() ? ""
                                  : fmt::format(": unpack this {} file first", format));

@@ -25,7 +25,7 @@ class Target {
 
   static Result<Target> open(const client::Endpoint& endpoint);
 
-  // `merging` are the databases with conflict=merge.
+  // `merging` are the leaderless databases.
   void set_databases(std::set<std::uint64_t> merging, std::optional<std::uint64_t> ordered);
   void select(std::uint64_t database);
   // Only ordered databases accept FUNCTION. False if there is none.

@@ -65,13 +65,14 @@ Result<void> add_mapping(TargetInfo& info, std::uint64_t from, const std::string
     }
   }
   return fail(ErrorCode::kConfig,
-              "--map-db: the target has no keyspace {}; name a database from 0 to {}, or a "
-              "keyspace that you have created with KV.KEYSPACE CREATE",
+              "the target has no keyspace {}; create it with KV.KEYSPACE CREATE, or name another "
+              "keyspace or a database from 0 to {} with --map-db",
               to, kMostDatabases - 1);
 }
 
 // Fills in only the databases.
-Result<TargetInfo> list_databases(Target& target, const Destinations& destinations) {
+Result<TargetInfo> list_databases(Target& target, const Destinations& destinations,
+                                  bool any_leaderless) {
   const auto names = target.call({"KV.KEYSPACE", "LIST"});
   if (!names) {
     return tl::unexpected(names.error());
@@ -102,9 +103,13 @@ Result<TargetInfo> list_databases(Target& target, const Destinations& destinatio
       if (field_of(reply, "core").text == "ordered") {
         info.databases.insert(number);
         ordered = number;
-      } else if (field_of(reply, "conflict").text == "merge") {
+      } else if (const bool merges = field_of(reply, "conflict").text == "merge";
+                 merges || (any_leaderless && std::ranges::any_of(destinations, is_destination))) {
         info.databases.insert(number);
         info.merging.insert(number);
+        if (!merges) {
+          info.strings_only.insert(number);
+        }
       }
     });
   }
@@ -149,6 +154,12 @@ tl::unexpected<Error> not_empty(const std::string& what) {
 }
 
 }  // namespace
+
+void TargetInfo::restrict_to(std::uint64_t source_database) {
+  mapping.restrict_to(source_database);
+  const auto destination = mapping.target_of(source_database);
+  std::erase_if(databases, [&](std::uint64_t number) { return destination != number; });
+}
 
 Result<void> TargetInfo::check_databases(const std::set<std::uint64_t>& numbers,
                                          bool may_create) const {
@@ -209,6 +220,9 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
   if (const auto limit = node::Limits().key_bytes; key.name.size() > limit) {
     return fmt::format("the key has {} bytes, and the limit is {}", key.name.size(), limit);
   }
+  if (key.info.kind != rdb::Kind::kString && strings_only.contains(key.database)) {
+    return "a leaderless keyspace without conflict=merge holds only strings";
+  }
   const bool merges = merging.contains(key.database);
   if (const auto part = merges ? unmergeable_part(key.info) : ""; !part.empty()) {
     return fmt::format("it is {}, which a keyspace with conflict=merge cannot hold", part);
@@ -225,10 +239,12 @@ std::uint64_t count_evictions(Target& target, const TargetInfo& info) {
   return std::max(evicted_keys(target, info), info.evicted_keys) - info.evicted_keys;
 }
 
-Result<TargetInfo> inspect_target(Target& target, const Destinations& destinations) {
+Result<TargetInfo> inspect_target(Target& target, const Destinations& destinations,
+                                  bool any_leaderless) {
   constexpr ByteView kLimit = "proto-max-bulk-len";
   const auto version = read_cluster_version(target);
-  return version.and_then([&](std::uint32_t) { return list_databases(target, destinations); })
+  return version
+      .and_then([&](std::uint32_t) { return list_databases(target, destinations, any_leaderless); })
       .and_then([&](TargetInfo info) {
         return target.call({"CONFIG", "GET", kLimit}).map([&](const wire::Reply& reply) {
           info.max_value_bytes =

@@ -22,9 +22,10 @@ struct Scope {
 };
 
 struct TargetInfo {
-  // The numbered or mapped ones that are ordered or have conflict=merge.
+  // The numbered or mapped ones that the import can write to.
   std::set<std::uint64_t> databases;
-  std::set<std::uint64_t> merging;                 // the latter
+  std::set<std::uint64_t> merging;                 // the leaderless ones among them
+  std::set<std::uint64_t> strings_only;            // of those, without conflict=merge
   std::map<std::uint64_t, std::string> keyspaces;  // the names of all, by number
   std::set<std::uint64_t> placed;
   DatabaseMap mapping;
@@ -34,6 +35,8 @@ struct TargetInfo {
   bool has_xnack = false;
   bool forwards = false;  // otherwise only the Cluster port serves placed databases
 
+  // Keeps only the destination of this database of the source.
+  void restrict_to(std::uint64_t source_database);
   // Whether the databases exist, or with `may_create` can be created. Errors are kConfig.
   Result<void> check_databases(const std::set<std::uint64_t>& numbers, bool may_create) const;
   // Why the key cannot be imported at all; empty if it can.
@@ -42,8 +45,10 @@ struct TargetInfo {
 
 // Fails unless the target is a kvorum cluster of a version that has all data types.
 // `destinations` has the target's database number or keyspace name for databases of the source.
+// Only with `any_leaderless` may one of them be leaderless without conflict=merge.
 Result<TargetInfo> inspect_target(Target& target,
-                                  const std::map<std::uint64_t, std::string>& destinations);
+                                  const std::map<std::uint64_t, std::string>& destinations,
+                                  bool any_leaderless);
 // Creates those that the target lacks.
 Result<void> create_databases(Target& target, TargetInfo& info,
                               const std::set<std::uint64_t>& numbers, Console& console);

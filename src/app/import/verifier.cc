@@ -122,6 +122,9 @@ void Verifier::report(const std::string& difference) {
 }
 
 void Verifier::check_libraries(const std::vector<Bytes>& codes) {
+  if (codes.empty()) {
+    return;
+  }
   target_.select_for_functions();
   target_.send({"FUNCTION", "LIST", "WITHCODE"}, [this, &codes](const wire::Reply& reply) {
     for (const auto& code : codes) {

@@ -107,6 +107,8 @@ Result<BackupFrame> read_frame(std::uint8_t type, ByteView payload) {
 
 }  // namespace
 
+bool is_backup(ByteView file) { return file.starts_with(kSignature); }
+
 void BackupEncoder::add(const BackupFrame& frame, Bytes& out) {
   if (!std::exchange(begun_, true)) {
     out += kSignature;

@@ -48,6 +48,9 @@ struct BackupEnd {};
 using BackupFrame =
     std::variant<BackupHeader, BackupPartition, BackupRecords, BackupWarning, BackupEnd>;
 
+// Whether the file begins with the signature.
+bool is_backup(ByteView file);
+
 class BackupEncoder {
  public:
   void add(const BackupFrame& frame, Bytes& out);
@@ -66,6 +69,10 @@ class BackupDecoder {
   Result<std::optional<BackupFrame>> next();
   // At the end of the input.
   Result<void> finish() const;
+  // The position in the file of a view that the last frame has.
+  std::uint64_t offset_of(ByteView view) const {
+    return dropped_ + static_cast<std::uint64_t>(view.data() - buffer_.data());
+  }
 
  private:
   Result<bool> read_signature();

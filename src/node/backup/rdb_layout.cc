@@ -64,10 +64,11 @@ void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, WallMs now, By
 }
 
 // The row has only live siblings, and at least one.
-void put_newest_sibling(ByteView key, const dynamo::Row& row, Bytes& out) {
+void put_newest_sibling(ByteView key, const dynamo::Row& row, bool with_tag, Bytes& out) {
   const auto& newest = *std::ranges::max_element(row.siblings, [](const auto& a, const auto& b) {
     return std::tie(a.stamp, a.dot) < std::tie(b.stamp, b.dot);
   });
+  put_rdb_tag(with_tag ? newest.tag : 0, out);
   put_rdb_key_head(key, rdb::Kind::kString, newest.deadline, out);
   rdb::put_string(out, newest.value);
 }
@@ -183,7 +184,8 @@ std::optional<Bytes> RdbLayout::partition_header(PartitionId partition) const {
   return out;
 }
 
-Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs now, Bytes& out) {
+Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs now, Bytes& out,
+                                 bool with_tags) {
   const auto* keyspace = keyspace_of(partition);
   CHECK(keyspace != nullptr, "a partition was read that is not exported");
   dynamo::Row row;
@@ -194,13 +196,16 @@ Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs
       return false;
     }
     if (keyspace->conflict != Conflict::kMerge) {
-      put_newest_sibling(key, row, out);
+      put_newest_sibling(key, row, with_tags, out);
       if (row.siblings.size() > 1) {
         ++keys_with_siblings_[keyspace->name];
       }
     } else if (!record.load(row)) {
       return false;
     } else if (record.type() != dynamo::ValueType::kNone) {
+      if (with_tags && rdb_kind_of(record.type()) == rdb::Kind::kString) {
+        put_rdb_tag(record.find({}, now).value_or(dynamo::ElementValue()).tag, out);
+      }
       put_rdb_key(key, record, now, out);
     }
     return true;
@@ -217,6 +222,12 @@ std::vector<std::string> RdbLayout::warnings() const {
                     name, keys, keys == 1 ? "key" : "keys"));
   }
   return texts;
+}
+
+void put_rdb_tag(std::uint32_t tag, Bytes& out) {
+  if (tag != 0) {
+    put_rdb_property(kRdbTagProperty, std::to_string(tag), out);
+  }
 }
 
 void put_rdb_warning(ByteView text, Bytes& out) {

@@ -36,7 +36,8 @@ class RdbLayout {
   // The record that precedes a partition's keys. Empty if the partition is not exported.
   std::optional<Bytes> partition_header(PartitionId partition) const;
   // Appends the keys of a MergedPage. Of several siblings, it takes the newest.
-  Result<void> put_keys(PartitionId partition, ByteView records, WallMs now, Bytes& out);
+  Result<void> put_keys(PartitionId partition, ByteView records, WallMs now, Bytes& out,
+                        bool with_tags = false);
   // About the siblings that were left out so far.
   std::vector<std::string> warnings() const;
 
@@ -50,5 +51,9 @@ class RdbLayout {
 };
 
 void put_rdb_warning(ByteView text, Bytes& out);
+
+// The memcached flags of the next key. Exports omit them, because Redis has none.
+inline constexpr ByteView kRdbTagProperty = "%kvorum-tag";
+void put_rdb_tag(std::uint32_t tag, Bytes& out);
 
 }  // namespace kvorum::node
