@@ -18,6 +18,7 @@ struct ClusterFlags {
   std::optional<std::string> zone;
   bool hard = false;
   bool force = false;
+  bool ignore_zones = false;
 };
 
 std::string check_level(const std::string& word) {
@@ -161,8 +162,11 @@ void add_cluster_verb(CLI::App& app, int& exit_code) {
   remove->add_flag("--force", flags->force,
                    "Even if it is down, which loses the leaderless writes that it alone has");
   add_data(remove, *flags);
-  remove->callback(
-      [flags, &exit_code] { exit_code = cluster_remove(flags->data, flags->node, flags->force); });
+  remove->add_flag("--ignore-zones", flags->ignore_zones,
+                   "Remove it even if one zone then holds a majority of some replicas");
+  remove->callback([flags, &exit_code] {
+    exit_code = cluster_remove(flags->data, flags->node, flags->force, flags->ignore_zones);
+  });
 
   auto* kill = cluster->add_subcommand("kill", "Stop one node or zone");
   kill->add_option("node", flags->node, "Its number, `leader`, or a zone")->required();

@@ -88,8 +88,8 @@ Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin
   });
 }
 
-Result<void> remove_node(ClusterDir& dir, Admin& admin, NodeId id, bool force) {
-  return admin.remove(id, force)
+Result<void> remove_node(ClusterDir& dir, Admin& admin, NodeId id, bool force, bool ignore_zones) {
+  return admin.remove(id, force, ignore_zones)
       .and_then([&] { return wait_unlocked(dir, admin, id, true); })
       .and_then([&](const MemberTable&) { return dir.relock(); })
       .and_then([&] {
@@ -119,13 +119,15 @@ int cluster_add(const std::string& data, const std::optional<std::string>& zone)
   return added ? kOk : report(added.error());
 }
 
-int cluster_remove(const std::string& data, const std::string& word, bool force) {
+int cluster_remove(const std::string& data, const std::string& word, bool force,
+                   bool ignore_zones) {
   ClusterDir dir(data);
   const auto removed = open_node(dir, word).and_then([&](const NodeConfig& node) {
     return dir.config()
         .and_then(
             [&](const ClusterConfig& config) { return connect_to_cluster(dir, config, node.id); })
-        .and_then([&](Admin admin) { return remove_node(dir, admin, node.id, force); });
+        .and_then(
+            [&](Admin admin) { return remove_node(dir, admin, node.id, force, ignore_zones); });
   });
   return removed ? kOk : report(removed.error());
 }

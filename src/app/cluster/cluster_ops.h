@@ -46,7 +46,7 @@ Result<ClusterConfig> open_for_change(ClusterDir& dir);
 Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word);
 
 int cluster_add(const std::string& data, const std::optional<std::string>& zone);
-int cluster_remove(const std::string& data, const std::string& node, bool force);
+int cluster_remove(const std::string& data, const std::string& node, bool force, bool ignore_zones);
 int cluster_start(const StartOptions& options);
 int cluster_stop(const std::string& data);
 int cluster_status(const std::string& data);

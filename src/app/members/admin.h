@@ -71,7 +71,7 @@ class Admin {
   // The latter fails if the removal is cancelled.
   Result<MemberTable> wait_until_settled(NodeId node = {}, bool gone = false);
   // Asks on standard input before it forces the removal of a node that is down, unless `force`.
-  Result<void> remove(NodeId node, bool force, bool ignore_zones = false);
+  Result<void> remove(NodeId node, bool force, bool ignore_zones);
   const client::Endpoint& endpoint() const { return client_.endpoint(); }
 
  private:

@@ -265,6 +265,7 @@ void keep_replicas_on(NodeId node, Keyspace& keyspace, const MemberList& list,
       placement.others[i] = placement.holders(i);
       placement.replicas[i] = voters;
       placement.number = number;
+      placement.nodes.clear();  // it is planned again
     }
   }
 }
