@@ -16,6 +16,13 @@ namespace {
 constexpr std::array kStateNames = {"joining", "active", "leaving", "stopping", "lost"};
 constexpr ByteView kNone = "-";
 
+ByteView member_flags(const ClusterMember& member) {
+  if (member.away) {
+    return member.forced ? "forced,away" : "away";
+  }
+  return member.forced ? "forced" : kNone;
+}
+
 std::optional<ClusterMember> decode_member(ByteView line) {
   const auto words = split_words(line);
   if (words.size() < 9 || words.size() > 10 || words[0] != "member") {
@@ -33,8 +40,9 @@ std::optional<ClusterMember> decode_member(ByteView line) {
                        static_cast<MemberState>(state - kStateNames.begin()),
                        words[3] == "voter",
                        words[7] == "moved",
-                       words[8] == "forced",
-                       Bytes(words.size() > 9 ? words[9] : ByteView())};
+                       words[8].starts_with("forced"),
+                       Bytes(words.size() > 9 ? words[9] : ByteView()),
+                       words[8].ends_with("away")};
 }
 
 }  // namespace
@@ -100,11 +108,11 @@ Bytes encode(const MemberList& list) {
                           join_nodes(list.removed), list.recovery.value());
   for (const auto& member : list.members) {
     const auto& address = member.address;
-    out += fmt::format(
-        "member {} {} {} {} {} {} {} {}{}\n", member.id.value(), to_string(member.state),
-        member.voter ? "voter" : "learner", address.host.empty() ? kNone : ByteView(address.host),
-        address.client_port, address.peer_port, member.moved ? "moved" : kNone,
-        member.forced ? "forced" : kNone, member.zone.empty() ? "" : " " + member.zone);
+    out += fmt::format("member {} {} {} {} {} {} {} {}{}\n", member.id.value(),
+                       to_string(member.state), member.voter ? "voter" : "learner",
+                       address.host.empty() ? kNone : ByteView(address.host), address.client_port,
+                       address.peer_port, member.moved ? "moved" : kNone, member_flags(member),
+                       member.zone.empty() ? "" : " " + member.zone);
   }
   return out;
 }

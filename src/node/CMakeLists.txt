@@ -88,6 +88,8 @@ kvorum_library(node
           planning/placement_plan.cc members/recovery.cc members/recovery_plan.cc
           planning/replica_plan.cc planning/voter_plan.cc
           members/replica_choice.cc
+          cluster/healing_setting.cc members/healing_notes.cc members/silence_clocks.cc
+          members/silence_monitor.cc planning/replacement.cc
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           transitions/controller.cc transitions/message.cc transitions/module.cc
           transitions/participant.cc

@@ -125,9 +125,13 @@ Result<MemberTable> Admin::members() {
            field_of(row, "role").text,
            field_of(row, "link").text == "up"});
       table.members.back().zone = field_of(row, "zone").text;
+      table.members.back().away = field_of(row, "away").integer != 0;
       if (auto announced = parse_endpoint(field_of(row, "announced").text, 0, "announced")) {
         table.members.back().announced = std::move(*announced);
       }
+    }
+    for (const auto& note : field_of(reply, "healing").elements) {
+      table.healing.push_back(note.text);
     }
     for (const auto& row : field_of(reply, "rebalancing").elements) {
       table.moves.push_back({field_of(row, "keyspace").text, field_of(row, "phase").text,

@@ -26,6 +26,7 @@ struct MemberTable {
     bool up = false;
     std::optional<client::Endpoint> announced = std::nullopt;
     std::string zone = {};
+    bool away = false;
 
     // The announced address first, because the caller may be outside the nodes' network.
     std::vector<client::Endpoint> endpoints() const;
@@ -52,6 +53,7 @@ struct MemberTable {
   std::vector<Row> members;
   std::vector<Move> moves;
   std::int64_t version = 0;  // of the member list; 0 from releases that cannot cancel a removal
+  std::vector<std::string> healing = {};  // notes for the operator
 
   const Row* find(NodeId id) const;
   bool has_zones() const;

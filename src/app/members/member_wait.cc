@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <thread>
@@ -33,10 +34,16 @@ std::string missing_at(const MemberTable::Row& member) {
              : state.redundancy.value_or("");
 }
 
-std::string unready_members(const MemberTable& table) {
+// An away member may never become ready, so it counts only if the caller has named it.
+bool is_awaited(const MemberTable::Row& member, NodeId named) {
+  return !member.away || member.id == named;
+}
+
+std::string unready_members(const MemberTable& table, NodeId node) {
   std::string text;
   for (const auto& member : table.members) {
-    if (const auto reason = member.up ? missing_at(member) : ""; !reason.empty()) {
+    if (const auto reason = member.up && is_awaited(member, node) ? missing_at(member) : "";
+        !reason.empty()) {
       text += fmt::format("{}node {} reports {}", text.empty() ? "" : "; ", member.id.value(),
                           printable(reason));
     }
@@ -64,10 +71,13 @@ Result<MemberTable> wait_until_ready(Admin& admin, NodeId node) {
       return table;
     }
     const auto down = down_members(*table);
-    const bool awaits_start = node ? has_node(down, node) : !down.empty();
+    const bool awaits_start =
+        node ? has_node(down, node) : std::ranges::any_of(down, [&](NodeId id) {
+          return is_awaited(*table->find(id), node);
+        });
     const auto reason = awaits_start && std::chrono::steady_clock::now() < deadline
                             ? "no link to " + node::name_nodes(down)
-                            : unready_members(*table);
+                            : unready_members(*table, node);
     if (!reason.empty()) {
       if (std::exchange(shown, reason) != reason) {
         fmt::print(stderr, "waiting: {}\n", reason);

@@ -46,7 +46,8 @@ void print_members(Admin& admin, const MemberTable& table) {
   }
   for (const auto& member : table.members) {
     rows.push_back({fmt::to_string(member.id.value()), printable(member.address.client_text()),
-                    member.state, member.role, member.up ? "up" : "down"});
+                    member.away && member.state == "active" ? "away" : member.state, member.role,
+                    member.up ? "up" : "down"});
     if (has_zones) {
       rows.back().push_back(member.zone.empty() ? "-" : printable(member.zone));
     }
@@ -63,6 +64,9 @@ void print_members(Admin& admin, const MemberTable& table) {
         "rebalancing '{}': phase {}{}{}{}\n", move.keyspace, move.phase,
         move.total == 0 ? "" : fmt::format(", {} of {} replicas done", move.done, move.total),
         move.details(), move.waiting_for == "-" ? "" : ", waiting for node " + move.waiting_for);
+  }
+  for (const auto& note : table.healing) {
+    fmt::print("{}\n", printable(note));
   }
   int margin = 0;
   for (const auto& member : table.members) {

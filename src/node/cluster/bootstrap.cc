@@ -11,6 +11,7 @@
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/cluster/forming.h"
+#include "node/cluster/healing_setting.h"
 #include "node/cluster/identity.h"
 #include "node/version.h"
 #include "raft/message.h"
@@ -101,6 +102,9 @@ std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
   const bool tellers = oldest > kFirstVersion;  // know of formations
   if (tellers) {
     rows.insert(rows.end(), {Bytes(kFormationRowKey), new_formation_id()});
+  }
+  if (oldest >= kHealingSince && !is_restored()) {
+    rows.insert(rows.end(), {Bytes(kSettingsRowKey), settings_of_new_cluster()});
   }
   if (tellers && all && !is_restored()) {
     rows.insert(rows.end(), {Bytes(kVersionRowKey), std::to_string(oldest)});

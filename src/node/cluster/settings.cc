@@ -40,12 +40,7 @@ class SettingsChange final : public MetadataChange {
     StoredSettings stored(deps_.meta.machine());
     auto merged = values_;
     merged.merge(stored.values);
-    Bytes next;
-    put_varint(next, stored.version + 1);
-    for (const auto& [name, value] : merged) {
-      put_bytes(next, name);
-      put_bytes(next, value);
-    }
+    const auto next = Settings::encode(stored.version + 1, merged);
     Command command;
     command.op = Op::kCas;
     command.flags = stored.raw.empty() ? kExpectAbsent : 0;
@@ -100,6 +95,16 @@ bool Settings::refresh() {
     }
   }
   return true;
+}
+
+Bytes Settings::encode(std::uint64_t version, const Values& values) {
+  Bytes out;
+  put_varint(out, version);
+  for (const auto& [name, value] : values) {
+    put_bytes(out, name);
+    put_bytes(out, value);
+  }
+  return out;
 }
 
 std::uint64_t Settings::version_in(const kv::Machine& group0) {

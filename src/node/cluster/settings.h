@@ -48,6 +48,8 @@ class Settings {
   bool can_change() const { return gate_.allows(kSettingsSince); }
   // Adopts what group 0 has applied. Returns whether that differs.
   bool refresh();
+  // The value of their key in group 0.
+  static Bytes encode(std::uint64_t version, const Values& values);
   // The number of changes that group 0 has applied.
   static std::uint64_t version_in(const kv::Machine& group0);
   // The request stores the normalized values, waits for the reachable nodes, calls `on_stored` and

@@ -2,11 +2,15 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/check.h"
+#include "base/mutant.h"
 #include "model/meta.h"
 #include "node/members/member_plan.h"
 #include "node/planning/home_voters.h"
 #include "node/planning/placement_plan.h"
+#include "node/planning/replacement.h"
 #include "node/planning/replica_moves.h"
 
 namespace kvorum::node {
@@ -40,9 +44,10 @@ void MemberController::tick() {
       !deps_.cluster.bootstrap.is_done()) {
     return;
   }
-  const bool leads = deps_.meta.raft().role() == raft::Role::kLeader &&
-                     deps_.cluster.version.allows(kMembershipSince) &&
-                     (changing || !stored || needs_home_voter(known));
+  const bool leads =
+      deps_.meta.raft().role() == raft::Role::kLeader &&
+      deps_.cluster.version.allows(kMembershipSince) &&
+      (changing || !stored || needs_home_voter(known) || needs_healing(known.members));
   if (leads || has_new_address() || deps_.observer.has_new_zone()) {
     auto table = known;
     if (has_new_address()) {
@@ -66,6 +71,21 @@ bool MemberController::has_new_address() const {
          own->address != deps_.cluster.membership.own_address();
 }
 
+bool MemberController::needs_healing(const MemberList& list) const {
+  return std::ranges::any_of(list.members, [this](const ClusterMember& member) {
+    return member.away || deps_.observer.clocks().is_away(member);
+  });
+}
+
+void MemberController::update_marks(KeyspaceTable& table) const {
+  for (auto& member : table.members.members) {
+    const bool was_away = std::exchange(member.away, deps_.observer.clocks().is_away(member));
+    if (KVORUM_MUTANT(kHealMovesBack) && was_away && !member.away) {
+      std::ranges::for_each(placed_in(table), [](Keyspace* one) { one->placement.nodes.clear(); });
+    }
+  }
+}
+
 void MemberController::lead(KeyspaceTable& table) {
   if (table.members.version == 0) {
     return store_founders(table, deps_.cluster.membership);
@@ -77,8 +97,11 @@ void MemberController::lead(KeyspaceTable& table) {
     stopping_since_ = now;
   }
   const auto view = deps_.observer.view();
+  update_marks(table);
+  replace_absent_voter(table, view);
   if (!is_changing(table)) {
-    return add_home_voter(table, view);
+    add_home_voter(table, view);
+    return advance_replica_moves(table, view);
   }
   advance_members(table, view, stopping_since_.value_or(now) + kStopTimeout <= now);
   for (auto& keyspace : table.keyspaces) {
@@ -105,10 +128,11 @@ void MemberController::log_changes() {
   for (const auto& member : list.members) {
     const auto* was = before.find(member.id);
     if (before.version != 0 && (was == nullptr || *was != member)) {
-      deps_.runtime.log(LogLevel::kInfo,
-                        fmt::format("members: node {} at {} is {}, as a {}", member.id.value(),
-                                    member.address.client_text(), to_string(member.state),
-                                    member.voter ? "voter" : "learner"));
+      deps_.runtime.log(
+          LogLevel::kInfo,
+          fmt::format("members: node {} at {} is {}{}, as a {}", member.id.value(),
+                      member.address.client_text(), to_string(member.state),
+                      member.away ? " and away" : "", member.voter ? "voter" : "learner"));
     }
   }
   for (const auto& member : before.members) {

@@ -1,6 +1,6 @@
 // The changes of the member list and of placements that no client asks for. The leader of group 0
-// takes each join, removal and move to its next step, and every node stores its own address and
-// zone. All state is in group 0, so a new leader continues where the last one stopped.
+// takes each join, removal and move to its next step, and replaces members that are away. Every
+// node stores its own address and zone. A new leader continues where the last one stopped.
 #pragma once
 
 #include <optional>
@@ -37,6 +37,8 @@ class MemberController {
 
  private:
   void lead(KeyspaceTable& table);
+  bool needs_healing(const MemberList& list) const;
+  void update_marks(KeyspaceTable& table) const;
   bool has_new_address() const;
   void propose(KeyspaceTable& table);
   void log_changes();

@@ -435,6 +435,7 @@ void adopt_newer_list(MemberList& list, const MemberList& newer) {
 void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
                     const ClusterView& view) {
   for (auto& member : list.members) {
+    member.away = false;
     if (!has_node(survivors, member.id)) {
       member.state = MemberState::kLost;
       member.voter = false;

@@ -9,7 +9,9 @@
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/parse.h"
+#include "node/members/healing_notes.h"
 #include "node/members/member_change.h"
+#include "node/planning/replacement.h"
 #include "node/planning/replica_moves.h"
 
 namespace kvorum::node {
@@ -74,6 +76,17 @@ void put_field(ReplyWriter& reply, ByteView name, ByteView value) {
 void put_field(ReplyWriter& reply, ByteView name, std::uint64_t value) {
   reply.bulk(name);
   reply.integer(static_cast<std::int64_t>(value));
+}
+
+// Nobody waits for an absent member to take up a vote.
+bool is_cluster_settled(const KeyspaceTable& table, const ClusterView& view) {
+  const auto absent = absent_members(table.members, view);
+  const auto is_as_wanted = [&](const std::vector<NodeId>& voters) {
+    return voters == nodes_except(table.members.voters(), nodes_except(absent, voters));
+  };
+  return !is_changing(table) && has_wanted_voters(table, view) && view.groups_settled &&
+         view.voteless.empty() && !view.configurations.empty() &&
+         std::ranges::all_of(view.configurations, is_as_wanted);
 }
 
 void reply_move(const MoveStatus& move, ReplyWriter& reply) {
@@ -176,14 +189,11 @@ void MembersCommand::list(ReplyWriter& reply) const {
   auto table = cluster_.metadata.keyspaces();
   store_founders(table, cluster_.membership);
   const auto& list = table.members;
-  const bool settled = !is_changing(table) && has_wanted_voters(table, view) &&
-                       view.groups_settled && view.voteless.empty() &&
-                       view.configurations.size() == 1 &&
-                       view.configurations.front() == list.voters();
-  reply.map(7);
+  const auto notes = describe_healing(table, view);
+  reply.map(notes.empty() ? 7 : 8);
   put_field(reply, "node", view.self.value());
   put_field(reply, "bootstrap-id", fmt::format("{:016x}", cluster_.bootstrap.formation().value()));
-  put_field(reply, "settled", settled ? 1 : 0);
+  put_field(reply, "settled", is_cluster_settled(table, view) ? 1 : 0);
   put_field(reply, "next-id", list.next_id().value());
   reply.bulk("members");
   reply.array(list.members.size());
@@ -193,7 +203,7 @@ void MembersCommand::list(ReplyWriter& reply) const {
         std::ranges::all_of(view.configurations, has_vote) && !has_node(view.voteless, member.id);
     const auto announced = cluster_.membership.announced().find(member.id);
     const bool announces = announced != cluster_.membership.announced().end();
-    reply.map((announces ? 8 : 7) + (member.zone.empty() ? 0 : 1));
+    reply.map((announces ? 8 : 7) + (member.zone.empty() ? 0 : 1) + (member.away ? 1 : 0));
     put_field(reply, "id", member.id.value());
     put_field(reply, "host", member.address.host);
     put_field(reply, "port", member.address.client_port);
@@ -207,6 +217,9 @@ void MembersCommand::list(ReplyWriter& reply) const {
     if (announces) {
       put_field(reply, "announced", announced->second.client_text());
     }
+    if (member.away) {
+      put_field(reply, "away", 1);
+    }
   }
   const auto moves = describe_moves(table, view);
   reply.bulk("rebalancing");
@@ -215,10 +228,19 @@ void MembersCommand::list(ReplyWriter& reply) const {
     reply_move(move, reply);
   }
   put_field(reply, "version", list.version);
+  if (!notes.empty()) {
+    reply.bulk("healing");
+    reply.array(notes.size());
+    std::ranges::for_each(notes, [&reply](const std::string& note) { reply.bulk(note); });
+  }
 }
 
 void MembersCommand::fill_status(status::NodeStatus& result) const {
   const auto& table = cluster_.metadata.keyspaces();
+  if (!observer_.clocks().health().silent.empty() || !away_members(table.members).empty()) {
+    const auto notes = describe_healing(table, observer_.view());
+    result.notes.insert(result.notes.end(), notes.begin(), notes.end());
+  }
   if (table.members.version == 0 || !is_changing(table)) {
     return;
   }

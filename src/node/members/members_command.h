@@ -22,7 +22,8 @@ class MembersCommand {
   // Null for the subcommands that reply() answers.
   Result<RequestPtr> make_request(Args args);
   void reply(Args args, ReplyWriter& reply) const;
-  // Adds the members that are joining or leaving, and the keyspaces that are being moved.
+  // Adds the members that are joining or leaving, the keyspaces that are being moved, and the
+  // notes on healing.
   void fill_status(status::NodeStatus& result) const;
 
   void on_probed(ConnId conn, const std::string& failure);

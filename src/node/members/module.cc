@@ -5,8 +5,9 @@
 namespace kvorum::node {
 
 MembersModule::MembersModule(const Deps& deps)
-    : observer({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
-                deps.leaderless.replica}),
+    : silence(deps.runtime, deps.cluster),
+      observer({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
+                deps.leaderless.replica, silence.clocks()}),
       controller({deps.runtime, deps.cluster, deps.partitions, observer}),
       command(deps.cluster, observer),
       completion({deps.runtime, deps.cluster, deps.partitions, deps.ordered.lifecycle,
@@ -21,6 +22,11 @@ MembersModule::MembersModule(const Deps& deps)
     command.reply(args, reply);
   });
   handlers.on_request(Handler::kKvRecover, std::bind_front(&Recovery::make_request, &recovery));
+}
+
+void MembersModule::tick() {
+  silence.tick();
+  completion.is_pending() ? completion.tick() : controller.tick();
 }
 
 bool MembersModule::on_query(const Query& query) {

@@ -8,6 +8,7 @@
 #include "node/members/observer.h"
 #include "node/members/recovery.h"
 #include "node/members/rollback_guard.h"
+#include "node/members/silence_monitor.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
@@ -28,10 +29,11 @@ struct MembersModule {
   MembersModule(const MembersModule&) = delete;  // its parts refer to one another
 
   bool is_recovering() const { return recovery.is_frozen() || completion.is_pending(); }
-  void tick() { completion.is_pending() ? completion.tick() : controller.tick(); }
+  void tick();
   // Returns false if the query is not for this module.
   bool on_query(const Query& query);
 
+  SilenceMonitor silence;
   ClusterObserver observer;
   MemberController controller;
   MembersCommand command;

@@ -77,6 +77,7 @@ ClusterView ClusterObserver::view() const {
   view.self = deps_.runtime.self();
   view.up = deps_.cluster.membership.connected_nodes();
   view.up.push_back(view.self);
+  view.health = deps_.clocks.health();
   view.voteless = deps_.cluster.health.voteless();
   for (const auto& [node, replica] : deps_.cluster.metadata.replicas()) {
     view.replicas.push_back(node);
@@ -95,6 +96,9 @@ ClusterView ClusterObserver::view() const {
     view.groups_settled = view.groups_settled && group.config_index() <= group.commit();
     if (std::ranges::count(view.configurations, group.config().voters) == 0) {
       view.configurations.push_back(group.config().voters);
+    }
+    if (group.leader() && !has_node(view.common_leaders, group.leader())) {
+      view.common_leaders.push_back(group.leader());
     }
     add_voteless(group.config(), view);
   }

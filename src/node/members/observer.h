@@ -5,6 +5,7 @@
 
 #include "node/cluster/module.h"
 #include "node/leaderless/leaderless.h"
+#include "node/members/silence_clocks.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/planning/cluster_view.h"
@@ -20,6 +21,7 @@ class ClusterObserver {
     Partitions& partitions;
     const GroupDirectory& groups;
     const Leaderless& leaderless;
+    const SilenceClocks& clocks;
   };
 
   explicit ClusterObserver(const Deps& deps) : deps_(deps) {}
@@ -27,6 +29,7 @@ class ClusterObserver {
   void send_report();
   void on_report(NodeId from, ByteView encoded);
   ClusterView view() const;
+  const SilenceClocks& clocks() const { return deps_.clocks; }
   // Whether the member list lacks this node's zone, and can store it.
   bool has_new_zone() const;
 

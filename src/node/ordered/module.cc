@@ -26,7 +26,7 @@ OrderedModule::OrderedModule(const Deps& deps)
       write_replies({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata,
                      deps.auth.authorizer, watches}),
       reconfigurer({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
-                    deps.cluster.version, deps.partitions, groups}),
+                    deps.cluster.version, deps.partitions, groups, deps.cluster.peer_health}),
       balancer({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions,
                 reconfigurer, groups, deps.cluster.peer_health, deps.cluster.version}),
       leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,

@@ -82,6 +82,25 @@ bool Reconfigurer::answers(const raft::Progress& peer) const {
          deps_.runtime.now().mono - peer.last_heard < deps_.runtime.options().election_timeout;
 }
 
+bool Reconfigurer::is_live_voter(const raft::Progress& peer) const {
+  return peer.voter && peer.trusted && answers(peer) && !deps_.health.has_stalled_disk(peer.node);
+}
+
+// A fourth voter beside a dead one raises the majority to three, so the group would stop if the new
+// voter died too. With an even number of voters, the promotion leaves the majority as it is.
+NodeId Reconfigurer::voter_to_demote_first(const raft::Config& config, const Peers& peers) const {
+  const auto count = config.voters.size();
+  if (count < voters_.size() || count % 2 == 0 || KVORUM_MUTANT(kHealPromotesFirst)) {
+    return {};
+  }
+  const auto found = std::ranges::find_if(peers, [this](const raft::Progress& peer) {
+    const auto* member = deps_.membership.list().find(peer.node);
+    return peer.voter && !has_node(voters_, peer.node) && member != nullptr && member->away &&
+           !is_live_voter(peer);
+  });
+  return found == peers.end() ? NodeId() : found->node;
+}
+
 bool Reconfigurer::has_applied(PartitionId id, NodeId node) const {
   const auto* report = deps_.groups.report_of(node);
   return deps_.groups.residence(id, node) != Residence::kArriving ||
@@ -131,8 +150,17 @@ std::optional<raft::Config> Reconfigurer::with_voter(const Partition& partition,
       return demoted(config, peer.node);  // it returns with its new disk
     }
     if (!peer.voter && is_caught_up(partition, peer) && has_applied(partition.id(), peer.node) &&
-        !KVORUM_MUTANT(kKeepLearner)) {
-      return promoted(config, peer.node, disk);
+        !deps_.health.has_stalled_disk(peer.node) && !KVORUM_MUTANT(kKeepLearner)) {
+      const auto replaced = voter_to_demote_first(config, peers);
+      if (!replaced) {
+        return promoted(config, peer.node, disk);
+      }
+      // Without a majority, the return of the away voter may be all that can help.
+      const auto live = 1 + std::ranges::count_if(peers, [this](const raft::Progress& other) {
+                          return is_live_voter(other);
+                        });
+      return 2 * live > std::ssize(config.voters) ? std::optional(demoted(config, replaced))
+                                                  : std::nullopt;
     }
   }
   return std::nullopt;
@@ -141,9 +169,7 @@ std::optional<raft::Config> Reconfigurer::with_voter(const Partition& partition,
 std::optional<raft::Config> Reconfigurer::without_voter(Partition& partition,
                                                         const Peers& peers) const {
   const auto& group = partition.raft();
-  const auto counts = [this](const raft::Progress& peer) {
-    return peer.voter && peer.trusted && answers(peer);
-  };
+  const auto counts = [this](const raft::Progress& peer) { return is_live_voter(peer); };
   const auto is_wanted = [this](const raft::Progress& peer) {
     return has_node(voters_, peer.node);
   };
@@ -152,11 +178,18 @@ std::optional<raft::Config> Reconfigurer::without_voter(Partition& partition,
   const bool awaits_promotion = std::ranges::any_of(peers, [&](const raft::Progress& peer) {
     return !peer.voter && is_wanted(peer) && answers(peer);
   });
-  // A placed partition gets each new voter before it loses an old one.
-  const bool may_shrink = placement_ == 0 || config.voters.size() > voters_.size();
+  // A voter stays until its replacement is ready. Only the groups that are on every node release a
+  // member that is being removed at once.
+  const auto may_release = [&](NodeId node) {
+    const auto* member = deps_.membership.list().find(node);
+    return config.voters.size() > voters_.size() ||
+           (placement_ == 0 && (member == nullptr || member->state != MemberState::kActive ||
+                                KVORUM_MUTANT(kHealDemotesEarly)));
+  };
   for (const bool silent_first : {true, false}) {
     for (const auto& peer : peers) {
-      if (may_shrink && peer.voter && !is_wanted(peer) && counts(peer) != silent_first &&
+      if (peer.voter && !is_wanted(peer) && may_release(peer.node) &&
+          counts(peer) != silent_first &&
           (silent_first || (!awaits_promotion && 2 * (live - 1) > config.voters.size() - 1))) {
         return demoted(config, peer.node);
       }

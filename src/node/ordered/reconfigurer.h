@@ -9,6 +9,7 @@
 
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/peer_health.h"
 #include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
@@ -29,6 +30,7 @@ class Reconfigurer {
     const VersionGate& version;
     Partitions& partitions;
     const GroupDirectory& groups;
+    const PeerHealth& health;
   };
 
   explicit Reconfigurer(const Deps& deps) : deps_(deps) {}
@@ -55,6 +57,9 @@ class Reconfigurer {
   // False while a replica that is moved to the node has not applied what it has received.
   bool has_applied(PartitionId id, NodeId node) const;
   bool answers(const raft::Progress& peer) const;
+  bool is_live_voter(const raft::Progress& peer) const;
+  // The silent away voter to demote before the next promotion; 0: none.
+  NodeId voter_to_demote_first(const raft::Config& config, const Peers& peers) const;
 
   Deps deps_;
   std::map<PartitionId, CommitSamples> commits_;  // of the groups that this node leads

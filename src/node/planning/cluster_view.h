@@ -2,8 +2,11 @@
 #pragma once
 
 #include <map>
+#include <set>
+#include <utility>
 #include <vector>
 
+#include "base/time.h"
 #include "model/members.h"
 #include "node/ordered/placement_report.h"
 
@@ -25,6 +28,19 @@ struct MemberReport {
   friend bool operator==(const MemberReport&, const MemberReport&) = default;
 };
 
+using NodeLinks = std::set<std::pair<NodeId, NodeId>>;  // the lower id comes first
+
+// From this node's silence clocks.
+struct MemberHealth {
+  Duration replace_after{};      // zero: healing is off
+  bool too_many_silent = false;  // over a third, so nobody is marked as away
+  std::vector<NodeId> silent;
+  std::vector<NodeId> just_returned;  // well, but not for long enough to restart their clocks
+  // Between members that are well. Known only while a member is away.
+  NodeLinks broken_links;
+  NodeLinks long_broken_links;
+};
+
 struct ClusterView {
   NodeId self;
   std::vector<NodeId> up;        // this node, and those whose link is up
@@ -33,7 +49,9 @@ struct ClusterView {
   std::vector<NodeId> fenced;    // ... which is fenced
   // The different sets of voters that the groups on all nodes have now.
   std::vector<std::vector<NodeId>> configurations;
-  bool groups_settled = false;  // all are open here, and their configurations committed
+  bool groups_settled = false;         // all are open here, and their configurations committed
+  std::vector<NodeId> common_leaders;  // of those groups
+  MemberHealth health;
   std::map<NodeId, MemberReport> reports;
   // Of placed keyspaces.
   std::map<PartitionId, GroupReport> groups;

@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "node/cluster/leader_zones.h"
+#include "node/planning/replacement.h"
 #include "node/planning/replica_plan.h"
 
 namespace kvorum::node {
@@ -31,6 +32,7 @@ VoterExchange find_voter_exchange(const KeyspaceTable& table) {
       exchange.learners.insert(exchange.learners.end(), home.begin(), home.end());
     }
   }
+  exchange.learners = nodes_except(exchange.learners, away_members(list));
   if (exchange.learners.empty()) {
     return exchange;
   }
@@ -55,7 +57,7 @@ bool needs_home_voter(const KeyspaceTable& table) {
 
 void add_home_voter(KeyspaceTable& table, const ClusterView& view) {
   const auto exchange = find_voter_exchange(table);
-  const auto able = nodes_except(view.up, view.voteless);
+  const auto able = nodes_except(nodes_except(view.up, view.voteless), view.health.silent);
   const auto learner = std::ranges::find_first_of(exchange.learners, able);
   const auto voters = table.members.voters();
   const bool is_settled = view.groups_settled && view.configurations.size() == 1 &&

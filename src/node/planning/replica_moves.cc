@@ -4,12 +4,15 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "base/mutant.h"
 #include "model/partitions.h"
 #include "node/cluster/forming.h"
 #include "node/cluster/metadata.h"
 #include "node/planning/placement_plan.h"
+#include "node/planning/replacement.h"
+#include "node/planning/spread.h"
 #include "node/planning/zones.h"
 
 namespace kvorum::node {
@@ -23,10 +26,11 @@ bool is_move_complete(const Keyspace& keyspace, PartitionId id, const ClusterVie
   if (group == view.groups.end() || group->second.config.placement != placement.number) {
     return false;
   }
-  // A node that is down, or whose disk is full, cannot answer its writes.
+  // A node that is down, or whose disk is full or stalled, cannot answer its writes.
   const auto is_drained = [&](NodeId node) {
     const auto report = view.placement_reports.find(node);
     return report == view.placement_reports.end() || report->second.disk_room == 0 ||
+           has_node(view.health.silent, node) ||
            (report->second.placement_of(keyspace) == placement.number &&
             std::ranges::count(report->second.unready, id) == 0);
   };
@@ -55,14 +59,20 @@ void end_replica_moves(Keyspace& keyspace, const ClusterView& view) {
   }
 }
 
-std::set<NodeId> receiving_nodes(const std::vector<Keyspace*>& placed,
-                                 const std::vector<NodeId>& active) {
+std::set<NodeId> receiving_nodes(const std::vector<Keyspace*>& placed, const MemberList& list,
+                                 const ClusterView& view) {
+  const bool skips_stuck = !KVORUM_MUTANT(kHealBlocksReceiver);
+  const auto active = list.in_state(MemberState::kActive);
+  const auto present = skips_stuck ? nodes_except(active, absent_members(list, view)) : active;
   std::set<NodeId> receiving;
   for (const auto* keyspace : placed) {
-    for (std::size_t i = 0; i < keyspace->partitions; ++i) {
-      // A move to a node that is being removed has to be planned again, and must not block that.
-      if (nodes_except(keyspace->placement.replicas[i], active).empty()) {
-        const auto arriving = keyspace->placement.holders(i, Residence::kArriving);
+    for (const auto id : partitions_of(*keyspace)) {
+      const auto i = keyspace->ordinal(id);
+      const auto arriving = keyspace->placement.holders(i, Residence::kArriving);
+      // A move that cannot finish, or has to be planned again, must not block others.
+      if (nodes_except(keyspace->placement.replicas[i], active).empty() &&
+          nodes_except(arriving, present).empty() &&
+          (!skips_stuck || has_working_majority(id, view))) {
         receiving.insert(arriving.begin(), arriving.end());
       }
     }
@@ -70,10 +80,34 @@ std::set<NodeId> receiving_nodes(const std::vector<Keyspace*>& placed,
   return receiving;
 }
 
+void begin_replacements(KeyspaceTable& table, const ClusterView& view) {
+  if (away_members(table.members).empty()) {
+    return;
+  }
+  const auto placed = placed_in(table);
+  auto receiving = receiving_nodes(placed, table.members, view);
+  for (auto* const keyspace : placed) {
+    auto& placement = keyspace->placement;
+    const auto number = placement.number;
+    for (const auto id : partitions_of(*keyspace)) {
+      const auto next = find_replica_replacement(table, *keyspace, id, receiving, view);
+      if (next.to && receiving.insert(next.to).second) {
+        auto wanted = placement.replicas[keyspace->ordinal(id)];
+        std::ranges::replace(wanted, next.from, next.to);
+        std::ranges::sort(wanted);
+        retarget(placement, keyspace->ordinal(id), wanted);
+        placement.number = number + 1;
+      }
+    }
+  }
+}
+
 // Each node receives one partition at a time. Those that have lost a replica come first.
 void begin_replica_moves(const std::vector<Keyspace*>& placed, const ReplicaPlan& plan,
-                         const std::vector<NodeId>& active, const ClusterView& view) {
-  auto receiving = receiving_nodes(placed, active);
+                         const MemberList& list, const ClusterView& view) {
+  const auto active = list.in_state(MemberState::kActive);
+  const auto absent = absent_members(list, view);
+  auto receiving = receiving_nodes(placed, list, view);
   std::set<KeyspaceId> changed;
   for (const bool is_urgent : {true, false}) {
     for (auto* const keyspace : placed) {
@@ -87,7 +121,8 @@ void begin_replica_moves(const std::vector<Keyspace*>& placed, const ReplicaPlan
         const auto can_receive = [&](NodeId node) {
           return !receiving.contains(node) && receiving_obstacle(node, id, false, view).empty();
         };
-        if (is_due && wanted != placement.replicas[i] &&
+        const auto added = nodes_except(wanted, placement.replicas[i]);
+        if (is_due && wanted != placement.replicas[i] && nodes_except(added, absent) == added &&
             std::ranges::all_of(receivers, can_receive)) {
           retarget(placement, i, wanted);
           placement.number += changed.insert(keyspace->id).second ? 1 : 0;
@@ -98,12 +133,36 @@ void begin_replica_moves(const std::vector<Keyspace*>& placed, const ReplicaPlan
   }
 }
 
-Result<void> request_rebalancing(KeyspaceTable& table, const ClusterView& view) {
+std::vector<NodeId> present_members(const MemberList& list, const ClusterView& view) {
+  return nodes_except(list.in_state(MemberState::kActive), absent_members(list, view));
+}
+
+Result<void> check_enough_present(const MemberList& list, std::size_t replicas,
+                                  const ClusterView& view) {
+  const auto domains = failure_domains(list);
+  const auto limit = replicas_per_domain(domains, list.in_state(MemberState::kActive), replicas);
+  if (pick_across(domains, present_members(list, view), limit).size() < replicas) {
+    return fail(ErrorCode::kBusy, "replicas={} needs members that are away: {}", replicas,
+                name_nodes(absent_members(list, view)));
+  }
+  return {};
+}
+
+// Only healing leaves a single placed keyspace uneven.
+bool is_single_and_even(KeyspaceTable table, const ClusterView& view) {
   const auto placed = placed_in(table);
-  if (placed.size() == 1) {
+  auto& first = *placed.front();
+  const bool was_planned = !std::exchange(first.placement.nodes, {}).empty();
+  return placed.size() == 1 && (!was_planned || plan_replicas(table, view).replicas.at(first.id) ==
+                                                    first.placement.replicas);
+}
+
+Result<void> request_rebalancing(KeyspaceTable& table, const ClusterView& view) {
+  if (is_single_and_even(table, view)) {
     return {};
   }
-  const auto down = nodes_except(table.members.in_state(MemberState::kActive), view.up);
+  const auto placed = placed_in(table);
+  const auto down = nodes_except(present_members(table.members, view), view.up);
   if (!down.empty()) {
     return fail(ErrorCode::kBusy, "rebalancing needs all nodes, and {} cannot be reached",
                 name_nodes(down));
@@ -183,11 +242,16 @@ Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t repli
     return fail(ErrorCode::kGeneric, "replicas={}: the cluster has only {} nodes", replicas,
                 active.size());
   }
-  if (const auto down = nodes_except(active, nodes_except(view.up, view.voteless)); !down.empty()) {
+  const auto present = present_members(table.members, view);
+  if (const auto down = nodes_except(present, nodes_except(view.up, view.voteless));
+      !down.empty()) {
     return fail(ErrorCode::kBusy, "changing replicas needs all nodes, and {} cannot vote now",
                 name_nodes(down));
   }
   if (auto enough = check_zones(table.members, replicas); !enough) {
+    return enough;
+  }
+  if (auto enough = check_enough_present(table.members, replicas, view); !enough) {
     return enough;
   }
   if (const auto level = level_beyond(keyspace, replicas)) {
@@ -213,11 +277,13 @@ void advance_replica_moves(KeyspaceTable& table, const ClusterView& view) {
   for (auto* const keyspace : placed) {
     end_replica_moves(*keyspace, view);
   }
+  begin_replacements(table, view);
   const auto plan = plan_replicas(table, view);
-  begin_replica_moves(placed, plan, active, view);
+  begin_replica_moves(placed, plan, table.members, view);
   for (auto* const keyspace : placed) {
     auto& placement = keyspace->placement;
     const bool is_planned = placement.replicas == plan.replicas.at(keyspace->id) &&
+                            !plan.provisional.contains(keyspace->id) &&
                             (!plan.awaits_sizes || placement.nodes == active);
     placement.nodes = is_planned ? active : std::vector<NodeId>();
     if (std::ranges::all_of(placement.others, std::ranges::empty)) {

@@ -17,7 +17,8 @@ namespace kvorum::node {
 // count, it rebalances all placed keyspaces.
 Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t replicas,
                           const ClusterView& view);
-// Ends the moves that are complete, and begins those that the nodes are ready for.
+// Ends the moves that are complete, and begins those that the nodes are ready for. That includes
+// the replacement of members that are away.
 void advance_replica_moves(KeyspaceTable& table, const ClusterView& view);
 // The keyspace's level, or that of one of its prefixes, if its counts need more than `nodes`.
 std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes);

@@ -8,6 +8,7 @@
 #include "model/partitions.h"
 #include "node/cluster/leader_zones.h"
 #include "node/cluster/metadata.h"
+#include "node/planning/replacement.h"
 #include "node/planning/spread.h"
 
 namespace kvorum::node {
@@ -31,10 +32,9 @@ class ReplicaPlanner {
   ReplicaPlanner(const KeyspaceTable& table, const ClusterView& view)
       : view_(view),
         active_(table.members.in_state(MemberState::kActive)),
-        domains_(zones_of(table.members)) {
-    for (const auto node : active_) {
-      domains_.try_emplace(node, table.members.find(node)->address.host);
-    }
+        away_(away_members(table.members)),
+        absent_(absent_members(table.members, view)),
+        domains_(failure_domains(table.members)) {
     for (const auto* keyspace : placed_in(table)) {
       drafts_.push_back(
           {*keyspace, keyspace->placement.replicas, avoided_nodes(*keyspace, table.members),
@@ -47,7 +47,12 @@ class ReplicaPlanner {
     ReplicaPlan plan;
     const bool uses_sizes = drafts_.size() > 1;
     for (auto& draft : drafts_) {
-      spread(draft);
+      if (draft.keyspace.placement.nodes != active_) {
+        spread(draft);
+        if (!nodes_except(draft.avoided, away_).empty()) {
+          plan.provisional.insert(draft.keyspace.id);
+        }
+      }
       for (const auto id : partitions_of(draft.keyspace)) {
         plan.awaits_sizes = plan.awaits_sizes || (uses_sizes && !view_.sizes.contains(id));
       }
@@ -94,7 +99,7 @@ class ReplicaPlanner {
   // another can take it.
   Nodes avoided_nodes(const Keyspace& keyspace, const MemberList& list) const {
     const auto home = home_nodes(keyspace, list);
-    auto able = active_;
+    auto able = nodes_except(active_, away_);
     for (const auto id : partitions_of(keyspace)) {
       const auto& set = keyspace.placement.replicas[keyspace.ordinal(id)];
       if (!nodes_except(set, active_).empty()) {
@@ -115,7 +120,14 @@ class ReplicaPlanner {
   void spread(Draft& draft) {
     const auto n = std::min<std::size_t>(draft.keyspace.placement.wanted_n, active_.size());
     update_loads(draft, std::minus());
-    for (const auto& avoided : {draft.avoided, Nodes()}) {
+    for (auto& set : draft.sets) {
+      for (const auto node : absent_) {
+        if (set.size() > n) {
+          std::erase(set, node);
+        }
+      }
+    }
+    for (const auto& avoided : {draft.avoided, away_, absent_, Nodes()}) {
       if (auto sets =
               spread_replicas(draft.sets, n, active_, avoided, domains_, loads_, draft.home)) {
         draft.sets = std::move(*sets);
@@ -127,7 +139,7 @@ class ReplicaPlanner {
 
   // Each shift lowers the sum of the squared loads, so their number is finite.
   bool shift_one() {
-    auto nodes = active_;
+    auto nodes = nodes_except(active_, away_);
     std::ranges::stable_sort(nodes, {}, [this](NodeId node) { return loads_[node]; });
     for (auto from = nodes.rbegin(); from != nodes.rend(); ++from) {
       const auto limit = loads_[*from] / 100 * (100 - kToleratedImbalancePercent);
@@ -191,6 +203,8 @@ class ReplicaPlanner {
 
   const ClusterView& view_;
   Nodes active_;
+  Nodes away_;
+  Nodes absent_;
   FailureDomains domains_;
   std::vector<Draft> drafts_;
   NodeLoads loads_;
@@ -200,6 +214,14 @@ class ReplicaPlanner {
 
 ReplicaPlan plan_replicas(const KeyspaceTable& table, const ClusterView& view) {
   return ReplicaPlanner(table, view).run();
+}
+
+FailureDomains failure_domains(const MemberList& list) {
+  auto domains = zones_of(list);
+  for (const auto node : list.in_state(MemberState::kActive)) {
+    domains.try_emplace(node, list.find(node)->address.host);
+  }
+  return domains;
 }
 
 std::vector<NodeId> nodes_except(std::vector<NodeId> nodes, const std::vector<NodeId>& others) {
@@ -214,6 +236,9 @@ std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
   if (report == view.placement_reports.end()) {
     return fmt::format("node {} {}", node.value(),
                        has_node(view.up, node) ? "has not reported yet" : "is down");
+  }
+  if (has_node(view.health.silent, node)) {
+    return fmt::format("node {} does not answer, or its disk has stalled", node.value());
   }
   if (!report->second.can_serve) {
     return fmt::format("node {} has no Cluster port", node.value());

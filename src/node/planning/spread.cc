@@ -20,11 +20,8 @@ class Spreader {
         open_(nodes),
         domains_(domains),
         other_loads_(std::move(other_loads)),
-        per_domain_(std::max<std::size_t>(domain_limit(n), 1)) {
+        per_domain_(replicas_per_domain(domains, nodes, n)) {
     std::erase_if(open_, [&](NodeId node) { return has_node(full, node); });
-    while (per_domain_ < n && pick_across(domains_, nodes, per_domain_).size() < n) {
-      ++per_domain_;
-    }
     for (auto& set : sets_) {
       std::erase_if(set, [&](NodeId node) { return !has_node(nodes, node); });
       std::ranges::for_each(set, [this](NodeId node) { ++load_[node]; });
@@ -116,6 +113,15 @@ class Spreader {
 };
 
 }  // namespace
+
+std::size_t replicas_per_domain(const FailureDomains& domains, const std::vector<NodeId>& nodes,
+                                std::size_t n) {
+  auto limit = std::max<std::size_t>(domain_limit(n), 1);
+  while (limit < n && pick_across(domains, nodes, limit).size() < n) {
+    ++limit;
+  }
+  return limit;
+}
 
 std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
                                                const std::vector<NodeId>& nodes,

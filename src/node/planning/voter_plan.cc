@@ -1,7 +1,7 @@
 #include "node/planning/voter_plan.h"
 
 #include <algorithm>
-#include <utility>
+#include <tuple>
 
 #include "node/planning/zones.h"
 
@@ -12,11 +12,11 @@ bool can_vote(NodeId node, const ClusterView& view) {
 }
 
 void fill_voters(MemberList& list, const ClusterView& view, std::span<const Keyspace> keyspaces) {
+  auto candidates = list.in_state(MemberState::kActive);
+  std::ranges::stable_sort(candidates, {}, [&](NodeId node) {
+    return std::tuple(!list.find(node)->voter, !can_vote(node, view), list.find(node)->away);
+  });
   if (const auto zones = zones_of(list); !zones.empty()) {
-    auto candidates = list.in_state(MemberState::kActive);
-    std::ranges::stable_sort(candidates, {}, [&](NodeId node) {
-      return std::pair(!list.find(node)->voter, !can_vote(node, view));
-    });
     const auto voters = voters_across(zones, candidates);
     const auto needs_more = [&](const Keyspace& one) {
       return !one.leaderless() && !one.is_placed() && level_beyond(one, voters.size());
@@ -28,12 +28,9 @@ void fill_voters(MemberList& list, const ClusterView& view, std::span<const Keys
       return;
     }
   }
-  for (const bool only_up : {true, false}) {
-    for (auto& member : list.members) {
-      if (member.state == MemberState::kActive && list.voters().size() < kMaxVoters &&
-          (!only_up || can_vote(member.id, view))) {
-        member.voter = true;
-      }
+  for (const auto node : candidates) {
+    if (list.voters().size() < kMaxVoters) {
+      list.find(node)->voter = true;
     }
   }
 }

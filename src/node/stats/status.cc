@@ -43,8 +43,8 @@ status::NodeStatus Status::collect() const {
   }
   result.leaderless = describe_leaderless();
   result.peers = peers(shown.raft());
-  deps_.members.fill_status(result);
   result.notes = notes();
+  deps_.members.fill_status(result);
   return result;
 }
 

@@ -11,6 +11,7 @@
 #include "model/partitions.h"
 #include "model/status/decode.h"
 #include "model/status/text.h"
+#include "node/members/silence_monitor.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -202,6 +203,11 @@ void Topology::add_placement(const Keyspace& keyspace, status::Section& section)
     if (const auto* group = deps_.groups.find(id)) {
       fields.insert(fields.end(), {{"keys", group->keys}, {"bytes", group->bytes}});
     }
+    const auto live = std::ranges::count_if(deps_.groups.complete_holders(id), [this](NodeId node) {
+      return is_well(deps_.cluster, node);
+    });
+    fields.insert(fields.end(), {{"live_replicas", static_cast<std::uint64_t>(live)},
+                                 {"wanted_replicas", std::uint64_t{keyspace.placement.wanted_n}}});
     section.records.push_back(
         {status::kPlacementRecord, std::to_string(id.value()), std::move(fields)});
   }
