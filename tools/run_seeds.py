@@ -35,6 +35,9 @@ MARKS = {
         "placement changes", "replicas deleted", "requests forwarded", "pipelines forwarded",
         "divided commands", "calls by SHA-1", "catalog calls", "messages delivered",
         "jobs delivered"),
+    "healing": (
+        "absence", "members marked away", "marks cleared", "replicas replaced", "voters replaced",
+        "members added", "members removed"),
     "liveness": (
         "dead node", "frozen node", "stalled disk", "full disk", "broken link", "timed read",
         "timed write", "timed publish", "timed message", "timed job", "timed ordered forwarding",

@@ -9,7 +9,7 @@ kvorum_library(sim
           merge_replicas.cc
           cluster_check.cc cluster_load.cc cluster_request.cc list_history.cc slot_map.cc
           corruption.cc placement_probes.cc swarm.cc watch_placement.cc zone_check.cc
-          leader_homes.cc
+          leader_homes.cc healing.cc healing_check.cc healing_histories.cc healing_runner.cc
           census.cc expiry_load.cc forwarding_check.cc scope_load.cc script_text_load.cc
           leases.cc pop_check.cc pubsub_load.cc queue_commands.cc queue_load.cc server_clients.cc
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc

@@ -64,7 +64,9 @@ void DiskReplacement::poll(NodeId node) {
     if (node != awaited_) {
       return;
     }
-    if (reports_ready(reply)) {
+    // Healing takes a group through two voters, which must both keep their disks.
+    if (reports_ready(reply) &&
+        (caller_.cluster().options().heal_ms == 0 || operator_.allows_disk_loss())) {
       ++replaced_;
       return replace_next();
     }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sim/chance.h"
+#include "sim/healing_histories.h"
 #include "sim/probe.h"
 #include "sim/request.h"
 #include "sim/restored_cluster.h"
@@ -25,6 +26,11 @@ void adapt_to_placement(Options& options) {
 }  // namespace
 
 Options without_conflicts(Options options) {
+  if (options.heal_history != 0) {
+    adapt_to_history(options);
+  } else if (options.liveness != 0 || options.leader_probes != 0) {
+    options.heal_ms = 0;
+  }
   if (options.transfer > static_cast<std::int64_t>(Transfer::kSnapshot)) {
     options.forwarding = 1;  // these transfers place a keyspace
   }
@@ -34,12 +40,12 @@ Options without_conflicts(Options options) {
   if (redirects_clients(options)) {
     adapt_to_placement(options);
   }
-  // The operator places `main`, and zones change the voters as it would.
-  if (options.placed != 0 || options.zones > 0) {
+  // The operator places `main`, and zones and healing change the voters as it would.
+  if (options.placed != 0 || options.zones > 0 || options.heal_ms > 0) {
     options.member_ms = options.member_ms > 0 ? options.member_ms : 1'000;
     options.other_list = options.unmount_ms = 0;
   }
-  if (options.liveness != 0 || options.leader_probes != 0) {
+  if (options.liveness != 0 || options.leader_probes != 0 || options.heal_history != 0) {
     options.home_ms = 0;
     options.member_ms = 0;  // the core's quorums must not change
   }

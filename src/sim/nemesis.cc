@@ -35,6 +35,7 @@ void Nemesis::begin() {
   network_.apply_distances();
   every(options_.crash_ms, "crash", &Nemesis::crash);
   every(options_.zone_ms, "zone failure", &Nemesis::fail_zone);
+  every(options_.absence_ms, "absence", &Nemesis::crash_for_long);
   every(options_.stop_ms, "stop", &Nemesis::stop);
   every(options_.pause_ms, "pause", &Nemesis::freeze);
   every(options_.slow_ms, "slow", &Nemesis::slow);
@@ -213,6 +214,15 @@ void Nemesis::crash(Prng& prng) {
     count(power ? "power cut" : "kill", server.id());
     take_down(server, power);
     restart_later(server.id(), lasts(prng));
+  }
+}
+
+// The node returns before, during or after the moves that replace it.
+void Nemesis::crash_for_long(Prng& prng) {
+  if (auto& server = victim(prng); server.running()) {
+    count("absence", server.id());
+    take_down(server, prng.chance(bound_of(options_.power_percent), 100));
+    restart_later(server.id(), milliseconds(options_.heal_ms) + draw_exponential(prng, 2s));
   }
 }
 

@@ -130,6 +130,7 @@ bool Operator::allows_disk_loss() const {
   const auto& list = cluster_.members();
   return std::ranges::none_of(steps_, &Step::removes) &&
          std::ranges::none_of(list.members, &ClusterMember::forced) &&
+         std::ranges::none_of(list.members, &ClusterMember::away) &&
          list.in_state(MemberState::kLost).empty() && list.voters().size() >= 3 &&
          has_three_voters();
 }

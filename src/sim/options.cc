@@ -126,6 +126,9 @@ constexpr OptionInfo kTable[] = {
      "Mean time until all disks are replaced, one after another"},
     {"lose_majority_ms", &Options::lose_majority_ms, 0, kHour,
      "Time at which a majority of the nodes is destroyed"},
+    {"heal_ms", &Options::heal_ms, 0, 60'000, "replace-replicas-after; 0: the server's default"},
+    {"heal_history", &Options::heal_history, 0, 4,
+     "Scripted failures; 1: each rule, 2: returns, 3: faults during moves, 4: random"},
     {"delay_min_us", &Options::delay_min_us, 0, 10 * kMillion, "Minimum network delay"},
     {"delay_mean_us", &Options::delay_mean_us, 0, 10 * kMillion,
      "Mean of the exponential delay that is added to it"},
@@ -153,6 +156,8 @@ constexpr OptionInfo kTable[] = {
     {"slow_ms", &Options::slow_ms, 0, kHour, "Mean time between slowdowns of a node"},
     {"cut_ms", &Options::cut_ms, 0, kHour, "Mean time between network partitions"},
     {"zone_ms", &Options::zone_ms, 0, kHour, "Mean time between power failures of a whole zone"},
+    {"absence_ms", &Options::absence_ms, 0, kHour,
+     "Mean time between crashes that outlast heal_ms"},
     {"clog_ms", &Options::clog_ms, 0, kHour, "Mean time between periods of congested links"},
     {"late_table_ms", &Options::late_table_ms, 0, kHour,
      "Mean time between periods in which a node gets group 0's log late"},
@@ -271,6 +276,10 @@ Result<void> set(Options& options, std::string_view assignment) {
   }
   if (assignment == "load=forwarded") {
     options = draw_forwarded_run(options.seed);
+    return {};
+  }
+  if (assignment == "load=healing") {
+    options = draw_healing_run(options.seed);
     return {};
   }
   if (assignment == "load=liveness") {

@@ -18,6 +18,7 @@
 #include "sim/features.h"
 #include "sim/forwarding_check.h"
 #include "sim/free_load.h"
+#include "sim/healing.h"
 #include "sim/leader_homes.h"
 #include "sim/leases.h"
 #include "sim/liveness.h"
@@ -78,6 +79,7 @@ class World final : private Audience {
   }
   void turned(const Server& server) override {
     probes_.on_iteration(server);
+    healing_.on_iteration();
     leases_.on_iteration(server);
     expiry_load_.on_iteration(server);
     tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
@@ -119,13 +121,14 @@ class World final : private Audience {
   ScriptTextLoad script_texts_{features_.caller()};
   ExpiryLoad expiry_load_{features_.caller()};
   LeaderHomes homes_{features_.caller()};
+  Healing healing_{features_.caller(), operator_};
   Liveness liveness_{features_.caller(), nemesis_};
   FreeLoad free_load_;
   Versions versions_;
   const std::vector<Load*> loads_{&workload_,    &queues_,     &pubsub_,     &free_load_,
                                   &merges_,      &leases_,     &operator_,   &cluster_load_,
                                   &probes_,      &corruption_, &scope_load_, &script_texts_,
-                                  &expiry_load_, &homes_};
+                                  &expiry_load_, &homes_,      &healing_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -184,6 +187,7 @@ Outcome World::run() {
   if (options_.placed == 2) {
     operator_.place_keyspaces();
   }
+  healing_.prepare();
   free_load_.on_refusal(
       [this](const FreeRefusal& refusal) { versions_.refused(refusal, cluster_.now()); });
   std::ranges::for_each(loads_, &Load::start);
@@ -237,6 +241,7 @@ Outcome World::run() {
   }
   homes_.check_arrival();
   probe_leaders(features_.caller());
+  healing_.run_history();
   Outcome outcome;
   tell(outcome);
   return outcome;

@@ -325,6 +325,14 @@ void draw_forwarding(Options& options) {
   }
 }
 
+void draw_healing(Options& options, std::uint64_t percent) {
+  Draw draw(chance_of(options.seed, "healing"));
+  if (options.placed != 0 && draw.maybe(percent, {1}) != 0) {
+    options.heal_ms = draw.of({1'000, 1'000, 2'000});
+    options.absence_ms = draw.of({2'500, 5'000});
+  }
+}
+
 }  // namespace
 
 Options draw_merge_run(std::uint64_t seed) {
@@ -400,6 +408,7 @@ Options draw_placed_run(std::uint64_t seed) {
   options.eviction = draw.maybe(30, {1, 1, 2, 3, 4, 5, 6, 7, 8});
   options.backup_ms = draw.maybe(40, {500});
   options.lose_majority_ms = draw.maybe(35, {2'000, 4'500});
+  draw_healing(options, 20);
   return options;
 }
 
@@ -416,6 +425,21 @@ Options draw_forwarded_run(std::uint64_t seed) {
   options.policy_ms = draw.maybe(30, {200});
   options.slice_us = draw.of({10, 2000});
   options.part_bytes = draw.of({64, 1 << 20});
+  return options;
+}
+
+Options draw_healing_run(std::uint64_t seed) {
+  auto options = seed % 2 == 0 ? draw_placed_run(seed) : draw_forwarded_run(seed);
+  draw_healing(options, 100);
+  // Nothing is healed while over a third of the members are silent.
+  Draw draw(chance_of(seed, "healing run"));
+  options.nodes += draw.of({0, 1});
+  const auto rarity = draw.of({1, 4, 8});
+  for (const auto kind : {&Options::crash_ms, &Options::cut_ms, &Options::pause_ms,
+                          &Options::zone_ms, &Options::member_ms}) {
+    options.*kind *= rarity;
+  }
+  options.faults_end_ms = 10'000;
   return options;
 }
 
@@ -520,6 +544,7 @@ Options draw(std::uint64_t seed) {
   draw_cluster_clients(options);
   draw_placement(options);
   draw_forwarding(options);
+  draw_healing(options, 20);
   draw_expiry(options, options.free_clients > 0 || options.merge_clients > 0 ? 20 : 0);
   return options;
 }

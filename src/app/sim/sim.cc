@@ -291,6 +291,7 @@ std::string simulator_options_help() {
          fmt::format(
              "\n--set load=merge generates all options anew, for the conflict=merge load alone.\n"
              "--set load=placed does so with placement, and load=forwarded with forwarding too.\n"
+             "--set load=healing does so with either, and with nodes that stay down for long.\n"
              "--set load=liveness does so for permanent faults and distant nodes.\n"
              "--set corner=NAME replaces them with one of these corner cases: {}",
              fmt::join(sim::corner_names(), ", "));
