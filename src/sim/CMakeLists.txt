@@ -19,7 +19,7 @@ kvorum_library(sim
           progress_check.cc progress_clients.cc timed_overlap.cc timed_transfer.cc
   DEPS base model wire dynamo node store
   LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*
-             Sim.TakingOneKind*
+             Sim.TakingOneKind* FeaturesTest.Healing*
   TESTS cluster_load_test.cc features_test.cc merge_test.cc policy_test.cc sim_test.cc
         liveness_test.cc
   TEST_DEPS check kv raft)

@@ -56,6 +56,19 @@ TEST(FeaturesTest, APlacedKeyspaceHasAllFeatures) {
   }
 }
 
+TEST(FeaturesTest, HealingFollowsItsRules) {
+  auto counts = run_seeds(test_size(3, 48), "corner=healing-rules");
+  for (const char* name : {"replicas replaced", "marks cleared", "writes during healing"}) {
+    EXPECT_GT(counts[name], 0U) << name;
+  }
+}
+
+TEST(FeaturesTest, HealingSurvivesAReturnOrAFaultAtEveryStep) {
+  EXPECT_GT(run_seeds(test_size(1, 84), "corner=healing-returns")["replicas replaced"], 0U);
+  EXPECT_GT(run_seeds(test_size(1, 42), "corner=healing-moves")["replicas replaced"], 0U);
+  run_seeds(test_size(1, 28), "corner=healing-random");
+}
+
 TEST(FeaturesTest, NodesWithoutAReplicaServeAllClients) {
   auto counts =
       run_seeds(1, "corner=forwarded-queues pipeline_clients=1 catalog_clients=1 backup_ms=500");

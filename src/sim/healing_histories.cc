@@ -27,6 +27,8 @@ HealingHistory rule_history(std::uint64_t index, Prng& random) {
       {{4, 0, 4}, "kill 2, wait 5, healed, start 2, wait 3, marked 2, wait 6, copied-once"},
       // No other member can take over a vote, and the first failure does not count for the second.
       {{5}, "kill 1, wait 5, healed, wait 2, all-vote, kill 2, wait 5, healed"},
+      // The learner that should get a vote dies first.
+      {{7, 0, 1}, "kill 3, await-mark 3, kill 5 6, wait 3, all-vote"},
       // A zone is cut off.
       {{9, 3}, "isolate 2 5 8, wait 12, all-vote, reconnect, wait 8, no-copy"},
       // Over a third are silent, and then fewer.

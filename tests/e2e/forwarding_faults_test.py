@@ -4,20 +4,7 @@ import unittest
 
 from forwarding_harness import ForwardingCluster, WithoutReplica
 from harness import ClusterTest, RespError, run, wait_for
-from placement_harness import ClusterClient, Workload, settle
-
-
-class DataPortClient(ClusterClient):
-    REFUSALS = ("NOLEADER", "TIMEOUT", "STALE", "LOADING")
-
-
-class DataPortWorkload(Workload):
-    """Its clients outwait the request timeout, so the history also checks the definite errors."""
-
-    CLIENTS = 6
-
-    def connect(self):
-        return DataPortClient(self.addresses)
+from placement_harness import DataPortWorkload, settle
 
 
 class Histories(WithoutReplica, ClusterTest):

@@ -221,3 +221,16 @@ class Workload:
             verdict = run("check", "--model", model, file.name).stdout
         assert not self.unexpected, self.unexpected
         return verdict.split(": ", 1)[1].strip()
+
+
+class DataPortClient(ClusterClient):
+    REFUSALS = ("NOLEADER", "TIMEOUT", "STALE", "LOADING")
+
+
+class DataPortWorkload(Workload):
+    """Its clients outwait the request timeout, so the history also checks the definite errors."""
+
+    CLIENTS = 6
+
+    def connect(self):
+        return DataPortClient(self.addresses)
