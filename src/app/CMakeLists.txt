@@ -15,6 +15,7 @@ kvorum_library(app
           cluster/cluster.cc cluster/cluster_dir.cc cluster/cluster_ops.cc cluster/cluster_run.cc
           cluster/cluster_start.cc cluster/cluster_zones.cc cluster/process.cc
           cluster/cluster_members.cc members/admin.cc members/members.cc members/recover.cc
+          members/can_stop.cc
           members/member_wait.cc members/placed_votes.cc members/recovery_report.cc server/joiner.cc
           server/peer_list.cc server/peer_start.cc server/peer_plan.cc server/waiting_server.cc
           help/command.cc help/completion.cc help/help.cc help/help_pages.cc help/help_text.cc

@@ -87,9 +87,9 @@ kvorum_library(node
           members/members_command.cc members/messages.cc members/module.cc members/observer.cc
           planning/placement_plan.cc members/recovery.cc members/recovery_plan.cc
           planning/replica_plan.cc planning/voter_plan.cc
-          members/replica_choice.cc
           cluster/healing_setting.cc members/healing_notes.cc members/silence_clocks.cc
           members/silence_monitor.cc planning/replacement.cc
+          members/replica_choice.cc members/stop_command.cc planning/stop_check.cc
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           transitions/controller.cc transitions/message.cc transitions/module.cc
           transitions/participant.cc

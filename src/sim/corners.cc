@@ -219,6 +219,7 @@ constexpr Corner kCommonCorners[] = {
     {"zones",
      "placed=2 nodes=8 spares=2 zones=3 partitions=4 free_clients=1 free_operations=100 "
      "zone_ms=2000 fault_for_ms=500 faults_end_ms=6000"},
+    {"two-zones", "placed=2 nodes=5 zones=2 partitions=2 operations=50 faults_end_ms=3000"},
     // The preferred zone changes, and may have no voter.
     {"leader-homes",
      "nodes=8 zones=8 member_ms=60000 clients=2 operations=100 think_us=150000 home_ms=500 "

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "model/partitions.h"
 #include "model/status/decode.h"
 #include "raft/raft.h"
@@ -29,12 +31,28 @@ bool lacks_placed_vote(const Server& server) {
   return false;
 }
 
+bool costs_majority(const Cluster& cluster, const Server& asked,
+                    const std::vector<NodeId>& stopping) {
+  const auto stops = [&](NodeId node) { return has_node(stopping, node); };
+  const auto remains = [&](NodeId node) { return !stops(node) && cluster.running(node); };
+  const auto is_lost = [&](const std::vector<NodeId>& voters) {
+    return std::ranges::any_of(voters, stops) &&
+           2 * std::ranges::count_if(voters, remains) <= std::ssize(voters);
+  };
+  const auto& table = asked.table();
+  return is_lost(table.members.voters()) ||
+         std::ranges::any_of(table.keyspaces, [&](const Keyspace& one) {
+           return one.is_placed() && std::ranges::any_of(one.placement.replicas, is_lost);
+         });
+}
+
 }  // namespace
 
 PlacementProbes::PlacementProbes(Caller& caller)
     : caller_(caller),
       cluster_(caller.cluster()),
-      random_(chance_of(cluster_.options().seed, "placement probes")) {}
+      random_(chance_of(cluster_.options().seed, "placement probes")),
+      stop_random_(chance_of(cluster_.options().seed, "stop probes")) {}
 
 void PlacementProbes::start() {
   if (cluster_.options().placed == 0 || stopping_) {
@@ -46,6 +64,9 @@ void PlacementProbes::start() {
     }
   }
   probe_level();
+  if (cluster_.options().zones > 0) {
+    probe_stop();
+  }
   cluster_.events().after(draw_exponential(random_, kProbePause), [this] { start(); });
 }
 
@@ -81,6 +102,28 @@ void PlacementProbes::probe_readiness(const Server& server) {
                     fmt::format("node {} lacks one in a placed partition", server.id().value()));
     }
   });
+}
+
+void PlacementProbes::probe_stop() {
+  const auto asked = caller_.any_node(stop_random_);
+  const auto first = caller_.any_node(stop_random_);
+  const std::vector nodes{first,
+                          stop_random_.chance(1, 2) ? first : caller_.any_node(stop_random_)};
+  if (!cluster_.running(asked)) {
+    return;
+  }
+  ask(
+      *cluster_.servers().at(asked),
+      {"KV.MEMBERS", "CANSTOP", std::to_string(nodes[0].value()), std::to_string(nodes[1].value())},
+      [this, nodes](const Server& server) { return costs_majority(cluster_, server, nodes); },
+      [this, nodes](const wire::Reply& reply) {
+        const auto& verdict = field_of(reply, "verdict").text;
+        counts_["stops refused"] += verdict == "no" ? 1 : 0;
+        if (verdict == "yes") {
+          cluster_.fail(Failure::kSafety, "can-stop keeps every majority",
+                        fmt::format("nodes {} may stop", join_nodes(nodes)));
+        }
+      });
 }
 
 void PlacementProbes::probe_level() {

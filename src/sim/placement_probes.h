@@ -1,5 +1,6 @@
 // Compares what nodes answer with the placement that they have applied. A node that lacks a vote is
 // not ready, and one that knows of three replicas refuses w=3. The writes that succeed expire.
+// No node may say that nodes can stop without which a partition has no majority running.
 #pragma once
 
 #include <cstdint>
@@ -35,10 +36,12 @@ class PlacementProbes final : public Load {
            const Caller::Done& done);
   void probe_readiness(const Server& server);
   void probe_level();
+  void probe_stop();
 
   Caller& caller_;
   Cluster& cluster_;
   Prng random_;
+  Prng stop_random_;
   std::list<Probe> open_;
   std::map<std::string, std::uint64_t> counts_;
 };

@@ -20,8 +20,8 @@ import command_line  # noqa: E402
 # In each list, an example may depend on the earlier ones.
 OFFLINE = ["init", "check", "completion", "help"]
 EXPERIMENTS = ["run", "sim"]
-CLIENTS = ["", "ready", "cli", "advise", "members", "members list", "backup", "restore", "export",
-           "import", "bench"]
+CLIENTS = ["", "ready", "cli", "advise", "members", "members list", "members can-stop", "backup",
+           "restore", "export", "import", "bench"]
 LOCAL_CLUSTER = ["cluster start", "cluster status", "cluster kill", "cluster restart",
                  "cluster add", "cluster remove", "cluster stop", "cluster"]
 MEMBERSHIP = ["members wait", "members cancel", "members replace", "members remove"]

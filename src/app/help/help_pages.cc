@@ -38,6 +38,8 @@ constexpr HelpPage kHelpPages[] = {
     {"kvorum cluster restart", "kvorum cluster restart 2"},
     {"kvorum members", "kvorum members -p 7001"},
     {"kvorum members list", "kvorum members list --data ./kvorum-data"},
+    {"kvorum members can-stop", "kvorum members can-stop 2 -p 7001 --wait 1m",
+     "0 they can stop, 1 they cannot, 2 bad input, 3 unknown"},
     {"kvorum members wait", "kvorum members wait 4 -p 7001"},
     {"kvorum members remove", "kvorum members remove 4 -p 7001"},
     {"kvorum members cancel", "kvorum members cancel 4 -p 7001"},

@@ -9,6 +9,7 @@
 
 #include "app/address_flags.h"
 #include "app/members/admin.h"
+#include "app/members/can_stop.h"
 #include "app/members/member_wait.h"
 #include "app/members/placed_votes.h"
 #include "app/verbs.h"
@@ -182,8 +183,12 @@ void add_members_verb(CLI::App& app, int& exit_code) {
       ->add_option("node", flags->node,
                    "The id of the node to keep (default: the one that is leaving)")
       ->check(CLI::Range(1U, kMaxNodeId));
+  const auto* can_stop = add_can_stop(*members, flags->address, exit_code);
   members->footer("To add a node, start it with `kvorum server --join HOST:PORT`.");
-  members->callback([flags, wait, remove, replace, cancel, &exit_code] {
+  members->callback([flags, wait, remove, replace, cancel, can_stop, &exit_code] {
+    if (can_stop->parsed()) {
+      return;
+    }
     const auto done = resolve_address(flags->address).and_then([&] {
       Admin admin(flags->address.endpoint);
       if (remove->parsed() || replace->parsed()) {

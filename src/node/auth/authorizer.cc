@@ -84,7 +84,8 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
   const bool told =
       handler == Handler::kData || is_users_change(handler, args) || handler == Handler::kKvLead ||
       handler == Handler::kKvRepair || handler == Handler::kSync || handler == Handler::kMonitor ||
-      ((handler == Handler::kKvMembers || handler == Handler::kKvRecover) && args.size() > 2) ||
+      ((handler == Handler::kKvMembers || handler == Handler::kKvRecover) && args.size() > 2 &&
+       !same_word(args[1], "CANSTOP")) ||
       (handler == Handler::kKvPolicy && args.size() > 3) ||
       (handler == Handler::kKvBackup && same_word(args[1], "START")) ||
       ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2 &&

@@ -19,8 +19,9 @@ struct MembersMessage {
     kSurvey,
     kPrepare,
     kCommit,
-    kDiskMark,  // rollback_guard.h; not answered
-    kChoose,    // another step of a recovery
+    kDiskMark,   // rollback_guard.h; not answered
+    kChoose,     // another step of a recovery
+    kCondition,  // answered with a NodeCondition; from kHealingSince on
   };
 
   Type type = Type::kReport;

@@ -2,6 +2,8 @@
 
 #include <functional>
 
+#include "base/ascii.h"
+
 namespace kvorum::node {
 
 MembersModule::MembersModule(const Deps& deps)
@@ -10,14 +12,17 @@ MembersModule::MembersModule(const Deps& deps)
                 deps.leaderless.replica, silence.clocks()}),
       controller({deps.runtime, deps.cluster, deps.partitions, observer}),
       command(deps.cluster, observer),
+      stop(deps.cluster, deps.partitions, observer),
       completion({deps.runtime, deps.cluster, deps.partitions, deps.ordered.lifecycle,
                   deps.ordered.script_directory, observer}),
       recovery({deps.runtime, deps.cluster, deps.partitions, deps.ordered, completion}),
       rollback({deps.runtime, deps.cluster, deps.leaderless.replica}) {
   deps.cluster.query_router.add(PeerOp::kMembers, *this);
   auto& handlers = deps.handlers;
-  handlers.on_request(Handler::kKvMembers,
-                      std::bind_front(&MembersCommand::make_request, &command));
+  handlers.on_request(Handler::kKvMembers, [this](Args args) {
+    return args.size() > 1 && same_word(args[1], "CANSTOP") ? stop.make_request(args.subspan(2))
+                                                            : command.make_request(args);
+  });
   handlers.on_reply(Handler::kKvMembers, [this](Session&, Args args, ReplyWriter& reply) {
     command.reply(args, reply);
   });
@@ -35,6 +40,8 @@ bool MembersModule::on_query(const Query& query) {
     observer.on_report(query.from, message->body);
   } else if (message && message->type == MembersMessage::Type::kDiskMark) {
     rollback.on_mark(message->body);
+  } else if (message && message->type == MembersMessage::Type::kCondition) {
+    stop.on_query(query);
   } else if (message) {
     recovery.on_query(query);
   }

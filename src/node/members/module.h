@@ -9,6 +9,7 @@
 #include "node/members/recovery.h"
 #include "node/members/rollback_guard.h"
 #include "node/members/silence_monitor.h"
+#include "node/members/stop_command.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
@@ -37,6 +38,7 @@ struct MembersModule {
   ClusterObserver observer;
   MemberController controller;
   MembersCommand command;
+  StopCommand stop;
   RecoveryCompletion completion;
   Recovery recovery;
   RollbackGuard rollback;

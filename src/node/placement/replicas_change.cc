@@ -4,6 +4,7 @@
 #include "node/members/controller.h"
 #include "node/members/member_plan.h"
 #include "node/planning/replica_moves.h"
+#include "node/planning/zones.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -33,6 +34,8 @@ Result<void> ReplicasChange::start(Session& session, const Command&) {
   }
   auto table = known;
   store_founders(table, deps_.membership);
+  warning_ =
+      keyspace->placement.wanted_n == replicas_ ? "" : zone_warning(table.members, replicas_);
   return check_supported(*keyspace)
       .and_then([&] { return set_replicas(table, keyspace->id, replicas_, observer_.view()); })
       .map([&] {
@@ -73,7 +76,7 @@ Result<void> ReplicasChange::check_supported(const Keyspace& keyspace) const {
 
 void ReplicasChange::reply(Session& session) {
   deps_.queries.take(session.id);
-  deps_.sessions.reply(session).status("OK");
+  deps_.sessions.reply(session).status(warning_.empty() ? "OK" : "OK, but " + warning_);
 }
 
 }  // namespace kvorum::node

@@ -30,6 +30,7 @@ class ReplicasChange final : public MetadataChange {
   const ClusterObserver& observer_;
   Bytes keyspace_;
   std::size_t replicas_;
+  std::string warning_;
 };
 
 }  // namespace kvorum::node

@@ -1,5 +1,7 @@
 #include "node/planning/zones.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
 
@@ -10,14 +12,20 @@ namespace {
 
 constexpr std::size_t kMinZones = 3;
 
-std::size_t count_zones(const MemberList& list) {
+std::size_t count_zones(const MemberList& list, MemberState last = MemberState::kActive) {
   std::set<std::string> names;
   for (const auto& member : list.members) {
-    if (member.state == MemberState::kActive && !member.zone.empty()) {
+    if (member.state >= MemberState::kActive && member.state <= last && !member.zone.empty()) {
       names.insert(member.zone);
     }
   }
   return names.size();
+}
+
+bool survives_any_zone(const MemberList& list, std::size_t replicas) {
+  const auto usable =
+      pick_across(zones_of(list), list.in_state(MemberState::kActive), domain_limit(replicas));
+  return count_zones(list) >= kMinZones && usable.size() >= replicas;
 }
 
 }  // namespace
@@ -63,16 +71,26 @@ std::vector<NodeId> voters_across(const FailureDomains& zones,
 }
 
 Result<void> check_zones(const MemberList& list, std::size_t replicas) {
-  const auto count = count_zones(list);
-  const auto usable =
-      pick_across(zones_of(list), list.in_state(MemberState::kActive), domain_limit(replicas));
-  if (count > 0 && (count < kMinZones || usable.size() < replicas)) {
+  const auto enough = KVORUM_MUTANT(kFewZonesRefused) ? 1 : kMinZones;
+  if (count_zones(list, MemberState::kLeaving) >= enough && !survives_any_zone(list, replicas)) {
     return fail(
         ErrorCode::kRefused,
         "too few zones: a zone may hold only {} of {} replicas, and the nodes are in {} zone(s)",
-        domain_limit(replicas), replicas, count);
+        domain_limit(replicas), replicas, count_zones(list));
   }
   return {};
+}
+
+std::string zone_warning(const MemberList& list, std::size_t replicas) {
+  const auto count = count_zones(list);
+  if (count == 0 || survives_any_zone(list, replicas)) {
+    return {};
+  }
+  return fmt::format(
+      "replicas={} may not survive the loss of a zone, because {}", replicas,
+      count < kMinZones
+          ? fmt::format("that needs three zones, and the nodes are in {}", count)
+          : fmt::format("one zone has to hold more than {} of them", domain_limit(replicas)));
 }
 
 }  // namespace kvorum::node

@@ -27,7 +27,10 @@ FailureDomains zones_of(const MemberList& list);
 // The most voters that tolerate the loss of any zone, chosen in the order of `candidates`.
 std::vector<NodeId> voters_across(const FailureDomains& zones,
                                   const std::vector<NodeId>& candidates);
-// If any member has a zone: whether so many replicas can tolerate the loss of each.
+// Whether so many replicas on the active members tolerate the loss of any zone. It demands that
+// only of a cluster that has three zones, including those of the members that are leaving.
 Result<void> check_zones(const MemberList& list, std::size_t replicas);
+// Empty if they do, or if no member has a zone.
+std::string zone_warning(const MemberList& list, std::size_t replicas);
 
 }  // namespace kvorum::node

@@ -1,5 +1,6 @@
 #include "node/stats/module.h"
 
+#include <algorithm>
 #include <memory>
 
 #include "base/ascii.h"
@@ -33,6 +34,16 @@ void define_settings(const StatsModule::Deps& deps) {
                        {deps.runtime.options(), deps.cluster.metadata, deps.sessions,
                         deps.statistics.slow_log().settings, deps.dispatch.busy.threshold_ms(),
                         deps.pubsub.tracking.max_keys()});
+}
+
+std::vector<Level> distinct_levels(const access::Users& users) {
+  std::vector<Level> levels;
+  for (const auto& [name, user] : users.all) {
+    if (user.on && user.level && std::ranges::count(levels, *user.level) == 0) {
+      levels.push_back(*user.level);
+    }
+  }
+  return levels;
 }
 
 }  // namespace
@@ -78,6 +89,9 @@ StatsModule::StatsModule(const Deps& deps)
                       deps.dispatch.feed) {
   define_settings(deps);
   deps.staleness.summarize_with([this] { return topology.summarize(); });
+  deps.members.stop.set_sources(
+      {[this] { return readiness.redundancy(); }, [&disk = deps.disk] { return disk.is_low(); },
+       [&users = deps.auth.users] { return distinct_levels(users.current()); }});
   bind(deps);
 }
 

@@ -10,6 +10,7 @@
 #include "node/cluster/forming.h"
 #include "node/cluster/leader_zones.h"
 #include "node/ordered/partition.h"
+#include "node/planning/zones.h"
 #include "node/stats/certificate_expiry.h"
 
 namespace kvorum::node {
@@ -135,6 +136,10 @@ std::vector<std::string> Status::notes() const {
     }
   }
   for (const auto* placed : deps_.metadata.placed_keyspaces()) {
+    if (const auto warning = zone_warning(deps_.membership.list(), placed->placement.wanted_n);
+        !warning.empty()) {
+      notes.push_back(fmt::format("keyspace '{}' with {}", placed->name, warning));
+    }
     const auto where =
         placed->id == KeyspaceId() ? "" : fmt::format(" of keyspace '{}'", placed->name);
     for (const auto id : partitions_of(*placed)) {

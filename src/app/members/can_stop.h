@@ -1,0 +1,12 @@
+// kvorum members can-stop
+#pragma once
+
+#include "app/address_flags.h"
+#include "app/verbs.h"
+
+namespace kvorum::app {
+
+// `address` belongs to `members`, and must live as long.
+CLI::App* add_can_stop(CLI::App& members, ClusterAddress& address, int& exit_code);
+
+}  // namespace kvorum::app
