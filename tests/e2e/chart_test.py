@@ -84,6 +84,14 @@ class Chart(unittest.TestCase):
             self.assertEqual("kind: ClusterRole" in text, source == "node")
             self.assertEqual("name: KVORUM_ZONE" in text, source == "pod")
 
+    def test_a_required_spread_needs_a_number_of_zones(self):
+        for spread, domains in (({}, None), ({"zones": "required"}, 3),
+                                ({"zones": "required", "minDomains": 2}, 2)):
+            release = Release(self.plane)
+            release.apply({"spread": spread})
+            pod = release.get("statefulset/kvorum")["spec"]["template"]["spec"]
+            self.assertEqual(pod["topologySpreadConstraints"][0].get("minDomains"), domains)
+
     def test_bad_values_are_refused_with_their_name(self):
         release = Release(self.plane)
         for values, cause in (
@@ -92,6 +100,8 @@ class Chart(unittest.TestCase):
                 ({"auth": {"password": "a", "existingSecret": "b"}}, "not both"),
                 ({"tls": {"issuerRef": {"name": "a"}, "existingSecret": "b"}}, "not both"),
                 ({"tls": {"issuerRef": {"kind": "Issuer"}}}, "needs a name"),
+                ({"spread": {"minDomains": 0}}, "minDomains"),
+                ({"scaleDown": {"ignoreZones": "no"}}, "ignoreZones"),
                 ({"zoneFrom": "rack"}, "zoneFrom"), ({"settings": {"zone": "a"}}, "is managed"),
                 ({"settings": {"requirepass": "a"}}, "settings.requirepass is managed")):
             with self.subTest(values):

@@ -49,7 +49,7 @@ class Container:
     `names` are the host's own names. `mounts` has (source, target, is_read_only). The container
     ends with the thread that has created it."""
 
-    def __init__(self, host, command, *, names, env, mounts, log, user):
+    def __init__(self, host, command, *, names, env, mounts, log, user, program=None):
         self.env = {"PATH": "/opt/bin:/usr/bin:/bin", **env}
         etc = {"resolv.conf": f"nameserver {GATEWAY}\n", "nsswitch.conf": "hosts: files dns\n",
                "hosts": f"127.0.0.1 localhost\n{host.address} {' '.join(names)}\n"}
@@ -58,7 +58,7 @@ class Container:
             (folder / name).write_text(text)
         mounts = [*((path, path, True) for path in SYSTEM_PATHS if os.path.exists(path)),
                   *((folder / name, f"/etc/{name}", True) for name in etc),
-                  (os.path.abspath(BINARY), "/opt/bin/kvorum", True), *mounts]
+                  (os.path.abspath(program or BINARY), "/opt/bin/kvorum", True), *mounts]
         reader, writer = os.pipe()
         sandbox = ["bwrap", "--unshare-user", "--uid", user, "--gid", user, "--unshare-pid",
                    "--as-pid-1", "--unshare-uts", "--hostname", names[-1], "--die-with-parent",

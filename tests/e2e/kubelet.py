@@ -68,6 +68,7 @@ class PodContainer:
         command = [expand(word, env) for word in spec["command"] + spec.get("args", [])]
         self.container = Container(pod.host, command, names=names, env=env, mounts=mounts,
                                    log=pod.kubelet.log_path(pod.name),
+                                   program=pod.kubelet.programs.get(spec["image"]),
                                    user=pod.spec["securityContext"]["runAsUser"])
         self.startup, self.liveness, self.readiness = (
             Probe(spec, kind, pod.host.address)
@@ -228,6 +229,7 @@ class Kubelet(threading.Thread):
         self.pods = {}  # the latest one of each name
         self.unschedulable = set()  # names of pods that must not start yet
         self.zones = {}  # by the name of the pod
+        self.programs = {}  # by image; other images have the program under test
         self.errors = []
         self.stopping = threading.Event()
         self.start()

@@ -8,12 +8,13 @@ import http.client
 import json
 import re
 import ssl
+import subprocess
 import sys
 import unittest
 
 from container import GATEWAY, NameServer
 from control_plane import SLOW_DEADLINE, ControlPlane, Release, issue_certificate
-from harness import Connection, RespError, run, wait_for
+from harness import RELEASES, Connection, RespError, run, wait_for
 from hosts import enter_private_network, fields, ip
 from kubelet import Kubelet
 from numbered_writes import NumberedWrites
@@ -174,6 +175,22 @@ class PodsTest(unittest.TestCase):
         self.release.kubectl("delete", "pod", "--force", "--grace-period=0", "--wait=false",
                              *(node.name for node in nodes))
         return {pod.uid for pod in pods}
+
+    def take_down(self, node):
+        self.kubelet.unschedulable = {node.name}
+        killed = self.kill([node])
+        self.wait(lambda: node.pod and node.pod.uid not in killed, "a pending pod")
+        self.wait_for_writes()
+
+    def wait_for_replacement_in_turn(self, before):
+        def is_replaced():
+            pods = [pod for pod in self.kubelet.pods.values() if "kvorum" in pod.containers]
+            nodes = [pod.containers["kvorum"] for pod in pods]
+            if sum(node.container.is_running() and not node.signaled for node in nodes) < 2:
+                self.kubelet.errors.append("two nodes are down")
+            return not self.uids(3) & before
+        self.wait(is_replaced, "new pods")
+        self.wait_for_cluster(3)
 
     def back_up(self, job):
         self.release.kubectl("create", "job", job, "--from=cronjob/kvorum-backup")
@@ -425,22 +442,6 @@ class Majority(PodsTest):
         self.helm("install")
         self.wait_for_cluster(3)
 
-    def take_down(self, node):
-        self.kubelet.unschedulable = {node.name}
-        killed = self.kill([node])
-        self.wait(lambda: node.pod and node.pod.uid not in killed, "a pending pod")
-        self.wait_for_writes()
-
-    def wait_for_replacement_in_turn(self, before):
-        def is_replaced():
-            pods = [pod for pod in self.kubelet.pods.values() if "kvorum" in pod.containers]
-            nodes = [pod.containers["kvorum"] for pod in pods]
-            if sum(node.container.is_running() and not node.signaled for node in nodes) < 2:
-                self.kubelet.errors.append("two nodes are down")
-            return not self.uids(3) & before
-        self.wait(is_replaced, "new pods")
-        self.wait_for_cluster(3)
-
     def test_a_rolling_restart_waits_for_a_pod_that_is_down(self):
         self.start_writers()
         last = self.nodes[2]
@@ -477,6 +478,7 @@ class Majority(PodsTest):
         self.assert_nothing_lost(2)
 
     def test_pods_that_are_deleted_together_stop_one_at_a_time(self):
+        self.nodes[0].ask("KV.KEYSPACE", "CREATE", "wide", "leaderless", "w=3")
         self.start_writers()
         before = self.uids(3)
         self.release.kubectl("delete", "pod", "--all", "--wait=false")
@@ -572,7 +574,7 @@ class Majority(PodsTest):
         self.wait_for_cluster(3)
 
 
-class Zones(PodsTest):
+class ZonedPodsTest(PodsTest):
     def install(self, zones, **values):
         self.kubelet.zones = {node.name: zone for node, zone in zip(self.nodes, zones)}
         self.helm("install", replicas=len(zones), **values)
@@ -583,6 +585,27 @@ class Zones(PodsTest):
     def wait_until_settled(self):
         self.wait(lambda: fields(self.nodes[0].ask("KV.MEMBERS"))["settled"]
                   and all(pod.ready for pod in self.kubelet.pods.values()), "a settled cluster")
+
+
+class Zones(ZonedPodsTest):
+    def test_a_scale_down_gives_up_a_zone_only_if_that_is_allowed(self):
+        self.install("aabc")
+        before = self.uids(3)
+        self.helm("upgrade", replicas=3)
+        self.wait_for_hook(self.nodes[3], "too few zones")
+        self.helm("upgrade", scaleDown={"ignoreZones": True})
+        self.wait_for_cluster(3)
+        self.assertEqual(self.uids(3), before)
+
+    def test_a_second_pod_of_five_stops_unless_a_leaderless_level_needs_it(self):
+        self.install("aaaaa")
+        self.nodes[0].ask("KV.KEYSPACE", "CREATE", "wide", "leaderless", "n=5", "w=4")
+        self.take_down(self.nodes[1])
+        old = self.nodes[2].pod.uid
+        self.delete(self.nodes[2])
+        self.wait_for_hook(self.nodes[2], "must remain for w=4")
+        self.nodes[0].ask("KV.KEYSPACE", "DROP", "wide")
+        self.wait(lambda: old not in self.uids(5), "the restart")
 
     def test_a_voter_restarts_although_zones_keep_a_node_a_learner(self):
         self.install("abca", zoneFrom="node")
@@ -606,6 +629,58 @@ class Zones(PodsTest):
         self.wait_for_hook(deleted, f"waiting for {down.name}")
         self.kubelet.unschedulable = set()
         self.wait(lambda: old not in self.uids(5), "the restart")
+
+
+class Upgrade(ZonedPodsTest):
+    """The kubelet updates the scripts of running pods, so 0.6.0 runs the hook of this chart."""
+
+    def setUp(self):
+        programs = [path for path in RELEASES
+                    if b" 0.6.0" in subprocess.check_output([path, "--version"])]
+        if not programs:
+            self.skipTest("KVORUM_RELEASED names no program of version 0.6.0")
+        super().setUp()
+        self.kubelet.programs["kvorum:old"] = programs[0]
+        self.values["image"] = {"tag": "old"}
+
+    def test_old_pods_that_are_deleted_together_stop_one_at_a_time(self):
+        self.install("abc")
+        before = self.uids(3)
+        self.delete(*self.nodes[:3])
+        self.wait_for_replacement_in_turn(before)
+
+    def test_an_old_pod_is_removed_although_it_cannot_ignore_zones(self):
+        self.install("abca", scaleDown={"ignoreZones": True})
+        self.scale(3)
+        self.wait_for_cluster(3)
+
+    def test_old_and_new_pods_of_a_mixed_cluster_wait_for_one_that_is_down(self):
+        def update_from(ordinal):
+            self.release.kubectl("patch", "statefulset/kvorum", "--patch", json.dumps(
+                {"spec": {"updateStrategy": {"rollingUpdate": {"partition": ordinal}}}}))
+        self.install("abc")
+        self.wait(lambda: self.nodes[0].ask("KV.KEYSPACE", "ALTER", "main", "replicas=3"),
+                  "the placement")
+        self.wait_until_settled()
+        self.start_writers()
+        update_from(2)
+        before = self.uids(3) - self.uids(2)
+        self.helm("upgrade", image={"tag": "new"})
+        self.wait_for_cluster(3, replaced=before)
+        for node, image in ((self.nodes[1], "kvorum:old"), (self.nodes[2], "kvorum:new")):
+            self.assertEqual(node.pod.spec["containers"][0]["image"], image)
+            self.take_down(self.nodes[0])
+            before = {node.pod.uid}
+            self.delete(node)
+            self.wait_for_hook(node, "waiting for kvorum-0; `kvorum members can-stop` has no")
+            self.wait_for_writes()
+            self.kubelet.unschedulable = set()
+            self.wait_for_cluster(3, replaced=before)
+        before = self.uids(2)
+        update_from(0)
+        self.wait_for_replacement_in_turn(before)
+        self.wait(lambda: "yes" in self.nodes[0].ask("KV.MEMBERS", "CANSTOP", 1), "an answer")
+        self.assert_nothing_lost(3)
 
 
 class Disasters(PodsTest):

@@ -3,6 +3,10 @@
 # The number of nodes. Three tolerate one failure, and five tolerate two. 0 stops the cluster.
 replicas: 3
 
+scaleDown:
+  # Remove the surplus nodes even if the rest would no longer survive the loss of a zone.
+  ignoreZones: false
+
 image:
   # Build the image from packaging/Containerfile, and push it to your registry.
   repository: kvorum
@@ -66,10 +70,12 @@ service:
 spread:
   zones: preferred
   machines: preferred
+  # With zones=required: while there are fewer zones than this, each gets only one pod.
+  minDomains: 3
 # Where a node reads the label topology.kubernetes.io/zone for its --zone:
 #   pod   Kubernetes 1.35 and later copy the label to the pod. With earlier ones, there is no zone.
 #   node  works with all versions, and adds a ClusterRole that may read Node objects.
-#   none  for fewer than three zones, with which `KV.KEYSPACE ALTER main replicas=3` is refused.
+#   none  the nodes have no zones.
 zoneFrom: pod
 nodeSelector: {}
 nodeAffinity: {}

@@ -4,7 +4,7 @@
 #
 #   start    the node's command
 #   restore  reads a backup from standard input, for a node that waits for it
-#   leave    the node's preStop hook: waits until the others have a majority without the node, or
+#   leave    the node's preStop hook: waits until every partition can do without the node, or
 #            after a scale-down until it has been removed
 #   watch    the sidecar: records the bootstrap, and removes nodes that were down at a scale-down
 set -u
@@ -15,7 +15,7 @@ namespace_path=api/v1/namespaces/$NAMESPACE
 workload=apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$STATEFUL_SET
 state=$namespace_path/configmaps/$STATEFUL_SET-state
 own_ordinal=${POD_NAME##*-}
-max_voters=5
+max_surplus=5 # pods above the replicas that the hook looks for without a member list
 last_message=
 replicas=
 
@@ -48,23 +48,34 @@ read_replicas() {
 # Zero replicas stop the cluster, and remove no member.
 is_surplus() { [ "$replicas" -gt 0 ] && [ "$1" -ge "$replicas" ]; }
 
-# read_members HOST sets `members` to one line "ORDINAL ID LINK STATE ROLE [ZONE]" for each member
-# that is a pod of this StatefulSet, or to the error. `remove` then uses the same host.
+# read_members HOST sets `members` to one line "ORDINAL ID LINK STATE" for each member that is a pod
+# of this StatefulSet, or to the error. Later commands use the same host.
 read_members() {
   asked=$1
   members=$(kvorum members -h "$asked" 2>&1) || return
+  member_table=$members
   members=$(echo "$members" | awk -v pod="^$STATEFUL_SET-[0-9]+[.]${KVORUM_HOST#*.}:" '
-    $2 ~ pod && $3 != "lost" {
-      sub(/[.].*/, "", $2); sub(/.*-/, "", $2); print $2, $1, $5, $3, $4, $6
-    }')
+    $2 ~ pod && $3 != "lost" { sub(/[.].*/, "", $2); sub(/.*-/, "", $2); print $2, $1, $5, $3 }')
 }
 
 pod_host() { echo "$STATEFUL_SET-$1.${KVORUM_HOST#*.}"; }
 
-# The cluster refuses a removal that would cost the majority, also with --force.
-remove() { log "$(kvorum members -h "$asked" remove "$@" --no-wait 2>&1 </dev/null)"; }
+# The value is an annotation, because a terminating pod gets no new variables. Version 0.6.0 lacks
+# the flag.
+may_ignore_zones() {
+  api "$workload" && echo "$reply" | grep -q '"kvorum/ignore-zones":"true"' &&
+    kvorum members remove --help | grep -q -e --ignore-zones
+}
 
-own_id() { echo "$members" | awk -v ordinal="$own_ordinal" '$1 == ordinal { print $2 }'; }
+# The cluster refuses a removal that would cost the majority, also with --force.
+remove() {
+  ! may_ignore_zones || set -- "$@" --ignore-zones
+  log "$(kvorum members -h "$asked" remove "$@" --no-wait 2>&1 </dev/null)"
+}
+
+ids_of() { echo "$members" | awk -v pods=" $* " 'index(pods, " " $1 " ") { print $2 }'; }
+
+own_id() { ids_of "$own_ordinal"; }
 
 is_ready() { kvorum ready >/dev/null 2>&1; }
 
@@ -171,40 +182,20 @@ read_members_anywhere() {
   return 1
 }
 
-# Prints the most voters that the members' zones allow. From three zones on, none has half of them.
-voter_limit() {
-  echo "$members" | awk -v most=$max_voters '
-    $4 == "active" && ++nodes[$6 ~ /^-?$/ ? "#" NR : $6] <= 2 { seats++ }
-    END {
-      for (zone in nodes) { zones++; named += zone !~ /^#/ }
-      print (named < 3 || seats >= most ? most : zones)
-    }'
-}
-
-# Sets `voters` to the ordinals of the reachable voters, and `needed` to the size of a majority.
-# Without a member list, the replicas and the surplus pods count, and `size` does not shrink.
-# `placement` gets the lines of INFO topology about placed partitions.
-read_voters() {
-  placement=
+# Sets `peers` to the ordinals of the members that have joined. Without a member list, it adds the
+# replicas and the surplus pods to the earlier ones.
+read_peers() {
   if read_members_anywhere; then
-    voters=$(echo "$members" | awk '$3 == "up" && $5 == "voter" { print $1 }')
-    size=$(echo "$members" | awk '$4 != "joining"' | wc -l)
-    limit=$(voter_limit)
-    voting=$(echo "$members" | awk '$5 == "voter"' | wc -l)
-    limit=$((voting > limit ? voting : limit))
-    size=$((size < limit ? size : limit))
-    placement=$(kvorum cli -h "$asked" INFO topology) || return
-    placement=$(echo "$placement" | grep '^placement')
-  else
-    voters=$(for ordinal in $(seq 0 $((replicas + max_voters - 1))); do
-      if [ "$ordinal" -lt "$replicas" ] || resolves "$(pod_host "$ordinal")"; then
-        echo "$ordinal"
-      fi
-    done | head -n $max_voters)
-    pods=$(echo "$voters" | wc -l)
-    size=$((pods > size ? pods : size))
+    peers=$(echo "$members" | awk '$4 != "joining" { print $1 }' | sort -n)
+    return
   fi
-  needed=$(((size < max_voters ? size : max_voters) / 2 + 1))
+  member_table=
+  peers=$(for ordinal in $(seq 0 $((replicas + max_surplus - 1))); do
+    if [ "$ordinal" -lt "$replicas" ] || resolves "$(pod_host "$ordinal")"; then
+      echo "$ordinal"
+    fi
+  done; echo "$peers")
+  peers=$(echo "$peers" | grep . | sort -nu)
 }
 
 # Prints that pod's address, "none" if DNS confirms that it has none, or nothing if DNS fails.
@@ -257,49 +248,56 @@ can_stand_in() {
   esac
 }
 
-# Whether the pods with these ordinals are a majority of each placed partition of this node. During
-# a move, that must hold for both the old and the new replicas.
-covers_placement() {
-  ids=$(echo "$members" | awk -v pods=" $1 " 'index(pods, " " $1 " ") { printf "+%s", $2 }')
-  echo "$placement" | awk -F '[,=]' -v own="$(own_id)" -v ready="$ids+" '
-    function lacks_majority(list,  nodes, i, margin) {
-      split(list, nodes, "+")
-      for (i in nodes) if (nodes[i] != "-") margin += index(ready, "+" nodes[i] "+") ? 1 : -1
-      return index("+" list "+", "+" own "+") && margin <= 0
-    }
-    NF {
-      sub(/\r/, "")
-      for (i = 1; i < NF; i += 2) field[$i] = $(i + 1)
-      if (lacks_majority(field["resident"] "+" field["leaving"]) ||
-          lacks_majority(field["resident"] "+" field["arriving"])) exit 1
-    }'
+# Sets `ahead` to the ordinals of the pods that stop before this one.
+read_ahead() {
+  ahead=
+  for other in $(seq 0 $((replicas - 1)) | grep -vx "$own_ordinal"); do
+    ! is_ahead "$other" || ahead="$ahead $other"
+  done
 }
 
-# Whether the other voters have a majority without this node. One or two nodes never have.
+# Sets `missing` to the peers that are ahead or not ready, or else to the members that are lost or
+# have no link.
+read_missing() {
+  missing=
+  for other in $(echo "$peers" | grep -vx "$own_ordinal"); do
+    case "$ahead " in *" $other "*) false ;; *) can_stand_in "$other" ;; esac ||
+      missing="$missing $STATEFUL_SET-$other"
+  done
+  [ -n "$missing" ] || missing=$(echo "$member_table" | awk '
+    $1 ~ /^[0-9]+$/ && ($3 == "lost" || ($5 == "down" && $3 != "joining")) {
+      printf " node %s", $1
+    }')
+}
+
+# Whether this node and those ahead can stop: 0 is yes, 1 is no, and any other status is no answer.
+# A level such as `all` would keep every pod waiting forever, so it does not count.
+ask_cluster() {
+  reasons=
+  [ -n "$member_table" ] || return 3
+  # shellcheck disable=SC2046 # one argument for each id
+  reasons=$(kvorum members -h "$asked" can-stop --ignore-unavoidable --ignore-full-disks \
+    $(ids_of "$own_ordinal$ahead") 2>&1)
+}
+
+# One or two nodes never keep a majority, so they do not wait. The cluster has no answer while this
+# pod or another one runs version 0.6.0, or if the hook cannot log in. The node then stops only if
+# no other one is missing, which every group of three or more voters tolerates.
 is_dispensable() {
   if [ -z "$own_turn" ] && api "$namespace_path/pods/$POD_NAME"; then
     own_turn=$(deletion_time)
     own_turn="${own_turn:-never} $own_ordinal"
     sleep 1 # deletion times are whole seconds, so another pod may still get the same one
   fi
-  missing=" the placement"
-  read_voters || return
-  [ "$size" -gt 2 ] || return 0
-  others=0
-  stand_ins=
-  missing=
-  for voter in $(seq 0 $((replicas - 1))) $(echo "$voters" | awk -v n="$replicas" '$1 >= n'); do
-    [ "$voter" != "$own_ordinal" ] || continue
-    votes=$(echo "$voters" | grep -cx "$voter")
-    if ! is_ahead "$voter" && { [ "$votes" != 0 ] || [ -n "$placement" ]; } &&
-      can_stand_in "$voter"; then
-      others=$((others + votes))
-      stand_ins="$stand_ins $voter"
-    else
-      missing="$missing $STATEFUL_SET-$voter"
-    fi
-  done
-  [ "$others" -ge "$needed" ] && { [ -z "$placement" ] || covers_placement "$stand_ins"; }
+  read_peers
+  [ "$(echo "$peers" | wc -l)" -gt 2 ] || return 0
+  read_ahead
+  ask_cluster && return
+  verdict=$?
+  read_missing
+  [ "$verdict" != 1 ] || return
+  reasons="\`kvorum members can-stop\` has no answer, so all other nodes must be ready"
+  [ -z "$missing" ]
 }
 
 lacks_majority() {
@@ -334,7 +332,7 @@ is_only_member() { read_members "$KVORUM_HOST" && [ "$(echo "$members" | grep -c
 # the disruption budget (kubernetes/kubernetes#96218).
 may_restart() {
   is_dispensable || is_being_deleted || is_out_of_service && return
-  log "stopping would cost the majority: waiting for$missing"
+  log "stopping would cost the majority: waiting for${missing:- the cluster}; $reasons"
   return 1
 }
 
@@ -365,7 +363,7 @@ leave() {
   own_turn=
   behind=
   addresses=
-  size=0
+  peers=
   while :; do
     read_replicas || ! is_uninstalled || return 0
     if [ -z "$replicas" ]; then

@@ -8,6 +8,9 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "kvorum.metadata" (list . "") | nindent 2 }}
+  {{- if (.Values.scaleDown).ignoreZones }}
+  annotations: {kvorum/ignore-zones: "true"}
+  {{- end }}
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-headless
@@ -25,6 +28,9 @@ spec:
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
+          {{- if eq .Values.spread.zones "required" }}
+          minDomains: {{ .Values.spread.minDomains | default 3 | int }}
+          {{- end }}
           whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
           labelSelector: {{ toJson $selector }}
       affinity:
