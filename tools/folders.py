@@ -28,7 +28,7 @@ def check_node_include(path: str, include: str, is_test: bool) -> str | None:
     """Why a file of src/node/ may not include this header of node/, if it may not."""
     name = path.removeprefix("src/node/")
     own, target = name.rpartition("/")[0], include.removeprefix("node/").rpartition("/")[0]
-    if name in ("node.h", "replica.h", "replica.cc") or own == "tests":
+    if name in ("node.h", "replica.h", "replica.cc", "replica_inputs.cc") or own == "tests":
         return None
     if include in ("node/node.h", "node/replica.h") or target == "tests":
         return f"a module and its tests work without a Replica, so without {include}"

@@ -79,6 +79,9 @@ void Reads::hear_answer(Partition& partition, const Asker& asker, ByteView key, 
   if (left_out) {
     return ask(partition, from, {id, read.print, false, asker.session}, key);
   }
+  if (differs && said.message.lacks_room && partition.mine && !skips_own_copy(partition, read)) {
+    return;
+  }
   Answer answer{from, said.cut, said.message.refilling, said.message.sure_of, nullptr, time};
   if (differs && partition.merges()) {
     if (!merge_answer(partition, key, row->second, answer)) {

@@ -50,6 +50,13 @@ void Core::retire(std::vector<NodeId> nodes) { impl_->self.retired = std::move(n
 void Core::peer(NodeId node, bool up, Incarnation incarnation, Now now) {
   impl_->at(now).peer(node, up, incarnation);
 }
+void Core::set_disk_state(DiskState state) {
+  impl_->self.disk_state = state;
+  if (state == DiskState::kStalled) {
+    impl_->writes.refuse_waiting();
+  }
+}
+
 void Core::set_ranking(PeerRanking ranking) { impl_->self.ranking = std::move(ranking); }
 void Core::set_clock_source(ClockSource source, Now now) {
   const auto before = std::exchange(impl_->self.clock_source, source);

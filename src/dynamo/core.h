@@ -93,6 +93,7 @@
 
 #include "base/error.h"
 #include "base/time.h"
+#include "dynamo/disk_state.h"
 #include "dynamo/message.h"
 #include "dynamo/token.h"
 #include "dynamo/version.h"
@@ -333,6 +334,7 @@ class Core {
   void peer(NodeId node, bool up, Incarnation incarnation, Now now);
   // Decides which replicas later requests ask first. It changes no quorum.
   void set_ranking(PeerRanking ranking);
+  void set_disk_state(DiskState state);
   void set_clock_source(ClockSource source, Now now);
   void write(WriteRequest request, Now now);
   void read(const ReadRequest& request, Now now);

@@ -131,7 +131,12 @@ void Reads::read(const ReadRequest& request) {
   if (open() + writes_.open() + queries_.open() >= kRequests) {
     return refuse(request, {ErrorCode::kBusy, {}});
   }
-  if (partition->merges() && !partition->is_readable_here()) {
+  // Such a read is forwarded only once, and overtakes no write of this node.
+  const auto needs_other_disk = [&] {
+    return self_.disk_state >= DiskState::kFull && !request.asker.node && writes_.open() == 0 &&
+           avoids_disk(*partition, request);
+  };
+  if (partition->merges() && (!partition->is_readable_here() || needs_other_disk())) {
     return queries_.forward(*partition, request, self_.now.mono + self_.options.request_timeout);
   }
   // Behind what waits for the same key, so that the later one of two reads is not the older one.
@@ -310,6 +315,9 @@ bool Reads::ask_again(std::uint64_t id) {
       if (read.is_disputed && !read.writes_back) {
         restart(id);
         return false;
+      }
+      if (read.writes_back && read.merged && skips_own_copy(*partition, read)) {
+        write_to_unasked(id, read, *partition, *read.merged);
       }
       ask_more(*partition, id, read, true);
       if (!read.answers.empty() && lacks_seen(*partition, read)) {

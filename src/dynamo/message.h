@@ -91,6 +91,7 @@ struct Message {
   Context cut;    // kSync, kSyncDone, kReadDone
   // What the sender has of this partition without a gap, be it on its disk or not.
   Context cover;                    // kSync, kSyncDone; kReadDone, if it was asked for
+  bool lacks_room = false;          // never sent: the receiver of a kReadDone cannot store its rows
   bool wants_cover = false;         // kRead
   bool wants_sync = false;          // kRows, kWrite: ack after a sync, whatever your configuration
   Place place;                      // kRows, kReadDone with a cover

@@ -18,6 +18,15 @@ std::size_t acks_needed(const Partition& partition, const WriteRequest& request,
   return std::max(quorum_of(request.w, request.share, set.size()), std::min(least, set.size()));
 }
 
+// Timestamps are issued only within bounds that are on disk.
+Error why_unstamped(const Self& self) {
+  if (self.disk_state == DiskState::kWorking) {
+    return {ErrorCode::kClock, "no timestamp could be issued in time"};
+  }
+  return self.disk_state == DiskState::kFull ? Error{ErrorCode::kDiskFull, {}}
+                                             : stalled_disk_error(self.id.node);
+}
+
 }  // namespace
 
 // Those who store nothing of the partition are stand-ins, or have given it up since.
@@ -135,7 +144,7 @@ void Writes::stamp_waiting() {
     if (late || partition == nullptr) {
       refuse(*write, partition == nullptr ? Error{ErrorCode::kNoKeyspace, "no such partition"}
                      : stamps ? Error{ErrorCode::kBusy, "reading the value from disk timed out"}
-                              : Error{ErrorCode::kClock, "no timestamp could be issued in time"});
+                              : why_unstamped(self_));
     } else {
       stamp(*partition, std::move(write));
     }
@@ -144,7 +153,9 @@ void Writes::stamp_waiting() {
 
 void Writes::refuse_waiting() {
   for (const auto& write : waiting_) {
-    refuse(*write, {ErrorCode::kNoQuorum, "the node is shutting down"});
+    refuse(*write, self_.disk_state == DiskState::kStalled
+                       ? stalled_disk_error(self_.id.node)
+                       : Error{ErrorCode::kNoQuorum, "the node is shutting down"});
   }
   waiting_.clear();
 }
@@ -189,6 +200,9 @@ std::optional<Error> Writes::why_refused(const Partition& partition,
   const auto replicas = partition.owners.largest_quorum();
   if (is_overloaded()) {
     return Error{ErrorCode::kBusy, {}};
+  }
+  if (self_.disk_state == DiskState::kStalled) {
+    return stalled_disk_error(self_.id.node);
   }
   if (request.w < 1 || (request.share == Share::kCount && request.w > replicas)) {
     return Error{ErrorCode::kLevel, fmt::format("w={} of {} replicas", request.w, replicas)};

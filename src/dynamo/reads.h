@@ -177,6 +177,11 @@ class Reads {
   bool complete_merged(Partition& partition, std::uint64_t id, Read& read);
 
   // repair.cc
+  // Whether this node's disk is faulty, and the other replicas are a quorum of the read.
+  bool avoids_disk(const Partition& partition, const ReadRequest& request) const;
+  bool skips_own_copy(const Partition& partition, const Read& read) const;
+  void write_to_unasked(std::uint64_t id, const Read& read, Partition& partition,
+                        const Row& row) const;
   bool write_back(std::uint64_t id, Read& read, Partition& partition, const Row& whole);
   void print_to_others(Partition& partition, ByteView key, KeyPrint print,
                        std::span<const NodeId> answered);

@@ -7,6 +7,37 @@
 
 namespace kvorum::dynamo {
 
+// With R > 1, a replica other than a record's writer stores it, and is its witness (unconfirmed.h).
+bool Reads::avoids_disk(const Partition& partition, const ReadRequest& request) const {
+  if (self_.disk_state == DiskState::kWorking || KVORUM_MUTANT(kReadWaitsForDisk)) {
+    return false;
+  }
+  const auto can_store = [&](NodeId node) {
+    return node != self_.id.node && self_.peers.is_up(node) &&
+           self_.ranking.is_ready(node, partition.config.id);
+  };
+  return partition.owners.every_quorum([&](const Owners::Set& set) {
+    const auto r = needed(request, set);
+    return r > 1 && std::cmp_greater_equal(std::ranges::count_if(set, can_store), r);
+  });
+}
+
+// A write builds on this node's record, and so does a read with conflict=merge.
+bool Reads::skips_own_copy(const Partition& partition, const Read& read) const {
+  return !read.write && !partition.merges() && avoids_disk(partition, read.request);
+}
+
+void Reads::write_to_unasked(std::uint64_t id, const Read& read, Partition& partition,
+                             const Row& row) const {
+  Bytes encoded;
+  encode(row, encoded);
+  for (const NodeId node : partition.owners.readable()) {
+    if (node != self_.id.node && self_.peers.is_up(node) && !read.has_answered(node)) {
+      partition.queue_row(kForReadRepair, node, read.request.key, encoded, id);
+    }
+  }
+}
+
 // Sends the merged row to those of the asked who lack it, with the losers of concurrent writes, so
 // that they note them. True: the answer need not wait for them, because R have it. With R = 1
 // nobody waits.
@@ -28,6 +59,10 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
     ++self_.stats.read_repairs;
     if (answer.node != self_.id.node) {
       partition.queue_row(kForReadRepair, answer.node, read.request.key, row, waits ? id : 0);
+      continue;
+    }
+    if (skips_own_copy(partition, read)) {
+      write_to_unasked(id, read, partition, whole);
       continue;
     }
     Row ours = whole;

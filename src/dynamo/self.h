@@ -99,6 +99,7 @@ struct Self {
   std::vector<ReplicaId> closed;  // Partitions::note_closed()
   std::size_t table_bytes = 0;    // the memory of all partitions' tables
   ClockSource clock_source = ClockSource::kLeader;
+  DiskState disk_state = DiskState::kWorking;
   bool has_version8 = false;      // Core::enable_version8()
   bool has_lifetimes = false;     // Core::enable_lifetimes()
   bool agrees_on_expiry = false;  // Core::enable_expiry_agreement()

@@ -1,7 +1,7 @@
 kvorum_library(node
   SOURCES client_memory.cc
           disk.cc fault_table.cc outbox.cc output.cc replica.cc replica_inputs.cc
-          runtime.cc timer_queue.cc
+          resources/disk_queue.cc runtime.cc timer_queue.cc
           pacer.cc version.cc
           advisor/advice.cc advisor/advise_command.cc advisor/key_prefix.cc advisor/module.cc
           advisor/access_kinds.cc advisor/observations.cc advisor/recent_writes.cc

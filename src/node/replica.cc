@@ -139,6 +139,8 @@ void Replica::tick(Now now) {
 
 void Replica::sweep() {
   const auto now = runtime_.now().mono;
+  disk_.tick();
+  share_disk_state();
   auth_.logins.tick();
   pubsub_.tick();
   pipeline_.cancel_overdue();
@@ -157,6 +159,19 @@ void Replica::sweep() {
   members_.tick();
   placement_.tick();
   sweep_.set(now + kSweepInterval);
+}
+
+void Replica::share_disk_state() {
+  using enum dynamo::DiskState;
+  const auto& queue = disk_.queue();
+  auto state = queue.is_overdue() ? kOverdue : kWorking;
+  if (queue.is_blocked()) {
+    state = kStalled;
+  } else if (disk_.is_low()) {
+    state = kFull;
+  }
+  leaderless_.replica.set_disk_state(state);
+  cluster_.peer_health.set_own_disk_stalled(queue.is_stalled());
 }
 
 void Replica::monitor() {
@@ -193,6 +208,9 @@ void Replica::drain(Output& out, Now now) {
   transfers_.drain(batch, out);
   placement_.drain(batch);
   submit(std::move(batch), out);
+  if (disk_.needs_probe()) {
+    add_write_job(disk_.take_probe(), out);
+  }
   // Limits.
   disk_.drain(out);
   sessions_.throttle(partitions_.outbox_bytes());
@@ -339,6 +357,12 @@ void Replica::refresh_members() {
   }
 }
 
+std::uint64_t Replica::add_write_job(store::Batch&& batch, Output& out) {
+  disk_.queue().on_submitted(next_ticket_, batch);
+  out.disk.push_back(WriteJob{next_ticket_, std::move(batch)});
+  return next_ticket_++;
+}
+
 void Replica::submit(store::Batch batch, Output& out) {
   const bool recovers = members_.recovery.waits_for_disk();
   batch.sync = batch.sync || recovers;
@@ -347,10 +371,9 @@ void Replica::submit(store::Batch batch, Output& out) {
           [](Partition& partition) { return partition.log().waits_for_disk(); })) {
     return;
   }
-  const auto ticket = next_ticket_++;
   statistics_.on_write(batch);
+  const auto ticket = add_write_job(std::move(batch), out);
   members_.rollback.ticketed(ticket);
-  out.disk.push_back(WriteJob{ticket, std::move(batch)});
   partitions_.ready().each([ticket](Partition& partition) {
     if (partition.log().waits_for_disk()) {
       partition.log().ticketed(ticket);

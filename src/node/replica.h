@@ -110,6 +110,7 @@ class Replica final : public Node {
   // The node-wide periodic work: every 100 ms, and every second.
   void sweep();
   void monitor();
+  void share_disk_state();
   // Collects what the modules store of their own state.
   void persist(store::Batch& batch);
   // Drains both cores and resumes the sessions. Returns whether that made more work.
@@ -119,6 +120,7 @@ class Replica final : public Node {
   void refresh_members();
   // Sends the iteration's disk work as one job under one ticket.
   void submit(store::Batch batch, Output& out);
+  std::uint64_t add_write_job(store::Batch&& batch, Output& out);  // returns its ticket
 
   Options options_;
   Runtime runtime_;

@@ -156,7 +156,10 @@ void Replica::step(const Forward& forward, Now now) {
     options_.observer->on_receive(forward);
   }
   runtime_.set_now(now);
-  if (auto* partition = partitions_.find(forward.partition)) {
+  // Its sender repeats a dropped one.
+  if (auto* partition = partitions_.find(forward.partition);
+      partition != nullptr &&
+      (!disk_.queue().is_backed_up() || KVORUM_MUTANT(kUnlimitedProposals))) {
     partition->proposer().on_forward(forward);
   }
 }
@@ -167,7 +170,8 @@ void Replica::step(dynamo::Message message, Now now) {
   }
   runtime_.set_now(now);
   cluster_.clock.on_leaderless_message(message);
-  if (disk_.reserve(message)) {
+  message.lacks_room = !disk_.reserve(message);
+  if (!message.lacks_room || message.type == dynamo::MessageType::kReadDone) {
     leaderless_.replica.step(std::move(message), cluster_.clock.now());
   }
 }
@@ -200,6 +204,7 @@ void Replica::fault_answered(const FaultAnswer& answer, Now now) {
 void Replica::step(DiskDone done, Now now) {
   runtime_.set_now(now);
   if (const auto* written = std::get_if<WriteDone>(&done)) {
+    disk_.queue().on_written(written->ticket);
     partitions_.ready().each(
         [&](Partition& partition) { partition.persisted(written->ticket, now); });
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
@@ -210,6 +215,7 @@ void Replica::step(DiskDone done, Now now) {
     }
   } else if (const auto* space = std::get_if<DiskSpace>(&done)) {
     disk_.on_space(space->space);
+    share_disk_state();
     partitions_.wake_all();
   } else if (const auto* failed = std::get_if<DiskFailed>(&done)) {
     runtime_.stop("disk: " + to_string(failed->error));

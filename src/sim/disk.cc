@@ -240,6 +240,25 @@ void SimDisk::stall(bool on) {
   }
 }
 
+std::size_t SimDisk::unwritten_log_bytes() const {
+  std::size_t bytes = 0;
+  const auto add = [&bytes](const store::Operation& operation) {
+    if (const auto* append = std::get_if<store::AppendLog>(&operation)) {
+      for (const auto& entry : append->entries) {
+        bytes += entry.byte_size();
+      }
+    }
+  };
+  for (const auto* jobs : {&running_, &waiting_}) {
+    for (const auto& job : *jobs) {
+      if (const auto* write = std::get_if<node::WriteJob>(&job)) {
+        std::ranges::for_each(write->batch.operations, add);
+      }
+    }
+  }
+  return bytes;
+}
+
 void SimDisk::finish() {
   is_overdue_ = is_stalled_;
   if (is_stalled_) {

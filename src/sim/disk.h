@@ -101,6 +101,7 @@ class SimDisk {
   void slow(std::int64_t factor) { factor_ = factor; }
   // While it is on, no job completes.
   void stall(bool on);
+  std::size_t unwritten_log_bytes() const;
   // The last call: nothing more is heard of the jobs in hand. Those that were running may have
   // reached the disk.
   void crash(Prng& prng, bool power);

@@ -3,24 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 namespace kvorum::sim {
 namespace {
 
-constexpr Duration kRelayGivesUpAfter = 1600ms;
-
-// The pub/sub load also subscribes at nodes outside the core.
-bool waits_for_full_subscriber(const TimedOperation& operation, const ProgressCheck& check) {
-  const auto is_full = [](const auto& one) { return one.second == PermanentFault::kFullDisk; };
-  return operation.kind == TimedOperation::Kind::kPublish && operation.error.empty() &&
-         operation.took <= check.limit(operation) + kRelayGivesUpAfter &&
-         check.options().subscribers > 0 && std::ranges::any_of(check.outage().faults, is_full);
-}
-
-constexpr ExpectedFailure kExpectedFailures[] = {
-    {"full subscriber", "A subscriber at a node whose disk is full", 20266,
-     waits_for_full_subscriber},
-};
+constexpr std::array<ExpectedFailure, 0> kExpectedFailures = {};
 
 }  // namespace
 

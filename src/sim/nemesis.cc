@@ -46,6 +46,7 @@ void Nemesis::begin() {
   every(options_.disk_fail_ms, "disk fail", &Nemesis::fail_disk);
   every(options_.disk_lost_ms, "disk lost", &Nemesis::lose_disk);
   every(options_.disk_full_ms, "disk full", &Nemesis::fill_disk);
+  every(options_.disk_stall_ms, "disk stall", &Nemesis::stall_disk);
   every(options_.clock_ms, "clock jump", &Nemesis::jump_clock);
   every(options_.unmount_ms, "unmount", &Nemesis::unmount);
 }
@@ -344,6 +345,15 @@ void Nemesis::fill_disk(Prng& prng) {
   count("disk full", server.id());
   server.fill_disk(prng.below(kMostRoom));
   undo_later(lasts(prng), [&server] { server.fill_disk({}); });
+}
+
+// Half of the stalls last long enough to raise the alarm.
+void Nemesis::stall_disk(Prng& prng) {
+  auto& server = victim(prng);
+  count("disk stall", server.id());
+  server.stall_disk(true);
+  const Duration least = prng.chance(1, 2) ? 6s : 0s;
+  undo_later(least + lasts(prng), [&server] { server.stall_disk(false); });
 }
 
 // It lost no disk, or votes again in every group.

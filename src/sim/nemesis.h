@@ -83,6 +83,7 @@ class Nemesis {
   void slow_disk(Prng& prng);
   void fail_disk(Prng& prng);
   void fill_disk(Prng& prng);
+  void stall_disk(Prng& prng);
   void lose_disk(Prng& prng);
   void damage_disk(Prng& prng);
   void jump_clock(Prng& prng);

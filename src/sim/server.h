@@ -95,6 +95,7 @@ class Server final : private node::Connections {
   // Over all its starts, counted as INFO counts them.
   std::uint64_t messages_sent() const { return messages_sent_; }
   std::uint64_t disk_syncs() const { return disk_syncs_; }
+  std::size_t unwritten_log_bytes() const { return disk_->unwritten_log_bytes(); }
   const node::Node& node() const { return *node_; }
   const SimStore& store() const { return *store_; }
   // Before wipe() or unmount(); null: there was none.

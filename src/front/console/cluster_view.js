@@ -7,6 +7,7 @@ import { badge, byId, durations, html, plural, render, size, stackingTable, tabl
 const ALARMS = {
   integrity: "replica diverged or damaged",
   "disk-full": "disk full",
+  "disk-stalled": "disk stalled",
   "disk-lost": "lost its disk, cannot vote",
   "above-budget": "above memory budget",
   "clock-skew": "clock skew",

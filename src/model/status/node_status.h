@@ -24,6 +24,7 @@ struct Node {
   std::uint32_t cluster_version = 0;
   bool disk_lost = false;
   bool disk_full = false;
+  bool disk_stalled = false;
   bool above_budget = false;
   std::optional<std::int64_t> clock_ahead_ms;  // if the clock is skewed
 
@@ -40,6 +41,7 @@ struct Node {
     field("cluster-version", self.cluster_version);
     field("reason", self.disk_lost, "disk-lost");
     field("disk", self.disk_full, "full");
+    field("disk", self.disk_stalled, "stalled");
     field("memory", self.above_budget, "above-budget");
     field("clock-ahead-ms", self.clock_ahead_ms);
   }

@@ -134,6 +134,8 @@ void PeerHealth::refresh() {
     ranked.push_back({node, !answers(node) && !KVORUM_MUTANT(kSilentReplicaAsked),
                       KVORUM_MUTANT(kDistanceIgnored) ? std::nullopt : peer.round_trip});
     if (peer.report && !KVORUM_MUTANT(kUnreadyReplicaAsked)) {
+      // It refuses all writes, and tells all nodes so. They therefore agree on a key's new home.
+      ranked.back().is_silent |= has_stalled_disk(node) && !KVORUM_MUTANT(kStalledHome);
       ranked.back().unready = peer.report->unready;
     }
   }

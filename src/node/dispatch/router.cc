@@ -92,7 +92,7 @@ bool covers_everything(Op op) {
 
 inline Result<void> Router::check_room(const Keyspace& keyspace, const Command& command) const {
   if (is_write(command.op) && !deps_.disk.accepts(command)) {
-    return fail(ErrorCode::kDiskFull);
+    return tl::unexpected(deps_.disk.refusal());
   }
   if (is_write(command.op) && !deps_.key_limit.accepts(keyspace, command)) {
     return tl::unexpected(deps_.key_limit.refusal());

@@ -87,7 +87,8 @@ void HostSelector::on_refused(PartitionId id, NodeId node) {
 
 bool HostSelector::has_full_disk(NodeId node) const {
   const auto* const report = groups_.report_of(node);
-  return full_.contains(node) || (report != nullptr && report->disk_room == 0);
+  return full_.contains(node) || cluster_.peer_health.has_stalled_disk(node) ||
+         (report != nullptr && report->disk_room == 0);
 }
 
 void HostSelector::tick() {

@@ -36,7 +36,7 @@ class HostSelector {
   void on_no_leader(PartitionId id, NodeId node);
   // The node has a full disk, which its report may not show yet.
   void on_refused(PartitionId id, NodeId node);
-  bool has_full_disk(NodeId node) const;
+  bool has_full_disk(NodeId node) const;  // or a stalled one
   // Whether any reachable replica has space, even one that is avoided now.
   bool has_disk_room(PartitionId id) const;
   void tick();

@@ -64,7 +64,10 @@ class Coordinator {
   }
 
   // While the disk is behind, commands that add data wait, so that its queue does not fill memory.
-  bool throttles() const { return deps_.leaderless.is_disk_behind(); }
+  // Once it has stalled, they are refused instead.
+  bool throttles() const {
+    return deps_.leaderless.is_disk_behind() && !deps_.leaderless.is_disk_stalled();
+  }
   RequestPtr throttle(Args args) { return gate_.hold(args); }
 
   // Collects the core's effects, and wakes the sessions whose requests are done.

@@ -119,8 +119,11 @@ class Leaderless final : public MemoryUser {
   bool is_disk_behind() const {
     return unwritten_bytes_ > plan_.writing_bytes || (unwritten_bytes_ > 0 && is_overrun());
   }
-  // Of the oldest write that the disk has not completed; 0: none.
-  std::uint64_t awaited_ticket() const { return flights_.empty() ? 0 : flights_.front().ticket; }
+  void set_disk_state(dynamo::DiskState state) {
+    is_disk_stalled_ = state == dynamo::DiskState::kStalled;
+    core_->set_disk_state(state);
+  }
+  bool is_disk_stalled() const { return is_disk_stalled_; }
   void ticketed(std::uint64_t ticket);
   void persisted(std::uint64_t ticket, Now now);
   // When the core needs its next tick(), as of the last drain().
@@ -188,6 +191,7 @@ class Leaderless final : public MemoryUser {
   std::vector<ReplicaId> fenced_;
   Instant record_at_;  // when record_.heard_at is to be written
   bool record_due_ = false;
+  bool is_disk_stalled_ = false;
   bool paused_ = false;
   bool start_dirty_ = false;  // the disk is to be told of starting over
   bool dropping_ = false;     // ... and has not said that it was

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "model/partitions.h"
 #include "node/ordered/partition.h"
 #include "node/version.h"
@@ -16,6 +17,8 @@ constexpr int kTimeoutsPerTransfer = 4;
 
 const char* describe_target(LeaderMove::Reason reason) {
   switch (reason) {
+    case LeaderMove::Reason::kDisk:
+      return "has a working disk";
     case LeaderMove::Reason::kLink:
       return "reaches more replicas";
     case LeaderMove::Reason::kZone:
@@ -56,6 +59,11 @@ bool LeaderBalancer::is_better_linked(PartitionId id, NodeId leader) const {
   return has_more;
 }
 
+bool LeaderBalancer::has_stalled_recently(NodeId node) const {
+  return deps_.health.has_stalled_disk(node) ||
+         links_.has_stalled_recently(node, deps_.runtime.now().mono);
+}
+
 void LeaderBalancer::tick() {
   sample_links();
   std::erase_if(tenures_, [this](const auto& entry) {
@@ -92,9 +100,11 @@ void LeaderBalancer::sample_links() {
     }
     return {deps_.membership.reaches(a) && deps_.membership.reaches(b)};
   };
+  auto stalled = deps_.membership.nodes();
+  std::erase_if(stalled, [this](NodeId node) { return !deps_.health.has_stalled_disk(node); });
   links_.add(deps_.runtime.self(),
              {deps_.runtime.now().mono, deps_.membership.nodes(),
-              deps_.membership.connected_nodes(), link, deps_.runtime.pacer().is_busy()});
+              deps_.membership.connected_nodes(), link, deps_.runtime.pacer().is_busy(), stalled});
 }
 
 bool LeaderBalancer::is_settled(NodeId node) const {
@@ -157,11 +167,13 @@ std::optional<LeaderMove> LeaderBalancer::choose(const Partition& partition, con
   auto group = situation_of(partition);
   group.is_pinned = tenures_.at(partition.id()).is_pinned();
   group.balances_counts = group.balances_counts && balances_counts;
+  group.has_blocked_disk = deps_.disk.is_blocked() && !KVORUM_MUTANT(kStalledLeaderStays);
   const auto peers = partition.raft().progress();
   for (auto& voter : group.voters) {
     voter.led = led.contains(voter.node) ? led.at(voter.node) : 0;
     if (const auto peer = std::ranges::find(peers, voter.node, &raft::Progress::node);
-        peer != peers.end()) {
+        peer != peers.end() &&
+        (!group.has_blocked_disk || can_win_without_leader(partition, voter.node))) {
       voter.eligibility = eligibility(partition, *peer);
     }
   }
@@ -172,7 +184,7 @@ Eligibility LeaderBalancer::eligibility(const Partition& partition,
                                         const raft::Progress& peer) const {
   const auto id = partition.id();
   if (!peer.voter || !peer.trusted || !deps_.reconfigurer.is_caught_up(partition, peer) ||
-      !deps_.health.ranking().is_ready(peer.node, id) ||
+      !deps_.health.ranking().is_ready(peer.node, id) || has_stalled_recently(peer.node) ||
       !has_node(deps_.groups.wanted_voters(id), peer.node)) {
     return Eligibility::kNone;
   }
@@ -180,6 +192,16 @@ Eligibility LeaderBalancer::eligibility(const Partition& partition,
   return std::min(
       tenures_.at(id).eligibility(peer.node, now),
       is_settled(peer.node) ? links_.eligibility(peer.node, now) : Eligibility::kForLink);
+}
+
+// A vote counts only once it is on disk. A failed election would also depose this leader.
+bool LeaderBalancer::can_win_without_leader(const Partition& partition, NodeId candidate) const {
+  const auto& voters = partition.raft().config().voters;
+  const auto votes = std::ranges::count_if(voters, [&](NodeId voter) {
+    return voter != deps_.runtime.self() && !deps_.health.has_stalled_disk(voter) &&
+           deps_.health.are_linked(candidate, voter);
+  });
+  return 2 * votes > std::ssize(voters);
 }
 
 void LeaderBalancer::transfer(Partition& partition, LeaderMove move) {
@@ -190,7 +212,7 @@ void LeaderBalancer::transfer(Partition& partition, LeaderMove move) {
     };
     if (partition.raft().term() != term ||
         std::ranges::none_of(partition.raft().progress(), is_target) ||
-        (tenure.is_pinned() && move.reason != LeaderMove::Reason::kLink)) {
+        (tenure.is_pinned() && move.reason > LeaderMove::Reason::kLink)) {
       return;  // things have changed while the partition was locked
     }
     deps_.runtime.log(
@@ -202,7 +224,8 @@ void LeaderBalancer::transfer(Partition& partition, LeaderMove move) {
                        now.mono + kTimeoutsPerTransfer * deps_.runtime.options().election_timeout);
     partition.mutable_raft().transfer(move.target, now);
   };
-  if (partition.is_locked()) {
+  // The work that holds the lock may be waiting for the disk.
+  if (partition.is_locked() && move.reason != LeaderMove::Reason::kDisk) {
     partition.when_idle(Partition::IdleAction::kBalance, begin);
   } else {
     begin();

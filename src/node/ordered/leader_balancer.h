@@ -16,6 +16,7 @@
 #include "node/ordered/link_history.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/reconfigurer.h"
+#include "node/resources/disk_queue.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -31,6 +32,7 @@ class LeaderBalancer {
     const GroupDirectory& groups;
     const PeerHealth& health;
     const VersionGate& version;
+    const DiskQueue& disk;
   };
 
   explicit LeaderBalancer(const Deps& deps) : deps_(deps) {}
@@ -39,6 +41,8 @@ class LeaderBalancer {
   void pin(const Partition& partition);
   // Whether this node has links to all replicas that the leader has links to, and to more.
   bool is_better_linked(PartitionId id, NodeId leader) const;
+  // Now or in the last 30 s.
+  bool has_stalled_recently(NodeId node) const;
   // Once a second.
   void tick();
 
@@ -54,6 +58,7 @@ class LeaderBalancer {
   std::optional<LeaderMove> choose(const Partition& partition, const Counts& led,
                                    bool balances_counts) const;
   Eligibility eligibility(const Partition& partition, const raft::Progress& peer) const;
+  bool can_win_without_leader(const Partition& partition, NodeId candidate) const;
   void transfer(Partition& partition, LeaderMove move);
 
   Deps deps_;

@@ -38,11 +38,15 @@ std::size_t tier_of(const LeaderSituation& group, const LeaderCandidate& voter) 
   return *voter.distance <= limit ? kNearTier : kFarTier;
 }
 
-// No move loses a link. Each gains one, or a tier, or evens out the counts, so the moves end.
+// Only a move away from a blocked disk can lose a link, and no move leads to such a disk. Each
+// other gains a link or a tier, or evens out the counts, so the moves end.
 std::optional<LeaderMove::Reason> reason_to_move(const LeaderSituation& group,
                                                  const LeaderCandidate& from,
                                                  const LeaderCandidate& to) {
   using enum LeaderMove::Reason;
+  if (group.has_blocked_disk && to.eligibility != Eligibility::kNone) {
+    return kDisk;
+  }
   if (to.eligibility == Eligibility::kNone ||
       (!has_all(to.links, from.links) && !KVORUM_MUTANT(kUnlinkedTarget))) {
     return std::nullopt;
@@ -73,8 +77,9 @@ std::optional<LeaderMove> choose_leader(const LeaderSituation& group) {
     return std::nullopt;
   }
   const auto rank = [&group](const LeaderCandidate& voter) {
-    return std::tuple(-std::popcount(voter.links & group.stranded), tier_of(group, voter),
-                      voter.led);
+    return std::tuple(
+        -std::popcount(group.has_blocked_disk ? voter.links : voter.links & group.stranded),
+        tier_of(group, voter), voter.led);
   };
   std::optional<LeaderMove> move;
   const LeaderCandidate* best = nullptr;

@@ -35,10 +35,11 @@ struct LeaderSituation {
       0;  // running replicas that have had no connection to the leader for a while
   bool is_pinned = false;
   bool balances_counts = false;
+  bool has_blocked_disk = false;  // the leader's
 };
 
 struct LeaderMove {
-  enum class Reason : std::uint8_t { kLink, kZone, kDistance, kCount };
+  enum class Reason : std::uint8_t { kDisk, kLink, kZone, kDistance, kCount };  // by priority
 
   NodeId target;
   Reason reason;

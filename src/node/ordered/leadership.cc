@@ -18,6 +18,19 @@
 #include "raft/raft.h"
 
 namespace kvorum::node {
+namespace {
+
+// 0 leaves the choice to Raft, which knows nothing of disks.
+NodeId choose_successor(const Partition& partition, const LeaderBalancer& balancer) {
+  auto peers = partition.raft().progress();
+  std::erase_if(peers, [](const raft::Progress& peer) { return !peer.voter || !peer.trusted; });
+  const auto stalled = std::erase_if(
+      peers, [&](const raft::Progress& peer) { return balancer.has_stalled_recently(peer.node); });
+  return stalled == 0 || peers.empty() ? NodeId()
+                                       : std::ranges::max(peers, {}, &raft::Progress::match).node;
+}
+
+}  // namespace
 
 Result<PartitionScope> Leadership::candidates(const Keyspace& keyspace) const {
   if (!keyspace.is_placed()) {
@@ -53,6 +66,11 @@ Result<void> Leadership::request_keyspace(const Session& session) {
   if (keyspace.leaderless()) {
     return fail(ErrorCode::kRefused, "a leaderless keyspace has no leader");
   }
+  if (deps_.balancer.has_stalled_recently(deps_.runtime.self())) {
+    return fail(ErrorCode::kRefused,
+                "this node's disk has stalled; it can lead once the disk has worked for {} s",
+                LeaderBackoff::kPreferenceWait / 1s);
+  }
   const auto replicas = candidates(keyspace);
   if (!replicas) {
     return tl::unexpected(replicas.error());
@@ -80,7 +98,8 @@ void Leadership::on_leader_unreachable(PartitionId id) {
   const auto* of = id == kMetaPartition ? deps_.metadata.keyspaces().find(KeyspaceId())
                                         : deps_.metadata.keyspace_of(id);
   const auto* replica = deps_.partitions.find(id);
-  if (replica == nullptr || of == nullptr) {
+  if (replica == nullptr || of == nullptr ||
+      deps_.balancer.has_stalled_recently(deps_.runtime.self())) {
     return;
   }
   const auto leader = replica->raft().leader();
@@ -115,7 +134,8 @@ std::int64_t Leadership::transfer(const Query& query) {
 void Leadership::transfer_all() {
   for (const auto& [id, partition] : deps_.partitions) {
     if (partition->raft().role() == raft::Role::kLeader) {
-      partition->mutable_raft().transfer(NodeId(), deps_.runtime.now());
+      partition->mutable_raft().transfer(choose_successor(*partition, deps_.balancer),
+                                         deps_.runtime.now());
     }
   }
 }

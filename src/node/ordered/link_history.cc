@@ -5,6 +5,7 @@
 #include <iterator>
 #include <limits>
 
+#include "base/mutant.h"
 #include "model/members.h"
 
 namespace kvorum::node {
@@ -68,6 +69,10 @@ void LinkHistory::add(NodeId self, const Sample& sample) {
       member.faulty_for =
           is_running ? std::min(member.faulty_for + 1, kLastingFault) : kLastingFault;
     }
+    if (has_node(sample.stalled, node) && !KVORUM_MUTANT(kEarlyHandBack)) {
+      member.stalled_at = sample.at;
+      member.disk_backoff.on_fault(sample.at);
+    }
     const bool is_stranded = is_running && node != self && !has_node(sample.connected, node);
     member.stranded_for = is_stranded ? std::min(member.stranded_for + 1, kLastingFault) : 0;
     stranded_ |= member.stranded_for == kLastingFault ? member.bit : 0;
@@ -116,7 +121,18 @@ std::optional<Duration> LinkHistory::distance_to_majority(NodeId voter,
 
 Eligibility LinkHistory::eligibility(NodeId node, Instant now) const {
   const auto member = members_.find(node);
-  return member == members_.end() ? Eligibility::kNone : member->second.backoff.eligibility(now);
+  if (member == members_.end() || has_stalled_recently(node, now)) {
+    return Eligibility::kNone;
+  }
+  return member->second.disk_backoff.eligibility(now) == Eligibility::kForPreference
+             ? member->second.backoff.eligibility(now)
+             : Eligibility::kForLink;
+}
+
+bool LinkHistory::has_stalled_recently(NodeId node, Instant now) const {
+  const auto member = members_.find(node);
+  return member != members_.end() &&
+         now <= member->second.stalled_at + LeaderBackoff::kPreferenceWait;
 }
 
 }  // namespace kvorum::node

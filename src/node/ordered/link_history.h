@@ -29,7 +29,8 @@ class LinkHistory {
     std::vector<NodeId> members;    // ascending
     std::vector<NodeId> connected;  // to this node
     std::function<Link(NodeId, NodeId)> link;
-    bool is_busy = false;  // load may lengthen the round trips
+    bool is_busy = false;              // load may lengthen the round trips
+    std::vector<NodeId> stalled = {};  // their disks
   };
 
   // Once a second.
@@ -47,6 +48,8 @@ class LinkHistory {
   std::optional<Duration> distance_to_majority(NodeId voter, const std::vector<NodeId>& voters,
                                                NodeId leader) const;
   Eligibility eligibility(NodeId node, Instant now) const;
+  // Within LeaderBackoff::kPreferenceWait. Such a node receives no leader for any reason.
+  bool has_stalled_recently(NodeId node, Instant now) const;
 
  private:
   struct Member {
@@ -56,6 +59,8 @@ class LinkHistory {
     int faulty_for = 0;
     int stranded_for = 0;
     LeaderBackoff backoff;
+    LeaderBackoff disk_backoff;
+    Instant stalled_at = Instant::min();
   };
   // The shortest round trips of this window and of the one before. Samples under load fill a
   // window more slowly, so that a peak of load does not make a link longer.

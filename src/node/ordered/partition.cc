@@ -307,6 +307,9 @@ void Partition::propose(Output& out, Now now) {
   if (applier_.has_own_series()) {
     proposer_.on_transfer(raft().leader(), now);
   }
+  if (deps_.disk.queue().is_at_limit() && !KVORUM_MUTANT(kUnlimitedProposals)) {
+    proposer_.wait_for_disk();
+  }
   proposer_.drain(evaluator_, out, now);
   evaluator_.drain(integrity_.quarantined(), out, now);
   if (!evaluator_.has_queue() && !is_locked()) {

@@ -88,6 +88,13 @@ void Proposer::delay(Duration time) {
   }
 }
 
+void Proposer::wait_for_disk() {
+  constexpr Duration kDiskPoll = 5ms;
+  if (!delay_.is_pending() && (!outbox_.empty() || !forwarded_.empty())) {
+    delay(kDiskPoll);
+  }
+}
+
 bool Proposer::is_delayed() const {
   return delay_.is_pending() && group_.raft().role() == raft::Role::kLeader;
 }

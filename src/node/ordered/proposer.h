@@ -45,6 +45,8 @@ class Proposer {
   void on_applied(std::uint64_t done_before, Now now);
   // On the leader: proposes nothing for that much longer.
   void delay(Duration time);
+  // The same for a moment, if there is anything to propose.
+  void wait_for_disk();
   void tick(Now now);
 
   bool needs_drain() const;

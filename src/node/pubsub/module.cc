@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/mutant.h"
 #include "model/meta.h"
 
 namespace kvorum::node {
@@ -30,6 +31,9 @@ PubSubModule::PubSubModule(const Deps& deps)
   deps.ordered.partition_deps.observers.push_back(&tracking);
   deps.ordered.partition_deps.observers.push_back(&remote_tracking);
   deps.ordered.partition_deps.observers.push_back(&changes);
+  relay.set_stuck_check([&disk = deps.ordered.partition_deps.disk] {
+    return disk.holds_up_logs() && !KVORUM_MUTANT(kStuckSubscriber);
+  });
   deps.cluster.query_router.add(PeerOp::kRelay, relay);
   deps.pipeline.on_reads(std::bind_front(&PubSubHooks::on_replied, &hooks));
   for (const auto form : kSubscribeForms) {

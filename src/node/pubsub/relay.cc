@@ -395,7 +395,11 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
       case RecordType::kBarrier:
         if (local_.clients() > 0 &&
             !has_delivered_(PartitionId(record.partition), Index(record.number))) {
-          return records;
+          if (!are_logs_stuck_()) {
+            return records;
+          }
+          ++incidents_;
+          local_.disconnect_all("this node's disk cannot store their messages");
         }
         break;
     }

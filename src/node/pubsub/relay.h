@@ -41,6 +41,11 @@ class Relay {
   Relay(Runtime& runtime, const Membership& membership, Subscriptions& local,
         HasDelivered has_delivered);
 
+  // While it returns true, the subscribers are disconnected rather than awaited at a barrier.
+  void set_stuck_check(std::function<bool()> are_logs_stuck) {
+    are_logs_stuck_ = std::move(are_logs_stuck);
+  }
+
   Sent publish(const Publication& message);
   // Peers deliver this message from their own logs. Later messages must not overtake it.
   void on_logged(const Publication& message, PartitionId partition, Index index);
@@ -156,6 +161,7 @@ class Relay {
   const Membership& membership_;
   Subscriptions& local_;
   HasDelivered has_delivered_;
+  std::function<bool()> are_logs_stuck_ = [] { return false; };
   std::function<void(const RelayRecord&)> on_logged_record_;
   std::function<void()> on_change_receiver_;
   std::function<void(const RelayRecord&)> on_changes_;

@@ -1,18 +1,26 @@
 #include "node/resources/disk_budget.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/mutant.h"
+#include "dynamo/disk_state.h"
 #include "model/calls.h"
 #include "model/transaction.h"
 #include "node/disk.h"
 #include "node/options.h"
+#include "node/resources/memory_plan.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr Duration kDiskRetry = 200ms;
 constexpr Duration kIdleDiskCheck = 1s;
+constexpr Duration kIdleDiskProbe = 10s;
 
 bool row_frees_space(const Command& command) {
   switch (cmd::spec_of(command).behavior.frees) {
@@ -52,6 +60,32 @@ bool frees_space(const Command& command) {
 
 }  // namespace
 
+DiskBudget::DiskBudget(Runtime& runtime)
+    : runtime_(runtime),
+      queue_(std::min(runtime.options().unwritten_bytes,
+                      plan_memory(runtime.options().memory_budget).unwritten_bytes),
+             runtime.now().mono) {}
+
+void DiskBudget::tick() {
+  const bool was_stalled = queue_.is_stalled();
+  queue_.tick(runtime_.now().mono);
+  if (queue_.is_stalled() && !was_stalled) {
+    runtime_.log(LogLevel::kError,
+                 fmt::format("the disk has stalled: a write has waited for {} s; this node refuses "
+                             "writes and hands its partitions to other leaders",
+                             DiskQueue::kStalledAfter / 1s));
+  } else if (was_stalled && !queue_.is_stalled()) {
+    runtime_.log(LogLevel::kInfo, "the disk responds again");
+  }
+  is_restricted_ = known_.low || queue_.is_stalled();
+  needs_probe_ = runtime_.options().process && !known_.low && queue_.idle_time() >= kIdleDiskProbe;
+}
+
+store::Batch DiskBudget::take_probe() {
+  needs_probe_ = false;
+  return {{store::PutRecord{"disk-probe", "1"}}, true};
+}
+
 void DiskBudget::on_space(const store::Space& space) {
   if (space.low != known_.low) {
     runtime_.log(
@@ -60,11 +94,21 @@ void DiskBudget::on_space(const store::Space& space) {
                   : "disk space is available again: writes are accepted");
   }
   known_ = space;
+  is_restricted_ = space.low || queue_.is_stalled();
+  has_dropped_entries_ = has_dropped_entries_ && space.low;
+  if (space.low) {
+    queue_.on_full();
+  }
   retry_.set(space.low ? runtime_.now().mono + kDiskRetry : Instant::max());
 }
 
 bool DiskBudget::accepts(const Command& command) const {
-  return !known_.low || frees_space(command);
+  return !is_restricted_ || (!queue_.is_stalled() && frees_space(command));
+}
+
+Error DiskBudget::refusal() const {
+  return queue_.is_stalled() ? dynamo::stalled_disk_error(runtime_.self())
+                             : Error{ErrorCode::kDiskFull, {}};
 }
 
 bool DiskBudget::reserve(std::uint64_t bytes) {
@@ -77,14 +121,34 @@ bool DiskBudget::reserve(std::uint64_t bytes) {
 }
 
 bool DiskBudget::reserve(const raft::Message& message) {
+  using enum raft::MessageType;
+  if (!is_restricted_ && !queue_.is_at_limit()) {
+    return true;
+  }
+  if (message.type == kTimeoutNow) {  // a candidate must store its vote
+    return !queue_.is_blocked();
+  }
+  if ((message.type == kAppend || message.type == kSnapshot) && queue_.is_backed_up() &&
+      !KVORUM_MUTANT(kUnlimitedCopies)) {
+    return false;
+  }
   std::uint64_t bytes = message.data.size();
   for (const auto& entry : message.entries) {
     bytes += entry.byte_size();
   }
-  return reserve(bytes);
+  const bool fits = reserve(bytes);
+  has_dropped_entries_ = has_dropped_entries_ || !fits;
+  return fits;
 }
 
 bool DiskBudget::reserve(const dynamo::Message& message) {
+  // Until then, the leaderless replica holds records back (leaderless/held_messages.h).
+  if (queue_.is_at_limit() && queue_.is_blocked() && !KVORUM_MUTANT(kUnlimitedCopies)) {
+    return message.rows.empty();
+  }
+  if (!known_.low) {
+    return true;
+  }
   std::uint64_t bytes = 0;
   for (const auto& row : message.rows) {
     bytes += row.key.size() + row.row.size();

@@ -1,5 +1,5 @@
 // What a node accepts while its disk is short of space: votes and writes that free space always,
-// the rest as long as it fits.
+// the rest as long as it fits. While the disk has stalled, it accepts no writes of clients.
 #pragma once
 
 #include <atomic>
@@ -9,6 +9,7 @@
 #include "dynamo/message.h"
 #include "model/command.h"
 #include "node/output.h"
+#include "node/resources/disk_queue.h"
 #include "node/runtime.h"
 #include "raft/message.h"
 #include "store/store.h"
@@ -17,11 +18,23 @@ namespace kvorum::node {
 
 class DiskBudget {
  public:
-  explicit DiskBudget(Runtime& runtime) : runtime_(runtime) {}
+  explicit DiskBudget(Runtime& runtime);
+
+  DiskQueue& queue() { return queue_; }
+  const DiskQueue& queue() const { return queue_; }
+  // Every 100 ms.
+  void tick();
+  // Without writes, a stall would go unnoticed.
+  bool needs_probe() const { return needs_probe_; }
+  store::Batch take_probe();
 
   void on_space(const store::Space& space);
   bool is_low() const { return known_.low; }
   bool accepts(const Command& command) const;
+  // For a command that is not accepted.
+  Error refusal() const;
+  // Whether the logs may stay behind until the disk recovers.
+  bool holds_up_logs() const { return has_dropped_entries_ || queue_.is_blocked(); }
   bool has_room(std::uint64_t bytes) const { return !known_.low || bytes <= known_.room; }
   // Returns false if there is no room. A message without room is dropped as if the network had
   // lost it: its sender retries, and this node keeps voting.
@@ -40,6 +53,10 @@ class DiskBudget {
  private:
   Runtime& runtime_;
   store::Space known_;
+  DiskQueue queue_;
+  bool is_restricted_ = false;        // low or stalled
+  bool has_dropped_entries_ = false;  // since space became low
+  bool needs_probe_ = false;
   // tidy: allow pure, because only the store reads it
   std::shared_ptr<std::atomic<int>> urgent_checkpoints_ = std::make_shared<std::atomic<int>>(0);
   Timer retry_{runtime_.timers()};

@@ -24,6 +24,8 @@ struct MemoryPlan {
   int memtables;
   // Of WorkMemory. Its oldest item may exceed it.
   std::size_t work_bytes;
+  // Log entries and leaderless journals on their way to disk (disk_queue.h).
+  std::size_t unwritten_bytes;
 
   // The program, its threads, the store and the log cache.
   constexpr std::size_t fixed_bytes() const {
@@ -42,7 +44,8 @@ constexpr MemoryPlan plan_memory(std::size_t budget) {
           .log_cache_bytes = all / 8,
           .memtable_bytes = std::clamp(all / 64, 4 * kMiB, 16 * kMiB),
           .memtables = all < 2048 * kMiB ? 2 : 4,
-          .work_bytes = std::max(all / 8, 16 * kMiB)};
+          .work_bytes = std::max(all / 8, 16 * kMiB),
+          .unwritten_bytes = std::clamp(all / 16, 8 * kMiB, 64 * kMiB)};
 }
 
 // The default limits of a node. 0: none.

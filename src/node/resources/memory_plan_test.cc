@@ -13,7 +13,9 @@ TEST(MemoryPlan, ThePartsAddUpToLessThanTheShare) {
   for (auto share = 192 * kMega; share < 1'000'000 * kMega; share += share / 20) {
     const auto shares = divide_memory(share);
     const auto plan = plan_memory(shares.budget);
-    EXPECT_LT(shares.budget + shares.clients + plan.work_bytes + plan.fixed_bytes(), share);
+    EXPECT_LT(shares.budget + shares.clients + plan.work_bytes + plan.unwritten_bytes +
+                  plan.fixed_bytes(),
+              share);
   }
 }
 

@@ -3,11 +3,6 @@
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
-namespace {
-
-constexpr Duration kOverdueDiskWrite = 2s;
-
-}  // namespace
 
 void StalenessModule::drain() {
   if (const auto partition = deps_.leaderless.core().last_written()) {
@@ -20,28 +15,6 @@ void StalenessModule::drain() {
   for (const auto node : deps_.cluster.membership.nodes()) {
     if (const auto time = deps_.cluster.peer_health.round_trip(deps_.runtime.self(), node)) {
       deps_.runtime.windows().set_round_trip(node, *time);
-    }
-  }
-  check_disk();
-  deps_.cluster.peer_health.set_own_disk_stalled(is_disk_stalled_);
-}
-
-void StalenessModule::check_disk() {
-  const auto now = deps_.runtime.now().mono;
-  auto earlier = std::exchange(disk_waits_, {});
-  is_disk_stalled_ = false;
-  const auto add = [&](const DiskWaits::key_type& wait) {
-    disk_waits_.insert(earlier.extract(wait));
-    const auto since = disk_waits_.try_emplace(wait, now).first->second;
-    is_disk_stalled_ = is_disk_stalled_ || now - since >= kOverdueDiskWrite;
-  };
-  if (const auto ticket = deps_.leaderless.awaited_ticket(); ticket != 0) {
-    add({std::nullopt, ticket});
-  }
-  for (const auto& [id, partition] : deps_.partitions) {
-    const auto& raft = partition->raft();
-    if (raft.persisted() < raft.last_index() && !partition->is_catching_up()) {
-      add({id, raft.persisted().value()});
     }
   }
 }
@@ -70,7 +43,7 @@ bool StalenessModule::is_visible(const WriteMark& mark, ReplicaId source) const 
 }
 
 bool StalenessModule::is_unready(PartitionId id) const {
-  if (is_disk_stalled_) {
+  if (deps_.disk.queue().is_overdue()) {
     return true;  // a follower still applies entries, but only until the leader's window is full
   }
   if (const auto* partition = deps_.partitions.find(id)) {

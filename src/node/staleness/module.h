@@ -1,10 +1,7 @@
 // Connects the staleness meter to the ordered and the leaderless replicas of this node.
 #pragma once
 
-#include <cstdint>
-#include <map>
 #include <optional>
-#include <utility>
 
 #include "node/cluster/module.h"
 #include "node/leaderless/fencing.h"
@@ -40,10 +37,6 @@ class StalenessModule final : private WritePositions {
   void drain();
 
  private:
-  // Since when a log, or without a partition the leaderless replica, has waited at a position.
-  using DiskWaits = std::map<std::pair<std::optional<PartitionId>, std::uint64_t>, Instant>;
-
-  void check_disk();
   Incarnation replica() const override { return deps_.leaderless.replica(); }
   std::optional<WriteMark> newest(PartitionId id) const override;
   bool is_visible(const WriteMark& mark, ReplicaId source) const override;
@@ -51,8 +44,6 @@ class StalenessModule final : private WritePositions {
 
   Deps deps_;
   StalenessMeter meter_;
-  DiskWaits disk_waits_;
-  bool is_disk_stalled_ = false;
 };
 
 }  // namespace kvorum::node

@@ -382,6 +382,8 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
       {"voter_expected", deps_.metadata.votes(deps_.runtime.self())},
       {"disk_lost", deps_.voter_recovery.is_voteless()},
       {"disk_sync_usec", deps_.statistics.syncs().histogram()},
+      {"disk_stalled", deps_.disk.is_stalled()},
+      {"disk_unwritten", deps_.disk.bytes()},
   };
   add_cluster_state(out.fields);
   if (const auto expiry = deps_.sessions.connections().certificate_expiry()) {

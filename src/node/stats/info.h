@@ -36,6 +36,7 @@ class Info {
   struct Deps {
     Runtime& runtime;
     Sessions& sessions;
+    const DiskQueue& disk;
     MemoryBudget& memory;
     Membership& membership;
     const Metadata& metadata;

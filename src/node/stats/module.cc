@@ -59,6 +59,7 @@ StatsModule::StatsModule(const Deps& deps)
       saves(deps.runtime, deps.sessions, deps.partitions),
       info({deps.runtime,
             deps.sessions,
+            deps.disk.queue(),
             deps.memory,
             deps.cluster.membership,
             deps.cluster.metadata,

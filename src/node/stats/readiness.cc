@@ -12,6 +12,9 @@
 namespace kvorum::node {
 
 const char* Readiness::state(bool write) const {
+  if (deps_.disk.queue().is_stalled()) {
+    return "disk-stalled";
+  }
   for (const auto& [id, partition] : deps_.partitions) {
     if (partition->follows_log() && partition->integrity().has_alarm()) {
       return partition->integrity().quarantined() ? "quarantined" : "diverged";

@@ -63,7 +63,8 @@ status::Node Status::describe_node(const Partition& shown) const {
           .version = deps_.runtime.options().version,
           .cluster_version = deps_.version.current(),
           .disk_lost = is_voteless,
-          .disk_full = deps_.disk.is_low(),
+          .disk_full = deps_.disk.is_low() && !deps_.disk.queue().is_stalled(),
+          .disk_stalled = deps_.disk.queue().is_stalled(),
           .above_budget = deps_.memory.is_exceeded(),
           .clock_ahead_ms =
               deps_.clock.is_skewed() ? std::optional(deps_.clock.ahead_ms()) : std::nullopt};

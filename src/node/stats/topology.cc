@@ -131,6 +131,7 @@ std::string Topology::alarms() const {
   const std::pair<bool, ByteView> all[] = {
       {std::ranges::any_of(deps_.partitions, has_alarm), "integrity"},
       {deps_.disk.is_low(), "disk-full"},
+      {deps_.disk.queue().is_stalled(), "disk-stalled"},
       {deps_.voter_recovery.is_voteless(), "disk-lost"},
       {deps_.memory.is_exceeded(), "above-budget"},
       {deps_.cluster.clock.is_skewed(), "clock-skew"},
