@@ -1,0 +1,128 @@
+#include "sim/disk_drill.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+
+#include "model/partitions.h"
+
+namespace kvorum::sim {
+namespace {
+
+class DiskDrill {
+ public:
+  explicit DiskDrill(Caller& caller) : caller_(caller), cluster_(caller.cluster()) {}
+
+  void run() {
+    if (!prepare()) {
+      return;
+    }
+    const auto subscriber = caller_.open(victim_, [](const wire::Reply&) {});
+    caller_.send(subscriber, {"SUBSCRIBE", "drill"}, 1s, [](const wire::Reply&) {});
+    caller_.run_for(500ms);
+    server().stall_disk(true);
+    write_for(4s);
+    check_publish();
+    caller_.close(subscriber);
+    write_for(3s);
+    check_alarm();
+    check_leaderless("drill-lww");
+    check_leaderless("drill-merge");
+    server().stall_disk(false);
+    check_return();
+  }
+
+ private:
+  static constexpr const char* kOrdered = "drill";
+  static constexpr std::size_t kValueBytes = 8192;
+  static constexpr int kKeys = 40;
+  static constexpr Duration kAtOnce = 100ms;
+
+  Server& server() { return *cluster_.servers().at(victim_); }
+
+  void expect(bool holds, const char* rule, const std::string& seen = {}) {
+    if (!holds && cluster_.failure() == Failure::kNone) {
+      cluster_.fail(Failure::kLiveness, rule, fmt::format("the disk of node {} stalled. {}", victim_.value(), seen));
+    }
+  }
+
+  bool prepare() {
+    const Target first{NodeId(1)};
+    caller_.await(first, {"KV.KEYSPACE", "CREATE", kOrdered, "ordered", "partitions=8"});
+    caller_.await(first, {"KV.KEYSPACE", "CREATE", "drill-lww", "leaderless", "n=3", "partitions=4"});
+    caller_.await(first, {"KV.KEYSPACE", "CREATE", "drill-merge", "leaderless", "n=3", "partitions=4", "conflict=merge"});
+    caller_.run_for(8s);
+    const auto table = cluster_.table();
+    if (const auto* keyspace = table.find(ByteView(kOrdered))) {
+      ordered_ = *keyspace;
+      victim_ = cluster_.leader(ordered_.partition_of(slot_of("k"))).value_or(NodeId());
+    }
+    other_ = NodeId(victim_ == NodeId(1) ? 2 : 1);
+    expect(victim_ != NodeId(), "the drill has a leader");
+    return victim_ != NodeId();
+  }
+
+  bool leads() const {
+    const auto ids = partitions_of(ordered_);
+    return std::any_of(ids.begin(), ids.end(), [this](PartitionId id) { return cluster_.leader(id) == victim_; });
+  }
+
+  void write_for(Duration time) {
+    const auto limit = (static_cast<std::size_t>(cluster_.options().unwritten_kb) << 10) + 4 * kValueBytes;
+    for (const auto end = cluster_.now() + time; cluster_.now() < end && cluster_.failure() == Failure::kNone;) {
+      const auto began = cluster_.now();
+      const auto reply = caller_.insist({other_, kOrdered}, {"SET", "k", std::string(kValueBytes, 'v')});
+      expect(reply.text == "OK" && cluster_.now() - began < 3s, "writes continue", reply.text);
+      const auto bytes = server().unwritten_log_bytes();
+      expect(bytes <= limit, "unwritten entries are limited", fmt::format("{} bytes wait", bytes));
+      caller_.run_for(20ms);
+    }
+  }
+
+  void check_publish() {
+    const auto began = cluster_.now();
+    caller_.await_last(other_, {{"SELECT", kOrdered}, {"MULTI"}, {"SET", "k", "v"}, {"PUBLISH", "drill", "logged"}, {"EXEC"}, {"PUBLISH", "drill", "direct"}});
+    expect(cluster_.now() - began < kAtOnce, "PUBLISH waits for no disk");
+  }
+
+  void check_alarm() {
+    const auto state = caller_.await({victim_}, {"KV.READY"}).text;
+    expect(state.find("writes:disk-stalled") != std::string::npos, "a stall is reported", state);
+    expect(!leads(), "a stalled node hands over");
+    for (const auto* keyspace : {kOrdered, "drill-lww", "drill-merge"}) {
+      const auto reply = caller_.await({victim_, keyspace}, {"SET", "k", "v"}).text;
+      expect(reply.starts_with("BUSY the disk"), "a stalled node refuses writes", reply);
+    }
+  }
+
+  void check_leaderless(const char* keyspace) {
+    for (int number = 0; number < kKeys; ++number) {
+      const auto key = fmt::format("key{}", number);
+      const auto written = caller_.await({other_, keyspace}, {"KV.AT", "quorum", "SET", key, "new"}).text;
+      expect(written == "OK", "writes avoid a stalled replica", written);
+      const auto read = caller_.await({victim_, keyspace}, {"KV.AT", "quorum", "GET", key}).text;
+      expect(read == "new", "quorum reads wait for no faulty disk", read);
+    }
+  }
+
+  void check_return() {
+    const auto has_returned = [this] { return leads(); };
+    expect(!caller_.run_until(28s, has_returned), "leaders wait after a stall");
+    expect(caller_.run_until(20s, has_returned), "leaders return after a stall");
+    const auto state = caller_.await({victim_}, {"KV.READY"}).text;
+    expect(state == "reads:ready writes:ready", "the alarm ends", state);
+  }
+
+  Caller& caller_;
+  Cluster& cluster_;
+  Keyspace ordered_;
+  NodeId victim_;
+  NodeId other_;
+};
+
+}  // namespace
+
+void run_disk_drill(Caller& caller) { DiskDrill(caller).run(); }
+
+}  // namespace kvorum::sim
