@@ -176,6 +176,14 @@ groups:
             1% of the writes on {{ $labels.instance }} take more than 500 ms
           description: Check disk latency, network latency and SLOWLOG.
 
+      - alert: KvorumDiskStalled
+        expr: max_over_time(kvorum_disk_stalled[2m]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The disk of {{ $labels.instance }} has stalled
+          description: The node stores nothing. Check its volume, and stop no other node.
+
       - alert: KvorumSlowDiskSyncs
         expr: histogram_quantile(0.99, rate(kvorum_disk_sync_duration_seconds_bucket[5m])) > 0.25
         for: 10m

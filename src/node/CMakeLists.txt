@@ -161,6 +161,7 @@ kvorum_library(node
         tests/distant_transfers_test.cc
         planning/replica_plan_test.cc tests/placed_databases_test.cc
         tests/placed_reports_test.cc
+        resources/disk_queue_test.cc tests/stalled_disk_test.cc
         members/replica_choice_test.cc tests/damaged_recovery_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc

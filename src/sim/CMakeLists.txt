@@ -1,6 +1,7 @@
 kvorum_library(sim
   SOURCES cluster.cc corners.cc disk.cc events.cc free_draw.cc free_load.cc link_faults.cc
-          backups.cc cache_load.cc caller.cc catalog_load.cc disaster.cc disk_replacement.cc
+          backups.cc cache_load.cc caller.cc catalog_load.cc disaster.cc disk_drill.cc
+          disk_replacement.cc
           features.cc ledger.cc loss.cc probe.cc regular.cc restored_cluster.cc watch_recovery.cc
           policy_admin.cc policy_check.cc policy_data.cc policy_history.cc policy_load.cc
           merge_check.cc merge_commands.cc merge_expiry.cc

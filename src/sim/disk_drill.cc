@@ -36,22 +36,25 @@ class DiskDrill {
  private:
   static constexpr const char* kOrdered = "drill";
   static constexpr std::size_t kValueBytes = 8192;
-  static constexpr int kKeys = 40;
+  static constexpr int kKeys = 90;
   static constexpr Duration kAtOnce = 100ms;
 
   Server& server() { return *cluster_.servers().at(victim_); }
 
   void expect(bool holds, const char* rule, const std::string& seen = {}) {
     if (!holds && cluster_.failure() == Failure::kNone) {
-      cluster_.fail(Failure::kLiveness, rule, fmt::format("the disk of node {} stalled. {}", victim_.value(), seen));
+      cluster_.fail(Failure::kLiveness, rule,
+                    fmt::format("the disk of node {} stalled. {}", victim_.value(), seen));
     }
   }
 
   bool prepare() {
     const Target first{NodeId(1)};
     caller_.await(first, {"KV.KEYSPACE", "CREATE", kOrdered, "ordered", "partitions=8"});
-    caller_.await(first, {"KV.KEYSPACE", "CREATE", "drill-lww", "leaderless", "n=3", "partitions=4"});
-    caller_.await(first, {"KV.KEYSPACE", "CREATE", "drill-merge", "leaderless", "n=3", "partitions=4", "conflict=merge"});
+    caller_.await(first,
+                  {"KV.KEYSPACE", "CREATE", "drill-lww", "leaderless", "n=3", "partitions=4"});
+    caller_.await(first, {"KV.KEYSPACE", "CREATE", "drill-merge", "leaderless", "n=3",
+                          "partitions=4", "conflict=merge"});
     caller_.run_for(8s);
     const auto table = cluster_.table();
     if (const auto* keyspace = table.find(ByteView(kOrdered))) {
@@ -65,14 +68,18 @@ class DiskDrill {
 
   bool leads() const {
     const auto ids = partitions_of(ordered_);
-    return std::any_of(ids.begin(), ids.end(), [this](PartitionId id) { return cluster_.leader(id) == victim_; });
+    return std::any_of(ids.begin(), ids.end(),
+                       [this](PartitionId id) { return cluster_.leader(id) == victim_; });
   }
 
   void write_for(Duration time) {
-    const auto limit = (static_cast<std::size_t>(cluster_.options().unwritten_kb) << 10) + 4 * kValueBytes;
-    for (const auto end = cluster_.now() + time; cluster_.now() < end && cluster_.failure() == Failure::kNone;) {
+    const auto limit =
+        (static_cast<std::size_t>(cluster_.options().unwritten_kb) << 10) + 4 * kValueBytes;
+    for (const auto end = cluster_.now() + time;
+         cluster_.now() < end && cluster_.failure() == Failure::kNone;) {
       const auto began = cluster_.now();
-      const auto reply = caller_.insist({other_, kOrdered}, {"SET", "k", std::string(kValueBytes, 'v')});
+      const auto reply =
+          caller_.insist({other_, kOrdered}, {"SET", "k", std::string(kValueBytes, 'v')});
       expect(reply.text == "OK" && cluster_.now() - began < 3s, "writes continue", reply.text);
       const auto bytes = server().unwritten_log_bytes();
       expect(bytes <= limit, "unwritten entries are limited", fmt::format("{} bytes wait", bytes));
@@ -82,7 +89,12 @@ class DiskDrill {
 
   void check_publish() {
     const auto began = cluster_.now();
-    caller_.await_last(other_, {{"SELECT", kOrdered}, {"MULTI"}, {"SET", "k", "v"}, {"PUBLISH", "drill", "logged"}, {"EXEC"}, {"PUBLISH", "drill", "direct"}});
+    caller_.await_last(other_, {{"SELECT", kOrdered},
+                                {"MULTI"},
+                                {"SET", "k", "v"},
+                                {"PUBLISH", "drill", "logged"},
+                                {"EXEC"},
+                                {"PUBLISH", "drill", "direct"}});
     expect(cluster_.now() - began < kAtOnce, "PUBLISH waits for no disk");
   }
 
@@ -99,7 +111,9 @@ class DiskDrill {
   void check_leaderless(const char* keyspace) {
     for (int number = 0; number < kKeys; ++number) {
       const auto key = fmt::format("key{}", number);
-      const auto written = caller_.await({other_, keyspace}, {"KV.AT", "quorum", "SET", key, "new"}).text;
+      const NodeId writer((victim_.value() + static_cast<std::uint32_t>(number % 3)) % 4 + 1);
+      const auto written =
+          caller_.await({writer, keyspace}, {"KV.AT", "quorum", "SET", key, "new"}).text;
       expect(written == "OK", "writes avoid a stalled replica", written);
       const auto read = caller_.await({victim_, keyspace}, {"KV.AT", "quorum", "GET", key}).text;
       expect(read == "new", "quorum reads wait for no faulty disk", read);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/members/member_plan.h"
+#include "sim/disk_drill.h"
 #include "sim/timed_overlap.h"
 #include "sim/timed_transfer.h"
 
@@ -54,6 +55,9 @@ void Liveness::run() {
   await_health();
   if (cluster_.failure() != Failure::kNone) {
     return;
+  }
+  if (cluster_.options().disk_drill != 0) {
+    return run_disk_drill(caller_);
   }
   if (cluster_.options().transfer == 0) {
     time_overlap(caller_, kPlainKeyspace);

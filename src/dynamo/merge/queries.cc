@@ -121,7 +121,8 @@ bool Queries::ask_again(std::uint64_t id) {
     return false;
   }
   const Partition* partition = partitions_.find(at->second.request.partition);
-  if (partition != nullptr && partition->is_readable_here() && self_.disk_state < DiskState::kFull) {
+  if (partition != nullptr && partition->is_readable_here() &&
+      self_.disk_state < DiskState::kFull) {
     reads_.read(open_.extract(at).mapped().request);
   } else if (partition != nullptr) {
     send(*partition, id, at->second);
