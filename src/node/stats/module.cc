@@ -84,7 +84,8 @@ StatsModule::StatsModule(const Deps& deps)
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
-              deps.leaderless.fencing, deps.members.command, deps.sessions, deps.ordered.groups}),
+              deps.leaderless.fencing, deps.members.command, deps.sessions, deps.ordered.groups,
+              deps.cluster.peer_health}),
       config(deps.cluster.settings),
       script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
                       deps.dispatch.feed) {

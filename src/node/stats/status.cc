@@ -124,6 +124,12 @@ std::vector<std::string> Status::notes() const {
         "keep all other nodes up until then",
         node.value()));
   }
+  for (const auto node : deps_.membership.nodes()) {
+    if (deps_.peer_health.has_stalled_disk(node)) {
+      notes.push_back(
+          fmt::format("the disk of node {} has stalled; keep all other nodes up", node.value()));
+    }
+  }
   if (const auto why = deps_.health.diagnosis(); !why.empty()) {
     notes.emplace_back(why);
   }

@@ -10,6 +10,7 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/peer_health.h"
 #include "node/cluster/quorum_health.h"
 #include "node/cluster/version_gate.h"
 #include "node/leaderless/fencing.h"
@@ -45,6 +46,7 @@ class Status {
     const MembersCommand& members;
     Sessions& sessions;
     const GroupDirectory& groups;
+    const PeerHealth& peer_health;
   };
 
   explicit Status(const Deps& deps) : deps_(deps) {}
