@@ -62,6 +62,16 @@ groups:
             {{ $labels.instance }} knows no leader of partition {{ $labels.partition }}
           description: A majority is down, or the node is partitioned from it.
 
+      # By default, healing begins after ten minutes.
+      - alert: KvorumReplicaMissing
+        expr: kvorum_placement_live_replicas < kvorum_placement_wanted_replicas
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Partition {{ $labels.partition }} of {{ $labels.keyspace }} has too few live replicas
+          description: kvorum members reports the progress of healing, or why nothing moves.
+
       - alert: KvorumIntegrityAlarm
         expr: kvorum_partition_alarm == 1
         labels: {severity: critical}

@@ -160,6 +160,7 @@ kvorum_library(node
         backup/format_test.cc backup/partition_plan_test.cc tests/backup_test.cc
         tests/distant_transfers_test.cc
         planning/replica_plan_test.cc tests/placed_databases_test.cc
+        members/silence_clocks_test.cc planning/replacement_test.cc tests/healing_test.cc
         tests/placed_reports_test.cc
         resources/disk_queue_test.cc tests/stalled_disk_test.cc
         members/replica_choice_test.cc tests/damaged_recovery_test.cc

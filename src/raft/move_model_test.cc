@@ -33,6 +33,14 @@ TEST(MoveModel, MovesAReplica) {
   EXPECT_TRUE(expect_safe({.nodes = 3, .terms = 1, .plan = {kA | kB, kA | kC}}).finished);
 }
 
+void expect_heals(const Bounds& bounds) {
+  const auto outcome = expect_safe(bounds, {.demotes_first = true});
+  EXPECT_TRUE(outcome.finished);
+  EXPECT_EQ(outcome.fewest_voters, std::popcount(bounds.plan.back()) - 1);
+}
+
+TEST(MoveModel, HealingDemotesBeforeItPromotes) { expect_heals({3, 1, {kA | kB, kA | kC}}); }
+
 TEST(MoveModel, LeaderMustNotFollowAStalePlacement) {
   expect_needed(&Rules::leader_checks_number, {3, 2, {kA | kB}}, kOnMinority);
 }
@@ -86,6 +94,12 @@ TEST_F(LargeMoveModel, ShrinksAGroup) {
 
 TEST_F(LargeMoveModel, MovesOneOfThreeReplicas) {
   EXPECT_TRUE(expect_safe({4, 1, {kA | kB | kC, kA | kB | kD}}).finished);
+}
+
+TEST_F(LargeMoveModel, HealingDemotesBeforeItPromotes) {
+  expect_heals({4, 1, {kA | kB | kC, kA | kB | kD}});
+  expect_heals({3, 2, {kA | kB, kA | kC}});
+  expect_heals({3, 1, {kA | kB, kA | kC, kA | kB}});  // the replacement fails in turn
 }
 
 TEST_F(LargeMoveModel, DeletedReplicaReturnsAndLeads) {

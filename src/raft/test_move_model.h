@@ -53,6 +53,9 @@ struct Rules {
   bool keeps_old_floor = true;
   bool voter_checks_floor = true;
   bool candidate_checks_floor = true;
+  // The order of healing: a replacement catches up, an old voter is demoted, and the replacement is
+  // promoted. Otherwise voters change in any order.
+  bool demotes_first = false;
 };
 
 constexpr std::string_view kTwoLeaders = "two leaders in one term";
@@ -65,6 +68,7 @@ struct Outcome {
   std::string trace;      // a shortest path to the violation
   bool finished = false;  // the last table is in effect, and all other replicas were deleted
   bool returned = false;  // a node that deleted its replica has committed an entry as leader
+  int fewest_voters = kMaxNodes;  // of any committed configuration
 };
 
 // All logs of a search form a tree, in which a log is identified by its last entry.
@@ -228,6 +232,8 @@ class Search {
       }
       outcome.finished = outcome.finished || has_finished();
       outcome.returned = outcome.returned || has_returned();
+      outcome.fewest_voters =
+          std::min(outcome.fewest_voters, std::popcount(logs_[committed()].voters));
       expand();
     }
     outcome.states = visited_.size();
@@ -470,6 +476,13 @@ class Search {
     }
   }
 
+  bool is_in_order(const Replica& leader, bool demotes) const {
+    const auto config = logs_[leader.log];
+    const int surplus = std::popcount(config.voters) - std::popcount(wanted(config.number));
+    return !rules_.demotes_first ||
+           (demotes ? surplus > 0 || (surplus == 0 && leader.caught_up != 0) : surplus < 0);
+  }
+
   void reconfigure(int node) {
     const Replica& leader = state_.replicas[node];
     const auto config = logs_[leader.log];
@@ -488,7 +501,8 @@ class Search {
     }
     for (int peer = 0; peer < bounds_.nodes; ++peer) {
       const bool votes = contains(config.voters, peer);
-      if (peer == node || votes == contains(wanted(config.number), peer)) {
+      if (peer == node || votes == contains(wanted(config.number), peer) ||
+          !is_in_order(leader, votes)) {
         continue;
       }
       if (votes || contains(leader.caught_up, peer) || !rules_.promotion_needs_latest_ack) {
