@@ -96,7 +96,7 @@ NodeId Reconfigurer::voter_to_demote_first(const raft::Config& config, const Pee
   const auto found = std::ranges::find_if(peers, [this](const raft::Progress& peer) {
     const auto* member = deps_.membership.list().find(peer.node);
     return peer.voter && !has_node(voters_, peer.node) && member != nullptr && member->away &&
-           !is_live_voter(peer);
+           (!is_live_voter(peer) || !deps_.health.answers(peer.node));
   });
   return found == peers.end() ? NodeId() : found->node;
 }
