@@ -9,7 +9,7 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
     client_memory memory_limit console
     released disk pipeline repair)
 list(APPEND everyday sentinel import import_files export newer_servers)
-list(APPEND more sentinel_clients import_cluster import_complete)
+list(APPEND more sentinel_clients import_cluster import_complete import_database)
 list(APPEND everyday policies tools conformance)
 list(APPEND everyday contexts http_levels)
 list(APPEND more members peers hosts links names cluster_start)

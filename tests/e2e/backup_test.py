@@ -183,6 +183,10 @@ class Backups(ClusterTest):
 
     def test_the_commands_of_the_manual(self):
         self.cluster.ask(1, "SET", "greeting", "hello")
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "db3")
+        with self.cluster.connect(1) as client:
+            client.ask("SELECT", 3)
+            client.ask("SET", "cart", "milk")
         port = free_base_port(5)
         shutil.copy(os.path.join(self.cluster.data, "cluster.toml"), self.folder)
         script = "".join(re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S))
@@ -192,7 +196,8 @@ class Backups(ClusterTest):
         path = os.path.dirname(os.path.abspath(BINARY)) + os.pathsep + os.environ["PATH"]
         said = subprocess.check_output(["bash", "-eo", "pipefail", "-c", script], text=True,
                                        cwd=self.folder, env={**os.environ, "PATH": path})
-        self.assertEqual(said.count("The backup is intact: 1 key"), 2)
+        self.assertEqual(said.count("The backup is intact: 2 keys"), 2)
+        self.assertEqual(said.count("Imported 1 key"), 2)
         self.assertIn("\nhello\n", said)
 
 
