@@ -183,6 +183,7 @@ class Backups(ClusterTest):
 
     def test_the_commands_of_the_manual(self):
         self.cluster.ask(1, "SET", "greeting", "hello")
+        self.cluster.ask(1, "KV.KEYSPACE", "DROP", "fast")
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "db3")
         with self.cluster.connect(1) as client:
             client.ask("SELECT", 3)

@@ -6,10 +6,11 @@ import subprocess
 import time
 import unittest
 
-from harness import encode, run
-from import_complete_test import FUTURE, CompleteTest, key, library
+from harness import encode, run, wait_for
+from import_complete_test import FUTURE, PAST, CompleteTest, key, library
 from import_files_test import aof
 from import_test import rdb_file
+from placement_harness import place
 from redis_source import LIBRARY, Redis, fill, read_value, send_all
 
 
@@ -54,7 +55,8 @@ class Backups(DatabaseTest):
                 for one in client.ask("KEYS", "*")}
 
     def test_every_type_returns_from_and_to_placed_partitions(self):
-        fill(self.create("orders", "partitions=4", "replicas=3", "scope=partition"), True)
+        fill(self.create("orders", "partitions=4", "scope=partition"), True)
+        place(self.cluster, "orders")
         before = self.contents("orders")
         self.database(1).ask("SET", "deleted", 1)
         self.kvorum.ask("ACL", "SETUSER", "deleted")
@@ -126,7 +128,7 @@ class Backups(DatabaseTest):
 
     def test_bad_input_deletes_nothing(self):
         self.database(1).ask("SET", "deleted", 1)
-        self.database(2).ask("SET", "later", "another database")
+        self.database(2).ask("SADD", "later", "another database")
         file = self.back_up()
         self.database(1).ask("DEL", "deleted")
         intact = file.read_bytes()
@@ -139,6 +141,7 @@ class Backups(DatabaseTest):
         for text, *flags in (("with --only-db (main, db1",),
                              ("no database 77; it has main", "--only-db=77", "--map-db=77=1"),
                              ("no keys in database 0", "--only-db=0", "--map-db=0=1"),
+                             ("only strings", "--only-db=2", "--map-db=2=fast"),
                              ("2 is not imported", "--only-db=1", "--map-db=2=1"),
                              ("mapped twice", "--only-db=2", "--map-db=2=0", "--map-db=db2=1"),
                              ("the only SOURCE", file, "--only-db=1")):
@@ -159,6 +162,18 @@ class Backups(DatabaseTest):
                          "NOPERM.*Nothing was written")
 
 
+class IncompleteBackups(DatabaseTest):
+    def test_a_warning_counts_only_for_its_keyspace(self):
+        for name in (2, "fast"):
+            self.database(name).ask("SET", "k", 1)
+        self.cluster.kill(3)
+        wait_for(lambda: run("backup", "-p", self.cluster.port(1), "--out", self.file,
+                             check=False).returncode == 0, "a backup")
+        self.expect(0, "Imported 1 key", self.file, "--only-db=2", "--replace")
+        self.expect(1, "only node 3 had", self.file, "--only-db=fast", "--map-db=fast=0")
+        self.assertEqual(self.keys(0), ["k"])
+
+
 class OtherSources(DatabaseTest):
     FLAGS = ("--only-db=3", "--map-db=3=2", "--replace")
 
@@ -169,7 +184,16 @@ class OtherSources(DatabaseTest):
         self.assertEqual(self.keys(2), ["k3"])
         self.expect_nothing_written(2, "no keys in database 0; it uses 1, 2, 3, 20", self.file,
                                     "--only-db=0")
+        self.expect_nothing_written(2, "3 belongs to the keyspace fast", self.file, "--only-db=3")
         self.expect_nothing_written(2, "must be a database number", self.file, "--only-db=orders")
+
+    def test_expired_keys_alone_replace_nothing(self):
+        expired = b"\xfe\3\xfc" + PAST.to_bytes(8, "little") + key("old")
+        self.file.write_bytes(rdb_file(expired + key("live")))
+        self.expect(0, "1 key into database 2 (db2); 1 key had expired", self.file, *self.FLAGS)
+        self.file.write_bytes(rdb_file(expired))
+        self.expect_nothing_written(2, "all have expired", self.file, *self.FLAGS)
+        self.assertEqual(self.keys(2), ["live"])
 
     def test_an_append_only_file(self):
         commands = aof("SELECT 3", "SET flushed 1", "SELECT 1", "FLUSHALL", "FLUSHDB", "SET k 1",

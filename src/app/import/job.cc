@@ -29,6 +29,51 @@ bool has_commands(const Part& part) {
   return part.commands_offset && *part.commands_offset < part.file.bytes().size();
 }
 
+// Fails if the number of the destination belongs to a keyspace that the user has not named.
+Result<void> check_destination(const TargetInfo& info, std::uint64_t source_database) {
+  const auto number = info.mapping.target_of(source_database).value_or(source_database);
+  const auto other = info.keyspaces.find(number);
+  if (other != info.keyspaces.end() && !info.databases.contains(number) &&
+      other->second != database_name(static_cast<std::uint32_t>(number))) {
+    return fail(ErrorCode::kConfig,
+                "in the target, number {} belongs to the keyspace {}; choose a destination with "
+                "--map-db {}=NAME",
+                number, other->second, source_database);
+  }
+  return {};
+}
+
+// Otherwise --replace would empty the destination and put nothing in its place.
+Result<void> check_has_importable_key(const Dataset& dataset, const TargetInfo& info,
+                                      std::int64_t now_ms, Console& console) {
+  bool found = false;
+  std::string reason = "all have expired";
+  const auto on_key = [&](const rdb::Key& key) -> Result<void> {
+    if (key.deadline_ms.value_or(INT64_MAX) > now_ms) {
+      const auto obstacle = info.obstacle(key);
+      found = obstacle.empty();
+      reason = fmt::format("for example {}: {}", shown(key.name), obstacle);
+    }
+    return found ? fail(ErrorCode::kGeneric) : Result<void>();  // an error stops the reader
+  };
+  const auto read = dataset.read(dataset.read_options(console, "Checking"), {.on_key = on_key});
+  if (found) {
+    return {};
+  }
+  return read ? fail(ErrorCode::kConfig,
+                     "--only-db: none of the database's keys can be imported; {}", reason)
+              : read;
+}
+
+// Empty without --only-db.
+std::string destination_text(const TargetInfo& info) {
+  if (!info.mapping.only() || info.databases.empty()) {
+    return {};
+  }
+  const auto number = *info.databases.begin();
+  return fmt::format(" into database {} ({})", number, info.keyspaces.at(number));
+}
+
 }  // namespace
 
 int Job::run() {
@@ -84,9 +129,10 @@ Result<void> Job::inspect_selection(const SelectionFlags& flags) {
           destinations[selection.database] = *selection.destination;
         }
         return inspect_target(*target_, destinations, backup_keyspace_.has_value())
-            .map([&](TargetInfo info) {
+            .and_then([&](TargetInfo info) {
               info_ = std::move(info);
               info_.restrict_to(selection.database);
+              return check_destination(info_, selection.database);
             });
       })
       .and_then([this] {
@@ -214,6 +260,12 @@ Scope Job::scope_of(const Dataset& dataset) const {
 }
 
 Result<void> Job::load(const Dataset& dataset) {
+  if (options_.only && !options_.follow && dataset.summary().commands == 0) {
+    if (auto checked = check_has_importable_key(dataset, info_, target_->now_ms(), console_);
+        !checked) {
+      return checked;
+    }
+  }
   if (options_.replace) {
     state_ = "Nothing was imported, but existing data may have been deleted.";
   }
@@ -242,13 +294,14 @@ Result<void> Job::load(const Dataset& dataset) {
   }
   const auto shards = std::ranges::count(dataset.parts(), true, &Part::has_snapshot);
   print_result(fmt::format(
-      "Imported {}{}{}{}", counted(counts.keys, "key"),
+      "Imported {}{}{}{}{}", counted(counts.keys, "key"),
       counts.libraries == 0 ? ""
                             : fmt::format(" and {} function librar{}", counts.libraries,
                                           counts.libraries == 1 ? "y" : "ies"),
       shards > 1             ? fmt::format(" from {} {}", shards, source_ ? "shards" : "files")
       : summary.commands > 0 ? " from the snapshot"
                              : "",
+      destination_text(info_),
       counts.expired == 0 ? "" : fmt::format("; {} had expired", counted(counts.expired, "key"))));
   state_ = "The import has finished, but was not verified.";
   return {};

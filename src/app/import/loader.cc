@@ -101,11 +101,11 @@ void Loader::send(const rdb::Key& key, Arguments request) {
 Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteView tag) {
   const auto write = [&](const rdb::Item& item) {
     request_.assign({"SET", key.name, item.name});
-    if (!deadline.empty()) {
-      request_.insert(request_.end(), {"PXAT", deadline});
-    }
     if (!tag.empty()) {
       request_.insert(request_.end(), {"TAG", tag});
+    }
+    if (!deadline.empty()) {
+      request_.insert(request_.end(), {"PXAT", deadline});
     }
     send(key, request_);
   };
