@@ -333,6 +333,15 @@ void draw_healing(Options& options, std::uint64_t percent) {
   }
 }
 
+void draw_disk_outages(Options& options) {
+  options.disk_full_ms = Draw(chance_of(options.seed, "full disks")).maybe(20, {500, 3'000});
+  Draw stalls(chance_of(options.seed, "stalled disks"));
+  options.disk_stall_ms = stalls.maybe(12, {4'000, 10'000});
+  if (options.disk_stall_ms > 0) {
+    options.unwritten_kb = stalls.of({16, 256, 65'536});
+  }
+}
+
 }  // namespace
 
 Options draw_merge_run(std::uint64_t seed) {
@@ -530,12 +539,7 @@ Options draw(std::uint64_t seed) {
   }
   // To a judge of sessions, "absent" may come from any delete: seldom does it see through many.
   options.session_deletes = Draw(chance_of(seed, "deletes in sessions")).maybe(20, {1});
-  options.disk_full_ms = Draw(chance_of(seed, "full disks")).maybe(20, {500, 3'000});
-  Draw stalls(chance_of(seed, "stalled disks"));
-  options.disk_stall_ms = stalls.maybe(12, {4'000, 10'000});
-  if (options.disk_stall_ms > 0) {
-    options.unwritten_kb = stalls.of({16, 256, 65'536});
-  }
+  draw_disk_outages(options);
   Draw members(chance_of(seed, "membership"));
   draw_members(members, options);
   Draw features(chance_of(seed, "features"));

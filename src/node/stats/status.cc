@@ -14,6 +14,18 @@
 #include "node/stats/certificate_expiry.h"
 
 namespace kvorum::node {
+namespace {
+
+void add_stalled_disks(const Status::Deps& deps, std::vector<std::string>& notes) {
+  for (const auto node : deps.membership.nodes()) {
+    if (deps.peer_health.has_stalled_disk(node)) {
+      notes.push_back(
+          fmt::format("the disk of node {} has stalled; keep all other nodes up", node.value()));
+    }
+  }
+}
+
+}  // namespace
 
 status::NodeStatus Status::collect() const {
   const auto* main = deps_.metadata.keyspaces().find(KeyspaceId());
@@ -124,12 +136,7 @@ std::vector<std::string> Status::notes() const {
         "keep all other nodes up until then",
         node.value()));
   }
-  for (const auto node : deps_.membership.nodes()) {
-    if (deps_.peer_health.has_stalled_disk(node)) {
-      notes.push_back(
-          fmt::format("the disk of node {} has stalled; keep all other nodes up", node.value()));
-    }
-  }
+  add_stalled_disks(deps_, notes);
   if (const auto why = deps_.health.diagnosis(); !why.empty()) {
     notes.emplace_back(why);
   }
