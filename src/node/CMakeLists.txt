@@ -163,6 +163,7 @@ kvorum_library(node
         members/silence_clocks_test.cc planning/replacement_test.cc tests/healing_test.cc
         tests/placed_reports_test.cc
         resources/disk_queue_test.cc tests/stalled_disk_test.cc
+        planning/stop_check_test.cc tests/can_stop_test.cc
         members/replica_choice_test.cc tests/damaged_recovery_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc

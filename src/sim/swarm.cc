@@ -287,6 +287,9 @@ void draw_zones(Draw& draw, Options& options) {
   options.zone_ms = options.zones > 0 ? draw.of({2'000, 5'000}) : 0;
   options.home_ms =
       options.zones > 0 ? Draw(chance_of(options.seed, "homes")).maybe(60, {500, 2'000}) : 0;
+  if (options.zones == 0) {
+    options.zones = Draw(chance_of(options.seed, "few zones")).maybe(20, {1, 2});
+  }
 }
 
 // For some of the seeds that have cluster clients.

@@ -4,10 +4,14 @@
 
 #include <algorithm>
 
+#include "model/meta.h"
 #include "model/partitions.h"
+#include "sim/errors.h"
 
 namespace kvorum::sim {
 namespace {
+
+constexpr int kWarningAttempts = 10;  // a restored cluster stores its zones first
 
 std::map<std::string, std::size_t> count_by_zone(const Options& options,
                                                  const std::vector<NodeId>& nodes) {
@@ -58,6 +62,29 @@ std::string find_crowded_zone(Cluster& cluster) {
   return found;
 }
 
+void check_zone_warning(Caller& caller) {
+  auto& cluster = caller.cluster();
+  const auto* main = cluster.table().find(KeyspaceId());
+  const auto leader = cluster.leader(kMetaPartition);
+  if (main == nullptr || !leader) {
+    return;
+  }
+  if (!main->is_placed()) {
+    if (cluster.options().placed == 2 &&
+        lacks_zones(caller.await({*leader}, {"KV.KEYSPACE", "ALTER", "main", "replicas=3"}))) {
+      cluster.fail(Failure::kLiveness, "replicas= works in few zones", "it is refused");
+    }
+    return;
+  }
+  for (int attempt = 0; attempt < kWarningAttempts; ++attempt) {
+    if (caller.await({*leader}, {"KV.STATUS"}).text.find("the loss of a zone") != Bytes::npos) {
+      return;
+    }
+    caller.run_for(1s);
+  }
+  cluster.fail(Failure::kSafety, "too few zones are reported", "KV.STATUS has no note");
+}
+
 }  // namespace
 
 void check_zones(Caller& caller) {
@@ -65,6 +92,9 @@ void check_zones(Caller& caller) {
   if (cluster.options().zones > 0 &&
       !caller.run_until(10s, [&] { return find_crowded_zone(cluster).empty(); })) {
     cluster.fail(Failure::kSafety, "no zone holds half of a group", find_crowded_zone(cluster));
+  }
+  if (cluster.options().zones == 1 || cluster.options().zones == 2) {
+    check_zone_warning(caller);
   }
 }
 

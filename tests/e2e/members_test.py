@@ -50,6 +50,24 @@ def numbers(count):
     return [str(i) for i in range(count)]
 
 
+class CanStop(ClusterTest):
+    def test_the_exit_status_is_the_answer(self):
+        def expect(status, text, *args, through=1):
+            done = run("members", "can-stop", *args, "-p", self.cluster.port(through), check=False)
+            self.assertIn(text, done.stdout + done.stderr)
+            self.assertEqual(done.returncode, status)
+        expect(0, "node 2 can stop", 2, "--wait", "60s")
+        expect(1, "nodes 2 and 3 cannot stop:\n  the cluster's metadata", 3, 2)
+        expect(2, "there is no node 9", 9, "--wait", "1h")
+        expect(2, "node")
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "wide", "leaderless", "w=3")
+        expect(1, "for w=3", 2)
+        expect(0, "node 2 can stop", 2, "--ignore-unavoidable", "--wait", "60s")
+        run("cluster", "kill", 3, "--data", self.cluster.data)
+        expect(1, "node 2 would stop, node 3 ", 2, "--ignore-unavoidable")
+        expect(3, "cannot tell whether node 2 can stop", 2, through=3)
+
+
 class Membership(ClusterTest):
     def local(self, line, **options):
         return run(*shlex.split(line)[1:], "--data", self.cluster.data, **options).stdout

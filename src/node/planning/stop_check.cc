@@ -126,8 +126,8 @@ class QuorumLister {
     return newest;
   }
 
-  // A group changes one voter at a time, and adds before it removes. At worst it adds the nodes
-  // that stop first, and removes the unusable ones last.
+  // A group changes one voter at a time, and adds before it removes a live one. At worst it adds
+  // the nodes that stop first, and removes the unusable ones last.
   std::set<Nodes> sets_between(const std::vector<Nodes>& current, const Nodes& wanted) const {
     const auto united = [](const Nodes& all, const Nodes& some, const auto& is_included) {
       std::set<NodeId> nodes(all.begin(), all.end());

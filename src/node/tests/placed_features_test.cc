@@ -171,13 +171,21 @@ TEST_F(PlacedFeaturesTest, EveryGroupSurvivesAnyZone) {
   }
 }
 
-TEST_F(PlacedFeaturesTest, RefusesTooFewZones) {
+TEST_F(PlacedFeaturesTest, WarnsOfTwoZonesAndUsesAThirdOne) {
   start(4, in_three_zones);
   settle();
-  EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE ALTER main replicas=3"), HasSubstr("too few zones"));
+  EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE ALTER main replicas=3"),
+              HasSubstr("OK, but replicas=3 may not survive the loss of a zone"));
+  settle();
+  expect_replicas(3);
+  EXPECT_THAT(cluster->ask(2, "KV.STATUS"), HasSubstr("the nodes are in 2"));
   join(5);
   settle();
-  place();
+  for (std::uint32_t id = 1; id <= kPartitions; ++id) {
+    EXPECT_THAT(holders(id), testing::ElementsAre(testing::Le(2U), testing::Ge(3U), 5U));
+  }
+  EXPECT_THAT(cluster->ask(2, "KV.STATUS"), testing::Not(HasSubstr("loss of a zone")));
+  EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE ALTER main replicas=4"), HasSubstr("too few zones"));
   EXPECT_THAT(cluster->ask(1, "KV.MEMBERS REMOVE 5"), HasSubstr("too few zones"));
   remove(4);
   EXPECT_EQ(table().members.voters().size(), 3U);
