@@ -84,9 +84,9 @@ class Chart(unittest.TestCase):
             self.assertEqual("kind: ClusterRole" in text, source == "node")
             self.assertEqual("name: KVORUM_ZONE" in text, source == "pod")
 
-    def test_a_required_spread_needs_a_number_of_zones(self):
-        for spread, domains in (({}, None), ({"zones": "required"}, 3),
-                                ({"zones": "required", "minDomains": 2}, 2)):
+    def test_a_required_spread_can_name_a_number_of_zones(self):
+        for spread, domains in (({}, None), ({"zones": "required"}, None),
+                                ({"zones": "required", "minDomains": 3}, 3)):
             release = Release(self.plane)
             release.apply({"spread": spread})
             pod = release.get("statefulset/kvorum")["spec"]["template"]["spec"]
@@ -100,7 +100,7 @@ class Chart(unittest.TestCase):
                 ({"auth": {"password": "a", "existingSecret": "b"}}, "not both"),
                 ({"tls": {"issuerRef": {"name": "a"}, "existingSecret": "b"}}, "not both"),
                 ({"tls": {"issuerRef": {"kind": "Issuer"}}}, "needs a name"),
-                ({"spread": {"minDomains": 0}}, "minDomains"),
+                ({"spread": {"minDomains": 3}}, "minDomains needs"),
                 ({"scaleDown": {"ignoreZones": "no"}}, "ignoreZones"),
                 ({"zoneFrom": "rack"}, "zoneFrom"), ({"settings": {"zone": "a"}}, "is managed"),
                 ({"settings": {"requirepass": "a"}}, "settings.requirepass is managed")):

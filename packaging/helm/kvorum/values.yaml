@@ -70,8 +70,9 @@ service:
 spread:
   zones: preferred
   machines: preferred
-  # With zones=required: while there are fewer zones than this, each gets only one pod.
-  minDomains: 3
+  # With zones=required: while there are fewer zones than this, each gets only one pod. Set it
+  # to 3 to be sure of three zones. With 0, a single zone satisfies the requirement.
+  minDomains: 0
 # Where a node reads the label topology.kubernetes.io/zone for its --zone:
 #   pod   Kubernetes 1.35 and later copy the label to the pod. With earlier ones, there is no zone.
 #   node  works with all versions, and adds a ClusterRole that may read Node objects.

@@ -11,6 +11,9 @@
 {{- if and .Values.tls.mutual (not (include "kvorum.tlsSecret" .)) }}
 {{- fail "tls.mutual needs tls.existingSecret or tls.issuerRef" }}
 {{- end }}
+{{- if and .Values.spread.minDomains (ne .Values.spread.zones "required") }}
+{{- fail "spread.minDomains needs spread.zones=required" }}
+{{- end }}
 {{- $managed := "^(bind.*|config|data|host|init|join|no_bootstrap|node|peers|redis_cluster|sentinel|zone|(http_|peer_|probe_|redis_cluster_|sentinel_)?port|(peer_secret|requirepass|password)(_file)?|tls(_ca|_certificate|_clients_prove|_key)?)$" }}
 {{- range $key, $_ := .Values.settings }}
 {{- if regexMatch $managed $key }}

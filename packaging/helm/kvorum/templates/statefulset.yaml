@@ -28,8 +28,8 @@ spec:
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
-          {{- if eq .Values.spread.zones "required" }}
-          minDomains: {{ .Values.spread.minDomains | default 3 | int }}
+          {{- if .Values.spread.minDomains }}
+          minDomains: {{ int .Values.spread.minDomains }}
           {{- end }}
           whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
           labelSelector: {{ toJson $selector }}
