@@ -64,7 +64,7 @@ class CanStop(ClusterTest):
         expect(1, "for w=3", 2)
         expect(0, "node 2 can stop", 2, "--ignore-unavoidable", "--wait", "60s")
         run("cluster", "kill", 3, "--data", self.cluster.data)
-        expect(1, "node 2 would stop, node 3 ", 2, "--ignore-unavoidable")
+        expect(1, "node 2 would stop, node 3 ", 2)
         expect(3, "cannot tell whether node 2 can stop", 2, through=3)
 
 

@@ -501,7 +501,7 @@ class Majority(PodsTest):
         self.delete(self.nodes[2], KVORUM_CACERT="/missing.crt")
         self.assertIn(b"/missing.crt", self.nodes[2].pod.containers["kvorum"].container.run(
             ["kvorum", "ready"]).stderr)
-        self.wait_for_hook(self.nodes[2], "stopping would cost the majority")
+        self.wait_for_hook(self.nodes[2], "stopping could cost the majority")
         self.assertEqual(self.nodes[1].ask("SET", "k", "v"), "OK")
 
     def test_a_pod_does_not_wait_if_its_port_is_closed(self):

@@ -27,6 +27,7 @@ struct CanStopFlags {
 struct StopAnswer {
   int exit_code = kUndecided;
   std::vector<std::string> reasons;
+  bool may_change = true;
 };
 
 StopAnswer ask_can_stop(Admin& admin, const CanStopFlags& flags) {
@@ -42,11 +43,14 @@ StopAnswer ask_can_stop(Admin& admin, const CanStopFlags& flags) {
   }
   const auto reply = admin.call(args);
   if (!reply) {
+    const auto code = reply.error().code;
     const auto& detail = reply.error().detail;
     if (detail.starts_with("syntax error")) {
       return {kUndecided, {"the check is not available until all nodes run this version"}};
     }
-    return {detail.starts_with("there is no node") ? kBadInput : kUndecided, {detail}};
+    return {detail.starts_with("there is no node") ? kBadInput : kUndecided,
+            {detail},
+            code == ErrorCode::kIo || code == ErrorCode::kBusy};
   }
   const auto& verdict = field_of(*reply, "verdict").text;
   StopAnswer answer{verdict == "yes" ? kOk : verdict == "no" ? kFailed : kUndecided, {}};
@@ -60,7 +64,7 @@ int run_can_stop(const client::Endpoint& endpoint, const CanStopFlags& flags) {
   Admin admin(endpoint);
   const auto deadline = std::chrono::steady_clock::now() + flags.wait;
   auto answer = ask_can_stop(admin, flags);
-  while (answer.exit_code != kOk && answer.exit_code != kBadInput &&
+  while (answer.exit_code != kOk && answer.may_change &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kStopRetryInterval);
     answer = ask_can_stop(admin, flags);
@@ -95,7 +99,7 @@ CLI::App* add_can_stop(CLI::App& members, ClusterAddress& address, int& exit_cod
       [&wait = flags->wait](Duration value) { wait = value; },
       "Keep asking for this long until they can, such as 10m (default: ask once)");
   command->add_flag("--ignore-unavoidable", flags->ignores_unavoidable,
-                    "Let one node stop even where all are needed, as with w=3 of three replicas");
+                    "Accept outages that waiting cannot avoid, as with w=3 of three replicas");
   command->add_flag("--ignore-full-disks", flags->ignores_full_disks,
                     "Count nodes whose disks are full, although they accept no writes");
   command->callback([flags, &address, &exit_code] {

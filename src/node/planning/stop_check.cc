@@ -11,6 +11,7 @@
 #include "model/partitions.h"
 #include "model/provided_level.h"
 #include "node/cluster/forming.h"
+#include "node/cluster/metadata.h"
 
 namespace kvorum::node {
 namespace {
@@ -83,7 +84,7 @@ class QuorumLister {
       return "is removed";
     }
     if (!has_node(facts_.view.up, node)) {
-      return "is down";
+      return members_.find(node)->away ? "is away (start or remove it)" : "is down";
     }
     if (has_node(facts_.stalled, node)) {
       return "has a stalled disk";
@@ -240,6 +241,34 @@ class QuorumLister {
   std::vector<Quorum> quorums_;
 };
 
+// Whether the node acknowledges no writes now, as far as any node can tell.
+bool has_failed_already(const QuorumFacts& facts, NodeId node) {
+  const auto reaches_it = [node](const auto& one) { return has_node(one.second.links, node); };
+  return has_node(facts.stalled, node) ||
+         (!has_node(facts.view.up, node) && std::ranges::none_of(facts.conditions, reaches_it));
+}
+
+// Drops the quorums that the stop cannot make worse, since a restart may be what repairs them.
+void drop_unaffected(std::vector<Quorum>& quorums, const QuorumFacts& facts,
+                     const std::vector<NodeId>& stopping) {
+  const auto works = [&](NodeId node) { return !has_failed_already(facts, node); };
+  const auto votes = [&](NodeId node) {
+    return works(node) && !has_node(facts.view.voteless, node);
+  };
+  const auto is_stalled = [&](NodeId node) { return has_node(facts.stalled, node); };
+  if (std::ranges::all_of(stopping, is_stalled)) {
+    return quorums.clear();
+  }
+  std::set<PartitionId> running;
+  for (const auto& quorum : quorums) {
+    if (quorum.keyspace == nullptr || quorum.keyspace->leaderless() || !quorum.lacks_leader ||
+        holds_for_majority(quorum.members, votes)) {
+      running.insert(quorum.partition);
+    }
+  }
+  std::erase_if(quorums, [&](const Quorum& one) { return !running.contains(one.partition); });
+}
+
 std::string describe_problem(const Quorum& quorum) {
   if (quorum.margin() >= 0) {
     return "no leader has confirmed the voters";
@@ -291,13 +320,18 @@ std::vector<Quorum> list_quorums(const QuorumFacts& facts, const StopQuestion& q
 StopVerdict check_stop(const QuorumFacts& facts, const StopQuestion& question) {
   const auto stops = [&](NodeId node) { return has_node(question.nodes, node); };
   auto problems = list_quorums(facts, question);
+  // Without a leader of group 0, which comes first, nobody can tell which outages are avoidable.
+  const bool is_blind = question.ignores_unavoidable && problems.front().lacks_leader;
+  if (question.ignores_unavoidable) {
+    drop_unaffected(problems, facts, question.nodes);
+  }
   std::erase_if(problems, [&](const Quorum& quorum) {
     return (quorum.margin() >= 0 && !quorum.lacks_leader) ||
            (quorum.keyspace != nullptr && std::ranges::none_of(quorum.members, stops));
   });
   if (!problems.empty()) {
     const bool is_lost = std::ranges::min(problems, {}, &Quorum::margin).margin() < 0;
-    return {is_lost ? StopVerdict::Kind::kNo : StopVerdict::Kind::kUnknown,
+    return {is_lost && !is_blind ? StopVerdict::Kind::kNo : StopVerdict::Kind::kUnknown,
             describe_problems(problems)};
   }
   for (const auto& [node, condition] : facts.conditions) {

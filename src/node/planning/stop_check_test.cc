@@ -169,6 +169,21 @@ TEST_F(StopCheckTest, TwoVotersAreNotUnavoidableIfAThirdIsWanted) {
   EXPECT_THAT(ask("1"), StartsWith("no"));
 }
 
+TEST_F(StopCheckTest, AnOutageThatHasBegunIsUnavoidable) {
+  add(Core::kOrdered);
+  facts.stalled = ids("2,3");
+  EXPECT_THAT(ask("2"), StartsWith("no"));
+  question.ignores_unavoidable = true;
+  EXPECT_EQ(ask("2"), "yes");
+  EXPECT_THAT(ask("1"), StartsWith("no"));
+  replica(1).voter_sets.clear();
+  EXPECT_EQ(ask("1"), "yes");
+  add(Core::kOrdered, "1,2,4");
+  EXPECT_THAT(ask("1"), StartsWith("no: partition 2"));
+  at(5).replicas[kMetaPartition].voter_sets.clear();
+  EXPECT_THAT(ask("1"), StartsWith("unknown"));
+}
+
 TEST_F(StopCheckTest, TheReasonsAreLimited) {
   for (int node = 10; node < 40; ++node) {
     add(Core::kOrdered, fmt::format("1,2,{}", node));

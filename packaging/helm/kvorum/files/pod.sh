@@ -273,7 +273,7 @@ read_missing() {
 # Whether this node and those ahead can stop: 0 is yes, 1 is no, and any other status is no answer.
 # A level such as `all` would keep every pod waiting forever, so it does not count.
 ask_cluster() {
-  reasons=
+  reasons=$members
   [ -n "$member_table" ] || return 3
   # shellcheck disable=SC2046 # one argument for each id
   reasons=$(kvorum members -h "$asked" can-stop --ignore-unavoidable --ignore-full-disks \
@@ -296,7 +296,8 @@ is_dispensable() {
   verdict=$?
   read_missing
   [ "$verdict" != 1 ] || return
-  reasons="\`kvorum members can-stop\` has no answer, so all other nodes must be ready"
+  reasons="\`kvorum members can-stop\` has no answer, so all other nodes must be ready.
+Start or remove the missing ones, or stop this pod anyway with \`kill 1\`. The cause: $reasons"
   [ -z "$missing" ]
 }
 
@@ -331,8 +332,10 @@ is_only_member() { read_members "$KVORUM_HOST" && [ "$(echo "$members" | grep -c
 # The StatefulSet controller deletes a pod although one with a lower ordinal is down, and ignores
 # the disruption budget (kubernetes/kubernetes#96218).
 may_restart() {
-  is_dispensable || is_being_deleted || is_out_of_service && return
-  log "stopping would cost the majority: waiting for${missing:- the cluster}; $reasons"
+  is_dispensable || is_being_deleted && return
+  # After a no, some partition still depends on the node, even if another one is down.
+  [ "$verdict" != 1 ] && is_out_of_service && return
+  log "stopping could cost the majority: waiting for${missing:- the cluster}; $reasons"
   return 1
 }
 
