@@ -36,10 +36,17 @@ void define_settings(const StatsModule::Deps& deps) {
                         deps.pubsub.tracking.max_keys()});
 }
 
-std::vector<Level> distinct_levels(const access::Users& users) {
+std::vector<Level> leaderless_user_levels(const access::Users& users, const KeyspaceTable& table) {
+  const auto has_access = [&table](const access::Selector& selector) {
+    return std::ranges::any_of(table.keyspaces, [&](const Keyspace& one) {
+      return one.leaderless() &&
+             (selector.databases.all || selector.databases.contains(database_of(one)));
+    });
+  };
   std::vector<Level> levels;
   for (const auto& [name, user] : users.all) {
-    if (user.on && user.level && std::ranges::count(levels, *user.level) == 0) {
+    if (user.on && user.level && std::ranges::count(levels, *user.level) == 0 &&
+        std::ranges::any_of(user.selectors, has_access)) {
       levels.push_back(*user.level);
     }
   }
@@ -91,9 +98,12 @@ StatsModule::StatsModule(const Deps& deps)
                       deps.dispatch.feed) {
   define_settings(deps);
   deps.staleness.summarize_with([this] { return topology.summarize(); });
-  deps.members.stop.set_sources(
-      {[this] { return readiness.redundancy(); }, [&disk = deps.disk] { return disk.is_low(); },
-       [&users = deps.auth.users] { return distinct_levels(users.current()); }});
+  deps.members.stop.set_sources({[this] { return readiness.redundancy(); },
+                                 [&disk = deps.disk] { return disk.is_low(); },
+                                 [deps] {
+                                   return leaderless_user_levels(deps.auth.users.current(),
+                                                                 deps.cluster.metadata.keyspaces());
+                                 }});
   bind(deps);
 }
 

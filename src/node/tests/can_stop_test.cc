@@ -68,6 +68,8 @@ TEST_F(CanStopTest, TheLevelOfAUserCounts) {
   ASSERT_EQ(cluster->ask(1, "ACL SETUSER audit on level=all"), "OK");
   EXPECT_THAT(can_stop("2"), HasSubstr("a user's level all"));
   EXPECT_TRUE(allows("2 IGNOREUNAVOIDABLE"));
+  ASSERT_EQ(cluster->ask(1, "ACL SETUSER audit resetdbs db=1"), "OK");
+  EXPECT_TRUE(allows("2"));
 }
 
 TEST_F(CanStopTest, AnOlderClusterHasNoAnswer) {
