@@ -119,6 +119,7 @@ kvorum_library(node
   DEPS base model access raft dynamo rdb kv script store
   BATCHES ordered+query+resources+blocking+eviction+scripts
           dispatch+session+commands+auth+policy+leaderless+pubsub tests
+  LONG_TESTS LargeChangeModel.*
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
         advisor/advisor_parts_test.cc tests/advisor_test.cc
@@ -165,6 +166,7 @@ kvorum_library(node
         resources/disk_queue_test.cc tests/stalled_disk_test.cc
         planning/stop_check_test.cc tests/can_stop_test.cc
         members/replica_choice_test.cc tests/damaged_recovery_test.cc
+        members/change_model_test.cc members/test_change_model.cc tests/cancelled_removal_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc

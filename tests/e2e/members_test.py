@@ -100,6 +100,31 @@ class Membership(ClusterTest):
                 finally:
                     waiting.kill()
 
+    def test_a_cancelled_removal_fails_the_command_that_waits_for_it(self):
+        cluster = self.cluster
+        cluster.nodes = 4
+        members = ("members", "-p", str(cluster.port(1)))
+        self.local("kvorum cluster add")
+        fill(cluster, 1, "fast", 100)
+        cluster.kill(2)  # the removal waits for it
+        for command, node in (("members", []), ("cluster", [3])):
+            with subprocess.Popen([BINARY, command, "remove", "3", "--data", cluster.data],
+                                  text=True, stdout=subprocess.PIPE,
+                                  stderr=subprocess.PIPE) as waiting:
+                try:
+                    self.assertIn("waiting: ", waiting.stderr.readline())
+                    self.assertIn("node 3 stays", run(*members, "cancel", *node).stdout)
+                    output, errors = waiting.communicate(timeout=60)
+                finally:
+                    waiting.kill()
+            self.assertEqual((waiting.returncode, output), (1, ""))
+            self.assertIn("the removal of node 3 was cancelled", errors)
+        self.assertIn("is not being removed", run(*members, "cancel", 3).stdout)
+        self.assertIn("no node is leaving", failure(*members, "cancel"))
+        self.assertEqual(run(*members, "remove", 2, "--force").stdout.count("voter"), 3)
+        self.assertIn("too late", failure(*members, "cancel", 2))
+        self.assertEqual(read_all(cluster, 3, "fast", 100), numbers(100))
+
     def test_readyz_and_members_wait_include_the_vote_of_a_new_disk(self):
         cluster = self.cluster
         cluster.ask(1, "SET", "k", "v")
