@@ -54,6 +54,12 @@ TEST_F(LargeChangeModel, TwoDeaths) {
   expect_way_out({.nodes = 5, .deaths = 2});
 }
 
+TEST_F(LargeChangeModel, AwayMembers) {
+  expect_way_out({.commands = 2, .heals = true});
+  expect_way_out({.nodes = 6, .heals = true});
+  expect_way_out({.deaths = 2, .spares = 1, .heals = true});
+}
+
 TEST_F(LargeChangeModel, Zones) {
   expect_way_out({.commands = 2, .zones = "abcabc"});
   expect_way_out({.nodes = 5, .deaths = 2, .spares = 1, .zones = "abcabca"});

@@ -11,6 +11,7 @@
 
 #include "node/members/member_plan.h"
 #include "node/planning/placement_plan.h"
+#include "node/planning/replacement.h"
 #include "node/planning/voter_plan.h"
 
 namespace kvorum::node::change_model {
@@ -102,6 +103,9 @@ ClusterView view_of(const State& state) {
   for (const auto& member : state.table.members.members) {
     view.replicas.push_back(member.id);
   }
+  view.common_leaders = {view.self};
+  view.health.replace_after = 1s;
+  view.health.silent = nodes_except(view.replicas, state.up);
   auto& group = view.groups[state.ordered().first_partition];
   group.leader = *std::ranges::find_first_of(state.placed.voters, state.up);
   group.config = state.placed;
@@ -120,14 +124,21 @@ void reconfigure(raft::Config& config, const Nodes& wanted, std::uint64_t number
     return;
   }
   auto& voters = config.voters;
-  for (const auto node : nodes_except(wanted, voters)) {
-    if (has_node(state.up, node)) {
-      voters.insert(std::ranges::lower_bound(voters, node), node);
-      return;
+  auto unwanted = nodes_except(voters, wanted);
+  const auto missing = nodes_except(wanted, voters);
+  if (const auto ready = std::ranges::find_first_of(missing, state.up); ready != missing.end()) {
+    const auto away = std::ranges::find_first_of(unwanted, away_members(state.table.members));
+    if (away != unwanted.end() && voters.size() >= wanted.size() && voters.size() % 2 == 1) {
+      std::erase(voters, *away);
+    } else {
+      voters.insert(std::ranges::lower_bound(voters, *ready), *ready);
     }
+    return;
   }
-  const auto unwanted = nodes_except(voters, wanted);
-  if (unwanted.empty() || (number != 0 && voters.size() <= wanted.size())) {
+  if (voters.size() <= wanted.size()) {
+    unwanted = number != 0 ? Nodes() : nodes_except(unwanted, state.table.members.in_state(MemberState::kActive));
+  }
+  if (unwanted.empty()) {
     return;
   }
   const auto dead = nodes_except(unwanted, state.up);
@@ -242,6 +253,7 @@ class Search {
         state.up.push_back(node);
         break;
       case Kind::kMembers:
+        replace_absent_voter(table, view);
         advance_members(table, view, false);
         state.up = nodes_except(state.up, table.members.in_state(MemberState::kStopping));
         break;
@@ -258,7 +270,8 @@ class Search {
         advance_placement(table.keyspaces.back(), table.members, view);
         break;
       case Kind::kAway:
-        return false;
+        table.members.find(node)->away = bounds_.heals;
+        break;
       case Kind::kDie:
         std::erase(state.up, node);
         break;
