@@ -340,5 +340,20 @@ class Recovery(unittest.TestCase):
         self.assertIn("--config is required", failure("server", "--node", 1, "--data", "/none"))
 
 
+class RemovalFromZones(ClusterTest):
+    nodes = 4
+    extra = ("--zones", "eu,us,ap")
+
+    def test_the_last_node_of_a_zone_needs_the_override(self):
+        members = ("members", "-p", self.cluster.port(1))
+        wait_for(lambda: all("zone" in member for member in
+                             fields(self.cluster.ask(1, "KV.MEMBERS"))["members"]), "the zones")
+        run(*members, "wait")
+        self.assertIn("--ignore-zones", failure(*members, "remove", 3, "--force"))
+        done = run(*members, "remove", 3, "--ignore-zones")
+        self.assertIn("the loss of one zone", done.stderr)
+        self.assertEqual(done.stdout.count("voter"), 3)
+
+
 if __name__ == "__main__":
     unittest.main()

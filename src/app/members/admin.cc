@@ -147,7 +147,8 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
   auto heard = std::chrono::steady_clock::now();
   auto shown_at = heard;
   std::string shown;
-  std::int64_t newest = 0;
+  const auto began = heard;
+  std::int64_t removed_in = 0;  // the newest version of the list that showed the removal
   for (;; std::this_thread::sleep_for(kPollInterval)) {
     auto table = members();
     if (held_signal(Duration(0)) != 0) {
@@ -166,11 +167,12 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
       return table;
     }
     // A member that lags behind may not have heard of the removal yet.
-    if (const auto* row = table->find(node);
-        gone && row != nullptr && row->state == "active" && table->version > newest) {
+    if (const auto* row = table->find(node); row == nullptr || row->state != "active") {
+      removed_in = std::max(removed_in, table->version);
+    } else if (gone && table->version > removed_in &&
+               (removed_in > 0 || heard - began > kAppearanceTimeout)) {
       return fail(ErrorCode::kGeneric, "the removal of node {} was cancelled", node.value());
     }
-    newest = std::max(newest, table->version);
     if (node && !gone && table->find(node) == nullptr && node < table->next_id) {
       return fail(ErrorCode::kGeneric, "node {} was removed", node.value());
     }

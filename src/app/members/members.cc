@@ -109,14 +109,16 @@ Result<void> remove_node(Admin& admin, const MembersFlags& flags) {
 // The command names the node, so that it may be sent twice.
 Result<void> keep_node(Admin& admin, NodeId node) {
   return admin.members().and_then([&](const MemberTable& table) -> Result<void> {
-    const auto leaving = std::ranges::find_if(table.members, [node](const auto& member) {
-      return member.state == "leaving" && (!node || member.id == node);
+    auto pending = table.members;
+    std::erase_if(pending, [node](const auto& member) {
+      return member.state == "joining" || member.state == "active" || (node && member.id != node);
     });
-    const bool is_leaving = leaving != table.members.end();
-    if (!node && !is_leaving) {
-      return fail(ErrorCode::kGeneric, "no node is leaving");
+    const bool is_leaving = !pending.empty();
+    if (!node && pending.size() != 1) {
+      return fail(ErrorCode::kGeneric, "{}",
+                  is_leaving ? "several nodes are being removed: name one" : "no node is leaving");
     }
-    const auto id = fmt::to_string((node ? node : leaving->id).value());
+    const auto id = fmt::to_string((node ? node : pending.front().id).value());
     return admin.call({"KV.MEMBERS", "CANCEL", id}).map([&](const wire::Reply&) {
       fmt::print("node {} {}\n", id,
                  is_leaving ? "stays: its removal is cancelled" : "is not being removed");

@@ -30,6 +30,10 @@ TEST(ChangeModel, WithoutCancellingADeadNodeMustBeRemovedDuringTheRemoval) {
             "start, remove 1, die 2");
 }
 
+TEST(ChangeModel, AStalledNodeIsReplacedLikeADeadOne) {
+  expect_way_out({.spares = 1, .stalls = true}, {.cancels = false});
+}
+
 TEST(ChangeModel, ARemovalThatIgnoresZonesCompletes) {
   expect_way_out({.deaths = 0, .zones = "abcaa"}, {.cancels = false});
 }

@@ -23,6 +23,12 @@ bool holds_leaderless_data(const KeyspaceTable& table, NodeId node) {
   });
 }
 
+// A member that is connected, but is frozen or has a stalled disk, can neither vote nor move data.
+ClusterView with_silent_as_down(ClusterView view) {
+  view.up = nodes_except(view.up, view.health.silent);
+  return view;
+}
+
 bool is_pending(const ClusterMember& member) {
   return member.state != MemberState::kActive && member.state != MemberState::kLost;
 }
@@ -316,10 +322,11 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
     return fail(ErrorCode::kGeneric, "a cluster has at most {} nodes, with ids up to {}",
                 kMaxMembers, kMaxNodeId);
   }
+  const auto working = with_silent_as_down(view);
   return check_network(list, applicant, view.self)
       .and_then([&] {
-        return has_room_for_join(list, view) ? Result<void>()
-                                             : check_no_other_change(list, id, view);
+        return has_room_for_join(list, working) ? Result<void>()
+                                                : check_no_other_change(list, id, working);
       })
       .and_then([&] { return check_no_first_placement(table, view); })
       .map([&] {
@@ -330,13 +337,14 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
 }
 
 Result<void> remove_member(KeyspaceTable& table, const Removal& removal, const ClusterView& view) {
+  const auto working = with_silent_as_down(view);
   const auto node = removal.node;
   auto& list = table.members;
   auto* member = list.find(node);
   if (member == nullptr && !list.is_removed(node)) {
     return fail(ErrorCode::kGeneric, "there is no node {}", node.value());
   }
-  const bool up = has_node(view.up, node);
+  const bool up = has_node(working.up, node);
   if (member == nullptr || member->state >= MemberState::kStopping) {
     return {};
   }
@@ -352,17 +360,17 @@ Result<void> remove_member(KeyspaceTable& table, const Removal& removal, const C
     return fail(ErrorCode::kGeneric, "node {} is the last voter: {}", node.value(),
                 how_to_gain_node(list, node));
   }
-  fill_voters(list, view);
-  return check_quorum_without(list, node, view)
-      .and_then([&] { return check_placed_majorities(table, node, view); })
-      .and_then([&] { return up ? check_no_other_change(list, node, view) : Result<void>(); })
+  fill_voters(list, working);
+  return check_quorum_without(list, node, working)
+      .and_then([&] { return check_placed_majorities(table, node, working); })
+      .and_then([&] { return up ? check_no_other_change(list, node, working) : Result<void>(); })
       .and_then([&] { return was_active ? check_levels(table, node) : Result<void>(); })
       .and_then([&] {
         return up && !removal.ignores_zones ? check_zones_remain(table, before) : Result<void>();
       })
       .and_then([&]() -> Result<void> {
         if (!up && !removal.force && holds_leaderless_data(table, node) &&
-            has_node(view.replicas, node) && !has_node(view.fenced, node)) {
+            has_node(working.replicas, node) && !has_node(working.fenced, node)) {
           return fail(ErrorCode::kRefused, "node {} is down. {}. Start it first, or use FORCE",
                       node.value(), kNeedsForceMarker);
         }
@@ -372,11 +380,19 @@ Result<void> remove_member(KeyspaceTable& table, const Removal& removal, const C
 
 Result<void> cancel_removal(KeyspaceTable& table, NodeId node, const ClusterView& view) {
   auto& list = table.members;
-  const auto leaving = list.in_state(MemberState::kLeaving);
-  if (!node && leaving.empty()) {
+  std::vector<NodeId> pending;
+  for (const auto& member : list.members) {
+    if (member.state >= MemberState::kLeaving) {
+      pending.push_back(member.id);
+    }
+  }
+  if (!node && pending.empty()) {
     return fail(ErrorCode::kGeneric, "no node is leaving");
   }
-  node = node ? node : leaving.front();
+  if (!node && pending.size() > 1) {
+    return fail(ErrorCode::kGeneric, "{} are being removed: name one", name_nodes(pending));
+  }
+  node = node ? node : pending.front();
   auto* member = list.find(node);
   if (member == nullptr && !list.is_removed(node)) {
     return fail(ErrorCode::kGeneric, "there is no node {}", node.value());
@@ -392,7 +408,8 @@ Result<void> cancel_removal(KeyspaceTable& table, NodeId node, const ClusterView
     return {};
   }
   // One that has nothing may have been removed while it was joining, and never have caught up.
-  if (state != MemberState::kLeaving || !has_data_or_vote(table, node, view)) {
+  if (state != MemberState::kLeaving ||
+      (!has_data_or_vote(table, node, view) && !may_activate(list, node, view))) {
     return fail(ErrorCode::kRefused,
                 "it is too late to cancel the removal of node {}. To add its machine again, start "
                 "it with --join and an empty data directory",
@@ -403,7 +420,7 @@ Result<void> cancel_removal(KeyspaceTable& table, NodeId node, const ClusterView
   if (!KVORUM_MUTANT(kCancelWithoutVote)) {
     fill_voters(list, view, table.keyspaces);
   }
-  if (can_vote(node, view)) {
+  if (can_vote(node, with_silent_as_down(view))) {
     for (auto* const keyspace : placed_in(table)) {
       keep_replicas_on(node, *keyspace, list, view);
     }

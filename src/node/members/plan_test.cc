@@ -210,6 +210,31 @@ TEST_F(PlanTest, ALeavingNodeThatGoesDownIsLostOnlyIfItsRemovalWasForced) {
   }
 }
 
+TEST_F(PlanTest, ASilentMemberDoesNotCountForTheMajority) {
+  found("1,2,3");
+  view.health.silent = node_ids("3");
+  EXPECT_TRUE(refusal(2).starts_with("removing node 2 needs a majority"));
+}
+
+TEST_F(PlanTest, ANodeThatHoldsNothingStaysOnlyIfItHasCaughtUp) {
+  found("1,2,3");
+  join(4);
+  ASSERT_TRUE(remove_member(table, {NodeId(4)}, view));
+  EXPECT_FALSE(cancel_removal(table, NodeId(4), view));
+  report();
+  EXPECT_TRUE(cancel_removal(table, NodeId(4), view));
+}
+
+TEST_F(PlanTest, CancellingOneOfSeveralRemovalsNeedsItsNode) {
+  found("1,2,3,4,5");
+  ASSERT_TRUE(remove_member(table, {NodeId(4)}, view));
+  std::erase(view.up, NodeId(3));
+  ASSERT_TRUE(remove_member(table, {NodeId(3), true}, view));
+  EXPECT_FALSE(cancel_removal(table, NodeId(), view));
+  ASSERT_TRUE(cancel_removal(table, NodeId(4), view));
+  EXPECT_EQ(cancel_removal(table, NodeId(), view).error().code, ErrorCode::kRefused);
+}
+
 TEST_F(PlanTest, ALevelThatNeedsTheNodeKeepsIt) {
   found("1,2,3", {"leaderless", "w=3"});
   EXPECT_EQ(refusal(3), "keyspace 'fast' has w=3 r=1, and only 2 would be left: add a node first");

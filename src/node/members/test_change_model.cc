@@ -94,15 +94,15 @@ std::string key_of(const State& state) {
 }
 
 // A leaderless round needs every holder that is not skipped; progress_of() waits for the dead ones.
-ClusterView view_of(const State& state) {
+ClusterView view_of(const State& state, const Bounds& bounds) {
   ClusterView view;
   view.self = state.up.front();
-  view.up = state.up;
   view.configurations = {state.common.voters};
   view.groups_settled = true;
   for (const auto& member : state.table.members.members) {
     view.replicas.push_back(member.id);
   }
+  view.up = bounds.stalls ? view.replicas : state.up;
   view.common_leaders = {view.self};
   view.health.replace_after = 1s;
   view.health.silent = nodes_except(view.replicas, state.up);
@@ -136,7 +136,9 @@ void reconfigure(raft::Config& config, const Nodes& wanted, std::uint64_t number
     return;
   }
   if (voters.size() <= wanted.size()) {
-    unwanted = number != 0 ? Nodes() : nodes_except(unwanted, state.table.members.in_state(MemberState::kActive));
+    unwanted = number != 0
+                   ? Nodes()
+                   : nodes_except(unwanted, state.table.members.in_state(MemberState::kActive));
   }
   if (unwanted.empty()) {
     return;
@@ -183,7 +185,7 @@ class Search {
           has_enough_machines(visit.state) && !has_way_out(visit.state, bounds_.spares, tried)) {
         return {seen.size(), "start" + visit.history};
       }
-      const auto view = view_of(visit.state);
+      const auto view = view_of(visit.state, bounds_);
       for (const auto action : actions_in(visit.state)) {
         const int commands = visit.commands + (action.is_command() ? 1 : 0);
         const int deaths = visit.deaths + (action.kind == Kind::kDie ? 1 : 0);
@@ -230,7 +232,7 @@ class Search {
       placement.nodes = state.up;
       placement.replicas = {state.placed.voters};
     }
-    fill_voters(list, view_of(state));
+    fill_voters(list, view_of(state, bounds_));
     state.common.voters = list.voters();
     return state;
   }
@@ -254,7 +256,7 @@ class Search {
         break;
       case Kind::kMembers:
         replace_absent_voter(table, view);
-        advance_members(table, view, false);
+        advance_members(table, view, true);
         state.up = nodes_except(state.up, table.members.in_state(MemberState::kStopping));
         break;
       case Kind::kVoters:
@@ -319,7 +321,7 @@ class Search {
     if (solved_.contains(key) || state.is_settled()) {
       return true;
     }
-    const auto view = view_of(state);
+    const auto view = view_of(state, bounds_);
     for (const auto action : actions_in(state)) {
       if (!may_use(action, state, spares)) {
         continue;

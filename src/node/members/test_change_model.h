@@ -19,6 +19,7 @@ struct Bounds {
   int spares = 0;          // machines that only the way out may add
   std::string zones = {};  // a letter for each node id
   bool heals = false;      // dead nodes may be marked as away
+  bool stalls = false;     // dead nodes keep their links, as with a stalled disk
 };
 
 // What the way out may use.
