@@ -101,6 +101,17 @@ TEST_F(CancelledRemovalTest, ADeadNodeIsReplacedEvenAtAnOlderClusterVersion) {
   expect_settled_on("1,2,5");
 }
 
+TEST_F(CancelledRemovalTest, ANodeWithAStalledDiskIsRemovedByForce) {
+  start_placed();
+  cluster->node(4).disk_held = true;
+  TestClient(*cluster, 1, "1").ask("SET other v");
+  cluster->run_for(15s);
+  EXPECT_THAT(members("REMOVE 4"), HasSubstr("use FORCE"));
+  remove(4);
+  EXPECT_EQ(table().members.find(NodeId(4)), nullptr);
+  write();
+}
+
 TEST_F(CancelledRemovalTest, BadInputChangesNothing) {
   start(4);
   remove(4);
