@@ -189,8 +189,8 @@ std::optional<raft::Config> Reconfigurer::without_voter(Partition& partition,
   for (const bool silent_first : {true, false}) {
     for (const auto& peer : peers) {
       if (peer.voter && !is_wanted(peer) && may_release(peer.node) &&
-          counts(peer) != silent_first &&
-          (silent_first || (!awaits_promotion && 2 * (live - 1) > config.voters.size() - 1))) {
+          counts(peer) != silent_first && (silent_first || !awaits_promotion) &&
+          2 * (silent_first ? live : live - 1) > config.voters.size() - 1) {
         return demoted(config, peer.node);
       }
     }
