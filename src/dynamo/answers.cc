@@ -97,6 +97,7 @@ void Reads::hear_answer(Partition& partition, const Asker& asker, ByteView key, 
   if (read.writes_back || read.has_answered(from)) {
     return;
   }
+  read.lacks_room = read.lacks_room || said.message.lacks_room;
   read.answers.push_back(std::move(answer));
   if (differs && said.message.exposed != 0) {
     read.exposed.push_back({{from, said.message.incarnation}, said.message.exposed});

@@ -57,6 +57,7 @@ void Reads::Read::begin_anew() {
   answers.clear();
   asked.clear();
   writes_back = false;
+  lacks_room = false;
   have.clear();
   cover.clear();
   copied = 0;

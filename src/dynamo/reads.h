@@ -72,6 +72,7 @@ class Reads {
     boost::container::small_vector<Answer, 3> answers;
     Nodes asked;
     bool writes_back = false;
+    bool lacks_room = false;    // for the record of some answer
     bool refilling = false;     // its answers are those of Result::refilling
     std::optional<Row> merged;  // where answers differ
     Nodes have;                 // replicas that hold `merged`

@@ -63,7 +63,10 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
     }
     if (skips_own_copy(partition, read)) {
       write_to_unasked(id, read, partition, whole);
-      continue;
+      if (read.lacks_room) {  // otherwise this node's next write should replace what was read
+        self_.clock.note(whole);
+        continue;
+      }
     }
     Row ours = whole;
     const bool cold = self_.plain_records.absorb(partition, read.request.key, ours).cold;

@@ -165,7 +165,7 @@ void Replica::share_disk_state() {
   using enum dynamo::DiskState;
   const auto& queue = disk_.queue();
   auto state = queue.is_overdue() ? kOverdue : kWorking;
-  if (queue.is_blocked()) {
+  if (queue.is_stalled()) {
     state = kStalled;
   } else if (disk_.is_low()) {
     state = kFull;

@@ -158,8 +158,8 @@ void Replica::step(const Forward& forward, Now now) {
   runtime_.set_now(now);
   // Its sender repeats a dropped one.
   if (auto* partition = partitions_.find(forward.partition);
-      partition != nullptr &&
-      (!disk_.queue().is_backed_up() || KVORUM_MUTANT(kUnlimitedProposals))) {
+      partition != nullptr && (!disk_.queue().is_at_limit() || !disk_.queue().is_blocked() ||
+                               KVORUM_MUTANT(kUnlimitedProposals))) {
     partition->proposer().on_forward(forward);
   }
 }

@@ -22,10 +22,9 @@ class DiskDrill {
     caller_.send(subscriber, {"SUBSCRIBE", "drill"}, 1s, [](const wire::Reply&) {});
     caller_.run_for(500ms);
     server().stall_disk(true);
-    write_for(4s);
+    write_for(7s);
     check_publish();
     caller_.close(subscriber);
-    write_for(3s);
     check_alarm();
     check_leaderless("drill-lww");
     check_leaderless("drill-merge");

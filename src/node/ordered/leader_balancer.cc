@@ -176,6 +176,11 @@ std::optional<LeaderMove> LeaderBalancer::choose(const Partition& partition, con
         (!group.has_blocked_disk || can_win_without_leader(partition, voter.node))) {
       voter.eligibility = eligibility(partition, *peer);
     }
+    // Before the alarm, the usual waits apply, or leaders would circulate among busy disks.
+    if (group.has_blocked_disk && !deps_.disk.is_stalled() &&
+        voter.eligibility < Eligibility::kForCount) {
+      voter.eligibility = Eligibility::kNone;
+    }
   }
   return choose_leader(group);
 }

@@ -32,7 +32,9 @@ PubSubModule::PubSubModule(const Deps& deps)
   deps.ordered.partition_deps.observers.push_back(&remote_tracking);
   deps.ordered.partition_deps.observers.push_back(&changes);
   relay.set_stuck_check([&disk = deps.ordered.partition_deps.disk] {
-    return disk.holds_up_logs() && !KVORUM_MUTANT(kStuckSubscriber);
+    // A disk that is merely busy will catch up.
+    return (disk.is_low() || disk.queue().is_stalled()) && disk.holds_up_logs() &&
+           !KVORUM_MUTANT(kStuckSubscriber);
   });
   deps.cluster.query_router.add(PeerOp::kRelay, relay);
   deps.pipeline.on_reads(std::bind_front(&PubSubHooks::on_replied, &hooks));

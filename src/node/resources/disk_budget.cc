@@ -128,8 +128,11 @@ bool DiskBudget::reserve(const raft::Message& message) {
   if (message.type == kTimeoutNow) {  // a candidate must store its vote
     return !queue_.is_blocked();
   }
-  if ((message.type == kAppend || message.type == kSnapshot) && queue_.is_backed_up() &&
-      !KVORUM_MUTANT(kUnlimitedCopies)) {
+  // An empty append announces a commit. Only its reply waits for the disk.
+  const bool needs_memory =
+      message.type == kSnapshot ||
+      (message.type == kAppend && (is_restricted_ || !message.entries.empty()));
+  if (needs_memory && queue_.is_backed_up() && !KVORUM_MUTANT(kUnlimitedCopies)) {
     return false;
   }
   std::uint64_t bytes = message.data.size();
@@ -143,7 +146,7 @@ bool DiskBudget::reserve(const raft::Message& message) {
 
 bool DiskBudget::reserve(const dynamo::Message& message) {
   // Until then, the leaderless replica holds records back (leaderless/held_messages.h).
-  if (queue_.is_at_limit() && queue_.is_blocked() && !KVORUM_MUTANT(kUnlimitedCopies)) {
+  if (queue_.is_at_limit() && is_restricted_ && !KVORUM_MUTANT(kUnlimitedCopies)) {
     return message.rows.empty();
   }
   if (!known_.low) {

@@ -87,6 +87,17 @@ TEST_F(StalledDiskTest, AQuorumReadNeedsNoSpaceAtItsNode) {
   EXPECT_EQ(reader.ask("KV.AT quorum GET k"), "\"new\"");
 }
 
+TEST_F(StalledDiskTest, AQuorumReadKeepsItsOwnCopyIfThereIsRoom) {
+  TestClient writer(cluster_, first_);
+  TestClient reader(cluster_, second_);
+  cluster_.node(second_).disk_held = true;
+  cluster_.node(second_).node->step(DiskSpace{{true, 0}}, cluster_.now());
+  ASSERT_EQ(writer.ask("KV.AT quorum SET k new"), "OK");
+  cluster_.node(second_).node->step(DiskSpace{{true, 1000}}, cluster_.now());
+  EXPECT_EQ(reader.ask("KV.AT quorum GET k"), "\"new\"");
+  EXPECT_EQ(reader.ask("KV.AT eventual GET k"), "\"new\"");
+}
+
 using StalledHostTest = ForwardingFixture;
 
 TEST_F(StalledHostTest, NoForwardedWriteFails) {
