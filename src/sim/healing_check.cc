@@ -61,8 +61,7 @@ std::string HealingCheck::observe(PartitionId id, Group& group) {
     group.ran_at = cluster_.now();
   } else if (cluster_.now() - group.ran_at >
              (faults_.stalled.empty() ? kLongestStop : kLongestStalledStop)) {
-    return fmt::format("stops with the voters {}, but would run with {}",
-                       join_nodes(cluster_.watch().config(id).voters),
+    return fmt::format("stops, but would run with its original voters {}",
                        join_nodes(group.first_voters));
   }
   for (const auto node : group.first_voters) {

@@ -28,7 +28,7 @@ HealingHistory rule_history(std::uint64_t index, Prng& random) {
       // No other member can take over a vote, and the first failure does not count for the second.
       {{5}, "kill 1, wait 5, healed, wait 2, all-vote, kill 2, wait 5, healed"},
       // The learner that should get a vote dies first.
-      {{7, 0, 1}, "kill 3, await-mark 3, kill 5 6, wait 3, all-vote"},
+      {{7, 0, 1}, "kill 3, await-mark 3, kill new-voter, wait 3, all-vote"},
       // A zone is cut off.
       {{9, 3}, "isolate 2 5 8, wait 12, all-vote, reconnect, wait 8, no-copy"},
       // Over a third are silent, and then fewer.
@@ -48,8 +48,8 @@ HealingHistory rule_history(std::uint64_t index, Prng& random) {
       // Only another zone can take over.
       {{4, 4}, "kill 0, wait 5, healed"},
       // A move loses its majority, and other partitions need its receiver.
-      {{6, 0, 8}, "kill 0, await-mark 0, await-move, kill 1, wait 7, healed-if-possible"},
-      {{6, 3, 8}, "kill 0, await-mark 0, await-move, kill 1, wait 7, healed-if-possible"},
+      {{5, 0, 10}, "kill 0, await-mark 0, await-move, kill 1, wait 7, healed-if-possible"},
+      {{7, 3, 8}, "kill 0, await-mark 0, await-move, kill 1, wait 7, healed-if-possible"},
       // The receiver dies, or has no link to the leader.
       {{7}, "kill 0, await-mark 0, await-move, kill new, wait 7, healed"},
       {{7, 0, 1}, "kill 0, cut 3 1 2, wait 7, healed"},

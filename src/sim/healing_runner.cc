@@ -10,7 +10,7 @@
 #include "base/parse.h"
 #include "base/words.h"
 #include "model/meta.h"
-#include "model/partitions.h"
+#include "node/planning/replica_plan.h"
 #include "sim/chance.h"
 #include "sim/healing_check.h"
 
@@ -87,7 +87,7 @@ class HistoryRunner {
     }
     Nodes nodes;
     for (const auto word : split_words(event)) {
-      nodes.push_back(word == "new" ? receiver().value_or(nodes_.back()) : nodes_.at(number(word)));
+      nodes.push_back(node_named(word));
     }
     if (change_links(name, nodes) || await(name) || expect(name)) {
       return;
@@ -236,6 +236,14 @@ class HistoryRunner {
     }
   }
 
+  NodeId node_named(ByteView word) const {
+    if (word == "new-voter") {
+      const auto added = node::nodes_except(cluster_.members().voters(), first_meta_voters_);
+      return added.empty() ? nodes_.back() : added.front();
+    }
+    return word == "new" ? receiver().value_or(nodes_.back()) : nodes_.at(number(word));
+  }
+
   bool is_away(NodeId node) const {
     const auto* member = cluster_.members().find(node);
     return member != nullptr && member->away;
@@ -300,6 +308,7 @@ class HistoryRunner {
   PartitionId subject_;  // the partition whose move the history follows
   Nodes nodes_;          // by their number in the history
   Nodes first_voters_;   // of the subject
+  Nodes first_meta_voters_ = cluster_.members().voters();
   HistoryFaults faults_;
   HealingCheck check_{cluster_, faults_};
   Instant observe_at_;
