@@ -77,8 +77,9 @@ class DiskDrill {
     for (const auto end = cluster_.now() + time;
          cluster_.now() < end && cluster_.failure() == Failure::kNone;) {
       const auto began = cluster_.now();
+      const auto key = std::to_string(++writes_);  // the node leads some, and follows others
       const auto reply =
-          caller_.insist({other_, kOrdered}, {"SET", "k", std::string(kValueBytes, 'v')});
+          caller_.insist({other_, kOrdered}, {"SET", key, std::string(kValueBytes, 'v')});
       expect(reply.text == "OK" && cluster_.now() - began < 3s, "writes continue", reply.text);
       const auto bytes = server().unwritten_log_bytes();
       expect(bytes <= limit, "unwritten entries are limited", fmt::format("{} bytes wait", bytes));
@@ -132,6 +133,7 @@ class DiskDrill {
   Keyspace ordered_;
   NodeId victim_;
   NodeId other_;
+  int writes_ = 0;
 };
 
 }  // namespace
