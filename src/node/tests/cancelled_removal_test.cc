@@ -1,6 +1,7 @@
 // The ways out of a removal: KV.MEMBERS CANCEL, a replacement that joins meanwhile, and
 // IGNOREZONES.
 #include "node/tests/placement_fixture.h"
+#include "node/version.h"
 
 namespace kvorum::node::cancelled_removal_test {
 namespace {
