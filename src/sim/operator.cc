@@ -267,6 +267,9 @@ void Operator::retry() {
 void Operator::on_reply(const wire::Reply& reply) {
   caller_.close(conn_);
   auto& sent = steps_.front();
+  if (lacks_zones(reply) && (cluster_.options().zones == 1 || cluster_.options().zones == 2)) {
+    cluster_.fail(Failure::kLiveness, "one or two zones forbid no change", reply.text);
+  }
   if (lacks_zones(reply) && sent.kind == Step::Kind::kRemove && prng_.chance(1, 4)) {
     sent.kind = Step::Kind::kIgnoreZones;
   }

@@ -6,7 +6,6 @@
 
 #include "model/meta.h"
 #include "model/partitions.h"
-#include "sim/errors.h"
 
 namespace kvorum::sim {
 namespace {
@@ -66,14 +65,7 @@ void check_zone_warning(Caller& caller) {
   auto& cluster = caller.cluster();
   const auto* main = cluster.table().find(KeyspaceId());
   const auto leader = cluster.leader(kMetaPartition);
-  if (main == nullptr || !leader) {
-    return;
-  }
-  if (!main->is_placed()) {
-    if (cluster.options().placed == 2 &&
-        lacks_zones(caller.await({*leader}, {"KV.KEYSPACE", "ALTER", "main", "replicas=3"}))) {
-      cluster.fail(Failure::kLiveness, "replicas= works in few zones", "it is refused");
-    }
+  if (main == nullptr || !main->is_placed() || !leader) {
     return;
   }
   for (int attempt = 0; attempt < kWarningAttempts; ++attempt) {

@@ -59,7 +59,7 @@ class CanStop(ClusterTest):
         expect(0, "node 2 can stop", 2, "--wait", "60s")
         expect(1, "nodes 2 and 3 cannot stop:\n  the cluster's metadata", 3, 2)
         expect(2, "there is no node 9", 9, "--wait", "1h")
-        expect(2, "node")
+        expect(2, "NODE is missing")
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "wide", "leaderless", "w=3")
         expect(1, "for w=3", 2)
         expect(0, "node 2 can stop", 2, "--ignore-unavoidable", "--wait", "60s")
