@@ -27,7 +27,9 @@ TEST_F(CanStopTest, TheAnswerPredictsWhetherAllKeysStayWritable) {
     cluster->crash(6);
     cluster->crash(other);
     cluster->run_for(2s);
-    const auto is_writable = [this](char key) { return ask(fmt::format("SET {} v", key)) == "OK"; };
+    const auto is_writable = [this](char key) {
+      return cluster->ask(any(), fmt::format("SET {} v", key)) == "OK";
+    };
     EXPECT_EQ(std::ranges::all_of(ByteView("abcd"), is_writable), is_allowed) << other;
     cluster->start(6);
     cluster->start(other);
