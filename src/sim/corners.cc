@@ -160,7 +160,7 @@ constexpr Corner kCommonCorners[] = {
      "faults_end_ms=15000"},
     // Removals are cancelled, or another node dies meanwhile and is replaced.
     {"interrupted-removals",
-     "placed=2 nodes=9 spares=4 member_ms=50 partitions=2 clients=2 operations=300 think_us=100000 "
+     "nodes=9 spares=4 member_ms=50 partitions=2 clients=2 operations=300 think_us=100000 "
      "free_clients=2 free_operations=300 free_think_us=100000 request_timeout_ms=500 "
      "clog_ms=1000 fault_for_ms=300 faults_end_ms=20000"},
     // Replicas move back and forth while some nodes go by an old keyspace table.

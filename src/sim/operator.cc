@@ -176,7 +176,8 @@ void Operator::plan() {
 bool Operator::has_spare() const { return next_spare_.value() <= cluster_.servers().size(); }
 
 void Operator::interrupt_later(NodeId leaving) {
-  const auto delay = draw_exponential(prng_, kMeanInterruptionDelay);
+  const int scale = prng_.chance(1, 3) ? 10 : 1;  // so that some come too late
+  const auto delay = draw_exponential(prng_, scale * kMeanInterruptionDelay);
   cluster_.events().after(delay, [this, leaving, pauses = pauses_] {
     if (!stopping_ && pauses == pauses_ && steps_.empty()) {
       interrupt(leaving);
