@@ -63,8 +63,11 @@ TEST(FeaturesTest, HealingFollowsItsRules) {
   }
 }
 
-TEST(FeaturesTest, HealingSurvivesAReturnOrAFaultAtEveryStep) {
+TEST(FeaturesTest, HealingSurvivesAReturnAtEveryStep) {
   EXPECT_GT(run_seeds(test_size(1, 84), "corner=healing-returns")["replicas replaced"], 0U);
+}
+
+TEST(FeaturesTest, HealingSurvivesOtherFaults) {
   EXPECT_GT(run_seeds(test_size(1, 42), "corner=healing-moves")["replicas replaced"], 0U);
   run_seeds(test_size(1, 28), "corner=healing-random");
 }

@@ -8,6 +8,7 @@
 #include "kv/machine.h"
 #include "model/meta.h"
 #include "node/cluster/membership.h"
+#include "node/leaderless/stored_records.h"
 #include "sim/chance.h"
 
 namespace kvorum::sim {
@@ -267,9 +268,12 @@ KeyspaceTable Server::table() const {
       .value_or(KeyspaceTable());
 }
 
+// While a restarted node replays group 0, its stored copy of the table is the newer one.
 Placement Server::placement(PartitionId id) const {
-  const auto applied = table();
-  const auto* keyspace = placed_keyspace(applied, id);
+  const auto known =
+      std::ranges::max(table(), node::read_keyspaces(store()).value_or(KeyspaceTable()), {},
+                       &KeyspaceTable::version);
+  const auto* keyspace = placed_keyspace(known, id);
   return keyspace != nullptr ? keyspace->placement : Placement();
 }
 
