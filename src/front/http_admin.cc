@@ -21,7 +21,7 @@ class AdminExchange final : public StatusExchange {
       case Kind::kStatus:
         return std::vector<Words>{{"KV.STATUS"}};
       case Kind::kMetrics:
-        return std::vector<Words>{{"INFO", "default", "levels", "staleness", "topology"},
+        return std::vector<Words>{{"INFO", "default", "levels", "limits", "staleness", "topology"},
                                   {"KV.STATUS"}};
       case Kind::kReady:
       case Kind::kReadyReads:

@@ -19,7 +19,7 @@ class ClusterExchange final : public StatusExchange {
   explicit ClusterExchange(const HttpOptions& options) : options_(options) {}
 
   Step begin() override {
-    return std::vector<Words>{{"KV.STATUS"}, {"INFO", "topology", "staleness", "memory"}};
+    return std::vector<Words>{{"KV.STATUS"}, {"INFO", "topology", "staleness", "memory", "limits"}};
   }
 
  private:
@@ -33,7 +33,7 @@ class ClusterExchange final : public StatusExchange {
         200,
         fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
                     R"("links":{},"faults":{},"keyspaces":{},"staleness":{},"memory":{},)"
-                    R"("placement":{},"status":{}}})"
+                    R"("shared_limit":{},"limits":{},"placement":{},"status":{}}})"
                     "\n",
                     options_.cluster.value(), options_.faults, fmt::join(consoles, ","),
                     records_json(info(), status::kNodeRecord),
@@ -41,6 +41,7 @@ class ClusterExchange final : public StatusExchange {
                     records_json(info(), status::kFaultRecord),
                     records_json(info(), status::kKeyspaceRecord),
                     records_json(info(), status::kStalenessRecord), section_json(info(), "Memory"),
+                    section_json(info(), "Limits"), records_json(info(), status::kLimitRecord),
                     records_json(info(), status::kPlacementRecord), status_json(node_status())));
   }
 

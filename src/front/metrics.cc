@@ -47,9 +47,12 @@ constexpr Source kInfo[] = {
      "Memory planned for the program, the store and the log cache", MetricType::Gauge},
     {"memory_share", "kvorum_memory_share_bytes", "The node's share of the machine's memory",
      MetricType::Gauge},
-    {"used_memory_logical", "kvorum_logical_bytes", "Size of the data that maxmemory counts",
+    {"used_memory_logical", "kvorum_logical_bytes", "Logical size of all ordered keyspaces",
      MetricType::Gauge},
-    {"maxmemory", "kvorum_maxmemory_bytes", "The maxmemory limit; 0: no limit", MetricType::Gauge},
+    {"shared_used_memory", "kvorum_shared_logical_bytes",
+     "Size of the data that the shared maxmemory counts", MetricType::Gauge},
+    {"shared_maxmemory", "kvorum_maxmemory_bytes", "The shared maxmemory limit; 0: no limit",
+     MetricType::Gauge},
     {"evicted_keys", "kvorum_evicted_keys_total", "Keys evicted for maxmemory",
      MetricType::Counter},
     {"mem_clients_normal", "kvorum_client_memory_bytes", "Memory held for clients",
@@ -135,6 +138,13 @@ constexpr Source kLevelMetrics[] = {
      MetricType::Counter, 1e-6},
     {"refusals", "kvorum_level_refusals_total",
      "Data commands that failed because their level could not be provided", MetricType::Counter},
+};
+
+constexpr Source kKeyspaceMetrics[] = {
+    {"used_memory", "kvorum_keyspace_logical_bytes", "Logical size of the ordered keyspace",
+     MetricType::Gauge},
+    {"evicted_keys", "kvorum_keyspace_evicted_keys_total", "Keys evicted from the keyspace",
+     MetricType::Counter},
 };
 
 constexpr Source kPartition[] = {
@@ -371,6 +381,23 @@ void add_placement(const status::Fields& record, Families& families) {
   }
 }
 
+void add_limit(const status::Fields& record, Families& families) {
+  Labels labels{{"keyspace", label_value(record, "keyspace")}};
+  families.add_all(kKeyspaceMetrics, record, labels);
+  const auto scope = label_value(record, "scope");
+  if (scope == "own") {
+    families.add({nullptr, "kvorum_keyspace_maxmemory_bytes",
+                  "The keyspace's own maxmemory limit; 0: no limit", MetricType::Gauge},
+                 number(record, "maxmemory").value_or(0), labels);
+  }
+  labels.insert(labels.end(),
+                {{"policy", label_value(record, "maxmemory_policy")}, {"scope", scope}});
+  families.add({nullptr, "kvorum_keyspace_eviction_policy",
+                "Always 1; the labels name the policy, and whether the limit is own or shared",
+                MetricType::Gauge},
+               1, std::move(labels));
+}
+
 void add_zone(const status::Fields& record, Families& families) {
   if (const auto zone = label_value(record, "zone"); !zone.empty()) {
     families.add({nullptr, "kvorum_member_zone", "Always 1; the labels name a member and its zone",
@@ -394,6 +421,8 @@ std::string metrics_text(const status::Info& info, const status::NodeStatus& nod
         add_staleness(record.fields, families);
       } else if (record.kind == status::kPlacementRecord) {
         add_placement(record.fields, families);
+      } else if (record.kind == status::kLimitRecord) {
+        add_limit(record.fields, families);
       } else if (record.kind == status::kNodeRecord) {
         add_zone(record.fields, families);
       } else if (record.kind == status::kLevelRecord) {

@@ -53,9 +53,9 @@ struct Options {
   const Subscribers* subscribers = nullptr;
   const NodeHost* node = nullptr;
   Lookups* lookups = nullptr;  // where the commands that this node runs for clients are counted
-  // Whether maxmemory is reached, and nothing can be evicted, if the partition has this logical
-  // size. Only an evaluation consults it.
-  std::function<bool(PartitionId, std::uint64_t bytes)> is_out_of_memory = {};
+  // The error if maxmemory is reached, and nothing can be evicted, when the partition has this
+  // logical size. Only an evaluation consults it.
+  std::function<std::optional<Error>(PartitionId, std::uint64_t bytes)> memory_refusal = {};
 };
 
 // The limit on the live Lua objects of one script, and on all loaded scripts and libraries.

@@ -13,6 +13,7 @@
 #include "base/shown_text.h"
 #include "base/units.h"
 #include "base/words.h"
+#include "model/keyspace_limit.h"
 #include "model/level_table.h"
 #include "model/provided_level.h"
 
@@ -147,6 +148,7 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
   if (!keyspace.leader_zones.empty()) {
     out += fmt::format("+leaders {}\n", fmt::join(keyspace.leader_zones, ","));
   }
+  out += encode_limit(keyspace);
   if (keyspace.local_conditions) {
     out += fmt::format("{}\n", kLocalConditionsLine);
   }
@@ -179,6 +181,9 @@ bool decode_policy(ByteView line, Keyspace& keyspace) {
   const auto kind = take_until(line, ' ');
   if (kind == "+leaders") {
     return !keyspace.leaderless() && take_leader_zones(line, keyspace.leader_zones);
+  }
+  if (kind == "+maxmemory") {
+    return decode_limit(line, keyspace);
   }
   if (kind == "+transition") {
     const auto number = [&line]<class Int>(Int& into) {
@@ -267,7 +272,7 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
 }
 
 Result<void> take_option(ByteView option, Keyspace& keyspace) {
-  if (std::string reason; !take_word(option, keyspace, reason)) {
+  if (std::string reason; !is_limit_option(option) && !take_word(option, keyspace, reason)) {
     return fail(ErrorCode::kGeneric, "'{}' is not a valid option for {} keyspace{}{}",
                 printable(option.substr(0, kMaxName)),
                 keyspace.leaderless() ? "a leaderless" : "an ordered", reason.empty() ? "" : ": ",
@@ -332,30 +337,6 @@ Result<void> apply_counts_to_level(std::span<const ByteView> options, Keyspace& 
 }
 
 }  // namespace
-
-std::optional<Conflict> parse_conflict(ByteView word) {
-  for (const auto conflict :
-       {Conflict::kLww, Conflict::kSiblings, Conflict::kLexical, Conflict::kMerge}) {
-    if (word == to_string(conflict)) {
-      return conflict;
-    }
-  }
-  return std::nullopt;
-}
-
-const char* to_string(Conflict conflict) {
-  switch (conflict) {
-    case Conflict::kLww:
-      return "lww";
-    case Conflict::kSiblings:
-      return "siblings";
-    case Conflict::kLexical:
-      return "lexical";
-    case Conflict::kMerge:
-      return "merge";
-  }
-  return "?";
-}
 
 std::string database_name(std::uint32_t number) {
   return number == 0 ? "main" : fmt::format("db{}", number);
@@ -557,6 +538,7 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
                 keyspace.n, keyspace.w, keyspace.r, members);
   }
   return check_conditions(keyspace)
+      .and_then([&] { return apply_limit_options(words, keyspace); })
       .and_then([&] { return apply_counts_to_level(words, keyspace); })
       .map([&] { return keyspace; });
 }
@@ -566,10 +548,11 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
     const auto name = option.substr(0, option.find('='));
     if (name == "n" || name == "conflict" || name == "partitions" || name == "id" ||
         name == "ordered" || name == "leaderless") {
-      return fail(ErrorCode::kGeneric,
-                  "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, "
-                  "durability, conditions, replicas, scope and leaders",
-                  name);
+      return fail(
+          ErrorCode::kGeneric,
+          "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, "
+          "durability, conditions, replicas, scope, leaders, maxmemory and maxmemory-policy",
+          name);
     }
     if (auto taken =
             option.starts_with(kLevelOption) ? Result<void>() : take_option(option, keyspace);
@@ -591,8 +574,9 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
                 keyspace.name, keyspace.causal ? "with" : "without", kCausalWord);
   }
   keyspace.level = keyspace.causal ? std::nullopt : *level;
-  return check_conditions(keyspace).and_then(
-      [&] { return apply_counts_to_level(options, keyspace); });
+  return check_conditions(keyspace)
+      .and_then([&] { return apply_limit_options(options, keyspace); })
+      .and_then([&] { return apply_counts_to_level(options, keyspace); });
 }
 
 }  // namespace kvorum

@@ -14,6 +14,8 @@
 #include "base/checksum.h"
 #include "base/error.h"
 #include "base/ids.h"
+#include "model/conflict.h"
+#include "model/eviction_policy.h"
 #include "model/members.h"
 #include "model/placement.h"
 #include "model/policy.h"
@@ -21,16 +23,6 @@
 namespace kvorum {
 
 enum class Core : std::uint8_t { kOrdered, kLeaderless };
-
-// How a leaderless keyspace settles concurrent writes (docs/developing/leaderless.md).
-enum class Conflict : std::uint8_t {
-  kLww,       // the greatest (stamp, replica, counter) stays
-  kSiblings,  // all stay until a write that has seen them supersedes them
-  kLexical,   // the smallest value stays, as in the older HTTP system; a write may be lost
-  kMerge,     // counters, hashes and sets merge (dynamo/merge/record.h); from cluster version 7
-};
-std::optional<Conflict> parse_conflict(ByteView word);
-const char* to_string(Conflict conflict);
 
 // Of so many partitions from the first one on, the one that has the slot: the i-th has those of an
 // equal share.
@@ -64,6 +56,9 @@ struct Keyspace {
   bool partition_scope = false;
   // leaders=: the zones in which the leaders should be, best first. Empty: any.
   std::vector<std::string> leader_zones;
+  // Its own limit in bytes, where 0 is unlimited. Without one, the shared limit and policy apply.
+  std::optional<std::uint64_t> maxmemory;
+  EvictionPolicy eviction;
   // The rest: leaderless ones alone.
   std::uint8_t n = 3;  // replicas of each partition
   std::uint8_t w = 1;  // acks of a write that names no number, and the least of any

@@ -95,7 +95,8 @@ kvorum_library(node
           transitions/participant.cc
           eviction/access_table.cc eviction/access_tracker.cc eviction/eviction_counter.cc
           eviction/evictor.cc
-          eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc eviction/policy.cc
+          eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc eviction/coldness.cc
+          eviction/eviction_quota.cc eviction/memory_pool.cc eviction/victim_sampler.cc
           policy/policy_change.cc policy/policy_commands.cc
           dispatch/queued_node_commands.cc session/exec_reply.cc commands/key_specs_reply.cc
           stats/memory_command.cc stats/saves.cc stats/script_commands.cc
@@ -169,6 +170,7 @@ kvorum_library(node
         members/change_model_test.cc members/test_change_model.cc tests/cancelled_removal_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
+        eviction/coldness_test.cc tests/keyspace_limits_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc
         tests/forwarded_blocking_test.cc tests/forwarding_test.cc tests/host_change_test.cc
         tests/partition_scope_test.cc tests/overlap_test.cc

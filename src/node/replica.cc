@@ -71,8 +71,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.node = &stats_.script_commands;
   options_.kv.lookups = &statistics_.lookups();
   options_.kv.script_directory = &ordered_.script_directory;
-  options_.kv.is_out_of_memory = [this](PartitionId id, std::uint64_t bytes) {
-    return eviction_.limit.is_exhausted_at(id, bytes);
+  options_.kv.memory_refusal = [this](PartitionId id, std::uint64_t bytes) {
+    return eviction_.limit.is_on() ? eviction_.limit.script_refusal(id, bytes) : std::nullopt;
   };
   define_command_limits(cluster_.settings, options_, cluster_.version);
   memory_.add(partitions_);
@@ -108,6 +108,7 @@ Result<void> Replica::restore(const store::Store& store) {
       .and_then([&] {
         memory_.add(leaderless_.replica);
         cluster_.metadata.begin(leaderless_.replica.table(), cluster_.membership.founders());
+        eviction_.on_metadata();
         leaderless_.fencing.on_start();
         return auth_.users.open(store);
       })
@@ -334,6 +335,7 @@ void Replica::refresh_metadata() {
     leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
     query_.server.retry_held();
     policies_.wake_waiting();
+    eviction_.on_metadata();
   }
   refresh_members();
   if (cluster_.settings.refresh()) {

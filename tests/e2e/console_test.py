@@ -496,6 +496,7 @@ class Console(unittest.TestCase):
             return any(one["node"] == 3 and "write_p99_usec" in one for one in samples)
         wait_for(has_writes, "a sample with writes")
         self.cluster.ask(1, "CONFIG", "SET", "maxmemory", "64mb")
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "cache", "maxmemory=8mb")
         self.cluster.kill(3)
         self.open(health="unreachable")
         self.click("#tabs [data-tab=load]")
@@ -507,6 +508,7 @@ class Console(unittest.TestCase):
                     r"Process memory.*iB of", "Data in memory.*iB of", "keys.*iB of",
                     "Clients.*B of", "Work in progress.*B of", r"Disk.*iB of")
         self.expect("#resource-list .meter:first-child .usage", r"maxmemory.* of 64\sMiB")
+        self.expect("#resource-list [data-keyspace=cache]", r"(?s)noeviction.* of 8.*0 keys")
         self.shoot("load")
 
     def test_it_says_when_a_node_is_down_and_recovers(self):

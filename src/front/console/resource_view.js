@@ -1,4 +1,4 @@
-// The memory and disk space that each node uses, beside its limits.
+// The memory and disk space that the keyspaces and nodes use, beside their limits.
 
 import { badge, byId, html, render, size, svg } from "./dom.js";
 
@@ -35,11 +35,36 @@ function nodeUsage(node) {
       node.disk_total, node.alarms.includes("disk-full"))];
 }
 
+/** @type {(limit: KeyspaceLimit) => string} */
+function evictions({ evicted_keys: count }) {
+  return `${count.toLocaleString("en-US")} ${count === 1 ? "key" : "keys"} evicted`;
+}
+
+/** @type {(cluster: Cluster) => Content} */
+function sharedLimit({ shared_limit: shared, limits }) {
+  return shared.shared_maxmemory > 0 && html("div.meter", html("h3", "Shared limit"),
+    usage(`maxmemory, ${shared.shared_maxmemory_policy}`, shared.shared_used_memory,
+      shared.shared_maxmemory),
+    limits.filter((one) => one.scope === "shared" && one.used_memory + one.evicted_keys > 0)
+      .map((one) => html("p.hint",
+        `${one.keyspace}: ${size(one.used_memory)}, ${evictions(one)}`)));
+}
+
+/** @type {(limit: KeyspaceLimit) => Content} */
+function ownLimit(limit) {
+  return html("div.meter", { "data-keyspace": limit.keyspace },
+    html("h3", `Keyspace ${limit.keyspace}`),
+    usage(`maxmemory, ${limit.maxmemory_policy}`, limit.used_memory, limit.maxmemory,
+      limit.maxmemory > 0 && limit.used_memory >= limit.maxmemory),
+    html("p.hint", evictions(limit)));
+}
+
 /** @type {(cluster: Cluster) => void} */
-export function showResources({ nodes, memory }) {
+export function showResources(cluster) {
+  const { nodes, limits } = cluster;
   render(byId("resource-list"),
-    memory.maxmemory > 0 && html("div.meter", html("h3", "Cluster"),
-      usage(`maxmemory, ${memory.maxmemory_policy}`, memory.used_memory_logical, memory.maxmemory)),
+    sharedLimit(cluster),
+    limits.filter((one) => one.scope === "own").map(ownLimit),
     nodes.map((node) => html("div.meter", { "data-node": node.id },
       html("h3", `Node ${node.id}`, !node.reporting && badge("bad", "no report")),
       nodeUsage(node))));

@@ -70,6 +70,15 @@ interface PartitionStatus {
   alarm?: number;
 }
 
+interface KeyspaceLimit {
+  keyspace: string;
+  scope: "own" | "shared";
+  used_memory: number;
+  maxmemory: number;
+  maxmemory_policy: string;
+  evicted_keys: number;
+}
+
 interface Cluster {
   cluster: string;
   home: number;  // the node that serves this page; added by loadCluster()
@@ -81,7 +90,12 @@ interface Cluster {
   keyspaces: Keyspace[];
   placement: PlacedPartition[];
   staleness: Reading[];
-  memory: { used_memory_logical: number; maxmemory: number; maxmemory_policy: string };
+  shared_limit: {
+    shared_used_memory: number;
+    shared_maxmemory: number;
+    shared_maxmemory_policy: string;
+  };
+  limits: KeyspaceLimit[];
   status: {
     node: { node: number; version: string; "cluster-version": number };
     peers: { peer: number; link: string; lag?: number }[];

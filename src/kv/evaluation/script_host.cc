@@ -238,15 +238,15 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
   return command;
 }
 
-bool ScriptHost::is_out_of_memory() const {
-  const auto& check = runner_.state_.options.is_out_of_memory;
-  return check && check(scripts_.partition, runner_.logical_bytes_before_);
+std::optional<Error> ScriptHost::memory_refusal() const {
+  const auto& check = runner_.state_.options.memory_refusal;
+  return check ? check(scripts_.partition, runner_.logical_bytes_before_) : std::nullopt;
 }
 
 // A script that declares its flags is checked against maxmemory once, before it runs.
 bool ScriptHost::admit_shebang() {
-  if (may_write_ && !std::exchange(ignores_maxmemory_, true) && is_out_of_memory()) {
-    interruption_ = Error{ErrorCode::kOom, {}};
+  if (may_write_ && !std::exchange(ignores_maxmemory_, true) && !interruption_) {
+    interruption_ = memory_refusal();
   }
   return !interruption_;
 }
@@ -270,8 +270,8 @@ Result<void> ScriptHost::prepare(Command& command) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
   }
   if (is_write(command.op) && !ignores_maxmemory_) {
-    if (cmd::spec_of(command).has(cmd::kDenyOom) && is_out_of_memory()) {
-      return fail(ErrorCode::kOom);
+    if (auto refusal = cmd::spec_of(command).has(cmd::kDenyOom) ? memory_refusal() : std::nullopt) {
+      return tl::unexpected(std::move(*refusal));
     }
     ignores_maxmemory_ = true;
   }

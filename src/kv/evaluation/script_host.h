@@ -31,7 +31,7 @@ class ScriptHost final : private script::Host {
   Result<std::size_t> count_keys(const Source& source) const;
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
-  bool is_out_of_memory() const;
+  std::optional<Error> memory_refusal() const;
   // Ends the whole command if this call has its first key, and that is in another partition.
   void redirect_by_first_key(const Command& call);
   Result<void> prepare(Command& command);

@@ -30,6 +30,7 @@ struct Info {
 // The kinds of records that the JSON and metrics renderers select.
 inline constexpr ByteView kErrorRecord = "errorstat_";
 inline constexpr ByteView kLevelRecord = "level_";
+inline constexpr ByteView kLimitRecord = "limit";
 inline constexpr ByteView kNodeRecord = "node";
 inline constexpr ByteView kLinkRecord = "link";
 inline constexpr ByteView kFaultRecord = "fault";

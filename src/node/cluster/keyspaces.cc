@@ -18,7 +18,8 @@
 namespace kvorum::node {
 namespace {
 
-void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away, ReplyWriter& reply) {
+void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
+                    const Keyspaces::UsageLookup& usage_of, ReplyWriter& reply) {
   const auto number = [&](ByteView name, std::int64_t value) {
     reply.bulk(name);
     reply.integer(value);
@@ -30,7 +31,8 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away, ReplyWri
   const bool has_level = keyspace.causal || keyspace.level;
   reply.map((keyspace.leaderless() ? 10 : 4) + (has_level ? 1 : 0) + (keyspace.transition ? 1 : 0) +
             (keyspace.local_conditions ? 1 : 0) + (keyspace.is_placed() ? 1 : 0) +
-            (keyspace.partition_scope ? 1 : 0) + (keyspace.leader_zones.empty() ? 0 : 2));
+            (keyspace.partition_scope ? 1 : 0) + (keyspace.leader_zones.empty() ? 0 : 2) +
+            (keyspace.maxmemory ? 4 : 0));
   text("name", keyspace.name);
   number("id", keyspace.id.value());
   text("core", keyspace.leaderless() ? "leaderless" : "ordered");
@@ -44,6 +46,13 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away, ReplyWri
   if (!keyspace.leader_zones.empty()) {
     text("leaders", fmt::to_string(fmt::join(keyspace.leader_zones, ",")));
     number("leaders-away", static_cast<std::int64_t>(leaders_away));
+  }
+  if (keyspace.maxmemory) {
+    const auto usage = usage_of(keyspace);
+    number("maxmemory", static_cast<std::int64_t>(*keyspace.maxmemory));
+    text("maxmemory-policy", keyspace.eviction.name);
+    number("used-memory", static_cast<std::int64_t>(usage.bytes));
+    number("evicted-keys", static_cast<std::int64_t>(usage.evicted_keys));
   }
   if (keyspace.leaderless()) {
     number("n", keyspace.n);
@@ -141,6 +150,10 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
       return fail(ErrorCode::kRefused,
                   "conditions=local is not available until all nodes run this version");
     }
+    if (keyspace->maxmemory && !version_.allows(kKeyspaceLimitsSince)) {
+      return fail(ErrorCode::kRefused,
+                  "maxmemory= is not available until all nodes run this version");
+    }
     if (keyspace->level) {
       if (!version_.allows(kPoliciesSince)) {
         return fail(ErrorCode::kRefused,
@@ -176,7 +189,8 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
   const auto word = upper(args[1]);
   const bool is_verbose = args.size() == 3 && same_word(args[2], "VERBOSE");
   const auto describe_one = [&](const Keyspace& keyspace) {
-    reply_keyspace(keyspace, count_leaders_away(keyspace, membership_.list(), leader_of_), reply);
+    reply_keyspace(keyspace, count_leaders_away(keyspace, membership_.list(), leader_of_),
+                   usage_of_, reply);
   };
   if (word == "LIST" && (args.size() == 2 || is_verbose)) {
     reply.array(metadata_.keyspaces().keyspaces.size());
@@ -190,8 +204,9 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
         {ErrorCode::kGeneric,
          "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | CREATE name "
          "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
-         "[partitions=] [durability=] [level=] [scope=] [leaders=] | ALTER name [level=] [w=] [r=] "
-         "[durability=] [conditions=] [replicas=] [scope=] [leaders=]"});
+         "[partitions=] [durability=] [level=] [scope=] [leaders=] [maxmemory=] "
+         "[maxmemory-policy=] | ALTER name [level=] [w=] [r=] [durability=] [conditions=] "
+         "[replicas=] [scope=] [leaders=] [maxmemory=] [maxmemory-policy=]"});
   }
   const auto* keyspace = metadata_.keyspaces().find(args[2]);
   keyspace != nullptr ? describe_one(*keyspace) : reply.error({ErrorCode::kNoKeyspace, {}});

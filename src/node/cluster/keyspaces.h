@@ -35,6 +35,12 @@ class Keyspaces {
   // For ALTER with replicas=.
   void on_place(Handlers::Factory factory) { place_ = std::move(factory); }
   void set_leader_lookup(LeaderLookup lookup) { leader_of_ = std::move(lookup); }
+  struct Usage {
+    std::uint64_t bytes = 0;  // that maxmemory counts
+    std::uint64_t evicted_keys = 0;
+  };
+  using UsageLookup = std::function<Usage(const Keyspace&)>;
+  void set_usage_lookup(UsageLookup lookup) { usage_of_ = std::move(lookup); }
 
   // Null if the session's keyspace was dropped, or the cluster has not formed.
   const Keyspace* of(const Session& session) const {
@@ -62,6 +68,7 @@ class Keyspaces {
   Handlers::Factory alter_;
   Handlers::Factory place_;
   LeaderLookup leader_of_ = [](PartitionId) { return NodeId(); };
+  UsageLookup usage_of_ = [](const Keyspace&) { return Usage(); };
   CreateCheck check_create_ = [](const Keyspace&) { return Result<void>(); };
 };
 

@@ -57,6 +57,10 @@ Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, cons
   return routed;
 }
 
+Error ReplicaAdmission::held_too_long(const Session& lane) const {
+  return deps_.eviction.limit.refusal(lane.keyspace);
+}
+
 // An attempt that was delayed on a broken link must not replace the refusal of a later attempt.
 bool ReplicaAdmission::needs_confirmation(Command& once, PartitionId partition) {
   const auto names_refusal = [&once] { return once.args[1].find(':') != ByteView::npos; };

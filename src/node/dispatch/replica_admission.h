@@ -37,6 +37,7 @@ class ReplicaAdmission final : public CallAdmission {
   // CallAdmission
   Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms,
                            bool touches) override;
+  Error held_too_long(const Session& lane) const override;
   bool needs_confirmation(Command& once, PartitionId partition) override;
 
  private:

@@ -46,24 +46,40 @@ std::optional<AccessTable::Access> restored_access(const Command& command, bool 
 
 }  // namespace
 
-void AccessTracker::configure(const EvictionPolicy& policy) {
-  const bool by_frequency = policy.order == EvictionPolicy::Order::kLfu;
-  if (!policy.tracks_access()) {
-    table_.reset();
-  } else if (!table_ || table_->counts_uses() != by_frequency) {
-    table_.emplace(by_frequency, runtime_.random().next(), runtime_.now().mono);
+void AccessTracker::configure() {
+  std::erase_if(tracked_,
+                [this](const auto& item) { return !limit_.pools().contains(item.first); });
+  for (const auto& [id, pool] : limit_.pools()) {
+    const bool by_frequency = pool->policy().order == EvictionPolicy::Order::kLfu;
+    const auto* const known = tracked_pool(id);
+    if (!pool->policy().tracks_access()) {
+      tracked_.erase(id);
+    } else if (known == nullptr || known->table.counts_uses() != by_frequency) {
+      tracked_.insert_or_assign(
+          id, Tracked{AccessTable(by_frequency, runtime_.random().next(), runtime_.now().mono)});
+    }
   }
 }
 
+AccessTracker::Tracked* AccessTracker::tracked_pool(PoolId id) {
+  const auto found = tracked_.find(id);
+  return found != tracked_.end() ? &found->second : nullptr;
+}
+
 AccessTable::Access AccessTracker::find(PartitionId partition, ByteView key) const {
-  return table_->find(access_hash(partition, key), runtime_.now().mono);
+  return tracked_.at(limit_.pool_of(partition).id())
+      .table.find(access_hash(partition, key), runtime_.now().mono);
 }
 
 void AccessTracker::on_command(PartitionId partition, Command& command, bool is_use) {
+  auto* const tracked = tracked_pool(limit_.pool_of(partition).id());
+  if (tracked == nullptr) {
+    return;
+  }
   if (cmd::spec_of(command).name == "object") {
     const auto [idle, frequency] = find(partition, command.args[1]);
     const bool asks_frequency = same_word(command.args[0], "FREQ");
-    if (!asks_frequency || table_->counts_uses()) {
+    if (!asks_frequency || tracked->table.counts_uses()) {
       command.flags |= kHasAccess;
     }
     command.number2 = asks_frequency ? frequency : idle / std::chrono::seconds(1);
@@ -75,17 +91,20 @@ void AccessTracker::on_command(PartitionId partition, Command& command, bool is_
   }
   each_key(command, [&](ByteView key) {
     const auto hash = access_hash(partition, key);
-    if (table_->touch(hash, runtime_.now().mono) && unsent_.size() < kMaxReportBytes) {
-      put_fixed(unsent_, hash);
+    if (tracked->table.touch(hash, runtime_.now().mono) &&
+        tracked->unsent.size() < kMaxReportBytes) {
+      put_fixed(tracked->unsent, hash);
     }
   });
 }
 
 bool AccessTracker::on_query(const Query& query) {
   const auto command = PeerCommand::decode(PeerOp::kKeysRead, query.command);
-  if (table_ && command && command->args.size() == 1) {
+  auto* const tracked =
+      command ? tracked_pool(PoolId(static_cast<PoolId::rep>(command->number))) : nullptr;
+  if (tracked != nullptr && command->args.size() == 1) {
     for (Reader hashes(command->args[0]); hashes.rest().size() >= sizeof(std::uint64_t);) {
-      table_->touch(hashes.fixed<std::uint64_t>(), runtime_.now().mono);
+      tracked->table.touch(hashes.fixed<std::uint64_t>(), runtime_.now().mono);
     }
   }
   return true;
@@ -93,30 +112,37 @@ bool AccessTracker::on_query(const Query& query) {
 
 void AccessTracker::drain() {
   const auto now = runtime_.now().mono;
-  if (unsent_.empty() || now < send_at_) {
-    return;
+  for (auto& [id, tracked] : tracked_) {
+    tracked.table.expect(limit_.pool_of(id).total().keys);
+    if (tracked.unsent.empty() || now < tracked.send_at) {
+      continue;
+    }
+    const auto report =
+        PeerCommand{.op = PeerOp::kKeysRead, .number = id.value(), .args = {tracked.unsent}}
+            .encode();
+    for (const auto node : cluster_.membership.connected_nodes()) {
+      cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, report});
+    }
+    tracked.unsent.clear();
+    tracked.send_at = now + AccessTable::kResolution;
   }
-  const auto report = PeerCommand{.op = PeerOp::kKeysRead, .args = {unsent_}}.encode();
-  for (const auto node : cluster_.membership.connected_nodes()) {
-    cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, report});
-  }
-  unsent_.clear();
-  send_at_ = now + AccessTable::kResolution;
 }
 
 bool AccessTracker::observes(PartitionId partition) const {
-  return is_on() && partition != kMetaPartition;
+  return is_on() && partition != kMetaPartition &&
+         limit_.pool_of(partition).policy().tracks_access();
 }
 
 void AccessTracker::before_write(PartitionId partition, const Command& command, const kv::Table&) {
-  if (!table_ || command.op == Op::kDel) {
+  auto* const tracked = tracked_pool(limit_.pool_of(partition).id());
+  if (tracked == nullptr || command.op == Op::kDel) {
     return;
   }
-  if (const auto access = restored_access(command, table_->counts_uses())) {
-    table_->set(access_hash(partition, command.args[0]), *access, runtime_.now().mono);
+  if (const auto access = restored_access(command, tracked->table.counts_uses())) {
+    tracked->table.set(access_hash(partition, command.args[0]), *access, runtime_.now().mono);
   } else {
     each_key(command, [&](ByteView key) {
-      table_->touch(access_hash(partition, key), runtime_.now().mono);
+      tracked->table.touch(access_hash(partition, key), runtime_.now().mono);
     });
   }
 }

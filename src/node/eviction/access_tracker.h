@@ -2,12 +2,12 @@
 // sends the hashes of the keys that its clients read to the others, so any node can evict.
 #pragma once
 
-#include <optional>
+#include <map>
 
 #include "model/query.h"
 #include "node/cluster/module.h"
 #include "node/eviction/access_table.h"
-#include "node/eviction/policy.h"
+#include "node/eviction/memory_limit.h"
 #include "node/ordered/key_events.h"
 #include "node/runtime.h"
 #include "node/session/session.h"
@@ -16,12 +16,13 @@ namespace kvorum::node {
 
 class AccessTracker final : public KeyObserver {
  public:
-  AccessTracker(Runtime& runtime, ClusterModule& cluster) : runtime_(runtime), cluster_(cluster) {}
+  AccessTracker(Runtime& runtime, ClusterModule& cluster, const MemoryLimit& limit)
+      : runtime_(runtime), cluster_(cluster), limit_(limit) {}
 
-  void configure(const EvictionPolicy& policy);
-  bool is_on() const { return table_.has_value(); }
-  // The following three need is_on().
-  void expect(std::size_t keys) { table_->expect(keys); }
+  // Must follow MemoryLimit::configure().
+  void configure();
+  bool is_on() const { return !tracked_.empty(); }
+  // The policy of the partition's pool must track access.
   AccessTable::Access find(PartitionId partition, ByteView key) const;
   // Records what the command reads. OBJECT IDLETIME and FREQ get their reply attached instead.
   void on_command(PartitionId partition, Command& command, bool is_use);
@@ -39,11 +40,19 @@ class AccessTracker final : public KeyObserver {
   void before_write(PartitionId partition, const Command& command, const kv::Table&) override;
 
  private:
+  // Each pool has its own, so that a busy cache cannot displace the entries of another.
+  struct Tracked {
+    AccessTable table;
+    Bytes unsent = {};  // hashes
+    Instant send_at = {};
+  };
+
+  Tracked* tracked_pool(PoolId id);
+
   Runtime& runtime_;
   ClusterModule& cluster_;
-  std::optional<AccessTable> table_;
-  Bytes unsent_;  // hashes
-  Instant send_at_;
+  const MemoryLimit& limit_;
+  std::map<PoolId, Tracked> tracked_;
 };
 
 }  // namespace kvorum::node

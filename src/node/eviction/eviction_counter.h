@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 
+#include "node/cluster/metadata.h"
 #include "node/ordered/partitions.h"
 
 namespace kvorum::node {
@@ -19,11 +20,14 @@ class EvictionCounter {
   void on_report(NodeId from, const Counts& counts);
   const Counts& as_leader() const { return as_leader_; }
   std::uint64_t total() const { return total_; }
-  void reset_total() { total_ = 0; }
+  std::uint64_t of(const Keyspace& keyspace) const;
+  void reset();
+  void forget_dropped(const Metadata& metadata);
 
  private:
   const Partitions& partitions_;
   std::uint64_t total_ = 0;
+  Counts by_partition_;
   Counts as_leader_;
   std::map<NodeId, Counts> reported_;
 };

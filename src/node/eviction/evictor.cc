@@ -1,7 +1,6 @@
 #include "node/eviction/evictor.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "base/checksum.h"
@@ -13,141 +12,78 @@ namespace kvorum::node {
 namespace {
 
 // Eviction starts below the limit, so that writes rarely have to wait for it.
-constexpr std::uint64_t kStartPercentBelow = 2;
-constexpr std::uint64_t kStopPercentBelow = 3;
-constexpr Duration kQuotaLife = 250ms;
+constexpr std::uint64_t kEvictFromPercent = 98;
+constexpr std::uint64_t kEvictToPercent = 97;
 constexpr std::size_t kMaxVictims = 1024;
-constexpr std::size_t kSliceVictims = 128;      // chosen in one event-loop iteration
-constexpr std::size_t kMaxVisitedRows = 65536;  // deleted rows stay until the next checkpoint
+constexpr std::size_t kSliceVictims = 128;  // chosen in one event-loop iteration
 // In the outbox; no connection has this id.
 constexpr ConnId kEvictionOwner(ConnId::rep{1} << 62);
 
+bool is_leading_replica(const Partition* replica) {
+  return replica != nullptr && replica->raft().role() == raft::Role::kLeader;
+}
+
 }  // namespace
 
-bool Evictor::evicts_from(PartitionId id) const {
-  const auto* const deciding = partitions_.find(limit_.is_distributed() ? id : limit_.largest());
-  return deciding != nullptr && deciding->raft().role() == raft::Role::kLeader;
-}
-
-MemoryLimit::Usage Evictor::own_usage() const {
-  MemoryLimit::Usage own;
-  for (const auto& [id, usage] : limit_.by_partition()) {
-    if (evicts_from(id)) {
-      own.bytes += usage.bytes;
-      own.candidates += usage.candidates;
+void Evictor::configure() {
+  std::erase_if(key_batches_,
+                [this](const auto& item) { return !deps_.limit.can_evict(item.first); });
+  const auto& pools = deps_.limit.pools();
+  std::erase_if(pools_, [&pools](const auto& item) { return !pools.contains(item.first); });
+  for (const auto& [id, pool] : pools) {
+    if (pool->bytes() != 0 && pool->policy().order != EvictionPolicy::Order::kNone) {
+      pools_.try_emplace(id, PoolState{*pool, {deps_.runtime, deps_.cluster, *pool}});
+    } else {
+      pools_.erase(id);
     }
   }
-  return own;
 }
 
-// The quota holds until the others have reported their evictions, or each node would free it all.
-std::uint64_t Evictor::own_excess(std::uint64_t excess) {
-  if (!limit_.is_distributed()) {
-    return evicts_from(limit_.largest()) ? excess : 0;
+bool Evictor::on_query(const Query& query) {
+  auto report = ColdnessReport::decode(query.command);
+  if (!report) {
+    return false;
   }
-  const auto own = own_usage();
-  const auto led = static_cast<std::size_t>(std::ranges::count_if(
-      limit_.by_partition(), [this](const auto& one) { return evicts_from(one.first); }));
-  if (std::exchange(quota_partitions_, led) != led || runtime_.now().mono >= quota_until_) {
-    double evictable = 0;  // estimated bytes
-    double own_evictable = 0;
-    for (const auto& [id, usage] : limit_.by_partition()) {
-      const auto average = usage.bytes / std::max<std::size_t>(usage.keys, 1);
-      const auto bytes = static_cast<double>(average * usage.candidates);
-      evictable += bytes;
-      own_evictable += evicts_from(id) ? bytes : 0;
+  if (const auto found = pools_.find(report->pool); found != pools_.end()) {
+    found->second.quota.on_report(query.from, std::move(*report));
+  }
+  return true;
+}
+
+std::vector<Partition*> Evictor::sources(const MemoryPool& pool) const {
+  std::vector<Partition*> found;
+  if (!pool.is_distributed() && !is_leading_replica(deps_.partitions.find(pool.largest()))) {
+    return found;
+  }
+  for (const auto& [id, usage] : pool.by_partition()) {
+    auto* const replica = deps_.partitions.find(id);
+    if (pool.is_distributed() ? is_leading_replica(replica) : replica != nullptr) {
+      found.push_back(replica);
     }
-    const auto part = own_evictable / std::max(evictable, 1.0);
-    quota_ =
-        own.bytes -
-        std::min(own.bytes, static_cast<std::uint64_t>(part * static_cast<double>(excess)) + 1);
-    quota_until_ = runtime_.now().mono + kQuotaLife;
   }
-  return own.candidates == 0 ? 0 : std::min(excess, own.bytes - std::min(own.bytes, quota_));
+  return found;
 }
 
-bool Evictor::is_batch_pending() {
-  std::erase_if(pending_, [this](const auto& item) {
-    auto* const partition = partitions_.find(item.first);
+bool Evictor::is_pending(Batch& batch, std::span<Partition* const> from) const {
+  std::erase_if(batch.pending, [this](const auto& item) {
+    auto* const partition = deps_.partitions.find(item.first);
     return partition == nullptr || (partition->outbox().seals() != item.second &&
                                     !partition->outbox().first_of(kEvictionOwner));
   });
-  return !pending_.empty();
+  return std::ranges::any_of(
+      from, [&batch](const Partition* one) { return batch.pending.contains(one->id()); });
 }
 
-std::vector<const kv::Row*> Evictor::sample(Partition& partition, std::size_t count) {
-  const auto& table = partition.machine().table();
-  std::vector<const kv::Row*> rows;
-  if (limit_.policy().only_volatile && !KVORUM_MUTANT(kEvictPersistent)) {
-    const auto& deadlines = table.deadlines();
-    const auto step = std::max<std::size_t>(deadlines.size() / count, 1);
-    for (auto at = runtime_.random().below(step); at < deadlines.size(); at += step) {
-      rows.push_back(deadlines.row_at(at));
-    }
-    return rows;
-  }
-  // The order of the rows is that of their hashes, so any stretch is a random sample.
-  const auto start = runtime_.random().below(kv::Rows::kEnd);
-  std::size_t visited = 0;
-  std::vector<const kv::Row*> bucket;
-  const auto collect = [&](std::uint64_t position, std::uint64_t end) {
-    while (position < end && rows.size() < count && visited < kMaxVisitedRows) {
-      bucket.clear();
-      table.rows().next_bucket(position, bucket);
-      visited += bucket.size();
-      std::ranges::copy_if(bucket, std::back_inserter(rows), [&](const kv::Row* row) {
-        return !row->gone() &&
-               (position <= end || kv::Rows::position(kv::KeyRef(row->key())) < end);
-      });
-    }
-  };
-  collect(start, kv::Rows::kEnd);
-  collect(0, start);
-  return rows;
-}
-
-Evictor::Candidate Evictor::rate(Partition& partition, const kv::Row& row) {
-  Candidate candidate{{}, &partition, &row};
-  if (limit_.policy().tracks_access()) {
-    const auto [idle, frequency] = access_.find(partition.id(), row.key());
-    candidate.worth = {frequency, -idle.count()};
-  } else if (limit_.policy().order == EvictionPolicy::Order::kTtl) {
-    candidate.worth.first = partition.machine().table().deadline(row).value_or(WallMs()).value();
-  } else {
-    candidate.worth.first = static_cast<std::int64_t>(runtime_.random().next());
-  }
-  return candidate;
-}
-
-std::vector<Evictor::Candidate> Evictor::sorted_candidates(std::size_t victims) {
-  const auto total = own_usage().candidates;
-  std::vector<Candidate> candidates;
-  for (const auto& [id, usage] : limit_.by_partition()) {
-    auto* const replica = partitions_.find(id);
-    if (replica == nullptr || !evicts_from(id)) {
-      continue;
-    }
-    auto& partition = *replica;
-    if (usage.candidates > 0 && !partition.is_locked() && partition.raft().leader() &&
-        !partition.integrity().quarantined()) {
-      const auto share = victims * kSamplesPerVictim * usage.candidates / total + 1;
-      for (const auto* row : sample(partition, share)) {
-        candidates.push_back(rate(partition, *row));
-      }
-    }
-  }
-  std::ranges::stable_sort(candidates, {}, &Candidate::worth);
-  return candidates;
-}
-
-void Evictor::propose_slice() {
-  auto wanted = std::min(batch_.victims, kSliceVictims);
-  batch_.victims -= wanted;
-  for (const auto& [worth, partition, row] : sorted_candidates(wanted)) {
-    if (wanted == 0 || batch_.bytes == 0) {
+void Evictor::propose_slice(const MemoryPool& pool, std::span<Partition* const> from,
+                            Batch& batch) const {
+  auto wanted = std::min(batch.victims, kSliceVictims);
+  batch.victims -= wanted;
+  for (const auto& [worth, partition, row, weight] :
+       sampler_.sorted(pool, from, wanted * kSamplesPerVictim)) {
+    if (wanted == 0 || batch.bytes == 0 || worth > batch.max_worth) {
       break;
     }
-    if (!batch_.chosen.emplace(partition->id(), checksum(row->key())).second) {
+    if (!batch.chosen.emplace(partition->id(), checksum(row->key())).second) {
       continue;
     }
     auto& outbox = partition->outbox();
@@ -157,38 +93,92 @@ void Evictor::propose_slice() {
                  .number2 = static_cast<std::int64_t>(row->version().packed),
                  .args = {row->key()}},
                 kEvictionOwner);
-    pending_[partition->id()] = outbox.seals();
+    batch.pending[partition->id()] = outbox.seals();
     const std::uint64_t freed = partition->machine().table().logical_bytes(*row);
-    batch_.bytes -= std::min(batch_.bytes, freed);
+    batch.bytes -= std::min(batch.bytes, freed);
     --wanted;
   }
-  if (wanted > 0 || batch_.bytes == 0) {
-    batch_.victims = 0;
+  if (wanted > 0 || batch.bytes == 0) {
+    batch.victims = 0;
+  } else if (batch.victims > 0) {
+    deps_.runtime.continue_at_once();
+  }
+}
+
+void Evictor::meet_limit(PoolState& state) {
+  auto& [pool, quota, batch] = state;
+  if (quota.is_report_due()) {
+    quota.report(sampler_, sources(pool));
+  }
+  const auto& total = pool.total();
+  const bool begins = batch.victims == 0;
+  if (total.candidates == 0 ||
+      total.bytes < pool.percent(begins ? kEvictFromPercent : kEvictToPercent)) {
+    batch.victims = 0;
+    return;
+  }
+  const auto from = sources(pool);
+  if (begins && is_pending(batch, from)) {
+    return;
+  }
+  auto excess = total.bytes - pool.percent(kEvictToPercent) + 1;
+  excess = pool.is_distributed() ? quota.own_excess(from, excess) : excess;
+  if (from.empty() || excess == 0) {
+    batch.victims = 0;
+    return;
+  }
+  if (begins) {
+    const auto average = std::max<std::uint64_t>(total.bytes / total.keys, 1);
+    batch = {std::min<std::size_t>(excess / average + 1, kMaxVictims)};
+  }
+  batch.bytes = std::min(batch.bytes, excess);
+  batch.max_worth = pool.is_distributed() ? quota.max_worth() : INT64_MAX;
+  propose_slice(pool, from, batch);
+}
+
+std::vector<Partition*> Evictor::key_sources(KeyspaceId id) const {
+  const auto* const keyspace = deps_.cluster.metadata.keyspaces().find(id);
+  std::vector<Partition*> found;
+  for (const auto& [partition, usage] : deps_.limit.pool_of(id).by_partition()) {
+    auto* const replica = deps_.partitions.find(partition);
+    if (keyspace != nullptr &&
+        (keyspace->has(partition) || KVORUM_MUTANT(kKeyLimitEvictsNeighbours)) &&
+        replica != nullptr && replica->raft().leader() &&
+        (replica->is_resident() || is_leading_replica(replica))) {
+      found.push_back(replica);
+    }
+  }
+  return found;
+}
+
+void Evictor::free_keys(KeyspaceId id, std::uint64_t key_bytes) {
+  if (!deps_.limit.can_evict(id)) {
+    return;
+  }
+  const auto from = key_sources(id);
+  auto& batch = key_batches_[id];
+  if (batch.victims > 0 || is_pending(batch, from)) {
+    return;
+  }
+  std::uint64_t bytes = 0;
+  std::uint64_t keys = 0;
+  for (const auto* partition : from) {
+    bytes += partition->machine().key_bytes();
+    keys += partition->machine().size();
+  }
+  if (keys > 0) {
+    batch = {std::min<std::size_t>(key_bytes / (bytes / keys + 1) + 1, kMaxVictims)};
   }
 }
 
 void Evictor::drain() {
-  const auto& total = limit_.total();
-  const auto below_limit = [this](std::uint64_t percent) {
-    return limit_.bytes() - limit_.bytes() / 100 * percent;
-  };
-  const bool begins = batch_.victims == 0;
-  const bool rests = limit_.bytes() == 0 || total.candidates == 0 ||
-                     total.bytes < below_limit(begins ? kStartPercentBelow : kStopPercentBelow) ||
-                     (begins && is_batch_pending());
-  const auto excess = rests ? 0 : own_excess(total.bytes - below_limit(kStopPercentBelow) + 1);
-  if (excess == 0) {
-    batch_.victims = 0;
-    return;
+  for (auto& [id, state] : pools_) {
+    meet_limit(state);
   }
-
-  if (begins) {
-    batch_ = {std::min<std::size_t>(excess / (total.bytes / total.keys) + 1, kMaxVictims), excess};
-  }
-  batch_.bytes = std::min(batch_.bytes, excess);
-  propose_slice();
-  if (batch_.victims > 0) {
-    runtime_.continue_at_once();
+  for (auto& [id, batch] : key_batches_) {
+    if (batch.victims > 0) {
+      propose_slice(deps_.limit.pool_of(id), key_sources(id), batch);
+    }
   }
 }
 
@@ -197,7 +187,7 @@ void Evictor::before_write(PartitionId id, const Command& command, const kv::Tab
     const auto* const row = table.find(command.args[0]);
     const auto chosen = static_cast<std::uint64_t>(command.number2);
     if (row != nullptr && row->version().packed == chosen) {
-      counter_.on_applied(id);
+      deps_.counter.on_applied(id);
     }
   }
 }

@@ -1,18 +1,20 @@
-// Chooses keys to evict and proposes their deletion. The leader of the largest partition does this
-// for all partitions, so that they compete for the memory as the databases of Redis do. With a
-// placed keyspace, each leader evicts its share instead.
+// Chooses keys to evict and proposes their deletion. The leader of a pool's largest partition does
+// this for the whole pool, so that its keyspaces compete for the memory as the databases of Redis
+// do. With a placed keyspace, each leader evicts its share instead.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 #include <vector>
 
-#include "kv/storage/rows.h"
 #include "node/eviction/access_tracker.h"
 #include "node/eviction/eviction_counter.h"
+#include "node/eviction/eviction_quota.h"
 #include "node/eviction/memory_limit.h"
+#include "node/eviction/victim_sampler.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
@@ -23,56 +25,60 @@ class Evictor final : public KeyObserver {
  public:
   static constexpr std::size_t kSamplesPerVictim = 10;
 
-  Evictor(Runtime& runtime, Partitions& partitions, const MemoryLimit& limit,
-          const AccessTracker& access, EvictionCounter& counter)
-      : runtime_(runtime),
-        partitions_(partitions),
-        limit_(limit),
-        access_(access),
-        counter_(counter) {}
+  struct Deps {
+    Runtime& runtime;
+    ClusterModule& cluster;
+    Partitions& partitions;
+    const MemoryLimit& limit;
+    const AccessTracker& access;
+    EvictionCounter& counter;
+  };
 
-  // Proposes the next slice of a batch. A batch begins when the last one is applied.
+  explicit Evictor(const Deps& deps) : deps_(deps), sampler_(deps.runtime, deps.access) {}
+
+  // Must follow MemoryLimit::configure().
+  void configure();
+  // For the limit for keys: begins a batch that frees so much key memory in this node's replicas of
+  // the keyspace, unless one is in progress. The node need not lead them.
+  void free_keys(KeyspaceId id, std::uint64_t key_bytes);
+  // Proposes the next slice of each batch. A batch begins when the last one is applied.
   void drain();
+  // Takes a ColdnessReport. Returns false if it is malformed.
+  bool on_query(const Query& query);
 
   // KeyObserver
-  bool observes(PartitionId) const override { return limit_.bytes() != 0; }
+  bool observes(PartitionId id) const override {
+    return deps_.limit.is_on() && deps_.limit.pool_of(id).bytes() != 0;
+  }
   void before_write(PartitionId id, const Command& command, const kv::Table& table) override;
 
  private:
-  struct Candidate {
-    std::pair<std::int64_t, std::int64_t> worth;  // the lowest is evicted first
-    Partition* partition = nullptr;
-    const kv::Row* row = nullptr;
-  };
-
-  // What is left to choose for the current batch.
   struct Batch {
-    std::size_t victims = 0;
-    std::uint64_t bytes = 0;
+    std::size_t victims = 0;  // that are left to choose
+    std::uint64_t bytes = UINT64_MAX;
+    Worth max_worth = INT64_MAX;
     std::set<std::pair<PartitionId, std::uint64_t>> chosen = {};  // by key hash
+    std::map<PartitionId, std::uint64_t> pending = {};  // Outbox::seals() at the last deletion
   };
 
-  std::vector<Candidate> sorted_candidates(std::size_t victims);
-  void propose_slice();
-  bool evicts_from(PartitionId id) const;
-  // Of the partitions that this node evicts from.
-  MemoryLimit::Usage own_usage() const;
-  // The part of the excess that this node has to free.
-  std::uint64_t own_excess(std::uint64_t excess);
-  bool is_batch_pending();
-  std::vector<const kv::Row*> sample(Partition& partition, std::size_t count);
-  Candidate rate(Partition& partition, const kv::Row& row);
+  struct PoolState {
+    const MemoryPool& pool;
+    EvictionQuota quota;
+    Batch batch = {};
+  };
 
-  Runtime& runtime_;
-  Partitions& partitions_;
-  const MemoryLimit& limit_;
-  const AccessTracker& access_;
-  EvictionCounter& counter_;
-  std::map<PartitionId, std::uint64_t> pending_;  // Outbox::seals() when the batch was added
-  Batch batch_;
-  std::uint64_t quota_ = 0;  // for own_usage()
-  Instant quota_until_ = Instant::min();
-  std::size_t quota_partitions_ = 0;
+  // The partitions that this node evicts from.
+  std::vector<Partition*> sources(const MemoryPool& pool) const;
+  std::vector<Partition*> key_sources(KeyspaceId id) const;
+  void meet_limit(PoolState& state);
+  // Only `from` counts, so that an unavailable partition does not stop the others.
+  bool is_pending(Batch& batch, std::span<Partition* const> from) const;
+  void propose_slice(const MemoryPool& pool, std::span<Partition* const> from, Batch& batch) const;
+
+  Deps deps_;
+  VictimSampler sampler_;
+  std::map<PoolId, PoolState> pools_;  // those with a limit and a policy
+  std::map<KeyspaceId, Batch> key_batches_;
 };
 
 }  // namespace kvorum::node

@@ -1,18 +1,16 @@
-// maxmemory: the logical size of the ordered keyspaces, and what happens to writes at the limit.
+// maxmemory: the pool of each ordered keyspace, and what happens to writes at a pool's limit.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 
-#include "kv/storage/table.h"
-#include "node/eviction/pending_writes.h"
-#include "node/eviction/policy.h"
+#include "node/cluster/metadata.h"
+#include "node/eviction/memory_pool.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
-#include "node/session/command_gate.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
 
@@ -20,83 +18,68 @@ namespace kvorum::node {
 
 class MemoryLimit {
  public:
-  struct Usage {
-    std::uint64_t bytes = 0;
-    std::size_t keys = 0;
-    std::size_t candidates = 0;  // keys that the policy may evict
-  };
+  using Pools = std::map<PoolId, std::shared_ptr<MemoryPool>>;  // held commands share them
 
-  MemoryLimit(Runtime& runtime, const Partitions& partitions, const GroupDirectory& groups)
-      : partitions_(partitions),
-        groups_(groups),
-        gate_(
-            runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}) {}
+  MemoryLimit(Runtime& runtime, const Metadata& metadata, const Partitions& partitions,
+              const GroupDirectory& groups);
 
-  void set_bytes(std::uint64_t bytes) {
-    bytes_ = bytes;
-    measured_revision_.reset();
-  }
-  void set_policy(const EvictionPolicy& policy) {
-    policy_ = policy;
-    measured_revision_.reset();
-  }
-  std::uint64_t bytes() const { return bytes_; }  // 0: no limit
-  const EvictionPolicy& policy() const { return policy_; }
+  // Takes the other limits from the keyspace table.
+  void configure(std::uint64_t shared_bytes, const EvictionPolicy& shared_policy);
+  // Whether any pool has a limit.
+  bool is_on() const { return is_on_; }
+  const Pools& pools() const { return pools_; }
+  const MemoryPool& shared() const { return *shared_; }
+  // The shared pool, for all that have no limit of their own.
+  const MemoryPool& pool_of(PartitionId id) const { return *find(id); }
+  const MemoryPool& pool_of(KeyspaceId id) const { return *find(id); }
 
   // Measures the partitions that may have changed, and resumes the writes that waited for
-  // eviction. Must be called in every iteration while there is a limit.
+  // eviction. Must be called in every iteration while is_on().
   void refresh();
-  const Usage& total() const { return total_; }
-  const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
-  // Whether some of the sizes may come from reports.
-  bool is_distributed() const { return !groups_.all().empty(); }
-  // There must be one besides group 0.
-  PartitionId largest() const;
+  // The same for a report, which also finds the changes that no iteration has measured.
+  void refresh_all();
+  MemoryPool::Usage total() const;
+  MemoryPool::Usage usage_of(const Keyspace& keyspace) const;
+  // Whether a limit and a policy apply to it, and this node's replicas have candidates.
+  bool can_evict(KeyspaceId id) const;
 
   // This node's writes count from when they are dispatched.
-  void on_dispatched(const Command& command, Request& request);
-  bool is_reached() const {
-    return bytes_ != 0 && total_.bytes + std::max(pending_.bytes(), outbox_bytes_) >= full_at();
+  void on_dispatched(const Command& command, Request& request) {
+    if (is_on_) {
+      count_write(command, request);
+    }
   }
-  bool is_exhausted() const {
-    return bytes_ != 0 && total_.bytes >= full_at() && total_.candidates == 0;
-  }
-  // The same if the partition had this size.
-  bool is_exhausted_at(PartitionId id, std::uint64_t partition_bytes) const;
-  // For a command in an ordered keyspace while the limit is reached. Returns null to let it
+  // Whether any pool is at its limit.
+  bool is_reached() const { return is_reached_; }
+  // For a command in an ordered keyspace while a limit is reached. Returns null to let it
   // proceed, a request that holds it until keys are evicted or earlier writes are applied, or the
   // error kOom.
   Result<RequestPtr> admit(const Session& session, const CommandSpec& spec, Args args);
   // The same for a forwarded command: false if it has to wait.
   Result<bool> admits(const Session& lane, const Command& command) const;
+  // For kv::Options::memory_refusal.
+  std::optional<Error> script_refusal(PartitionId id, std::uint64_t partition_bytes) const;
+  // For a write that cannot wait, or has waited too long.
+  Error refusal(KeyspaceId id) const;
 
  private:
-  // A limit in which no key fits is reached even without data. Applications test OOM that way.
-  std::uint64_t full_at() const { return bytes_ < kv::Table::kKeyOverhead ? 0 : bytes_; }
-  // Writes that are only queued, for example behind BLPOP, may never start: nobody waits for those.
-  bool must_wait() const {
-    return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
-  }
+  const std::shared_ptr<MemoryPool>& find(PartitionId id) const;
+  const std::shared_ptr<MemoryPool>& find(KeyspaceId id) const;
   // `queued` has the commands of the transaction, if this is its EXEC.
   Result<bool> admits(const Session& session, const CommandSpec& spec,
                       std::optional<ByteView> queued) const;
-  std::size_t candidates(std::size_t keys, std::size_t expiring) const;
+  void count_write(const Command& command, Request& request);
   void measure_all();
-  void measure(const Partition& partition);
-  std::uint64_t bytes_of(PartitionId id) const;
 
+  Runtime& runtime_;
+  const Metadata& metadata_;
   const Partitions& partitions_;
   const GroupDirectory& groups_;
-  std::uint64_t bytes_ = 0;
-  EvictionPolicy policy_;
-  Usage total_;
-  PendingWrites pending_;
-  std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
-  bool is_writing_ = false;
-  std::map<PartitionId, Usage> by_partition_;
+  std::shared_ptr<MemoryPool> shared_;
+  Pools pools_;  // includes the shared one
+  bool is_on_ = false;
+  bool is_reached_ = false;
   std::optional<std::uint64_t> measured_revision_;  // of the set of partitions and the reports
-  mutable std::optional<PartitionId> largest_;
-  CommandGate gate_;
 };
 
 }  // namespace kvorum::node

@@ -24,11 +24,18 @@ struct EvictionModule {
 
   // After the partitions have applied their entries.
   void drain();
+  // Whenever the keyspace table may have changed.
+  void on_metadata();
 
   MemoryLimit limit;
   AccessTracker access;
   EvictionCounter counter;
   Evictor evictor;
+
+ private:
+  void configure(std::uint64_t shared_bytes, EvictionPolicy shared_policy);
+
+  const Metadata& metadata_;
 };
 
 }  // namespace kvorum::node

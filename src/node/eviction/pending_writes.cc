@@ -32,16 +32,21 @@ constexpr std::uint64_t kMaxEstimateBytes = std::uint64_t{1} << 40;  // keeps su
 
 }  // namespace
 
-struct PendingWrites::Totals {
+struct PendingWrites::Tables {
   // What the writes in flight do to the keys of a bucket, which a later write may copy.
   struct Growth {
     std::uint64_t bytes = 0;
     std::uint32_t scripts = 0;
   };
 
+  std::array<Growth, kGrowthBuckets> buckets = {};
+  kv::Table no_keys{kv::Options().chunk_bytes};  // stands in for a locked partition
+};
+
+struct PendingWrites::Totals {
   std::uint64_t bytes = 0;
   boost::container::flat_map<PartitionId, std::uint64_t> finished;  // still part of `bytes`
-  std::array<Growth, kGrowthBuckets> buckets = {};
+  std::shared_ptr<Tables> tables;
 };
 
 class PendingWrites::Write {
@@ -64,7 +69,7 @@ class PendingWrites::Write {
     totals_->bytes += bytes;
   }
 
-  void grow(ByteView key, Totals::Growth growth) {
+  void grow(ByteView key, Tables::Growth growth) {
     growth.bytes = std::min(growth.bytes, kMaxEstimateBytes);
     auto& bucket = bucket_of(key);
     bucket.bytes += growth.bytes;
@@ -78,14 +83,14 @@ class PendingWrites::Write {
   }
 
  private:
-  Totals::Growth& bucket_of(ByteView key) const {
-    return totals_->buckets.at(checksum(key) % kGrowthBuckets);
+  Tables::Growth& bucket_of(ByteView key) const {
+    return totals_->tables->buckets.at(checksum(key) % kGrowthBuckets);
   }
 
   std::shared_ptr<Totals> totals_;
   PartitionId partition_;
   std::uint64_t bytes_ = 0;
-  boost::container::small_vector<std::pair<Totals::Growth*, Totals::Growth>, 1> keys_;
+  boost::container::small_vector<std::pair<Tables::Growth*, Tables::Growth>, 1> keys_;
 };
 
 class PendingWrites::Estimator {
@@ -205,8 +210,13 @@ class PendingWrites::Estimator {
   std::uint64_t absent_bytes_;
 };
 
-PendingWrites::PendingWrites()
-    : totals_(std::make_shared<Totals>()), no_keys_(kv::Options().chunk_bytes) {}
+PendingWrites::PendingWrites() : PendingWrites(std::make_shared<Tables>()) {}
+
+PendingWrites::PendingWrites(std::shared_ptr<Tables> tables) : totals_(std::make_shared<Totals>()) {
+  totals_->tables = std::move(tables);
+}
+
+PendingWrites PendingWrites::sibling() const { return PendingWrites(totals_->tables); }
 
 std::uint64_t PendingWrites::bytes() const { return totals_->bytes; }
 
@@ -214,7 +224,8 @@ std::shared_ptr<const void> PendingWrites::add(const Command& command, const Par
                                                std::uint64_t partition_bytes) {
   auto write = std::make_shared<Write>(totals_, partition.id());
   if (partition.is_locked()) {
-    Estimator(*write, no_keys_, partition_bytes + totals_->finished[partition.id()]).add(command);
+    Estimator(*write, totals_->tables->no_keys, partition_bytes + totals_->finished[partition.id()])
+        .add(command);
   } else {
     Estimator(*write, partition.machine().table(), 0).add(command);
   }

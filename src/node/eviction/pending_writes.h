@@ -14,6 +14,8 @@ namespace kvorum::node {
 class PendingWrites {
  public:
   PendingWrites();
+  // For another pool. It has its own total, and shares the large tables.
+  PendingWrites sibling() const;
 
   std::uint64_t bytes() const;
   // Counts the write until the result is destroyed and its partition has been measured again.
@@ -24,12 +26,14 @@ class PendingWrites {
   void on_measured(const Partitions& partitions);
 
  private:
+  struct Tables;
   struct Totals;
   class Write;
   class Estimator;
 
+  explicit PendingWrites(std::shared_ptr<Tables> tables);
+
   std::shared_ptr<Totals> totals_;  // requests can outlive this object
-  kv::Table no_keys_;               // stands in for a locked partition
 };
 
 }  // namespace kvorum::node

@@ -144,7 +144,8 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     held_since_ = since;
     return false;
   } else {
-    request = fail(is_throttled ? ErrorCode::kBusy : ErrorCode::kOom);
+    request = is_throttled ? fail(ErrorCode::kBusy)
+                           : tl::unexpected(all_.admission_->held_too_long(session_));
   }
   ++open_calls_;
   deps.runtime.pacer().on_request();

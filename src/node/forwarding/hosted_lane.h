@@ -97,6 +97,8 @@ class CallAdmission {
   // Returns the call's request, or null if it has to wait for eviction.
   virtual Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms,
                                    bool touches) = 0;
+  // The error for a call that has waited for the request timeout.
+  virtual Error held_too_long(const Session& lane) const = 0;
   // Changes a KV.ONCE write that may run only if its origin still waits for it. Returns whether it
   // did.
   virtual bool needs_confirmation(Command& once, PartitionId partition) = 0;

@@ -47,7 +47,7 @@ void PlacementReporter::report(const std::vector<const Keyspace*>& placed) {
   }));
   auto own = collect(placed);
   const auto now = deps_.runtime.now().mono;
-  if (now < send_at_ && !differs_in_state(own, sent_, deps_.limit.bytes() != 0)) {
+  if (now < send_at_ && !differs_in_state(own, sent_, deps_.limit.is_on())) {
     return;
   }
   if (deps_.disk.is_low()) {

@@ -118,6 +118,10 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
     return fail(ErrorCode::kRefused,
                 "conditions=local is not available until all nodes run this version");
   }
+  if (keyspace.maxmemory && !version_.allows(kKeyspaceLimitsSince)) {
+    return fail(ErrorCode::kRefused,
+                "maxmemory= is not available until all nodes run this version");
+  }
   if (keyspace.leader_zones != before.leader_zones) {
     const auto& list = deps_.metadata.keyspaces().members;
     if (auto valid = check_leader_zones(keyspace, list, version_); !valid) {

@@ -9,8 +9,10 @@ namespace kvorum::node {
 
 class CommandGate::HeldCommand final : public Request {
  public:
-  HeldCommand(CommandGate& gate, Args args)
-      : gate_(gate), command_(std::make_unique<Deferred>(args)) {
+  HeldCommand(CommandGate& gate, Args args, std::function<Error()> on_timeout)
+      : gate_(gate),
+        command_(std::make_unique<Deferred>(args)),
+        on_timeout_(std::move(on_timeout)) {
     timeout = gate.on_timeout_ ? gate.runtime_.options().request_timeout : kNoTimeout;
   }
 
@@ -32,15 +34,18 @@ class CommandGate::HeldCommand final : public Request {
     transaction_word(Invocation(args)) == "EXEC" && session.transaction.is_open()
         ? void(session.transaction = {})
         : session.transaction.refuse();
-    return gate_.on_timeout_;
+    return on_timeout_ ? on_timeout_() : gate_.on_timeout_;
   }
 
  private:
   CommandGate& gate_;
   std::unique_ptr<Deferred> command_;
+  std::function<Error()> on_timeout_;
 };
 
-RequestPtr CommandGate::hold(Args args) { return std::make_unique<HeldCommand>(*this, args); }
+RequestPtr CommandGate::hold(Args args, std::function<Error()> on_timeout) {
+  return std::make_unique<HeldCommand>(*this, args, std::move(on_timeout));
+}
 
 void CommandGate::wake_if_open() {
   if (!is_closed_()) {

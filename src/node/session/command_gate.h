@@ -20,7 +20,8 @@ class CommandGate {
   CommandGate(const CommandGate&) = delete;  // its requests refer to it
 
   // Queue the request as a setting, so that the connection's later commands wait behind it.
-  RequestPtr hold(Args args);
+  // `on_timeout` replaces the gate's error for this command.
+  RequestPtr hold(Args args, std::function<Error()> on_timeout = {});
   // Call it whenever the condition may have ended.
   void wake_if_open();
 

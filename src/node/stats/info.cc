@@ -87,6 +87,7 @@ status::Info Info::collect(Args sections, KeyspaceId selected,
       {"Keyspace", &Info::add_keyspaces},
       {"Kvorum", &Info::add_node},
       {"Levels", &Info::add_levels, false},
+      {"Limits", &Info::add_limits, false},
       {"History", &Info::add_history, false, false},  // too long for tools that poll INFO ALL
       {"Topology", &Info::add_topology, false},
       {"Staleness", &Info::add_staleness, false},
@@ -111,7 +112,7 @@ MemoryFigures Info::memory_figures() const {
   const auto& options = deps_.runtime.options();
   const auto process = options.process ? options.process() : ProcessFigures();
   auto& limit = deps_.eviction.limit;
-  limit.refresh();
+  limit.refresh_all();
   return {.resident = process.resident_bytes,
           .peak_resident = std::max(process.resident_bytes, process.peak_resident_bytes),
           .dataset = deps_.memory.used(),
@@ -119,13 +120,15 @@ MemoryFigures Info::memory_figures() const {
           .logical = limit.total().bytes,
           .keys = limit.total().keys,
           .is_above_budget = deps_.memory.is_exceeded(),
-          .is_at_maxmemory = limit.bytes() != 0 && limit.total().bytes >= limit.bytes()};
+          .is_at_maxmemory = std::ranges::any_of(limit.pools(), [](const auto& item) {
+            return item.second->bytes() != 0 && item.second->total().bytes >= item.second->bytes();
+          })};
 }
 
 void Info::reset_statistics() {
   deps_.statistics.reset(expired_keys(), lazily_freed_objects(deps_.partitions));
   deps_.levels.reset_refusals();
-  deps_.eviction.counter.reset_total();
+  deps_.eviction.counter.reset();
 }
 
 std::uint64_t Info::expired_keys() const {
@@ -182,14 +185,15 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
   const auto resident = sample.process.resident_bytes;
   const auto peak = std::max(resident, sample.process.peak_resident_bytes);
   auto& limit = deps_.eviction.limit;
-  limit.refresh();
+  limit.refresh_all();
+  const auto& pool = limit.pool_of(sample.selected);
   const auto& clients = deps_.sessions.memory();
   const auto plan = deps_.memory.plan();
   const bool has_budget = deps_.runtime.options().memory_budget != 0;
   const auto freed_before = deps_.statistics.counters().lazily_freed_before;
   const auto freed = std::max(lazily_freed_objects(deps_.partitions), freed_before) - freed_before;
   out.fields = {
-      {"used_memory", limit.total().bytes},
+      {"used_memory", pool.total().bytes},
       {"used_memory_rss", resident},
       {"used_memory_dataset", deps_.memory.used()},
       {"memory_budget", deps_.runtime.options().memory_budget},
@@ -202,7 +206,7 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"cold_rows", cold},
       {"cold_row_fetches", fetches},
       {"memory_above_budget", deps_.memory.is_exceeded()},
-      {"used_memory_human", human_size(limit.total().bytes)},
+      {"used_memory_human", human_size(pool.total().bytes)},
       {"used_memory_rss_human", human_size(resident)},
       {"used_memory_peak", peak},
       {"used_memory_peak_human", human_size(peak)},
@@ -210,14 +214,36 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"number_of_cached_scripts", scripts},
       {"lazyfree_pending_objects", awaiting_free},
       {"lazyfreed_objects", freed},
-      {"maxmemory", limit.bytes()},
-      {"maxmemory_human", human_size(limit.bytes())},
-      {"maxmemory_policy", limit.policy().name},
+      {"maxmemory", pool.bytes()},
+      {"maxmemory_human", human_size(pool.bytes())},
+      {"maxmemory_policy", pool.policy().name},
       {"maxmemory_clients", clients.limit() == SIZE_MAX ? 0 : clients.limit()},
       {"mem_clients_normal", clients.used()},
   };
   for (std::size_t i = 0; i < kClientMemoryFields.size(); ++i) {
     out.fields.emplace_back(kClientMemoryFields[i], clients.used(static_cast<MemoryKind>(i)));
+  }
+}
+
+void Info::add_limits(const Sample&, status::Section& out) const {
+  auto& limit = deps_.eviction.limit;
+  limit.refresh_all();
+  out.fields = {{"shared_used_memory", limit.shared().total().bytes},
+                {"shared_maxmemory", limit.shared().bytes()},
+                {"shared_maxmemory_policy", limit.shared().policy().name}};
+  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    if (keyspace.leaderless()) {
+      continue;
+    }
+    const auto& pool = limit.pool_of(keyspace.id);
+    status::Fields fields{{"keyspace", keyspace.name},
+                          {"scope", keyspace.maxmemory ? "own" : "shared"},
+                          {"used_memory", limit.usage_of(keyspace).bytes},
+                          {"maxmemory", pool.bytes()},
+                          {"maxmemory_policy", pool.policy().name},
+                          {"evicted_keys", deps_.eviction.counter.of(keyspace)}};
+    out.records.push_back(
+        {status::kLimitRecord, std::to_string(keyspace.id.value()), std::move(fields)});
   }
 }
 

@@ -81,6 +81,7 @@ class Info {
   void add_server(const Sample& sample, status::Section& out) const;
   void add_clients(const Sample& sample, status::Section& out) const;
   void add_memory(const Sample& sample, status::Section& out) const;
+  void add_limits(const Sample&, status::Section& out) const;
   void add_persistence(const Sample&, status::Section& out) const;
   void add_stats(const Sample& sample, status::Section& out) const;
   void add_replication(const Sample& sample, status::Section& out) const;

@@ -1,10 +1,10 @@
-#include "node/eviction/policy.h"
+#include "model/eviction_policy.h"
 
 #include <string>
 
 #include "base/ascii.h"
 
-namespace kvorum::node {
+namespace kvorum {
 
 Result<EvictionPolicy> parse_eviction_policy(ByteView text) {
   using enum EvictionPolicy::Order;
@@ -28,4 +28,4 @@ Result<EvictionPolicy> parse_eviction_policy(ByteView text) {
   return fail(ErrorCode::kGeneric, "argument(s) must be one of the following: {}", names);
 }
 
-}  // namespace kvorum::node
+}  // namespace kvorum

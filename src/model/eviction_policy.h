@@ -1,4 +1,4 @@
-// The values of the settings maxmemory and maxmemory-policy.
+// The values of maxmemory-policy.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 
-namespace kvorum::node {
+namespace kvorum {
 
 struct EvictionPolicy {
   enum class Order : std::uint8_t { kNone, kLru, kLfu, kRandom, kTtl };
@@ -16,8 +16,9 @@ struct EvictionPolicy {
   bool only_volatile = false;
 
   bool tracks_access() const { return order == Order::kLru || order == Order::kLfu; }
+  friend bool operator==(const EvictionPolicy&, const EvictionPolicy&) = default;
 };
 
 Result<EvictionPolicy> parse_eviction_policy(ByteView text);
 
-}  // namespace kvorum::node
+}  // namespace kvorum

@@ -1,0 +1,150 @@
+#include "node/eviction/eviction_quota.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/mutant.h"
+#include "node/ordered/partition.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr Duration kQuotaLife = 250ms;
+constexpr Duration kColdnessLife = 1s;
+// With kColdnessLife, longer than an election, and shorter than the default request timeout.
+constexpr Duration kMaxColdnessWait = 1500ms;
+constexpr std::uint64_t kReportFromPercent = 75;
+constexpr std::size_t kColdnessSamples = 256;
+constexpr double kWholeShare = 0.99;
+
+}  // namespace
+
+bool EvictionQuota::follows_coldness() const {
+  return pool_.is_distributed() && pool_.by_partition().size() > 1 &&
+         pool_.policy().order != EvictionPolicy::Order::kRandom &&
+         cluster_.version.allows(kKeyspaceLimitsSince) && !KVORUM_MUTANT(kEvictBySize);
+}
+
+bool EvictionQuota::is_report_due() const {
+  return runtime_.now().mono >= report_at_ && follows_coldness() && pool_.total().candidates > 0 &&
+         pool_.total().bytes >= pool_.percent(kReportFromPercent);
+}
+
+void EvictionQuota::report(const VictimSampler& sampler, Led led) {
+  const auto now = runtime_.now().mono;
+  if (std::exchange(report_at_, now + kQuotaLife) + kColdnessLife < now) {
+    incomplete_since_.reset();  // no report was expected meanwhile
+  }
+  ColdnessReport own{pool_.id(), pool_.policy().name};
+  for (auto* partition : led) {
+    if (VictimSampler::can_sample(*partition)) {
+      own.partitions.push_back(partition->id());
+    }
+  }
+  if (!own.partitions.empty()) {
+    std::vector<WorthClass> classes;
+    for (const auto& one : sampler.sorted(pool_, led, kColdnessSamples)) {
+      const auto bytes = one.partition->machine().table().logical_bytes(*one.row);
+      classes.push_back({one.worth, one.weight * static_cast<double>(bytes)});
+    }
+    own.quantiles = worth_quantiles(classes);
+    const auto encoded = own.encode();
+    for (const auto node : cluster_.membership.connected_nodes()) {
+      cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, encoded});
+    }
+    on_report(runtime_.self(), std::move(own));
+  }
+  check_reports();
+}
+
+void EvictionQuota::on_report(NodeId from, ColdnessReport report) {
+  std::erase_if(report.partitions,
+                [this](PartitionId id) { return !pool_.by_partition().contains(id); });
+  std::ranges::sort(report.partitions);
+  for (auto& [node, earlier] : reports_) {  // their leader may have changed
+    std::erase_if(earlier.report.partitions, [&](PartitionId id) {
+      return std::ranges::binary_search(report.partitions, id);
+    });
+  }
+  reports_[from] = {std::move(report), runtime_.now().mono + kColdnessLife};
+}
+
+void EvictionQuota::check_reports() {
+  const auto now = runtime_.now().mono;
+  std::erase_if(reports_, [&](const auto& item) {
+    return now >= item.second.until || item.second.report.policy != pool_.policy().name;
+  });
+  std::size_t covered = 0;
+  for (const auto& [node, received] : reports_) {
+    for (const auto id : received.report.partitions) {
+      covered += pool_.usage_of(id).candidates;
+    }
+  }
+  if (covered >= pool_.total().candidates) {
+    incomplete_since_.reset();
+  } else if (!incomplete_since_) {
+    incomplete_since_ = now;
+  }
+}
+
+std::optional<EvictionShare> EvictionQuota::next_share(Led led, std::uint64_t excess) {
+  std::uint64_t all = 0;
+  for (const auto& [id, usage] : pool_.by_partition()) {
+    all += usage.evictable_bytes();
+  }
+  std::uint64_t own = 0;
+  for (const auto* partition : led) {
+    own += pool_.usage_of(partition->id()).evictable_bytes();
+  }
+  if (own == all || !follows_coldness()) {
+    return EvictionShare{static_cast<double>(own) / std::max(static_cast<double>(all), 1.0)};
+  }
+  // The silent partitions may have the coldest keys, so others go only to let writes proceed.
+  check_reports();
+  if (incomplete_since_ && (pool_.total().bytes < pool_.bytes() ||
+                            runtime_.now().mono - *incomplete_since_ < kMaxColdnessWait)) {
+    return std::nullopt;
+  }
+  std::vector<WorthClass> classes;
+  for (const auto& [node, received] : reports_) {
+    const auto& quantiles = received.report.quantiles;
+    double bytes = 0;  // as of now, because a burst of writes can multiply them
+    for (const auto id : received.report.partitions) {
+      bytes += static_cast<double>(pool_.usage_of(id).evictable_bytes());
+    }
+    for (const auto worth : quantiles) {
+      classes.push_back(
+          {worth, bytes / static_cast<double>(quantiles.size()), node == runtime_.self()});
+    }
+  }
+  return share_of_coldest(std::move(classes), excess);
+}
+
+// The quota holds until the others have reported their evictions, or each node would free it all.
+std::uint64_t EvictionQuota::own_excess(Led led, std::uint64_t excess) {
+  MemoryPool::Usage own;
+  for (const auto* partition : led) {
+    own += pool_.usage_of(partition->id());
+  }
+  if (own.candidates == 0) {
+    return 0;
+  }
+  if (quota_partitions_ != led.size() || runtime_.now().mono >= quota_until_) {
+    const auto share = next_share(led, excess);
+    if (!share) {
+      return 0;
+    }
+    share_ = *share;
+    const auto to_free = static_cast<std::uint64_t>(share_.part * static_cast<double>(excess)) + 1;
+    quota_ = own.bytes - std::min(own.bytes, to_free);
+    quota_until_ = runtime_.now().mono + kQuotaLife;
+    quota_partitions_ = led.size();
+  }
+  if (share_.part >= kWholeShare) {
+    return excess;
+  }
+  return share_.part > 0 ? std::min(excess, own.bytes - std::min(own.bytes, quota_)) : 0;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,99 @@
+// The partitions under one maxmemory limit: those of a keyspace with its own, or all the others.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "kv/storage/table.h"
+#include "model/eviction_policy.h"
+#include "node/eviction/pending_writes.h"
+#include "node/ordered/group_directory.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/command_gate.h"
+
+namespace kvorum::node {
+
+// The first partition of a keyspace with its own limit, which no later keyspace can have.
+using PoolId = PartitionId;
+inline constexpr PoolId kSharedPool{};
+
+class MemoryPool {
+ public:
+  struct Usage {
+    std::uint64_t bytes = 0;
+    std::size_t keys = 0;
+    std::size_t candidates = 0;  // keys that the policy may evict
+
+    // An estimate, under a volatile policy.
+    std::uint64_t evictable_bytes() const {
+      return bytes / std::max<std::size_t>(keys, 1) * candidates;
+    }
+    Usage& operator+=(const Usage& other);
+  };
+
+  MemoryPool(Runtime& runtime, PoolId id, PendingWrites pending);
+
+  PoolId id() const { return id_; }
+  void set_bytes(std::uint64_t bytes) { bytes_ = bytes; }
+  void set_policy(const EvictionPolicy& policy) { policy_ = policy; }
+  std::uint64_t bytes() const { return bytes_; }  // 0: no limit
+  std::uint64_t percent(std::uint64_t part) const { return bytes_ - bytes_ / 100 * (100 - part); }
+  const EvictionPolicy& policy() const { return policy_; }
+
+  const Usage& total() const { return total_; }
+  const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
+  Usage usage_of(PartitionId id) const;
+  // Whether some of the sizes may come from reports.
+  bool is_distributed() const { return is_distributed_; }
+  // The pool must have a partition.
+  PartitionId largest() const;
+
+  // Removes all partitions, and returns them.
+  std::map<PartitionId, Usage> take_partitions();
+  // Takes the size from the report if there is one.
+  void add_partition(PartitionId id, Usage known, const GroupReport* report);
+  void measure(const Partition& partition);
+
+  // Each refresh passes all partitions with work to note_writes(). Its end resumes held writes.
+  void begin_refresh();
+  void note_writes(Partition& partition);
+  void end_refresh(const Partitions& partitions);
+
+  const PendingWrites& pending() const { return pending_; }
+  void on_dispatched(const Command& command, Request& request);
+  bool is_reached() const {
+    return bytes_ != 0 && total_.bytes + std::max(pending_.bytes(), outbox_bytes_) >= full_at();
+  }
+  bool is_exhausted() const {
+    return bytes_ != 0 && total_.bytes >= full_at() && total_.candidates == 0;
+  }
+  // The same if the partition had this size.
+  bool is_exhausted_at(PartitionId id, std::uint64_t partition_bytes) const;
+  // Writes that are only queued, for example behind BLPOP, may never start: nobody waits for those.
+  bool must_wait() const {
+    return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
+  }
+  CommandGate& gate() { return gate_; }
+
+ private:
+  // A limit in which no key fits is reached even without data. Applications test OOM that way.
+  std::uint64_t full_at() const { return bytes_ < kv::Table::kKeyOverhead ? 0 : bytes_; }
+  std::size_t candidates(std::size_t keys, std::size_t expiring) const;
+
+  PoolId id_;
+  std::uint64_t bytes_ = 0;
+  EvictionPolicy policy_;
+  Usage total_;
+  PendingWrites pending_;
+  std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
+  bool is_writing_ = false;
+  bool is_distributed_ = false;
+  std::map<PartitionId, Usage> by_partition_;
+  mutable std::optional<PartitionId> largest_;
+  CommandGate gate_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,178 @@
+// A maxmemory for each keyspace, and the shared limit across placed keyspaces.
+#include "node/tests/placement_fixture.h"
+#include "node/version.h"
+
+namespace kvorum::node::keyspace_limits_test {
+namespace {
+
+using testing::AllOf;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::Not;
+using testing::StartsWith;
+
+class KeyspaceLimits : public PlacementFixture {
+ protected:
+  // Database n has the partition n + 1.
+  void start_with(std::uint32_t count, std::uint32_t version = kNewestVersion) {
+    const auto tune = [](Options& options) {
+      options.main.partitions = 1;
+      options.databases = 3;
+    };
+    start(count, tune, version);
+  }
+  std::string admin(const std::string& line) { return cluster->ask(any(), line); }
+  void alter(const std::string& options) {
+    ASSERT_EQ(admin("KV.KEYSPACE ALTER " + options), "OK");
+    settle();
+  }
+  TestClient in(const std::string& keyspace, std::uint32_t at = 1) {
+    return {*cluster, at, keyspace};
+  }
+  // Each key has a logical size of 1,000 bytes.
+  static std::string set(int number) {
+    return fmt::format("SET k{:03} {}", number, std::string(948, 'v'));
+  }
+  void fill(TestClient writer, int count) {
+    for (int i = 0; i < count; ++i) {
+      ASSERT_EQ(writer.ask(set(i)), "OK") << i;
+      cluster->run_for(10ms);
+    }
+    cluster->run_for(1s);
+  }
+  int size_of(const std::string& keyspace) { return std::stoi(in(keyspace).ask("DBSIZE")); }
+};
+
+TEST_F(KeyspaceLimits, InvalidOptionsChangeNothing) {
+  start_with(3);
+  const auto before = encode(table());
+  for (const std::string options :
+       {"maxmemory=", "maxmemory=-1", "maxmemory=lots", "maxmemory=1mb maxmemory-policy=lru",
+        "maxmemory-policy=allkeys-lru", "maxmemory-policy=allkeys-lru maxmemory=shared"}) {
+    EXPECT_THAT(admin("KV.KEYSPACE ALTER db1 " + options), StartsWith("-ERR")) << options;
+    EXPECT_THAT(admin("KV.KEYSPACE CREATE k " + options), StartsWith("-ERR")) << options;
+  }
+  EXPECT_THAT(admin("KV.KEYSPACE CREATE k leaderless maxmemory=1mb"), HasSubstr("only ordered"));
+  EXPECT_EQ(encode(table()), before);
+}
+
+TEST_F(KeyspaceLimits, AnOlderClusterRefusesThem) {
+  start_with(3, kKeyspaceLimitsSince - 1);
+  EXPECT_THAT(admin("KV.KEYSPACE ALTER db1 maxmemory=0"), HasSubstr("until all nodes"));
+  EXPECT_THAT(admin("KV.KEYSPACE CREATE k maxmemory=1mb"), HasSubstr("until all nodes"));
+}
+
+TEST_F(KeyspaceLimits, ACacheEvictsOnlyItsOwnKeysAndReportsThem) {
+  start_with(3);
+  ASSERT_EQ(admin("CONFIG SET maxmemory 30000 maxmemory-policy allkeys-lfu"), "OK");
+  alter("db1 maxmemory-policy=allkeys-lru maxmemory=50000");
+  alter("db2 maxmemory=0");
+  fill(in("main"), 20);
+  fill(in("db2"), 60);
+  fill(in("db1", 2), 150);
+  EXPECT_EQ(size_of("main"), 20);
+  EXPECT_EQ(size_of("db2"), 60);
+  EXPECT_EQ(size_of("db1"), 48);
+  EXPECT_THAT(admin("KV.KEYSPACE DESCRIBE db1"),
+              HasSubstr(R"("used-memory" 48000 "evicted-keys" 102)"));
+  EXPECT_THAT(in("db1").ask("INFO memory"),
+              AllOf(HasSubstr("used_memory:48000\r"), HasSubstr("maxmemory:50000\r"),
+                    HasSubstr("maxmemory_policy:allkeys-lru")));
+  EXPECT_THAT(in("db2").ask("INFO memory"), HasSubstr("maxmemory_policy:noeviction"));
+  EXPECT_THAT(admin("INFO limits"),
+              AllOf(HasSubstr("shared_used_memory:20000\r"),
+                    HasSubstr("limit2:keyspace=db2,scope=own,used_memory=60000")));
+}
+
+TEST_F(KeyspaceLimits, AFullKeyspaceRefusesOnlyItsOwnWritesOnEveryNode) {
+  start_with(4);
+  alter("db1 replicas=3");
+  alter("db1 maxmemory=10000");
+  auto early = in("db1", outsider(2));
+  early.packet({"MULTI", "SET a 1"});
+  fill(in("db1", outsider(2)), 10);
+  const auto is_refusal =
+      AllOf(HasSubstr("OOM command not allowed when used memory > 'maxmemory'."),
+            HasSubstr("KV.KEYSPACE ALTER db1 maxmemory="));
+  EXPECT_THAT(early.ask("EXEC"), AllOf(StartsWith("-EXECABORT"), is_refusal));
+  for (const auto at : nodes) {
+    for (const auto* line : {"SET a 1", "COPY k000 c", "EVAL return(redis.call('SET','a',1)) 0"}) {
+      EXPECT_THAT(in("db1", at).ask(line), is_refusal) << at << line;
+      EXPECT_THAT(in("db2", at).ask(line), Not(StartsWith("-"))) << at << line;
+    }
+  }
+  EXPECT_EQ(early.ask("DEL k000"), "1");
+  cluster->run_for(500ms);
+  EXPECT_EQ(early.ask("SET a 1"), "OK");
+}
+
+TEST_F(KeyspaceLimits, HeldWritesStopNoNeighbourAndOutliveTheirLimit) {
+  start_with(3);
+  fill(in("db1"), 20);
+  auto held = in("db1");
+  for (const auto at : nodes) {
+    cluster->deaf.emplace(NodeId(at), PartitionId(2));
+  }
+  alter("db1 maxmemory=10000 maxmemory-policy=allkeys-lru");
+  EXPECT_THAT(held.ask("SET a 1"), AllOf(StartsWith("-OOM"), HasSubstr("Keyspace 'db1'")));
+  held.send("SET a 1");
+  EXPECT_THAT(in("db2").packet({"SET a 1", "SET b 1"}), ElementsAre("OK", "OK"));
+  alter("db1 maxmemory=shared");
+  cluster->deaf.clear();
+  cluster->run_for(5s);
+  EXPECT_EQ(held.last(), "OK");
+}
+
+TEST_F(KeyspaceLimits, ADroppedKeyspaceNeverCountsAsShared) {
+  start_with(4);
+  alter("db1 replicas=3");
+  alter("db1 maxmemory=0");
+  ASSERT_EQ(admin("CONFIG SET maxmemory 20000 maxmemory-policy allkeys-random"), "OK");
+  fill(in("main"), 10);
+  fill(in("db1"), 50);
+  ASSERT_EQ(admin("KV.KEYSPACE DROP db1"), "OK");
+  settle();
+  EXPECT_EQ(size_of("main"), 10);
+}
+
+TEST_F(KeyspaceLimits, TheySurviveARestartAndARestore) {
+  start_with(3);
+  ASSERT_EQ(admin("KV.KEYSPACE CREATE k maxmemory=5k maxmemory-policy=volatile-ttl"), "OK");
+  fill(in("k"), 5);
+  restart_all();
+  EXPECT_THAT(in("k").ask("SET a 1"), HasSubstr("own limit of 5000 bytes (volatile-ttl)"));
+  restore(download(1));
+  EXPECT_THAT(in("k").ask("SET a 1"), HasSubstr("own limit of 5000 bytes (volatile-ttl)"));
+}
+
+TEST_F(KeyspaceLimits, TheSharedLimitSparesTheHotKeysOfAnotherLeader) {
+  start_with(5);
+  alter("db1 replicas=3");
+  alter("db2 replicas=3");
+  const auto first = holders(2).front();
+  const auto second = holders(3).back() != first ? holders(3).back() : holders(3).front();
+  auto sessions = in("db1", first);
+  auto cache = in("db2", second);
+  sessions.ask("KV.LEAD");
+  cache.ask("KV.LEAD");
+  ASSERT_EQ(admin("CONFIG SET maxmemory 100000 maxmemory-policy allkeys-lru"), "OK");
+  fill(sessions, 30);
+  ASSERT_NE(leader(2), leader(3));
+  std::string touch = "TOUCH";
+  for (int i = 0; i < 30; ++i) {
+    touch += fmt::format(" k{:03}", i);
+  }
+  for (int i = 0; i < 200; ++i) {
+    ASSERT_EQ(sessions.ask(touch), "30") << i;
+    ASSERT_EQ(cache.ask(set(i)), "OK");
+    cluster->run_for(50ms);
+  }
+  EXPECT_LE(size_of("db2"), 70);
+  // A limit below the size of the hot keys takes those too.
+  ASSERT_EQ(admin("CONFIG SET maxmemory 20000"), "OK");
+  cluster->run_for(3s);
+  EXPECT_LT(size_of("db1") + size_of("db2"), 20);
+}
+
+}  // namespace
+}  // namespace kvorum::node::keyspace_limits_test
