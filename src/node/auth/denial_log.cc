@@ -11,10 +11,17 @@ namespace {
 
 constexpr std::size_t kKeptDenials = 128;
 constexpr Duration kSameDenial = 60s;
+constexpr std::size_t kMaxDenialFieldBytes = 4096;
 
 }  // namespace
 
 void DenialLog::add(Entry entry) {
+  for (auto* const field : {&entry.object, &entry.user, &entry.client}) {
+    if (field->size() > kMaxDenialFieldBytes) {
+      field->resize(kMaxDenialFieldBytes);
+      field->shrink_to_fit();
+    }
+  }
   for (auto& one : entries_) {
     if (one.reason == entry.reason && one.context == entry.context && one.object == entry.object &&
         one.user == entry.user && entry.last - one.last < kSameDenial) {

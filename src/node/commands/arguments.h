@@ -41,11 +41,11 @@ class ArgumentBlocks {
     char* data() const { return block->bytes.get() + offset; }
   };
 
+  static constexpr std::size_t kBlockBytes = 2048;
+
   Kept allocate(std::size_t size);
 
  private:
-  static constexpr std::size_t kBlockBytes = 2048;
-
   boost::intrusive_ptr<Block> open_;
   std::size_t used_ = 0;
 };

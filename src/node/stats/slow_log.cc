@@ -65,6 +65,13 @@ void reply_lines(const ByteView (&lines)[N], ReplyWriter& reply) {
 
 }  // namespace
 
+// Its arguments keep a whole block alive.
+std::size_t SlowLog::Entry::memory_bytes() const {
+  const auto block = std::max<std::size_t>(brief.all.size, ArgumentBlocks::kBlockBytes);
+  return sizeof(Entry) + client.address.size() + client.name.size() +
+         (brief.all.size > 0 ? block : 0);
+}
+
 void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>& client) {
   const auto seconds = now.wall.value() / 1000;
   const auto microseconds = [end](Instant arrived) {
@@ -81,7 +88,11 @@ void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>
     if (is_slow(*one) && slow_left-- <= settings.most_kept) {
       entries_.push_front({next_id_, seconds, microseconds(one->arrived), one->brief,
                            client(one->conn), one->keyspace});
-      entries_.resize(std::min(entries_.size(), static_cast<std::size_t>(settings.most_kept)));
+      bytes_ += entries_.front().memory_bytes();
+      while (std::ssize(entries_) > settings.most_kept || bytes_ > kMaxBytes) {
+        bytes_ -= entries_.back().memory_bytes();
+        entries_.pop_back();
+      }
     }
     next_id_ += is_slow(*one) ? 1 : 0;
   }
@@ -125,6 +136,7 @@ void SlowLog::slowlog(std::span<const ByteView> args, const Filter& shows, Reply
   }
   if (*word == "RESET") {
     entries_.clear();
+    bytes_ = 0;
     return reply.status("OK");
   }
   const auto count = args.size() == 3 ? kv::parse_integer(args[2]) : kShownEntries;

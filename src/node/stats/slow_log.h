@@ -33,6 +33,9 @@ class SlowLog {
   // Whether the asking client may see a request that was sent in that keyspace. Null: it sees all.
   using Filter = std::function<bool(const CommandSpec&, KeyspaceId)>;
 
+  // Of the entries, however many slowlog-max-len allows.
+  static constexpr std::size_t kMaxBytes = std::size_t{16} << 20;
+
   Settings settings;
 
   void answered(const Brief& brief, Instant arrived, ConnId conn, KeyspaceId keyspace = {}) {
@@ -62,6 +65,8 @@ class SlowLog {
     Brief brief;
     Client client;
     KeyspaceId keyspace;
+
+    std::size_t memory_bytes() const;
   };
   struct Spike {
     std::int64_t seconds = 0;
@@ -80,6 +85,7 @@ class SlowLog {
 
   std::vector<Answered> open_;  // in this turn
   std::deque<Entry> entries_;   // the newest first
+  std::size_t bytes_ = 0;
   std::int64_t next_id_ = 0;
   std::deque<Spike> spikes_;  // the oldest first
   std::int64_t longest_ms_ = 0;
