@@ -24,6 +24,7 @@ namespace kvorum::kv {
 struct NodeClient {
   std::uint64_t next = 1;  // the number expected of the next command
 
+  static std::size_t reply_bytes() { return 0; }
   void save(Bytes& out) const;
   bool load(Reader& reader);
 };
@@ -36,6 +37,10 @@ struct OnceClient {
   Bytes owner;  // the user who opened it; empty if that was before cluster version 6
 
   bool admits(ByteView user) const { return owner.empty() || owner == user; }
+  std::size_t reply_bytes() const {
+    constexpr std::size_t kNodeBytes = 80;
+    return bytes + kNodeBytes * replies.size();
+  }
   void raise_mark(std::uint64_t to);
   void keep(std::uint64_t seq, Bytes reply);
   // A refusal binds only the attempts that were made without knowing of it. It is kept with the
@@ -66,6 +71,7 @@ class ClientTable {
         table_.remove(id);
         if (slot) {
           table_.idle_.insert({slot->last_use, id});
+          table_.reply_bytes_ += slot->reply_bytes;
           table_.clients_.emplace(id, std::move(*slot));
         }
       }
@@ -93,6 +99,14 @@ class ClientTable {
     return at == clients_.end() ? nullptr : &at->second.client;
   }
   std::size_t size() const { return clients_.size(); }
+  // The memory of all stored replies. Call recount() after changing those of a client.
+  std::size_t reply_bytes() const { return reply_bytes_; }
+  void recount(ClientId id) {
+    if (const auto at = clients_.find(id); at != clients_.end()) {
+      const auto bytes = at->second.client.reply_bytes();
+      reply_bytes_ += bytes - std::exchange(at->second.reply_bytes, bytes);
+    }
+  }
 
   // The client at work at `now`: made if it is not there, and no longer idle.
   Client& touch(ClientId id, WallMs now) {
@@ -119,6 +133,7 @@ class ClientTable {
     }
     note(id);
     removed_.push_back(id);
+    reply_bytes_ -= at->second.reply_bytes;
     idle_.erase({at->second.last_use, id});
     clients_.erase(at);
     return true;
@@ -175,11 +190,13 @@ class ClientTable {
       return false;
     }
     if (const auto at = clients_.find(id); at != clients_.end()) {
+      reply_bytes_ -= at->second.reply_bytes;
       idle_.erase({at->second.last_use, id});
       clients_.erase(at);
     }
     idle_.insert({slot.last_use, id});
     clients_.emplace(id, std::move(slot));
+    recount(id);
     return true;
   }
 
@@ -188,6 +205,7 @@ class ClientTable {
   struct Slot {
     Client client;
     WallMs last_use;
+    std::size_t reply_bytes = 0;  // as last counted
     bool dirty = false;
     mutable std::optional<std::uint64_t> digest;
 
@@ -210,6 +228,7 @@ class ClientTable {
   std::map<ClientId, Slot> clients_;
   std::set<std::pair<WallMs, ClientId>> idle_;  // by last use; by id where that is the same
   std::vector<ClientId> removed_;
+  std::size_t reply_bytes_ = 0;
 };
 
 }  // namespace kvorum::kv

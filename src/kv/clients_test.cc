@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/kept_reply.h"
+#include "kv/storage/table.h"
 #include "kv/test_log.h"
 
 namespace kvorum::kv::clients_test {
@@ -53,6 +54,24 @@ TEST_F(OnceTest, TheOwnerSurvivesARestart) {
   EXPECT_EQ(log_.apply(close_client(5)), kUnknownText);
   EXPECT_EQ(log_.apply(incr_as("sue", 1)), first);
   EXPECT_EQ(machine_.get("n"), "1");
+}
+
+TEST_F(OnceTest, StoredRepliesCountAsMemoryUntilTheyAreForgotten) {
+  const auto stored = [this] { return machine_.memory_bytes() - machine_.table().memory_bytes(); };
+  const Spec get{Op::kGet, {"k"}};
+  log_.apply(Spec{Op::kSet, {"k", Bytes(5000, 'v')}});
+  log_.apply(open_client(5));
+  log_.apply(once(5, 1, get));
+  const auto bytes = stored();
+  EXPECT_GT(bytes, 5000U);
+  const auto store = store::open_mem();
+  checkpoint(machine_, *store);
+  machine_ = reload(*store, options_);
+  EXPECT_EQ(stored(), bytes);
+  log_.apply(once(5, 2, incr(), "2"));
+  EXPECT_LT(stored(), 200U);
+  log_.apply(close_client(5));
+  EXPECT_EQ(stored(), 0U);
 }
 
 TEST_F(OnceTest, AClientWithoutOwnerCannotBeTakenOver) {

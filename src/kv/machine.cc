@@ -286,6 +286,7 @@ void Machine::State::execute_for_client(const Command& command, Place place,
   }
   if (is_once(command.op)) {
     once(command, place, run_inner);
+    once_clients.recount(id);
   } else if (closes_client(command)) {
     place.reply.integer(once_clients.remove(id) ? 1 : 0);
   } else {
@@ -450,8 +451,10 @@ Generation Machine::generation() const { return state_->generation; }
 
 std::size_t Machine::key_bytes() const { return state_->table.key_bytes(); }
 
+std::size_t Machine::once_bytes() const { return state_->once_clients.reply_bytes(); }
+
 std::size_t Machine::memory_bytes() const {
-  auto bytes = state_->table.memory_bytes() + state_->scripts.loaded_bytes();
+  auto bytes = state_->table.memory_bytes() + state_->scripts.loaded_bytes() + once_bytes();
   for (const auto& rows : state_->garbage) {
     bytes += rows.memory_bytes();
   }

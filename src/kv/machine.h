@@ -186,6 +186,7 @@ class Machine {
   WallMs log_time() const;
   std::size_t size() const;          // live rows
   std::size_t memory_bytes() const;  // estimate of what the rows take
+  std::size_t once_bytes() const;    // of that, the stored replies of KV.ONCE
   std::size_t key_bytes() const;     // of that, what cannot be evicted
   std::optional<WallMs> next_deadline()
       const;  // of the key or field that expires first: the leader then proposes an empty entry

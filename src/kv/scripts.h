@@ -48,6 +48,7 @@ class Scripts {
   std::size_t loaded_bytes() const { return pinned_bytes_ + library_bytes_; }
   std::size_t library_bytes() const { return library_bytes_; }
   static std::size_t loaded_size(ByteView text, const script::Library& content = {});
+  std::size_t cached_bytes() const { return cached_bytes_; }
   std::size_t text_count() const { return texts_.size(); }
   void forget_texts();
   // The entry that last cached a text in this process.

@@ -84,6 +84,30 @@ bool is_keyless_script(const Command& command) {
                              : kv::holds_script(command) && !slot_of_any_key(command);
 }
 
+// Its next log entry closes them all.
+bool has_only_idle_clients(const Partition& partition, const Runtime& runtime) {
+  return partition.machine().log_time() + runtime.options().kv.client_idle_ms <
+         partition.clock().at(runtime.now().mono);
+}
+
+// A stored reply can be neither dropped nor refused, so the limit stops new KV.ONCE clients.
+Result<void> check_once_room(const Keyspace& keyspace, const OrderedRead::Deps& deps) {
+  std::size_t bytes = 0;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto* const partition = deps.partitions.find(id);
+    bytes += partition != nullptr && !has_only_idle_clients(*partition, deps.runtime)
+                 ? partition->machine().once_bytes()
+                 : 0;
+  }
+  if (bytes < once_reply_limit(deps.runtime.options().memory_budget)) {
+    return {};
+  }
+  return fail(ErrorCode::kOom,
+              "the stored KV.ONCE replies of keyspace '{}' take {} bytes on node {}; close unused "
+              "client ids with KV.ONCE CLOSE",
+              keyspace.name, bytes, deps.runtime.self().value());
+}
+
 }  // namespace
 
 bool covers_everything(Op op) {
@@ -91,6 +115,11 @@ bool covers_everything(Op op) {
 }
 
 inline Result<void> Router::check_room(const Keyspace& keyspace, const Command& command) const {
+  if (opens_or_closes_client(command.op) && !closes_client(command)) [[unlikely]] {
+    if (auto fits = check_once_room(keyspace, deps_.ordered_reads); !fits) {
+      return fits;
+    }
+  }
   if (is_write(command.op) && !deps_.disk.accepts(command)) {
     return tl::unexpected(deps_.disk.refusal());
   }

@@ -283,7 +283,8 @@ std::uint64_t Partition::logical_bytes() const {
 }
 
 std::size_t Partition::memory_bytes() const {
-  return machine().memory_bytes() + integrity_.memory_bytes() + snapshots_.memory_bytes();
+  return machine().memory_bytes() + machine().scripts().cached_bytes() + integrity_.memory_bytes() +
+         snapshots_.memory_bytes();
 }
 
 void Partition::fetch(Output& out) {

@@ -52,7 +52,9 @@ class RepairTarget {
   const kv::Machine::Record& record() const { return state_.record; }
   NodeId source() const { return source_; }
   Repaired take() { return std::move(state_); }
-  std::size_t memory_bytes() const { return state_.machine ? state_.machine->memory_bytes() : 0; }
+  std::size_t memory_bytes() const {
+    return backlog_bytes_ + (state_.machine ? state_.machine->memory_bytes() : 0);
+  }
 
  private:
   Result<void> load(const IntegrityMessage& message, bool cold, store::Batch& batch);

@@ -48,6 +48,18 @@ constexpr MemoryPlan plan_memory(std::size_t budget) {
           .unwritten_bytes = std::clamp(all / 16, 8 * kMiB, 64 * kMiB)};
 }
 
+// Limits of what leaderless keyspaces keep besides their records. Both count towards the budget.
+constexpr std::size_t conflict_list_limit(std::size_t budget) {
+  return std::clamp<std::size_t>(budget == 0 ? SIZE_MAX : budget / 16, 4 << 20, 64 << 20);
+}
+constexpr std::size_t hint_limit(std::size_t budget) {
+  return std::clamp<std::size_t>(budget == 0 ? SIZE_MAX : budget / 4, 8 << 20, 96 << 20);
+}
+// Of one keyspace's stored KV.ONCE replies.
+constexpr std::size_t once_reply_limit(std::size_t budget) {
+  return budget == 0 ? SIZE_MAX : std::max<std::size_t>(budget / 4, 16 << 20);
+}
+
 // The default limits of a node. 0: none.
 struct MemoryShares {
   std::size_t budget = 0;  // for keys and values
