@@ -1,7 +1,7 @@
 kvorum_library(dynamo
   SOURCES agreement.cc
           answers.cc causal.cc clock.cc cold.cc core.cc cover.cc cut.cc disk.cc forward.cc get.cc
-          client_context.cc frontier.cc frontier_requests.cc frontiers.cc
+          client_context.cc conflict_list.cc frontier.cc frontier_requests.cc frontiers.cc
           hints.cc impl.cc light.cc move.cc outbox.cc partition.cc put.cc reconcile.cc repair.cc
           plain_records.cc rounds.cc schedule.cc stable_cut.cc table.cc table_ranges.cc
           table_records.cc timers.cc token.cc unconfirmed.cc version.cc
@@ -14,7 +14,7 @@ kvorum_library(dynamo
   DEPS base model quorum
   LONG_TESTS */Chaos.* MergeFaults.* MergeModel.* LifetimesModel.*
   TESTS causal_test.cc chaos_test.cc cold_test.cc contract_test.cc cover_test.cc delete_test.cc
-        frontier_test.cc reconcile_test.cc
+        frontier_test.cc limits_test.cc reconcile_test.cc
         light_test.cc merge_test.cc repair_test.cc schedule_test.cc stamp_test.cc table_test.cc
         merge/amount_test.cc merge/element_map_test.cc merge/faults_test.cc merge/model_test.cc
         merge/record_test.cc merge/replication_test.cc merge/upkeep_test.cc

@@ -5,6 +5,24 @@
 #include "dynamo/impl.h"
 
 namespace kvorum::dynamo {
+namespace {
+
+// Removes repeated keys, and adds up the sizes of the others.
+void measure_fetch(const Table& table, Waiting& fetch) {
+  auto& rows = fetch.rows;
+  if (fetch.measured_rows == rows.size()) {
+    return;
+  }
+  std::sort(rows.begin(), rows.end());
+  rows.erase(std::unique(rows.begin(), rows.end()), rows.end());
+  fetch.measured_rows = rows.size();
+  fetch.bytes = 0;
+  for (const auto& [key, print] : rows) {
+    fetch.bytes += table.item(key).bytes;
+  }
+}
+
+}  // namespace
 
 void Partition::want(ByteView key, std::uint64_t print) {
   cold.next.rows.emplace_back(key, print);
@@ -43,26 +61,30 @@ bool Partition::may_evict() const {
 // To be taken up again, as a whole, when its rows are there.
 void Partition::park(const Message& message) {
   const auto bytes = size_of(message);
-  if (cold.parked_bytes > 0 && cold.parked_bytes + bytes > kParkedBytes) {
+  if (cold.parked_bytes > 0 && cold.parked_bytes + bytes > kMinParkedBytes &&
+      self->parked_bytes + bytes > kParkedBytes) {
     return;
   }
   cold.parked_bytes += bytes;
+  self->parked_bytes += bytes;
   cold.next.messages.push_back(message);
   cold.next.again = cold.next.again || cold.resuming;
 }
 
-std::vector<Missing> Core::Impl::take_missing() {
+std::vector<Missing> Core::Impl::take_missing(const AdmitFetch& admit) {
   std::vector<Missing> missing;
   partitions.visit(self.schedule.fetching, [&](Partition& partition) {
     if (!partition.may_fetch()) {
       return false;
     }
     auto& cold = partition.cold;
+    measure_fetch(partition.table, cold.next);
+    if (admit && !admit(partition.config.id, cold.next.bytes)) {
+      return true;
+    }
     cold.under_way = std::exchange(cold.next, {});
     cold.asked = self.timers.new_id();
-    auto& rows = cold.under_way.rows;
-    std::sort(rows.begin(), rows.end());
-    rows.erase(std::unique(rows.begin(), rows.end()), rows.end());
+    const auto& rows = cold.under_way.rows;
     Missing one{partition.config.id, partition.config.generation, cold.asked, {}};
     for (const auto& [key, print] : rows) {
       one.keys.push_back(key);
@@ -104,7 +126,9 @@ void Core::Impl::resume(Partition& partition, const Waiting& waiting) {
   }
   writes.stamp_waiting();
   for (const Message& message : waiting.messages) {
-    cold.parked_bytes -= size_of(message);
+    const auto bytes = size_of(message);
+    cold.parked_bytes -= bytes;
+    self.parked_bytes -= bytes;
     // Not what would be acknowledged behind the last write to disk, nor of one that nobody listens
     // to any more.
     if (!self.flushed && !partition.is_fenced({message.from, message.incarnation})) {

@@ -139,6 +139,10 @@ void Core::flush() {
 void Core::drain(Output& out, Now now) { impl_->at(now).drain(out); }
 
 std::size_t Core::memory_bytes() const { return impl_->self.table_bytes; }
+std::size_t Core::hint_and_conflict_bytes() const {
+  return impl_->hints.memory_bytes() + impl_->self.ledger.memory_bytes();
+}
+std::size_t Core::parked_bytes() const { return impl_->self.parked_bytes; }
 std::size_t Core::key_bytes() const {
   std::size_t bytes = 0;
   for (const auto& [id, partition] : impl_->partitions.all()) {
@@ -167,7 +171,9 @@ bool Core::fetch_values(PartitionId id, ByteView key) {
   Partition* partition = impl_->partitions.find(id);
   return partition == nullptr || !partition->want_if_cold(key);
 }
-std::vector<Missing> Core::take_missing() { return impl_->take_missing(); }
+std::vector<Missing> Core::take_missing(const AdmitFetch& admit) {
+  return impl_->take_missing(admit);
+}
 bool Core::restore(const Missing& missing, const std::vector<std::optional<Bytes>>& rows, Now now) {
   return impl_->at(now).restore(missing, rows);
 }
@@ -229,7 +235,7 @@ void Core::each(PartitionId partition,
     }
   }
 }
-const std::deque<Loss>& Core::ledger() const { return impl_->self.ledger; }
+const std::deque<Loss>& Core::ledger() const { return impl_->self.ledger.entries(); }
 std::size_t Core::partitions() const { return impl_->partitions.all().size(); }
 Stats Core::stats() const {
   Stats stats = impl_->self.stats;

@@ -118,6 +118,8 @@ struct Options {
   std::int64_t max_clock_skew_ms = 500;
   std::size_t sibling_cap = 64;
   std::size_t ledger = 10'000;  // losers of concurrent writes kept, oldest dropped first
+  std::size_t ledger_bytes = std::size_t{64} << 20;
+  std::size_t hint_bytes = std::size_t{96} << 20;
   // For conflict=merge. The interpreter outlives the core. A record with more bytes of elements
   // stays decoded in memory, and its writes travel as deltas.
   Interpreter* interpreter = nullptr;
@@ -228,6 +230,7 @@ struct Loss {
   Dot winner;
   WallMs at;
   std::optional<Bytes> element = std::nullopt;  // with conflict=merge: the field or member
+  std::uint64_t number = 0;                     // Stats::conflicts, including this one
 };
 
 struct RowsWrite {  // an empty row is gone
@@ -372,7 +375,9 @@ class Core {
 
   // Rows colder than memory (table.h).
   std::size_t memory_bytes() const;
-  std::size_t key_bytes() const;  // visits every partition
+  std::size_t hint_and_conflict_bytes() const;
+  std::size_t parked_bytes() const;  // of messages that wait for values
+  std::size_t key_bytes() const;     // visits every partition
   void on_disk(PartitionId partition, const KeyPrint& row);
   // Examines about this many records in each partition that may have values to evict. Returns the
   // partitions that may have more, in ascending order.
@@ -380,7 +385,9 @@ class Core {
   // For who looks at a row from outside. False: its value is fetched.
   bool fetch_values(PartitionId partition, ByteView key);
   // What is missing, one fetch of a partition at a time; after drain(), and after fetch_values().
-  std::vector<Missing> take_missing();
+  // A fetch that `admit` denies is offered again by the next call.
+  using AdmitFetch = std::function<bool(PartitionId, std::size_t bytes)>;
+  std::vector<Missing> take_missing(const AdmitFetch& admit = {});
   // What the disk has of each of its keys; empty: no such row. False: damage, a row is not what it
   // was.
   bool restore(const Missing& missing, const std::vector<std::optional<Bytes>>& rows, Now now);

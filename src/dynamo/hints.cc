@@ -7,6 +7,7 @@ namespace {
 
 constexpr Duration kHintStepTime = 10ms;  // of the round trip, for each kHintRows
 constexpr std::int64_t kMaxHintScale = 16;
+constexpr std::size_t kHintNodeBytes = 144;  // besides its key and record
 
 }  // namespace
 
@@ -14,19 +15,21 @@ void Hints::keep(NodeId node, const Partition& partition, ByteView key, Bytes ro
   auto& hints = hints_[node];
   const Key name(partition.config.id, key);
   const auto at = hints.find(name);
-  if (at == hints.end() && (count_ >= self_.options.hints || bytes_ + row.size() > kHintBytes)) {
+  const auto bytes = kHintNodeBytes + key.size() + row.size();
+  const auto max_bytes = self_.options.hint_bytes;
+  if (at == hints.end() && (count_ >= self_.options.hints || bytes_ + bytes > max_bytes)) {
     ++self_.stats.hints_dropped;
     return;
   }
   if (at == hints.end()) {
     ++count_;
-    bytes_ += row.size();
+    bytes_ += bytes;
     hints[name] = {self_.now.mono + self_.options.hint_life, partition.config.generation,
                    std::move(row)};
     look_at_ = std::min(look_at_, self_.now.mono + self_.options.hint_life);
     return;
   }
-  if (bytes_ + row.size() > kHintBytes) {
+  if (bytes_ - at->second.row.size() + row.size() > max_bytes) {
     ++self_.stats.hints_dropped;
     return forget(node, name);
   }
@@ -35,7 +38,7 @@ void Hints::keep(NodeId node, const Partition& partition, ByteView key, Bytes ro
   hint.generation = partition.config.generation;
   bytes_ += row.size();
   bytes_ -= hint.row.size();
-  hint.row = std::move(row);
+  hint.row.swap(row);
 }
 
 void Hints::readdress(const Partition& partition) {
@@ -149,7 +152,7 @@ void Hints::send(NodeId node) {
       message = partition->make(MessageType::kRows, node);
       message->purposes = kForHint;
     }
-    bytes += row.size();
+    bytes += name.second.size() + row.size();
     hint.under_way = true;
     flight.keys.push_back(name);
     message->rows.add(name.second, row);
@@ -182,7 +185,7 @@ void Hints::on_rows_done(NodeId node, std::uint64_t id) {
 void Hints::forget(NodeId node, const Key& key) {
   const auto at = hints_[node].find(key);
   --count_;
-  bytes_ -= at->second.row.size();
+  bytes_ -= kHintNodeBytes + key.second.size() + at->second.row.size();
   hints_[node].erase(at);
 }
 

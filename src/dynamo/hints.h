@@ -19,6 +19,7 @@ class Hints {
   Hints(Self& self, Partitions& partitions) : self_(self), partitions_(partitions) {}
 
   std::size_t size() const { return count_; }
+  std::size_t memory_bytes() const { return bytes_; }
   // `row`: a stand-in's; empty: our own table has it.
   void keep(NodeId node, const Partition& partition, ByteView key, Bytes row);
   void on_rows(const Message& message);  // we stand in for somebody

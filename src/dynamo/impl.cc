@@ -93,6 +93,7 @@ void Core::Impl::remove(PartitionId id) {
     }
     self.frontiers.unconfirmed().confirm_up_to(id, kClosed);
     self.table_bytes -= partition->table.memory_bytes();
+    self.parked_bytes -= partition->cold.parked_bytes;
     self.discard(std::move(partition->table));
     partitions.erase(*partition);
   }

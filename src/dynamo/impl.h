@@ -40,7 +40,7 @@ class Core::Impl {
   void expire();
   void drain(Output& out);
   // cold.cc
-  std::vector<Missing> take_missing();
+  std::vector<Missing> take_missing(const AdmitFetch& admit);
   bool restore(const Missing& missing, const std::vector<std::optional<Bytes>>& rows);
 
   Self self;

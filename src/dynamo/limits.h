@@ -30,10 +30,9 @@ inline constexpr std::size_t kChangedRows = 256;
 inline constexpr std::size_t kDueRows = 512;
 inline constexpr std::size_t kPrintsPerTurn = 1000;
 inline constexpr std::size_t kPrintsPerSecond = 20'000;
-inline constexpr std::size_t kHintRows = 256;                     // sent or examined at a time
-inline constexpr std::size_t kHintBytes = std::size_t{64} << 20;  // of rows kept for others
-inline constexpr std::size_t kRounds = 4;                         // of anti-entropy at a time
-inline constexpr std::size_t kListRanges = 64;                    // listed at a time, at most
+inline constexpr std::size_t kHintRows = 256;   // sent or examined at a time
+inline constexpr std::size_t kRounds = 4;       // of anti-entropy at a time
+inline constexpr std::size_t kListRanges = 64;  // listed at a time, at most
 inline constexpr std::size_t kListPrints = 65'536;
 // Records that a round transfers, and fingerprints that it lists, in one message: this many for
 // each millisecond of the round trip, so that steps are short nearby and few across long links.
@@ -55,8 +54,10 @@ inline constexpr std::uint64_t kForwarded = 4096;  // numbers of a sender that a
 inline constexpr std::size_t kSenders = 1024;
 inline constexpr std::size_t kScratchBytes = std::size_t{64} << 10;  // kept, of a scratch value
 inline constexpr std::size_t kLogLines = 100;                        // of one turn
-// Of messages that wait for values of one partition; what is beyond is as good as lost.
+// Of messages that wait for values, in all partitions. Further ones count as lost, but a partition
+// may always hold one message, or kMinParkedBytes.
 inline constexpr std::size_t kParkedBytes = std::size_t{16} << 20;
+inline constexpr std::size_t kMinParkedBytes = std::size_t{256} << 10;
 
 // Longer than rows of a node that is no more are on their way: in a message, a read, or behind a
 // value that the disk has.

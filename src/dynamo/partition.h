@@ -56,7 +56,9 @@ struct Waiting {
   std::vector<std::uint64_t> reads;
   std::vector<std::uint64_t> writes;  // to be sent again
   std::vector<Message> messages;
-  bool again = false;  // one of them has waited before, and some other value left meanwhile
+  std::size_t measured_rows = 0;
+  std::size_t bytes = 0;  // of those rows
+  bool again = false;     // one of them has waited before, and some other value left meanwhile
 };
 struct Cold {
   Waiting next;             // for the next fetch

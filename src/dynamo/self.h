@@ -9,6 +9,7 @@
 
 #include "base/prng.h"
 #include "dynamo/clock.h"
+#include "dynamo/conflict_list.h"
 #include "dynamo/core.h"
 #include "dynamo/disk.h"
 #include "dynamo/frontiers.h"
@@ -44,11 +45,8 @@ struct Self {
   }
 
   void note_loss(Loss loss) {
-    ++stats.conflicts;
-    ledger.push_back(std::move(loss));
-    if (ledger.size() > options.ledger) {
-      ledger.pop_front();
-    }
+    loss.number = ++stats.conflicts;
+    ledger.add(std::move(loss));
   }
 
   bool is_closed(ReplicaId replica) const {
@@ -91,13 +89,14 @@ struct Self {
   Schedule schedule;
   std::vector<Result> results;   // of this turn
   std::vector<std::string> log;  // of this turn
-  std::deque<Loss> ledger;
+  ConflictList ledger{options};
   std::deque<Table> discarded;
   Stats stats;
   PartitionId last_written;       // Core::last_written()
   std::vector<NodeId> retired;    // Core::retire()
   std::vector<ReplicaId> closed;  // Partitions::note_closed()
   std::size_t table_bytes = 0;    // the memory of all partitions' tables
+  std::size_t parked_bytes = 0;   // the sum of Cold::parked_bytes
   ClockSource clock_source = ClockSource::kLeader;
   DiskState disk_state = DiskState::kWorking;
   bool has_version8 = false;      // Core::enable_version8()

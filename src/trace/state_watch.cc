@@ -89,10 +89,11 @@ void StateWatch::append_values(PartitionId id, States states, Known& known,
 void StateWatch::append_conflicts(const dynamo::Core& core, std::vector<Event>& out) {
   const auto& ledger = core.ledger();
   const auto count = core.stats().conflicts;
-  const auto fresh = std::min<std::size_t>(count - conflicts_.value_or(count), ledger.size());
+  const auto fresh =
+      std::ranges::upper_bound(ledger, conflicts_.value_or(count), {}, &dynamo::Loss::number);
   conflicts_ = count;
-  for (auto i = ledger.size() - fresh; i < ledger.size(); ++i) {
-    const auto& loss = ledger[i];
+  for (auto at = fresh; at != ledger.end(); ++at) {
+    const auto& loss = *at;
     auto lost = sibling_of(loss.lost);
     if (loss.element) {
       lost.value = clipped(*loss.element + ": " + lost.value.value_or(""));

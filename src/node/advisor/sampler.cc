@@ -291,10 +291,11 @@ void Sampler::collect_conflicts() {
   const auto total = ledger.empty() ? 0 : core.stats().conflicts;
   const auto seen = std::exchange(conflicts_seen_, total);
   // The count starts over when the core is replaced.
-  const auto fresh = std::min<std::uint64_t>(total < seen ? total : total - seen, ledger.size());
-  for (auto i = ledger.size() - fresh; i < ledger.size(); ++i) {
-    if (const auto* keyspace = deps_.cluster.metadata.keyspace_of(ledger[i].partition)) {
-      ++observations_.row(keyspace->first_partition, ledger[i].key).conflicts;
+  const auto fresh =
+      std::ranges::upper_bound(ledger, total < seen ? 0 : seen, {}, &dynamo::Loss::number);
+  for (auto loss = fresh; loss != ledger.end(); ++loss) {
+    if (const auto* keyspace = deps_.cluster.metadata.keyspace_of(loss->partition)) {
+      ++observations_.row(keyspace->first_partition, loss->key).conflicts;
     }
   }
 }

@@ -26,6 +26,8 @@ dynamo::Options core_options(const Options& from, ReplicaId self, ClientId life)
   options.sync_interval = from.sync_interval;
   options.sync_idle_interval = from.sync_idle_interval;
   options.hint_life = from.hint_life;
+  options.hint_bytes = hint_limit(from.memory_budget);
+  options.ledger_bytes = conflict_list_limit(from.memory_budget);
   options.large_record_bytes = from.large_record_bytes;
   return options;
 }
