@@ -48,6 +48,7 @@ kvorum_library(node
           ordered/log_writer.cc ordered/module.cc ordered/partition.cc ordered/partitions.cc
           ordered/script_directory.cc
           ordered/proposer.cc ordered/quarantine.cc ordered/raft_group.cc ordered/read.cc
+          ordered/read_timeout.cc
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
           ordered/scan_scheduler.cc ordered/series.cc ordered/transfer_queue.cc
@@ -172,6 +173,7 @@ kvorum_library(node
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/coldness_test.cc tests/keyspace_limits_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc
+        tests/memory_accounts_test.cc
         tests/forwarded_blocking_test.cc tests/forwarding_test.cc tests/host_change_test.cc
         tests/partition_scope_test.cc tests/overlap_test.cc
         tests/waiting_requests_test.cc

@@ -75,6 +75,10 @@ Replica::Replica(Options options, Connections& connections, Now now)
     return eviction_.limit.is_on() ? eviction_.limit.script_refusal(id, bytes) : std::nullopt;
   };
   define_command_limits(cluster_.settings, options_, cluster_.version);
+  memory_.work().set_databases([this](PartitionId id) {
+    const auto* keyspace = cluster_.metadata.keyspace_of(id);
+    return keyspace != nullptr ? keyspace->first_partition : id;
+  });
   memory_.add(partitions_);
   memory_.add(scripts_.cache);
   cluster_.keyspaces.on_create([this](const Keyspace& keyspace) {
@@ -215,7 +219,7 @@ void Replica::drain(Output& out, Now now) {
   // Limits.
   disk_.drain(out);
   sessions_.throttle(partitions_.outbox_bytes());
-  memory_.drain(out);
+  memory_.drain(out, pubsub_.relay.backlog_bytes());
   // Send.
   cluster_.bootstrap.vouch(out);
   cluster_.faults.drain(out, now);

@@ -115,6 +115,17 @@ void check_forwarding(Caller& caller) {
   }
 }
 
+void check_work_memory(Caller& caller) {
+  require_at_rest(caller, "work memory is released", [&] {
+    for (const auto& [id, server] : caller.cluster().servers()) {
+      if (server->running() && server->node().uses_work_memory()) {
+        return fmt::format("node {} holds work memory although the load has ended", id.value());
+      }
+    }
+    return std::string();
+  });
+}
+
 void check_client_memory(Caller& caller) {
   auto& cluster = caller.cluster();
   cluster.close_all_connections();

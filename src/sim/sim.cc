@@ -239,6 +239,7 @@ Outcome World::run() {
   if (hosts_lanes(options_)) {
     check_client_memory(features_.caller());
   }
+  check_work_memory(features_.caller());
   homes_.check_arrival();
   probe_leaders(features_.caller());
   healing_.run_history();

@@ -24,6 +24,7 @@
 #include "node/cluster/membership.h"
 #include "node/disk.h"
 #include "node/leaderless/core_requests.h"
+#include "node/leaderless/fetch_memory.h"
 #include "node/leaderless/held_messages.h"
 #include "node/leaderless/journal.h"
 #include "node/leaderless/merge_interpreter.h"
@@ -132,15 +133,19 @@ class Leaderless final : public MemoryUser {
   // Rows colder than memory. Whether that key's value is here; if not, it is fetched, and `conn`
   // woken when it is there.
   bool fetch_values(PartitionId partition, ByteView key, ConnId conn);
-  void fetch(Output& out) override;
+  void fetch(WorkMemory& memory, Output& out) override;
   // Rows that the disk had; who waits for one is appended to `woken`. False: damage.
   bool fetched(const FetchDone& done, Now now, std::vector<ConnId>& woken);
   // Looks at so many rows of each partition for values that may leave memory. What only the journal
   // has cannot, so its checkpoint is hurried. True: there is more to do.
   bool evict(std::size_t rows) override;
-  std::size_t memory_bytes() const override { return core_->memory_bytes(); }
+  std::size_t memory_bytes() const override {
+    return core_->memory_bytes() + core_->hint_and_conflict_bytes();
+  }
   std::size_t key_bytes() const override { return core_->key_bytes(); }
-  std::size_t unwritten_bytes() const override { return unwritten_bytes_ + held_.bytes(); }
+  std::size_t unwritten_bytes() const override {
+    return unwritten_bytes_ + held_.bytes() + core_->parked_bytes();
+  }
   std::size_t partitions() const override { return core_->partitions(); }
 
   // For an orderly stop: everything to disk. Nothing is served afterwards.
@@ -196,6 +201,7 @@ class Leaderless final : public MemoryUser {
   bool start_dirty_ = false;  // the disk is to be told of starting over
   bool dropping_ = false;     // ... and has not said that it was
 
+  FetchMemory fetch_memory_;
   std::vector<ConnId> value_waiters_;    // to be woken by any fetch
   std::vector<PartitionId> in_a_hurry_;  // whose rows are to be put on the disk early
   std::size_t hurried_rows_ = 0;         // of each of them

@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/mutant.h"
 #include "node/leaderless/leaderless.h"
 #include "node/output.h"
 
@@ -41,16 +42,23 @@ bool Leaderless::fetch_values(PartitionId partition, ByteView key, ConnId conn) 
   return here;
 }
 
-void Leaderless::fetch(Output& out) {
-  for (auto& missing : core_->take_missing()) {
+void Leaderless::fetch(WorkMemory& memory, Output& out) {
+  const auto admit = [this, &memory](PartitionId partition, std::size_t bytes) {
+    return fetch_memory_.admit(memory, partition, bytes);
+  };
+  for (auto& missing : core_->take_missing(admit)) {
     out.fetches.push_back(
         FetchJob{missing.partition, missing.generation, missing.id, std::move(missing.keys)});
   }
+  fetch_memory_.end_pass();
 }
 
 bool Leaderless::fetched(const FetchDone& done, Now now, std::vector<ConnId>& woken) {
   std::move(value_waiters_.begin(), value_waiters_.end(), std::back_inserter(woken));
   value_waiters_.clear();
+  if (!KVORUM_MUTANT(kKeptFetchMemory)) {
+    fetch_memory_.release(done.job.partition);
+  }
   return core_->restore({done.job.partition, done.job.generation, done.job.id, {}}, done.values,
                         now);
 }

@@ -94,7 +94,7 @@ std::size_t Partitions::key_bytes() const {
   return bytes;
 }
 
-void Partitions::fetch(Output& out) {
+void Partitions::fetch(WorkMemory&, Output& out) {
   ready().each([&out](Partition& partition) { partition.fetch(out); });
 }
 

@@ -84,7 +84,7 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   std::size_t memory_bytes() const override;
   std::size_t key_bytes() const override;
   std::size_t partitions() const override { return size(); }
-  void fetch(Output& out) override;
+  void fetch(WorkMemory& memory, Output& out) override;
   bool evict(std::size_t keys) override;
 
  private:

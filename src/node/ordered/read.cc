@@ -180,7 +180,7 @@ bool OrderedRead::ready(Session& session) {
     restart_rounds(session);
   }
   if (!is_new_enough()) {
-    return false;
+    return leave_queue();
   }
   if (short_at_ && short_at_ != target_.machine().applied()) {
     if (const auto range = command(); !is_short_range(target_, range)) {
@@ -189,7 +189,7 @@ bool OrderedRead::ready(Session& session) {
     }
   }
   if (deps_.sessions.memory().is_half_full() && !has_memory(session, command())) {
-    return false;
+    return leave_queue();
   }
   if (needs_task(session)) {
     return continue_task(session);
@@ -234,14 +234,23 @@ std::size_t OrderedRead::reply_bytes(const Command& command) const {
              : target_.machine().value_bytes(command);
 }
 
+bool OrderedRead::leave_queue() {
+  if (task_ != nullptr) {
+    task_->leave_queue();
+  }
+  return false;
+}
+
 bool OrderedRead::continue_task(Session& session) {
   if (!task_->is_done() && !target_.machine().scripts().is_current() &&
       kv::uses_catalog(command())) {
     deps_.partitions.wake_after_apply(kMetaPartition, session.id);
-    return false;
+    return leave_queue();
   }
-  if (!deps_.sessions.has_room(session) ||
-      !target_.worker().try_read(task_, target_.clock().at(deps_.runtime.now().mono))) {
+  if (!deps_.sessions.has_room(session)) {
+    return leave_queue();
+  }
+  if (!target_.worker().try_read(task_, target_.clock().at(deps_.runtime.now().mono))) {
     return false;
   }
   redirect = may_redirect ? kv::redirect_in(task_->result.reply) : std::nullopt;
@@ -273,53 +282,6 @@ bool OrderedRead::stream_task(Session& session, bool is_paced) {
   return unsent.remaining_bytes() == 0;
 }
 
-bool OrderedRead::extend_timeout(Session& session) const {
-  const auto progress =
-      everywhere() ? deps_.partitions.recent_progress(scope_.ids()) : target_.progress().recent();
-  session.stalled = progress.value_or(session.stalled);
-  return progress.has_value();
-}
-
-std::optional<Error> OrderedRead::cancel(Session& session) {
-  if (is_streaming()) {
-    return std::nullopt;
-  }
-  if (const auto* const damaged = quarantined()) {
-    return Quarantine::refusal(*damaged);
-  }
-  if (extend_timeout(session)) {
-    return std::nullopt;
-  }
-  if (const auto progress = target_.worker().progressed_at();
-      task_ != nullptr && task_->state == ReadTask::State::kRunning &&
-      deps_.runtime.now().mono - progress < deps_.runtime.options().request_timeout) {
-    session.stalled = progress;
-    return std::nullopt;
-  }
-  if (target_.is_locked() && target_.raft().leader()) {
-    return Error{ErrorCode::kTimeout, "the database is busy with a long command"};
-  }
-  if (is_new_enough() && deps_.sessions.memory().is_half_full()) {
-    const auto bytes = reply_bytes(command());
-    if (bytes > 0 && !session.account->has_room(bytes)) {
-      return deps_.sessions.memory().refuse();
-    }
-  }
-  if (is_new_enough() && walk_ != nullptr) {
-    return too_many_rows();
-  }
-  if (is_new_enough() && target_.machine().scripts().is_current()) {
-    return Error{ErrorCode::kTimeout, "reading the value from disk timed out"};
-  }
-  const bool waits_for_session = barrier_ == 0 && at_least_;
-  if (waits_for_session) {
-    return Error{ErrorCode::kStale, {}};
-  }
-  return target_.is_catching_up() && target_.raft().leader()
-             ? Error{ErrorCode::kLoading, "this node is catching up; use another node"}
-             : deps_.groups.no_leader(first_without_leader());
-}
-
 void OrderedRead::on_write_cancelled(const Session& session) {
   behind_write_ = false;
   barrier_ = rounds_of(target_).request(session.id, deps_.runtime.now().mono);
@@ -349,13 +311,6 @@ bool OrderedRead::is_new_enough() const {
                     [this](std::uint64_t barrier, Partition* one) {
                       return rounds_of(*one).confirmed() >= barrier;
                     });
-}
-
-PartitionId OrderedRead::first_without_leader() const {
-  const auto all = scope_.all();
-  const auto found =
-      std::ranges::find_if(all, [](const Partition* one) { return !one->raft().leader(); });
-  return found != all.end() ? (*found)->id() : target_.id();
 }
 
 bool OrderedRead::waits_for_nothing(const Session& session) {

@@ -154,6 +154,10 @@ class OrderedRead : public DataRequest {
   bool has_memory(const Session& session, const Command& command) const;
   // An upper bound, or 0 if there is no useful one.
   std::size_t reply_bytes(const Command& command) const;
+  // Returns false, for a read that has to wait for something other than WorkMemory.
+  bool leave_queue();
+  // Whether it waits for memory that other long reads hold, which are making progress.
+  bool awaits_turn(const Session& session) const;
   bool continue_task(Session& session);
   // Reads the next slice, and returns true after the last. Each partition is read atomically.
   bool continue_scan(ConnId conn);

@@ -7,6 +7,7 @@
 #include "kv/kept_reply.h"
 #include "kv/machine.h"
 #include "node/options.h"
+#include "node/resources/work_memory.h"
 
 namespace kvorum::node {
 
@@ -25,7 +26,16 @@ struct ReadTask {
   kv::LongRead result = {};
   Index index = {};  // the applied index that it saw
   kv::PartialReplay unsent = {};
+  // While it waits for its turn, or runs for long. The finished reply is client memory.
+  std::unique_ptr<WorkMemory::Item> memory = {};
+  bool is_large = false;  // it did not fit into the limit for reads that pass the queue
 
+  // Whoever waits for something else must not hold up the queue of WorkMemory.
+  void leave_queue() {
+    if (state == State::kWaiting) {
+      memory.reset();
+    }
+  }
   bool is_done() const { return state == State::kDone; }
   bool is_streaming() const { return unsent.remaining_bytes() < result.reply.size(); }
 };

@@ -1,11 +1,14 @@
 #include "node/ordered/worker.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/shown_text.h"
+#include "kv/commands/execute.h"
 #include "kv/evaluation/effects.h"
 #include "model/calls.h"
 #include "model/meta.h"
+#include "model/transaction.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
@@ -18,8 +21,22 @@ constexpr Duration kKillableAfter = 100ms;
 // A read that still lacks cold data then keeps the lock, so that nothing is evicted in between. So
 // does one that lacks much.
 constexpr int kUnlockedFetches = 3;
-constexpr std::size_t kMaxScriptLogLines = 1000;  // of one command
-constexpr std::size_t kMaxScriptLogBytes = 1024;  // of one line
+constexpr std::size_t kSmallWorkBytes = std::size_t{1} << 20;  // never waits for WorkMemory
+constexpr std::size_t kMaxScriptLogLines = 1000;               // of one command
+constexpr std::size_t kMaxScriptLogBytes = 1024;               // of one line
+
+// The commands of a transaction carry limits of their own. It then borrows them from `nested`.
+void limit_to_small(Command& read, Bytes& nested) {
+  read.memory_limit_kb = kSmallWorkBytes >> 10;
+  if (is_transaction(read.op)) {
+    each_command(read, [&nested](Command inner) {
+      inner.memory_limit_kb = kSmallWorkBytes >> 10;
+      encode(inner, nested);
+      return true;
+    });
+    read.args[1] = nested;
+  }
+}
 
 }  // namespace
 
@@ -53,7 +70,7 @@ void Worker::start(Task task, std::function<void()> work) {
   task_ = task;
   started_ = runtime_.now().mono;
   before_ = state_.machine->summary();
-  yielded_ = cancelled_ = false;
+  yielded_ = cancelled_ = holds_memory_ = false;
   state_.machine->set_memory_limits(runtime_.options().kv);
   // Every module reads group 0 at any time, so it is never locked.
   const auto slice = state_.id == kMetaPartition ? Duration::max() : runtime_.options().work_slice;
@@ -92,6 +109,9 @@ void Worker::end_slice(bool done) {
 
 void Worker::note_progress() {
   progressed_at_ = runtime_.now().mono;
+  if (holds_memory_) {
+    memory_.note_progress(progressed_at_);
+  }
   if (task_ == Task::kApply || task_ == Task::kRestore) {
     applied_at_ = progressed_at_;
   }
@@ -131,18 +151,14 @@ std::shared_ptr<ReadTask> Worker::make_read(const Command& command, ConnId conn)
 }
 
 bool Worker::try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
-  if (read->state == ReadTask::State::kWaiting && !is_busy()) {
+  if (is_busy()) {
+    read->leave_queue();
+  } else if (read->state == ReadTask::State::kWaiting) {
     if (defers_read_scripts_ && read->conn && kv::holds_script(decoded(read->command))) {
       add_waiter(read->conn);
       return false;
     }
-    start(Task::kRead, [this, read, log_time] {
-      const bool restarts =
-          read->attempts++ < kUnlockedFetches && !kv::holds_script(decoded(read->command));
-      restartable_ = restarts ? read.get() : nullptr;
-      run_read(*read, log_time);
-      restartable_ = nullptr;
-    });
+    start_read(read, log_time);
   }
   if (!read->is_done()) {
     await_unlocked(read->conn);
@@ -150,14 +166,77 @@ bool Worker::try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
   return read->is_done();
 }
 
-void Worker::run_read(ReadTask& read, WallMs log_time) {
+// A read that has no competitor is measured only if it outlasts its first slice. The estimate can
+// be far too high, as for a range of scores, so a read that is denied first tries with little.
+void Worker::start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
+  const auto bytes = memory_.is_idle() ? 0 : work_bytes(*read);
+  const bool is_denied = bytes > 0 && !memory_of(*read).admit(bytes);
+  if (is_denied && read->is_large) {
+    return;
+  }
+  start(Task::kRead, [this, read, log_time, is_denied] {
+    const bool restarts =
+        read->attempts++ < kUnlockedFetches && !kv::holds_script(decoded(read->command));
+    restartable_ = restarts ? read.get() : nullptr;
+    run_read(*read, log_time, is_denied);
+    restartable_ = nullptr;
+  });
+  if (is_busy() && !is_denied) {
+    if (const auto held = bytes > 0 ? bytes : work_bytes(*read); held > 0) {
+      memory_of(*read).force(held);
+      holds_memory_ = true;
+    }
+  }
+}
+
+std::size_t Worker::work_bytes(const ReadTask& read) const {
+  const auto& options = runtime_.options();
+  const auto command = decoded(read.command);
+  if (options.memory_budget == 0 || !read.conn || kv::holds_script(command)) {
+    return 0;
+  }
+  const auto& table = state_.machine->table();
+  const auto bytes = std::min(kv::value_bytes(command, table), options.kv.command_memory_bytes);
+  return bytes <= kSmallWorkBytes ? 0 : bytes * (table.cold() > 0 ? 2 : 1);
+}
+
+WorkMemory::Item& Worker::memory_of(ReadTask& read) {
+  if (read.memory == nullptr) {
+    read.memory = std::make_unique<WorkMemory::Item>(memory_, state_.id, WorkMemory::Kind::kRead,
+                                                     [&runtime = runtime_, conn = read.conn] {
+                                                       runtime.wake(conn);
+                                                       runtime.continue_at_once();
+                                                     });
+  }
+  return *read.memory;
+}
+
+void Worker::run_read(ReadTask& read, WallMs log_time, bool only_if_small) {
   read.state = ReadTask::State::kRunning;
-  auto result = state_.machine->read_supervised(decoded(read.command), {log_time}, *this);
+  auto command = decoded(read.command);
+  Bytes nested;
+  if (only_if_small) {
+    limit_to_small(command, nested);
+  }
+  auto result = state_.machine->read_supervised(command, {log_time}, *this);
+  // The error may be inside a transaction's reply. A value with the same text only has to wait.
+  if (only_if_small &&
+      result.reply.find(kv::over_memory_limit(kSmallWorkBytes, false).detail) != Bytes::npos) {
+    read.state = ReadTask::State::kWaiting;
+    read.is_large = true;
+    return;
+  }
   if (read.state == ReadTask::State::kRunning) {
     read.state = ReadTask::State::kDone;
     read.result = std::move(result);
     read.unsent = kv::PartialReplay(read.result.reply);
     read.index = state_.machine->applied();
+  }
+  if (read.memory != nullptr) {
+    if (read.is_done()) {  // its client is charged for the reply before the next read starts
+      runtime_.wake(read.conn);
+    }
+    read.memory.reset();
   }
 }
 
@@ -166,6 +245,14 @@ bool Worker::fetch(const std::vector<kv::ColdRow>& rows) {
     restartable_->state = ReadTask::State::kWaiting;
     cold_.request(rows, restartable_->conn);
     return false;
+  }
+  if (command_.script != nullptr) {  // nothing is evicted before it ends
+    for (const auto& row : rows) {
+      command_.fetched_bytes += row.bytes;
+    }
+    if (command_.fetched_bytes > kSmallWorkBytes) {
+      hold_memory(command_.lua_bytes);
+    }
   }
   cold_.request(rows, ConnId());
   do {
@@ -186,7 +273,8 @@ void Worker::begin_command() { command_ = {ScriptTimer(runtime_.now().mono)}; }
 
 // Older work is running meanwhile, so the event loop does not sleep, and no wake-up is needed.
 void Worker::hold_memory(std::size_t bytes) {
-  while (!script_memory_.admit(bytes) && !script_interruption()) {
+  command_.lua_bytes = bytes;
+  while (!script_memory_.admit(bytes + command_.fetched_bytes) && !script_interruption()) {
     command_.waited_for_memory = true;
     Fiber::suspend();
   }
@@ -201,7 +289,7 @@ std::optional<Error> Worker::script_interruption() const {
   }
   auto late = command_.timer.check(runtime_.options(), runtime_.now().mono);
   if (late && command_.waited_for_memory) {
-    late->detail += "; it waited for memory that other scripts were using";
+    late->detail += "; it waited for memory that other commands were using";
   }
   return late;
 }

@@ -23,7 +23,11 @@ class Worker final : public kv::Supervisor {
   enum class Task : std::uint8_t { kApply, kEvaluate, kRead, kRestore, kCheckpoint };
 
   Worker(Runtime& runtime, AppliedState& state, ColdFetcher& cold, WorkMemory& memory)
-      : runtime_(runtime), state_(state), cold_(cold), script_memory_(memory) {}
+      : runtime_(runtime),
+        state_(state),
+        cold_(cold),
+        memory_(memory),
+        script_memory_(memory, state.id, WorkMemory::Kind::kScript) {}
 
   bool is_busy() const { return fiber_.is_active(); }
   // False for the rest of the iteration in which a long write ended, so that reads get their turn.
@@ -64,7 +68,8 @@ class Worker final : public kv::Supervisor {
 
   // For the task itself.
   bool has_yielded() const { return yielded_; }
-  void run_read(ReadTask& read, WallMs log_time);
+  // `only_if_small`: a large read goes back to waiting.
+  void run_read(ReadTask& read, WallMs log_time, bool only_if_small = false);
 
   // kv::Supervisor
   bool fetch(const std::vector<kv::ColdRow>& rows) override;
@@ -75,6 +80,7 @@ class Worker final : public kv::Supervisor {
   }
   void set_script(const Command* command) override {
     command_.script = command;
+    command_.lua_bytes = command_.fetched_bytes = 0;
     script_memory_.release();
   }
   void hold_memory(std::size_t bytes) override;
@@ -89,8 +95,14 @@ class Worker final : public kv::Supervisor {
     bool killed = false;
     bool waited_for_memory = false;
     std::size_t log_lines = 0;
+    std::size_t lua_bytes = 0;
+    std::size_t fetched_bytes = 0;  // by the script
   };
 
+  void start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time);
+  // An upper bound for its reply and the data that it fetches. 0 if it is short, or a script.
+  std::size_t work_bytes(const ReadTask& read) const;
+  WorkMemory::Item& memory_of(ReadTask& read);
   void add_waiter(ConnId conn);
   void wake_waiters();
   void end_slice(bool done);
@@ -99,6 +111,7 @@ class Worker final : public kv::Supervisor {
   Runtime& runtime_;
   AppliedState& state_;
   ColdFetcher& cold_;
+  WorkMemory& memory_;
   WorkMemory::Item script_memory_;
   Fiber fiber_;
   std::uint64_t ran_in_ = 0;  // iterations
@@ -114,6 +127,7 @@ class Worker final : public kv::Supervisor {
   Instant started_;
   kv::Machine::Summary before_;
   bool yielded_ = false;
+  bool holds_memory_ = false;  // it is a long read
   bool cancelled_ = false;
   bool waits_for_disk_ = false;
   ReadTask* restartable_ = nullptr;  // a read that ends instead of waiting for the disk

@@ -232,6 +232,7 @@ void Relay::process() {
 
 void Relay::drain(Output& out) {
   ++ticket_;
+  backlog_bytes_ = 0;
   has_change_receivers_ = false;
   for (auto& entry : peers_) {
     auto& peer = entry.second;
@@ -240,6 +241,7 @@ void Relay::drain(Output& out) {
         !membership_.is_up(entry.first)) {
       continue;
     }
+    backlog_bytes_ += peer.sender.bytes();
     const auto send = [&](std::uint64_t seq, ByteView records) {
       const RelayFrame frame{runtime_.client_id().value(),
                              peer.sender.first(),
@@ -278,7 +280,10 @@ void Relay::announce(TopicKind kind, ByteView name, std::size_t subscribers, boo
 }
 
 void Relay::send_ordered(Peer& peer, const RelayRecord& record) {
-  if (peer.sender.bytes() > kMaxBacklogBytes) {
+  const auto budget = runtime_.options().memory_budget;
+  const auto bytes = peer.sender.bytes();
+  if (bytes > kMinBacklogBytes &&
+      (bytes > kMaxBacklogBytes || (budget != 0 && bytes > budget / 2))) {
     give_up(peer);
   }
   if (peer.reachable) {

@@ -24,7 +24,9 @@ namespace kvorum::node {
 
 class Relay {
  public:
-  // A peer with more unacknowledged bytes is treated as unreachable.
+  // A peer with more unacknowledged bytes is treated as unreachable. The limit is half of the
+  // memory budget, within this range.
+  static constexpr std::size_t kMinBacklogBytes = std::size_t{32} << 20;
   static constexpr std::size_t kMaxBacklogBytes = std::size_t{256} << 20;
   // A peer with more gets no changes. It notices the gap, and invalidates its clients' caches.
   static constexpr std::size_t kMaxChangeBacklogBytes = BatchSender::kWindowBytes / 2;
@@ -87,6 +89,8 @@ class Relay {
   bool has_subscribers() const;
   // Of the subscriptions that the peers have announced.
   std::size_t memory_bytes() const;
+  // What the peers had not acknowledged at the last drain().
+  std::size_t backlog_bytes() const { return backlog_bytes_; }
   // Calls visit(counts) for each reachable peer.
   template <class Visit>
   void each_reachable(Visit visit) const {
@@ -170,6 +174,7 @@ class Relay {
   bool has_change_receivers_ = false;
   bool has_published_ = false;
   std::uint64_t incidents_ = 0;
+  std::size_t backlog_bytes_ = 0;
   Ticket ticket_ = 1;  // of this iteration
   std::deque<std::pair<Ticket, ConnId>> waiters_;
 };

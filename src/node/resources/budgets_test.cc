@@ -52,7 +52,7 @@ struct FakeMemoryUser final : MemoryUser {
   std::size_t memory_bytes() const override { return pinned + evictable; }
   std::size_t key_bytes() const override { return pinned; }
   std::size_t partitions() const override { return 1; }
-  void fetch(Output&) override {}
+  void fetch(WorkMemory&, Output&) override {}
   bool evict(std::size_t) override { return std::exchange(evictable, 0) > 0; }
   std::size_t pinned = 0;
   std::size_t evictable = 0;

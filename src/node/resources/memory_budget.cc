@@ -123,17 +123,19 @@ void MemoryBudget::free_discarded() {
   }
 }
 
-void MemoryBudget::drain(Output& out) {
+void MemoryBudget::drain(Output& out, std::size_t unsent_bytes) {
   free_discarded();
   if (runtime_.options().memory_budget == 0) {
     return;
   }
-  auto reserved = writing_.bytes() + runtime_.windows().held_bytes();
+  auto reserved = unsent_bytes + writing_.bytes() + runtime_.windows().held_bytes();
   for (auto* user : tracked_) {
     reserved += user->unwritten_bytes();
-    user->fetch(out);
+    user->fetch(work_, out);
   }
   work_.set_reserved(reserved);
+  work_.set_command_limit(runtime_.options().kv.command_memory_bytes);
+  runtime_.windows().set_limit(work_.transfer_limit());
   evict();
   if (available() > 0) {
     above_since_.reset();

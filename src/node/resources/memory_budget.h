@@ -26,7 +26,7 @@ class MemoryUser {
   // What it holds for writes to disk that MemoryBudget::writing() does not count.
   virtual std::size_t unwritten_bytes() const { return 0; }
   // Asks the disk for the values that requests are waiting for.
-  virtual void fetch(Output&) {}
+  virtual void fetch(WorkMemory&, Output&) {}
   // Examines so many keys of each partition. Returns whether more could be evicted.
   virtual bool evict(std::size_t /*keys*/) { return false; }
 };
@@ -34,7 +34,7 @@ class MemoryUser {
 class MemoryBudget {
  public:
   explicit MemoryBudget(Runtime& runtime) : runtime_(runtime) {
-    runtime.windows().set_limit(plan().work_bytes / 2);
+    runtime.windows().set_limit(work_.transfer_limit());
   }
   void add(MemoryUser& user) { tracked_.push_back(&user); }
 
@@ -82,7 +82,8 @@ class MemoryBudget {
   // Frees a state machine in slices: a million keys at once would stall the event loop.
   void discard(std::unique_ptr<kv::Machine> machine);
 
-  void drain(Output& out);
+  // `unsent_bytes`: published messages and invalidations that peers have not acknowledged.
+  void drain(Output& out, std::size_t unsent_bytes = 0);
 
  private:
   std::pair<NodeId, std::size_t> smallest_key_limit() const;

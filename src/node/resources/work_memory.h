@@ -1,24 +1,35 @@
-// The memory of work in progress, across all keyspaces. Cold reads and scripts wait for it in the
-// order of their arrival, and the oldest always proceeds. Small items pass the queue, up to a
-// quarter of the limit together. What frees memory, such as a checkpoint, is counted and never
-// waits.
+// The memory of work in progress, across all keyspaces. Reads from disk, long replies and scripts
+// wait for it in the order of their arrival, and the oldest proceeds at any size. So that one
+// database cannot stop the others, these pass the queue:
+//  - small items, up to a quarter of the limit together;
+//  - items of other databases than the oldest one's, up to half of the limit together;
+//  - the oldest read, if the scripts ahead of it leave room. They may run for minutes.
+// What frees memory, such as a checkpoint, is counted and never waits.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
+#include "base/time.h"
+
 namespace kvorum::node {
 
-// It must outlive its items.
 class WorkMemory {
  public:
+  enum class Kind : std::uint8_t { kRead, kScript };
+  // Returns the first partition of the same keyspace.
+  using DatabaseOf = std::function<PartitionId(PartitionId)>;
+
   class Item {
    public:
     // `wake` is called when a denied admit() is worth repeating.
-    explicit Item(WorkMemory& memory, std::function<void()> wake = {})
-        : memory_(memory), wake_(std::move(wake)) {}
+    Item(WorkMemory& memory, PartitionId partition, Kind kind, std::function<void()> wake = {})
+        : memory_(memory), wake_(std::move(wake)), partition_(partition), kind_(kind) {}
     ~Item() { release(); }
     Item(const Item&) = delete;
     Item& operator=(const Item&) = delete;
@@ -32,28 +43,55 @@ class WorkMemory {
         leave();
       }
     }
+    bool waits() const { return waits_; }
 
    private:
+    friend class WorkMemory;
+
+    bool fits_in_order(std::size_t bytes) const;
     bool fits_among_small(std::size_t bytes) const;
+    bool fits_beside_oldest(std::size_t bytes);
+    bool fits_beside_scripts(std::size_t bytes) const;
+    PartitionId database();
     void leave();
 
     WorkMemory& memory_;
     std::function<void()> wake_;
+    PartitionId partition_;
+    std::optional<PartitionId> database_;  // looked up only when memory is short
     std::size_t bytes_ = 0;
+    Kind kind_;
     bool is_queued_ = false;
     bool waits_ = false;
   };
 
   explicit WorkMemory(std::size_t limit) : limit_(limit) {}
+  // The items of requests may be destroyed later.
+  ~WorkMemory();
+  WorkMemory(const WorkMemory&) = delete;
+  WorkMemory& operator=(const WorkMemory&) = delete;
 
-  std::size_t used() const { return admitted_ + reserved_; }
+  void set_databases(DatabaseOf database_of) { database_of_ = std::move(database_of); }
+  void set_command_limit(std::size_t bytes) { command_limit_ = bytes; }
   // What is held by work that has no Item.
   void set_reserved(std::size_t bytes) { reserved_ = bytes; }
 
+  std::size_t used() const { return admitted_ + reserved_; }
+  bool is_idle() const { return queue_.empty(); }
+  // What the windows of all transfers may hold. They yield to the items, but never stop.
+  std::size_t transfer_limit() const;
+
+  // When a long read last made progress. Those that wait for their turn do not time out meanwhile.
+  Instant progressed_at() const { return progressed_at_; }
+  void note_progress(Instant now) { progressed_at_ = now; }
+
  private:
   const std::size_t limit_;
+  std::size_t command_limit_ = 0;
   std::size_t admitted_ = 0;
   std::size_t reserved_ = 0;
+  Instant progressed_at_;
+  DatabaseOf database_of_ = std::identity();
   std::vector<Item*> queue_;  // oldest first
 };
 

@@ -1,0 +1,218 @@
+// Databases share the memory for work in progress, and whatever a node keeps is limited in bytes.
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "node/tests/test_client.h"
+
+namespace kvorum::node::memory_accounts_test {
+
+using testing::HasSubstr;
+using testing::StartsWith;
+
+constexpr std::size_t kMega = std::size_t{1} << 20;
+
+std::uint64_t memory_field(TestCluster& cluster, const std::string& name) {
+  const auto info = cluster.ask(1, "INFO memory");
+  return std::stoull(info.substr(info.find(name + ':') + name.size() + 1));
+}
+
+// All values move to disk, and work memory is 16 MiB.
+struct SharedWorkMemory : testing::Test {
+  void SetUp() override {
+    cluster.wait_leader();
+    cluster.run_for(2s);
+  }
+  TestClient with_string(const std::string& keyspace, std::size_t bytes) {
+    TestClient client(cluster, 1, keyspace);
+    cluster.send(1, client.conn(), {"SET", "k", std::string(bytes, 'v')});
+    cluster.run_for(3s);
+    EXPECT_EQ(client.last(), "OK");
+    return client;
+  }
+  TestClient with_list(const std::string& keyspace) {
+    TestClient client(cluster, 1, keyspace);
+    std::vector<std::string> push = {"RPUSH", "list"};
+    push.resize(102, std::string(kMega / 10, 'v'));
+    cluster.send(1, client.conn(), push);
+    cluster.run_for(3s);
+    EXPECT_EQ(client.last(), "100");
+    return client;
+  }
+  // The number of reads from disk that have started, and that the disk then holds.
+  std::size_t start(TestClient& client, const std::string& line) {
+    cluster.node(1).fetches_held = true;
+    client.send(line);
+    cluster.run_for(20ms);
+    return cluster.node(1).fetches.size();
+  }
+  bool receives(const TestClient& client, std::size_t bytes) {
+    cluster.node(1).fetches_held = false;
+    return cluster.run_until([&] { return client.last().size() >= bytes; }, 2s);
+  }
+
+  TestCluster cluster{1, 1, [](Options& options) {
+                        options.memory_budget = 1;
+                        options.databases = 3;
+                        options.checkpoint_interval = 500ms;
+                      }};
+};
+
+TEST_F(SharedWorkMemory, LongRepliesOfSeveralDatabasesTakeTurns) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  EXPECT_EQ(start(first, "LRANGE list 0 -1"), 1U);
+  EXPECT_EQ(start(second, "LRANGE list 0 -1"), 1U);
+  EXPECT_GT(memory_field(cluster, "used_memory_work"), 19 * kMega);
+  EXPECT_EQ(TestClient(cluster, 1, "1").ask("SET other 1"), "OK") << "a waiting read locks nothing";
+  EXPECT_TRUE(receives(first, 10 * kMega));
+  EXPECT_TRUE(receives(second, 10 * kMega));
+  EXPECT_FALSE(cluster.node(1).node->uses_work_memory());
+}
+
+TEST_F(SharedWorkMemory, ATransactionWaitsForItsTurnAndGetsItsWholeReply) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  second.packet({"MULTI", "LLEN list", "LRANGE list 0 -1"});
+  EXPECT_EQ(start(second, "EXEC"), 1U);
+  EXPECT_TRUE(receives(second, 10 * kMega));
+}
+
+TEST_F(SharedWorkMemory, AShortRangeOfALargeValueDoesNotWait) {
+  auto first = with_list("0");
+  TestClient second(cluster, 1, "1");
+  for (int i = 1; i <= 100; ++i) {
+    cluster.send(1, second.conn(), {"XADD", "s", std::to_string(i), "f", Bytes(kMega / 10, 'v')});
+  }
+  cluster.run_for(3s);
+  start(first, "LRANGE list 0 -1");
+  EXPECT_EQ(start(second, "XRANGE s 50 50"), 2U);
+  EXPECT_TRUE(receives(second, kMega / 10));
+}
+
+TEST_F(SharedWorkMemory, AReadThatEndsWhileItWaitsLeavesTheQueue) {
+  auto first = with_list("0");
+  auto closed = with_list("1");
+  TestClient late(cluster, 1, "1");
+  start(first, "LRANGE list 0 -1");
+  start(closed, "LRANGE list 0 -1");
+  cluster.node(1).node->disconnect(closed.conn());
+  EXPECT_THAT(late.ask("LRANGE list 0 -1"), StartsWith("-TIMEOUT the read waited for memory"));
+  cluster.node(1).fetches_held = false;
+  EXPECT_TRUE(cluster.run_until([&] { return !cluster.node(1).node->uses_work_memory(); }));
+}
+
+TEST_F(SharedWorkMemory, AScriptWaitsBeforeItFetchesMuch) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  EXPECT_EQ(start(second, "EVAL_RO return(redis.call('LRANGE',KEYS[1],0,-1)) 1 list"), 1U);
+  EXPECT_TRUE(receives(second, 10 * kMega));
+}
+
+TEST_F(SharedWorkMemory, ALeaderlessFetchWaitsForItsTurn) {
+  auto first = with_list("0");
+  auto second = with_string("fast", 5 * kMega);
+  start(first, "LRANGE list 0 -1");
+  EXPECT_EQ(start(second, "GET k"), 1U);
+  EXPECT_EQ(second.last().size(), 2U);
+  EXPECT_TRUE(receives(second, 5 * kMega));
+  EXPECT_FALSE(cluster.node(1).node->uses_work_memory());
+}
+
+TEST_F(SharedWorkMemory, ALongScriptDoesNotDelayReadsOfOtherDatabases) {
+  auto small = with_string("0", 3 * kMega);
+  auto large = with_list("1");
+  TestClient runner(cluster, 1, "2");
+  cluster.send(
+      1, runner.conn(),
+      {"EVAL", "local held = string.rep(string.rep('x', 1e4), 1700) while true do end", "0"});
+  ASSERT_TRUE(
+      cluster.run_until([&] { return memory_field(cluster, "used_memory_work") > 16 * kMega; }));
+  small.send("GET k");
+  large.send("LRANGE list 0 -1");
+  EXPECT_TRUE(receives(small, 3 * kMega));
+  EXPECT_TRUE(receives(large, 10 * kMega));
+  EXPECT_EQ(runner.last(), "OK") << "it is still running";
+}
+
+struct KeptData : testing::Test {
+  void SetUp() override {
+    cluster.wait_leader();
+    cluster.run_for(2s);
+  }
+
+  TestCluster cluster{3, 1, [](Options& options) { options.memory_budget = 40 * kMega; }};
+};
+
+TEST_F(KeptData, TheConflictListIsLimitedAndCountsTowardsTheBudget) {
+  TestClient one(cluster, 1);
+  TestClient two(cluster, 2);
+  const auto before = memory_field(cluster, "used_memory_dataset");
+  for (int i = 0; i < 20; ++i) {
+    cluster.send(1, one.conn(), {"SET", "page", Bytes(kMega / 2, 'a')});
+    cluster.send(2, two.conn(), {"SET", "page", Bytes(kMega / 2, 'b')});
+    cluster.run_for(50ms);
+  }
+  ASSERT_GT(cluster.node(1).node->leaderless()->stats().conflicts, 10U);
+  const auto listed = one.ask("KV.CONFLICTS").size();
+  EXPECT_GT(listed, 3 * kMega);
+  EXPECT_LT(listed, 4 * kMega);
+  EXPECT_GT(memory_field(cluster, "used_memory_dataset"), before + listed);
+}
+
+TEST_F(KeptData, UnacknowledgedMessagesAreLimitedAndCountAsWorkMemory) {
+  TestClient subscriber(cluster, 2, "main");
+  ASSERT_THAT(subscriber.ask("SUBSCRIBE news"), HasSubstr("subscribe"));
+  cluster.intercept = [](const Query& query) { return query.command.size() >= kMega; };
+  std::uint64_t peak = 0;
+  for (int i = 0; i < 12; ++i) {
+    cluster.send(1, cluster.connect(1), {"PUBLISH", "news", Bytes(4 * kMega, 'm')});
+    cluster.run_for(1ms);
+    peak = std::max(peak, memory_field(cluster, "used_memory_work"));
+  }
+  EXPECT_GE(peak, 4 * kMega);
+  EXPECT_LT(peak, 37 * kMega);
+}
+
+TEST_F(KeptData, StoredOnceRepliesStopNewClientsButNoRetry) {
+  TestClient client(cluster, 1, "main");
+  ASSERT_EQ(client.ask("SET k " + Bytes(4 * kMega, 'v')), "OK");
+  for (int id = 1; id <= 4; ++id) {
+    ASSERT_EQ(client.ask(fmt::format("KV.ONCE OPEN {}", id)), std::to_string(id));
+    ASSERT_GT(client.ask(fmt::format("KV.ONCE {} 1 GETEX k EX 1000", id)).size(), 4 * kMega);
+  }
+  EXPECT_THAT(client.ask("KV.ONCE OPEN 5"), StartsWith("-OOM the stored KV.ONCE replies"));
+  EXPECT_GT(client.ask("KV.ONCE 1 1 GETEX k EX 1000").size(), 4 * kMega);
+  EXPECT_EQ(client.ask("KV.ONCE CLOSE 1"), "1");
+  EXPECT_EQ(client.ask("KV.ONCE OPEN 5"), "5");
+}
+
+TEST_F(KeptData, TheAclLogShortensLongNames) {
+  TestClient client(cluster, 1, "main");
+  ASSERT_EQ(client.ask("CLIENT SETNAME " + Bytes(100'000, 'n')), "OK");
+  ASSERT_THAT(client.ask("AUTH nobody wrong"), StartsWith("-WRONGPASS"));
+  const auto bytes = cluster.ask(1, "ACL LOG").size();
+  EXPECT_GT(bytes, 4000U);
+  EXPECT_LT(bytes, 5000U);
+}
+
+TEST_F(KeptData, TheSlowLogIsLimitedInBytes) {
+  TestClient client(cluster, 1, "main");
+  ASSERT_EQ(client.ask("CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 1000000"), "OK");
+  std::vector<std::string> exists(32, Bytes(128, 'k'));
+  exists[0] = "EXISTS";
+  for (int i = 0; i < 4500; ++i) {
+    cluster.send(1, client.conn(), exists);
+  }
+  cluster.run_for(1s);
+  const auto entries = std::stoi(client.ask("SLOWLOG LEN"));
+  EXPECT_GT(entries, 3000);
+  EXPECT_LT(entries, 4100);
+}
+
+}  // namespace kvorum::node::memory_accounts_test
