@@ -113,6 +113,7 @@ class Page(ClusterTest):
 
     def test_metrics(self):
         leader = self.cluster.leader()  # who alone knows how far the others are
+        self.cluster.ask(leader, "KV.KEYSPACE", "CREATE", "cache", "maxmemory=1mb")
         self.cluster.ask(leader, "SET", "k", "v")
         with self.assertRaises(RespError):
             self.cluster.ask(leader, "GET")

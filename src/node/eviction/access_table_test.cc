@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "base/checksum.h"
+#include "model/eviction_policy.h"
 #include "node/cluster/settings.h"
-#include "node/eviction/policy.h"
 
 namespace kvorum::node::access_table_test {
 namespace {

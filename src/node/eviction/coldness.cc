@@ -13,6 +13,9 @@ namespace {
 constexpr double kMinColdPart = 0.05;
 // A leader may take its victims from so much more, because it chooses from a small sample.
 constexpr double kToleratedPart = 0.2;
+// Closer worths count as equal. A report's delay makes its keys seem warmer, so each leader of
+// equally old keys would otherwise free the whole excess.
+constexpr Worth kTiedWithinMs = 200;
 
 double bytes_where(std::span<const WorthClass> classes, const auto& counts) {
   double sum = 0;
@@ -31,10 +34,10 @@ Worth worth_at(std::span<const WorthClass> sorted, double bytes) {
   for (const auto& one : sorted) {
     bytes -= one.bytes;
     if (bytes <= 0) {
-      return one.worth;
+      return std::clamp(one.worth, -kMaxWorth, kMaxWorth);
     }
   }
-  return INT64_MAX;
+  return kMaxWorth;
 }
 
 }  // namespace
@@ -69,7 +72,8 @@ std::optional<ColdnessReport> ColdnessReport::decode(ByteView bytes) {
   }
   Reader worths(command->args[2]);
   while (worths.rest().size() >= sizeof(Worth)) {
-    report.quantiles.push_back(static_cast<Worth>(worths.fixed<std::uint64_t>()));
+    report.quantiles.push_back(
+        std::clamp(static_cast<Worth>(worths.fixed<std::uint64_t>()), -kMaxWorth, kMaxWorth));
   }
   return ids.done() && worths.done() ? std::optional(std::move(report)) : std::nullopt;
 }
@@ -92,14 +96,18 @@ EvictionShare share_of_coldest(std::vector<WorthClass> classes, std::uint64_t ex
   const auto total = bytes_of_all(classes);
   const auto cold = std::clamp(static_cast<double>(excess), kMinColdPart * total, total);
   const auto edge = std::min(worth_at(classes, cold), classes.back().worth);
-  const auto below = bytes_where(classes, [edge](const auto& one) { return one.worth < edge; });
-  const auto tied = bytes_where(classes, [edge](const auto& one) { return one.worth == edge; });
-  const auto own_below =
-      bytes_where(classes, [edge](const auto& one) { return one.is_own && one.worth < edge; });
-  const auto own_tied =
-      bytes_where(classes, [edge](const auto& one) { return one.is_own && one.worth == edge; });
-  return {std::clamp((own_below + (cold - below) * own_tied / tied) / cold, 0.0, 1.0),
-          worth_at(classes, cold + kToleratedPart * total)};
+  const auto bytes_up_to = [&classes](Worth worth, bool only_own) {
+    return bytes_where(
+        classes, [=](const auto& one) { return one.worth <= worth && (one.is_own || !only_own); });
+  };
+  const auto below = bytes_up_to(edge - kTiedWithinMs, false);
+  const auto own_below = bytes_up_to(edge - kTiedWithinMs, true);
+  const auto tied = bytes_up_to(edge + kTiedWithinMs, false) - below;
+  const auto own_tied = bytes_up_to(edge + kTiedWithinMs, true) - own_below;
+  const auto own = own_below + (tied > 0 ? (cold - below) * own_tied / tied : 0);
+  const auto tolerated = worth_at(classes, cold + kToleratedPart * total);
+  return {std::clamp(own / cold, 0.0, 1.0),
+          tolerated == kMaxWorth ? INT64_MAX : tolerated + kTiedWithinMs};
 }
 
 }  // namespace kvorum::node

@@ -13,6 +13,8 @@ namespace kvorum::node {
 
 // The key with the lowest is evicted first. All nodes use the same scale for a policy.
 using Worth = std::int64_t;
+// Reports stay within plus and minus this, so that sums do not overflow.
+inline constexpr Worth kMaxWorth = Worth{1} << 62;
 
 struct ColdnessReport {
   static constexpr std::size_t kQuantiles = 64;

@@ -67,13 +67,14 @@ void EvictionQuota::on_report(NodeId from, ColdnessReport report) {
       return std::ranges::binary_search(report.partitions, id);
     });
   }
-  reports_[from] = {std::move(report), runtime_.now().mono + kColdnessLife};
+  reports_[from] = {std::move(report), runtime_.now().mono};
 }
 
 void EvictionQuota::check_reports() {
   const auto now = runtime_.now().mono;
   std::erase_if(reports_, [&](const auto& item) {
-    return now >= item.second.until || item.second.report.policy != pool_.policy().name;
+    return now >= item.second.at + kColdnessLife ||
+           item.second.report.policy != pool_.policy().name;
   });
   std::size_t covered = 0;
   for (const auto& [node, received] : reports_) {
@@ -113,9 +114,11 @@ std::optional<EvictionShare> EvictionQuota::next_share(Led led, std::uint64_t ex
     for (const auto id : received.report.partitions) {
       bytes += static_cast<double>(pool_.usage_of(id).evictable_bytes());
     }
+    const auto age_ms =
+        pool_.policy().tracks_access() ? (runtime_.now().mono - received.at) / 1ms : 0;
     for (const auto worth : quantiles) {
       classes.push_back(
-          {worth, bytes / static_cast<double>(quantiles.size()), node == runtime_.self()});
+          {worth - age_ms, bytes / static_cast<double>(quantiles.size()), node == runtime_.self()});
     }
   }
   return share_of_coldest(std::move(classes), excess);

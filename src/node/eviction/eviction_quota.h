@@ -33,7 +33,7 @@ class EvictionQuota {
  private:
   struct Received {
     ColdnessReport report;
-    Instant until;
+    Instant at;
   };
 
   bool follows_coldness() const;
