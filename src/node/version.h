@@ -66,6 +66,8 @@ inline constexpr std::uint32_t kLeaderZonesSince = 15;      // leaders=
 // Stalled disks in HealthReport, cancelled removals, and members that are away.
 inline constexpr std::uint32_t kHealingSince = 16;
 inline constexpr std::uint32_t kKeyspaceLimitsSince = 16;  // maxmemory=, and ColdnessReport
+inline constexpr std::uint32_t kWritePermitsSince = 16;
+inline constexpr std::uint32_t kSplitValuesSince = 16;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

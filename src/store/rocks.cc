@@ -18,8 +18,6 @@ constexpr std::size_t kItemBytes = 64;     // what an item takes in memory besid
 constexpr std::size_t kRotatesBehind = 3;  // below kWriteBufferRotates
 constexpr std::size_t kReadBytes = std::size_t{256} << 10;  // of a write-ahead log, at once
 constexpr std::uint64_t kSealsKept = 8;  // more than write-ahead logs that were not flushed yet
-// Of blocks, once single rows are looked for.
-constexpr std::size_t kFindingCacheBytes = std::size_t{32} << 20;
 
 // `found` stays empty if the partition has no record.
 rocksdb::Status read_partition_record(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* data,
@@ -55,9 +53,16 @@ class RocksCursor final : public RowCursor {
   const std::optional<Bytes>& partition_record() const override { return record_; }
   bool valid() const override { return iterator().Valid(); }
   ByteView key() const override { return view(iterator().key()).substr(keys::kRowPrefixBytes); }
-  ByteView value() const override { return view(iterator().value()); }
-  void next() override { iterator().Next(); }
+  ByteView value() const override {
+    const auto stored = view(iterator().value());
+    return stored.size() == SplitValues::kPieceBytes ? long_value(stored) : stored;
+  }
+  void next() override {
+    long_value_.reset();
+    iterator().Next();
+  }
   void seek(ByteView key) override {
+    long_value_.reset();
     if (iterator().status().ok()) {  // seeking would clear an error
       iterator().Seek(Bytes(begin_).append(key));
     }
@@ -66,6 +71,9 @@ class RocksCursor final : public RowCursor {
     if (!record_status_.ok()) {
       return failed(record_status_, "reading a partition record");
     }
+    if (!piece_status_.ok()) {
+      return failed(piece_status_, "reading a long value");
+    }
     if (!iterator().status().ok()) {
       return failed(iterator().status(), "reading records");
     }
@@ -73,6 +81,15 @@ class RocksCursor final : public RowCursor {
   }
 
  private:
+  ByteView long_value(ByteView first_piece) const {
+    if (!long_value_ && piece_status_.ok()) {
+      piece_status_ =
+          SplitValues::complete(db_, data_, snapshot_.snapshot(), view(iterator().key()),
+                                long_value_.emplace(first_piece));
+    }
+    return piece_status_.ok() ? *long_value_ : ByteView();
+  }
+
   rocksdb::Iterator& iterator() const {
     if (iterator_ == nullptr) {
       rocksdb::ReadOptions read;
@@ -94,6 +111,8 @@ class RocksCursor final : public RowCursor {
   rocksdb::Status record_status_;
   std::optional<Bytes> record_;
   mutable std::unique_ptr<rocksdb::Iterator> iterator_;
+  mutable std::optional<Bytes> long_value_;  // of the current row
+  mutable rocksdb::Status piece_status_;
 };
 
 std::size_t bytes_of(const rocksdb::WriteBatch& batch) {
@@ -203,6 +222,7 @@ Result<void> RocksStore::commit(bool sync) {
   if (!record) {
     return tl::unexpected(record.error());
   }
+  builder_.on_written();
   const auto file = environment_.files().end().file;
   const std::lock_guard lock(mutex_);
   for (const auto& change : builder_.log_changes()) {
@@ -426,8 +446,12 @@ Result<void> RocksStore::visit_entries(const std::vector<Stored>& entries,
     for (; i < next; ++i) {
       const auto range = range_of(entries[i].place);
       bytes.clear();
+      bytes.reserve(entries[i].place.size);
       read_wal_range(range.begin, view(piece).substr(range.begin - begin, range.end - range.begin),
                      bytes);
+      if (i + 1 == next && room.size() > kKeptBytes) {
+        Bytes().swap(room);  // decoding makes another copy
+      }
       auto entry = decode_exactly(bytes, entries[i].index);
       if (!entry || entry->term != entries[i].place.term) {
         return fail(ErrorCode::kCorrupt, "{}: the entry at byte {} is damaged",
@@ -509,7 +533,7 @@ std::unique_ptr<RowCursor> RocksStore::rows(PartitionId partition, Generation ge
 Result<std::vector<std::optional<Bytes>>> RocksStore::find_rows(
     PartitionId partition, Generation generation, const std::vector<Bytes>& keys) const {
   if (!finds_rows_.exchange(true)) {
-    rows_cache_->SetCapacity(kFindingCacheBytes);
+    rows_cache_->SetCapacity(options_.lookup_cache_bytes);
   }
   const auto prefix = keys::row_prefix(partition, generation);
   std::vector<Bytes> whole;
@@ -523,13 +547,38 @@ Result<std::vector<std::optional<Bytes>>> RocksStore::find_rows(
   db_->MultiGet({}, families_[kData], keys.size(), slices.data(), values.data(), statuses.data());
   std::vector<std::optional<Bytes>> found(keys.size());
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (statuses[i].ok()) {
+    if (statuses[i].ok() && values[i].size() == SplitValues::kPieceBytes) {
+      auto value = find_long_row(whole[i]);
+      if (!value) {
+        return tl::unexpected(value.error());
+      }
+      found[i] = std::move(*value);
+    } else if (statuses[i].ok()) {
       found[i] = Bytes(view(values[i]));
     } else if (!statuses[i].IsNotFound()) {
       return failed(statuses[i], "reading records");
     }
   }
   return found;
+}
+
+// Reads the row again, because it must come from the same snapshot as its pieces.
+Result<std::optional<Bytes>> RocksStore::find_long_row(const Bytes& key) const {
+  rocksdb::ManagedSnapshot snapshot(db_.get());
+  rocksdb::ReadOptions read;
+  read.snapshot = snapshot.snapshot();
+  Bytes value;
+  auto status = db_->Get(read, families_[kData], key, &value);
+  if (status.IsNotFound()) {
+    return std::nullopt;
+  }
+  if (status.ok() && value.size() == SplitValues::kPieceBytes) {
+    status = SplitValues::complete(*db_, families_[kData], read.snapshot, key, value);
+  }
+  if (!status.ok()) {
+    return failed(status, "reading a long value");
+  }
+  return value;
 }
 
 }  // namespace kvorum::store

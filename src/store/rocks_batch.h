@@ -15,6 +15,7 @@
 #include "store/extent.h"
 #include "store/log_index.h"
 #include "store/rocks_keys.h"
+#include "store/rocks_split_values.h"
 #include "store/store.h"
 #include "store/wal_scan.h"
 
@@ -34,18 +35,19 @@ class BatchBuilder {
  public:
   using Extents = std::map<PartitionId, LogExtent>;
 
+  explicit BatchBuilder(SplitValues& split_values) : split_values_(split_values) {}
+
   void begin(const Extents& extents, const std::vector<rocksdb::ColumnFamilyHandle*>& families,
              const WalMark& mark) {
     extents_ = &extents;
     families_ = &families;
-    mark_ = mark;
-    if (batch_.Data().capacity() > kKeptBytes) {
-      batch_ = rocksdb::WriteBatch();
+    if (!pieces_.empty()) {
+      pieces_.clear();
     }
     batch_.Clear();
     extents_after_.clear();
     log_changes_.clear();
-    removes_rows_ = drops_range_ = false;
+    removes_rows_ = drops_range_ = enables_splitting_ = false;
     changed_data_.clear();
     batch_.PutLogData(encode(mark));
   }
@@ -63,11 +65,31 @@ class BatchBuilder {
     std::size_t bytes = 0;
     each([&bytes](const auto& op) { bytes += size_of(op); });
     if (bytes > kKeptBytes) {  // growing would copy it several times
-      batch_ = rocksdb::WriteBatch(bytes + kKeptBytes);
-      batch_.PutLogData(encode(mark_));
+      long_batch_.reserve(bytes + kKeptBytes);
+      long_batch_.append(batch_.Data());
     }
     each([this](const auto& op) { to_logs(op); });
+    if (bytes > kKeptBytes) {
+      batch_ = rocksdb::WriteBatch(std::exchange(long_batch_, {}));
+    }
     each([this](const auto& op) { to_rows(op); });
+    for (const auto& [key, piece] : pieces_.changes()) {
+      piece.empty() ? batch_.Delete(family(kData), key) : batch_.Put(family(kData), key, piece);
+    }
+  }
+
+  // The batch has taken effect, and batch() is no longer valid.
+  void on_written() {
+    if (!pieces_.empty()) {
+      pieces_.commit();
+    }
+    if (enables_splitting_) {
+      split_values_.enable();
+    }
+    if (batch_.Data().capacity() > kKeptBytes) {
+      batch_ = rocksdb::WriteBatch();
+      Bytes().swap(bytes_);
+    }
   }
 
   void on_ingested(PartitionId partition, std::uint64_t number) { ingestions_[partition] = number; }
@@ -76,8 +98,7 @@ class BatchBuilder {
   void put_entry(PartitionId partition, ByteView entry) {
     bytes_.clear();
     encode_put_head(partition, bytes_);
-    bytes_ += entry;
-    put_log_change();
+    put_log_change(entry);
   }
   void truncate_entries(PartitionId partition, Index from) {
     bytes_.clear();
@@ -136,8 +157,8 @@ class BatchBuilder {
     for (const auto& entry : op.entries) {
       bytes_.clear();
       encode_put_head(op.partition, bytes_);
-      encode(entry, bytes_);
-      put_log_change();
+      encode_head(entry, bytes_);
+      put_log_change(*entry.payload);
     }
   }
   void to_logs(const TruncateLog& op) {
@@ -166,15 +187,17 @@ class BatchBuilder {
     auto* data = family(kData);
     std::array<rocksdb::Slice, 2> row{prefix, {}};
     const rocksdb::SliceParts key(row.data(), row.size());
+    pieces_.select(op.partition, op.generation);
     op.changes.each(
         [&](ByteView name, ByteView value) {
           row[1] = name;
-          const rocksdb::Slice bytes(value);
+          const rocksdb::Slice bytes(pieces_.put(name, value));
           batch_.Put(data, key, {&bytes, 1});
         },
         [&](ByteView name) {
           removes_rows_ = true;
           row[1] = name;
+          pieces_.erase(name);
           batch_.Delete(data, key);
         });
   }
@@ -183,6 +206,11 @@ class BatchBuilder {
     removes_rows_ = drops_range_ = true;
     const auto begin = keys::row_prefix(op.partition, op.generation);
     batch_.DeleteRange(family(kData), begin, keys::after(begin));
+    if (pieces_.is_enabled()) {
+      const auto pieces = keys::piece_prefix(op.partition, op.generation);
+      batch_.DeleteRange(family(kData), pieces, keys::after(pieces));
+      pieces_.drop(pieces);
+    }
   }
   void to_rows(const PutPartition& op) {
     changed_data_.insert(op.partition);
@@ -202,8 +230,10 @@ class BatchBuilder {
   void to_rows(const PutRecord& op) {
     batch_.Put(family(kMeta), keys::record_key(op.name), op.value);
   }
-  void to_rows(const RaiseFormat&) {
-    batch_.Put(family(kMeta), keys::kFormatKey, std::to_string(keys::kRaisedFormat));
+  void to_rows(const RaiseFormat& op) {
+    enables_splitting_ = enables_splitting_ || op.splits_values || pieces_.is_enabled();
+    batch_.Put(family(kMeta), keys::kFormatKey,
+               std::to_string(enables_splitting_ ? keys::kSplitFormat : keys::kRaisedFormat));
   }
   void to_rows(const DropPartition& op) {
     ingestions_.erase(op.partition);
@@ -213,6 +243,7 @@ class BatchBuilder {
     batch_.Delete(family(kData), keys::partition_key(keys::kPartitionPrefix, op.partition));
     const auto rows = keys::partition_key(keys::kRowPrefix, op.partition);
     batch_.DeleteRange(family(kData), rows, keys::after(rows));
+    pieces_.drop(rows);
   }
   template <class Other>
   void to_rows(const Other&) {}
@@ -230,16 +261,30 @@ class BatchBuilder {
     return extents_after_.emplace_back(partition, extent_before(partition)).second;
   }
 
-  void put_log_change() {
-    batch_.PutLogData(bytes_);
-    const auto change = decode_log_change(bytes_, batch_.GetDataSize() - bytes_.size());
+  // The change consists of bytes_ and `rest`. PutLogData() needs it in one buffer, which would be
+  // another copy of a long entry.
+  void put_log_change(ByteView rest = {}) {
+    const auto size = bytes_.size() + rest.size();
+    if (long_batch_.empty()) {
+      batch_.PutLogData(bytes_.append(rest));
+    } else {
+      constexpr char kLogDataTag = 3;  // kTypeLogData in RocksDB's dbformat.h
+      long_batch_ += kLogDataTag;
+      put_varint(long_batch_, size);
+      long_batch_.append(bytes_).append(rest);
+    }
+    const ByteView all = long_batch_.empty() ? batch_.Data() : long_batch_;
+    const auto change = decode_log_change(all.substr(all.size() - size), all.size() - size);
     CHECK(change, "log changes are written here alone");
     log_changes_.push_back(*change);
   }
 
+  SplitValues& split_values_;
+  SplitValues::Edit pieces_{split_values_};
+  bool enables_splitting_ = false;
+  Bytes long_batch_;  // replaces batch_ while the log changes of a long one are built
   const Extents* extents_ = nullptr;
   const std::vector<rocksdb::ColumnFamilyHandle*>* families_ = nullptr;
-  WalMark mark_;
   rocksdb::WriteBatch batch_;
   std::vector<std::pair<PartitionId, LogExtent>> extents_after_;
   std::vector<LogChange> log_changes_;

@@ -152,8 +152,10 @@ Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
   if (!last) {
     return tl::unexpected(last.error());
   }
+  SplitValues::Edit pieces(split_values_);
   auto ingested = ingester_.ingest(
-      checkpoint, {*db_, families_[kData], *last ? big_endian<std::uint64_t>(**last) + 1 : 1});
+      checkpoint,
+      {*db_, families_[kData], *last ? big_endian<std::uint64_t>(**last) + 1 : 1, pieces});
   if (contents.dropped) {
     reclaimer_->on_dropped();
   }
@@ -219,6 +221,12 @@ rocksdb::Status Ingester::write_table(const Checkpoint& checkpoint, const Target
     const auto begin = keys::row_prefix(partition, *contents.dropped);
     status = table.DeleteRange(begin, keys::after(begin));
   }
+  if (status.ok() && contents.dropped && target.pieces.is_enabled()) {
+    const auto begin = keys::piece_prefix(partition, *contents.dropped);
+    status = table.DeleteRange(begin, keys::after(begin));
+    target.pieces.drop(begin);
+  }
+  target.pieces.select(partition, contents.generation);
   auto key = keys::row_prefix(partition, contents.generation);
   std::size_t unpaused = 0;
   each_in_order(contents, pause, [&](ByteView name) {
@@ -231,14 +239,21 @@ rocksdb::Status Ingester::write_table(const Checkpoint& checkpoint, const Target
     key.resize(keys::kRowPrefixBytes);
     key.append(name);
     const auto value = RowChanges::value_after(name);
-    status = value ? table.Put(key, *value) : table.Delete(key);
-    unpaused += key.size() + value.value_or(ByteView()).size();
+    const auto stored = target.pieces.put(name, value.value_or(ByteView()));
+    status = value ? table.Put(key, stored) : table.Delete(key);
+    unpaused += key.size() + stored.size();
     if (unpaused >= kBytesPerStep) {
       unpaused = 0;
       pause();
     }
     return true;
   });
+  for (const auto& [name, piece] : target.pieces.changes()) {
+    if (status.ok()) {
+      status = piece.empty() ? table.Delete(name) : table.Put(name, piece);
+      pause();
+    }
+  }
   return status.ok() ? table.Finish() : status;
 }
 
@@ -256,6 +271,9 @@ rocksdb::Status Ingester::add_table(const Checkpoint& checkpoint, const Target& 
   options.allow_blocking_flush = false;
   options.write_global_seqno = false;
   auto status = target.db.IngestExternalFile(target.family, {path_}, options);
+  if (status.ok()) {
+    target.pieces.commit();
+  }
   {
     const std::lock_guard lock(mutex_);
     if (status.ok() && !checkpoint.withdrawn) {

@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "store/rocks_full_disk.h"
+#include "store/rocks_split_values.h"
 #include "store/store.h"
 #include "store/table_pacer.h"
 
@@ -27,6 +28,7 @@ class Ingester {
     rocksdb::DB& db;
     rocksdb::ColumnFamilyHandle* family;
     std::uint64_t number;  // counts the partition's ingestions
+    SplitValues::Edit& pieces;
   };
 
   // `path` is where a table is written.

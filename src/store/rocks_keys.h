@@ -22,6 +22,8 @@ inline constexpr std::uint32_t kRaisedFormat = 5;
 // Tables may have been ingested, which leaves gaps in the sequence numbers of write-ahead logs.
 // Only PrepareIngest sets it, and only in the format file.
 inline constexpr std::uint32_t kIngestFormat = 6;
+// Long values may be split. Only RaiseFormat sets it, and only in the format record.
+inline constexpr std::uint32_t kSplitFormat = 7;
 // A file beside RocksDB's that names the format, too: read before anything else is, and written
 // before anything of that format.
 inline constexpr ByteView kFormatFile = "FORMAT";
@@ -74,6 +76,10 @@ inline Bytes row_prefix(PartitionId partition, Generation generation) {
   auto key = partition_key(kRowPrefix, partition);
   put_big_endian(key, generation.value());
   return key;
+}
+// The pieces of long values (rocks_split_values.h) follow all rows of their partition.
+inline Bytes piece_prefix(PartitionId partition, Generation generation) {
+  return row_prefix(partition, Generation(generation.value() | std::uint64_t{1} << 63));
 }
 // The partition record of an ingested table. It sorts next to the partition's rows, so that the
 // table overlaps no other partition. Empty or absent: the record under kPartitionPrefix applies.

@@ -283,6 +283,12 @@ Result<void> RocksStore::check_tables() {
 Result<void> RocksStore::open_database() {
   env_->DeleteFile(at(keys::kCheckpointFile)).PermitUncheckedError();  // a crash may leave it
   auto opened = open_with(false);
+  if (opened && format_ >= keys::kSplitFormat) {
+    split_values_.enable();
+    if (const auto status = split_values_.load(*walk(kData)); !status.ok()) {
+      return failed(status, "reading the sizes of long values");
+    }
+  }
   return opened && format_ < keys::kFormat ? upgrade() : opened;
 }
 

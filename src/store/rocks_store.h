@@ -220,6 +220,7 @@ class RocksStore final : public Store {
   std::string log_path(std::uint32_t number) const { return at(fmt::format("{:06}.log", number)); }
 
   Result<std::optional<Bytes>> get(Family family, const Bytes& key) const;
+  Result<std::optional<Bytes>> find_long_row(const Bytes& key) const;
   LogExtent extent(PartitionId partition) const {
     const std::lock_guard lock(mutex_);
     const auto found = extents_.find(partition);
@@ -251,9 +252,10 @@ class RocksStore final : public Store {
   std::vector<rocksdb::ColumnFamilyHandle*> families_;
   std::shared_ptr<rocksdb::Cache> rows_cache_;    // of blocks with rows
   mutable std::atomic<bool> finds_rows_ = false;  // somebody has looked for single ones
+  SplitValues split_values_;
 
   // Of the writing thread.
-  BatchBuilder builder_;
+  BatchBuilder builder_{split_values_};
   std::optional<Error> failed_;
   WalMark mark_;
   std::uint64_t last_sequence_ = 0;  // of the last record in a write-ahead log

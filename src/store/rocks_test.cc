@@ -104,13 +104,13 @@ TEST_F(RocksTest, AMissingDatabaseIsAnErrorUnlessItIsToBeMade) {
 TEST_F(RocksTest, AFormatFromTheFutureIsRefusedAndLeftAlone) {
   open(true).reset();
   use_bare(path_, kThese, rocksdb::Env::Default(), [](rocksdb::DB& db, const Handles& handles) {
-    EXPECT_TRUE(db.Put({}, handles[2], "f", "7").ok());
+    EXPECT_TRUE(db.Put({}, handles[2], "f", "8").ok());
   });
   const auto log = newest_log(path_);
   const auto before = read_file(log);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kFormat);
-  EXPECT_THAT(error.detail, HasSubstr("has format 7; this program knows 6"));
+  EXPECT_THAT(error.detail, HasSubstr("has format 8; this program knows 7"));
   EXPECT_EQ(read_file(log), before);
 }
 
@@ -130,13 +130,13 @@ TEST_F(RocksTest, OnlyAWriteRaisesTheFormatAndReopeningKeepsIt) {
 TEST_F(RocksTest, AFormatFromTheFutureIsKnownByItsMarkWhateverItsFilesLookLike) {
   append(*open(true), 20);
   EXPECT_EQ(read_file(path_ + "/FORMAT"), "4\n");
-  write_file(path_ + "/FORMAT", "7\n");
+  write_file(path_ + "/FORMAT", "8\n");
   const auto log = newest_log(path_);
-  const auto later = read_file(log) + "records that only format 7 can read";
+  const auto later = read_file(log) + "records that only format 8 can read";
   write_file(log, later);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kFormat);
-  EXPECT_THAT(error.detail, HasSubstr("has format 7; this program knows 6"));
+  EXPECT_THAT(error.detail, HasSubstr("has format 8; this program knows 7"));
   EXPECT_EQ(read_file(log), later);
   write_file(path_ + "/FORMAT", "");
   EXPECT_EQ(refusal().code, ErrorCode::kCorrupt);

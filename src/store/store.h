@@ -68,7 +68,11 @@ struct PutRecord {  // node-wide: identity, boot count
   Bytes value;
 };
 // From this write on, releases 0.1.0 and 0.2.0 refuse to open the store.
-struct RaiseFormat {};
+struct RaiseFormat {
+  // Later writes store long values in pieces, which needs cluster version 16. The write must be
+  // synced.
+  bool splits_values = false;
+};
 // Must be in a synced write before each Store::ingest(). No earlier release opens the store after
 // it.
 struct PrepareIngest {
@@ -189,6 +193,8 @@ struct RocksOptions {
   // Written between two flushes to tables; bounds memory.
   std::size_t rotate_bytes = std::size_t{16} << 20;
   int memtables = 4;  // of one column family; when all are full, writes wait for a flush
+  // Of the block cache, once find_rows() has been called.
+  std::size_t lookup_cache_bytes = std::size_t{32} << 20;
   // Told at open about a torn tail that was cut off.
   std::function<void(const std::string&)> notice;
   // Tests: a rocksdb::Env* that outlives the store; null: the operating system's.

@@ -104,6 +104,10 @@ Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& pat
   const auto plan = node::plan_memory(config.memory_budget_bytes.value_or(0));
   options.rotate_bytes = plan.memtable_bytes;
   options.memtables = plan.memtables;
+  if (config.key_memory_limit != 0) {  // it follows the node's share, whatever the budget
+    options.lookup_cache_bytes =
+        std::min<std::size_t>(options.lookup_cache_bytes, config.key_memory_limit / 4);
+  }
   options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
   return store::open_rocks(options);
 }

@@ -113,7 +113,7 @@ std::uint32_t version_needed(const store::Batch& batch) {
 void add_version_marker(std::uint32_t version, store::Batch& batch) {
   batch.operations.push_back(put_version(version));
   if (version >= kFirstNamedVersion) {
-    batch.operations.emplace_back(store::RaiseFormat{});
+    batch.operations.emplace_back(store::RaiseFormat{version >= kSplitValuesSince});
   }
   batch.sync = true;
 }
