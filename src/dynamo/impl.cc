@@ -439,6 +439,7 @@ void Core::Impl::drain(Output& out) {
   queries.send_results();
   self.plain_records.end_turn();
   trim(received_);
+  self.long_row.siblings.clear();
   writes.end_turn();
   reads.end_turn();
   send_queued();

@@ -12,6 +12,7 @@ namespace kvorum::dynamo {
 Partition::Partition(Self& node)
     : self(&node), ready(std::make_unique<ScheduleEntries>(node.schedule, *this)) {
   table.count_memory_in(node.table_bytes);
+  table.share_long_rows(node.long_row);
 }
 
 void Partition::reset() {

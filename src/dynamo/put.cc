@@ -237,6 +237,12 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
   if (!apply(partition, *write)) {
     return;
   }
+  if (request.value.size() >= kBatchBytes && !partition.merges()) {  // the table has it now
+    write->is_long = true;
+    Bytes().swap(write->request.value);
+    trim(write->result.row);
+    trim(self_.long_row);
+  }
   Unconfirmed& unconfirmed = self_.frontiers.unconfirmed();
   const auto counter = write->result.dot.counter;
   has_witness
@@ -315,7 +321,10 @@ bool Writes::send_again(std::uint64_t id) {
   if (at == writes_.end() || at->second->forwarded) {
     return false;
   }
-  const Write& write = *at->second;
+  Write& write = *at->second;
+  if (write.is_long && ++write.hedges != 2) {  // only once, after half of its time
+    return true;
+  }
   const Bytes& key = write.request.key;
   Partition* partition = partitions_.find(write.request.partition);
   const Row* held = partition != nullptr ? partition->table.find(key) : nullptr;

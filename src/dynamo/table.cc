@@ -132,6 +132,9 @@ void Table::pack(Slot& slot, Head head, ByteView key) {
   slot.set(head);
   key.copy(slot.block.get() + sizeof head, key.size());
   packed_.copy(slot.block.get() + sizeof head + key.size(), packed_.size());
+  if (packed_.size() > kFoundBytes) {
+    Bytes().swap(packed_);
+  }
 }
 
 void Table::unpack(const Slot& slot, Row& row) {
@@ -229,12 +232,9 @@ const Row* Table::find(ByteView key, KeyPrint& print) const {
   const auto& slot = leaves_[leaf_of(place.hash)].slots[place.at];
   print.fingerprint = slot.head().fingerprint;
   use(slot);
-  if (found_bytes_ > kFoundBytes) {
-    found_ = {};
-  }
-  unpack(slot, found_);
-  found_bytes_ = slot.row().size();
-  return &found_;
+  Row& row = slot.row().size() > kFoundBytes && long_found_ != nullptr ? *long_found_ : found_;
+  unpack(slot, row);
+  return &row;
 }
 
 ByteView Table::packed(ByteView key) const {
@@ -320,9 +320,6 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
       }
     }
     return;
-  }
-  if (packed_.capacity() > kFoundBytes) {
-    Bytes().swap(packed_);
   }
   packed_.clear();
   encode(row, packed_);

@@ -57,6 +57,9 @@ class Table {
   ~Table();
   // Adds memory_bytes() and all its later changes to `total`.
   void count_memory_in(std::size_t& total);
+  // find() unpacks long rows into `row` from now on, so that not every table keeps one. Such a
+  // result is valid until the next find() of any table that shares it.
+  void share_long_rows(Row& row) { long_found_ = &row; }
 
   // Null: nothing is known of that key. Rows are kept packed: good until the next find() or change.
   // Of a cold row, and of a large mergeable record: without its values.
@@ -229,11 +232,11 @@ class Table {
 
   std::vector<Leaf> leaves_;
   std::map<Bytes, std::unique_ptr<LargeRecord>, std::less<>> large_;
-  mutable Place last_;                   // what was looked up last: a change mostly follows
-  mutable Row found_;                    // what find() unpacked last, ...
-  mutable std::size_t found_bytes_ = 0;  // ... and how much that was
-  Bytes packed_;                         // scratch: the row that put() is about
-  std::vector<std::uint64_t> changed_;   // hashes; who has the mark still
+  mutable Place last_;  // what was looked up last: a change mostly follows
+  mutable Row found_;   // what find() unpacked last
+  Row* long_found_ = nullptr;
+  Bytes packed_;                        // scratch: the row that put() is about
+  std::vector<std::uint64_t> changed_;  // hashes; who has the mark still
   std::vector<std::string> erased_;
   std::uint64_t digest_ = 0;
   std::size_t rows_ = 0;

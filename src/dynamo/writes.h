@@ -31,6 +31,8 @@ struct Write {
   bool caught_up = false;     // our row has what its session has seen
   bool is_for_other = false;  // it began while this node did not coordinate, so without catching up
   bool collects = false;      // garbage collection: no request has it, and its value is empty
+  bool is_long = false;       // its value has been released, and takes a while to arrive
+  std::uint8_t hedges = 0;
   Bytes patch;  // with conflict=merge: the write, unless it travels as the whole record
   // If its read has agreed on expiry (deadlines.h): the latest deadline that had passed, or 0.
   std::optional<WallMs> confirmed;

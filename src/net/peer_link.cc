@@ -311,6 +311,14 @@ void PeerLink::send(const Forward& forward) {
 }
 
 void PeerLink::send(const dynamo::Message& message) {
+  if (message.rows.bytes().size() > wire::kPartBytes) {
+    // Repair is repeated later, and often carries what is in the queue already.
+    const bool is_awaited = message.type == dynamo::MessageType::kReadDone ||
+                            (message.purposes & (dynamo::kForWrite | dynamo::kForReadRepair)) != 0;
+    if (out_.backlog() > options_.peer_record_bytes / (is_awaited ? 1 : 4)) {
+      return;
+    }
+  }
   queue("message", false, [&](Bytes& out) { return wire::encode_dynamo(message, out); });
 }
 

@@ -314,9 +314,12 @@ void Server::Impl::send_messages() {
       to->send(forward);
     }
   }
-  for (const auto& message : out_.leaderless) {
+  for (auto& message : out_.leaderless) {
     if (auto* const to = link(message.to)) {
       to->send(message);
+    }
+    if (message.rows.bytes().size() > wire::kPartBytes) {
+      message.rows.take_bytes();  // before the next one is copied
     }
   }
   for (const auto& answer : out_.answers) {

@@ -77,6 +77,9 @@ struct ServerOptions {
   std::size_t client_memory_bytes = 0;
   std::size_t peer_queue_bytes = std::size_t{64}
                                  << 20;  // unsent bytes to one peer; above: messages are dropped
+  // The same for leaderless records, which each queue holds as its own copy. Being lower, it leaves
+  // room for the messages of other keyspaces.
+  std::size_t peer_record_bytes = std::size_t{48} << 20;
   Duration handshake_timeout = 2s;
   Duration min_redial = 50ms;  // between attempts to reach a peer: doubles, with jitter,
   Duration max_redial = 1s;    // up to this

@@ -168,6 +168,10 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
   session.leaderless.open_reading += request.reads_first ? 1 : 0;
   if (saved_command.empty()) {
     encode_for_answer(command, saved_command);
+  } else if (saved_command.size() >= kLargeReadBytes && blocks_ == nullptr) {
+    Bytes bare;
+    encode_for_answer(command, bare);
+    saved_command.swap(bare);  // `command` points into the old one
   }
   return {};
 }

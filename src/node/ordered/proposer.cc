@@ -23,6 +23,9 @@ constexpr Duration kGatherMost = 1ms;
 // A follower that hears nothing of its runs sends them again. They may only be slow because they
 // are long, so each time it waits twice as long, up to so many times its first wait.
 constexpr int kResendMost = 8;
+// Long runs get more time from the start, because each resend adds a copy to every replica's log.
+constexpr Duration kResendWaitPerMiB = 200ms;
+constexpr Duration kMaxResendWaitForSize = 2s;
 constexpr Duration kMaxProposalDelay = 100ms;
 
 }  // namespace
@@ -179,9 +182,11 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
     }
   }
   forwarded_.clear();
+  const auto transfer_time = std::min(
+      kResendWaitPerMiB * static_cast<std::int64_t>(outbox_.bytes() >> 20), kMaxResendWaitForSize);
   // What a leader proposed stays in its log while it leads; what it could not propose waits here.
   resend_timer_.set(runs.empty()       ? Instant::max()
-                    : !leads           ? now.mono + std::max(resend_wait_, least)
+                    : !leads           ? now.mono + std::max(resend_wait_, least) + transfer_time
                     : unsent_runs_ > 0 ? now.mono + runtime_.options().heartbeat
                                        : Instant::max());
 }

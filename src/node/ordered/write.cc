@@ -14,6 +14,8 @@ namespace {
 
 // Of Session::owed: above, no further write begins.
 constexpr std::size_t kOwedBytes = std::size_t{4} << 20;
+// From this size, the outbox takes over the buffer of a saved command.
+constexpr std::size_t kAdoptedBytes = std::size_t{1} << 20;
 
 // Only a string's size is exact. Any other estimate is an upper limit, such as a whole sorted set
 // for one member, so it must not get a request refused or a client disconnected.
@@ -67,8 +69,8 @@ void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn
   target.cold().prefetch(command);
   auto& outbox = target.outbox();
   seals_ = outbox.seals();
-  if ((is_transaction(command.op) || is_once(command.op)) &&
-      saved_command.size() > kMaxEntryBytes / 2 && !may_redirect) {
+  if (saved_command.size() >= kAdoptedBytes && saved_command.size() > outbox.open_bytes() &&
+      partition && !may_redirect) {
     outbox.adopt(std::exchange(saved_command, {}), conn);  // `command` points into it
   } else {
     outbox.push(command, conn);
