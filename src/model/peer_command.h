@@ -30,6 +30,7 @@ enum class PeerOp : std::uint8_t {
   kRunningScript = 124,  // node/scripts/running.h
   kMonitor = 125,        // node/dispatch/command_feed.h
   kColdness = 127,       // node/eviction/coldness.h
+  kWritePermit = 130,    // node/dispatch/write_permits.h
   // These have their own encodings.
   kRelay = 95,        // node/pubsub/relay_format.h
   kStaleness = 111,   // node/staleness/probe.h

@@ -26,7 +26,8 @@ kvorum_library(node
           dispatch/command_builder.cc dispatch/busy_scripts.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/key_limit.cc dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
-          dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
+          dispatch/transaction_builder.cc
+          dispatch/write_permits.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
           failover/departure.cc failover/events.cc failover/module.cc failover/monitor.cc
           failover/primary.cc failover/sentinel_command.cc failover/sentinel_port.cc
           failover/client_view.cc failover/stranded_clients.cc
@@ -66,6 +67,7 @@ kvorum_library(node
           query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
           resources/disk_budget.cc resources/memory_budget.cc resources/memory_plan.cc
           resources/work_memory.cc
+          resources/write_window.cc
           scripts/cache.cc scripts/change.cc scripts/checker.cc scripts/kill.cc scripts/sharing.cc
           scripts/running.cc stats/info_request.cc
           session/command_gate.cc
@@ -166,6 +168,7 @@ kvorum_library(node
         members/silence_clocks_test.cc planning/replacement_test.cc tests/healing_test.cc
         tests/placed_reports_test.cc
         resources/disk_queue_test.cc tests/stalled_disk_test.cc
+        resources/write_window_test.cc tests/write_permits_test.cc
         planning/stop_check_test.cc tests/can_stop_test.cc
         members/replica_choice_test.cc tests/damaged_recovery_test.cc
         members/change_model_test.cc members/test_change_model.cc tests/cancelled_removal_test.cc

@@ -86,6 +86,8 @@ struct Options {
                              << 20;  // waiting client commands; above: clients are paused
   // Of log entries and leaderless records on their way to disk.
   std::size_t unwritten_bytes = std::size_t{64} << 20;
+  // Of large writes in progress, on every node. 0: it follows each node's key_memory_limit.
+  std::size_t write_window_bytes = 0;
   std::uint64_t log_keep_bytes = std::uint64_t{64}
                                  << 20;  // applied entries kept on disk for followers that lag
   // Of a leaderless partition's log, before it is cut. Longer ones save little, and all keep one.

@@ -153,6 +153,7 @@ void Replica::sweep() {
   forwarding_.tick();
   scripts_.running.tick();
   dispatch_.feed.tick();
+  dispatch_.permits.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
   scans_.begin_round();
@@ -227,6 +228,7 @@ void Replica::drain(Output& out, Now now) {
   cluster_.queries.drain(out);
   pubsub_.drain(out);
   cluster_.membership.drain(out);
+  dispatch_.permits.drain();
   // Sleep.
   partitions_.end_iteration();
   statistics_.end_iteration(out);

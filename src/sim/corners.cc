@@ -302,7 +302,9 @@ constexpr Corner kCommonCorners[] = {
      "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=5 frozen_nodes=1"},
     {"stalled-replica",
      "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=5 stalled_disks=1"},
-    {"disk-drill", "liveness=1 operations=0 faults_end_ms=0 nodes=4 disk_drill=1 unwritten_kb=256"},
+    {"disk-drill",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 disk_drill=1 unwritten_kb=256 "
+     "write_window_kb=256"},
     // Keys expire on the leader of group 0 before they do on the others.
     {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 faults_end_ms=20000"},
     // The cluster's time goes back behind a deadline that a quorum has confirmed.

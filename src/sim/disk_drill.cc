@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <memory>
 #include <string>
 
 #include "model/partitions.h"
@@ -30,6 +31,7 @@ class DiskDrill {
     check_leaderless("drill-merge");
     server().stall_disk(false);
     check_return();
+    check_large_writes();
   }
 
  private:
@@ -126,6 +128,30 @@ class DiskDrill {
     expect(caller_.run_until(20s, has_returned), "leaders return after a stall");
     const auto state = caller_.await({victim_}, {"KV.READY"}).text;
     expect(state == "reads:ready writes:ready", "the alarm ends", state);
+  }
+
+  // Every node starts one while the disk of a follower pauses.
+  void check_large_writes() {
+    const auto window = static_cast<std::size_t>(cluster_.options().write_window_kb) << 10;
+    if (window == 0) {
+      return;
+    }
+    const auto leader = cluster_.leader(ordered_.partition_of(slot_of("k")));
+    victim_ = NodeId(leader == NodeId(1) ? 2 : 1);
+    server().stall_disk(true);
+    const auto written = std::make_shared<std::size_t>();
+    for (const auto& [node, unused] : cluster_.servers()) {
+      const auto client = caller_.open(node, [](const wire::Reply&) {});
+      caller_.send(client, {"SELECT", kOrdered}, 5s, [](const wire::Reply&) {});
+      caller_.send(client, {"SET", "k", std::string(window / 4 * 3, 'v')}, 5s,
+                   [written](const wire::Reply& reply) { *written += reply.text == "OK" ? 1 : 0; });
+    }
+    caller_.run_for(800ms);
+    const auto bytes = server().unwritten_log_bytes();
+    expect(bytes <= window, "large writes wait for memory", fmt::format("{} bytes wait", bytes));
+    server().stall_disk(false);
+    expect(caller_.run_until(3s, [&] { return *written == cluster_.servers().size(); }),
+           "large writes resume");
   }
 
   Caller& caller_;

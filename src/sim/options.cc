@@ -165,6 +165,7 @@ constexpr OptionInfo kTable[] = {
     {"disk_fail_ms", &Options::disk_fail_ms, 0, kHour, "Mean time between disk errors"},
     {"disk_full_ms", &Options::disk_full_ms, 0, kHour, "Mean time between periods of a full disk"},
     {"disk_stall_ms", &Options::disk_stall_ms, 0, kHour, "Mean time between stalls of a disk"},
+    {"write_window_kb", &Options::write_window_kb, 0, 65'536, "Large writes at once; 0: no limit"},
     {"unwritten_kb", &Options::unwritten_kb, 1, 65'536, "Log entries that may wait for a disk"},
     {"disk_drill", &Options::disk_drill, 0, 1, "With liveness: follows a leader through a stall"},
     {"disk_lost_ms", &Options::disk_lost_ms, 0, kHour,

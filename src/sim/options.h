@@ -151,6 +151,7 @@ struct Options {
   std::int64_t disk_full_ms = 0;
   std::int64_t disk_stall_ms = 0;
   std::int64_t unwritten_kb = 65'536;
+  std::int64_t write_window_kb = 0;
   std::int64_t disk_drill = 0;
   std::int64_t corrupt_ms = 0;
   std::int64_t clock_ms = 0;

@@ -62,6 +62,7 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.vote_again_after = std::chrono::milliseconds(from.vote_again_ms);
   options.memory_budget = static_cast<std::size_t>(from.memory_budget);
   options.kv.max_value_bytes = static_cast<std::size_t>(from.max_value_kb) << 10;
+  options.write_window_bytes = static_cast<std::size_t>(from.write_window_kb) << 10;
   options.unwritten_bytes = static_cast<std::size_t>(from.unwritten_kb) << 10;
   options.ingest_bytes = 200;   // so that checkpoints take both paths
   options.kv.chunk_bytes = 50;  // so that short collections have many chunks

@@ -336,7 +336,18 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
   if (session.door == Door::kCluster && deps_.cluster_port.slots().is_sharded()) {
     ForwardedRequest::divert(deps_.lanes, session, pending);
   }
+  if (deps_.permits.is_large(pending)) [[unlikely]] {
+    return enqueue_large(session, pending, command);
+  }
   enqueue(session, pending, command);
+}
+
+void Dispatcher::enqueue_large(Session& session, Pending& pending, const Command& command) {
+  deps_.coordinator.flush();
+  if (auto gate = deps_.permits.make_gate(pending, command)) {
+    deps_.pipeline.enqueue(session, {std::move(gate), pending.arrived}, {});
+  }
+  deps_.pipeline.enqueue(session, std::move(pending), command);
 }
 
 void Dispatcher::admit_node_command(Session& session, Handler handler, Args args,

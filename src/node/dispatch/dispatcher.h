@@ -21,6 +21,7 @@
 #include "node/dispatch/replica_admission.h"
 #include "node/dispatch/router.h"
 #include "node/dispatch/transaction_builder.h"
+#include "node/dispatch/write_permits.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/coordinator.h"
 #include "node/pubsub/dispatch_hooks.h"
@@ -57,6 +58,7 @@ class Dispatcher {
     CommandFeed& feed;
     Sampler& sampler;
     AdmissionBatch& batch;
+    WritePermits& permits;
   };
 
   // Null leaves the request to the command table.
@@ -98,6 +100,7 @@ class Dispatcher {
   void admit_node_command(Session& session, Handler handler, Args args, Pending& pending);
   // Moves from `pending`.
   void enqueue(Session& session, Pending& pending, const Command& command);
+  void enqueue_large(Session& session, Pending& pending, const Command& command);
 
   Deps deps_;
   PortHandler sentinel_port_;

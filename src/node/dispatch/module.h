@@ -67,6 +67,7 @@ struct DispatchModule {
   BusyScripts busy;
   CommandFeed feed;
   AdmissionBatch batch;
+  WritePermits permits;
   Dispatcher dispatcher;
   ConsistencyCommands consistency_commands;
   ReplicaWaits replica_waits;

@@ -173,8 +173,9 @@ void Pipeline::cancel_overdue() {
 
 void Pipeline::close_with(Session& session, const Error& error) {
   for (auto i = session.started; i < session.queue.size(); ++i) {
-    session.queue[i].request =
-        std::make_unique<Refusal>(sessions_, session.queue[i].failure(error));
+    if (auto& pending = session.queue[i]; pending.request->kind != Request::Kind::kWriteGate) {
+      pending.request = std::make_unique<Refusal>(sessions_, pending.failure(error));
+    }
   }
   session.transaction.refuse();
   session.ends = true;

@@ -45,6 +45,7 @@ class Request {
     kForwardedBlocking,
     kForwarded,
     kLeaderless,
+    kWriteGate,  // has no reply
     kMetadataChange
   };
   enum class Access : std::uint8_t { kNone, kRead, kWrite };
@@ -114,7 +115,7 @@ class Request {
   std::optional<LevelClass> level_class;  // of a data command
   std::unique_ptr<Reads> reads;
   std::unique_ptr<ReplyProbe> probe;
-  std::shared_ptr<const void> pending_write;  // counts against maxmemory while it exists
+  std::shared_ptr<const void> pending_write;  // its part of maxmemory, and its write permit
   // Requests to the same ordered partition are pipelined.
   std::optional<PartitionId> partition;
   // A script whose partition is not final (dispatch/router.cc). It keeps `saved_command`,

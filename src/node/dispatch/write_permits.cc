@@ -1,0 +1,251 @@
+#include "node/dispatch/write_permits.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "model/peer_command.h"
+#include "node/session/immediate.h"
+#include "node/session/session.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+// A message has the write's number, and one of these or the positive size of a request.
+constexpr std::int64_t kPermitGranted = 0;
+constexpr std::int64_t kPermitReleased = -1;
+
+constexpr std::size_t kLargeWritesPerWindow = 16;
+constexpr Duration kPermitRenewal = 500ms;
+// A busy node misses probes too, and needs its window most.
+constexpr Duration kPermitSilence = 1s;
+
+}  // namespace
+
+class WritePermits::Gate final : public Request {
+ public:
+  Gate(WritePermits& owner, std::size_t bytes, std::vector<NodeId> nodes)
+      : Request(Kind::kWriteGate), owner_(owner), bytes_(bytes), nodes_(std::move(nodes)) {
+    timeout = 2 * owner.deps_.runtime.options().request_timeout;
+  }
+
+  bool ready(Session& session) override {
+    if (session.queue.size() > 1 && session.queue[1].request->is_immediate()) {
+      return true;  // the write has been refused
+    }
+    // A client that does not read its replies would hold the permit without using it.
+    if (!nodes_.empty() && !has_timed_out_ && owner_.deps_.sessions.has_room(session)) {
+      owner_.writes_[owner_.next_number_++] = {permit_, session.id, bytes_,
+                                               std::exchange(nodes_, {})};
+    }
+    return permit_->is_granted || has_timed_out_;
+  }
+  std::optional<Error> cancel(Session& /*session*/) override {
+    has_timed_out_ = true;
+    return std::nullopt;
+  }
+  void reply(Session& session) override {
+    auto& write = session.queue[1];
+    if (permit_->is_granted) {
+      permit_->pending_write = std::exchange(write.request->pending_write, permit_);
+    } else if (!write.request->is_immediate()) {
+      write.request =
+          std::make_unique<Refusal>(owner_.deps_.sessions, write.failure(refusal(session)));
+    }
+  }
+
+ private:
+  Error refusal(const Session& session) const {
+    const auto* const keyspace = owner_.deps_.cluster.keyspaces.of(session);
+    return {ErrorCode::kOom,
+            fmt::format("node {} has no memory for another large write to keyspace '{}'; nothing "
+                        "was done. Send fewer at once, or give the node more memory",
+                        permit_->awaited.value(), keyspace != nullptr ? keyspace->name : "")};
+  }
+
+  WritePermits& owner_;
+  std::size_t bytes_;
+  std::vector<NodeId> nodes_;  // until they are asked
+  std::shared_ptr<Permit> permit_ = std::make_shared<Permit>();
+  bool has_timed_out_ = false;
+};
+
+WritePermits::WritePermits(const Deps& deps)
+    : deps_(deps),
+      window_(window_of(deps.runtime.self())),
+      next_number_(static_cast<std::int64_t>(deps.runtime.client_id().value() >> 2)) {
+  deps.cluster.query_router.add(PeerOp::kWritePermit, *this);
+}
+
+// The limit for keys follows a node's share of memory, even if it has a smaller budget.
+std::size_t WritePermits::window_of(NodeId node) const {
+  const auto& options = deps_.runtime.options();
+  if (options.write_window_bytes != 0) {
+    return options.write_window_bytes;
+  }
+  std::size_t limit = options.key_memory_limit;
+  if (node != options.self) {
+    const auto& peers = deps_.cluster.membership.peers();
+    const auto peer = peers.find(node);
+    limit = peer != peers.end() ? peer->second.hello.key_memory_limit : 0;
+  }
+  return limit == 0 ? 0 : plan_memory(limit).work_bytes;
+}
+
+std::size_t WritePermits::large_bytes_of(NodeId node) const {
+  const auto window = window_of(node);
+  return window == 0 ? SIZE_MAX : window / kLargeWritesPerWindow;
+}
+
+RequestPtr WritePermits::make_gate(Pending& pending, const Command& command) {
+  using enum Request::Kind;
+  auto& request = *pending.request;
+  if (request.access != Request::Access::kWrite ||
+      (request.kind != kOrderedWrite && request.kind != kLeaderless &&
+       request.kind != kForwarded)) {
+    return nullptr;
+  }
+  const auto& membership = deps_.cluster.membership;
+  const auto partition = request.receipt().partition;
+  const auto* const keyspace = deps_.cluster.metadata.keyspace_of(partition);
+  auto nodes = keyspace != nullptr && (keyspace->leaderless() || keyspace->is_placed())
+                   ? keyspace->replicas(partition, membership.founders())
+                   : membership.nodes();
+  const auto bytes = request_bytes(command);
+  std::erase_if(nodes, [&](NodeId node) { return bytes < large_bytes_of(node); });
+  if (nodes.empty()) {
+    return nullptr;
+  }
+  std::ranges::sort(nodes);
+  if (request.saved_command.empty()) {
+    request.saved_command.reserve(bytes + bytes / 64);  // Outbox::adopt() adds other commands
+    encode(command, request.saved_command);
+  }
+  return std::make_unique<Gate>(*this, bytes, std::move(nodes));
+}
+
+bool WritePermits::is_absent(NodeId node) const {
+  const auto silent = silent_since_.find(node);
+  return !deps_.cluster.membership.reaches(node) ||
+         (silent != silent_since_.end() &&
+          deps_.runtime.now().mono - silent->second >= kPermitSilence);
+}
+
+// Whether the copies of completed writes are still on their way to the disk or to other replicas.
+bool WritePermits::is_behind() const {
+  if (deps_.disk.is_low() || deps_.disk.queue().is_stalled()) {
+    return false;  // waiting would not help, and the node drops what it cannot store
+  }
+  const auto& options = deps_.runtime.options();
+  const auto allowed = window_of(options.self) / 2;
+  const auto data_limit = std::max(options.key_memory_limit, options.memory_budget);
+  return deps_.disk.queue().bytes() + deps_.memory.work().used() > allowed ||
+         (options.memory_budget != 0 && deps_.memory.used() > data_limit + allowed) ||
+         std::ranges::any_of(deps_.cluster.membership.nodes(), [this](NodeId node) {
+           return deps_.runtime.windows().has_backlog(node) && !is_absent(node);
+         });
+}
+
+void WritePermits::tick() {
+  if (!deps_.cluster.version.allows(kWritePermitsSince)) {
+    return;
+  }
+  const auto now = deps_.runtime.now().mono;
+  large_bytes_ = SIZE_MAX;
+  for (const auto node : deps_.cluster.membership.nodes()) {
+    large_bytes_ = std::min(large_bytes_, large_bytes_of(node));
+    if (deps_.cluster.peer_health.answers(node)) {
+      silent_since_.erase(node);
+    } else {
+      silent_since_.try_emplace(node, now);
+    }
+  }
+  if (now >= renew_at_) {
+    renew_at_ = now + kPermitRenewal;
+    for (const auto& [number, write] : writes_) {
+      for (std::size_t i = 0; i < write.asked; ++i) {
+        send(write.nodes[i], number, static_cast<std::int64_t>(write.bytes));
+      }
+    }
+  }
+  window_.expire(now);
+}
+
+void WritePermits::advance() {
+  for (auto at = writes_.begin(); at != writes_.end();) {
+    at = advance(at->first, at->second) ? std::next(at) : writes_.erase(at);
+  }
+  if (window_.has_waiting()) {
+    for (const auto& id : window_.admit(is_behind(), deps_.runtime.now().mono)) {
+      send(id.origin, id.number, kPermitGranted);
+    }
+  }
+}
+
+bool WritePermits::advance(std::int64_t number, Write& write) {
+  const auto now = deps_.runtime.now().mono;
+  const auto permit = write.permit.lock();
+  if (permit == nullptr || now >= write.ends_at) {
+    for (std::size_t i = 0; i < write.asked; ++i) {
+      send(write.nodes[i], number, kPermitReleased);
+    }
+    return false;
+  }
+  while (write.granted < write.nodes.size() && is_absent(write.nodes[write.granted])) {
+    ++write.granted;
+  }
+  if (write.granted < write.nodes.size()) {
+    permit->awaited = write.nodes[write.granted];
+    if (std::exchange(write.asked, write.granted + 1) <= write.granted) {
+      send(permit->awaited, number, static_cast<std::int64_t>(write.bytes));
+    }
+  } else if (!std::exchange(permit->is_granted, true)) {
+    write.ends_at = now + deps_.runtime.options().request_timeout;
+    deps_.runtime.wake(write.conn);
+    deps_.runtime.continue_at_once();
+  }
+  return true;
+}
+
+void WritePermits::send(NodeId to, std::int64_t number, std::int64_t content) {
+  const auto self = deps_.runtime.self();
+  if (to == self) {
+    receive(self, number, content);
+  } else if (deps_.cluster.membership.is_up(to)) {
+    deps_.cluster.queries.tell({self,
+                                to,
+                                0,
+                                KeyspaceId(),
+                                {},
+                                PeerCommand{PeerOp::kWritePermit, number, content}.encode()});
+  }
+  deps_.runtime.continue_at_once();
+}
+
+bool WritePermits::on_query(const Query& query) {
+  const auto message = PeerCommand::decode(PeerOp::kWritePermit, query.command);
+  if (!message || message->number2 < kPermitReleased) {
+    return false;
+  }
+  receive(query.from, message->number, message->number2);
+  return true;
+}
+
+void WritePermits::receive(NodeId from, std::int64_t number, std::int64_t content) {
+  if (content == kPermitReleased) {
+    window_.release({from, number});
+  } else if (content != kPermitGranted) {
+    if (window_.request({from, number}, static_cast<std::size_t>(content),
+                        deps_.runtime.now().mono)) {
+      send(from, number, kPermitGranted);  // the first one may have been lost
+    }
+  } else if (const auto found = writes_.find(number); found != writes_.end()) {
+    auto& write = found->second;
+    write.granted += write.granted < write.asked && write.nodes[write.granted] == from ? 1 : 0;
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,88 @@
+// Flow control for large writes (docs/internals/large-writes.md). Before such a write starts, its
+// origin gets a permit from the WriteWindow of each replica. It asks them in the order of their
+// ids, so that writes cannot deadlock. Permits only limit memory: no guarantee depends on them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "node/cluster/module.h"
+#include "node/resources/disk_budget.h"
+#include "node/resources/memory_budget.h"
+#include "node/resources/write_window.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class WritePermits {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    ClusterModule& cluster;
+    const DiskBudget& disk;
+    MemoryBudget& memory;
+  };
+
+  explicit WritePermits(const Deps& deps);
+  WritePermits(const WritePermits&) = delete;  // its requests refer to it
+
+  bool is_large(const Pending& pending) const { return pending.charge.bytes() >= large_bytes_; }
+  // For a large request: one without a reply, to be queued directly ahead of it. Null if it needs
+  // no permit. Otherwise `command` is saved in the large request.
+  RequestPtr make_gate(Pending& pending, const Command& command);
+
+  bool on_query(const Query& query);
+  // Every 100 ms.
+  void tick();
+  // After the iteration's queries were sent, so that a release cannot overtake its write.
+  void drain() {
+    if (!writes_.empty() || window_.has_waiting()) {
+      advance();
+    }
+  }
+
+ private:
+  class Gate;
+  // It is released when its last owner, the gate and then the write, is destroyed.
+  struct Permit {
+    bool is_granted = false;
+    NodeId awaited;
+    std::shared_ptr<const void> pending_write;  // which it replaces in the request
+  };
+  struct Write {
+    std::weak_ptr<Permit> permit;
+    ConnId conn;
+    std::size_t bytes = 0;
+    std::vector<NodeId> nodes;  // ascending
+    std::size_t asked = 0;
+    std::size_t granted = 0;
+    Instant ends_at = Instant::max();
+  };
+
+  // 0: the node has no limit.
+  std::size_t window_of(NodeId node) const;
+  std::size_t large_bytes_of(NodeId node) const;
+  bool is_absent(NodeId node) const;
+  bool is_behind() const;
+  void advance();
+  // Returns false if the write has ended.
+  bool advance(std::int64_t number, Write& write);
+  void send(NodeId to, std::int64_t number, std::int64_t content);
+  void receive(NodeId from, std::int64_t number, std::int64_t content);
+
+  Deps deps_;
+  WriteWindow window_;
+  std::size_t large_bytes_ = SIZE_MAX;    // the least of all nodes
+  std::map<std::int64_t, Write> writes_;  // at most two per connection
+  std::int64_t next_number_;
+  std::map<NodeId, Instant> silent_since_;
+  Instant renew_at_;
+};
+
+}  // namespace kvorum::node

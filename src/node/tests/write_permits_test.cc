@@ -1,0 +1,142 @@
+// Large writes wait until each of their replicas has memory for them.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "model/peer_command.h"
+#include "node/tests/test_client.h"
+
+namespace kvorum::node::write_permits_test {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::StartsWith;
+
+bool is_permit(const Query& query) {
+  return PeerCommand::decode(PeerOp::kWritePermit, query.command).has_value();
+}
+
+class WritePermitsTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    cluster_.wait_leader();
+    cluster_.run_for(3s);
+    leader_ = cluster_.leader();
+    follower_ = leader_ % 3 + 1;
+  }
+
+  TestCluster cluster_{3, 1, [](Options& options) { options.write_window_bytes = 100'000; }};
+  const std::string large_ = "SET k " + std::string(70'000, 'v');
+  std::uint32_t leader_ = 0;
+  std::uint32_t follower_ = 0;
+};
+
+TEST_F(WritePermitsTest, OnlyLargeWritesWaitForASlowReplica) {
+  TestClient ordered(cluster_, leader_, "0");
+  TestClient leaderless(cluster_, leader_);
+  cluster_.node(follower_).disk_held = true;
+  ASSERT_EQ(ordered.ask(large_), "OK");
+  ordered.send(large_);
+  leaderless.send(large_);
+  cluster_.run_for(1s);
+  EXPECT_EQ(cluster_.ask(leader_, "SET small v"), "OK");
+  EXPECT_EQ(ordered.count() + leaderless.count(), 3U);
+  cluster_.node(follower_).disk_held = false;
+  cluster_.run_for(500ms);
+  EXPECT_EQ(ordered.count() + leaderless.count(), 5U);
+  EXPECT_EQ(ordered.last() + leaderless.last(), "OKOK");
+}
+
+TEST_F(WritePermitsTest, APipelineKeepsItsOrder) {
+  for (const auto* keyspace : {"0", "fast"}) {
+    EXPECT_THAT(TestClient(cluster_, follower_, keyspace)
+                    .packet({"SET k a", "STRLEN k", large_, large_ + std::string(2'000'000, 'w'),
+                             "STRLEN k", "DEL k"}),
+                ElementsAre("OK", "1", "OK", "OK", "2070000", "1"));
+  }
+  EXPECT_THAT(TestClient(cluster_, follower_, "0").packet({"MULTI", large_, "EXEC", "STRLEN k"}),
+              ElementsAre("OK", "QUEUED", HasSubstr("OK"), "70000"));
+}
+
+TEST_F(WritePermitsTest, AWriteWithoutAPermitHasNoEffect) {
+  TestClient client(cluster_, 1, "0");
+  ASSERT_EQ(client.ask("KV.ONCE OPEN 7"), "7");
+  cluster_.intercept = is_permit;
+  EXPECT_THAT(
+      client.packet({large_, "EXISTS k"}),
+      ElementsAre(
+          StartsWith("-OOM node 2 has no memory for another large write to keyspace 'main'"), "0"));
+  EXPECT_THAT(client.packet({"WATCH k", "MULTI", large_, "EXEC", "EXISTS k"}),
+              ElementsAre("OK", "OK", "QUEUED", StartsWith("-OOM"), "0"));
+  EXPECT_THAT(client.ask("KV.ONCE 7 1 " + large_), StartsWith("-UNKNOWN"));
+  cluster_.intercept = nullptr;
+  EXPECT_EQ(client.ask("KV.ONCE 7 1 " + large_), "OK");
+}
+
+TEST_F(WritePermitsTest, AnyMessageMayBeLost) {
+  for (int lost = 0; lost < 6; ++lost) {
+    cluster_.intercept = [lost, seen = 0](const Query& query) mutable {
+      return is_permit(query) && seen++ == lost;
+    };
+    EXPECT_THAT(TestClient(cluster_, 1, "0").packet({large_, large_}), ElementsAre("OK", "OK"));
+  }
+}
+
+TEST_F(WritePermitsTest, AFaultyReplicaIsNotAwaited) {
+  const auto expect_no_wait = [this] {
+    EXPECT_EQ(cluster_.ask(leader_, large_), "OK");
+    cluster_.run_for(6s);
+    const auto began = cluster_.now().mono;
+    EXPECT_THAT(TestClient(cluster_, leader_, "0").packet({large_, large_}),
+                ElementsAre("OK", "OK"));
+    EXPECT_LT(cluster_.now().mono - began, 500ms);
+  };
+  cluster_.node(follower_).disk_held = true;
+  expect_no_wait();
+  cluster_.node(follower_).stalled = true;
+  expect_no_wait();
+  cluster_.crash(follower_);
+  expect_no_wait();
+}
+
+TEST_F(WritePermitsTest, AClientThatLeavesReleasesItsPermits) {
+  TestClient client(cluster_, 1, "0");
+  cluster_.intercept = [](const Query& query) { return is_permit(query) && query.to == NodeId(3); };
+  client.send(large_);
+  cluster_.run_for(100ms);
+  cluster_.node(1).node->disconnect(client.conn());
+  cluster_.intercept = nullptr;
+  const auto began = cluster_.now().mono;
+  EXPECT_EQ(cluster_.ask(2, large_ + " NX"), "OK");
+  EXPECT_LT(cluster_.now().mono - began, 500ms);
+}
+
+TEST_F(WritePermitsTest, AWriteBehindQuitGetsOneError) {
+  TestClient client(cluster_, 1, "0");
+  client.packet({"SET a b", "QUIT", large_});
+  cluster_.run_for(1s);
+  EXPECT_EQ(client.count(), 4U);
+  EXPECT_EQ(cluster_.ask(1, "EXISTS k"), "0");
+}
+
+TEST(WritePermits, OnlyASmallNodeIsAsked) {
+  TestCluster cluster(3, 1, [](Options& options) {
+    options.key_memory_limit = std::size_t{options.self == NodeId(3) ? 40U : 4000U} << 20;
+  });
+  cluster.wait_leader();
+  cluster.run_for(3s);
+  std::set<NodeId> asked;
+  cluster.intercept = [&](const Query& query) {
+    if (is_permit(query) && query.from == NodeId(1)) {
+      asked.insert(query.to);
+    }
+    return false;
+  };
+  EXPECT_EQ(cluster.ask(1, "SET k " + std::string(900'000, 'v')), "OK");
+  EXPECT_TRUE(asked.empty());
+  EXPECT_EQ(cluster.ask(1, "SET k " + std::string(2'000'000, 'v')), "OK");
+  EXPECT_THAT(asked, ElementsAre(NodeId(3)));
+}
+
+}  // namespace
+}  // namespace kvorum::node::write_permits_test
