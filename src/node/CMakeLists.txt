@@ -98,7 +98,8 @@ kvorum_library(node
           transitions/participant.cc
           eviction/access_table.cc eviction/access_tracker.cc eviction/eviction_counter.cc
           eviction/evictor.cc
-          eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc eviction/coldness.cc
+          eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc
+          eviction/coldness.cc
           eviction/eviction_quota.cc eviction/memory_pool.cc eviction/victim_sampler.cc
           policy/policy_change.cc policy/policy_commands.cc
           dispatch/queued_node_commands.cc session/exec_reply.cc commands/key_specs_reply.cc
