@@ -37,6 +37,7 @@ class Deadlines {
   std::vector<Bytes> due_keys(WallMs now, std::size_t limit) const;
   const Expiring& expiring() const { return expiring_; }
   std::size_t memory_bytes() const { return heap_.capacity() * sizeof(Item); }
+  std::size_t used_bytes() const { return heap_.size() * sizeof(Item); }
 
  private:
   struct Item {

@@ -135,6 +135,7 @@ Rows::Link Rows::find(const KeyRef& ref) const {
 }
 
 Rows::Link Rows::insert(const KeyRef& ref, std::size_t value_size, Room room) {
+  key_bytes_ += ref.key.size() + kColdRowBytes;
   return attach(ref, allocate(ref.key, value_size, room));
 }
 
@@ -231,19 +232,22 @@ void Rows::unlink(SlotTable& in, Link link) {
     --in.gone;
   } else {
     --live_;
+    key_bytes_ -= row->key_size() + kColdRowBytes;
   }
   --in.rows;
   release(row);
 }
 
-void Rows::count_gone(Slot slot, bool gone) {
-  auto& in = table(slot);
+void Rows::count_gone(const KeyRef& ref, bool gone) {
+  auto& in = table(ref.slot);
   if (gone) {
     ++in.gone;
     --live_;
+    key_bytes_ -= ref.key.size() + kColdRowBytes;
   } else {
     --in.gone;
     ++live_;
+    key_bytes_ += ref.key.size() + kColdRowBytes;
   }
 }
 
@@ -385,7 +389,6 @@ Row* Rows::allocate(ByteView key, std::size_t value_size, Room room) {
   const auto bytes = block_bytes(need_of(key.size(), value_size, room));
   Row* row = new (checked(std::malloc(bytes))) Row;
   memory_bytes_ += bytes + kAllocatorHead;
-  key_bytes_ += key.size() + kColdRowBytes;
   row->key_bits_ = static_cast<std::uint32_t>(key.size()) << Row::kFlagBits;
   row->set_bit(Row::kTimed, room.timed);
   row->set_bit(Row::kTagged, room.tagged);
@@ -399,7 +402,6 @@ Row* Rows::allocate(ByteView key, std::size_t value_size, Room room) {
 
 void Rows::release(Row* row) {
   cold_ -= row->cold() ? 1 : 0;
-  key_bytes_ -= row->key_size() + kColdRowBytes;
   memory_bytes_ -=
       block_bytes(need_of(row->key_size(), row->stored_size(), row->room())) + kAllocatorHead;
   std::free(static_cast<void*>(row));

@@ -263,10 +263,11 @@ class Rows {
   // A live row; every row about as likely for a uniform draw. Null: none.
   const Row* random(std::uint64_t draw) const;
 
-  void count_gone(Slot slot, bool gone);  // keeps the number of live rows
+  void count_gone(const KeyRef& ref, bool gone);  // keeps the number of live rows
   std::size_t live() const { return live_; }
   std::size_t memory_bytes() const { return memory_bytes_; }
-  // An estimate of the part that would remain if all values were evicted.
+  // An estimate of the part that would remain if all values were evicted. Deleted keys do not
+  // count: like changed values, they wait only for the next checkpoint.
   std::size_t key_bytes() const { return sizeof pages_ + key_bytes_; }
 
   // Frees up to `count` rows, of a table that is no longer used. True while more is left.

@@ -120,7 +120,7 @@ void Table::put(const Spot& spot, ByteView value, Version version, std::optional
       leave(*spot.row);
     } else {
       (*link)->set_gone(false);
-      rows_.count_gone(spot.ref.slot, false);
+      rows_.count_gone(spot.ref, false);
     }
     if (!deadline) {
       deadlines_.remove(*link);
@@ -184,7 +184,7 @@ void Table::erase(const Spot& spot) {
   reshape(spot.link, 0, {}, 0);
   Row& row = **spot.link;
   row.set_gone(true);
-  rows_.count_gone(spot.ref.slot, true);
+  rows_.count_gone(spot.ref, true);
   mark(spot.ref, row, bytes_before);
 }
 
@@ -337,7 +337,7 @@ std::size_t Table::memory_bytes() const {
 }
 
 std::size_t Table::key_bytes() const {
-  return rows_.key_bytes() + deadlines_.memory_bytes() + larges_.size() * sizeof(Large) +
+  return rows_.key_bytes() + deadlines_.used_bytes() + larges_.size() * sizeof(Large) +
          expiring_hashes_.memory_bytes();
 }
 
