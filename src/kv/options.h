@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/ids.h"
+#include "kv/key_refusal.h"
 #include "model/command.h"
 
 namespace kvorum::kv {
@@ -50,6 +51,9 @@ struct Options {
   // Returns what `translate` has denied since the last call, in a form that can be concatenated.
   std::function<Bytes()> take_denials = {};
   std::optional<std::size_t> script_memory_bytes = {};  // see script_memory_limit()
+  // Whether a replica of the partition is at its limit for keys. Applying an entry never consults
+  // it.
+  std::function<std::optional<KeyRefusal>(PartitionId)> key_refusal = {};
   const Subscribers* subscribers = nullptr;
   const NodeHost* node = nullptr;
   Lookups* lookups = nullptr;  // where the commands that this node runs for clients are counted

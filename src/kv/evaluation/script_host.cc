@@ -199,13 +199,21 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   if (legacy::lacks_resp3_script_types(command_)) {
     reply.use_released_types();
   }
+  if (options.key_refusal && may_write_) {
+    if (auto refusal = options.key_refusal(scripts_.partition)) {
+      key_growth_.emplace(std::move(*refusal), *runner_.table_);
+    }
+  }
   runner_.supervisor_.set_script(&command_);
   auto outcome = script::run({source.id, *source.text, source.function, args.first(keys),
                               args.subspan(keys), random_.next()},
                              memory_limit, *this, reply);
   runner_.supervisor_.set_script(nullptr);
   if (outcome.end == script::End::kReplied) {
-    return {};
+    if (!key_growth_ || key_growth_->may_commit(*runner_.table_)) {
+      return {};
+    }
+    interruption_ = key_growth_->error();
   }
   if (outcome.exceeded_memory) {
     outcome.error += raise_advice(script_memory_setting(options));
@@ -335,6 +343,9 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
     walk_keys(*command, args, recorder);
   } else {
     runner_.run(*command, recorded);
+    if (key_growth_ && !key_growth_->after_call(*command, *runner_.table_)) {
+      interruption_ = key_growth_->error();
+    }
   }
   report_call(args, command, recorded);
   work::charge_bytes(recorded.size());

@@ -5,6 +5,7 @@
 #include <span>
 
 #include "base/prng.h"
+#include "kv/evaluation/key_growth.h"
 #include "kv/evaluation/runner.h"
 #include "script/script.h"
 
@@ -59,7 +60,8 @@ class ScriptHost final : private script::Host {
   Translate translate_;
   std::optional<std::int64_t> time_;  // constant while the script runs
   std::optional<Error> interruption_;
-  bool ignores_maxmemory_ = false;  // as in Redis, also once the script has written
+  std::optional<KeyGrowth> key_growth_;  // only at the limit for keys
+  bool ignores_maxmemory_ = false;       // as in Redis, also once the script has written
 };
 
 }  // namespace kvorum::kv
