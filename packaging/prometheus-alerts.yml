@@ -204,13 +204,27 @@ groups:
           description: The disk is overloaded, throttled or failing. Writes wait for these syncs.
 
       - alert: KvorumKeyMemoryLow
-        expr: kvorum_key_memory_bytes > 0.8 * (kvorum_key_memory_limit_bytes > 0)
+        expr: >-
+          kvorum_key_memory_bytes > 0.8 * (kvorum_key_memory_limit_bytes > 0)
+          unless kvorum_key_memory_evicts == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: >-
             Keys fill more than 80% of the memory that {{ $labels.instance }} has for them
-          description: At the limit, the node refuses new keys. Delete keys or add memory.
+          description: >-
+            At the limit, its largest keyspace accepts no new keys. Delete keys or add memory.
+
+      - alert: KvorumExpiredKeysRetained
+        expr: kvorum_key_memory_awaited_node > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot free expired leaderless keys without node {{ $value }}
+          description: >-
+            Keys fill more than half of their memory. Bring that node back, or remove it with
+            KV.MEMBERS REMOVE {{ $value }} FORCE.
 
       - alert: KvorumDiskSpaceLow
         expr: kvorum_disk_free_bytes < 2 * kvorum_disk_reserve_bytes

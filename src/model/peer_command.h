@@ -32,11 +32,12 @@ enum class PeerOp : std::uint8_t {
   kColdness = 127,       // node/eviction/coldness.h
   kWritePermit = 130,    // node/dispatch/write_permits.h
   // These have their own encodings.
-  kRelay = 95,        // node/pubsub/relay_format.h
-  kStaleness = 111,   // node/staleness/probe.h
-  kTransition = 116,  // node/transitions/message.h
-  kPlacement = 121,   // node/ordered/placement_report.h
-  kLanes = 122,       // node/forwarding/lane_links.h
+  kRelay = 95,         // node/pubsub/relay_format.h
+  kStaleness = 111,    // node/staleness/probe.h
+  kTransition = 116,   // node/transitions/message.h
+  kPlacement = 121,    // node/ordered/placement_report.h
+  kLanes = 122,        // node/forwarding/lane_links.h
+  kKeyPressure = 126,  // node/resources/key_pressure.h
 };
 
 // Encoded like a Command without flags. It borrows its arguments.

@@ -25,6 +25,7 @@ kvorum_library(node
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
           dispatch/command_builder.cc dispatch/busy_scripts.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
+          dispatch/key_monitor.cc resources/key_pressure.cc
           dispatch/key_limit.cc dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc
           dispatch/write_permits.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
@@ -146,6 +147,7 @@ kvorum_library(node
         tests/remote_tracking_test.cc tests/relay_handover_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc scripts/cache_test.cc
+        resources/key_pressure_test.cc tests/key_limit_test.cc
         resources/memory_plan_test.cc tests/client_memory_test.cc
         outbox_test.cc scheduling_test.cc tests/idle_partitions_test.cc
         session/block_pool_test.cc session/pipeline_test.cc session/test_connections.cc

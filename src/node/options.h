@@ -80,7 +80,7 @@ struct Options {
   std::size_t memory_share = 0;  // of the machine, for reports; 0: unknown
   // That rows may take in memory; above, values stay on disk alone. 0: no bound.
   std::size_t memory_budget = 0;
-  // Keys cannot move to disk. At this size, writes that may add one are refused. 0: no limit.
+  // Keys cannot move to disk. At this size, the largest keyspace evicts or is refused. 0: none.
   std::size_t key_memory_limit = 0;
   std::size_t outbox_bytes = std::size_t{64}
                              << 20;  // waiting client commands; above: clients are paused

@@ -68,6 +68,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;
+  options_.kv.key_refusal = std::bind_front(&KeyLimit::script_refusal, &dispatch_.key_limit);
   options_.kv.node = &stats_.script_commands;
   options_.kv.lookups = &statistics_.lookups();
   options_.kv.script_directory = &ordered_.script_directory;
@@ -81,10 +82,6 @@ Replica::Replica(Options options, Connections& connections, Now now)
   });
   memory_.add(partitions_);
   memory_.add(scripts_.cache);
-  cluster_.keyspaces.on_create([this](const Keyspace& keyspace) {
-    const auto each = keyspace.leaderless() ? dynamo::Table().key_bytes() : kv::Rows().key_bytes();
-    return memory_.check_key_room(keyspace.partitions * each);
-  });
   sweep_.set(now.mono);
   monitor_.set(now.mono);
   if (options_.observer != nullptr) {
@@ -221,6 +218,7 @@ void Replica::drain(Output& out, Now now) {
   disk_.drain(out);
   sessions_.throttle(partitions_.outbox_bytes());
   memory_.drain(out, pubsub_.relay.backlog_bytes());
+  dispatch_.key_limit.drain();
   // Send.
   cluster_.bootstrap.vouch(out);
   cluster_.faults.drain(out, now);

@@ -96,7 +96,6 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
   runtime_.set_now(now);
   partitions_.wake_all();
   cluster_.membership.on_peer_up(peer, now.mono);
-  memory_.set_peer_key_limit(peer.node, peer.key_memory_limit);
   pubsub_.relay.on_link(peer.node, true);
   cluster_.clock.on_peer_time(peer.node, WallMs(peer.wall_ms));
   leaderless_.replica.peer(peer.node, true, peer.replica, cluster_.clock.now());
@@ -118,7 +117,6 @@ void Replica::peer_down(NodeId peer, Now now) {
   runtime_.set_now(now);
   partitions_.wake_all();
   cluster_.membership.on_peer_down(peer, now.mono);
-  memory_.set_peer_key_limit(peer, 0);
   pubsub_.relay.on_link(peer, false);
   forwarding_.links.on_peer_down(peer);
   leaderless_.replica.peer(peer, false, Incarnation(), cluster_.clock.now());

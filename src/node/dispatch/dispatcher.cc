@@ -94,6 +94,11 @@ Result<RequestPtr> Dispatcher::hold(const Session& session, const Invocation& ca
     return tl::unexpected(std::move(idle.error()));
   }
   const auto* const keyspace = deps_.keyspaces.of(session);
+  if (keyspace != nullptr && deps_.key_limit.is_reached()) {
+    if (auto held = deps_.key_limit.hold(session, *keyspace, *spec, inner, args)) {
+      return held;
+    }
+  }
   if (keyspace != nullptr && keyspace->leaderless()) {
     const bool waits = deps_.coordinator.throttles() && spec->has(cmd::kDenyOom);
     return waits ? deps_.coordinator.throttle(args) : nullptr;
@@ -129,7 +134,7 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
     }
   }
   if (deps_.pause.is_on() || deps_.busy.is_on() || deps_.eviction.limit.is_reached() ||
-      deps_.coordinator.throttles()) {
+      deps_.coordinator.throttles() || deps_.key_limit.is_reached()) {
     if (auto held = hold(session, call); !held || *held != nullptr) {
       return held.map([&](RequestPtr& request) {
         pending.request = std::move(request);

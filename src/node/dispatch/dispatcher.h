@@ -53,6 +53,7 @@ class Dispatcher {
     OnceRefusals& once_refusals;
     const Keyspaces& keyspaces;
     EvictionModule& eviction;
+    KeyLimit& key_limit;
     ClientPause& pause;
     const BusyScripts& busy;
     CommandFeed& feed;

@@ -1,33 +1,60 @@
-// Refuses writes that may add a key while keys fill their part of the node's memory.
+// Delays or refuses the writes that add a key to a partition while one of its replicas is at its
+// limit for keys.
 #pragma once
 
+#include <optional>
+
+#include "kv/key_refusal.h"
 #include "model/command.h"
 #include "model/keyspace.h"
-#include "node/leaderless/leaderless.h"
-#include "node/ordered/partitions.h"
-#include "node/resources/memory_budget.h"
+#include "node/dispatch/key_monitor.h"
+#include "node/session/command_gate.h"
+#include "node/session/session.h"
 
 namespace kvorum::node {
 
 class KeyLimit {
  public:
-  KeyLimit(MemoryBudget& memory, const Partitions& partitions, const Leaderless& leaderless)
-      : memory_(memory), partitions_(partitions), leaderless_(leaderless) {}
+  explicit KeyLimit(const KeyMonitor::Deps& deps);
 
+  // Whether any node is at its limit.
+  bool is_reached() const { return is_reached_; }
   bool accepts(const Keyspace& keyspace, const Command& write) const {
-    return !memory_.are_keys_full() || !may_add_key(keyspace, write);
+    return !is_reached_ || check(keyspace, write).has_value();
   }
-  Error refusal() const { return memory_.keys_full(); }
+  Result<void> check(const Keyspace& keyspace, const Command& write) const;
+  // The request that holds the command until keys are evicted, or null. `spec` and `inner` are of
+  // the command without its prefixes.
+  RequestPtr hold(const Session& session, const Keyspace& keyspace, const CommandSpec& spec,
+                  Args inner, Args args);
+  // For the node that runs a script.
+  std::optional<kv::KeyRefusal> script_refusal(PartitionId id) const;
+
+  const KeyMonitor& monitor() const { return monitor_; }
+  void drain() {
+    if (monitor_.drain()) {
+      on_refreshed();
+    }
+  }
 
  private:
-  bool may_add_key(const Keyspace& keyspace, const Command& command) const;
-  // False if this node has no replica. The replicas accept what it forwards, and are probably as
-  // full.
+  struct Verdict {
+    KeyAdmission admission = KeyAdmission::kOpen;
+    NodeId node = {};
+  };
+
+  void on_refreshed();
+  // That of the partition's fullest replica.
+  Verdict verdict_on(const Keyspace& keyspace, PartitionId id) const;
+  Error refusal(const Keyspace& keyspace, NodeId node) const;
+  Result<void> check_new_keyspace(const Keyspace& keyspace) const;
+  // False if this node has no replica.
   bool has_key(const Keyspace& keyspace, ByteView key) const;
 
-  MemoryBudget& memory_;
-  const Partitions& partitions_;
-  const Leaderless& leaderless_;
+  KeyMonitor::Deps deps_;
+  KeyMonitor monitor_;
+  CommandGate gate_;
+  bool is_reached_ = false;
 };
 
 }  // namespace kvorum::node

@@ -8,10 +8,11 @@ namespace kvorum::node {
 
 DispatchModule::DispatchModule(const Deps& deps)
     : levels(deps.runtime, deps.cluster.metadata, deps.cluster.version),
-      router({deps.disk, KeyLimit(deps.memory, deps.partitions, deps.leaderless.replica),
-              deps.cluster.keyspaces, deps.ordered.quarantine, deps.ordered.reads,
-              deps.ordered.writes, deps.scripts, deps.blocking.requests, deps.leaderless.fencing,
-              deps.leaderless.operations, deps.query.scatter_reads, levels,
+      key_limit({deps.runtime, deps.memory, deps.partitions, deps.cluster, deps.ordered.groups,
+                 deps.leaderless.replica, deps.eviction}),
+      router({deps.disk, key_limit, deps.cluster.keyspaces, deps.ordered.quarantine,
+              deps.ordered.reads, deps.ordered.writes, deps.scripts, deps.blocking.requests,
+              deps.leaderless.fencing, deps.leaderless.operations, deps.query.scatter_reads, levels,
               deps.forwarding.requests, deps.cluster_port}),
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer,
               deps.cluster.value_limit, deps.scripts.sharing),
@@ -43,6 +44,7 @@ DispatchModule::DispatchModule(const Deps& deps)
                   once_refusals,
                   deps.cluster.keyspaces,
                   deps.eviction,
+                  key_limit,
                   pause,
                   busy,
                   feed,

@@ -57,6 +57,7 @@ struct DispatchModule {
   DispatchModule(const DispatchModule&) = delete;  // its parts refer to one another
 
   Levels levels;
+  KeyLimit key_limit;
   Router router;
   CommandBuilder builder;
   TransactionBuilder transactions;

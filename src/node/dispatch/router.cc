@@ -123,8 +123,8 @@ inline Result<void> Router::check_room(const Keyspace& keyspace, const Command& 
   if (is_write(command.op) && !deps_.disk.accepts(command)) {
     return tl::unexpected(deps_.disk.refusal());
   }
-  if (is_write(command.op) && !deps_.key_limit.accepts(keyspace, command)) {
-    return tl::unexpected(deps_.key_limit.refusal());
+  if (is_write(command.op) && deps_.key_limit.is_reached()) {
+    return deps_.key_limit.check(keyspace, command);
   }
   return {};
 }

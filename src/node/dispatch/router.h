@@ -32,7 +32,7 @@ class Router {
  public:
   struct Deps {
     DiskBudget& disk;
-    KeyLimit key_limit;
+    const KeyLimit& key_limit;
     const Keyspaces& keyspaces;
     const Quarantine& quarantine;
     const OrderedRead::Deps& ordered_reads;

@@ -1,6 +1,7 @@
 #include "node/leaderless/merge_block.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/mutant.h"
@@ -81,6 +82,9 @@ Result<void> MergeBlock::run_script(const Command& script, Bytes& out) {
     kv::ReplyRecorder(out).error(ran.error());
     return {};
   }
+  if (ran && !is_stored_) {
+    ran = check_key_limit(edits_before);
+  }
   if (!ran) {
     edits_.resize(edits_before);
     if (drafted_ > edits_before) {
@@ -89,6 +93,16 @@ Result<void> MergeBlock::run_script(const Command& script, Bytes& out) {
     }
   }
   return ran;
+}
+
+Result<void> MergeBlock::check_key_limit(std::size_t first_edit) const {
+  const auto& key_refusal = interpreter_.options().key_refusal;
+  auto refusal = key_refusal ? key_refusal(call_.partition) : std::nullopt;
+  if (refusal && std::ranges::any_of(std::span(edits_).subspan(first_edit),
+                                     [](const auto& edit) { return !edit.steps.empty(); })) {
+    return tl::unexpected(std::move(refusal->error));
+  }
+  return {};
 }
 
 void MergeBlock::run_command(const Command& command, Bytes& out) {

@@ -41,11 +41,14 @@ class MergeBlock {
  private:
   Result<void> run_transaction(const Command& transaction, Bytes& reply);
   Result<void> run_script(const Command& script, Bytes& out);
+  // Refuses the edits of a script that creates the record at the limit for keys.
+  Result<void> check_key_limit(std::size_t first_edit) const;
   Bytes run_part(const Command& part);
   void update_draft();
 
   MergeInterpreter& interpreter_;
   Call call_;
+  const bool is_stored_ = call_.record.stamp().packed != 0;  // even if it is deleted or expired
   const ByteView sources_;
   std::vector<dynamo::Edit>& edits_;
   const std::size_t first_;

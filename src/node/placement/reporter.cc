@@ -36,15 +36,8 @@ bool differs_in_state(const PlacementReport& a, const PlacementReport& b, bool w
 void PlacementReporter::report(const std::vector<const Keyspace*>& placed) {
   deps_.groups.forget_dropped();
   if (placed.empty()) {
-    return deps_.memory.set_peer_keys_full(false);
+    return;
   }
-  const auto peers = deps_.cluster.membership.connected_nodes();
-  deps_.memory.set_peer_keys_full(std::ranges::any_of(peers, [&](NodeId node) {
-    const auto* theirs = deps_.groups.report_of(node);
-    return theirs != nullptr && theirs->key_room == 0 &&
-           std::ranges::any_of(placed,
-                               [node](const Keyspace* one) { return one->placement.names(node); });
-  }));
   auto own = collect(placed);
   const auto now = deps_.runtime.now().mono;
   if (now < send_at_ && !differs_in_state(own, sent_, deps_.limit.is_on())) {
@@ -56,7 +49,7 @@ void PlacementReporter::report(const std::vector<const Keyspace*>& placed) {
     own.disk_room = usage().disk_free.value_or(UINT64_MAX);
   }
   const auto encoded = own.encode();
-  for (const auto node : peers) {
+  for (const auto node : deps_.cluster.membership.connected_nodes()) {
     deps_.cluster.queries.tell({deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
   }
   deps_.groups.on_report(deps_.runtime.self(), own);

@@ -19,7 +19,6 @@ constexpr std::size_t kEvictLeast = 64;
 // With rows above the budget, some of them until the next checkpoint: then it is too small.
 constexpr Duration kPatience = 30s;
 constexpr Duration kFreePause = 5ms;  // between slices of discarded keys, unless memory is short
-constexpr Duration kKeyMeasurePause = 5ms;
 constexpr std::size_t kAlwaysAllowedReplyBytes = std::size_t{16} << 20;
 
 }  // namespace
@@ -47,47 +46,9 @@ std::size_t MemoryBudget::key_bytes() const {
   return bytes;
 }
 
-// The total is cheaper to obtain, and usually shows that the keys are far from their limit.
-void MemoryBudget::measure_keys() {
-  const auto limit = key_limit();
-  measure_keys_at_ = runtime_.now().mono + kKeyMeasurePause;
-  are_keys_full_ =
-      are_peer_keys_full_ || (limit != 0 && used() >= limit / 2 && key_bytes() >= limit);
-}
-
-Result<void> MemoryBudget::check_key_room(std::size_t bytes) const {
-  const auto limit = key_limit();
-  if (limit != 0 && key_bytes() + bytes >= limit) {
-    return tl::unexpected(keys_full());
-  }
-  return {};
-}
-
-void MemoryBudget::set_peer_key_limit(NodeId peer, std::size_t bytes) {
-  peer_key_limits_[peer] = bytes;
-}
-
-std::pair<NodeId, std::size_t> MemoryBudget::smallest_key_limit() const {
-  std::pair smallest(runtime_.self(), runtime_.options().key_memory_limit);
-  for (const auto& [node, limit] : peer_key_limits_) {
-    if (limit != 0 && (smallest.second == 0 || limit < smallest.second)) {
-      smallest = {node, limit};
-    }
-  }
-  return smallest;
-}
-
 bool MemoryBudget::is_overrun() const {
   const auto budget = runtime_.options().memory_budget;
   return budget != 0 && used() > budget + plan().writing_bytes;
-}
-
-Error MemoryBudget::keys_full() const {
-  const auto [node, limit] = smallest_key_limit();
-  return {ErrorCode::kOom,
-          fmt::format("keys and partitions cannot move to disk, and node {} has only {} bytes of "
-                      "memory for them; delete keys or keyspaces, or give the nodes more memory",
-                      node.value(), limit)};
 }
 
 bool MemoryBudget::is_exceeded() const {

@@ -1,7 +1,6 @@
 // Keeps the data in memory within Options::memory_budget by evicting values that are on disk.
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -54,22 +53,7 @@ class MemoryBudget {
   static Error too_long();
 
   std::size_t key_bytes() const;
-  // Whether keys have reached key_limit(), as of at most a few milliseconds ago.
-  bool are_keys_full() {
-    if (runtime_.now().mono >= measure_keys_at_) {
-      measure_keys();
-    }
-    return are_keys_full_;
-  }
-  // Whether so many more bytes of keys or partitions fit.
-  Result<void> check_key_room(std::size_t bytes) const;
-  Error keys_full() const;
-  // Every node may have to hold the keys, so the smallest limit of a connected one applies. 0:
-  // none.
-  void set_peer_key_limit(NodeId peer, std::size_t bytes);
-  // With a placed keyspace, another node may reach the limit first.
-  void set_peer_keys_full(bool full) { are_peer_keys_full_ = full; }
-  std::size_t key_limit() const { return smallest_key_limit().second; }
+  std::size_t key_limit() const { return runtime_.options().key_memory_limit; }  // 0: none
 
   MemoryPlan plan() const { return plan_memory(runtime_.options().memory_budget); }
   // The totals that the plan limits.
@@ -86,8 +70,6 @@ class MemoryBudget {
   void drain(Output& out, std::size_t unsent_bytes = 0);
 
  private:
-  std::pair<NodeId, std::size_t> smallest_key_limit() const;
-  void measure_keys();
   void evict();
   void free_discarded();
 
@@ -95,14 +77,10 @@ class MemoryBudget {
   std::vector<MemoryUser*> tracked_;
   std::optional<Instant> above_since_;
   bool logged_ = false;
-  bool are_keys_full_ = false;
-  bool are_peer_keys_full_ = false;
-  Instant measure_keys_at_ = Instant::min();
   SharedTotal replay_;
   SharedTotal writing_;
   SharedTotal log_cache_;
   WorkMemory work_{plan().work_bytes};
-  std::map<NodeId, std::size_t> peer_key_limits_;
   std::vector<std::unique_ptr<kv::Machine>> discarded_;
   Timer free_pause_{runtime_.timers()};
 };

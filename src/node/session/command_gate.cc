@@ -9,15 +9,17 @@ namespace kvorum::node {
 
 class CommandGate::HeldCommand final : public Request {
  public:
-  HeldCommand(CommandGate& gate, Args args, std::function<Error()> on_timeout)
+  HeldCommand(CommandGate& gate, Args args, std::function<Error()> on_timeout,
+              std::function<bool()> is_closed)
       : gate_(gate),
         command_(std::make_unique<Deferred>(args)),
-        on_timeout_(std::move(on_timeout)) {
+        on_timeout_(std::move(on_timeout)),
+        is_closed_(std::move(is_closed)) {
     timeout = gate.on_timeout_ ? gate.runtime_.options().request_timeout : kNoTimeout;
   }
 
   bool ready(Session& session) override {
-    if (!gate_.is_closed_()) {
+    if (is_closed_ ? !is_closed_() : !gate_.is_closed_()) {
       return true;
     }
     gate_.waiting_.insert(session.id);
@@ -41,17 +43,23 @@ class CommandGate::HeldCommand final : public Request {
   CommandGate& gate_;
   std::unique_ptr<Deferred> command_;
   std::function<Error()> on_timeout_;
+  std::function<bool()> is_closed_;
 };
 
-RequestPtr CommandGate::hold(Args args, std::function<Error()> on_timeout) {
-  return std::make_unique<HeldCommand>(*this, args, std::move(on_timeout));
+RequestPtr CommandGate::hold(Args args, std::function<Error()> on_timeout,
+                             std::function<bool()> is_closed) {
+  return std::make_unique<HeldCommand>(*this, args, std::move(on_timeout), std::move(is_closed));
 }
 
 void CommandGate::wake_if_open() {
   if (!is_closed_()) {
-    for (const auto conn : std::exchange(waiting_, {})) {
-      runtime_.wake(conn);
-    }
+    wake_all();
+  }
+}
+
+void CommandGate::wake_all() {
+  for (const auto conn : std::exchange(waiting_, {})) {
+    runtime_.wake(conn);
   }
 }
 

@@ -20,10 +20,13 @@ class CommandGate {
   CommandGate(const CommandGate&) = delete;  // its requests refer to it
 
   // Queue the request as a setting, so that the connection's later commands wait behind it.
-  // `on_timeout` replaces the gate's error for this command.
-  RequestPtr hold(Args args, std::function<Error()> on_timeout = {});
+  // `on_timeout` and `is_closed` replace the gate's error and condition for this command.
+  RequestPtr hold(Args args, std::function<Error()> on_timeout = {},
+                  std::function<bool()> is_closed = {});
   // Call it whenever the condition may have ended.
   void wake_if_open();
+  // Has every command check its condition again.
+  void wake_all();
 
  private:
   class HeldCommand;

@@ -11,6 +11,7 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
+#include "node/dispatch/key_monitor.h"
 #include "node/dispatch/levels.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/leaderless.h"
@@ -49,6 +50,7 @@ class Info {
     Leaderless& leaderless;
     Statistics& statistics;
     Levels& levels;
+    const KeyMonitor& keys;
     const Readiness& readiness;
     const PubSubModule& pubsub;
     EvictionModule& eviction;

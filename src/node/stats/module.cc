@@ -79,6 +79,7 @@ StatsModule::StatsModule(const Deps& deps)
             deps.leaderless.replica,
             deps.statistics,
             deps.dispatch.levels,
+            deps.dispatch.key_limit.monitor(),
             readiness,
             deps.pubsub,
             deps.eviction,

@@ -10,79 +10,12 @@
 
 namespace kvorum::node::memory_limits_test {
 
-using testing::HasSubstr;
 using testing::Not;
 using testing::StartsWith;
-
-constexpr const char* kKeysFull = "-OOM keys and partitions cannot move to disk";
 
 std::uint64_t memory_field(TestCluster& cluster, const std::string& name) {
   const auto info = cluster.ask(1, "INFO memory");
   return std::stoull(info.substr(info.find(name + ':') + name.size() + 1));
-}
-
-struct KeyMemory : testing::TestWithParam<const char*> {
-  static constexpr std::size_t kLimit = std::size_t{8} << 20;
-
-  void SetUp() override {
-    cluster.wait_leader();
-    cluster.run_for(2s);
-  }
-  // Returns the number of keys that were accepted.
-  int fill(TestClient& client) {
-    for (int count = 0; count < 1000; ++count) {
-      cluster.run_for(10ms);
-      const auto reply = client.ask(fmt::format("SET {}{} v", count, std::string(60'000, 'k')));
-      if (reply != "OK") {
-        EXPECT_THAT(reply, StartsWith(kKeysFull));
-        return count;
-      }
-    }
-    ADD_FAILURE() << "no key was refused";
-    return 0;
-  }
-
-  TestCluster cluster{1, 1, [](Options& options) { options.key_memory_limit = kLimit; }};
-};
-
-TEST_P(KeyMemory, RefusesOnlyWritesThatMayAddAKey) {
-  TestClient client(cluster, 1, GetParam());
-  ASSERT_EQ(client.ask("SET old 1"), "OK");
-  EXPECT_GT(fill(client), 50);
-  EXPECT_GE(memory_field(cluster, "used_memory_keys"), kLimit);
-  EXPECT_LT(memory_field(cluster, "used_memory_keys"), kLimit + 70'000);
-  for (const auto* line : {"SET new 1", "MSET old 2 new 2", "KV.KEYSPACE CREATE more"}) {
-    EXPECT_THAT(client.ask(line), StartsWith(kKeysFull)) << line;
-  }
-  EXPECT_EQ(client.ask("GET old"), "\"1\"");
-  for (const auto* line : {"SET old 3", "DEL old", "DEL new", "FLUSHDB"}) {
-    EXPECT_THAT(client.ask(line), Not(StartsWith("-"))) << line;
-  }
-  cluster.run_for(1s);
-  EXPECT_EQ(client.ask("SET new 1"), "OK");
-}
-
-INSTANTIATE_TEST_SUITE_P(Keyspaces, KeyMemory, testing::Values("main", "fast"));
-
-TEST_F(KeyMemory, LooksInsideTransactionsAndAtTheKeysOfScripts) {
-  TestClient client(cluster, 1, "main");
-  ASSERT_EQ(client.ask("SET old 1"), "OK");
-  fill(client);
-  EXPECT_THAT(client.packet({"MULTI", "INCR old", "INCR new", "EXEC"}).back(), HasSubstr("OOM"));
-  EXPECT_THAT(client.ask("EVAL return(1) 0"), StartsWith(kKeysFull));
-  EXPECT_THAT(client.ask("EVAL return(1) 1 new"), StartsWith(kKeysFull));
-  EXPECT_THAT(client.ask("XGROUP CREATE new g $ MKSTREAM"), StartsWith(kKeysFull));
-  EXPECT_THAT(client.ask("LMPOP 1 new LEFT"), Not(StartsWith("-")));
-  EXPECT_EQ(client.ask("GET old"), "\"1\"");
-  EXPECT_THAT(client.packet({"MULTI", "INCR old", "GET new", "EXEC"}).back(), HasSubstr("2"));
-  EXPECT_THAT(client.ask("EVAL return(1) 1 old"), Not(StartsWith("-")));
-  EXPECT_THAT(client.ask("EVAL_RO return(1) 0"), Not(StartsWith("-")));
-}
-
-TEST_F(KeyMemory, RefusesAKeyspaceWhosePartitionsDoNotFit) {
-  EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE wide leaderless partitions=64"),
-              StartsWith(kKeysFull));
-  EXPECT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE narrow leaderless partitions=4"), "OK");
 }
 
 TEST(LeaderlessWrites, WaitForASlowDiskInsteadOfFillingMemory) {

@@ -1,0 +1,191 @@
+#include "node/dispatch/key_monitor.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "base/mutant.h"
+#include "model/partitions.h"
+#include "node/ordered/partition.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+// A measurement visits every partition, so the next is due only when the limit could be reached.
+constexpr Duration kMinKeyMeasurePause = 5ms;
+constexpr Duration kMaxKeyMeasurePause = 100ms;
+constexpr std::uint64_t kMaxKeyBytesPerMs = std::uint64_t{1} << 20;
+constexpr Duration kKeyReportInterval = 500ms;
+constexpr Duration kKeyReportLife = 6 * kKeyReportInterval;
+
+}  // namespace
+
+void KeyMonitor::refresh() {
+  const auto now = deps_.runtime.now().mono;
+  const auto largest_before = assessor_.largest_bytes();
+  measure();
+  auto pause = kMaxKeyMeasurePause;
+  if (own_.limit != 0) {
+    const auto mark = own_.limit - own_.reserve();
+    const auto ms = (mark - std::min(mark, own_.used)) / kMaxKeyBytesPerMs;
+    pause = std::clamp<Duration>(1ms * static_cast<std::int64_t>(ms), kMinKeyMeasurePause, pause);
+  }
+  refresh_at_ = now + pause;
+  is_near_limit_ = own_.is_half_full();
+  evict(assessor_.largest_bytes() < largest_before);
+  report();
+
+  std::erase_if(reports_, [now](const auto& one) { return now >= one.second.expires_at; });
+  full_.clear();
+  if (own_.is_full()) {
+    full_[deps_.runtime.self()] = own_;
+  }
+  for (const auto node : deps_.cluster.membership.connected_nodes()) {
+    if (auto pressure = pressure_of(node); pressure.is_full() &&
+                                           !deps_.cluster.peer_health.has_stalled_disk(node) &&
+                                           !KVORUM_MUTANT(kKeyLimitIgnoresPeers)) {
+      full_[node] = std::move(pressure);
+    }
+  }
+}
+
+// The size of all data is cheaper to obtain, and usually shows that the limit is far away.
+void KeyMonitor::measure() {
+  own_ = {.limit = deps_.memory.key_limit(), .used = deps_.memory.used()};
+  const auto& table = deps_.cluster.metadata.keyspaces();
+  if (own_.limit != 0 &&
+      own_.used + deps_.partitions.partitions() * empty_ordered_bytes_ >= own_.limit / 4) {
+    own_.used = deps_.memory.key_bytes();
+  }
+  std::vector<KeyUsage> usage;
+  if (own_.is_half_full()) {
+    for (const auto& keyspace : table.keyspaces) {
+      usage.push_back({keyspace.id, bytes_of(keyspace.id),
+                       !keyspace.leaderless() && deps_.eviction.limit.can_evict(keyspace.id)});
+    }
+  }
+  own_ = assessor_.assess(own_.limit, own_.used, usage);
+  if (!own_.largest.empty()) {
+    own_.awaited = awaited_by(*table.find(own_.largest.front()));
+  }
+}
+
+// Eviction can be stuck, for example without a majority. The waiting writes are then released
+// before they time out, because those that add no key can still run.
+void KeyMonitor::evict(bool has_shrunk) {
+  const auto now = deps_.runtime.now().mono;
+  if (const auto bytes = own_.bytes_to_evict(); bytes > 0) {
+    deps_.eviction.evictor.free_keys(own_.largest.front(), bytes);
+    deps_.runtime.continue_at_once();
+  }
+  if (!own_.is_full() || !own_.evicts || has_shrunk) {
+    stuck_since_.reset();
+  } else if (!stuck_since_) {
+    stuck_since_ = now;
+  } else if (now - *stuck_since_ >= deps_.runtime.options().request_timeout / 5 * 4) {
+    own_.evicts = false;
+  }
+}
+
+std::uint64_t KeyMonitor::bytes_of(KeyspaceId keyspace) const {
+  const auto* found = deps_.cluster.metadata.keyspaces().find(keyspace);
+  if (found == nullptr) {
+    return 0;
+  }
+  std::uint64_t bytes = 0;
+  for (const auto id : partitions_of(*found)) {
+    if (const auto* partition = deps_.partitions.find(id)) {
+      bytes += partition->machine().key_bytes() - empty_ordered_bytes_;
+    } else if (const auto* table = deps_.leaderless.core().table(id)) {
+      bytes += table->key_bytes() - empty_leaderless_bytes_;
+    }
+  }
+  return bytes;
+}
+
+bool KeyMonitor::has_replica(NodeId node, const Keyspace& keyspace, PartitionId id) const {
+  const auto& placement = keyspace.placement;
+  if (placement.replicas.empty()) {
+    return !keyspace.leaderless() ||
+           has_node(keyspace.replicas(id, deps_.cluster.membership.founders()), node);
+  }
+  return placement.residence(keyspace.ordinal(id), node) != Residence::kNone;
+}
+
+// A record is dropped only when every replica that is not fenced has seen it. Expired records are
+// not counted separately, so a partition qualifies if a tenth of its records are deleted or have a
+// TTL.
+NodeId KeyMonitor::awaited_by(const Keyspace& keyspace) const {
+  if (!keyspace.leaderless()) {
+    return {};
+  }
+  for (const auto& [node, replica] : deps_.cluster.metadata.replicas()) {
+    const auto& health = deps_.cluster.peer_health;
+    if (replica.fenced || (health.answers(node) && !health.has_stalled_disk(node))) {
+      continue;
+    }
+    for (const auto id : partitions_of(keyspace)) {
+      const auto* table = deps_.leaderless.core().table(id);
+      if (table != nullptr && has_replica(node, keyspace, id) &&
+          table->tombstones() + table->expiring().rows() > table->rows() / 10) {
+        return node;
+      }
+    }
+  }
+  return {};
+}
+
+void KeyMonitor::report() {
+  const auto now = deps_.runtime.now().mono;
+  const bool is_due = (own_.is_half_full() && now >= report_at_) || !own_.has_same_effect(sent_) ||
+                      (sent_.is_half_full() && !own_.is_half_full());
+  if (!is_due || !deps_.cluster.version.allows(kKeyspaceLimitsSince)) {
+    return;
+  }
+  const auto encoded = own_.encode();
+  for (const auto node : deps_.cluster.membership.connected_nodes()) {
+    deps_.cluster.queries.tell({deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
+  }
+  sent_ = own_;
+  report_at_ = now + kKeyReportInterval;
+}
+
+bool KeyMonitor::on_query(const Query& query) {
+  auto pressure = KeyPressure::decode(query.command);
+  if (!pressure) {
+    return false;
+  }
+  auto& report = reports_[query.from];
+  if (!pressure->has_same_effect(report.pressure)) {
+    refresh_at_ = Instant::min();
+  }
+  report = {std::move(*pressure), deps_.runtime.now().mono + kKeyReportLife};
+  return true;
+}
+
+KeyPressure KeyMonitor::pressure_of(NodeId node) const {
+  if (node == deps_.runtime.self()) {
+    auto current = own_;
+    current.limit = deps_.memory.key_limit();
+    current.used = deps_.memory.key_bytes();
+    return current;
+  }
+  if (const auto report = reports_.find(node); report != reports_.end()) {
+    return report->second.pressure;
+  }
+  const auto limit = deps_.cluster.membership.peers().at(node).hello.key_memory_limit;
+  const bool is_full = limit != 0 && !deps_.cluster.version.allows(kKeyspaceLimitsSince) &&
+                       is_older_peer_full(node, limit);
+  return {.limit = limit, .used = is_full ? 2 * limit : 0};  // it has no reserve
+}
+
+// Without a placed keyspace, a peer has about the same keys as this node.
+bool KeyMonitor::is_older_peer_full(NodeId node, std::uint64_t limit) const {
+  if (deps_.cluster.metadata.placed_keyspaces().empty()) {
+    return (own_.limit == 0 || limit < own_.limit) && deps_.memory.key_bytes() >= limit;
+  }
+  const auto* report = deps_.groups.report_of(node);
+  return report != nullptr && report->key_room == 0;
+}
+
+}  // namespace kvorum::node

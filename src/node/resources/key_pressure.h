@@ -1,0 +1,67 @@
+// Which keyspaces may add keys on one node (docs/operating/limits.md, Memory for keys). Each node
+// assesses its own memory, and reports the result to the others.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+
+namespace kvorum::node {
+
+// In ascending severity.
+enum class KeyAdmission : std::uint8_t {
+  kOpen,
+  kWait,           // for eviction
+  kOnlyConsumers,  // see kv::KeyRefusal
+  kRefused,
+};
+
+struct KeyPressure {
+  std::uint64_t limit = 0;  // bytes; 0: none
+  std::uint64_t used = 0;
+  // What the largest keyspace has added beyond the limit, for example by writes that were in
+  // flight. It does not reduce the reserve of the others, and is at most as large.
+  std::uint64_t overshoot = 0;
+  // The keyspace with the most key memory, followed by those that it may just have overtaken.
+  std::vector<KeyspaceId> largest = {};
+  bool evicts = false;  // the first of them
+  NodeId awaited = {};  // the silent replica for which its expired and deleted records are kept
+
+  std::uint64_t reserve() const { return limit / 10; }
+  bool is_full() const { return limit != 0 && used >= limit; }
+  bool is_half_full() const { return limit != 0 && used >= limit / 2; }
+  bool is_largest(KeyspaceId keyspace) const;
+  KeyAdmission admission(KeyspaceId keyspace) const;
+  // Whether the two differ only in sizes.
+  bool has_same_effect(const KeyPressure& other) const;
+  // Eviction starts below the limit, so that writes rarely wait for it.
+  std::uint64_t bytes_to_evict() const;
+
+  Bytes encode() const;
+  static std::optional<KeyPressure> decode(ByteView bytes);
+  friend bool operator==(const KeyPressure&, const KeyPressure&) = default;
+};
+
+// Of one keyspace on one node.
+struct KeyUsage {
+  KeyspaceId keyspace;
+  std::uint64_t bytes = 0;  // without what its partitions take when they are empty
+  bool can_evict = false;
+};
+
+// Turns a node's successive measurements into its KeyPressure.
+class KeyAssessor {
+ public:
+  KeyPressure assess(std::uint64_t limit, std::uint64_t used, std::span<const KeyUsage> keyspaces);
+  std::uint64_t largest_bytes() const { return largest_bytes_; }
+
+ private:
+  std::uint64_t largest_bytes_ = 0;
+  std::uint64_t overshoot_ = 0;
+};
+
+}  // namespace kvorum::node
