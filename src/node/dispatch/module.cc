@@ -5,6 +5,17 @@
 #include "node/dispatch/basic_commands.h"
 
 namespace kvorum::node {
+namespace {
+
+void bind_quit(Handlers& handlers, Sessions& sessions, Pipeline& pipeline) {
+  handlers.on_reply(Handler::kQuit, [&](Session& session, Args, ReplyWriter& reply) {
+    reply.status("OK");
+    pipeline.close_with(session, {ErrorCode::kGeneric, "the connection has sent QUIT"});
+    sessions.connections().close_after_replies(session.id);
+  });
+}
+
+}  // namespace
 
 DispatchModule::DispatchModule(const Deps& deps)
     : levels(deps.runtime, deps.cluster.metadata, deps.cluster.version),
@@ -69,12 +80,7 @@ DispatchModule::DispatchModule(const Deps& deps)
     feed.subscribe(session);
     reply.status("OK");
   });
-  handlers.on_reply(Handler::kQuit, [&sessions = deps.sessions, &pipeline = deps.pipeline](
-                                        Session& session, Args, ReplyWriter& reply) {
-    reply.status("OK");
-    pipeline.close_with(session, {ErrorCode::kGeneric, "the connection has sent QUIT"});
-    sessions.connections().close_after_replies(session.id);
-  });
+  bind_quit(handlers, deps.sessions, deps.pipeline);
   bind_basic_commands(handlers, deps.cluster.clock, deps.runtime.options());
 }
 
