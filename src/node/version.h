@@ -65,9 +65,9 @@ inline constexpr std::uint32_t kTransferWindowsSince = 15;  // of backups and la
 inline constexpr std::uint32_t kLeaderZonesSince = 15;      // leaders=
 // Stalled disks in HealthReport, cancelled removals, and members that are away.
 inline constexpr std::uint32_t kHealingSince = 16;
-inline constexpr std::uint32_t kKeyspaceLimitsSince = 16;  // maxmemory=, and ColdnessReport
-inline constexpr std::uint32_t kWritePermitsSince = 16;
-inline constexpr std::uint32_t kSplitValuesSince = 16;
+inline constexpr std::uint32_t kKeyspaceLimitsSince = 17;  // maxmemory=, and ColdnessReport
+inline constexpr std::uint32_t kWritePermitsSince = 17;
+inline constexpr std::uint32_t kSplitValuesSince = 17;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

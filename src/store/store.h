@@ -69,7 +69,7 @@ struct PutRecord {  // node-wide: identity, boot count
 };
 // From this write on, releases 0.1.0 and 0.2.0 refuse to open the store.
 struct RaiseFormat {
-  // Later writes store long values in pieces, which needs cluster version 16. The write must be
+  // Later writes store long values in pieces, which needs cluster version 17. The write must be
   // synced.
   bool splits_values = false;
 };

@@ -96,6 +96,8 @@ enum Flag : std::uint32_t {
   kKnownReplySize = 1 << 27,  // a read without kFast that needs no fiber if its reach is small
 };
 
+enum class Target : std::uint8_t;  // model/commands/target.h
+
 struct CommandSpec {
   ByteView name = {};  // lower case
   Handler handler = Handler::kData;
@@ -117,6 +119,7 @@ struct CommandSpec {
   std::int64_t preset_number = 0;  // Command::number before decoding
   std::uint8_t wrapped_at = 0;     // of a prefix such as KV.AT: the position of its command
   std::uint8_t subcommand_rank = UINT8_MAX;  // ACL CAT lists subcommands by this, then by row
+  Target target = {};                        // what it acts on
   Behavior behavior = {};                    // a data command without it does not compile
   Partitioning partitioning = {};
   ByteView syntax = {};
