@@ -40,7 +40,7 @@ constexpr HelpPage kHelpPages[] = {
     {"kvorum members list", "kvorum members list --data ./kvorum-data"},
     {"kvorum members can-stop", "kvorum members can-stop 2 -p 7001 --wait 1m",
      "0 they can stop, 1 they cannot, 2 bad input, 3 unknown"},
-    {"kvorum members wait", "kvorum members wait 4 -p 7001"},
+    {"kvorum members wait", "kvorum members wait 4 -p 7001 --timeout 10m"},
     {"kvorum members remove", "kvorum members remove 4 -p 7001"},
     {"kvorum members cancel", "kvorum members cancel 4 -p 7001"},
     {"kvorum members replace", "kvorum members replace 3 4 -p 7001"},

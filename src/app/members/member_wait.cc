@@ -4,6 +4,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <condition_variable>
+#include <cstdlib>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <utility>
@@ -92,6 +95,22 @@ Result<MemberTable> wait_until_ready(Admin& admin, NodeId node) {
     }
     return table;
   }
+}
+
+std::jthread limit_wait(Duration timeout) {
+  if (timeout == Duration(0)) {
+    return {};
+  }
+  return std::jthread([timeout](const std::stop_token& stop) {
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    if (!std::condition_variable_any().wait_for(lock, stop, timeout,
+                                                [&stop] { return stop.stop_requested(); })) {
+      std::_Exit(
+          complain(kFailed, fmt::format("timed out after {:g}s; any change in progress continues",
+                                        std::chrono::duration<double>(timeout).count())));
+    }
+  });
 }
 
 }  // namespace kvorum::app

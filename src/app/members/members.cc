@@ -12,6 +12,7 @@
 #include "app/members/can_stop.h"
 #include "app/members/member_wait.h"
 #include "app/members/placed_votes.h"
+#include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "lab/text_table.h"
 
@@ -27,6 +28,7 @@ struct MembersFlags {
   bool force = false;
   bool ignore_zones = false;
   bool no_wait = false;
+  Duration timeout{0};
 };
 
 // Prints nothing if the user may not run INFO.
@@ -163,6 +165,9 @@ void add_members_verb(CLI::App& app, int& exit_code) {
   wait->add_option("node", flags->node,
                    "First wait until the node with this id has joined and is up")
       ->check(CLI::Range(1U, kMaxNodeId));
+  add_duration_flag(
+      wait, "--timeout", kTimeLimitRules, [flags](Duration value) { flags->timeout = value; },
+      "Fail after this long, such as 10m (default: no limit)");
   auto* remove = members->add_subcommand("remove", "Move a node's data and vote away, and stop it");
   auto* replace =
       members->add_subcommand("replace", "Remove a node once a new one has joined and caught up");
@@ -191,6 +196,7 @@ void add_members_verb(CLI::App& app, int& exit_code) {
     if (can_stop->parsed()) {
       return;
     }
+    const auto time_limit = limit_wait(flags->timeout);
     const auto done = resolve_address(flags->address).and_then([&] {
       Admin admin(flags->address.endpoint);
       if (remove->parsed() || replace->parsed()) {
