@@ -51,7 +51,7 @@ class RocksCursor final : public RowCursor {
   }
 
   const std::optional<Bytes>& partition_record() const override { return record_; }
-  bool valid() const override { return iterator().Valid(); }
+  bool valid() const override { return piece_status_.ok() && iterator().Valid(); }
   ByteView key() const override { return view(iterator().key()).substr(keys::kRowPrefixBytes); }
   ByteView value() const override {
     const auto stored = view(iterator().value());

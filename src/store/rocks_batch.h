@@ -44,6 +44,7 @@ class BatchBuilder {
     if (!pieces_.empty()) {
       pieces_.clear();
     }
+    free_long_batch();  // which a full disk has refused
     batch_.Clear();
     extents_after_.clear();
     log_changes_.clear();
@@ -86,10 +87,7 @@ class BatchBuilder {
     if (enables_splitting_) {
       split_values_.enable();
     }
-    if (batch_.Data().capacity() > kKeptBytes) {
-      batch_ = rocksdb::WriteBatch();
-      Bytes().swap(bytes_);
-    }
+    free_long_batch();
   }
 
   void on_ingested(PartitionId partition, std::uint64_t number) { ingestions_[partition] = number; }
@@ -259,6 +257,13 @@ class BatchBuilder {
       }
     }
     return extents_after_.emplace_back(partition, extent_before(partition)).second;
+  }
+
+  void free_long_batch() {
+    if (batch_.Data().capacity() > kKeptBytes) {
+      batch_ = rocksdb::WriteBatch();
+      Bytes().swap(bytes_);
+    }
   }
 
   // The change consists of bytes_ and `rest`. PutLogData() needs it in one buffer, which would be
