@@ -22,6 +22,9 @@ constexpr std::size_t kLargeWritesPerWindow = 16;
 constexpr Duration kPermitRenewal = 500ms;
 // A busy node misses probes too, and needs its window most.
 constexpr Duration kPermitSilence = 1s;
+// A peer is distant if no round trip has been this short for so long that load cannot explain it.
+constexpr Duration kNearRoundTrip = 10ms;
+constexpr Duration kDistantAfter = 10s;
 
 }  // namespace
 
@@ -115,7 +118,8 @@ RequestPtr WritePermits::make_gate(Pending& pending, const Command& command) {
                    ? keyspace->replicas(partition, membership.founders())
                    : membership.nodes();
   const auto bytes = request_bytes(command);
-  std::erase_if(nodes, [&](NodeId node) { return bytes < large_bytes_of(node); });
+  std::erase_if(nodes,
+                [&](NodeId node) { return bytes < large_bytes_of(node) || is_distant(node); });
   if (nodes.empty()) {
     return nullptr;
   }
@@ -128,10 +132,32 @@ RequestPtr WritePermits::make_gate(Pending& pending, const Command& command) {
 }
 
 bool WritePermits::is_absent(NodeId node) const {
-  const auto silent = silent_since_.find(node);
+  const auto peer = peers_.find(node);
   return !deps_.cluster.membership.reaches(node) ||
-         (silent != silent_since_.end() &&
-          deps_.runtime.now().mono - silent->second >= kPermitSilence);
+         (peer != peers_.end() && peer->second.is_silent);
+}
+
+bool WritePermits::is_distant(NodeId node) const {
+  const auto peer = peers_.find(node);
+  return peer != peers_.end() && peer->second.is_distant;
+}
+
+void WritePermits::observe(NodeId node, Instant now) {
+  const auto& health = deps_.cluster.peer_health;
+  auto& peer = peers_[node];
+  if (health.answers(node)) {
+    peer.answered_at = now;
+  }
+  peer.is_silent = now - peer.answered_at >= kPermitSilence;
+  if (const auto trip = health.round_trip(deps_.runtime.self(), node)) {
+    if (*trip <= kNearRoundTrip) {
+      peer.near_until = now + kDistantAfter;
+    }
+    peer.is_distant = now >= peer.near_until;
+  }
+  if (!deps_.cluster.membership.reaches(node)) {
+    window_.release_all(node);
+  }
 }
 
 // Whether the copies of completed writes are still on their way to the disk or to other replicas.
@@ -145,7 +171,8 @@ bool WritePermits::is_behind() const {
   return deps_.disk.queue().bytes() + deps_.memory.work().used() > allowed ||
          (options.memory_budget != 0 && deps_.memory.used() > data_limit + allowed) ||
          std::ranges::any_of(deps_.cluster.membership.nodes(), [this](NodeId node) {
-           return deps_.runtime.windows().has_backlog(node) && !is_absent(node);
+           return deps_.runtime.windows().has_backlog(node) && !is_absent(node) &&
+                  !is_distant(node);
          });
 }
 
@@ -157,11 +184,7 @@ void WritePermits::tick() {
   large_bytes_ = SIZE_MAX;
   for (const auto node : deps_.cluster.membership.nodes()) {
     large_bytes_ = std::min(large_bytes_, large_bytes_of(node));
-    if (deps_.cluster.peer_health.answers(node)) {
-      silent_since_.erase(node);
-    } else {
-      silent_since_.try_emplace(node, now);
-    }
+    observe(node, now);
   }
   if (now >= renew_at_) {
     renew_at_ = now + kPermitRenewal;

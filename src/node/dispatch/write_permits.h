@@ -1,6 +1,7 @@
 // Flow control for large writes (docs/internals/large-writes.md). Before such a write starts, its
-// origin gets a permit from the WriteWindow of each replica. It asks them in the order of their
-// ids, so that writes cannot deadlock. Permits only limit memory: no guarantee depends on them.
+// origin gets a permit from the WriteWindow of each nearby replica. It asks them in the order of
+// their ids, so that writes cannot deadlock. Permits only limit memory: no guarantee depends on
+// them.
 #pragma once
 
 #include <cstddef>
@@ -64,11 +65,19 @@ class WritePermits {
     std::size_t granted = 0;
     Instant ends_at = Instant::max();
   };
+  struct Peer {
+    Instant answered_at;
+    Instant near_until;
+    bool is_silent = false;
+    bool is_distant = false;
+  };
 
   // 0: the node has no limit.
   std::size_t window_of(NodeId node) const;
   std::size_t large_bytes_of(NodeId node) const;
   bool is_absent(NodeId node) const;
+  bool is_distant(NodeId node) const;
+  void observe(NodeId node, Instant now);
   bool is_behind() const;
   void advance();
   // Returns false if the write has ended.
@@ -81,7 +90,7 @@ class WritePermits {
   std::size_t large_bytes_ = SIZE_MAX;    // the least of all nodes
   std::map<std::int64_t, Write> writes_;  // at most two per connection
   std::int64_t next_number_;
-  std::map<NodeId, Instant> silent_since_;
+  std::map<NodeId, Peer> peers_;
   Instant renew_at_;
 };
 

@@ -24,6 +24,10 @@ void WriteWindow::release(WriteId id) {
   std::erase_if(requests_, [id](const Entry& entry) { return entry.id == id; });
 }
 
+void WriteWindow::release_all(NodeId origin) {
+  std::erase_if(requests_, [origin](const Entry& entry) { return entry.id.origin == origin; });
+}
+
 void WriteWindow::expire(Instant now) {
   std::erase_if(requests_, [now](const Entry& entry) { return entry.expires_at <= now; });
 }

@@ -32,6 +32,7 @@ class WriteWindow {
   // Adds or renews a request. Returns whether it has been admitted before.
   bool request(WriteId id, std::size_t bytes, Instant now);
   void release(WriteId id);
+  void release_all(NodeId origin);
   void expire(Instant now);
   bool has_waiting() const { return !requests_.empty() && !requests_.back().is_admitted; }
   // Returns those that may start now. `is_behind`: earlier writes still take much memory.

@@ -99,6 +99,37 @@ TEST_F(WritePermitsTest, AFaultyReplicaIsNotAwaited) {
   expect_no_wait();
 }
 
+TEST_F(WritePermitsTest, ADistantNodeNeitherGivesNorTakesPermits) {
+  const NodeId distant(follower_);
+  for (const auto other : {NodeId(leader_), NodeId(6 - leader_ - follower_)}) {
+    cluster_.delays[{distant, other}] = cluster_.delays[{other, distant}] = 100ms;
+  }
+  cluster_.run_for(15s);
+  cluster_.node(leader_).node->set_backlog(distant, true);
+  cluster_.intercept = [distant](const Query& query) {
+    EXPECT_FALSE(is_permit(query) && (query.from == distant || query.to == distant));
+    return false;
+  };
+  const auto began = cluster_.now().mono;
+  EXPECT_EQ(cluster_.ask(leader_, large_), "OK");
+  EXPECT_LT(cluster_.now().mono - began, 100ms);
+  cluster_.node(leader_).node->set_backlog(distant, false);
+  EXPECT_EQ(cluster_.ask(follower_, large_), "OK");
+}
+
+TEST_F(WritePermitsTest, ADeadOriginLosesItsPermits) {
+  TestClient client(cluster_, follower_, "0");
+  cluster_.intercept = [this](const Query& query) {
+    return is_permit(query) && query.to == NodeId(follower_);
+  };
+  client.send(large_);
+  cluster_.run_for(100ms);
+  cluster_.crash(follower_);
+  const auto began = cluster_.now().mono;
+  EXPECT_EQ(cluster_.ask(leader_, large_), "OK");
+  EXPECT_LT(cluster_.now().mono - began, 500ms);
+}
+
 TEST_F(WritePermitsTest, AClientThatLeavesReleasesItsPermits) {
   TestClient client(cluster_, 1, "0");
   cluster_.intercept = [](const Query& query) { return is_permit(query) && query.to == NodeId(3); };
