@@ -451,6 +451,10 @@ Generation Machine::generation() const { return state_->generation; }
 
 std::size_t Machine::key_bytes() const { return state_->table.key_bytes(); }
 
+bool Machine::has_once_client(ClientId id) const {
+  return state_->once_clients.find(id) != nullptr;
+}
+
 std::size_t Machine::once_bytes() const { return state_->once_clients.reply_bytes(); }
 
 std::size_t Machine::memory_bytes() const {

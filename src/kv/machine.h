@@ -184,6 +184,7 @@ class Machine {
   Index applied() const;
   Term applied_term() const;
   WallMs log_time() const;
+  bool has_once_client(ClientId id) const;
   std::size_t size() const;          // live rows
   std::size_t memory_bytes() const;  // estimate of what the rows take
   std::size_t once_bytes() const;    // of that, the stored replies of KV.ONCE

@@ -91,13 +91,18 @@ bool has_only_idle_clients(const Partition& partition, const Runtime& runtime) {
 }
 
 // A stored reply can be neither dropped nor refused, so the limit stops new KV.ONCE clients.
-Result<void> check_once_room(const Keyspace& keyspace, const OrderedRead::Deps& deps) {
+Result<void> check_once_room(const Keyspace& keyspace, const Command& open,
+                             const OrderedRead::Deps& deps) {
   std::size_t bytes = 0;
   for (const auto id : partitions_of(keyspace)) {
     const auto* const partition = deps.partitions.find(id);
-    bytes += partition != nullptr && !has_only_idle_clients(*partition, deps.runtime)
-                 ? partition->machine().once_bytes()
-                 : 0;
+    if (partition == nullptr || has_only_idle_clients(*partition, deps.runtime)) {
+      continue;
+    }
+    if (partition->machine().has_once_client(ClientId(static_cast<std::uint64_t>(open.number)))) {
+      return {};
+    }
+    bytes += partition->machine().once_bytes();
   }
   if (bytes < once_reply_limit(deps.runtime.options().memory_budget)) {
     return {};
@@ -116,7 +121,7 @@ bool covers_everything(Op op) {
 
 inline Result<void> Router::check_room(const Keyspace& keyspace, const Command& command) const {
   if (opens_or_closes_client(command.op) && !closes_client(command)) [[unlikely]] {
-    if (auto fits = check_once_room(keyspace, deps_.ordered_reads); !fits) {
+    if (auto fits = check_once_room(keyspace, command, deps_.ordered_reads); !fits) {
       return fits;
     }
   }
