@@ -142,7 +142,9 @@ std::size_t Core::memory_bytes() const { return impl_->self.table_bytes; }
 std::size_t Core::hint_and_conflict_bytes() const {
   return impl_->hints.memory_bytes() + impl_->self.ledger.memory_bytes();
 }
-std::size_t Core::parked_bytes() const { return impl_->self.parked_bytes; }
+std::size_t Core::parked_bytes() const {
+  return impl_->self.parked_bytes + impl_->writes.deferred_bytes() + impl_->gaps.held_bytes();
+}
 std::size_t Core::key_bytes() const {
   std::size_t bytes = 0;
   for (const auto& [id, partition] : impl_->partitions.all()) {

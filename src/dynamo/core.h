@@ -376,7 +376,7 @@ class Core {
   // Rows colder than memory (table.h).
   std::size_t memory_bytes() const;
   std::size_t hint_and_conflict_bytes() const;
-  std::size_t parked_bytes() const;  // of messages that wait for values
+  std::size_t parked_bytes() const;  // of messages that cannot be processed yet
   std::size_t key_bytes() const;     // visits every partition
   void on_disk(PartitionId partition, const KeyPrint& row);
   // Examines about this many records in each partition that may have values to evict. Returns the

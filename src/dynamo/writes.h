@@ -75,6 +75,7 @@ class Writes {
   // Its sender knows that this node coordinates from the next placement on.
   void defer(const Message& message);
   std::vector<Message> take_deferred(PartitionId partition);
+  std::size_t deferred_bytes() const { return deferred_bytes_; }
 
  private:
   struct Forwarder {  // numbers of forwarded writes that were taken, as a window

@@ -27,6 +27,7 @@ class Gaps {
   }
   // Applies the deltas whose records have changed, fetches records, and gives up on old deltas.
   void retry();
+  std::size_t held_bytes() const { return bytes_; }
   Instant wake_at() const { return wake_at_; }
 
  private:

@@ -29,7 +29,7 @@ class FetchMemory {
  private:
   struct Fetch {
     Fetch(WorkMemory& memory, PartitionId partition)
-        : item(memory, partition, WorkMemory::Kind::kRead) {}
+        : item(memory, partition, WorkMemory::Kind::kFetch) {}
 
     WorkMemory::Item item;
     bool is_offered = false;

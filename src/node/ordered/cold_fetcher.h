@@ -31,7 +31,7 @@ class ColdFetcher {
         state_(state),
         outbox_(outbox),
         listener_(listener),
-        memory_(memory, state.id, WorkMemory::Kind::kRead, std::move(wake)) {}
+        memory_(memory, state.id, WorkMemory::Kind::kFetch, std::move(wake)) {}
 
   // Whether the command's values are in memory. If not, `conn` is woken after the next fetch. That
   // fetch takes only so many clients' values, and the others get their turn in order.

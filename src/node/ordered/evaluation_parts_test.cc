@@ -47,7 +47,8 @@ TEST_F(Withdrawal, ADeadlineWithdrawsOnlyItsOwnCommand) {
 TEST(LongReplies, AReplyServesOnlyTheEntryOfItsTerm) {
   Bytes recorded;
   kv::ReplyRecorder(recorded).bulk("long");
-  LongReplies replies;
+  SharedTotal total;
+  LongReplies replies(total, 1000);
   for (const std::uint64_t seq : {1, 2}) {
     Query query;
     query.command = LongReplies::message({Index(5), Term(2), seq}, recorded);
@@ -57,6 +58,18 @@ TEST(LongReplies, AReplyServesOnlyTheEntryOfItsTerm) {
   EXPECT_EQ(replies.take({Index(5), Term(2), 1}), recorded);
   replies.on_applied(Index(5));
   EXPECT_FALSE(replies.take({Index(5), Term(2), 2}));
+  EXPECT_EQ(total.bytes(), 0U);
+}
+
+TEST(LongReplies, AtTheLimitOnlyThePartitionThatHoldsMostDropsReplies) {
+  SharedTotal total;
+  LongReplies noisy(total, 1000);
+  LongReplies quiet(total, 1000);
+  for (const std::uint64_t seq : {1, 2}) {
+    noisy.add({Index(5), Term(2), seq}, Bytes(1000, 'n'));
+    quiet.add({Index(5), Term(2), seq}, Bytes(10, 'q'));
+  }
+  EXPECT_EQ(total.bytes(), 1020U);
 }
 
 }  // namespace

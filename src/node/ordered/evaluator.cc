@@ -40,8 +40,8 @@ bool Evaluator::submit(SharedBytes run, NodeId from, bool needs_evaluation, Now 
     return one.client == head->client && one.first_seq == head->first_seq;
   });
   if (place != queue_.end()) {  // resent, perhaps with commands withdrawn
-    queued_bytes_ -= place->run->size();
-  } else if (queued_bytes_ - (series_ ? queue_.front().run->size() : 0) < kMaxQueuedBytes) {
+    release(*place);
+  } else if (has_room(from)) {
     // A run that was lost goes before its successors, unless work on the queue has begun.
     if (!batch_ && !series_) {
       place = std::ranges::find_if(queue_, [&](const Queued& one) {
@@ -53,8 +53,25 @@ bool Evaluator::submit(SharedBytes run, NodeId from, bool needs_evaluation, Now 
     return false;
   }
   queued_bytes_ += run->size();
+  if (from != runtime_.self()) {
+    forwarded_.set(forwarded_.bytes() + run->size());
+  }
   *place = {std::move(run), from, needs_evaluation, head->client, head->first_seq};
   return true;
+}
+
+bool Evaluator::has_room(NodeId from) const {
+  const auto in_series = series_ ? queue_.front().run->size() : 0;
+  return queued_bytes_ - in_series < kMaxQueuedBytes &&
+         (from == runtime_.self() ||
+          !forwarded_.should_shrink(in_series + backlog_limit(runtime_.options().memory_budget)));
+}
+
+void Evaluator::release(const Queued& queued) {
+  queued_bytes_ -= queued.run->size();
+  if (queued.from != runtime_.self()) {
+    forwarded_.set(forwarded_.bytes() - queued.run->size());
+  }
 }
 
 void Evaluator::follow_term() {
@@ -225,8 +242,7 @@ void Evaluator::send_long_replies(kv::EvaluatedRun& result, Index index, NodeId 
 
 void Evaluator::dequeue(std::size_t count) {
   const auto end = queue_.begin() + static_cast<std::ptrdiff_t>(count);
-  std::for_each(queue_.begin(), end,
-                [this](const Queued& one) { queued_bytes_ -= one.run->size(); });
+  std::for_each(queue_.begin(), end, [this](const Queued& one) { release(one); });
   queue_.erase(queue_.begin(), end);
 }
 

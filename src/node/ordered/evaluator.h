@@ -26,6 +26,8 @@ class Evaluator {
         state_(state),
         group_(group),
         worker_(worker),
+        long_replies_(worker.memory().replies(), long_reply_limit(runtime.options().memory_budget)),
+        forwarded_(worker.memory().forwarded()),
         retry_(runtime.timers(), std::move(on_timer)) {}
 
   // Proposes the run, or queues it. False: it was not taken, and has to be submitted again.
@@ -54,6 +56,8 @@ class Evaluator {
 
   // Drops the queue and the evaluation of a term that has ended; the senders resend.
   void follow_term();
+  bool has_room(NodeId from) const;
+  void release(const Queued& queued);
   bool may_start() const;
   void start(Now now);
   void propose_results(Output& out, Now now);
@@ -76,6 +80,7 @@ class Evaluator {
   Term term_;  // in which this node leads; 0 if it does not
   std::vector<Queued> queue_;
   std::size_t queued_bytes_ = 0;
+  SharedTotal::Part forwarded_;   // this node's own runs count in its outbox
   Timer retry_;                   // after Raft has refused an entry
   bool expiry_proposed_ = false;  // for the next batch
 

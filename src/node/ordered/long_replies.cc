@@ -22,8 +22,8 @@ bool LongReplies::is_message(const Query& query) {
 }
 
 void LongReplies::add(const Name& name, Bytes recorded) {
-  if (bytes_ < kMaxBytes && !replies_.contains(name)) {
-    bytes_ += recorded.size();
+  if (!held_.should_shrink(limit_) && !replies_.contains(name)) {
+    held_.set(held_.bytes() + recorded.size());
     replies_.emplace(name, std::move(recorded));
   }
 }
@@ -46,7 +46,7 @@ std::optional<Bytes> LongReplies::take(const Name& name) {
   if (!found) {
     return std::nullopt;
   }
-  bytes_ -= found.mapped().size();
+  held_.set(held_.bytes() - found.mapped().size());
   return std::move(found.mapped());
 }
 

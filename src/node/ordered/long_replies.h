@@ -10,13 +10,15 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "model/query.h"
+#include "node/resources/memory_plan.h"
 
 namespace kvorum::node {
 
 class LongReplies {
  public:
-  // A reply that arrives while this much is waiting is dropped; its client gets -UNKNOWN.
-  static constexpr std::size_t kMaxBytes = std::size_t{256} << 20;
+  // While `total` is at the limit, the partitions that hold the most drop further replies. Their
+  // clients get -UNKNOWN.
+  LongReplies(SharedTotal& total, std::size_t limit) : held_(total), limit_(limit) {}
 
   // An evaluated entry holds the commands of one node.
   struct Name {
@@ -37,7 +39,8 @@ class LongReplies {
 
  private:
   std::map<Name, Bytes> replies_;
-  std::size_t bytes_ = 0;
+  SharedTotal::Part held_;
+  const std::size_t limit_;
 };
 
 }  // namespace kvorum::node

@@ -25,7 +25,7 @@ Partition::Partition(PartitionId id, const Deps& deps)
       pause_(deps.runtime.timers(), on_timer()),
       state_{id},
       group_(id, deps.runtime, deps.membership, deps.clock),
-      proposer_(deps.runtime, deps.version, group_, on_timer()),
+      proposer_(deps.runtime, deps.version, group_, deps.memory.work(), on_timer()),
       read_index_(deps.runtime, ReadIndex::Confirmation::kMajority, on_timer()),
       lease_index_(deps.runtime, ReadIndex::Confirmation::kLeaseOrMajority, on_timer()),
       cold_(deps.runtime, state_, proposer_.outbox(), deps.listener, deps.memory.work(),

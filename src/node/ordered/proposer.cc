@@ -33,6 +33,12 @@ constexpr Duration kMaxProposalDelay = 100ms;
 void Proposer::on_forward(const Forward& forward) {
   // Anyone may be asked by mistake; a node that does not lead drops it and the sender sends again.
   if (group_.raft().role() == raft::Role::kLeader) {
+    if (delay_.is_pending()) {
+      if (delayed_.should_shrink(backlog_limit(runtime_.options().memory_budget))) {
+        return;
+      }
+      delayed_.set(delayed_.bytes() + forward.runs->size());
+    }
     auto& taken = forwarded_.emplace_back(Forwarded{forward.runs, forward.from});
     if (auto accepted = reject_unsupported(*forward.runs, taken.needs_evaluation)) {
       taken.runs = share(std::move(*accepted));
@@ -140,6 +146,7 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
   if (!leader) {
     resend_timer_.cancel();
     forwarded_.clear();
+    delayed_.set(0);
     return;  // what is open stays open: a command that times out now was never sent
   }
   if (is_delayed()) {
@@ -176,6 +183,9 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
     --fresh;
   }
   unsent_runs_ = fresh;
+  if (delayed_.bytes() > 0) {
+    delayed_.set(0);
+  }
   for (auto& forward : forwarded_) {
     if (!evaluator.submit(std::move(forward.runs), forward.from, forward.needs_evaluation, now)) {
       break;  // its node sends it again

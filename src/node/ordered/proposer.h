@@ -18,7 +18,7 @@ namespace kvorum::node {
 
 class Proposer {
  public:
-  Proposer(Runtime& runtime, const VersionGate& version, RaftGroup& group,
+  Proposer(Runtime& runtime, const VersionGate& version, RaftGroup& group, WorkMemory& memory,
            const Timer::Callback& on_timer)
       : runtime_(runtime),
         version_(version),
@@ -28,7 +28,8 @@ class Proposer {
         next_run_(runtime.timers(), on_timer),
         resend_timer_(runtime.timers(), on_timer),
         delayed_resend_(runtime.timers(), on_timer),
-        delay_(runtime.timers(), on_timer) {}
+        delay_(runtime.timers(), on_timer),
+        delayed_(memory.forwarded()) {}
 
   Outbox& outbox() { return outbox_; }
   const Outbox& outbox() const { return outbox_; }
@@ -89,6 +90,7 @@ class Proposer {
   std::uint64_t refused_through_ = 0;
   Timer delay_;
   std::vector<Forwarded> forwarded_;
+  SharedTotal::Part delayed_;  // those of them that arrived during a delay
   NodeId sent_to_;
   Term sent_in_;
   Term led_in_;  // the last term with a known leader

@@ -29,6 +29,7 @@ class Worker final : public kv::Supervisor {
         memory_(memory),
         script_memory_(memory, state.id, WorkMemory::Kind::kScript) {}
 
+  WorkMemory& memory() { return memory_; }
   bool is_busy() const { return fiber_.is_active(); }
   // False for the rest of the iteration in which a long write ended, so that reads get their turn.
   bool is_free() const { return !is_busy() && paused_in_ != runtime_.iteration(); }

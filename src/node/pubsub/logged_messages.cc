@@ -52,7 +52,7 @@ void LoggedMessages::flush() {
   if (!has_pending()) {
     return;
   }
-  const auto records = std::exchange(pending_, {});
+  const auto records = pending_.take();
   RelayRecord record;
   for (Reader reader(records); decode(reader, record);) {
     local_.deliver({record.kind, record.name, record.payload}, record.number != 0);
@@ -148,13 +148,12 @@ void LoggedMessages::add(PartitionId partition, const Publication& message) {
 }
 
 void LoggedMessages::enqueue(const Publication& message, bool is_own) {
-  if (pending_.size() > RelayedLogs::kMaxPendingBytes) {
+  if (pending_.is_full()) {
     loss_reason_ = "too many messages were published at once";
     return;
   }
-  encode(RelayRecord{RelayRecord::Type::kMessage, message.kind, message.channel, message.payload,
-                     is_own ? 1U : 0U},
-         pending_);
+  pending_.add({RelayRecord::Type::kMessage, message.kind, message.channel, message.payload,
+                is_own ? 1U : 0U});
 }
 
 }  // namespace kvorum::node

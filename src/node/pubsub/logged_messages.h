@@ -21,15 +21,24 @@ namespace kvorum::node {
 
 class LoggedMessages final : public KeyObserver {
  public:
-  LoggedMessages(const Metadata& metadata, Partitions& partitions, Subscriptions& local,
-                 Relay& relay, RelayedLogs& relayed, const SlotMap& slots)
-      : metadata_(metadata),
-        partitions_(partitions),
-        local_(local),
-        relay_(relay),
-        relayed_(relayed),
-        slots_(slots),
-        upcoming_(partitions, local) {}
+  struct Deps {
+    const Metadata& metadata;
+    Partitions& partitions;
+    Subscriptions& local;
+    Relay& relay;
+    RelayedLogs& relayed;
+    const SlotMap& slots;
+  };
+
+  LoggedMessages(const Deps& deps, PendingRecords pending)
+      : metadata_(deps.metadata),
+        partitions_(deps.partitions),
+        local_(deps.local),
+        relay_(deps.relay),
+        relayed_(deps.relayed),
+        slots_(deps.slots),
+        upcoming_(deps.partitions, deps.local),
+        pending_(std::move(pending)) {}
 
   UpcomingSubscriptions& upcoming() { return upcoming_; }
 
@@ -81,7 +90,7 @@ class LoggedMessages final : public KeyObserver {
   std::map<ConnId, SubscriptionStart> early_;
   std::set<ConnId> in_doubt_;                      // of those, with a message in pending_
   std::map<PartitionId, kv::WriteEvents> writes_;  // in progress; a long one can be suspended
-  Bytes pending_;                                  // RelayRecords; `number` is `is_own`
+  PendingRecords pending_;                         // `number` is `is_own`
   ByteView loss_reason_;                           // a literal; empty if nothing was lost
 };
 

@@ -280,10 +280,7 @@ void Relay::announce(TopicKind kind, ByteView name, std::size_t subscribers, boo
 }
 
 void Relay::send_ordered(Peer& peer, const RelayRecord& record) {
-  const auto budget = runtime_.options().memory_budget;
-  const auto bytes = peer.sender.bytes();
-  if (bytes > kMinBacklogBytes &&
-      (bytes > kMaxBacklogBytes || (budget != 0 && bytes > budget / 2))) {
+  if (peer.sender.bytes() > max_backlog_bytes_) {
     give_up(peer);
   }
   if (peer.reachable) {

@@ -18,17 +18,15 @@
 #include "node/pubsub/batch_stream.h"
 #include "node/pubsub/relay_format.h"
 #include "node/pubsub/subscriptions.h"
+#include "node/resources/memory_plan.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
 
 class Relay {
  public:
-  // A peer with more unacknowledged bytes is treated as unreachable. The limit is half of the
-  // memory budget, within this range.
-  static constexpr std::size_t kMinBacklogBytes = std::size_t{32} << 20;
-  static constexpr std::size_t kMaxBacklogBytes = std::size_t{256} << 20;
-  // A peer with more gets no changes. It notices the gap, and invalidates its clients' caches.
+  // A peer with more unacknowledged bytes gets no changes. It notices the gap, and invalidates its
+  // clients' caches. Beyond backlog_limit() it is treated as unreachable.
   static constexpr std::size_t kMaxChangeBacklogBytes = BatchSender::kWindowBytes / 2;
 
   using Counts = TopicTable<std::uint64_t>;
@@ -175,6 +173,7 @@ class Relay {
   bool has_published_ = false;
   std::uint64_t incidents_ = 0;
   std::size_t backlog_bytes_ = 0;
+  const std::size_t max_backlog_bytes_ = backlog_limit(runtime_.options().memory_budget);
   Ticket ticket_ = 1;  // of this iteration
   std::deque<std::pair<Ticket, ConnId>> waiters_;
 };

@@ -14,6 +14,7 @@ RelayedLogs::RelayedLogs(const Runtime& runtime, ClientMemory& memory, const Par
       version_(version),
       local_(local),
       relay_(relay),
+      pending_(memory, backlog_limit(runtime.options().memory_budget)),
       held_(memory.shared(), MemoryKind::kOutput),
       recent_(memory.shared(), MemoryKind::kSubscriptions) {
   relay.on_logged_record([this](const RelayRecord& record) { receive(record, false); });
@@ -73,17 +74,16 @@ void RelayedLogs::queue(RelayRecord record, PartitionId id, Term term) {
   record.term = term.value();
   relay_.send_logged(record);
   if (record.type != RelayRecord::Type::kLogged ||
-      (pending_.size() < kMaxPendingBytes &&
-       local_.count({record.kind, record.name, record.payload}) > 0)) {
-    encode(record, pending_);
+      (!pending_.is_full() && local_.count({record.kind, record.name, record.payload}) > 0)) {
+    pending_.add(record);
   }
 }
 
 void RelayedLogs::flush() {
-  if (pending_.size() >= kMaxPendingBytes) {
+  if (pending_.is_full()) {
     local_.disconnect_all("too many messages were published at once");
   }
-  const auto records = std::exchange(pending_, {});
+  const auto records = pending_.take();
   RelayRecord record;
   for (Reader reader(records); decode(reader, record);) {
     receive(record, true);

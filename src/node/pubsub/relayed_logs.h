@@ -10,6 +10,7 @@
 #include "node/cluster/version_gate.h"
 #include "node/ordered/partition.h"
 #include "node/ordered/partitions.h"
+#include "node/pubsub/pending_records.h"
 #include "node/pubsub/recent_channels.h"
 #include "node/pubsub/relay.h"
 #include "node/pubsub/subscriptions.h"
@@ -22,8 +23,6 @@ class RelayedLogs {
   // An idle partition repeats its progress report, for the nodes that have missed it.
   static constexpr Duration kProgressRepeatInterval = 1s;
   static constexpr std::size_t kMaxHeldBytes = std::size_t{32} << 20;
-  // Between two calls of flush(). Beyond it the subscribers are disconnected.
-  static constexpr std::size_t kMaxPendingBytes = std::size_t{128} << 20;
 
   RelayedLogs(const Runtime& runtime, ClientMemory& memory, const Partitions& partitions,
               const VersionGate& version, Subscriptions& local, Relay& relay);
@@ -100,7 +99,7 @@ class RelayedLogs {
   Relay& relay_;
   std::map<PartitionId, Source> sources_;
   std::map<PartitionId, Stream> streams_;
-  Bytes pending_;  // RelayRecords for this node's subscribers
+  PendingRecords pending_;
   Charge held_;
   Charge recent_;
 };

@@ -28,7 +28,14 @@ void QueryServer::on_query(const Query& query) {
   auto* const target =
       query.partitions.size() == 1 ? deps_.partitions.find(query.partitions[0]) : nullptr;
   if (LongReplies::is_message(query)) {
-    return target == nullptr ? void() : target->evaluator().long_replies().on_message(query);
+    if (target != nullptr) {
+      auto& replies = target->evaluator().long_replies();
+      replies.on_message(query);
+      if (!target->is_locked()) {  // an idle partition would keep a late reply indefinitely
+        replies.on_applied(target->machine().applied());
+      }
+    }
+    return;
   }
   holds_locked_ = holds_locked_ || (target != nullptr && target->is_locked());
   if (!fetch_value(query) || !has_metadata(query)) {

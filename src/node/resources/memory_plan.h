@@ -55,6 +55,12 @@ constexpr std::size_t conflict_list_limit(std::size_t budget) {
 constexpr std::size_t hint_limit(std::size_t budget) {
   return std::clamp<std::size_t>(budget == 0 ? SIZE_MAX : budget / 4, 8 << 20, 96 << 20);
 }
+// Of each queue of published messages, and of the writes that other nodes have forwarded.
+constexpr std::size_t backlog_limit(std::size_t budget) {
+  return std::clamp<std::size_t>(budget == 0 ? SIZE_MAX : budget / 2, 32 << 20, 256 << 20);
+}
+// Of the LongReplies of all partitions. It is higher, because nobody sends a dropped one again.
+constexpr std::size_t long_reply_limit(std::size_t budget) { return 2 * backlog_limit(budget); }
 // Of one keyspace's stored KV.ONCE replies.
 constexpr std::size_t once_reply_limit(std::size_t budget) {
   return budget == 0 ? SIZE_MAX : std::max<std::size_t>(budget / 4, 16 << 20);

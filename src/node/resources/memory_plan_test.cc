@@ -114,6 +114,20 @@ TEST(WorkMemory, OneLargeReadPassesScriptsThatLeaveRoom) {
   EXPECT_TRUE(second.admit(2000));
 }
 
+TEST(WorkMemory, OneReadFromDiskPassesAllLongWork) {
+  WorkMemory memory(800);
+  WorkMemory::Item script(memory, PartitionId(1), kScript);
+  WorkMemory::Item read(memory, PartitionId(2), kRead);
+  WorkMemory::Item first(memory, PartitionId(3), WorkMemory::Kind::kFetch);
+  WorkMemory::Item second(memory, PartitionId(4), WorkMemory::Kind::kFetch);
+  ASSERT_TRUE(script.admit(5000));
+  ASSERT_FALSE(read.admit(5000));
+  EXPECT_TRUE(first.admit(600));
+  EXPECT_FALSE(second.admit(600));
+  first.release();
+  EXPECT_TRUE(second.admit(600));
+}
+
 TEST(WorkMemory, TransfersYieldToOtherWorkButNeverStop) {
   WorkMemory memory(800);
   WorkMemory::Item read(memory, PartitionId(1), kRead);

@@ -20,11 +20,15 @@ bool WorkMemory::Item::admit(std::size_t bytes) {
     queue.push_back(this);
   }
   waits_ = queue.front() != this && !fits_in_order(bytes) && !fits_among_small(bytes) &&
-           !fits_beside_oldest(bytes) && !fits_beside_scripts(bytes);
+           !is_oldest_fetch() && !fits_beside_oldest(bytes) && !fits_beside_scripts(bytes);
   if (!waits_) {
     force(bytes);
   }
   return !waits_;
+}
+
+bool WorkMemory::Item::is_oldest_fetch() const {
+  return kind_ == Kind::kFetch && *std::ranges::find(memory_.queue_, kind_, &Item::kind_) == this;
 }
 
 bool WorkMemory::Item::fits_in_order(std::size_t bytes) const {
@@ -75,6 +79,7 @@ void WorkMemory::Item::force(std::size_t bytes) {
   if (!std::exchange(is_queued_, true)) {
     memory_.queue_.push_back(this);
   }
+  waits_ = false;
   waits_ = false;
   memory_.admitted_ += bytes - std::exchange(bytes_, bytes);
 }

@@ -3,7 +3,8 @@
 // database cannot stop the others, these pass the queue:
 //  - small items, up to a quarter of the limit together;
 //  - items of other databases than the oldest one's, up to half of the limit together;
-//  - the oldest read, if the scripts ahead of it leave room. They may run for minutes.
+//  - the oldest read from disk, because it is brief and unrelated requests share it;
+//  - the oldest long read, if the scripts ahead of it leave room. They may run for minutes.
 // What frees memory, such as a checkpoint, is counted and never waits.
 #pragma once
 
@@ -16,12 +17,13 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "node/resources/memory_plan.h"
 
 namespace kvorum::node {
 
 class WorkMemory {
  public:
-  enum class Kind : std::uint8_t { kRead, kScript };
+  enum class Kind : std::uint8_t { kFetch, kRead, kScript };
   // Returns the first partition of the same keyspace.
   using DatabaseOf = std::function<PartitionId(PartitionId)>;
 
@@ -48,6 +50,7 @@ class WorkMemory {
    private:
     friend class WorkMemory;
 
+    bool is_oldest_fetch() const;
     bool fits_in_order(std::size_t bytes) const;
     bool fits_among_small(std::size_t bytes) const;
     bool fits_beside_oldest(std::size_t bytes);
@@ -75,8 +78,12 @@ class WorkMemory {
   void set_command_limit(std::size_t bytes) { command_limit_ = bytes; }
   // What is held by work that has no Item.
   void set_reserved(std::size_t bytes) { reserved_ = bytes; }
+  // Other nodes' writes that the leaders on this node have yet to propose.
+  SharedTotal& forwarded() { return forwarded_; }
+  // Replies that wait until their commands are applied.
+  SharedTotal& replies() { return replies_; }
 
-  std::size_t used() const { return admitted_ + reserved_; }
+  std::size_t used() const { return admitted_ + reserved_ + forwarded_.bytes() + replies_.bytes(); }
   bool is_idle() const { return queue_.empty(); }
   // What the windows of all transfers may hold. They yield to the items, but never stop.
   std::size_t transfer_limit() const;
@@ -90,6 +97,8 @@ class WorkMemory {
   std::size_t command_limit_ = 0;
   std::size_t admitted_ = 0;
   std::size_t reserved_ = 0;
+  SharedTotal forwarded_;
+  SharedTotal replies_;
   Instant progressed_at_;
   DatabaseOf database_of_ = std::identity();
   std::vector<Item*> queue_;  // oldest first

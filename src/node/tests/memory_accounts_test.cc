@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "node/pubsub/pending_records.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node::memory_accounts_test {
@@ -15,8 +16,8 @@ using testing::StartsWith;
 
 constexpr std::size_t kMega = std::size_t{1} << 20;
 
-std::uint64_t memory_field(TestCluster& cluster, const std::string& name) {
-  const auto info = cluster.ask(1, "INFO memory");
+std::uint64_t memory_field(TestCluster& cluster, const std::string& name, std::uint32_t node = 1) {
+  const auto info = cluster.ask(node, "INFO memory");
   return std::stoull(info.substr(info.find(name + ':') + name.size() + 1));
 }
 
@@ -179,6 +180,44 @@ TEST_F(KeptData, UnacknowledgedMessagesAreLimitedAndCountAsWorkMemory) {
   EXPECT_LT(peak, 37 * kMega);
 }
 
+TEST_F(KeptData, ForwardedWritesBehindAScriptCountAsWorkMemory) {
+  const auto leader = cluster.leader();
+  TestClient runner(cluster, leader, "main");
+  TestClient writer(cluster, leader % 3 + 1, "main");
+  cluster.send(leader, runner.conn(), {"EVAL", "while true do end", "0"});
+  cluster.run_for(10ms);
+  writer.send("APPEND k " + Bytes(500'000, 'v'));
+  cluster.run_for(150ms);
+  EXPECT_GT(memory_field(cluster, "used_memory_work", leader), 500'000U);
+  ASSERT_EQ(cluster.ask(leader, "SCRIPT KILL"), "OK");
+  cluster.run_for(1s);
+  EXPECT_EQ(writer.last(), "500000");
+  EXPECT_LT(memory_field(cluster, "used_memory_work", leader), 500'000U);
+}
+
+TEST_F(KeptData, ALongReplyCountsAsWorkMemoryUntilItsCommandIsApplied) {
+  const auto follower = cluster.leader() % 3 + 1;
+  TestClient client(cluster, follower, "main");
+  cluster.deaf.insert({NodeId(follower), PartitionId(1)});
+  client.send("EVAL return(string.rep('x',5e5)) 0");
+  cluster.run_for(100ms);
+  EXPECT_GT(memory_field(cluster, "used_memory_work", follower), 500'000U);
+  cluster.deaf.clear();
+  cluster.run_for(2s);
+  EXPECT_GT(client.last().size(), 500'000U);
+  EXPECT_LT(memory_field(cluster, "used_memory_work", follower), 500'000U);
+}
+
+TEST(PendingRecords, TheyCountAsClientMemoryUntilTheyAreTaken) {
+  ClientMemory memory;
+  PendingRecords pending(memory, 1000);
+  pending.add({RelayRecord::Type::kMessage, TopicKind::kChannel, "news", Bytes(1000, 'm')});
+  EXPECT_TRUE(pending.is_full());
+  EXPECT_GT(memory.used(MemoryKind::kOutput), 1000U);
+  pending.take();
+  EXPECT_EQ(memory.used(MemoryKind::kOutput), 0U);
+}
+
 TEST_F(KeptData, StoredOnceRepliesStopNewClientsButNoRetry) {
   TestClient client(cluster, 1, "main");
   ASSERT_EQ(client.ask("SET k " + Bytes(4 * kMega, 'v')), "OK");
@@ -187,6 +226,7 @@ TEST_F(KeptData, StoredOnceRepliesStopNewClientsButNoRetry) {
     ASSERT_GT(client.ask(fmt::format("KV.ONCE {} 1 GETEX k EX 1000", id)).size(), 4 * kMega);
   }
   EXPECT_THAT(client.ask("KV.ONCE OPEN 5"), StartsWith("-OOM the stored KV.ONCE replies"));
+  EXPECT_EQ(client.ask("KV.ONCE OPEN 1"), "1");
   EXPECT_GT(client.ask("KV.ONCE 1 1 GETEX k EX 1000").size(), 4 * kMega);
   EXPECT_EQ(client.ask("KV.ONCE CLOSE 1"), "1");
   EXPECT_EQ(client.ask("KV.ONCE OPEN 5"), "5");
