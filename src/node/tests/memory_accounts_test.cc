@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "dynamo/core.h"
 #include "node/pubsub/pending_records.h"
 #include "node/tests/test_client.h"
 
