@@ -199,9 +199,11 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   if (legacy::lacks_resp3_script_types(command_)) {
     reply.use_released_types();
   }
+  declared_keys_ = args.first(keys);
   if (options.key_refusal && may_write_) {
     if (auto refusal = options.key_refusal(scripts_.partition)) {
-      key_growth_.emplace(std::move(*refusal), *runner_.table_);
+      key_refusal_ = std::move(refusal);
+      growth_.emplace(*runner_.table_, declared_keys_);
     }
   }
   runner_.supervisor_.set_script(&command_);
@@ -210,10 +212,11 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
                              memory_limit, *this, reply);
   runner_.supervisor_.set_script(nullptr);
   if (outcome.end == script::End::kReplied) {
-    if (!key_growth_ || key_growth_->may_commit(*runner_.table_)) {
+    auto refusal = growth_ ? growth_refusal() : std::nullopt;
+    if (!refusal) {
       return {};
     }
-    interruption_ = key_growth_->error();
+    interruption_ = std::move(refusal);
   }
   if (outcome.exceeded_memory) {
     outcome.error += raise_advice(script_memory_setting(options));
@@ -246,15 +249,43 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
   return command;
 }
 
-std::optional<Error> ScriptHost::memory_refusal() const {
+std::optional<Error> ScriptHost::memory_refusal(std::uint64_t partition_bytes) const {
   const auto& check = runner_.state_.options.memory_refusal;
-  return check ? check(scripts_.partition, runner_.logical_bytes_before_) : std::nullopt;
+  return check ? check(scripts_.partition, partition_bytes) : std::nullopt;
+}
+
+// The shared limit has the bare error of Redis, and raises it where Redis does.
+std::optional<Error> ScriptHost::check_maxmemory(bool only_moves) {
+  auto refusal = memory_refusal(runner_.logical_bytes_before_);
+  if (!refusal || refusal->detail.empty()) {
+    return refusal;
+  }
+  is_at_own_limit_ = !only_moves;
+  growth_.emplace(*runner_.table_, declared_keys_);
+  return std::nullopt;
+}
+
+std::optional<Error> ScriptHost::growth_refusal() const {
+  const auto& table = *runner_.table_;
+  const bool has_added_keys = growth_->has_added_keys(table);
+  const bool is_consumer = growth_->is_consumer(table);
+  if (key_refusal_ && has_added_keys && !(is_consumer && key_refusal_->spares_consumers)) {
+    return key_refusal_->error;
+  }
+  if (!is_at_own_limit_ || !growth_->has_added_data(table)) {
+    return std::nullopt;
+  }
+  // Pausing or cleaning a queue sets a flag or appends an event.
+  constexpr std::uint64_t kUpdatePercent = 101;
+  constexpr std::uint64_t kConsumerPercent = 110;
+  const auto percent = has_added_keys ? 100 : kUpdatePercent;
+  return memory_refusal(table.logical_bytes() * 100 / (is_consumer ? kConsumerPercent : percent));
 }
 
 // A script that declares its flags is checked against maxmemory once, before it runs.
 bool ScriptHost::admit_shebang() {
   if (may_write_ && !std::exchange(ignores_maxmemory_, true) && !interruption_) {
-    interruption_ = memory_refusal();
+    interruption_ = check_maxmemory(false);
   }
   return !interruption_;
 }
@@ -278,7 +309,9 @@ Result<void> ScriptHost::prepare(Command& command) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
   }
   if (is_write(command.op) && !ignores_maxmemory_) {
-    if (auto refusal = cmd::spec_of(command).has(cmd::kDenyOom) ? memory_refusal() : std::nullopt) {
+    const auto& spec = cmd::spec_of(command);
+    const bool moves = spec.behavior.growth == cmd::Growth::kMove;
+    if (auto refusal = spec.has(cmd::kDenyOom) ? check_maxmemory(moves) : std::nullopt) {
       return tl::unexpected(std::move(*refusal));
     }
     ignores_maxmemory_ = true;
@@ -343,8 +376,11 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
     walk_keys(*command, args, recorder);
   } else {
     runner_.run(*command, recorded);
-    if (key_growth_ && !key_growth_->after_call(*command, *runner_.table_)) {
-      interruption_ = key_growth_->error();
+    if (growth_) {
+      growth_->after_call(*command, *runner_.table_);
+      if (key_refusal_ && growth_->has_added_keys(*runner_.table_, ScriptGrowth::kMaxKeyBytes)) {
+        interruption_ = key_refusal_->error;
+      }
     }
   }
   report_call(args, command, recorded);

@@ -5,8 +5,8 @@
 #include <span>
 
 #include "base/prng.h"
-#include "kv/evaluation/key_growth.h"
 #include "kv/evaluation/runner.h"
+#include "kv/evaluation/script_growth.h"
 #include "script/script.h"
 
 namespace kvorum::kv {
@@ -32,7 +32,10 @@ class ScriptHost final : private script::Host {
   Result<std::size_t> count_keys(const Source& source) const;
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
-  std::optional<Error> memory_refusal() const;
+  std::optional<Error> memory_refusal(std::uint64_t partition_bytes) const;
+  // At maxmemory, refuses the script or leaves the decision to growth_refusal().
+  std::optional<Error> check_maxmemory(bool only_moves);
+  std::optional<Error> growth_refusal() const;
   // Ends the whole command if this call has its first key, and that is in another partition.
   void redirect_by_first_key(const Command& call);
   Result<void> prepare(Command& command);
@@ -60,8 +63,11 @@ class ScriptHost final : private script::Host {
   Translate translate_;
   std::optional<std::int64_t> time_;  // constant while the script runs
   std::optional<Error> interruption_;
-  std::optional<KeyGrowth> key_growth_;  // only at the limit for keys
-  bool ignores_maxmemory_ = false;       // as in Redis, also once the script has written
+  std::span<const ByteView> declared_keys_;
+  std::optional<ScriptGrowth> growth_;  // only at one of these limits:
+  std::optional<KeyRefusal> key_refusal_;
+  bool is_at_own_limit_ = false;
+  bool ignores_maxmemory_ = false;  // as in Redis, also once the script has written
 };
 
 }  // namespace kvorum::kv

@@ -14,10 +14,16 @@ namespace kvorum::node {
 
 namespace {
 
+// A queue's worker moves the job that it takes. The shared limit refuses that, as Redis does.
+bool adds_data(const MemoryPool& pool, const CommandSpec& spec) {
+  return spec.has(cmd::kDenyOom) &&
+         (pool.id() == kSharedPool || spec.behavior.growth != cmd::Growth::kMove);
+}
+
 // The leader decides on scripts.
-bool adds_data(ByteView commands) {
-  return !each_command({.op = Op::kExec, .args = {"", commands}}, [](const Command& one) {
-    return is_script(one) || !cmd::spec_of(one).has(cmd::kDenyOom);
+bool adds_data(const MemoryPool& pool, ByteView commands) {
+  return !each_command({.op = Op::kExec, .args = {"", commands}}, [&pool](const Command& one) {
+    return is_script(one) || !adds_data(pool, cmd::spec_of(one));
   });
 }
 
@@ -211,7 +217,7 @@ Result<bool> MemoryLimit::admits(const Session& session, const CommandSpec& spec
     return true;
   }
   const bool may_write_in_script = spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
-  const bool adds = queued ? adds_data(*queued) : spec.has(cmd::kDenyOom);
+  const bool adds = queued ? adds_data(pool, *queued) : adds_data(pool, spec);
   if (may_write_in_script ? is_exhausted : !adds) {
     return true;
   }

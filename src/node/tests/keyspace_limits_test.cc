@@ -106,6 +106,30 @@ TEST_F(KeyspaceLimits, AFullKeyspaceRefusesOnlyItsOwnWritesOnEveryNode) {
   EXPECT_EQ(early.ask("SET a 1"), "OK");
 }
 
+TEST_F(KeyspaceLimits, AFullKeyspaceJudgesAScriptByItsResult) {
+  start_with(3);
+  auto full = in("db1");
+  full.ask("RPUSH wait a b c");
+  fill(full, 20);
+  alter("db1 maxmemory=20000");
+  const auto run = [&](const std::string& script) {
+    return call(1, {"EVAL", "local r = redis.call " + script + " return 1", "2", "wait", "lock"},
+                full.conn());
+  };
+  for (const auto* script : {"r('SET', 'new', 1)", "r('APPEND', 'k000', ('v'):rep(300))",
+                             "r('SET', 'new', ('v'):rep(3000)) r('LPOP', 'wait')"}) {
+    EXPECT_THAT(run(script), StartsWith("-OOM")) << script;
+  }
+  for (const auto* script : {"r('APPEND', 'k000', 'v')", "r('SET', 'lock', 1, 'EX', 99)"}) {
+    EXPECT_EQ(run(script), "1") << script;
+  }
+  alter("db1 maxmemory=5000");
+  EXPECT_EQ(full.ask("LMOVE wait active LEFT LEFT"), "\"a\"");
+  EXPECT_EQ(run("r('RPOPLPUSH', 'wait', 'active') r('SET', 'job:lock', 1)"), "1");
+  EXPECT_EQ(run("r('INCR', 'cleaned') r('DEL', 'k001')"), "1");
+  EXPECT_EQ(full.ask("EXISTS new k001"), "0");
+}
+
 TEST_F(KeyspaceLimits, HeldWritesStopNoNeighbourAndOutliveTheirLimit) {
   start_with(3);
   fill(in("db1"), 20);
