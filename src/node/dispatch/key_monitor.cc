@@ -22,7 +22,6 @@ constexpr Duration kKeyReportLife = 6 * kKeyReportInterval;
 
 void KeyMonitor::refresh() {
   const auto now = deps_.runtime.now().mono;
-  const auto largest_before = assessor_.largest_bytes();
   measure();
   auto pause = kMaxKeyMeasurePause;
   if (own_.limit != 0) {
@@ -32,7 +31,7 @@ void KeyMonitor::refresh() {
   }
   refresh_at_ = now + pause;
   is_near_limit_ = own_.is_half_full();
-  evict(assessor_.largest_bytes() < largest_before);
+  evict();
   report();
 
   std::erase_if(reports_, [now](const auto& one) { return now >= one.second.expires_at; });
@@ -64,26 +63,20 @@ void KeyMonitor::measure() {
                        !keyspace.leaderless() && deps_.eviction.limit.can_evict(keyspace.id)});
     }
   }
-  own_ = assessor_.assess(own_.limit, own_.used, usage);
+  own_ = assessor_.assess(own_.limit, own_.used, usage, deps_.runtime.now().mono,
+                          deps_.runtime.options().request_timeout / 5 * 4);
   if (!own_.largest.empty()) {
     own_.awaited = awaited_by(*table.find(own_.largest.front()));
   }
 }
 
-// Eviction can be stuck, for example without a majority. The waiting writes are then released
-// before they time out, because those that add no key can still run.
-void KeyMonitor::evict(bool has_shrunk) {
-  const auto now = deps_.runtime.now().mono;
-  if (const auto bytes = own_.bytes_to_evict(); bytes > 0) {
-    deps_.eviction.evictor.free_keys(own_.largest.front(), bytes);
+// All replicas may be full, and each chooses its own victims. So a batch frees only a part, and the
+// next one follows if that was too little.
+void KeyMonitor::evict() {
+  for (const auto& [id, eviction] : assessor_.evictions()) {
+    const auto nodes = deps_.cluster.membership.connected_nodes().size() + 1;
+    deps_.eviction.evictor.free_keys(id, eviction.bytes / nodes);
     deps_.runtime.continue_at_once();
-  }
-  if (!own_.is_full() || !own_.evicts || has_shrunk) {
-    stuck_since_.reset();
-  } else if (!stuck_since_) {
-    stuck_since_ = now;
-  } else if (now - *stuck_since_ >= deps_.runtime.options().request_timeout / 5 * 4) {
-    own_.evicts = false;
   }
 }
 

@@ -1,9 +1,8 @@
-// Measures this node's key memory by keyspace, has the largest keyspace evict, and exchanges
+// Measures this node's key memory by keyspace, starts evictions, and exchanges
 // KeyPressure with the other nodes.
 #pragma once
 
 #include <map>
-#include <optional>
 
 #include "dynamo/table.h"
 #include "kv/storage/rows.h"
@@ -64,7 +63,7 @@ class KeyMonitor {
 
   void refresh();
   void measure();
-  void evict(bool has_shrunk);
+  void evict();
   NodeId awaited_by(const Keyspace& keyspace) const;
   void report();
   // Before kKeyspaceLimitsSince, nodes send no KeyPressure.
@@ -81,7 +80,6 @@ class KeyMonitor {
   bool is_near_limit_ = false;
   Instant refresh_at_ = Instant::min();
   Instant report_at_ = Instant::min();
-  std::optional<Instant> stuck_since_;  // at the limit, without an eviction
   Timer timer_{deps_.runtime.timers()};
 };
 

@@ -3,12 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/time.h"
 
 namespace kvorum::node {
 
@@ -30,6 +32,9 @@ struct KeyPressure {
   std::vector<KeyspaceId> largest = {};
   bool evicts = false;  // the first of them
   NodeId awaited = {};  // the silent replica for which its expired and deleted records are kept
+  // The smaller caches whose writes wait until they have evicted `surplus` bytes.
+  std::vector<KeyspaceId> waiting = {};
+  std::uint64_t surplus = 0;
 
   std::uint64_t reserve() const { return limit / 10; }
   bool is_full() const { return limit != 0 && used >= limit; }
@@ -38,8 +43,6 @@ struct KeyPressure {
   KeyAdmission admission(KeyspaceId keyspace) const;
   // Whether the two differ only in sizes.
   bool has_same_effect(const KeyPressure& other) const;
-  // Eviction starts below the limit, so that writes rarely wait for it.
-  std::uint64_t bytes_to_evict() const;
 
   Bytes encode() const;
   static std::optional<KeyPressure> decode(ByteView bytes);
@@ -53,15 +56,37 @@ struct KeyUsage {
   bool can_evict = false;
 };
 
-// Turns a node's successive measurements into its KeyPressure.
+// Turns a node's successive measurements into its KeyPressure, and into evictions.
 class KeyAssessor {
  public:
-  KeyPressure assess(std::uint64_t limit, std::uint64_t used, std::span<const KeyUsage> keyspaces);
-  std::uint64_t largest_bytes() const { return largest_bytes_; }
+  struct Eviction {
+    std::uint64_t bytes = 0;
+    Instant stuck_at;  // unless the keyspace shrinks
+  };
+  using Evictions = std::map<KeyspaceId, Eviction>;
+
+  // Eviction can be stuck, for example without a majority. After `max_wait` no write waits for it,
+  // because those that add no key can still run.
+  KeyPressure assess(std::uint64_t limit, std::uint64_t used, std::span<const KeyUsage> keyspaces,
+                     Instant now, Duration max_wait);
+  const Evictions& evictions() const { return evictions_; }
 
  private:
+  struct Size {
+    std::uint64_t bytes = 0;
+    std::uint64_t growth = 0;  // since the node passed the mark at which eviction starts
+    bool has_shrunk = false;
+  };
+
+  void track_sizes(const KeyPressure& pressure, std::span<const KeyUsage> keyspaces);
+  // What the caches other than the largest keyspace have to evict.
+  std::map<KeyspaceId, std::uint64_t> surplus_of_caches(const KeyPressure& pressure,
+                                                        std::span<const KeyUsage> keyspaces) const;
+
   std::uint64_t largest_bytes_ = 0;
   std::uint64_t overshoot_ = 0;
+  std::map<KeyspaceId, Size> sizes_;
+  Evictions evictions_;
 };
 
 }  // namespace kvorum::node

@@ -191,6 +191,35 @@ TEST_F(KeyMemory, OnlyTheLargestKeyspaceEvictsForAFullFollower) {
   increment_to(2);
 }
 
+TEST_F(KeyMemory, ASmallerCacheLeavesTheReserveToTheOthers) {
+  begin(3);
+  ASSERT_EQ(
+      cluster->ask(
+          1, "KV.KEYSPACE CREATE cache partitions=1 maxmemory=1gb maxmemory-policy=allkeys-lru"),
+      "OK");
+  TestClient full(*cluster, 2, "db1");
+  ASSERT_THAT(fill(full), is_refused("db1", 1));
+  const auto keys = full.ask("DBSIZE");
+  TestClient cache(*cluster, 3, "cache");
+  EXPECT_EQ(fill(cache), "OK");
+  cluster->run_for(100ms);
+  EXPECT_EQ(cache.ask("DBSIZE"), "2");
+  EXPECT_EQ(full.ask("DBSIZE"), keys);
+  EXPECT_EQ(cluster->ask(1, "SET new 1"), "OK");
+}
+
+TEST_F(KeyMemory, AScriptMayTakeALeaseOnExistingData) {
+  begin(1);
+  TestClient full(*cluster, 1, "db1");
+  full.ask("SET old 1");
+  fill(full);
+  const std::string lease = "EVAL return(redis.call('SET','lease',1,'EX',9)) ";
+  EXPECT_THAT(full.packet({lease + "1 lease", lease + "1 old",
+                           "EVAL return(redis.call('SET','lease',1)) 2 old lease"}),
+              Each(is_refused("db1", 1)));
+  EXPECT_EQ(full.ask(lease + "2 old lease"), "OK");
+}
+
 TEST_F(KeyMemory, WritesWaitForEvictionUnlessItIsStuck) {
   begin(3);
   shrink(1);
