@@ -10,7 +10,7 @@ const JOBS = 20;
 const PAUSE_MS = 50;
 
 function fail(error) {
-  console.error(error);
+  console.error(error.stack);
   process.exit(1);
 }
 
@@ -63,5 +63,5 @@ async function full() {
   await assert.rejects(worked.add("job", {}), /OOM/, "the database was full throughout");
 }
 
-await { steady, full }[process.argv[2]]();
+await { steady, full }[process.argv[2]]().catch(fail);
 process.exit(0);
