@@ -1,4 +1,5 @@
 // What happens when keys fill a node's memory.
+#include "model/peer_command.h"
 #include "node/tests/placement_fixture.h"
 #include "node/version.h"
 
