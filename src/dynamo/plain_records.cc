@@ -166,18 +166,19 @@ RecordKind::Taken PlainRecords::take(Partition& partition, ByteView key, ByteVie
   if (!bytes.empty() && (!decode(reader, theirs) || !reader.done())) {
     return {};
   }
-  Row from = theirs;
-  auto absorbed = absorb(partition, key, from);
+  const auto their_print = fingerprint(key, theirs);
+  auto absorbed = absorb(partition, key, theirs);
+  trim(theirs);
   if (absorbed.cold) {
     return {std::nullopt, true};
   }
   auto& answer = absorbed.answer;
   const Row* ours = partition.table.find(key);
-  if (!answer && ours != nullptr && fingerprint(key, *ours) != fingerprint(key, theirs)) {
+  if (!answer && ours != nullptr && fingerprint(key, *ours) != their_print) {
     if (partition.want_if_cold(key)) {
       return {std::nullopt, true};
     }
-    answer = *ours;
+    return {Bytes(whole(partition, key))};
   }
   if (!answer) {
     return {};
