@@ -179,6 +179,7 @@ void PeerLink::on_hello(const PeerHello& hello) {
   plain_next_ = false;
   incarnation_ = hello.incarnation;
   reads_parts_ = hello.program >= wire::kPartsSince;
+  reads_row_parts_ = hello.program >= wire::kRowPartsSince;
   reads_batches_ = hello.program >= wire::kHeartbeatBatchesSince;
   backoff_ = options_.min_redial;
   timer_.cancel();
@@ -310,12 +311,20 @@ void PeerLink::send(const Forward& forward) {
   queue("batch of commands", false, [&](Bytes& out) { return wire::encode_forward(forward, out); });
 }
 
-void PeerLink::send(const dynamo::Message& message) {
+void PeerLink::send(dynamo::Message& message, SharedPayloads& payloads) {
   if (message.rows.bytes().size() > wire::kPartBytes) {
     // Repair is repeated later, and often carries what is in the queue already.
     const bool is_awaited = message.type == dynamo::MessageType::kReadDone ||
                             (message.purposes & (dynamo::kForWrite | dynamo::kForReadRepair)) != 0;
     if (out_.backlog() > options_.peer_record_bytes / (is_awaited ? 1 : 4)) {
+      return;
+    }
+    if (reads_row_parts_ && sends_in_parts(message.rows.bytes()) &&
+        message.rows.size() <= wire::kMaxDynamoItems) {
+      auto rows = payloads.intern(message.rows.take_bytes());
+      if (Bytes frame; may_queue() && wire::encode_dynamo(message, frame)) {
+        out_.place_after(std::move(rows)).append(frame);
+      }
       return;
     }
   }

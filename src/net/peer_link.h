@@ -22,6 +22,7 @@
 #include "net/moving.h"
 #include "net/peer_queue.h"
 #include "net/server.h"
+#include "net/shared_payloads.h"
 #include "node/node.h"
 #include "wire/peer.h"
 
@@ -54,7 +55,8 @@ class PeerLink {
   // again.
   void send(PartitionId partition, const raft::Message& message);
   void send(const Forward& forward);
-  void send(const dynamo::Message& message);
+  // Takes long rows out of the message.
+  void send(dynamo::Message& message, SharedPayloads& payloads);
   void send(const Query& query);
   void send(const Answer& answer);
   void flush();
@@ -112,8 +114,9 @@ class PeerLink {
   Moving moving_;
   std::size_t chunk_ = 0;  // of out_, that moving_ is about
   LinkFaults faults_;
-  bool plain_next_ = false;     // the peer may speak no TLS yet
-  bool reads_parts_ = false;    // the peer does
+  bool plain_next_ = false;   // the peer may speak no TLS yet
+  bool reads_parts_ = false;  // the peer does
+  bool reads_row_parts_ = false;
   bool reads_batches_ = false;  // of heartbeats
   bool writing_ = false;        // waiting until the socket takes more
   bool has_backlog_ = false;    // as the node knows it

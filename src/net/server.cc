@@ -316,7 +316,7 @@ void Server::Impl::send_messages() {
   }
   for (auto& message : out_.leaderless) {
     if (auto* const to = link(message.to)) {
-      to->send(message);
+      to->send(message, payloads_);
     }
     if (message.rows.bytes().size() > wire::kPartBytes) {
       message.rows.take_bytes();  // before the next one is copied

@@ -59,6 +59,7 @@ class Server::Impl {
   IoChannels channels_;
   std::vector<std::unique_ptr<ClientPort>> clients_;  // RESP's, then those of options_.fronts
   PeerPort peers_;
+  SharedPayloads payloads_;
   std::vector<std::unique_ptr<PeerLink>> links_;
   std::vector<std::unique_ptr<PeerLink>> retired_;  // handlers may still refer to them
   FaultCaller fault_caller_;

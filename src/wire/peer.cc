@@ -361,11 +361,17 @@ Result<void> FrameParser::add_part(ByteView part, std::size_t payload_bytes) {
 Result<void> FrameParser::attach_payload(Frame& frame) {
   auto* const forward = std::get_if<Forward>(&frame);
   auto* const peer = std::get_if<PeerMessage>(&frame);
+  auto* const leaderless = std::get_if<dynamo::Message>(&frame);
   if (forward != nullptr && forward->runs->empty()) {
     forward->runs = share(std::exchange(payload_, {}));
   } else if (peer != nullptr && !peer->message.entries.empty() &&
              peer->message.entries.back().payload->empty()) {
     peer->message.entries.back().replace_payload(share(std::exchange(payload_, {})));
+  } else if (leaderless != nullptr && leaderless->rows.empty()) {
+    if (!leaderless->rows.read(std::exchange(payload_, {})) ||
+        leaderless->rows.size() > kMaxDynamoItems) {
+      return fail(ErrorCode::kProtocol, "malformed leaderless message");
+    }
   } else {
     return fail(ErrorCode::kProtocol, "a payload that belongs to no frame");
   }
