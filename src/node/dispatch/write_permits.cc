@@ -169,6 +169,7 @@ bool WritePermits::is_behind() const {
   const auto allowed = window_of(options.self) / 2;
   const auto data_limit = std::max(options.key_memory_limit, options.memory_budget);
   return deps_.disk.queue().bytes() + deps_.memory.work().used() > allowed ||
+         deps_.coordinator.throttles() ||
          (options.memory_budget != 0 && deps_.memory.used() > data_limit + allowed) ||
          std::ranges::any_of(deps_.cluster.membership.nodes(), [this](NodeId node) {
            return deps_.runtime.windows().has_backlog(node) && !is_absent(node) &&

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "node/cluster/module.h"
+#include "node/leaderless/coordinator.h"
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/resources/write_window.h"
@@ -28,6 +29,7 @@ class WritePermits {
     ClusterModule& cluster;
     const DiskBudget& disk;
     MemoryBudget& memory;
+    const Coordinator& coordinator;
   };
 
   explicit WritePermits(const Deps& deps);

@@ -52,6 +52,7 @@ class Journal {
   std::size_t take_bytes(std::size_t least) {
     return batched_bytes_ >= least ? std::exchange(batched_bytes_, 0) : 0;
   }
+  std::size_t batched_bytes() const { return batched_bytes_; }
   // What was given to batches as rows since the last call, each as it stood then.
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> take_put() {
     return std::exchange(put_, {});
