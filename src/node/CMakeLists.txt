@@ -20,7 +20,7 @@ kvorum_library(node
           cluster/registration.cc cluster/version_gate.cc cluster/version_marker.cc
           commands/arguments.cc commands/command_reply.cc
           commands/radius_store.cc commands/script_arguments.cc commands/subcommands.cc
-          commands/command_table.cc commands/database_rights.cc
+          commands/command_table.cc commands/database_rights.cc commands/permitted_databases.cc
           commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
           dispatch/command_builder.cc dispatch/busy_scripts.cc
@@ -177,6 +177,7 @@ kvorum_library(node
         members/change_model_test.cc members/test_change_model.cc tests/cancelled_removal_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
+        tests/command_targets_test.cc
         eviction/coldness_test.cc tests/keyspace_limits_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc
         tests/memory_accounts_test.cc

@@ -334,7 +334,9 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
 }
 
 void Replica::refresh_metadata() {
+  const auto first_new = cluster_.metadata.keyspaces().next_partition;
   if (cluster_.metadata.refresh(partitions_.machine(), cluster_.membership.founders())) {
+    dispatch_.transactions.abort_in_new_keyspaces(sessions_, first_new);
     cluster_.membership.adopt(cluster_.metadata.keyspaces().members);
     leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
     query_.server.retry_held();

@@ -73,6 +73,28 @@ void check_script_permissions(Caller& caller, NodeId node) {
   });
 }
 
+void check_database_permissions(Caller& caller, NodeId node) {
+  const auto neighbour = caller.open(node);
+  caller.send(neighbour, {"CLIENT", "SETNAME", "neighbour"}, Caller::kNoTimeout,
+              [](const wire::Reply&) {});
+  caller.run_for(kForwardingTime);
+  const auto ask = [&](const Caller::Args& command) {
+    return caller.await_last(node, {{"AUTH", "tenant", "any"}, command});
+  };
+  constexpr const char* kRule = "a user acts only on its databases";
+  require_at_rest(caller, kRule, [&] {
+    const auto reply = ask({"SCRIPT", "FLUSH"});
+    return reply.text.starts_with("NOPERM")
+               ? ""
+               : fmt::format("node {} answers SCRIPT FLUSH with '{}'", node.value(), reply.text);
+  });
+  if (ask({"CLIENT", "KILL", "NAME", "neighbour"}).integer > 0) {
+    caller.cluster().fail(Failure::kSafety, kRule,
+                          "CLIENT KILL closed a connection of another database");
+  }
+  caller.close(neighbour);
+}
+
 void check_cancellation(Caller& caller, NodeId producer) {
   std::vector<std::uint64_t> conns;
   for (const auto node : caller.cluster().nodes_in_service()) {
@@ -113,6 +135,9 @@ void check_forwarding(Caller& caller) {
   if (cluster.options().consumers != 0 && cluster.options().eviction == 0) {
     check_forwarded_pops(caller);
   }
+  const auto node = caller.any_node(random);
+  caller.insist({node}, {"ACL", "SETUSER", "tenant", "on", "nopass", "~*", "+@all", "db=1"});
+  check_database_permissions(caller, node);
 }
 
 void check_work_memory(Caller& caller) {

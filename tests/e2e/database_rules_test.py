@@ -77,11 +77,10 @@ class DatabaseRules(ClusterTest):
             owner.send_raw(b"".join(encode(*command) for command in commands))
             for _ in commands:
                 self.assertNotIsInstance(owner.read(), RespError)
-        disruptive = {"client|kill", "client|pause", "client|unblock", "slowlog|reset", "wait",
-                      "waitaof", "kv.advise|reset", *owner.ask("ACL", "CAT", "blocking")}
+        waiting = {"wait", "waitaof", *owner.ask("ACL", "CAT", "blocking")}
         arguments = ((), ("secret",), ("*",), (0,), (100_000,), ("main",), ("everything",),
                      ("secret", 0), ("secret", "secret"), ("main", "secret"))
-        for name in sorted(set(owner.ask("COMMAND", "LIST")) - disruptive):
+        for name in sorted(set(owner.ask("COMMAND", "LIST")) - waiting):
             requests = b"".join(encode(*name.split("|"), *more) for more in arguments)
             for select in (b"", encode("SELECT", 1)):
                 replies = self.talk(0, encode("AUTH", "shop", "pw") + select + requests)

@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "base/ascii.h"
+#include "model/commands/target.h"
 
 namespace kvorum::cmd {
 namespace {
@@ -12,8 +13,19 @@ namespace {
 // Not constexpr: a row that reaches this call does not compile, and the error shows the reason.
 void invalid_row(const char* /*reason*/) {}
 
+constexpr CommandSpec with_target(CommandSpec spec) {
+  if (spec.target == Target::kUnstated) {
+    if (spec.op == Op::kNoop || spec.keys[0].kind == KeySpec::Kind::kNone) {
+      invalid_row("the row needs a .target, which says what the command acts on");
+    }
+    spec.target = Target::kSelected;
+  }
+  return spec;
+}
+
 constexpr CommandSpec checked_row(CommandSpec spec) {
   using Kind = Behavior::Kind;
+  spec = with_target(spec);
   if (spec.op == Op::kNoop) {
     return spec;  // a subcommand that its command's row describes
   }
@@ -40,7 +52,8 @@ constexpr CommandSpec kTable[] = {
 #define KVORUM_OP(command, opcode, ...) \
   checked_row({.name = command, .op = Op::opcode, __VA_ARGS__}),
 #define KVORUM_CALL(command, number, ...) call_row(number, {.name = #command, __VA_ARGS__}),
-#define KVORUM_NODE(command, id, ...) {.name = command, .handler = Handler::id, __VA_ARGS__},
+#define KVORUM_NODE(command, id, ...) \
+  with_target({.name = command, .handler = Handler::id, __VA_ARGS__}),
 #include "model/commands/all.def"
 };
 

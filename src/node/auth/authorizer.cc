@@ -52,6 +52,11 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
   if (denial.reason == Denial::Reason::kNone) {
     return {};
   }
+  if (denial.reason == Denial::Reason::kDatabase && parsed.command.op == Op::kFlush &&
+      parsed.command.number != 0 && session.door == Door::kCluster) {
+    const ByteView flush[] = {"FLUSHDB"};  // the port has one database
+    return authorize(session, *parse(flush, {}), flush);
+  }
   const auto object = printable(denial.object.substr(0, kShownWord));
   log_denial(session, denial.reason, session.transaction.is_open() ? "multi" : "toplevel", object);
   return tl::unexpected(denial_error(denial, session.login.user->name));

@@ -3,63 +3,21 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
-#include <vector>
 
+#include "base/ascii.h"
 #include "base/parse.h"
 #include "base/words.h"
+#include "model/commands/target.h"
 #include "node/commands/rights.h"
 
 namespace kvorum::node {
 namespace {
 
-enum class DatabaseNeed : std::uint8_t {
-  kNone,
-  kSelected,
-  kFirstArgument,   // names a keyspace
-  kSecondArgument,  // if there is one
-  kAll,
-};
-
-// They reveal or change the data of every database, or would let a user widen its own permissions.
-// A function runs with the permissions of its callers, and channel names can contain keys.
-constexpr ByteView kNeedAllDatabases =
-    "flushall sync kv.backup kv.members kv.recover kv.repair config|set "
-    "acl|deluser acl|dryrun acl|getuser acl|list acl|log acl|setuser "
-    "function|delete function|flush function|load function|restore function|stats pubsub|channels";
-constexpr ByteView kNameKeyspace =
-    "kv.keyspace|alter kv.keyspace|create kv.keyspace|drop "
-    "kv.policy|del kv.policy|list kv.policy|set";
-// The commands that use the selected keyspace without being data commands.
-constexpr ByteView kUseSelectedKeyspace = "watch kv.conflicts kv.lead kv.once kv.readable kv.where";
-// The data commands whose state all keyspaces share.
-constexpr ByteView kSharedByKeyspaces = "function script publish spublish pubsub";
-
 const CommandSpec& command_of_row(const CommandSpec& row) {
   return *find_command(row.name.substr(0, row.name.find('|')));
 }
 
-DatabaseNeed classify_row(const CommandSpec& row) {
-  const auto is_among = [](ByteView name, ByteView list) {
-    return std::ranges::count(split_words(list), name) > 0;
-  };
-  const auto& command = command_of_row(row);
-  if (is_among(row.name, kNeedAllDatabases)) {
-    return DatabaseNeed::kAll;
-  }
-  if (is_among(row.name, kNameKeyspace)) {
-    return DatabaseNeed::kSecondArgument;
-  }
-  if (command.handler == Handler::kSelect) {
-    return DatabaseNeed::kFirstArgument;
-  }
-  const bool uses_data = command.handler == Handler::kData && row.handler == Handler::kData &&
-                         !is_among(command.name, kSharedByKeyspaces);
-  return uses_data || is_among(row.name, kUseSelectedKeyspace) ? DatabaseNeed::kSelected
-                                                               : DatabaseNeed::kNone;
-}
-
 struct DatabaseNeeds {
-  std::vector<DatabaseNeed> by_place;
   access::Commands selected;
   access::Commands all;
 };
@@ -67,11 +25,12 @@ struct DatabaseNeeds {
 const DatabaseNeeds& database_needs() {
   static const DatabaseNeeds kNeeds = [] {
     DatabaseNeeds needs;
-    for (const auto* row : catalog_rows()) {
-      const auto need = classify_row(*row);
-      needs.selected[needs.by_place.size()] = need == DatabaseNeed::kSelected;
-      needs.all[needs.by_place.size()] = need == DatabaseNeed::kAll;
-      needs.by_place.push_back(need);
+    const auto rows = catalog_rows();
+    for (std::size_t place = 0; place < rows.size(); ++place) {
+      const auto target = rows[place]->target;
+      needs.selected[place] =
+          target == cmd::Target::kSelected || target == cmd::Target::kNamedOrSelected;
+      needs.all[place] = target == cmd::Target::kAll;
     }
     return needs;
   }();
@@ -101,16 +60,24 @@ access::Database Selection::database() const {
 std::optional<ByteView> missing_database(const access::DatabaseSet& allowed, std::size_t place,
                                          std::span<const ByteView> args,
                                          const Selection& selected) {
-  const auto need = allowed.all ? DatabaseNeed::kNone : database_needs().by_place[place];
-  if (need == DatabaseNeed::kAll) {
-    return kAllDatabases;
+  using cmd::Target;
+  if (allowed.all) {
+    return std::nullopt;
   }
-  if (need == DatabaseNeed::kSelected) {
+  const auto& row = *catalog_rows()[place];
+  if (row.target == Target::kSelected ||
+      (row.target == Target::kNamedOrSelected && args.size() == 1)) {
     const auto database = selected.database();
     return allowed.contains(database) ? std::nullopt : std::optional(database.name);
   }
-  const std::size_t position = need == DatabaseNeed::kFirstArgument ? 1 : 2;
-  if (need == DatabaseNeed::kNone || position >= args.size()) {
+  if (row.target == Target::kAll) {
+    return kAllDatabases;
+  }
+  if (row.target == Target::kNone || row.target == Target::kPermitted) {
+    return std::nullopt;
+  }
+  const std::size_t position = row.name.find('|') == ByteView::npos ? 1 : 2;
+  if (position >= args.size()) {
     return std::nullopt;
   }
   if (!allowed.contains(named_database(selected.keyspaces, args[position]))) {

@@ -94,6 +94,7 @@ Result<void> decode_function(std::span<const ByteView> args, Command& command) {
           static_cast<std::int64_t>(word == "DUMP" ? LibraryReport::kDump : LibraryReport::kStats);
     } else if (word == "KILL") {
       command.op = Op::kKillScript;
+      command.number = 1;  // its permissions may differ from those of SCRIPT KILL
     } else {
       return unknown_subcommand(args);  // the dispatcher answers HELP, but not in a transaction
     }

@@ -12,17 +12,18 @@ Result<void> BusyScripts::admit(const Session& session, const CommandSpec& row) 
   const bool is_exec = row.handler == Handler::kExec && session.transaction.is_open();
   const bool is_affected =
       is_exec || row.handler == Handler::kPing || row.handler == Handler::kData;
+  const auto* const keyspace = keyspaces_.of(session);
   // A command that is pipelined behind others, perhaps behind the script, waits for them.
-  if (!is_affected || !session.queue.empty()) {
+  if (!is_affected || keyspace == nullptr || !session.queue.empty()) {
     return {};
   }
   const auto runs = [&](bool function) {
     if (session.door != Door::kCluster && remote_.find(session.keyspace, function, threshold_ms_)) {
       return true;
     }
-    return partitions_.ready().any([this, function](Partition& partition) {
+    return partitions_.ready().any([&](Partition& partition) {
       const auto time = partition.worker().killable_script_time();
-      return time && *time / 1ms >= threshold_ms_ &&
+      return time && *time / 1ms >= threshold_ms_ && keyspace->has(partition.id()) &&
              (partition.worker().running_function() != nullptr) == function;
     });
   };

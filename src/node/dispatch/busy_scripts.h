@@ -1,10 +1,11 @@
-// busy-reply-threshold: refuses commands with -BUSY while a long script runs at this node or in
-// the connection's keyspace, as Redis does. It is off by default, and then the commands wait.
+// busy-reply-threshold: refuses commands with -BUSY while a long script runs in the connection's
+// keyspace, as Redis does. It is off by default, and then the commands wait.
 #pragma once
 
 #include <cstdint>
 
 #include "base/error.h"
+#include "node/cluster/keyspaces.h"
 #include "node/commands/command_table.h"
 #include "node/ordered/partitions.h"
 #include "node/scripts/running.h"
@@ -14,8 +15,9 @@ namespace kvorum::node {
 
 class BusyScripts {
  public:
-  BusyScripts(const Partitions& partitions, const RunningScripts& remote)
-      : partitions_(partitions), remote_(remote) {}
+  BusyScripts(const Partitions& partitions, const RunningScripts& remote,
+              const Keyspaces& keyspaces)
+      : partitions_(partitions), remote_(remote), keyspaces_(keyspaces) {}
 
   std::int64_t& threshold_ms() { return threshold_ms_; }  // 0: off
   bool is_on() const { return threshold_ms_ > 0; }
@@ -25,6 +27,7 @@ class BusyScripts {
  private:
   const Partitions& partitions_;
   const RunningScripts& remote_;
+  const Keyspaces& keyspaces_;
   std::int64_t threshold_ms_ = 0;
 };
 

@@ -79,24 +79,6 @@ constexpr ByteView kClientHelp[] = {
     "    Unblock a client of this node that waits in a blocking command.",
 };
 
-// client-id [TIMEOUT|ERROR]
-void unblock_client(const Sessions& sessions, Args args, ReplyWriter& reply) {
-  std::optional<Error> error;
-  if (args.size() > 1 && same_word(args[1], "ERROR")) {
-    error = Error{ErrorCode::kUnblocked, {}};
-  } else if (args.size() > 1 && !same_word(args[1], "TIMEOUT")) {
-    return refuse(reply, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
-  }
-  const auto id = kv::parse_integer(args[0]);
-  if (!id) {
-    return reply.error({ErrorCode::kNotInteger, {}});
-  }
-  auto* target = sessions.find(ConnId(static_cast<ConnId::rep>(*id)));
-  const bool unblocked =
-      target != nullptr && !target->queue.empty() && target->queue.front().request->unblock(error);
-  reply.integer(unblocked ? 1 : 0);
-}
-
 void set_library_info(Session& session, ByteView option, ByteView value, ReplyWriter& reply) {
   const bool is_name = same_word(option, "LIB-NAME");
   const auto shown = printable(option.substr(0, kShownWord));
@@ -191,7 +173,7 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
     return kill(session, args.subspan(2), reply);
   }
   if (word == "UNBLOCK" && (count == 3 || count == 4)) {
-    return unblock_client(sessions_, args.subspan(2), reply);
+    return unblock(session, args.subspan(2), reply);
   }
   if ((word == "NO-EVICT" || word == "NO-TOUCH") && count == 3) {
     const auto on = upper(args[2]);
@@ -213,14 +195,39 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
                       : "unknown subcommand '" + std::string(args[1]) + "'. Try CLIENT HELP.");
 }
 
+bool ClientCommands::reaches(const PermittedDatabases& permitted, const Session& target) const {
+  return permitted.contains_connection(
+      target.login.user, target.door == Door::kSentinel ? nullptr : keyspaces_.of(target));
+}
+
+void ClientCommands::unblock(const Session& session, Args args, ReplyWriter& reply) const {
+  std::optional<Error> error;
+  if (args.size() > 1 && same_word(args[1], "ERROR")) {
+    error = Error{ErrorCode::kUnblocked, {}};
+  } else if (args.size() > 1 && !same_word(args[1], "TIMEOUT")) {
+    return refuse(reply, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  }
+  const auto id = kv::parse_integer(args[0]);
+  if (!id) {
+    return reply.error({ErrorCode::kNotInteger, {}});
+  }
+  auto* target = sessions_.find(ConnId(static_cast<ConnId::rep>(*id)));
+  const bool unblocked = target != nullptr &&
+                         reaches({session.login.user, "CLIENT", "UNBLOCK"}, *target) &&
+                         !target->queue.empty() && target->queue.front().request->unblock(error);
+  reply.integer(unblocked ? 1 : 0);
+}
+
 void ClientCommands::list(const Session& session, Args args, ReplyWriter& reply) const {
   const auto filter = ClientFilter::parse(args, ClientFilter::Use::kList, users_.current());
   if (!filter) {
     return reply.error(filter.error());
   }
+  const PermittedDatabases permitted(session.login.user, "CLIENT", "LIST");
   std::map<ConnId, std::string> lines;
   for (const auto& [id, one] : sessions_) {
-    if (filter->matches(*one, session, sessions_.connections(), runtime_.now().mono)) {
+    if (reaches(permitted, *one) &&
+        filter->matches(*one, session, sessions_.connections(), runtime_.now().mono)) {
       lines[id] = client_line(*one, sessions_.connections(), runtime_.now().mono) + '\n';
     }
   }
@@ -239,9 +246,11 @@ void ClientCommands::kill(const Session& session, Args args, ReplyWriter& reply)
   if (!victims) {
     return reply.error(victims.error());
   }
+  const PermittedDatabases permitted(session.login.user, "CLIENT", "KILL");
   std::vector<ConnId> ended;
   for (const auto& [id, one] : sessions_) {
-    if (victims->matches(*one, session, sessions_.connections(), runtime_.now().mono)) {
+    if (reaches(permitted, *one) &&
+        victims->matches(*one, session, sessions_.connections(), runtime_.now().mono)) {
       ended.push_back(id);
     }
   }

@@ -34,7 +34,7 @@ DispatchModule::DispatchModule(const Deps& deps)
                      router, deps.partitions}),
       replica({router, once_refusals, deps.eviction, deps.pubsub.hooks, deps.scripts.sharing}),
       pause(deps.runtime, deps.partitions),
-      busy(deps.partitions, deps.scripts.running),
+      busy(deps.partitions, deps.scripts.running, deps.cluster.keyspaces),
       feed(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),
       batch(deps.runtime, deps.cluster.version, deps.cluster.value_limit),
       permits({deps.runtime, deps.sessions, deps.cluster, deps.disk, deps.memory,
@@ -68,7 +68,8 @@ DispatchModule::DispatchModule(const Deps& deps)
                             deps.leaderless.tokens, levels}),
       replica_waits(
           {deps.runtime, deps.sessions, deps.cluster, deps.partitions, deps.leaderless.replica}),
-      client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins, pause) {
+      client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins, pause,
+                      deps.cluster.keyspaces) {
   auto& handlers = deps.handlers;
   deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));
   deps.pipeline.on_redirect(std::bind_front(&ReplicaAdmission::readmit, &replica));

@@ -261,6 +261,18 @@ const Transaction& TransactionBuilder::discard(Session& session) {
   return executed_;
 }
 
+void TransactionBuilder::abort_in_new_keyspaces(const Sessions& sessions,
+                                                PartitionId first_new) const {
+  for (const auto& [id, session] : sessions) {
+    const auto* const user = session->login.user;
+    const auto* const keyspace = session->transaction.count > 0 ? keyspaces_.of(*session) : nullptr;
+    if (keyspace != nullptr && keyspace->first_partition >= first_new && user != nullptr &&
+        user->has_database_rules()) {
+      session->transaction.refuse();
+    }
+  }
+}
+
 Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parsed, Args args) {
   switch (parsed.handler) {
     case Handler::kData:

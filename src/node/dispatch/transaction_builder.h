@@ -49,6 +49,9 @@ class TransactionBuilder {
   void move_if_long(Command& exec, Request& request);
   // Frees the last transaction once its EXEC is dispatched.
   void release() { std::exchange(executed_, {}); }
+  // A keyspace can take the number of a dropped one, against which the queued commands of a user
+  // with database rules were checked. The partitions of the new keyspaces begin at `first_new`.
+  void abort_in_new_keyspaces(const Sessions& sessions, PartitionId first_new) const;
 
  private:
   // The form that a command takes inside a transaction.

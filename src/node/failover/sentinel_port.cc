@@ -106,8 +106,10 @@ Result<void> SentinelPort::check(Session& session, Args args) {
   if (session.login.user != nullptr && !fails_over) {
     return {};
   }
-  const ByteView lead[] = {"KV.LEAD"};
-  return deps_.authorizer.authorize(session, *parse(lead, {}), lead).map([&] {
+  // The clients of any database may use the configured master name. The others name keyspaces.
+  const bool names_keyspace = args.size() > 2 && args[2] != deps_.runtime.options().sentinel_name;
+  const ByteView lead[] = {"KV.LEAD", names_keyspace ? args[2] : kAllDatabases};
+  return deps_.authorizer.authorize(session, *parse(Args(lead).first(1), {}), lead).map([&] {
     deps_.authorizer.audit(session, Handler::kKvLead, args);
   });
 }

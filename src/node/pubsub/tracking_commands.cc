@@ -7,6 +7,7 @@
 #include "base/shown_text.h"
 #include "kv/kept_reply.h"
 #include "kv/number.h"
+#include "node/commands/permitted_databases.h"
 #include "node/session/immediate.h"
 
 namespace kvorum::node {
@@ -187,6 +188,11 @@ Result<void> TrackingCommands::configure(Session& session, Args args) {
   }
   auto& mode = settings->mode;
   auto& prefixes = settings->prefixes;
+  if (const auto* const target = mode.redirect ? sessions_.find(mode.redirect) : nullptr;
+      target != nullptr && !PermittedDatabases(session.login.user, "CLIENT", "TRACKING")
+                                .contains_connection(target->login.user, keyspaces_.of(*target))) {
+    return fail(ErrorCode::kNoPerm, "No permissions to redirect to a client of another database");
+  }
   if (!mode.broadcast && !prefixes.empty()) {
     return fail(ErrorCode::kGeneric, "PREFIX option requires BCAST mode to be enabled");
   }

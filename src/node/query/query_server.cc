@@ -125,7 +125,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     return recorded;
   }
   if (decoded && command.op == Op::kKillScript) {
-    recorder.integer(kill_scripts(deps_.partitions) ? 1 : 0);
+    recorder.integer(kill_scripts(deps_.partitions, query.partitions) ? 1 : 0);
     return recorded;
   }
   if (decoded && command.op == Op::kLibraries &&

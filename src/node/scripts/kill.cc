@@ -2,10 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <iterator>
+#include <vector>
+
 #include "kv/kept_reply.h"
 #include "kv/scripts.h"
 #include "model/calls.h"
+#include "model/partitions.h"
 #include "node/commands/arguments.h"
+#include "node/commands/permitted_databases.h"
 #include "node/ordered/partition.h"
 #include "node/session/gather.h"
 #include "node/session/immediate.h"
@@ -13,6 +19,21 @@
 
 namespace kvorum::node {
 namespace {
+
+// The cluster version. Older nodes ignore the partitions of the query, and stop all scripts.
+constexpr std::uint32_t kLimitedKillsSince = 17;
+
+std::vector<PartitionId> permitted_partitions(const PermittedDatabases& permitted,
+                                              const KeyspaceTable& table) {
+  std::vector<PartitionId> ids;
+  for (const auto& keyspace : table.keyspaces) {
+    if (!keyspace.leaderless() && permitted.contains(keyspace)) {
+      const auto all = partitions_of(keyspace);
+      std::copy(all.begin(), all.end(), std::back_inserter(ids));
+    }
+  }
+  return ids;
+}
 
 Partition* find_long_function(const Partitions& partitions) {
   for (const auto& [id, partition] : partitions) {
@@ -96,21 +117,38 @@ RequestPtr report_running_function(const ScriptKill::Deps& deps, KeyspaceId keys
   return nullptr;
 }
 
-bool kill_scripts(const Partitions& partitions) {
+bool kill_scripts(const Partitions& partitions, std::span<const PartitionId> only) {
   bool killed = false;
   for (const auto& [id, partition] : partitions) {
-    killed = partition->worker().kill_script() || killed;
+    if (only.empty() || std::ranges::find(only, id) != only.end()) {
+      killed = partition->worker().kill_script() || killed;
+    }
   }
   return killed;
 }
 
 Result<void> ScriptKill::start(Session& session, const Command& command) {
-  killed_ = kill_scripts(deps_.partitions);
+  const PermittedDatabases permitted(session.login.user,
+                                     command.number == 0 ? "SCRIPT" : "FUNCTION", "KILL");
+  std::vector<PartitionId> only;
+  if (!permitted.has_all()) {
+    only = permitted_partitions(permitted, deps_.metadata.keyspaces());
+    if (only.empty()) {
+      return fail(ErrorCode::kNotBusy);
+    }
+  }
+  killed_ = kill_scripts(deps_.partitions, only);
+  if (!only.empty() && !deps_.version.allows(kLimitedKillsSince)) {
+    return killed_ ? Result<void>()
+                   : fail(ErrorCode::kRefused,
+                          "until all nodes run this version, a user without alldbs must send KILL "
+                          "to the node that runs the script; KV.WHERE names the leader");
+  }
   const auto request = encoded(command);
   const auto self = deps_.runtime.self();
   for (const auto node : deps_.membership.nodes()) {
     if (node != self && deps_.membership.is_up(node) && deps_.version.allows(kEvaluationSince)) {
-      queries_.ask(session.id, Query{self, node, 0, KeyspaceId(), {}, request});
+      queries_.ask(session.id, Query{self, node, 0, KeyspaceId(), only, request});
     }
   }
   return {};

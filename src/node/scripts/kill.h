@@ -1,7 +1,11 @@
-// SCRIPT KILL and FUNCTION KILL. A script may be running on any node, so all are asked.
+// SCRIPT KILL and FUNCTION KILL. A script may be running on any node, so all are asked. They
+// stop only the scripts in the user's databases.
 #pragma once
 
+#include <span>
+
 #include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
 #include "node/cluster/peer_request.h"
 #include "node/cluster/version_gate.h"
 #include "node/ordered/partitions.h"
@@ -9,8 +13,9 @@
 
 namespace kvorum::node {
 
-// Stops the long-running scripts of this node. Returns whether there was one.
-bool kill_scripts(const Partitions& partitions);
+// Stops the long-running scripts of this node in the partitions `only`, or in all if it is empty.
+// Returns whether there was one.
+bool kill_scripts(const Partitions& partitions, std::span<const PartitionId> only);
 // Replies to FUNCTION STATS from this node's state, without waiting for a partition.
 void reply_function_stats(const Partitions& partitions, ReplyWriter& reply);
 
@@ -25,6 +30,7 @@ class ScriptKill final : public PeerRequest {
     Queries& queries;
     const Partitions& partitions;
     const RunningScripts& running;
+    const Metadata& metadata;
   };
 
   explicit ScriptKill(const Deps& deps) : PeerRequest(deps.queries), deps_(deps) {}

@@ -19,7 +19,7 @@ struct ScriptsModule {
                 ordered.script_directory, checker,    ordered.groups},
         running(runtime, cluster, partitions),
         kills{runtime,    sessions, cluster.membership, cluster.version, cluster.queries,
-              partitions, running} {
+              partitions, running,  cluster.metadata} {
     cluster.query_router.add(PeerOp::kRunningScript, running);
   }
   ScriptsModule(const ScriptsModule&) = delete;  // its parts refer to one another
