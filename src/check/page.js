@@ -114,11 +114,10 @@ function hit(px, py) {
   if (!row) return null;
   const lane = row.lanes[Math.floor((y - row.top - row.pad + GAP / 2) / (BAR + GAP))];
   if (!lane) return null;
-  const near = 3 / (width - gutter) * (to - from);
   let found = null;
-  for (let n = first_after(lane, t(px) - near); n < lane.length; ++n) {
+  for (let n = first_after(lane, t(px - 3)); n < lane.length; ++n) {
     const o = lane[n];
-    if (o.start > t(px) + near) break;
+    if (o.start > t(px + 3)) break;
     if (!found || o.no) found = o;
   }
   return found;
@@ -141,8 +140,13 @@ let width = 0, tall = 0, gutter = 90;      // CSS pixels
 let from = first, to = last, scroll = 0;   // what is seen
 let hovered = null;
 
-const x = (t) => gutter + (t - from) / (to - from) * (width - gutter);
-const t = (px) => from + (px - gutter) / (width - gutter) * (to - from);
+let time_scale = new TimeScale([]);
+let axis_from = from, axis_to = to;        // their positions on that scale
+const on_axis = (at) => time_scale.position(at);
+
+const x = (t) => gutter + (on_axis(t) - axis_from) / (axis_to - axis_from) * (width - gutter);
+const t = (px) =>
+  time_scale.instant(axis_from + (px - gutter) / (width - gutter) * (axis_to - axis_from));
 const top_of = (o) => AXIS + o.row.top + o.row.pad + o.lane * (BAR + GAP) - scroll;
 
 // From an operation to one that must stand behind it: the line and the tip as SVG paths, and the
@@ -192,34 +196,45 @@ function place_labels(labels) {
   return placed;
 }
 
+// The arguments are positions on the time scale.
 function show(a, b) {
-  const least = 20, most = span * 1.3 + 20;
+  const end = on_axis(last), whole = Math.max(end - first, 1);
+  const least = 20, most = whole * 1.3 + 20;
   const size = Math.min(Math.max(b - a, least), most);
-  const middle = Math.min(Math.max((a + b) / 2, first - span * 0.1), last + span * 0.1);
-  from = middle - size / 2;
-  to = middle + size / 2;
+  const middle = Math.min(Math.max((a + b) / 2, first - whole * 0.1), end + whole * 0.1);
+  axis_from = middle - size / 2;
+  axis_to = middle + size / 2;
+  from = time_scale.instant(axis_from);
+  to = time_scale.instant(axis_to);
   redraw();
 }
-function zoom(factor, at = (from + to) / 2) {
-  show(at - (at - from) * factor, at + (to - at) * factor);
+function zoom(factor, instant = t((gutter + width) / 2)) {
+  const at = on_axis(instant);
+  show(at - (at - axis_from) * factor, at + (axis_to - at) * factor);
 }
-function move(share) { show(from + (to - from) * share, to + (to - from) * share); }
+function move(share) {
+  const by = (axis_to - axis_from) * share;
+  show(axis_from + by, axis_to + by);
+}
 function scroll_to(y) {
   scroll = Math.max(0, Math.min(y, height - (tall - AXIS)));
   redraw();
 }
-function show_all() { show(first - span * 0.02, last + span * 0.04); }
+function show_all() {
+  const end = on_axis(last), whole = Math.max(end - first, 1);
+  show(first - whole * 0.02, end + whole * 0.04);
+}
 function show_around(some) {
-  const a = Math.min(...some.map((o) => o.start));
-  const b = Math.max(...some.map((o) => o.end === null ? o.start : o.end));
+  const a = on_axis(Math.min(...some.map((o) => o.start)));
+  const b = on_axis(Math.max(...some.map((o) => o.end === null ? o.start : o.end)));
   const around = Math.max((b - a) * 0.18, 10);
   scroll_to(0);
   show(a - around, b + around);
 }
 function show_near(o) {
-  const size = Math.max((o.stop - o.start) * 8, 40);
+  const start = on_axis(o.start), size = Math.max((on_axis(o.stop) - start) * 8, 40);
   scroll_to(o.row.top - (tall - AXIS) / 2);
-  show(Math.min(o.start - size / 2, o.start), o.start + size);
+  show(start - size / 2, start + size);
   hovered = o;
 }
 
@@ -233,12 +248,30 @@ function redraw() {
 
 // The times at which the axis has a mark.
 function step_of(room) {
-  const rough = (to - from) / Math.max(room / 110, 1);
+  const rough = (axis_to - axis_from) / Math.max(room / 110, 1);
   const power = 10 ** Math.floor(Math.log10(rough));
   return Math.max(1, [1, 2, 5, 10].find((m) => m * power >= rough) * power);
 }
+const visible_gaps = () => time_scale.gaps.filter((gap) => gap.end > from && gap.start < to);
+// One where each gap ends, and regular ones between the gaps, as far as their labels have room.
+function marks_between_gaps(step) {
+  const gaps = visible_gaps(), starts = [from, ...gaps.map((gap) => gap.end)];
+  const times = starts.slice(1), out = [];
+  starts.forEach((start, n) => {
+    const begin = Math.ceil((start + data.base) / step) * step - data.base;
+    for (let at = begin; at <= (gaps[n]?.start ?? to); at += step) times.push(at);
+  });
+  for (const at of times) {
+    const px = Math.round(x(at)) + 0.5;
+    if (px < width - 70 && out.every(([other]) => Math.abs(other - px) > 85)) {
+      out.push([px, exact(at)]);
+    }
+  }
+  return out;
+}
 function marks() {
   const step = step_of(width - gutter), out = [];
+  if (visible_gaps().length) return marks_between_gaps(step);
   const begin = Math.ceil((from + data.base) / step) * step - data.base;
   for (let at = begin; at <= to; at += step) {
     if (Math.round(x(at)) >= gutter) out.push([Math.round(x(at)) + 0.5, time(at, step)]);
@@ -312,7 +345,7 @@ function place(event) {
 }
 let drag = null;
 view.addEventListener("pointerdown", (event) => {
-  drag = {x: event.clientX, y: event.clientY, from, to, scroll};
+  drag = {x: event.clientX, y: event.clientY, from: axis_from, to: axis_to, scroll};
   view.setPointerCapture(event.pointerId);
   view.classList.add("drag");
   tell(null);

@@ -150,6 +150,18 @@ function draw() {
   draw_arrows();
   for (const o of new Set([hovered, picked])) if (o) draw_chosen(o);
   draw_frame();
+  draw_gaps();
+}
+
+// A shortened period is shaded, and the axis is a zigzag above it.
+function draw_gaps() {
+  for (const gap of visible_gaps()) {
+    const a = Math.max(x(gap.start), gutter), w = Math.min(x(gap.end), width) - a;
+    const shade = put($("rows"), "rect", {class: "idle", x: a, y: AXIS, width: w, height: tall});
+    put(shade, "title", {}, `idle for ${lasted(gap.end - gap.start)}`);
+    const zigzag = "l1.5 -3l3 6l1.5 -3".repeat(Math.max(1, Math.floor(w / 6)));
+    put($("frame"), "path", {class: "axis-break", d: `M${a} ${AXIS}${zigzag}`});
+  }
 }
 
 function draw_rows() {
@@ -376,7 +388,7 @@ function draw_chosen(o) {
 function pick(o) {
   if (!o) return;
   picked = o;
-  if (o.start < from || o.start > to) move((o.start - (from + to) / 2) / (to - from));
+  if (o.start < from || o.start > to) move((x(o.start) - gutter) / (width - gutter) - 0.5);
   const y = y_of(o.row);
   if (y < AXIS || y + o.row.height > tall) scroll_to(o.row.top - (tall - AXIS - o.row.height) / 2);
   say($("now"), spoken(o));
@@ -508,9 +520,25 @@ function fill_legend() {
       put(svg, "path", {class: "fault", d: "M1 2h18v5H1z"});
     });
   }
+  if (shortened_scale.gaps.length) entry("idle, shortened", (svg) => {
+    put(svg, "path", {class: "idle", d: "M1 4h18v10H1z"});
+    put(svg, "path", {class: "axis-break", d: `M1 4${"l1.5 -3l3 6l1.5 -3".repeat(3)}`});
+  });
   if (core.length) entry("contradiction", (svg) => {
     put(svg, "rect", {class: "core", x: 2, y: 3, width: 16, height: 10, rx: 3});
   });
+}
+
+// Something happens during an operation, and when a fault, a leader or a node's value changes.
+const shortened_scale = new TimeScale([
+  ...ops.map((o) => [o.start, o.end ?? o.start]),
+  ...[...data.faults.flatMap((f) => [f.from, f.to]), ...data.held.map(([, at]) => at),
+    ...data.led.flatMap((term) => term.slice(2))]
+    .filter((at) => at >= first && at <= last).map((at) => [at, at]),
+]);
+function choose_scale() {
+  time_scale = $("shorten").checked ? shortened_scale : new TimeScale([]);
+  show_all();
 }
 
 function fit() {
@@ -538,5 +566,7 @@ $("asked").addEventListener("change", redraw);
 $("in").addEventListener("click", () => zoom(0.6));
 $("out").addEventListener("click", () => zoom(1 / 0.6));
 new ResizeObserver(fit).observe($("stage"));
+$("shorten").addEventListener("change", choose_scale);
+if (!shortened_scale.gaps.length) $("shorten").parentElement.style.display = "none";
 fit();
-show_all();
+choose_scale();

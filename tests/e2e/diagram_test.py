@@ -129,6 +129,17 @@ class Page(Report):
                                       r"k = b \[(n1:\d+)\] node \d applies k = a \[\2, \1\]")
         self.assertLessEqual(self.driver.execute_script("return document.body.scrollWidth"), 360)
 
+    def test_idle_time_does_not_squeeze_the_operations(self):
+        self.open({"clients": [{"requests": [put("x", 1), {"type": "sleep", "ms": 5000},
+                                             put("x", 2)]}]})
+        script = self.driver.execute_script
+        pixels = "return x(ops[1].end) - x(ops[1].start)"
+        self.assertGreater(script(pixels), 100)
+        self.assertTrue(script("const o = ops[1]; zoom(0.5, o.start); move(0.1);"
+                               "return hit(x(o.start) + 9, middle(o)) === o"))
+        self.find("#shorten").click()
+        self.assertLess(script(pixels), 10)
+
     def count(self, selector):
         return len(self.driver.find_elements(By.CSS_SELECTOR, selector))
 
