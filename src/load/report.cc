@@ -75,7 +75,7 @@ std::string setting(const Options& options) {
   add("keyspace", options.keyspace);
   add("reads at", options.read_level);
   add("writes at", options.write_level);
-  add("due", options.rate > 0 ? fmt::format("{:g} a second", options.rate) : "");
+  add("target rate", options.rate > 0 ? fmt::format("{:g} per second", options.rate) : "");
   return text;
 }
 
@@ -128,17 +128,15 @@ void add_costs(const Options& options, const Measured& measured, std::string& ou
   const auto& tally = measured.tally;
   const auto operations = tally.ended();
   fmt::format_to(
-      at,
-      "an operation: {:.1f} bytes sent, {:.1f} received, {:.2f} us of processor time of this "
-      "program\n",
+      at, "per request at the client: {:.1f} bytes sent, {:.1f} received, {:.2f} µs of CPU time\n",
       each(static_cast<double>(tally.bytes_sent), operations),
       each(static_cast<double>(tally.bytes_received), operations),
       each(measured.load_cpu_seconds * 1e6, operations));
   const auto sums = sums_of(measured);
   if (sums.known > 0) {
     fmt::format_to(at,
-                   "at {} node{}: {:.2f} us of processor time, {:.4f} messages and {:.1f} bytes to "
-                   "others, {:.4f} disk syncs\n",
+                   "per request at {} node{}: {:.2f} µs of CPU time, {:.4f} messages and {:.1f} "
+                   "bytes to peers, {:.4f} disk syncs\n",
                    sums.known, sums.known == 1 ? "" : "s",
                    each(sums.figures.cpu_seconds * 1e6, operations),
                    each(static_cast<double>(sums.figures.peer_messages), operations),
@@ -243,7 +241,7 @@ std::string table(const Options& options, const Measured& measured) {
     out += "interrupted; results so far:\n";
   }
   const auto ended = measured.tally.ended();
-  out += fmt::format("{} requests in {:.3f} s: {:.0f} a second\n", ended, measured.seconds,
+  out += fmt::format("{} requests in {:.3f} s: {:.0f} per second\n", ended, measured.seconds,
                      rate(ended, measured.seconds));
   add_kinds(measured, out);
   add_failures(measured, out);

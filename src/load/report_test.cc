@@ -39,10 +39,10 @@ Measured some_load() {
 TEST(Report, TheTableTellsEveryFigure) {
   const auto text = table(some_options(), some_load());
   for (const auto* part :
-       {"reads at sequential", "102 requests in 2.000 s: 51 a second", "1.000",
+       {"reads at sequential", "102 requests in 2.000 s: 51 per second", "1.000",
         "1 writes with an unknown outcome: UNKNOWN", "1 reads failed: LOST",
         "127.0.0.1:7002: 1 connection broke", "7 requests were due and not sent", "10.0 bytes sent",
-        "at 1 node: 10.00 us", "2.0000 messages and 200.0 bytes", "0.5000 disk syncs",
+        "at 1 node: 10.00 µs", "2.0000 messages and 200.0 bytes", "0.5000 disk syncs",
         "127.0.0.1:7002 was down, restarted, or denied access"}) {
     EXPECT_THAT(text, HasSubstr(part));
   }
@@ -85,7 +85,7 @@ TEST(Report, AnEmptyLoadIsNoughtAndWhatIsNotKnownIsNull) {
   EXPECT_EQ(out["ended"], "failed");
   EXPECT_EQ(out["why"], "no node answers");
   EXPECT_TRUE(out["per_operation"]["cpu_us"].is_null());
-  EXPECT_THAT(table(Options(), measured), HasSubstr("0 requests in 0.000 s: 0 a second"));
+  EXPECT_THAT(table(Options(), measured), HasSubstr("0 requests in 0.000 s: 0 per second"));
 }
 
 TEST(Figures, AreReadFromInfo) {

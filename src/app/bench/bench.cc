@@ -99,7 +99,7 @@ Result<void> check(const load::Options& options) {
 }
 
 void show(const load::Progress& progress) {
-  fmt::print(stderr, "\r\x1b[K{}: {:.0f} s, {} requests, {:.0f} a second", progress.phase,
+  fmt::print(stderr, "\r\x1b[K{}: {:.0f} s, {} requests, {:.0f} per second", progress.phase,
              progress.seconds, progress.answered, progress.rate);
   std::fflush(stderr);
 }
