@@ -19,7 +19,7 @@ kvorum_library(app
           members/member_wait.cc members/placed_votes.cc members/recovery_report.cc server/joiner.cc
           server/peer_list.cc server/peer_start.cc server/peer_plan.cc server/waiting_server.cc
           help/command.cc help/completion.cc help/help.cc help/help_pages.cc help/help_text.cc
-          cli/policy_hints.cc
+          cli/known_nodes.cc cli/policy_hints.cc cli/shell_maps.cc
           help/usage_errors.cc cli/shell_recorder.cc progress_line.cc run/run_json.cc
           init/certificates.cc init/init.cc
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
@@ -43,7 +43,7 @@ kvorum_library(app
   DEPS base model access wire front rdb dynamo kv node store net client trace sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
   TESTS config_test.cc environment_test.cc unit_flags_test.cc
-        cli/cli_test.cc cli/shell_test.cc
+        cli/cli_test.cc cli/known_nodes_test.cc cli/shell_test.cc
         cluster/cluster_test.cc members/placed_votes_test.cc
         import/import_test.cc server/announce_test.cc server/peer_start_test.cc
         server/cpu_share_test.cc server/memory_share_test.cc)

@@ -17,6 +17,13 @@ void Client::add(const std::vector<Endpoint>& endpoints) {
   }
 }
 
+void Client::set_endpoints(std::vector<Endpoint> endpoints) {
+  const auto at = std::ranges::find(endpoints, endpoint());
+  CHECK(at != endpoints.end(), "a client's new endpoints lack the current one");
+  current_ = static_cast<std::size_t>(at - endpoints.begin());
+  options_.endpoints = std::move(endpoints);
+}
+
 void Client::go_to(const Endpoint& endpoint) {
   const auto& known = options_.endpoints;
   const auto at = std::find(known.begin(), known.end(), endpoint);
@@ -27,6 +34,11 @@ void Client::go_to(const Endpoint& endpoint) {
 
 Result<Connection> Client::open() {
   auto connection = Connection::open(endpoint(), options_.connect_timeout);
+  if (connection && verifier_) {
+    if (auto verified = verifier_(*connection); !verified) {
+      return tl::unexpected(std::move(verified.error()));
+    }
+  }
   for (std::size_t i = 0; connection && i < prelude_.size(); ++i) {
     auto sent = connection->send(prelude_[i], options_.request_timeout);
     auto reply = sent ? connection->receive(options_.request_timeout)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <span>
 #include <utility>
@@ -66,6 +67,11 @@ class Client {
   void go_to(const Endpoint& endpoint);
   // Adds nodes to fail over to; those that are known already are skipped.
   void add(const std::vector<Endpoint>& endpoints);
+  // Replaces the nodes and keeps the connection. The current one must be among them.
+  void set_endpoints(std::vector<Endpoint> endpoints);
+  // Runs on every new connection before the prelude. After an error, the next node is tried.
+  using Verifier = std::function<Result<void>(Connection&)>;
+  void set_verifier(Verifier verifier) { verifier_ = std::move(verifier); }
   // Requests to begin every new connection with, such as the level that the last one had. One that
   // is not answered, or with an error, makes the connection count as failed.
   void set_prelude(std::vector<Bytes> requests) { prelude_ = std::move(requests); }
@@ -78,6 +84,7 @@ class Client {
 
   Options options_;
   std::vector<Bytes> prelude_;
+  Verifier verifier_;
   std::size_t current_ = 0;
   std::size_t connections_ = 0;
   bool repeated_ = false;

@@ -98,10 +98,15 @@ Result<Level> parse_level(ByteView word) {
   if (const auto level = parse(standard_spelling(lower_case))) {
     return *level;
   }
+  if (lower_case.starts_with("bounded")) {
+    return fail(ErrorCode::kLevel,
+                "bounded needs a duration with a unit, of at most 24h, such as bounded:1s or "
+                "bounded:200ms");
+  }
   return fail(ErrorCode::kLevel,
-              "'{}' is not a consistency level; try linearizable, lease, sequential or prefix in "
-              "an ordered keyspace, and eventual, quorum, all or counts such as w=2,r=2 in a "
-              "leaderless one",
+              "'{}' is not a consistency level; try linearizable, lease, bounded:1s, sequential or "
+              "prefix in an ordered keyspace, and eventual, session, causal, one, quorum, all or "
+              "counts such as w=2,r=2 in a leaderless one",
               lower_case);
 }
 

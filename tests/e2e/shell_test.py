@@ -2,6 +2,7 @@
 
 import json
 import os
+import pty
 import re
 import signal
 import socket
@@ -9,6 +10,7 @@ import subprocess
 import threading
 import unittest
 
+from command_line_test import read_until
 from harness import BINARY, ClusterTest, run, wait_for
 
 FAST = "SELECT fast\n"
@@ -195,6 +197,37 @@ class Output(ShellTest):
             self.assertRegex(self.cli(1, command)[1][0], r"^1\) ")
         self.assertEqual(self.cli(1, "dump", "--table", "--json")[0], 2)
 
+    def test_maps_are_tables_and_lists_are_not(self):
+        def table(command):
+            return self.cli(1, command, "--table")[1]
+        self.cli(1, "HSET h f 'a b' long 1\nRPUSH l a b")
+        self.assertEqual(table("KV.AT lease HGETALL h"), ['f     "a b"', "long  1"])
+        self.assertEqual(table("LRANGE l 0 -1"), ['1) "a"', '2) "b"'])
+        self.assertEqual(table("KV.KEYSPACE LIST")[0], '1) "main"')
+        self.assertIn("nodes      [1, 2, 3]", table("where k"))
+        self.assertEqual([line.split()[0] for line in table("KV.KEYSPACE LIST VERBOSE")],
+                         ["NAME", "main", "fast"])
+
+    def test_the_prompt_shows_the_keyspace_and_a_transaction(self):
+        terminal, device = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        self.addCleanup(os.close, device)
+        shell = self.enterContext(subprocess.Popen(
+            [BINARY, "cli", "-p", str(self.cluster.port(1))], stdin=device, stdout=device,
+            env={**os.environ, "HOME": self.cluster.dir}))
+        self.addCleanup(shell.kill)
+        for typed, prompt in (("", ""), (FAST, "[fast]"), ("SELECT 0\n", ""), ("MULTI\n", "(TX)")):
+            os.write(terminal, typed.encode())
+            read_until(terminal, f":{self.cluster.port(1)}{prompt}> ".encode())
+
+    def test_help_lists_levels_that_exist_and_bounded_asks_for_its_duration(self):
+        levels = [line.split()[0] for line in self.cli(1, "help levels")[1] if line[:1] == " "]
+        self.assertIn("bounded:1s", levels)
+        for level in levels:
+            self.assertIn(level, self.cli(1, "KV.AT strong GET k")[2][0])
+        for command in ("KV.AT bounded GET k", "get k bounded:5"):
+            self.assertIn("needs a duration", self.cli(1, command)[2][0])
+
     def test_a_misspelled_level_gets_suggestions_that_the_keyspace_serves(self):
         for keyspace, served, refused in (("main", "linearizable", "all"),
                                           ("fast", "quorum", "linearizable")):
@@ -314,6 +347,59 @@ class Texts(ShellTest):
         wait_for(lambda: "message from node 1: held (sent at " in self.log(2), "what was held")
         self.cluster.kill(3)
         wait_for(lambda: self.cli(1, "send 3 x\n")[1] == ["node 3: down"], "node 3 to be missed")
+
+
+class LearnedMembers(ShellTest):
+    """The shell is given one address and no cluster.toml."""
+
+    MOVED = "(node 2 is unreachable; now connected to node 3)"
+
+    def started(self, *lines):
+        shell = Shell("-p", self.cluster.port(2), "--json")
+        for line in lines:
+            shell.type(line)
+        shell.answered(len(lines))
+        return shell
+
+    def test_the_login_keyspace_and_level_are_kept(self):
+        self.cluster.ask(2, "ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "-@admin",
+                         "+kv.members|list")
+        self.cluster.ask(2, "ACL", "SETUSER", "default", "-kv.members")
+        shell = self.started("PING", "AUTH app pw", "SELECT fast", "KV.LEVEL quorum", "put k v")
+        self.cluster.kill(2)
+        shell.type("get k\nACL WHOAMI\nKV.LEVEL")
+        code, out, err = shell.end()
+        self.assertEqual((code, out[5:], err), (
+            0, ['"v"', '"app"', '["read","quorum","write","quorum"]'], [self.MOVED]))
+
+    def test_a_write_whose_reply_was_lost_takes_effect_once(self):
+        for keyspace, write, expected in (("main", "APPEND", ["(integer) 1", '"x"']),
+                                          ("fast", "SET", ['"x"'])):
+            proxy = DroppingProxy(self.cluster.port(2), write.encode())
+            shell = Shell("-p", proxy.port, "-n", keyspace, "--level", "quorum")
+            shell.type(f"{write} k x\nget k")
+            _, out, err = shell.end()
+            self.assertEqual(out, expected)
+            self.assertIn("UNKNOWN" if keyspace == "fast" else "was repeated", err[0])
+
+    def test_a_frozen_member_is_skipped(self):
+        shell = self.started("PING")
+        self.cluster.signal(3, signal.SIGSTOP)
+        self.addCleanup(self.cluster.signal, 3, signal.SIGCONT)
+        self.cluster.kill(2)
+        shell.type("PING")
+        self.assertEqual(shell.end()[2], ["(node 2 is unreachable; now connected to node 1)"])
+
+    def test_another_cluster_at_a_members_address_is_skipped(self):
+        shell = self.started("PING")
+        self.cluster.kill(3)
+        other = os.path.join(self.cluster.dir, "other")
+        self.addCleanup(run, "cluster", "stop", "--data", other)
+        run("cluster", "start", "--nodes", 1, "--base-port", self.cluster.port(3), "--data", other,
+            "--detach")
+        self.cluster.kill(2)
+        shell.type("PING")
+        self.assertEqual(shell.end()[2], ["(node 2 is unreachable; now connected to node 1)"])
 
 
 class FailOver(ShellTest):

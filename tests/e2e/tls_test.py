@@ -13,6 +13,7 @@ import unittest
 from unittest import mock
 
 from harness import Cluster, Connection, free_base_port, node_clients, run, wait_for
+from shell_test import Shell
 
 import redis  # where the harness told Python to look, too
 
@@ -68,6 +69,16 @@ class TlsTest(unittest.TestCase):
              "--cacert", cluster.file("authority.pem"), *args],
             capture_output=True, text=True, timeout=20, check=False)
         return done.stdout.strip() + done.stderr.strip()
+
+    def test_the_shell_fails_over_from_one_address(self):
+        cluster = self.start()
+        os.environ["KVORUM_CACERT"] = cluster.file("authority.pem")
+        shell = Shell("-u", f"rediss://localhost:{cluster.port(2)}/3")
+        shell.type("put k v")
+        shell.answered(1)
+        cluster.kill(2)
+        shell.type("get k")
+        self.assertEqual(shell.end()[:2], (0, ["OK", '"v"']))
 
     def test_clients(self):
         cluster = self.start()

@@ -122,6 +122,7 @@ int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
   if (!flags.file.empty() && !command.empty()) {
     return complain(kBadInput, "--file and a command exclude each other");
   }
+  options.discovers_members = command.empty();
   options.json = flags.json;
   options.rules = flags.rules.empty() ? Rules::kPlain : Rules::k2015;
   options.terminal = ::isatty(STDOUT_FILENO) == 1;
@@ -134,8 +135,9 @@ int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
   auto preset = database.empty() ? Result<void>() : session.preset("SELECT", database);
   const auto level = level_word(flags.level, options.rules);
   if (!flags.level.empty() && !level) {
-    return complain(kBadInput, fmt::format("--level: '{}' is not a consistency level; {}",
-                                           flags.level, session.level_suggestions()));
+    return complain(kBadInput,
+                    fmt::format("--level: '{}' is not a consistency level; {}", flags.level,
+                                bound_hint(flags.level).value_or(session.level_suggestions())));
   }
   if (!flags.record.empty()) {
     if (const auto opened = recorder.open(flags.record); !opened) {
@@ -167,7 +169,7 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
   cli->add_option("--level", flags->level, "Consistency level of all requests (KV.LEVEL)");
   cli->add_flag("--json", flags->json, "Print every reply as one JSON value");
   cli->add_flag("--table", flags->table,
-                "Print `search` and `dump` as tables, as on a terminal, also into a pipe or file")
+                "Print `search`, `dump` and maps as tables, as on a terminal, also into a pipe")
       ->excludes("--json");
   cli->add_option("--file", flags->file, "Run the commands in this file, one per line, and exit");
   cli->add_option("--record", flags->record,
@@ -178,8 +180,9 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
                   "`Send Hello B` sends to node 2")
       ->check(CLI::IsMember({"2015"}));
   cli->footer(
-      "The first argument that is not an option begins the command. The client fails over to the "
-      "other nodes of the cluster in --data, which is ./kvorum-data by default.");
+      "The first argument that is not an option begins the command. A shell or script fails over "
+      "to the members that its node lists. If that node is down from the start, the client tries "
+      "those in --data, which is ./kvorum-data by default.");
   cli->prefix_command();
   cli->callback([flags, cli, &exit_code] {
     // The parser leaves unknown options in front of the command.

@@ -22,6 +22,8 @@ constexpr auto kIdleId = std::chrono::minutes(5);
 // How long a write waits for the other partitions of a placed keyspace to open its id.
 constexpr Duration kOpenWait = 300ms;
 
+constexpr Duration kMemberRefreshInterval = 5s;
+
 constexpr ByteView kOpen[] = {"KV.ONCE", "OPEN"};
 
 bool logs_in(node::Handler verb, std::span<const ByteView> args) {
@@ -31,6 +33,11 @@ bool logs_in(node::Handler verb, std::span<const ByteView> args) {
 
 std::vector<ByteView> views_of_queued(const std::vector<Bytes>& args) {
   return {args.begin(), args.end()};
+}
+
+bool starts_stream(ByteView command) {
+  const auto name = lower(command);
+  return name.ends_with("subscribe") || name == "monitor" || name == "sync" || name == "psync";
 }
 
 bool is_outage(const wire::Reply& reply) {
@@ -62,6 +69,24 @@ CliSender::~CliSender() {
     const ByteView close[] = {"KV.ONCE", "CLOSE", id_};
     client_.part_with(close);
   }
+}
+
+Result<void> CliSender::discover_members() {
+  using Clock = std::chrono::steady_clock;
+  const auto connection = client_.connections();
+  if (in_transaction() || client_.stays() || streaming_connection_ == connection ||
+      (members_connection_ == connection && Clock::now() < members_due_)) {
+    return {};
+  }
+  return call(kListMembers, client::Repeat::kHarmless, false).map([this](const wire::Reply& reply) {
+    nodes_.learn(client_.endpoint(), reply);
+    client_.set_endpoints(nodes_.endpoints());
+    members_connection_ = client_.connections();
+    // Asking again would fill the ACL log.
+    const bool is_denied =
+        client::has_error_code(reply, ErrorCode::kNoPerm) || client::is_unknown_command(reply);
+    members_due_ = is_denied ? Clock::time_point::max() : Clock::now() + kMemberRefreshInterval;
+  });
 }
 
 Result<wire::Reply> CliSender::send(std::span<const ByteView> args) {
@@ -258,6 +283,9 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
   if (!done && !ends) {
     return;
   }
+  if (starts_stream(args[0])) {
+    streaming_connection_ = client_.connections();
+  }
   if (verb == node::Handler::kMulti) {
     transaction_.emplace_back(args.begin(), args.end());
   } else if (verb == node::Handler::kWatch) {
@@ -271,6 +299,7 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
     // A request id belongs to one user, who must also be the one to retry on another node.
     login_.clear();
     wire::append_request(args, login_);
+    members_due_ = {};
     core_ = Core::kUnknown;
   } else if (verb == node::Handler::kSelect) {
     keyspace_ = args.back();
@@ -309,18 +338,13 @@ void CliSender::tell_move(std::size_t connections_before, const client::Endpoint
   }
   const auto* tail = repeated ? "; the command was repeated" : "";
   if (moved) {
-    say_(fmt::format("({} is unreachable; now connected to {}{})", name(before),
-                     name(client_.endpoint()), tail));
+    const auto from = nodes_.name(before);
+    const auto to = nodes_.name(client_.endpoint());
+    say_(fmt::format("({} is unreachable; now connected to {}{})",
+                     from == to ? to_string(before) : from, to, tail));
   } else {
-    say_(fmt::format("(reconnected to {}{})", name(before), tail));
+    say_(fmt::format("(reconnected to {}{})", nodes_.name(before), tail));
   }
-}
-
-std::string CliSender::name(const client::Endpoint& endpoint) const {
-  const auto at = std::find(endpoints_.begin(), endpoints_.end(), endpoint) - endpoints_.begin();
-  return static_cast<std::size_t>(at) < node_ids_.size()
-             ? fmt::format("node {}", node_ids_[static_cast<std::size_t>(at)])
-             : to_string(endpoint);
 }
 
 }  // namespace kvorum::app

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "app/cli/known_nodes.h"
 #include "client/client.h"
 
 namespace kvorum::app {
@@ -18,12 +19,12 @@ class CliSender {
  public:
   // `node_ids` are the endpoints', in their order; empty: not known. `say` gets a line for people
   // when the connection has moved.
-  CliSender(const client::Options& options, std::vector<std::uint32_t> node_ids,
+  CliSender(const client::Options& options, const std::vector<std::uint32_t>& node_ids,
             std::function<void(const std::string&)> say)
-      : client_(options),
-        endpoints_(options.endpoints),
-        node_ids_(std::move(node_ids)),
-        say_(std::move(say)) {}
+      : client_(options), nodes_(options.endpoints, node_ids), say_(std::move(say)) {
+    client_.set_verifier(
+        [this](client::Connection& opened) { return nodes_.verify(opened, login_); });
+  }
   ~CliSender();  // gives the request id back
   CliSender(const CliSender&) = delete;
   CliSender& operator=(const CliSender&) = delete;
@@ -44,7 +45,13 @@ class CliSender {
   // Whether commands are being queued behind MULTI.
   bool in_transaction() const { return !transaction_.empty(); }
 
-  Result<void> connect() { return client_.connect(); }
+  // The argument of the last SELECT, or empty.
+  const Bytes& keyspace() const { return keyspace_; }
+
+  // Connects, and learns the members to fail over to. Does nothing if they are up to date, or if
+  // the connection is in no state to ask. Fails only if no node answers.
+  Result<void> discover_members();
+  bool has_asked_for_members() const { return members_connection_ != 0; }
   bool connected() { return client_.connected(); }
   const client::Endpoint& endpoint() const { return client_.endpoint(); }
 
@@ -62,11 +69,13 @@ class CliSender {
   void set_prelude();
   void remember_settings(std::span<const ByteView> args, bool done);
   void tell_move(std::size_t connections_before, const client::Endpoint& before, bool repeated);
-  std::string name(const client::Endpoint& endpoint) const;
 
   client::Client client_;
-  std::vector<client::Endpoint> endpoints_;
-  std::vector<std::uint32_t> node_ids_;
+  KnownNodes nodes_;
+  std::chrono::steady_clock::time_point members_due_;
+  // Values of client_.connections().
+  std::size_t members_connection_ = 0;
+  std::optional<std::size_t> streaming_connection_;  // after SUBSCRIBE or MONITOR
   std::function<void(const std::string&)> say_;
   Bytes login_;     // the last successful AUTH
   Bytes keyspace_;  // of the last successful SELECT, to begin a new connection with

@@ -10,10 +10,12 @@
 #include "app/cli/cli_words.h"
 #include "app/cli/policy_hints.h"
 #include "app/cli/shell_delete.h"
+#include "app/cli/shell_maps.h"
 #include "app/cli/shell_replies.h"
 #include "app/cli/shell_tables.h"
 #include "app/verbs.h"
 #include "base/ascii.h"
+#include "base/shown_text.h"
 #include "base/text_in.h"
 #include "client/error_reply.h"
 #include "wire/inline_args.h"
@@ -75,12 +77,27 @@ LineResult CliSession::run_command(std::span<const ByteView> args, const std::st
   if (!planned) {
     return tell_failure(planned.error(), where);
   }
-  if (*planned) {
-    return run_plan(**planned, where);
+  if (options_.discovers_members && !sender_.has_asked_for_members()) {
+    // A script may begin with a delay in order to wait for its node.
+    if (const auto found = sender_.discover_members();
+        !found && !(*planned && (*planned)->word == Word::kDelay)) {
+      return tell_failure(found.error(), where);
+    }
   }
+  result = *planned ? run_plan(**planned, where) : run_remote(args, where);
+  if (options_.discovers_members && sender_.connected()) {
+    static_cast<void>(sender_.discover_members());  // the next command reports a failure
+  }
+  return result;
+}
+
+LineResult CliSession::run_remote(std::span<const ByteView> args, const std::string& where) {
   const auto reply = send_recorded(args);
   const Style style{.colour = options_.colour, .lines = answers_text(args)};
-  result = tell(reply, where, [&] { return format_reply(*reply, style); });
+  const auto result = tell(reply, where, [&] {
+    const auto table = options_.tables ? format_map_table(args, *reply) : std::nullopt;
+    return table ? *table : format_reply(*reply, style);
+  });
   for (const auto& hint :
        reply ? policy_hints(args, *reply, sender_) : std::vector<std::string>()) {
     say(where + hint);
@@ -97,6 +114,10 @@ LineResult CliSession::run_plan(const Plan& plan, const std::string& where) {
   return tell(reply, where, [&] {
     if (options_.tables && (plan.word == Word::kSearch || plan.word == Word::kDump)) {
       return plan.word == Word::kSearch ? format_search_table(*reply) : format_dump_table(*reply);
+    }
+    const std::vector<ByteView> args(plan.command.begin(), plan.command.end());
+    if (const auto table = options_.tables ? format_map_table(args, *reply) : std::nullopt) {
+      return *table;
     }
     switch (plan.word) {
       case Word::kShowAll:
@@ -266,7 +287,7 @@ int CliSession::run_script(std::FILE* in) {
 }
 
 bool CliSession::connect() {
-  const auto connected = sender_.connect();
+  const auto connected = sender_.discover_members();
   if (!connected) {
     tell_failure(connected.error(), {});
   }
@@ -274,7 +295,11 @@ bool CliSession::connect() {
 }
 
 std::string CliSession::prompt() {
-  return sender_.connected() ? to_string(sender_.endpoint()) + "> " : "not connected> ";
+  const auto& keyspace = sender_.keyspace();
+  return fmt::format(
+      "{}{}{}> ", sender_.connected() ? printable(to_string(sender_.endpoint())) : "not connected",
+      keyspace.empty() || keyspace == "0" ? "" : '[' + printable(keyspace) + ']',
+      sender_.in_transaction() ? "(TX)" : "");
 }
 
 }  // namespace kvorum::app

@@ -22,7 +22,8 @@ struct CliOptions {
   bool colour = false;
   // A person reads it: a value of several lines is quoted, too. Programs get its bytes.
   bool terminal = false;
-  bool tables = false;  // for `search` and `dump`
+  bool tables = false;  // for `search`, `dump` and maps
+  bool discovers_members = false;
   ShellRecorder* recorder = nullptr;
 };
 
@@ -62,6 +63,7 @@ class CliSession {
   std::string prompt();
 
  private:
+  LineResult run_remote(std::span<const ByteView> args, const std::string& where);
   LineResult run_plan(const Plan& plan, const std::string& where);
   Result<wire::Reply> carry_out(const Plan& plan);
   Result<wire::Reply> check_and_write(const Plan& plan);

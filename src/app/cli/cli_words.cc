@@ -20,6 +20,26 @@ constexpr ByteView kLevelWords[] = {"linearizable", "lease",   "sequential", "pr
                                     "quorum",       "one",     "all"};
 constexpr ByteView kShellGroup = "shell";
 constexpr ByteView kRedisTopic = "redis";
+constexpr ByteView kLevelsTopic = "levels";
+constexpr const char* kLevelsHelp = R"(ordered keyspaces:
+  linearizable  Every read returns the latest value
+  lease         The same with fewer messages, as long as the clocks run at the right rate
+  bounded:1s    Reads are out of date by at most this duration
+  sequential    Local reads that never go backwards for one connection
+  prefix        Local reads that work without a majority, however stale they are
+
+leaderless keyspaces:
+  all           Waits for every replica
+  quorum        Waits for a majority, so reads see the writes acknowledged at this level
+  w=2,r=2       Waits for this many replicas in writes and in reads
+  causal        Like session, and no effect is seen before its cause (causal keyspaces only)
+  session       A connection sees its own earlier reads and writes
+  one           Waits for one replica
+  eventual      Uses the keyspace's own w and r
+
+An ordered keyspace serves most leaderless levels with one that is at least as strong.
+KV.LEVEL level sets the level of the connection, and KV.AT level command that of one request.
+)";
 
 const node::CommandSpec* innermost(std::span<const ByteView> args) {
   args = node::unwrapped(args);
@@ -72,9 +92,9 @@ std::string help_shell() {
 std::string help_overview() {
   return help_shell() +
          "\n"
-         "A level is a name such as linearizable, sequential, one, quorum or all, or counts such\n"
-         "as w=2,r=2. Redis commands work too: help redis lists them, help GROUP one of their\n"
-         "groups, such as string, and help NAME describes a command. exit quits.\n";
+         "help levels lists the consistency levels, such as linearizable, quorum and w=2,r=2.\n"
+         "Redis commands work too: help redis lists them, help GROUP one of their groups, such\n"
+         "as string, and help NAME describes a command. exit quits.\n";
 }
 
 }  // namespace
@@ -153,6 +173,7 @@ std::vector<std::string> complete(ByteView line) {
     }
   }
   if (words.size() == 1 && lower(words[0]) == "help") {
+    offer(out, kLevelsTopic, typed, true);
     offer(out, kRedisTopic, typed, true);
   }
   if (words.empty()) {
@@ -171,6 +192,9 @@ std::vector<std::string> complete(ByteView line) {
 std::string help(ByteView topic) {
   if (topic.empty() || same_word(topic, kShellGroup)) {
     return topic.empty() ? help_overview() : help_shell();
+  }
+  if (same_word(topic, kLevelsTopic)) {
+    return kLevelsHelp;
   }
   std::string out;
   if (const auto* spec = find_word(topic)) {

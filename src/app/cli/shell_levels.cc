@@ -5,6 +5,7 @@
 #include <array>
 #include <vector>
 
+#include "base/ascii.h"
 #include "base/parse.h"
 #include "model/level.h"
 #include "model/provided_level.h"
@@ -14,9 +15,9 @@ namespace {
 
 constexpr std::array<ByteView, 4> kLevels2015 = {"linearizable", "sequential", "w=1,r=1",
                                                  "w=2,r=2"};
-constexpr ByteView kSuggestedLevels[] = {"linearizable", "lease",   "sequential", "prefix",
-                                         "eventual",     "session", "causal",     "one",
-                                         "quorum",       "all",     "w=2,r=2"};
+constexpr ByteView kSuggestedLevels[] = {"linearizable", "lease",    "sequential", "bounded:1s",
+                                         "prefix",       "eventual", "session",    "causal",
+                                         "one",          "quorum",   "all",        "w=2,r=2"};
 
 // Only the settings that decide which levels it serves.
 std::optional<Keyspace> described_keyspace(const wire::Reply& reply) {
@@ -67,6 +68,12 @@ std::string suggest_levels(const wire::Reply& keyspace, std::size_t nodes, Rules
     }
   }
   return fmt::format("try {}", fmt::join(served, ", "));
+}
+
+std::optional<std::string> bound_hint(ByteView typed) {
+  const auto level = parse_level(typed);
+  return !level && lower(typed).starts_with("bounded") ? std::optional(level.error().detail)
+                                                       : std::nullopt;
 }
 
 }  // namespace kvorum::app

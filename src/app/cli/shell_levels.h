@@ -23,4 +23,7 @@ std::optional<Bytes> level_word(ByteView typed, Rules rules);
 // any other reply, all levels are named. `nodes` is how many the cluster has at least.
 std::string suggest_levels(const wire::Reply& keyspace, std::size_t nodes, Rules rules);
 
+// What a `bounded` level that does not parse needs. Empty for other levels.
+std::optional<std::string> bound_hint(ByteView typed);
+
 }  // namespace kvorum::app

@@ -159,7 +159,8 @@ TEST(ShellLevels, SuggestionsAreThoseThatTheKeyspaceServes) {
   EXPECT_EQ(suggest_levels(leaderless(1, "lexical", "one"), 3, Rules::k2015),
             "try eventual, one, quorum, all, 3 (one)");
   EXPECT_EQ(suggest_levels(array({bulk("core"), bulk("ordered")}), 3, Rules::kPlain),
-            "try linearizable, lease, sequential, prefix, eventual, session, causal, one, quorum, "
+            "try linearizable, lease, sequential, bounded:1s, prefix, eventual, session, causal, "
+            "one, quorum, "
             "w=2,r=2, 1 (one)");
   EXPECT_THAT(suggest_levels({}, 1, Rules::k2015), HasSubstr("all, w=2,r=2, 1 (linearizable)"));
 }

@@ -119,8 +119,8 @@ Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules,
     if (args.size() == spec->most) {
       auto word = level_word(args.back(), rules);
       if (!word) {
-        return fail(ErrorCode::kGeneric, "bad level '{}': {}; usage: {} {}", args.back(), suggest(),
-                    spec->name, spec->syntax);
+        return fail(ErrorCode::kGeneric, "bad level '{}': {}; usage: {} {}", args.back(),
+                    bound_hint(args.back()).value_or(suggest()), spec->name, spec->syntax);
       }
       level = std::move(*word);
     }
