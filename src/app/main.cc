@@ -50,6 +50,10 @@ int run(int argc, char** argv) {
     throw CLI::Success();
   });
 #endif
+  if (argc == 1) {
+    fmt::print("{}", app.help());
+    return kBadInput;  // for a script whose subcommand is an empty variable
+  }
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

@@ -6,6 +6,7 @@ import pathlib
 import pty
 import select
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -58,6 +59,10 @@ class Help(InDirectory):
                 self.assertNotRegex(text, "TEXT|UINT|INT\\b")
                 self.assertEqual(run("help", *words).stdout, text)
 
+    def test_no_arguments_print_the_help(self):
+        done = run(check=False)
+        self.assertEqual((done.returncode, done.stdout), (2, run("--help").stdout))
+
     def test_usage_errors(self):
         for line, message in {
                 "clustr start": "unknown subcommand 'clustr'; did you mean 'cluster'?",
@@ -71,6 +76,13 @@ class Help(InDirectory):
                 "cli -p 1 --levl one get k": "did you mean '--level'?",
                 "cli -p 1 -3 get k": "unknown option '-3'",
                 "cli -p 1 --level strong get k": "'strong' is not a consistency level",
+                "cli -p 1 --level bounded get k": "bounded needs a duration",
+                "members -p 1 remove --timeout 10s": "unknown option '--timeout'",
+                "members -p 1 wait --timeout soon": "--timeout: ",
+                "server --data d": "--peers LIST, --join HOST:PORT, or --config",
+                "export -p 1": "the argument FILE is missing",
+                "export -p 1 f --out g": "--out",
+                "backup -p 1 f --verify g": "--verify",
                 "--json check f": "--json must follow the subcommand",
                 "check": "the argument FILES is missing",
                 "cluster start --nodes 0": "--nodes: '0' is not a number in the range",
@@ -103,11 +115,18 @@ class Completion(InDirectory):
         for line, expected in {"cl": "cluster cli", "help cluster st": "start stop status",
                                "cluster start --det": "--detach", "server --store ": "rocks mem",
                                "server --store = r": "rocks", "cli --level seq": "sequential",
-                               "members -p 1 remove --d": "--data", "check ": ""}.items():
+                               "members -p 1 remove --d": "--data", "check ": "",
+                               "check --model lin": "linearizable",
+                               "check -m cc,dur": "cc,durability"}.items():
             done = subprocess.check_output(
                 ["bash", "-c", script + 'COMP_WORDS=("$0" "$@") COMP_CWORD=$#\n'
                  '_kvorum; echo "${COMPREPLY[*]}"', "kvorum", *line.split(" ")], text=True)
             self.assertEqual(done.strip(), expected, line)
+
+    def test_the_checker_knows_every_completed_model(self):
+        models = run("completion", "bash").stdout.split("check --model') words='")[1].split("'")[0]
+        for model in models.split():
+            self.assertIn("No such file", self.refused("check", "--model", model, "missing"))
 
     @unittest.skipUnless(shutil.which("zsh"), "needs zsh")
     def test_zsh(self):
@@ -133,6 +152,16 @@ class Output(InDirectory):
         self.assertTrue(all(one["met"] for one in result["expected"]))
         self.assertTrue((self.dir / result["directory"] / "history.jsonl").exists())
 
+    def test_quiet_explains_only_an_unexpected_violation(self):
+        path = SCENARIO.with_name("causal-not-sequential.json")
+        scenario = json.loads(path.read_text(encoding="utf-8"))
+        (self.dir / "wrong.json").write_text(
+            json.dumps({**scenario, "expect": {"model": "linearizable"}}))
+        for args, explains in (((path,), True), ((path, "--quiet"), False),
+                               (("wrong.json", "--quiet"), True)):
+            done = run("run", *args, "--sim", "--seed", 1, cwd=self.dir, check=False)
+            self.assertEqual("check --model" in done.stdout, explains, done.stdout)
+
     def test_compare_takes_its_levels_in_any_form(self):
         for args, levels in (((SCENARIO, "--compare", "one,lease"), ["one", "lease"]),
                              (("--compare", "lease", SCENARIO), ["lease"]),
@@ -153,6 +182,15 @@ class Output(InDirectory):
         self.assertIn(b"\r\x1b[Kslow: ok", read_until(terminal, b"time="))
 
 
+class MembersWait(unittest.TestCase):
+    def test_the_timeout_holds_while_a_node_does_not_answer(self):
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            done = run("members", "wait", "-p", silent.getsockname()[1], "--timeout", "200ms",
+                       check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("timed out after 0.2s", done.stderr)
+
+
 class SessionLevel(unittest.TestCase):
     def test_cluster_start_takes_it_at_every_start(self):
         cluster = Cluster(3, "--level", "session")
@@ -168,6 +206,15 @@ class WithCluster(InDirectory):
         cls.cluster = Cluster(3)
         cls.addClassCleanup(cls.cluster.destroy)
         cls.url = f"redis://127.0.0.1:{cls.cluster.port(2)}"
+
+    def test_backup_and_export_name_their_file_in_both_ways(self):
+        for subcommand in ("backup", "export"):
+            for flags in ((), ("--out",)):
+                run(subcommand, "-u", self.url, *flags, self.dir / "file")
+                (self.dir / "file").unlink()
+
+    def test_members_wait_returns_before_its_timeout(self):
+        run("members", "wait", "-u", self.url, "--timeout", "1h")
 
     def cli(self, *args, **kwargs):
         return run("cli", "--data", self.cluster.data, *args, cwd=self.dir, **kwargs)

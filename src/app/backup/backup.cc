@@ -158,14 +158,15 @@ void add_backup_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<BackupFlags>();
   auto* backup = app.add_subcommand("backup", "Back up a running cluster, or verify a backup");
   add_address_flags(backup, flags->address);
-  auto* out = backup->add_option("--out", flags->out,
-                                 "Write the backup to this file; - is standard output");
+  auto* file = backup->add_option("FILE", flags->out, "The file to write; - is standard output");
+  auto* out = backup->add_option("--out", flags->out, "The same as FILE")->excludes(file);
   backup->add_option("--verify", flags->verify, "Check this backup instead; - is standard input")
-      ->excludes(out);
+      ->excludes(file, out);
   backup->callback([flags, &exit_code] {
     exit_code = !flags->verify.empty() ? verify_backup(flags->verify)
-                : !flags->out.empty()  ? take_backup(*flags)
-                                       : complain(kBadInput, "give --out FILE or --verify FILE");
+                : !flags->out.empty()
+                    ? take_backup(*flags)
+                    : complain(kBadInput, "give FILE, --out FILE or --verify FILE");
   });
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "app/cli/cli_words.h"
 #include "app/help/completion.h"
 #include "app/help/help_text.h"
 #include "app/help/usage_errors.h"
@@ -17,6 +18,10 @@ namespace kvorum::app {
 namespace {
 
 int print_help_of(const CommandInfo& program, const std::vector<std::string>& names) {
+  if (names.size() == 1 && names[0] == "levels") {
+    fmt::print("{}", help(names[0]));
+    return kOk;
+  }
   const auto* command = &program;
   for (const auto& name : names) {
     const auto found = std::ranges::find(command->subcommands, name, &CommandInfo::name);
@@ -51,7 +56,8 @@ void add_help_verbs(CLI::App& app, int& exit_code) {
 
   const auto names = std::make_shared<std::vector<std::string>>();
   auto* help = app.add_subcommand("help", "Show the usage of a subcommand");
-  help->add_option("subcommand", *names, "Its name, such as: cluster start");
+  help->add_option("subcommand", *names,
+                   "Its name, such as: cluster start. `levels` lists the consistency levels");
   help->callback(
       [&app, names, &exit_code] { exit_code = print_help_of(describe_command(app), *names); });
 }
@@ -64,9 +70,11 @@ int report_usage_error(const CLI::App& app, const CLI::Error& error) {
   const auto command = describe_command(*chosen);
   auto extras = app.remaining(true);
   std::erase(extras, "--");
-  // A mistyped option often explains why a required one is missing.
+  // A mistyped option often explains why a required one is missing, or why its value was taken for
+  // a positional argument.
   const bool blames_extras =
-      !extras.empty() && (dynamic_cast<const CLI::ExtrasError*>(&error) != nullptr ||
+      !extras.empty() && (extras.front().starts_with("--") ||
+                          dynamic_cast<const CLI::ExtrasError*>(&error) != nullptr ||
                           dynamic_cast<const CLI::RequiredError*>(&error) != nullptr);
   auto line = blames_extras ? unexpected_argument(command, extras.front())
                             : reword_parser_error(command, error.what());

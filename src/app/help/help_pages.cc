@@ -130,6 +130,7 @@ constexpr FlagLabel kHelpSections[] = {
 // The first match counts.
 constexpr FlagLabel kValueNames[] = {
     {"kvorum backup", "FILE", "--out"},
+    {"kvorum export", "FILE", "--out"},
     {"kvorum check", "DURATION", "--budget --clock-error"},
     {"kvorum check", "SIZE", "--memory"},
     {"kvorum bench", "PERCENT", "--reads"},

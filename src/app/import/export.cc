@@ -111,7 +111,8 @@ int run_export(ExportFlags& flags) {
 void add_export_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ExportFlags>();
   auto* verb = app.add_subcommand("export", "Write an RDB file for Redis or Valkey");
-  verb->add_option("FILE", flags->out, "The file to write; - is standard output")->required();
+  auto* file = verb->add_option("FILE", flags->out, "The file to write; - is standard output");
+  verb->add_option("--out", flags->out, "The same as FILE")->excludes(file);
   verb->add_option("--for", flags->server, "The server that will load the file")
       ->check(CLI::IsMember({"redis", "valkey"}))
       ->capture_default_str();
@@ -120,7 +121,12 @@ void add_export_verb(CLI::App& app, int& exit_code) {
       ->type_name("MAPPING")
       ->allow_extra_args(false);
   add_address_flags(verb, flags->address);
-  verb->callback([flags, &exit_code] { exit_code = run_export(*flags); });
+  verb->callback([flags, &exit_code] {
+    if (flags->out.empty()) {
+      throw CLI::RequiredError("FILE");
+    }
+    exit_code = run_export(*flags);
+  });
 }
 
 }  // namespace kvorum::app

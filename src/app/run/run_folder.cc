@@ -98,7 +98,8 @@ void RunFolder::clear() const {
   }
 }
 
-std::string verdict_text(const std::filesystem::path& folder, const lab::RunRecord& record) {
+std::string verdict_text(const std::filesystem::path& folder, const lab::RunRecord& record,
+                         bool explains_violation) {
   std::string text;
   for (const auto& expected : record.expected) {
     text += fmt::format("{} {}{}{}\n",
@@ -111,7 +112,7 @@ std::string verdict_text(const std::filesystem::path& folder, const lab::RunReco
           record.scenario.expect.invariant ? std::nullopt : lab::check_invariant(record)) {
     text += fmt::format("invariant {}: {}\n", to_string(invariant->state()), invariant->describe());
   }
-  if (record.verdict.answer == check::Answer::kViolation) {
+  if (explains_violation && record.verdict.answer == check::Answer::kViolation) {
     const auto command = fmt::format("{} check --model {} {}", program_word(),
                                      check::to_string(record.verdict.model),
                                      shell_word((folder / "history.jsonl").string()));

@@ -34,6 +34,7 @@ class RunFolder {
 Result<void> write_folder(const std::filesystem::path& folder, const lab::RunRecord& record);
 
 // What was expected, a line each, and the reason where it was not met.
-std::string verdict_text(const std::filesystem::path& folder, const lab::RunRecord& record);
+std::string verdict_text(const std::filesystem::path& folder, const lab::RunRecord& record,
+                         bool explains_violation = true);
 
 }  // namespace kvorum::app

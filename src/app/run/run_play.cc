@@ -173,7 +173,8 @@ Result<void> Runner::write_results() {
 }
 
 void Runner::print_verdict() const {
-  fmt::print("{}", verdict_text(folder_, *kept_));
+  const bool is_expected = result_ == lab::PlayResult::kMet && !kept_->expected.empty();
+  fmt::print("{}", verdict_text(folder_, *kept_, !flags_.quiet || !is_expected));
   const auto& once = scenario_.expect.once;
   for (std::size_t i = 0; i < once.size(); ++i) {
     fmt::print("{} once: {}\n", seen_[i] ? "yes " : "NO  ", lab::describe(once[i]));

@@ -461,6 +461,11 @@ int start_server(const ServerFlags& flags) {
         return complain(kBadInput, fmt::format("--{} requires --join or --peers", name));
       }
     }
+    if (flags.node == 0 && flags.config.empty()) {
+      return complain(kBadInput,
+                      "name the cluster with --peers LIST, --join HOST:PORT, or --config FILE and "
+                      "--node ID (try `kvorum server --help`)");
+    }
     return flags.node == 0 || flags.config.empty()
                ? complain(kBadInput, fmt::format("--{} is required (try `kvorum server --help`)",
                                                  flags.node == 0 ? "node" : "config"))
