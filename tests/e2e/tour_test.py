@@ -29,6 +29,7 @@ class Tutorial(ClusterTest):
         "developing/transactions.md": 2,
         "developing/scripts.md": 5,
         "operating/eviction.md": 3,
+        "operating/sharing.md": 9,
     }
 
     def test_every_step_and_then_the_guides_on_the_same_cluster(self):
