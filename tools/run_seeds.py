@@ -42,6 +42,12 @@ MARKS = {
         "dead node", "frozen node", "stalled disk", "full disk", "broken link", "timed read",
         "timed write", "timed publish", "timed message", "timed job", "timed ordered forwarding",
         "timed leaderless forwarding", "timed snapshot", "timed move", "timed backup", "snapshots"),
+    "tenants": (
+        "tenant writes", "tenant retries", "tenant evictions seen", "tenant scripts refused",
+        "refused at an own limit", "refused at the key limit", "refused at maxmemory",
+        "limits altered", "limits before the upgrade", "own limits checked",
+        "eviction orders checked", "partitions on a full node", "partitions beside a full node",
+        "key evictions checked", "placement changes", "members added", "members removed"),
 }
 COUNT = re.compile(r"^  (\w.*?) +(\d+)$", re.M)
 FINDING = re.compile(r"^seed \d+: (?!undecided).*\n  see it again: .*\n", re.M)

@@ -7,7 +7,8 @@
 #include <set>
 #include <utility>
 
-#include "model/status/decode.h"
+#include "base/parse.h"
+#include "base/words.h"
 #include "sim/chance.h"
 #include "sim/errors.h"
 #include "sim/regular.h"
@@ -34,10 +35,8 @@ constexpr Duration kCachePause = 40ms;
 constexpr Duration kLimitPause = 400ms;
 constexpr Duration kSizeReportDelay = 200ms;
 
-// From the reply to INFO memory.
-std::int64_t logical_size(const wire::Reply& info) {
-  return status::decode_info(info.text).used_memory_logical.value_or(0);
-}
+// Under the shared limit, from the reply to INFO memory.
+std::int64_t logical_size(const wire::Reply& info) { return info_number(info, "used_memory"); }
 
 // With placement, each node adds the reported sizes to those of its replicas.
 void check_sizes_agree(Caller& caller) {
@@ -62,6 +61,15 @@ void check_sizes_agree(Caller& caller) {
 
 bool evicts_any_key(const Options& options) {
   return kPolicyNames.at(bound_of(options.eviction)).starts_with("allkeys");
+}
+
+std::int64_t info_number(const wire::Reply& info, ByteView field) {
+  for (ByteView rest = info.text; !rest.empty();) {
+    if (auto line = take_until(rest, '\n'); take_until(line, ':') == field) {
+      return parse_number<std::int64_t>(take_until(line, '\r')).value_or(0);
+    }
+  }
+  return 0;
 }
 
 CacheLoad::CacheLoad(Caller& caller, const Loss& loss)

@@ -18,6 +18,8 @@ namespace kvorum::sim {
 
 // Whether the run's policy may evict the keys of other clients.
 bool evicts_any_key(const Options& options);
+// A field of a reply to INFO; 0 if it is missing.
+std::int64_t info_number(const wire::Reply& info, ByteView field);
 
 class CacheLoad final : public Load {
  public:

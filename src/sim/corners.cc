@@ -240,6 +240,12 @@ constexpr Corner kCommonCorners[] = {
     {"healing-random", "heal_history=4 faults_end_ms=0 heartbeat_ms=100"},
     // A volatile policy has to make room.
     {"eviction", "clients=2 operations=300 think_us=30000 eviction=2 faults_end_ms=5000"},
+    // Keyspaces with their own limits have different leaders.
+    {"tenants", "tenants=1 nodes=5 forwarding=1 member_ms=60000 faults_end_ms=3000"},
+    // One node has little memory for keys, and holds only some of the partitions.
+    {"key-limit",
+     "tenants=1 key_limit_kb=64 limited_nodes=1 nodes=6 forwarding=1 member_ms=60000 "
+     "faults_end_ms=3000"},
     // All disks are replaced, one after another.
     {"new-disks",
      "clients=2 operations=400 think_us=40000 replace_ms=500 vote_again_ms=200 "

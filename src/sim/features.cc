@@ -15,7 +15,8 @@
 namespace kvorum::sim {
 namespace {
 
-constexpr Duration kFeatureTime = 8s;  // also if the other clients finish sooner
+constexpr Duration kFeatureTime = 8s;        // also if the other clients finish sooner
+constexpr std::int64_t kMinKeyLimitKb = 64;  // empty partitions count too
 constexpr std::uint32_t kFirstRestoredReader = 2'000'000;
 
 void adapt_to_placement(Options& options) {
@@ -23,9 +24,29 @@ void adapt_to_placement(Options& options) {
   options.cluster_clients = std::max<std::int64_t>(options.cluster_clients, 1);
 }
 
+void adapt_to_tenants(Options& options) {
+  options.forwarding = options.placed != 0 ? 1 : options.forwarding;
+  options.lose_majority_ms = 0;
+  if (options.upgrade_ms > 0) {
+    options.eviction = 0;  // until the upgrade, the shared policy would apply to all tenants
+  }
+  if (options.key_limit_kb > 0) {
+    options.key_limit_kb = std::max(options.key_limit_kb, kMinKeyLimitKb);
+    options.clients = 0;  // they do not expect its errors
+    // These need leaderless keyspaces, for which the limit leaves no room.
+    options.free_clients = options.sweepers = options.merge_clients = options.expiry_keys = 0;
+    options.backup_ms = options.replace_ms = options.policy_ms = 0;
+  }
+}
+
 }  // namespace
 
 Options without_conflicts(Options options) {
+  if (options.tenants != 0) {
+    adapt_to_tenants(options);
+  } else {
+    options.key_limit_kb = 0;
+  }
   if (options.heal_history != 0) {
     adapt_to_history(options);
   } else if (options.liveness != 0 || options.leader_probes != 0) {

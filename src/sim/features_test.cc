@@ -116,6 +116,14 @@ TEST(FeaturesTest, KeysAreEvictedOnlyWithAPolicy) {
   EXPECT_GT(counts["retries of executed writes"], 0U);
 }
 
+TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
+  auto counts = run_seeds(1, "tenants=1 key_limit_kb=64 upgrade_ms=1500 faults_end_ms=6000");
+  for (const auto* name : {"limits before the upgrade", "limits altered", "tenant evictions seen",
+                           "refused at the key limit", "key evictions checked"}) {
+    EXPECT_GT(counts[name], 0U) << name;
+  }
+}
+
 TEST(FeaturesTest, TheCatalogChangesWhileItIsUsed) {
   auto counts = run_seeds(1, "catalog_clients=3 clog_ms=300");
   EXPECT_GT(counts["catalog changes"], 10U);

@@ -26,6 +26,8 @@ constexpr OptionInfo kTable[] = {
     {"forwarding", &Options::forwarding, 0, 1,
      "1: all ordered keyspaces are placed, and clients use any node"},
     {"preview", &Options::preview, 0, 1, "1: the nodes run with --preview"},
+    {"upgrade_ms", &Options::upgrade_ms, 0, kHour,
+     "Time of a rolling upgrade from the previous cluster version"},
     {"zones", &Options::zones, 0, 30, "Zones that the machines are in"},
     {"home_ms", &Options::home_ms, 0, kHour, "Mean time between changes of leaders=; needs zones"},
     {"leader_probes", &Options::leader_probes, 0, 1,
@@ -126,6 +128,10 @@ constexpr OptionInfo kTable[] = {
      "Mean time until all disks are replaced, one after another"},
     {"lose_majority_ms", &Options::lose_majority_ms, 0, kHour,
      "Time at which a majority of the nodes is destroyed"},
+    {"tenants", &Options::tenants, 0, 1, "1: a cache, a queue and sessions have their own limits"},
+    {"key_limit_kb", &Options::key_limit_kb, 0, 512,
+     "With tenants: a node's memory for keys, raised to at least 64; 0: no limit"},
+    {"limited_nodes", &Options::limited_nodes, 0, 30, "Nodes that have that limit; 0: all"},
     {"heal_ms", &Options::heal_ms, 0, 60'000, "replace-replicas-after; 0: the server's default"},
     {"heal_history", &Options::heal_history, 0, 4,
      "Scripted failures; 1: each rule, 2: returns, 3: faults during moves, 4: random"},
@@ -237,6 +243,11 @@ std::string zone_of(const Options& options, NodeId node) {
   return fmt::format("zone{}", node.value() <= options.zones ? node.value() : any);
 }
 
+std::size_t key_limit_of(const Options& options, NodeId node) {
+  const bool is_limited = options.limited_nodes == 0 || node.value() <= options.limited_nodes;
+  return is_limited ? bound_of(options.key_limit_kb) << 10 : 0;
+}
+
 bool is_same_site(const Options& options, NodeId a, NodeId b) {
   return a == b || (options.zones > 0 && zone_of(options, a) == zone_of(options, b));
 }
@@ -288,6 +299,10 @@ Result<void> set(Options& options, std::string_view assignment) {
   }
   if (assignment == "load=liveness") {
     options = draw_liveness_run(options.seed);
+    return {};
+  }
+  if (assignment == "load=tenants") {
+    options = draw_tenant_run(options.seed);
     return {};
   }
   const auto equals = assignment.find('=');

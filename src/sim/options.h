@@ -26,6 +26,7 @@ struct Options {
   std::int64_t placed = 0;
   std::int64_t forwarding = 0;
   std::int64_t preview = 0;
+  std::int64_t upgrade_ms = 0;
   std::int64_t zones = 0;
   std::int64_t home_ms = 0;
   std::int64_t leader_probes = 0;
@@ -111,6 +112,11 @@ struct Options {
   std::int64_t replace_ms = 0;
   std::int64_t lose_majority_ms = 0;
 
+  // Keyspaces with their own limits (sim/tenant_load.h).
+  std::int64_t tenants = 0;
+  std::int64_t key_limit_kb = 0;
+  std::int64_t limited_nodes = 0;
+
   // Healing (sim/healing.h).
   std::int64_t heal_ms = 0;
   std::int64_t heal_history = 0;
@@ -186,7 +192,8 @@ std::span<const OptionInfo> option_table();
 // The nodes that the cluster begins with are the first so many.
 std::uint32_t founders_of(const Options& options);
 NodeAddress address_of(NodeId node);
-std::string zone_of(const Options& options, NodeId node);  // empty without zones
+std::string zone_of(const Options& options, NodeId node);       // empty without zones
+std::size_t key_limit_of(const Options& options, NodeId node);  // bytes; 0: none
 // Without zones, each node is a site of its own.
 bool is_same_site(const Options& options, NodeId a, NodeId b);
 // What the distance between two nodes adds to a round trip: 0 within a site, and otherwise from
@@ -227,10 +234,12 @@ Options draw_forwarded_run(std::uint64_t seed);
 Options draw_healing_run(std::uint64_t seed);
 // A run with a liveness phase, and the server's default timeouts.
 Options draw_liveness_run(std::uint64_t seed);
+// A short run of keyspaces with their own limits, placed or not.
+Options draw_tenant_run(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
-// "load=merge", "load=placed", "load=forwarded", "load=healing" and "load=liveness" replace all
-// options with such a run of the seed.
+// "load=merge", "load=placed", "load=forwarded", "load=healing", "load=liveness" and "load=tenants"
+// replace all options with such a run of the seed.
 // "corner=NAME" replaces them with those of a corner case (sim/corners.h).
 Result<void> set(Options& options, std::string_view assignment);
 

@@ -61,6 +61,7 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.fence_after = std::chrono::milliseconds(from.fence_ms);
   options.vote_again_after = std::chrono::milliseconds(from.vote_again_ms);
   options.memory_budget = static_cast<std::size_t>(from.memory_budget);
+  options.key_memory_limit = key_limit_of(from, self);
   options.kv.max_value_bytes = static_cast<std::size_t>(from.max_value_kb) << 10;
   options.write_window_bytes = static_cast<std::size_t>(from.write_window_kb) << 10;
   options.unwritten_bytes = static_cast<std::size_t>(from.unwritten_kb) << 10;
@@ -285,6 +286,9 @@ PeerHello Server::hello() const {
   hello.incarnation = incarnation_;
   hello.wall_ms = clock_.now(events_.now()).wall.value();
   node_->greet(hello);
+  if (events_.now() < Instant(1ms * options_.upgrade_ms)) {
+    hello.program = std::max(hello.version, kNewestVersion - 1);
+  }
   return hello;
 }
 

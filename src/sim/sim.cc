@@ -28,8 +28,11 @@
 #include "sim/placement_probes.h"
 #include "sim/pubsub_load.h"
 #include "sim/queue_load.h"
+#include "sim/rolling_upgrade.h"
 #include "sim/scope_load.h"
 #include "sim/script_text_load.h"
+#include "sim/tenant_drill.h"
+#include "sim/tenant_load.h"
 #include "sim/versions.h"
 #include "sim/workload.h"
 #include "sim/zone_check.h"
@@ -94,8 +97,8 @@ class World final : private Audience {
   void fail(const char* invariant, const std::string& why) {
     cluster_.fail(Failure::kSafety, invariant, why);
   }
-  // Versions cannot follow a keyspace table that goes back in a recovery.
-  bool tracks_versions() const { return !features_.lost_table(); }
+  // Versions cannot follow a keyspace table that goes back in a recovery, or the drop of `fast`.
+  bool tracks_versions() const { return !features_.lost_table() && options_.key_limit_kb == 0; }
   bool tracks_merges() const { return options_.merge_clients > 0 && tracks_versions(); }
   void form_apart();
   void start_all();
@@ -123,12 +126,14 @@ class World final : private Audience {
   LeaderHomes homes_{features_.caller()};
   Healing healing_{features_.caller(), operator_};
   Liveness liveness_{features_.caller(), nemesis_};
+  TenantLoad tenants_{features_.caller()};
+  RollingUpgrade upgrade_{cluster_};
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{&workload_,    &queues_,     &pubsub_,     &free_load_,
-                                  &merges_,      &leases_,     &operator_,   &cluster_load_,
-                                  &probes_,      &corruption_, &scope_load_, &script_texts_,
-                                  &expiry_load_, &homes_,      &healing_};
+  const std::vector<Load*> loads_{
+      &workload_,    &queues_,       &pubsub_,  &free_load_,  &merges_,     &leases_,
+      &operator_,    &cluster_load_, &probes_,  &corruption_, &scope_load_, &script_texts_,
+      &expiry_load_, &homes_,        &healing_, &tenants_,    &upgrade_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -184,6 +189,7 @@ Outcome World::run() {
     form_apart();
   }
   start_all();
+  tenants_.prepare();
   if (options_.placed == 2) {
     operator_.place_keyspaces();
   }
@@ -231,6 +237,7 @@ Outcome World::run() {
   features_.check([this](Caller& caller, const BackupFile& file) {
     tracks_merges() ? merges_.check_restored(caller, file) : void();
   });
+  auto drilled = run_tenant_drill(features_.caller());
   if (options_.forwarding != 0) {
     check_forwarding(features_.caller());
     check_lower_bound(features_.caller());
@@ -245,6 +252,7 @@ Outcome World::run() {
   healing_.run_history();
   Outcome outcome;
   tell(outcome);
+  outcome.counts.merge(drilled);
   return outcome;
 }
 

@@ -455,6 +455,26 @@ Options draw_healing_run(std::uint64_t seed) {
   return options;
 }
 
+Options draw_tenant_run(std::uint64_t seed) {
+  auto options = draw_placed_run(seed);
+  Draw draw(chance_of(seed, "tenant run"));
+  options.tenants = options.partitions = 1;
+  options.clients = options.subscribers = options.consumers = options.catalog_clients = 0;
+  options.lose_majority_ms = options.corrupt_ms = options.preview = 0;
+  options.forwarding = draw.maybe(60, {1});
+  if (options.forwarding == 0) {
+    options.placed = options.heal_ms = options.absence_ms = 0;
+    options.nodes = options.spares + 3;
+  }
+  options.key_limit_kb = draw.maybe(65, {64});
+  options.limited_nodes = draw.of({0, 1, 2});
+  options.upgrade_ms = draw.maybe(20, {2'000, 3'500});
+  options.backup_ms = draw.maybe(15, {1'500});
+  options.request_timeout_ms = draw.of({700, 1'000});  // the clients wait for one second
+  options.slice_us = draw.of({10, 2000});
+  return options;
+}
+
 Options draw_liveness_run(std::uint64_t seed) {
   Options options;
   options.seed = seed;

@@ -293,6 +293,7 @@ std::string simulator_options_help() {
              "--set load=placed does so with placement, and load=forwarded with forwarding too.\n"
              "--set load=healing does so with either, and with nodes that stay down for long.\n"
              "--set load=liveness does so for permanent faults and distant nodes.\n"
+             "--set load=tenants does so for keyspaces with their own limits, and full nodes.\n"
              "--set corner=NAME replaces them with one of these corner cases: {}",
              fmt::join(sim::corner_names(), ", "));
 }
