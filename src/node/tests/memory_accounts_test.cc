@@ -123,6 +123,7 @@ TEST_F(SharedWorkMemory, ALeaderlessFetchWaitsForItsTurn) {
   EXPECT_EQ(start(second, "GET k"), 1U);
   EXPECT_EQ(second.last().size(), 2U);
   EXPECT_TRUE(receives(second, 5 * kMega));
+  EXPECT_TRUE(receives(first, 10 * kMega));
   EXPECT_FALSE(cluster.node(1).node->uses_work_memory());
 }
 
