@@ -7,6 +7,8 @@
 
 #include <array>
 
+#include "net/shared_payloads.h"
+
 namespace kvorum::net {
 namespace {
 
@@ -87,6 +89,36 @@ TEST(PeerQueue, OneVeryLongPayloadIsNoBacklog) {
   EXPECT_EQ(queue.backlog(), 0U);
   ::close(ends[0]);
   ::close(ends[1]);
+}
+
+TEST(PeerQueue, LeaderlessRowsArriveInParts) {
+  const dynamo::RowList rows{{"a", "first"}, {"b", "second"}};
+  const auto arrive = [&rows](ByteView payload, const dynamo::RowList& in_frame) {
+    dynamo::Message message;
+    message.rows = in_frame;
+    Bytes stream;
+    wire::encode_part(payload.substr(0, 3), payload.size(), stream);
+    wire::encode_part(payload.substr(3), payload.size(), stream);
+    wire::encode_dynamo(message, stream);
+    wire::FrameParser parser;
+    parser.feed(stream);
+    const auto frame = parser.next();
+    EXPECT_TRUE(!frame || std::get<dynamo::Message>(frame->value()).rows == rows);
+    return frame.has_value();
+  };
+  EXPECT_TRUE(arrive(rows.bytes(), {}));
+  EXPECT_FALSE(arrive(rows.bytes(), rows));
+  EXPECT_FALSE(arrive(rows.bytes() + "x", {}));
+}
+
+TEST(SharedPayloads, EqualOnesShareTheirMemoryWhileInUse) {
+  SharedPayloads payloads;
+  auto first = payloads.intern("one");
+  EXPECT_EQ(payloads.intern("one"), first);
+  EXPECT_EQ(*payloads.intern("two"), "two");
+  EXPECT_EQ(first.use_count(), 1);
+  first.reset();
+  EXPECT_EQ(*payloads.intern("one"), "one");
 }
 
 TEST(PeerQueue, PartsThatDoNotFitEndTheStream) {
