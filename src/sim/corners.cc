@@ -96,6 +96,10 @@ constexpr Corner kCommonCorners[] = {
      "other_percent=10 disk_mean_us=5000 delay_mean_us=2000 loss_ppm=10000 checkpoint_ms=50 "
      "log_keep_kb=1 crash_ms=300 power_percent=100 cut_ms=500 fault_for_ms=300 "
      "faults_end_ms=6000"},
+    // Every write needs permits, while messages are lost and nodes fail.
+    {"write-permits",
+     "clients=8 operations=1500 keys=4 think_us=20000 pipeline=4 once_percent=40 write_window_kb=4 "
+     "request_timeout_ms=500 loss_ppm=10000 crash_ms=1500 pause_ms=1500 faults_end_ms=6000"},
     // Writes time out while their entries are in the log.
     {"timeouts",
      "clients=8 operations=1500 keys=2 think_us=20000 once_percent=0 request_timeout_ms=300 "

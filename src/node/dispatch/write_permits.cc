@@ -111,6 +111,10 @@ RequestPtr WritePermits::make_gate(Pending& pending, const Command& command) {
        request.kind != kForwarded)) {
     return nullptr;
   }
+  if (pending.row != nullptr && pending.row->has(cmd::kWrite) && !pending.row->has(cmd::kDenyOom) &&
+      !pending.is_once) {
+    return nullptr;  // what frees memory is never refused
+  }
   const auto& membership = deps_.cluster.membership;
   const auto partition = request.receipt().partition;
   const auto* const keyspace = deps_.cluster.metadata.keyspace_of(partition);

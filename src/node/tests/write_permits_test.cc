@@ -68,6 +68,7 @@ TEST_F(WritePermitsTest, AWriteWithoutAPermitHasNoEffect) {
           StartsWith("-OOM node 2 has no memory for another large write to keyspace 'main'"), "0"));
   EXPECT_THAT(client.packet({"WATCH k", "MULTI", large_, "EXEC", "EXISTS k"}),
               ElementsAre("OK", "OK", "QUEUED", StartsWith("-OOM"), "0"));
+  EXPECT_EQ(client.ask("DEL " + std::string(10'000, 'k')), "0");
   EXPECT_THAT(client.ask("KV.ONCE 7 1 " + large_), StartsWith("-UNKNOWN"));
   cluster_.intercept = nullptr;
   EXPECT_EQ(client.ask("KV.ONCE 7 1 " + large_), "OK");
