@@ -24,6 +24,7 @@ struct KeyMemory : PlacementFixture {
     start(
         count,
         [this](Options& options) {
+          options.main.partitions = partitions;
           options.key_memory_limit = options.self.value() == small ? kLimit : 100 * kLimit;
         },
         version);
@@ -57,6 +58,7 @@ struct KeyMemory : PlacementFixture {
   }
 
   std::uint32_t small = 1;
+  std::uint32_t partitions = 1;
   int written = 0;
 };
 
@@ -162,6 +164,7 @@ TEST_F(KeyMemory, ALeaderlessScriptIsRefusedIfItCreatesItsKey) {
 }
 
 TEST_F(KeyMemory, OnlyAPartitionsReplicasLimitIt) {
+  partitions = 4;
   begin(4);
   place();
   const auto elsewhere = std::ranges::find_if(
@@ -179,6 +182,7 @@ TEST_F(KeyMemory, OnlyAPartitionsReplicasLimitIt) {
 }
 
 TEST_F(KeyMemory, OnlyTheLargestKeyspaceEvictsForAFullFollower) {
+  partitions = 4;
   begin(3);
   shrink(1);
   make_cache();
