@@ -539,7 +539,14 @@ bool Table::restore(ByteView key, std::uint64_t print, const std::optional<Bytes
   }
   head.cold = 0;
   head.used = 1;
-  repack(slot, head, row);
+  head.row_bytes = static_cast<std::uint32_t>(stored->size()) & 0x7fffffff;
+  row.siblings.clear();  // repack() would hold two more copies of a long value
+  count(slot, false);
+  slot.block = std::make_unique_for_overwrite<char[]>(sizeof head + key.size() + stored->size());
+  slot.set(head);
+  key.copy(slot.block.get() + sizeof head, key.size());
+  stored->copy(slot.block.get() + sizeof head + key.size(), stored->size());
+  count(slot, true);
   laps_ = 0;
   return true;
 }

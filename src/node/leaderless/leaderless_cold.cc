@@ -27,7 +27,7 @@ void Leaderless::hurry(store::Batch& batch) {
   }
   const auto partitions = std::exchange(in_a_hurry_, {});
   // Each step takes at least one row, however long. The next eviction names the others again.
-  const auto limit = journal_.batched_bytes() + 2 * plan_.checkpoint_bytes;
+  const auto limit = 2 * plan_.checkpoint_bytes;
   for (const auto id : partitions) {
     if (auto* table = core_->table(id); table != nullptr && journal_.batched_bytes() < limit) {
       journal_.hurry(id, *table, {hurried_rows_, plan_.checkpoint_bytes / partitions.size()},
