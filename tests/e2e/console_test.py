@@ -1,33 +1,16 @@
-"""The web console in Chromium, on real clusters.
-
-Screenshots go to the folder that KVORUM_SCREENSHOTS names, else to build/console-screenshots.
-"""
+"""The web console in Chromium, on real clusters."""
 
 import http.server
 import json
-import os
 import re
-import shutil
-import tempfile
 import threading
 import unittest
 
-from harness import Cluster, run, wait_for
+from console_harness import MARKUP, ConsoleTest
+from harness import run, wait_for
 
 from http_test import ask
 from zoned_nodes import ZonedNodes
-
-from selenium import webdriver
-from selenium.common.exceptions import WebDriverException
-from selenium.webdriver.chrome.service import Service
-from selenium.webdriver.common.by import By
-from selenium.webdriver.support.expected_conditions import alert_is_present
-from selenium.webdriver.support.select import Select
-
-SHOTS = os.environ.get("KVORUM_SCREENSHOTS") or os.path.join(
-    os.path.dirname(os.path.abspath(__file__)), "..", "..", "build", "console-screenshots")
-WIDTHS = {"phone": 375, "desktop": 1280}
-MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>'
 
 
 class OtherSite(http.server.BaseHTTPRequestHandler):
@@ -42,107 +25,7 @@ class OtherSite(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Console(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        profile = tempfile.mkdtemp(prefix="kvorum-chromium-")
-        cls.addClassCleanup(shutil.rmtree, profile, ignore_errors=True)
-        options = webdriver.ChromeOptions()
-        options.binary_location = shutil.which("chromium")
-        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-                     "--hide-scrollbars", f"--user-data-dir={profile}"):
-            options.add_argument(flag)
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        cls.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")),
-                                      options=options)
-        cls.addClassCleanup(cls.driver.quit)
-
-    def setUp(self):
-        self.cluster = Cluster()
-        self.addCleanup(self.cluster.destroy)
-        self.addCleanup(self.driver.get, "about:blank")
-        self.driver.get_log("browser")
-        self.resize(WIDTHS["desktop"], 1000)
-
-    def origin(self, node):
-        return f"http://127.0.0.1:{self.cluster.base + 2000 + node - 1}"
-
-    def open(self, node=1, health="healthy"):
-        self.driver.get(f"{self.origin(node)}/console")
-        self.expect("#health", health)
-
-    def resize(self, width, height):
-        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
-            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
-
-    def shoot(self, name):
-        """Saves the whole page at both widths, and checks that it needs no sideways scrolling."""
-        os.makedirs(SHOTS, exist_ok=True)
-        for device, width in WIDTHS.items():
-            self.resize(width, 400)
-            size = self.driver.execute_script(
-                "const page = document.scrollingElement;"
-                "return [page.scrollWidth, page.scrollHeight]")
-            self.resize(width, size[1])
-            self.driver.save_screenshot(os.path.join(SHOTS, f"{name}-{device}.png"))
-            self.assertLessEqual(size[0], width, f"{name} on a {device}")
-            clipped = self.driver.execute_script(
-                "return [...document.querySelectorAll('.scroll:has(.stacking)')]"
-                ".filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.innerText)")
-            self.assertEqual(clipped, [], f"{name} on a {device}")
-
-    def find(self, selector):
-        return self.driver.find_element(By.CSS_SELECTOR, selector)
-
-    def texts(self, selector):
-        return self.driver.execute_script(
-            "return [...document.querySelectorAll(arguments[0])].map((one) => one.textContent)",
-            selector)
-
-    def expect(self, selector, *patterns):
-        """Waits until the texts of the selected elements match the patterns, one each."""
-        def matches():
-            texts = self.texts(selector)
-            if len(texts) != len(patterns) or not all(map(re.search, patterns, texts)):
-                raise OSError(f"found {texts}")
-            return True
-        wait_for(matches, f"{patterns} in {selector}")
-
-    def click(self, selector):
-        def clicked():
-            try:
-                self.find(selector).click()
-            except WebDriverException as error:
-                raise OSError(error.msg) from error
-            return True
-        wait_for(clicked, f"a click on {selector}")
-
-    def fill(self, form=":is(#login, #inspector)", **fields):
-        for name, value in fields.items():
-            field = self.find(f"{form} [name={name}]")
-            if field.tag_name == "select":
-                Select(field).select_by_value(str(value))
-            else:
-                field.clear()
-                field.send_keys(value)
-
-    def request(self, button, outcome, **fields):
-        self.fill(**fields)
-        self.click(button)
-        self.expect("#receipts li:first-child .badge", outcome)
-
-    def answer(self, button, question, accept):
-        """Presses a button that must ask first."""
-        self.click(button)
-        dialog = wait_for(lambda: alert_is_present()(self.driver), "a question")
-        self.assertRegex(dialog.text, question)
-        dialog.accept() if accept else dialog.dismiss()
-        self.expect("#receipts li:first-child .badge", "OK" if accept else "cancelled")
-
-    def fault(self, link, button):
-        self.click(f"[data-link='{link}'] text")
-        self.click(button)
-
+class Console(ConsoleTest):
     def metric(self, node, name, **labels):
         wanted = ",".join(f'{label}="{value}"' for label, value in labels.items())
         text = ask(self.cluster, node, "GET", "/metrics").body.decode()
@@ -161,7 +44,8 @@ class Console(unittest.TestCase):
         self.expect("#faults code", "cut 1 2", "cut 1 3")
         self.request("#write", "OK", known=keyspace, key="cart:7", via=1, value="apples")
         self.request("#write", "OK", via=2, value="pears")
-        self.expect("#replicas .value", "apples", "pears", "pears")
+        self.expect("#replicas .value", "apples", "pears")
+        self.expect("#replicas h3", "^Node 1$", "^Nodes 2, 3$")
         self.expect("#agreement", "replicas differ")
 
     def test_writes_on_both_sides_of_a_cut_become_siblings_and_converge(self):
@@ -181,15 +65,15 @@ class Console(unittest.TestCase):
         self.fault("1 2", "#heal")
         self.expect("#faults code", "cut 1 3")
         self.click("#heal-all")
-        self.expect("#replicas .badge", *["2 siblings"] * 3)
-        self.expect("#replicas .value", *["apples", "pears"] * 3)
+        self.expect("#replicas .badge", "2 siblings")
+        self.expect("#replicas .value", "apples", "pears")
         self.expect("#vectors tbody tr", *[r"n1:\d+ n2:\d+ equal"] * 3)
         self.request("#read", "siblings")
         self.expect("#health", "healthy")
         self.shoot("siblings")
         self.request("#write", "OK", value="both", level="all")
         self.expect("#receipts li:first-child .fields", "asked all.*replicas 3")
-        self.expect("#replicas .value", *["both"] * 3)
+        self.expect("#replicas .value", "both")
         self.expect("#agreement", "replicas agree")
         self.expect(".meter tr.bad")
 
@@ -257,7 +141,7 @@ class Console(unittest.TestCase):
         self.open(2)
         self.diverge("fast")
         self.click("#heal-all")
-        self.expect("#replicas .value", *["pears"] * 3)
+        self.expect("#replicas .value", "pears")
         self.expect("#conflicts .value", "apples")
         self.shoot("conflict")
 
@@ -274,7 +158,7 @@ class Console(unittest.TestCase):
             client.ask("HINCRBY", "cart:7", "tea", node)
         self.click("#heal-all")
         self.request("#read", "OK", known="carts", key="cart:7")
-        self.expect("#replicas .value", *['"tea": "3"'] * 3)
+        self.expect("#replicas .value", '"tea": "3"')
         self.expect("#entries tbody tr", *["avalue"] * 2, *["bvalue"] * 2,
                     "teatotal1n1.*1, 2, 3", "teatotal2n2.*1, 2, 3")
         self.expect("#conflicts .record", *["[ab]: .* lost to "] * 2)
@@ -314,12 +198,12 @@ class Console(unittest.TestCase):
         self.cluster.ask(1, "HSET", "hash", "name", MARKUP)
         self.open()
         self.request("#read", "OK", key=MARKUP)
-        self.expect(".value", *[re.escape(MARKUP + r"\xe2\x80\xae")] * 4)
+        self.expect(".value", *[re.escape(MARKUP + r"\xe2\x80\xae")] * 2)
         self.request("#read", "OK", key="hash")
-        self.expect("#replicas .value", *['^{"name": "<img'] * 3)
+        self.expect("#replicas .value", '^{"name": "<img')
         self.fill(key="binary")
         self.click("#inspect")
-        self.expect("#replicas .record", *[r"^\\xff\\x00.*binary · start of 10,000 bytes"] * 3)
+        self.expect("#replicas .record", r"^\\xff\\x00.*binary · start of 10,000 bytes")
         self.shoot("text")
         self.assertEqual((self.driver.title, self.texts("main img, main script")),
                          ("kvorum node 1", []))
@@ -342,11 +226,11 @@ class Console(unittest.TestCase):
             self.cluster.ask(1, command, key, *arguments)
             self.request("#read", "OK", key=key)
             self.expect("#replicas .value, #receipts li:first-child .value",
-                        *[f"^{re.escape(text)}$"] * 4)
+                        *[f"^{re.escape(text)}$"] * 2)
             self.expect("#receipts li:first-child .value + small", *[key] * (key != "string"))
             if key != "string":
                 self.expect("#replicas .value + small",
-                            *[f"^{key} · {2 if key == 'list' else 1} element"] * 3)
+                            f"^{key} · {2 if key == 'list' else 1} element")
 
     def test_a_page_of_another_origin_can_neither_act_nor_frame(self):
         site = http.server.ThreadingHTTPServer(("127.0.0.1", 0), OtherSite)
@@ -380,7 +264,7 @@ class Console(unittest.TestCase):
         self.fill(user="shop", password="one\n")
         self.expect("#health", "restricted")
         self.request("#write", "OK", key="shop:1", value="hidden")
-        self.expect("#replicas .value", *["hidden"] * 3)
+        self.expect("#replicas .value", "hidden")
         self.shoot("restricted")
         self.request("#read", "failed", key="other")
         self.expect("#key-note", "NOPERM")
@@ -416,12 +300,12 @@ class Console(unittest.TestCase):
         self.fill("#browser", filter="h[\n")
         self.expect("#key-list td", re.escape(r'"h[\xff\n"'), "hash", "none", "2 fields")
         self.click("#key-list button")
-        self.expect("#replicas .elements span", *['"a": "1"', '"b": "2"'] * 3)
+        self.expect("#replicas .elements span", '"a": "1"', '"b": "2"')
         self.shoot("collection")
         self.fill("#browser", filter="", known="fast")
         self.expect("#key-list td", "cart", "string", "none", r"^5\sB$")
         self.click("#key-list button")
-        self.expect("#replicas .value", *["pears"] * 3)
+        self.expect("#replicas .value", "pears")
 
     def test_the_browser_lists_only_keys_that_the_user_may_read(self):
         self.cluster.ask(1, "MSET", "shop:1", "v", "log:1", "v", "secret", "v")
@@ -463,11 +347,13 @@ class Console(unittest.TestCase):
             for _ in range(40):
                 client.ask("GET", "page:1")
             client.ask("SET", "lock:1", "me", "NX")
+            client.ask("GET", "other")
         self.open()
         self.click("#tabs [data-tab=policies]")
         self.expect("#advice .answer", "^Set 1 policy to save")
         self.expect("#advice .suggestion h3", "page:.*try bounded:1s", "lock:.*keep its level")
-        self.expect("#advice .suggestion:last-child .notice.warn", "used as locks")
+        self.expect("#advice-rest .suggestion", "used as locks")
+        self.expect("#advice .warn")
         self.click("#advice summary")
         self.shoot("advice")
         self.assertLess(self.find("#advice").rect["y"], self.find("#keyspace-policies").rect["y"])
@@ -475,6 +361,35 @@ class Console(unittest.TestCase):
         self.click("#prefixes-form .primary")
         self.expect("#prefixes-list tbody tr", "mainpage:bounded:1")
         self.assertFalse(self.find("#account").is_displayed(), "the cluster has no users")
+
+    def test_the_advisor_warns_of_locks_that_are_read_at_a_weak_level(self):
+        self.cluster.ask(1, "KV.POLICY", "SET", "main", "lock:", "prefix")
+        self.cluster.ask(1, "SET", "lock:1", "me", "NX")
+        self.cluster.ask(1, "GET", "lock:1")
+        self.open()
+        self.click("#tabs [data-tab=policies]")
+        self.expect("#advice-report .suggestion", "lock:.*check its level.*Warning: .* as locks")
+
+    def test_the_list_of_keys_follows_the_changes_of_the_inspector(self):
+        self.open()
+        self.click("#tabs [data-tab=keys]")
+        self.expect("#browser-note", "No keys match")
+        self.request("#write", "OK", key="new", value="v")
+        self.expect("#key-list code", "new")
+        self.click("#tabs [data-tab=cluster]")
+        self.answer("#delete", "Delete", True)
+        self.click("#tabs [data-tab=keys]")
+        self.expect("#key-list code")
+
+    def test_a_stalled_disk_is_named_once(self):
+        leader = self.cluster.leader()
+        node = leader % 3 + 1
+        self.open(leader)
+        self.cluster.ask(node, "KV.FAULT", "disk", node, "30s")
+        self.cluster.ask(leader, "SET", "k", "v")
+        self.expect(f"#node-list [data-node='{node}'] .badge", "^disk stalled$")
+        self.shoot("stalled")
+        self.cluster.kill(node)
 
     def test_unused_databases_are_folded_away(self):
         for name in ("db3", "db4"):
@@ -504,11 +419,10 @@ class Console(unittest.TestCase):
         self.fill("#rates", node=3)
         self.expect(".graph:last-child .legend", "p50 –", "p99 –")
         self.assertRegex(self.find(".graph:last-child path").get_attribute("d"), r"^M\d+ \d+")
-        self.expect("#resource-list [data-node='2'] .usage",
-                    r"Process memory.*iB of", "Data in memory.*iB of", "keys.*iB of",
-                    "Clients.*B of", "Work in progress.*B of", r"Disk.*iB of")
-        self.expect("#resource-list .meter:first-child .usage", r"maxmemory.* of 64\sMiB")
-        self.expect("#resource-list [data-keyspace=cache]", r"(?s)noeviction.* of 8.*0 keys")
+        self.expect("#resource-list [data-node='2'] .usage", *[r"B of .*iB \(\d+%\)"] * 6)
+        self.expect("#resource-list [data-node='3']", "no report")
+        self.expect("#limit-list tbody tr", r"^cache.* of 8\sMiB.*noeviction0$",
+                    r"^Shared limit.* of 64\sMiB", "^main.*of the shared limit")
         self.shoot("load")
 
     def test_it_says_when_a_node_is_down_and_recovers(self):
@@ -538,10 +452,10 @@ class Console(unittest.TestCase):
         self.cluster.members("wait", 4)
         self.open(4)
         self.expect("#node-list [data-node='4']", "zoneeastholds0 of 1")
-        self.expect("#placement td", "main", "1", "0–16383", "node [123]", "100", "MiB",
+        self.expect("#placed-partitions td", "main", "1", "0–16383", "node [123]", "100", "MiB",
                     r"^1 \(east\) 2 \(west\) 3 \(north\) $")
         self.request("#write", "OK", key="0", value="forwarded")
-        self.expect("#replicas", "(?s)(forwarded.*){3}")
+        self.expect("#replicas", "^Nodes 1, 2, 3forwarded")
         self.click("#tabs [data-tab=keys]")
         self.expect("#browser-note", r"[1-9]\d* keys")
         self.shoot("placed-keys")
@@ -553,16 +467,17 @@ class Console(unittest.TestCase):
                     "db1.*replicas=3 scope=partition")
         self.shoot("placed-policies")
         self.click("#tabs [data-tab=cluster]")
-        self.expect("#placement td:first-child", "main", "db1")
+        self.expect("#placement-list td:first-child", "main", "db1")
         self.shoot("placed-databases")
         self.cluster.ask(1, "KV.KEYSPACE", "DROP", "db1")
         self.cluster.ask(1, "CONFIG", "SET", "replica-move-rate", "64kb")
         self.cluster.members("remove", 1, "--no-wait")
-        self.expect("#placement .warn", r"1 \(east\) leaving", r"4 \(east\) arriving")
+        self.expect("#placement-list .warn", r"1 \(east\) leaving", r"4 \(east\) arriving")
         self.shoot("placed-move")
         self.cluster.kill(2)
         self.cluster.kill(3)
-        self.expect("#placement .bad", "none", "2 .* unreachable", "3 .* unreachable")
+        self.expect("#placement-list .bad", "1 without leader",
+                    "2 .* unreachable", "3 .* unreachable")
         self.click("#tabs [data-tab=keys]")
         self.click("#search")
         self.expect("#browser-note", "Slots 0-16383 have no leader")

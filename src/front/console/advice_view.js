@@ -40,7 +40,8 @@ import { editPolicy } from "./policy_view.js";
  * @property {AdviceRow[]} rows
  */
 
-const MAX_WARNED_PREFIXES = 5;
+const MAX_FIRST_ENTRIES = 2;  // of suggestions, and of prefixes at risk
+const NEVER_STALE = ["linearizable", "lease", "quorum", "all"];
 const COLUMNS = ["Keyspace", "Prefix", "Level", "Reads", "Local", "Writes", "Samples",
   "Stale if local", "By mean / max", "Saved per read", "Conflicts"];
 
@@ -60,33 +61,57 @@ function tableRow(row) {
   return html("tr", cells.map((cell) => html("td", cell)));
 }
 
+// Otherwise the warnings only say what a weaker level would risk, and need no action.
+/** @type {(row: AdviceRow) => boolean} */
+const isAtRisk = ({ command, level, conflicts }) =>
+  !command && (conflicts > 0 || (level !== null && !NEVER_STALE.includes(level)));
+
+// The warnings of "other keys" cover the whole keyspace, so they include those of its prefixes.
+/** @type {(row: AdviceRow, rows: AdviceRow[]) => AdviceRow} */
+function withoutRepeats(row, rows) {
+  if (row.prefix !== null || row.command) {
+    return row;
+  }
+  /** @type {(warning: string) => string} */
+  const kindOf = (warning) => warning.replace(/\(.*?\)|\d+/g, "");
+  const shown = rows.filter((one) => one !== row && one.keyspace === row.keyspace)
+    .flatMap(({ warnings }) => warnings.map(kindOf));
+  return { ...row, warnings: row.warnings.filter((warning) => !shown.includes(kindOf(warning))) };
+}
+
 /** @type {(row: AdviceRow) => HTMLElement} */
 function entry(row) {
   return html("article.tile.suggestion",
     html("h3", row.keyspace, prefixOf(row),
       html("small", `${(row.wait_share_ppm / 1e4).toFixed(1)}% of the waiting time`),
-      row.command ? badge("good", `try ${row.suggested_level}`) : badge("", "keep its level")),
+      row.command ? badge("good", `try ${row.suggested_level}`)
+        : isAtRisk(row) ? badge("warn", "check its level") : badge("", "keep its level")),
     row.command && [
       html("p", html("code", row.command), " ", html("button", {
         type: "button", "data-keyspace": row.keyspace, "data-prefix": row.prefix ?? "",
         "data-level": row.suggested_level,
       }, "Use this")),
       html("p.hint", `Stale reads: ${row.stale}. Evidence: ${row.evidence}.`)],
-    row.warnings.map((warning) =>
-      html("p.notice.warn", html("strong", "Warning:"), ` ${warning}.`)));
+    row.warnings.map((warning) => (isAtRisk(row)
+      ? html("p.notice.warn", html("strong", "Warning:"), ` ${warning}.`)
+      : html("p.hint", `Note: ${warning}.`))));
 }
 
 /** @type {(report: AdviceReport) => void} */
 function showReport({ summary, rows, notes, nodes, silent_nodes: silent, ...totals }) {
-  const entries = rows.filter((row) => row.command || row.warnings.length > 0);
-  const first = [...entries.filter((row) => row.top),
-    ...entries.filter((row) => !row.command).slice(0, MAX_WARNED_PREFIXES)];
+  const entries = rows.map((row) => withoutRepeats(row, rows))
+    .filter((row) => row.command || row.warnings.length > 0);
+  const first = [entries.filter((row) => row.top), entries.filter(isAtRisk)]
+    .flatMap((list) => list.slice(0, MAX_FIRST_ENTRIES));
+  const rest = entries.filter((row) => !first.includes(row));
+  const more = rest.filter((row) => row.command || isAtRisk(row)).length;
+  render(byId("advice-more"), more > 0 && `${more} more with a suggestion or a warning`);
   render(byId("advice-report"), html("p.answer", summary), html("div.tiles", first.map(entry)),
     html(silent.length > 0 ? "p.notice.bad" : "p.hint",
       `Observed ${plural(totals.requests, "request")} in ${duration(totals.observed_ms * 1000)} ` +
       `on ${nodes.length} of ${plural(nodes.length + silent.length, "node")}. `, notes.join(" ")));
   render(byId("advice-rest"),
-    html("div.tiles", entries.filter((row) => !first.includes(row)).map(entry)),
+    html("div.tiles", rest.map(entry)),
     html("div.scroll", stackingTable(COLUMNS, rows.map(tableRow))));
   byId("advice-details").hidden = rows.length === 0;
 }

@@ -16,6 +16,7 @@ import { bindKeyspaceField, showKeyspaceField } from "./keyspace_field.js";
 
 const PAGE_KEYS = 50;  // a page ends with the response that reaches this number
 const MAX_NAME_CHARACTERS = 200;
+const MAX_NAMED_RANGES = 4;
 const HOUR_MS = 3600000;
 /** @type {Record<string, string>} */
 const ELEMENT_NOUNS = { hash: "field", set: "member", zset: "member" };
@@ -69,8 +70,11 @@ function pageNote() {
 }
 
 function skippedNote() {
-  return page.skipped.size > 0 && html("span.error",
-    ` Slots ${[...page.skipped].join(", ")} have no leader, so their keys are not listed.`);
+  const ranges = [...page.skipped];
+  const more = ranges.splice(MAX_NAMED_RANGES).length;
+  return ranges.length > 0 && html("span.error", ` Slots ${ranges.join(", ")}`,
+    more > 0 && ` and ${plural(more, "more range")}`,
+    " have no leader, so their keys are not listed.");
 }
 
 function showPage() {
@@ -81,6 +85,10 @@ function showPage() {
   }
   render(byId("key-list"), keys.length > 0 && html("div.rows",
     table(["Key", "Type", "TTL", "Size"], keys.map(([key, listed]) => keyRow(key, listed)))));
+  showPager();
+}
+
+function showPager() {
   render(byId("browser-note"), page && [pageNote(), skippedNote()]);
   byId("stop-search").hidden = !page?.isLoading;
   byId("previous-page").toggleAttribute("disabled", starts.length < 2);
@@ -88,16 +96,29 @@ function showPage() {
 }
 
 // The slot ranges of the searched keyspace's partitions that would make a request fail.
-const unavailableSlots = () => placement
-  .filter(({ keyspace, leader }) => keyspace === search.keyspace && !leader)
-  .map(({ first_slot: first, last_slot: last }) => `${first}-${last}`);
+// Adjacent ranges are joined.
+function unavailableSlots() {
+  /** @type {number[][]} */
+  const ranges = [];
+  for (const { keyspace, leader, first_slot: first, last_slot: last } of placement) {
+    if (keyspace === search.keyspace && !leader) {
+      ranges.push([ranges.at(-1)?.[1] === first - 1 ? ranges.pop()[0] : first, last]);
+    }
+  }
+  return ranges.map((range) => range.join("-"));
+}
 
 // Each request examines a limited number of keys, so a sparse match takes many of them.
-async function loadPage() {
+// A reload leaves the old list in place until the first response, which keeps its scroll position.
+async function loadPage(isReload = false) {
   page = { keys: new Map(), cursor: starts.at(-1), isLoading: true, skipped: new Set() };
   const mine = page;
   const isWanted = () => page === mine && mine.isLoading;
-  showPage();
+  if (isReload) {
+    showPager();
+  } else {
+    showPage();
+  }
   while (isWanted()) {
     const skip = unavailableSlots();
     skip.forEach((slots) => mine.skipped.add(slots));
@@ -129,10 +150,12 @@ function startSearch() {
   loadPage();
 }
 
-// Lists the first keys when the browser is opened for the first time.
+// Lists the first keys when the browser is opened for the first time, and later reloads the page.
 export function showBrowser() {
   if (page === null) {
     startSearch();
+  } else {
+    loadPage(true);
   }
 }
 

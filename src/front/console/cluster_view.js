@@ -1,7 +1,9 @@
 // The nodes, the placement, and the ordered partitions of this page's node.
 
 import { consoleUrl } from "./api.js";
-import { badge, byId, durations, html, plural, render, size, stackingTable, table } from "./dom.js";
+import {
+  badge, byId, count, durations, html, plural, render, row, size, stackingTable, table,
+} from "./dom.js";
 
 /** @type {Record<string, string>} */
 const ALARMS = {
@@ -24,6 +26,8 @@ const isReady = (node) => node.reads === "ready" && node.writes === "ready";
 const idsOf = (list) => (list === "-" ? [] : list.split("+").map(Number));
 /** @type {(partition: PlacedPartition) => number[]} */
 const holdersOf = ({ resident, leaving }) => [resident, leaving].flatMap(idsOf);
+/** @type {(partition: PlacedPartition) => boolean} */
+const isMoving = ({ arriving, leaving }) => [arriving, leaving].flatMap(idsOf).length > 0;
 
 // Before cluster version 6, nodes send no reports, and only their links are known.
 /** @type {(cluster: Cluster, node: ClusterNode) => boolean} */
@@ -80,14 +84,15 @@ function nodeTile(cluster, node) {
   const peer = cluster.status.peers.find((one) => one.peer === node.id);
   const lag = Math.max(node.lag, peer?.lag ?? 0);
   const held = cluster.placement.filter((one) => holdersOf(one).includes(node.id));
-  return tile(badge(isReady(node) ? "good" : "bad", reason),
+  return tile(badge(isReady(node) ? "good" : "bad", ALARMS[reason] ?? reason),
     html("dl", zone,
       cluster.placement.length > 0 && [html("dt", "holds"),
         html("dd", `${held.length} of ${cluster.placement.length} placed`)],
       html("dt", "leads"), html("dd", plural(node.leads, "partition")),
       html("dt", "lag"), html("dd", `${lag} ${lag === 1 ? "entry" : "entries"}`),
       requests(node, "read"), requests(node, "write")),
-    alarmsOf(node).map((alarm) => badge("bad", ALARMS[alarm] ?? alarm)));
+    alarmsOf(node).filter((alarm) => alarm !== reason)
+      .map((alarm) => badge("bad", ALARMS[alarm] ?? alarm)));
 }
 
 /** @type {(cluster: Cluster, partition: PartitionStatus) => HTMLElement} */
@@ -103,36 +108,61 @@ function partitionRow(cluster, partition) {
   ].map((cell) => html("td", cell)));
 }
 
-/** @type {(cluster: Cluster, id: number, move?: string) => Content} */
-function replicaBadge(cluster, id, move) {
-  const node = cluster.nodes.find((one) => one.id === id);
-  const parts = [id, node?.zone && `(${node.zone})`, move, !node?.reporting && "unreachable"];
-  const tone = !node?.reporting ? "bad" : move ? "warn" : "";
-  return [badge(tone, parts.filter(Boolean).join(" ")), " "];
+// A badge for each node that has any of the partitions, with their number unless it has all.
+/** @type {(cluster: Cluster, partitions: PlacedPartition[]) => Content} */
+function replicaBadges(cluster, partitions) {
+  return /** @type {const} */ (["resident", "leaving", "arriving"]).map((state) => {
+    const ids = partitions.flatMap((partition) => idsOf(partition[state]));
+    return [...new Set(ids)].sort((a, b) => a - b).map((id) => {
+      const node = cluster.nodes.find((one) => one.id === id);
+      const held = ids.filter((one) => one === id).length;
+      const move = state !== "resident" && state;
+      const parts = [id, node?.zone && `(${node.zone})`, held < partitions.length && `×${held}`,
+        move, !node?.reporting && "unreachable"];
+      const tone = !node?.reporting ? "bad" : move ? "warn" : "";
+      return [badge(tone, parts.filter(Boolean).join(" ")), " "];
+    });
+  });
+}
+
+// The keys and bytes of a partition are unknown while none of its replicas reports.
+/** @type {(partitions: PlacedPartition[]) => string[]} */
+function totalsOf(partitions) {
+  return /** @type {const} */ ([["keys", count], ["bytes", size]]).map(([field, format]) => {
+    const known = partitions.map((one) => one[field]).filter((value) => value !== undefined);
+    return known.length === 0 ? "?"
+      : (known.length < partitions.length ? "≥\u00a0" : "") + format(known.reduce((a, b) => a + b));
+  });
+}
+
+/** @type {(cluster: Cluster, name: string) => HTMLElement} */
+function keyspaceRow(cluster, name) {
+  const partitions = cluster.placement.filter(({ keyspace }) => keyspace === name);
+  const withoutLeader = partitions.filter(({ leader }) => !leader).length;
+  return row(html("code", name),
+    [partitions.length,
+      withoutLeader > 0 && [" ", badge("bad", `${withoutLeader} without leader`)]],
+    ...totalsOf(partitions), replicaBadges(cluster, partitions));
 }
 
 /** @type {(cluster: Cluster, placed: PlacedPartition) => HTMLElement} */
-function placementRow(cluster, placed) {
-  return html("tr", [
-    placed.keyspace, placed.partition, `${placed.first_slot}–${placed.last_slot}`,
-    placed.leader ? `node ${placed.leader}` : badge("bad", "none"),
-    placed.keys?.toLocaleString("en") ?? "?", placed.bytes === undefined ? "?" : size(placed.bytes),
-    [idsOf(placed.resident).map((id) => replicaBadge(cluster, id)),
-      idsOf(placed.leaving).map((id) => replicaBadge(cluster, id, "leaving")),
-      idsOf(placed.arriving).map((id) => replicaBadge(cluster, id, "arriving"))],
-  ].map((cell) => html("td", cell)));
-}
+const placedRow = (cluster, placed) => row(
+  html("code", placed.keyspace), placed.partition, `${placed.first_slot}–${placed.last_slot}`,
+  placed.leader ? `node ${placed.leader}` : badge("bad", "none"),
+  ...totalsOf([placed]), replicaBadges(cluster, [placed]));
 
 /** @type {(cluster: Cluster) => void} */
 export function showPlacement(cluster) {
-  const count = cluster.keyspaces.filter(({ replicas }) => replicas).length;
-  const moves = cluster.placement.filter(({ arriving, leaving }) =>
-    [arriving, leaving].flatMap(idsOf).length > 0).length;
-  render(byId("placement-note"), plural(count, "placed keyspace"),
+  const names = [...new Set(cluster.placement.map(({ keyspace }) => keyspace))];
+  const moves = cluster.placement.filter(isMoving).length;
+  render(byId("placement-note"), plural(names.length, "placed keyspace"),
     moves > 0 && `, ${plural(moves, "partition")} moving`);
-  render(byId("placement-list"), count > 0 && stackingTable(
+  render(byId("placement-list"), names.length > 0 && stackingTable(
+    ["Keyspace", "Partitions", "Keys", "Size", "Nodes (× partitions, if not all)"],
+    names.map((name) => keyspaceRow(cluster, name))));
+  render(byId("placed-partitions"), stackingTable(
     ["Keyspace", "Partition", "Slots", "Leader", "Keys", "Size", "Nodes"],
-    cluster.placement.map((placed) => placementRow(cluster, placed))));
+    cluster.placement.map((placed) => placedRow(cluster, placed))));
 }
 
 /** @type {(cluster: Cluster) => void} */

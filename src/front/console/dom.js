@@ -35,7 +35,10 @@ export function svg(tag, attributes, ...children) {
 /** @type {(tone: string, text: string) => HTMLElement} */
 export const badge = (tone, text) => html(`span.badge.${tone}`, text);
 
-/** @type {(head: string[], rows: Content) => HTMLElement} */
+/** @type {(...cells: Content[]) => HTMLElement} */
+export const row = (...cells) => html("tr", cells.map((cell) => html("td", cell)));
+
+/** @type {(head: Content[], rows: Content) => HTMLElement} */
 export function table(head, rows) {
   return html("table", html("thead", html("tr", head.map((name) => html("th", name)))),
     html("tbody", rows));
@@ -44,8 +47,8 @@ export function table(head, rows) {
 // On a narrow screen, each row becomes a block whose cells carry the names of their columns.
 /** @type {(head: string[], rows: HTMLElement[]) => HTMLElement} */
 export function stackingTable(head, rows) {
-  for (const row of rows) {
-    [...row.children].forEach((cell, i) => cell.setAttribute("data-label", head[i]));
+  for (const { children } of rows) {
+    [...children].forEach((cell, i) => cell.setAttribute("data-label", head[i]));
   }
   const element = table(head, rows);
   element.className = "stacking";
@@ -104,8 +107,10 @@ export function duration(usec) {
 export const durations = (first, second) =>
   `${duration(first)} / ${duration(second)}`.replace(/\u00a0(\w+)( \/ .*\u00a0\1)$/, "$2");
 
-/** @type {(count: number, noun: string) => string} */
-export const plural = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+/** @type {(number: number) => string} */
+export const count = (number) => number.toLocaleString("en");
+/** @type {(number: number, noun: string) => string} */
+export const plural = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;
 
 /** @type {(bytes: number) => string} */
 export function size(bytes) {

@@ -113,16 +113,25 @@ function valueOf(record) {
 const signatureOf = ({ versions, vector }) =>
   JSON.stringify(versions.map((one) => ({ ...one, type: "", vector: one.entries && vector })));
 
-/** @type {(replica: Replica, signatures: string[]) => HTMLElement} */
-function replicaTile(replica, signatures) {
-  const { node, error, versions } = replica;
+// Replicas with the same content, or the same error, share a tile.
+/** @type {(replicas: Replica[]) => Replica[][]} */
+function groupsOf(replicas) {
+  const ids = replicas.map((replica) => replica.error ?? signatureOf(replica));
+  return [...new Set(ids)].map((id) => replicas.filter((_, i) => ids[i] === id));
+}
+
+/** @type {(equal: Replica[], signatures: string[]) => HTMLElement} */
+function replicaTile(equal, signatures) {
+  const [replica] = equal;
+  const { error, versions } = replica;
+  const nodes = `Node${equal.length > 1 ? "s" : ""} ${equal.map(({ node }) => node).join(", ")}`;
   const live = versions?.filter(({ deleted }) => !deleted).length;
   const group = signatures.length > 1 && !error
     ? `group${signatures.indexOf(signatureOf(replica)) % 3}` : "";
-  return html(`article.tile.${group}`, { "data-node": node },
-    html("h3", `Node ${node}`, error ? badge("bad", "no answer")
+  return html(`article.tile.${group}`,
+    html("h3", nodes, error ? badge("bad", "no answer")
       : live > 1 && badge("warn", plural(live, "sibling"))),
-    error ? html("p.hint", error === "down" ? "The link to this node is down." : error)
+    error ? html("p.hint", error === "down" ? "The link is down." : error)
       : versions.length === 0 ? html("p.absent", "no such key")
         : versions.map((record) => html("div.record", valueOf(record),
           !record.entries && html("small", "version ", versionOf(record.version)))));
@@ -135,7 +144,7 @@ function showReplicas({ replicas, conflicts }) {
   render(byId("agreement"), signatures.length > 1 ? badge("warn", "replicas differ")
     : answered.length === replicas.length ? badge("good", "replicas agree")
       : badge("bad", `${answered.length} of ${replicas.length} replicas answered`));
-  render(byId("replicas"), replicas.map((replica) => replicaTile(replica, signatures)));
+  render(byId("replicas"), groupsOf(replicas).map((equal) => replicaTile(equal, signatures)));
   render(byId("vectors"), vectorTable(answered));
   render(byId("entries"), entryTable(answered));
   render(byId("conflicts"), conflicts.length > 0 && [
@@ -298,7 +307,8 @@ export function resetInspector() {
   render(byId("receipts"));
 }
 
-export function bindInspector() {
+/** @type {(onWrite: () => void) => void} */
+export function bindInspector(onWrite) {
   keyFields.keyspace.value = savedInUrl("keyspace") ?? "main";
   keyFields.key.value = savedInUrl("key") ?? "";
   bindKeyspaceField(keyFields, () => {
@@ -311,8 +321,12 @@ export function bindInspector() {
     event.preventDefault();
     if (keyFields.key.form.reportValidity()) {
       inspect();
-      await request(event.submitter.getAttribute("value"));
+      const method = event.submitter.getAttribute("value");
+      await request(method);
       inspect();
+      if (method !== "GET") {
+        onWrite();
+      }
     }
   });
 }

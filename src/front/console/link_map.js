@@ -1,13 +1,16 @@
-// The map of nodes and links, and the fault controls of the selected link.
+// The nodes and links as a map, or as a table if they are many, and the fault controls of the
+// selected link.
 
 import { call } from "./api.js";
-import { byId, duration, fieldsOf, html, render, svg } from "./dom.js";
+import { byId, duration, fieldsOf, html, render, row, setOptions, svg, table } from "./dom.js";
+import { namedFirst } from "./keyspace_field.js";
 
 /** @typedef {{node: ClusterNode, x: number, y: number}} Point */
 
 const WIDTH = 360;
-const MAX_NODES_WITH_ALL_LABELS = 5;
+const MAX_NODES_ON_MAP = 5;
 
+const keyspaceChoice = /** @type {HTMLSelectElement} */ (byId("leaders-of"));
 /** @type {?string} */
 let selected = null;  // "1 2"
 /** @type {?Cluster} */
@@ -34,8 +37,8 @@ function rulesOf(cluster, a, b) {
     [`${a} ${b}`, `${b} ${a}`].includes(`${x} ${y}`));
 }
 
-// Returns the tone and the label of a link.
-/** @type {(cluster: Cluster, a: number, b: number) => [string, string]} */
+// Returns the tone and the label of a link, and its round-trip time if the label shows it.
+/** @type {(cluster: Cluster, a: number, b: number) => [string, string, number?]} */
 function linkState(cluster, a, b) {
   const ends = cluster.links.filter(({ from, to }) =>
     (from === a && to === b) || (from === b && to === a));
@@ -54,8 +57,34 @@ function linkState(cluster, a, b) {
   if (times.length === 0) {
     return cluster.staleness.length > 0 ? ["warn", "silent"] : ["good", "up"];
   }
-  return [rules.length > 0 ? "warn" : "good", duration(Math.min(...times))];
+  const usec = Math.min(...times);
+  return [rules.length > 0 ? "warn" : "good", duration(usec), usec];
 }
+
+/** @type {(cluster: Cluster, a: number, b: number) => Attributes} */
+function linkAttributes(cluster, a, b) {
+  const id = `${a} ${b}`;
+  const [tone, label] = linkState(cluster, a, b);
+  return {
+    class: `link ${tone}${id === selected ? " selected" : ""}`, "data-link": id,
+    "aria-label": `Link between nodes ${a} and ${b}: ${label}`,
+    ...(cluster.fault_injection && { role: "button", tabindex: 0 }),
+  };
+}
+
+// The nodes that lead a partition of the chosen keyspace.
+/** @type {(cluster: Cluster) => Set<number>} */
+function leadersOf({ keyspaces, placement, status }) {
+  const { first_partition: first, partitions, replicas } =
+    keyspaces.find(({ name }) => name === keyspaceChoice.value) ?? {};
+  return new Set((replicas ? placement : status.partitions)
+    .filter(({ partition }) => partition >= first && partition < first + partitions)
+    .map(({ leader }) => leader));
+}
+
+/** @type {(node: ClusterNode, leaders: Set<number>) => string} */
+const nodeClass = ({ id, reporting }, leaders) =>
+  `node${reporting ? "" : " unknown"}${leaders.has(id) ? " leads" : ""}`;
 
 // How far along the link from the i-th to the j-th node its label is. Labels must not overlap.
 /** @type {(count: number, i: number, j: number) => number} */
@@ -68,34 +97,55 @@ function labelShare(count, i, j) {
 
 /** @type {(cluster: Cluster, from: Point, to: Point, share: number) => SVGElement} */
 function drawLink(cluster, from, to, share) {
-  const id = `${from.node.id} ${to.node.id}`;
-  const [tone, label] = linkState(cluster, from.node.id, to.node.id);
+  const attributes = linkAttributes(cluster, from.node.id, to.node.id);
+  const [, label] = linkState(cluster, from.node.id, to.node.id);
   const line = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
   const [x, y] = [from.x + (to.x - from.x) * share, from.y + (to.y - from.y) * share];
   const width = 18 + 7.5 * label.length;
-  const name = `Link between nodes ${from.node.id} and ${to.node.id}: ${label}`;
-  const hasLabel = cluster.nodes.length <= MAX_NODES_WITH_ALL_LABELS || id === selected ||
-    rulesOf(cluster, from.node.id, to.node.id).length > 0;
-  return svg("g", {
-    class: `link ${tone}${id === selected ? " selected" : ""}`, "data-link": id, "aria-label": name,
-    ...(cluster.fault_injection && { role: "button", tabindex: 0 }),
-  },
-  svg("title", {}, name),
-  svg("line", { class: "target", ...line }),
-  svg("line", { class: "wire", ...line }),
-  hasLabel && svg("rect", { x: x - width / 2, y: y - 11, width, height: 22, rx: 11 }),
-  hasLabel && svg("text", { x, y }, label));
+  return svg("g", attributes,
+    svg("title", {}, attributes["aria-label"]),
+    svg("line", { class: "target", ...line }),
+    svg("line", { class: "wire", ...line }),
+    svg("rect", { x: x - width / 2, y: y - 11, width, height: 22, rx: 11 }),
+    svg("text", { x, y }, label));
 }
 
-/** @type {(cluster: Cluster, point: Point) => SVGElement} */
-function drawNode(cluster, { node, x, y }) {
-  const leads = node.leads > 0;
+/** @type {(cluster: Cluster, point: Point, leaders: Set<number>) => SVGElement} */
+function drawNode(cluster, { node, x, y }, leaders) {
   const isHome = node.id === cluster.home;
-  return svg("g", { class: `node${node.reporting ? "" : " unknown"}${leads ? " leads" : ""}` },
+  return svg("g", { class: nodeClass(node, leaders) },
     svg("title", {}, `Node ${node.id}${isHome ? ", which serves this page" : ""}`),
     isHome && svg("circle", { class: "ring", cx: x, cy: y, r: 26 }),
     svg("circle", { cx: x, cy: y, r: 21 }),
     svg("text", { x, y }, node.id));
+}
+
+/** @type {(cluster: Cluster, leaders: Set<number>) => SVGElement} */
+function drawMap(cluster, leaders) {
+  const points = place(cluster.nodes);
+  const height = Math.max(...points.map(({ y }) => y)) + 30;
+  const links = points.flatMap((from, i) => points.slice(i + 1).map((to, gap) =>
+    drawLink(cluster, from, to, labelShare(points.length, i, i + gap + 1))));
+  return svg("svg", { viewBox: `0 0 ${WIDTH} ${height}` },
+    links, points.map((point) => drawNode(cluster, point, leaders)));
+}
+
+/** @type {(cluster: Cluster, a: number, b: number) => HTMLElement} */
+function linkCell(cluster, a, b) {
+  const attributes = linkAttributes(cluster, a, b);
+  const [tone, label, usec] = linkState(cluster, a, b);
+  return html("span", { ...attributes, title: attributes["aria-label"] },
+    usec !== undefined ? (usec / 1000).toFixed(usec < 9950 ? 1 : 0)
+      : tone === "unknown" ? "?" : label.split(" ")[0]);
+}
+
+// Each link appears once, in the row of its higher node.
+/** @type {(cluster: Cluster, leaders: Set<number>) => HTMLElement} */
+function linkTable(cluster, leaders) {
+  const columns = cluster.nodes.slice(0, -1).map(({ id }) => id);
+  return html("div.scroll", table(["", ...columns], cluster.nodes.map((node) => row(
+    html("span", { class: nodeClass(node, leaders) }, node.id),
+    ...columns.map((id) => id < node.id && linkCell(cluster, id, node.id))))));
 }
 
 /** @type {(cluster: Cluster) => string} */
@@ -113,12 +163,12 @@ function hint(cluster) {
 /** @type {(cluster: Cluster) => void} */
 export function showLinks(cluster) {
   shown = cluster;
-  const points = place(cluster.nodes);
-  const height = Math.max(...points.map(({ y }) => y)) + 30;
-  const links = points.flatMap((from, i) => points.slice(i + 1).map((to, gap) =>
-    drawLink(cluster, from, to, labelShare(points.length, i, i + gap + 1))));
-  render(byId("map"), svg("svg", { viewBox: `0 0 ${WIDTH} ${height}` },
-    links, points.map((point) => drawNode(cluster, point))));
+  const ordered = namedFirst(cluster.keyspaces).filter(({ core }) => core === "ordered");
+  setOptions(keyspaceChoice, ordered.map(({ name }) => [name, name]));
+  keyspaceChoice.parentElement.hidden = ordered.length === 0;
+  const fitsMap = cluster.nodes.length <= MAX_NODES_ON_MAP;
+  render(byId("link-unit"), "round-trip time", !fitsMap && " in ms");
+  render(byId("map"), (fitsMap ? drawMap : linkTable)(cluster, leadersOf(cluster)));
   render(byId("link-title"), hint(cluster));
   byId("link-form").hidden = !cluster.fault_injection || !selected;
   render(byId("faults"), cluster.faults.length > 0 && [
@@ -150,6 +200,7 @@ function select(event) {
 }
 
 export function bindLinks() {
+  keyspaceChoice.addEventListener("change", () => showLinks(shown));
   byId("map").addEventListener("click", select);
   byId("map").addEventListener("keydown", select);
   byId("cut").addEventListener("click", () => inject(`cut ${selected}`));

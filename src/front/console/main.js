@@ -44,14 +44,18 @@ function showHealth(tone, text) {
   render(byId("health"), text);
 }
 
+function refreshKeys() {
+  if (!main.hidden && openTab() === "keys") {
+    showBrowser();
+  }
+}
+
 function restartPollers() {
   byId("tabs").hidden = main.hidden;
   for (const [tab, pollers] of Object.entries(POLLERS)) {
     pollers.forEach((one) => (!main.hidden && tab === openTab() ? one.start() : one.stop()));
   }
-  if (!main.hidden && openTab() === "keys") {
-    showBrowser();
-  }
+  refreshKeys();
 }
 
 // `mode` is "live", "down" or "restricted".
@@ -176,7 +180,7 @@ byId("account").addEventListener("click", () => {
 bindLinks();
 bindStaleness();
 bindAdvice();
-bindInspector();
+bindInspector(refreshKeys);
 bindBrowser();
 bindRates();
 bindPolicies();

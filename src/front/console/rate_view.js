@@ -29,8 +29,8 @@ function momentsOf(nodes) {
 }
 
 function showGraphs() {
-  const width = byId("rates").querySelector("h2").clientWidth;
-  if (samples === null || width === 0) {
+  const width = parseInt(getComputedStyle(byId("graphs")).gridTemplateColumns);
+  if (samples === null || !width) {
     return;
   }
   const nodes = [...new Set(samples.map(({ node }) => node))].sort((a, b) => a - b);

@@ -1,71 +1,59 @@
 // The memory and disk space that the keyspaces and nodes use, beside their limits.
 
-import { badge, byId, html, render, size, svg } from "./dom.js";
+import { badge, byId, count, html, render, row, size, stackingTable } from "./dom.js";
 
 const NEARLY_FULL = 0.9;
+const NODE_COLUMNS = ["Node", "Process memory", "Data in memory", "Of that, keys", "Clients",
+  "Work in progress", "File system"];
 
-// Without a limit there is no bar.
-/** @type {(label: string, used: number, limit?: number, isAlarm?: boolean) => HTMLElement} */
-function usage(label, used, limit, isAlarm) {
-  const share = limit ? Math.min(used / limit, 1) : 0;
-  const tone = isAlarm ? "bad" : share >= NEARLY_FULL ? "warn" : "good";
-  return html(`div.usage.${tone}`, html("span.hint", label),
-    html("span", size(used), limit ? ` of ${size(limit)}` : ", no limit"),
-    limit > 0 && svg("svg",
-      { class: "bar", viewBox: "0 0 100 8", preserveAspectRatio: "none", "aria-hidden": "true" },
-      svg("rect", { class: "track", width: 100, height: 8 }),
-      svg("rect", { width: Math.max(100 * share, 0.5).toFixed(1), height: 8 })));
-}
-
-/** @type {(node: ClusterNode) => Content} */
-function nodeUsage(node) {
-  if (node.memory_dataset === undefined) {
-    return node.reporting > 0 && html("p.hint", "This node's release does not report its usage.");
+/** @type {(used?: number, limit?: number, isAlarm?: boolean) => Content} */
+function usage(used, limit, isAlarm) {
+  if (used === undefined) {
+    return "–";
   }
-  return [
-    node.memory_resident > 0 &&
-      usage("Process memory", node.memory_resident, node.memory_share ?? node.memory_total),
-    usage("Data in memory", node.memory_dataset, node.memory_budget,
-      node.alarms.includes("above-budget")),
-    node.memory_keys !== undefined && [
-      usage("Of that, keys", node.memory_keys, node.memory_keys_limit),
-      usage("Clients", node.memory_clients, node.memory_clients_limit),
-      usage("Work in progress", node.memory_work, node.memory_work_limit)],
-    node.disk_total > 0 && usage("Disk (whole file system)", node.disk_total - node.disk_free,
-      node.disk_total, node.alarms.includes("disk-full"))];
+  const tone = isAlarm ? "bad" : limit > 0 && used >= NEARLY_FULL * limit ? "warn" : "";
+  return html(`span.usage.${tone}`, size(used), " ",
+    html("small", limit ? `of ${size(limit)} (${Math.floor(100 * used / limit)}%)` : "no limit"));
 }
 
-/** @type {(limit: KeyspaceLimit) => string} */
-function evictions({ evicted_keys: count }) {
-  return `${count.toLocaleString("en-US")} ${count === 1 ? "key" : "keys"} evicted`;
+/** @type {(node: ClusterNode) => HTMLElement} */
+function nodeRow(node) {
+  const cells = node.memory_dataset === undefined
+    ? html("td", { colspan: NODE_COLUMNS.length - 1 }, node.reporting
+      ? "This node's release does not report its usage." : badge("bad", "no report"))
+    : [usage(node.memory_resident || undefined, node.memory_share ?? node.memory_total),
+      usage(node.memory_dataset, node.memory_budget, node.alarms.includes("above-budget")),
+      usage(node.memory_keys, node.memory_keys_limit),
+      usage(node.memory_clients, node.memory_clients_limit),
+      usage(node.memory_work, node.memory_work_limit),
+      usage(node.disk_total ? node.disk_total - node.disk_free : undefined, node.disk_total,
+        node.alarms.includes("disk-full"))].map((cell) => html("td", cell));
+  return html("tr", { "data-node": node.id }, html("td", `Node ${node.id}`), cells);
 }
 
-/** @type {(cluster: Cluster) => Content} */
-function sharedLimit({ shared_limit: shared, limits }) {
-  return shared.shared_maxmemory > 0 && html("div.meter", html("h3", "Shared limit"),
-    usage(`maxmemory, ${shared.shared_maxmemory_policy}`, shared.shared_used_memory,
-      shared.shared_maxmemory),
-    limits.filter((one) => one.scope === "shared" && one.used_memory + one.evicted_keys > 0)
-      .map((one) => html("p.hint",
-        `${one.keyspace}: ${size(one.used_memory)}, ${evictions(one)}`)));
-}
-
-/** @type {(limit: KeyspaceLimit) => Content} */
-function ownLimit(limit) {
-  return html("div.meter", { "data-keyspace": limit.keyspace },
-    html("h3", `Keyspace ${limit.keyspace}`),
-    usage(`maxmemory, ${limit.maxmemory_policy}`, limit.used_memory, limit.maxmemory,
-      limit.maxmemory > 0 && limit.used_memory >= limit.maxmemory),
-    html("p.hint", evictions(limit)));
+// The keyspaces with a limit of their own, then the shared limit and those that use it.
+/** @type {(cluster: Cluster) => HTMLElement[]} */
+function limitRows({ shared_limit: shared, limits }) {
+  const own = limits.filter(({ scope }) => scope === "own").map((one) =>
+    row(html("code", one.keyspace), usage(one.used_memory, one.maxmemory), one.maxmemory_policy,
+      count(one.evicted_keys)));
+  if (!shared.shared_maxmemory) {
+    return own;
+  }
+  const sharing = limits.filter((one) =>
+    one.scope === "shared" && one.used_memory + one.evicted_keys > 0);
+  return [...own,
+    row("Shared limit", usage(shared.shared_used_memory, shared.shared_maxmemory),
+      shared.shared_maxmemory_policy, count(sharing.reduce((n, one) => n + one.evicted_keys, 0))),
+    ...sharing.map((one) => row(html("code", one.keyspace),
+      html("span.usage", size(one.used_memory), " ", html("small", "of the shared limit")),
+      one.maxmemory_policy, count(one.evicted_keys)))];
 }
 
 /** @type {(cluster: Cluster) => void} */
 export function showResources(cluster) {
-  const { nodes, limits } = cluster;
-  render(byId("resource-list"),
-    sharedLimit(cluster),
-    limits.filter((one) => one.scope === "own").map(ownLimit),
-    nodes.map((node) => html("div.meter", { "data-node": node.id },
-      html("h3", `Node ${node.id}`, !node.reporting && badge("bad", "no report")),
-      nodeUsage(node))));
+  const limits = limitRows(cluster);
+  render(byId("limit-list"),
+    limits.length > 0 && stackingTable(["Keyspace", "Used", "Policy", "Evicted keys"], limits));
+  render(byId("resource-list"), stackingTable(NODE_COLUMNS, cluster.nodes.map(nodeRow)));
 }
