@@ -4,6 +4,8 @@
 #include <map>
 #include <set>
 
+#include "access/cluster_rules.h"
+
 namespace kvorum::access {
 namespace {
 
@@ -11,6 +13,11 @@ Selector common_selector(const Selector& a, const Selector& b) {
   Selector common;
   common.commands = a.commands & b.commands;
   common.databases = common_databases(a.databases, b.databases);
+  for (const auto& command : cluster_commands()) {
+    if (grants(a, command) && grants(b, command)) {
+      common.command_rules.push_back('+' + Bytes(command.name));
+    }
+  }
   for (const auto* selector : {&a, &b}) {
     for (const auto& [place, argument] : selector->first_arguments) {
       if (const ByteView args[] = {{}, argument};
@@ -44,8 +51,12 @@ Selector common_selector(const Selector& a, const Selector& b) {
 }
 
 bool same_selector(const Selector& a, const Selector& b) {
-  return a.commands == b.commands && a.first_arguments == b.first_arguments &&
-         a.channels == b.channels && a.databases == b.databases &&
+  const auto is_granted_alike = [&](const ClusterCommand& command) {
+    return grants(a, command) == grants(b, command);
+  };
+  return a.commands == b.commands && std::ranges::all_of(cluster_commands(), is_granted_alike) &&
+         a.first_arguments == b.first_arguments && a.channels == b.channels &&
+         a.databases == b.databases &&
          std::equal(a.keys.begin(), a.keys.end(), b.keys.begin(), b.keys.end(),
                     [](const KeyPattern& x, const KeyPattern& y) {
                       return x.text == y.text && x.rights == y.rights;
@@ -86,6 +97,14 @@ User common_user(const User& a, const User& b) {
   return common;
 }
 
+void deny_cluster_commands(const User& a, const User& b, User& common) {
+  for (const auto& command : cluster_commands()) {
+    if (may_run(common, command) && !(may_run(a, command) && may_run(b, command))) {
+      common.selectors.front().command_rules.push_back('-' + Bytes(command.name));
+    }
+  }
+}
+
 }  // namespace
 
 Users intersect(const Users& a, const Users& b) {
@@ -93,7 +112,8 @@ Users intersect(const Users& a, const Users& b) {
   common.version = std::max(a.version, b.version);
   for (const auto& [name, user] : a.all) {
     if (const auto* other = b.find(name)) {
-      common.all.emplace(name, common_user(user, *other));
+      auto& both = common.all[name] = common_user(user, *other);
+      deny_cluster_commands(user, *other, both);
     }
   }
   return common;

@@ -1,7 +1,7 @@
 kvorum_library(model
   SOURCES command.cc entry.cc fault.cc history.cc keyspace.cc level.cc main_words.cc meta.cc
           members.cc peer_command.cc peer_ranking.cc placement.cc policy.cc provided_level.cc
-          receipt.cc spelling.cc conflict.cc eviction_policy.cc keyspace_limit.cc
+          receipt.cc slot_filter.cc spelling.cc conflict.cc eviction_policy.cc keyspace_limit.cc
           commands/table.cc node_zones.cc
           status/decode.cc status/info.cc status/text.cc
   DEPS base

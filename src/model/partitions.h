@@ -56,5 +56,8 @@ inline std::uint32_t first_slot(const Keyspace& keyspace, PartitionId id) {
 
 // The upper bits of a SCAN cursor are its slot (kv/machine.h).
 inline constexpr int kCursorSlotShift = 48;
+inline std::uint64_t first_cursor(Slot slot) {
+  return std::uint64_t{slot.value()} << kCursorSlotShift;
+}
 
 }  // namespace kvorum

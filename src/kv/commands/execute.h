@@ -116,7 +116,8 @@ class Trial {
 void read_sorted_keys(const Command& command, const ReadStep& step);
 
 // The reads that walk many rows (scan.cc).
-void read_keys(ByteView pattern, const ReadStep& step);
+void read_key_count(const Command& command, const ReadStep& step);
+void read_keys(const Command& command, const ReadStep& step);
 void read_scan(const Command& command, const ReadStep& step);
 // A SCAN that looks at COUNT keys, even beyond kScanRows.
 void read_full_page(const Command& command, const ReadStep& step);

@@ -393,11 +393,11 @@ void read_rest(const Command& command, const ReadStep& step) {
     case Op::kAsk:
       return ask(command, step);
     case Op::kKeys:
-      return read_keys(command.args[0], step);
+      return read_keys(command, step);
     case Op::kScan:
       return read_scan(command, step);
     case Op::kDbSize:
-      return step.reply.integer(static_cast<std::int64_t>(step.table.size()));
+      return read_key_count(command, step);
     case Op::kRandomKey:
       return random_key(command, step);
     case Op::kDump:

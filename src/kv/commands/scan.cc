@@ -9,15 +9,46 @@
 #include "kv/machine.h"
 #include "kv/memory_limit.h"
 #include "kv/storage/packed.h"
+#include "model/partitions.h"
+#include "model/slot_filter.h"
 
 namespace kvorum::kv {
 namespace {
 
-std::vector<const Row*> live_rows(const Table& table) {
-  std::vector<const Row*> rows;
-  rows.reserve(table.size());
-  for (std::uint64_t position = 0; position < Rows::kEnd;) {
+// The positions in the table at which a command can find keys.
+struct ScanRange {
+  explicit ScanRange(const Command& command) {
+    if (const auto slot = slot_filter_of(command)) {
+      begin = first_cursor(*slot);
+      end = first_cursor(slot->next());
+    }
+  }
+
+  // Rows::next_bucket(), without the rows beyond the range.
+  void next_bucket(const Table& table, std::uint64_t& position,
+                   std::vector<const Row*>& rows) const {
+    const auto before = rows.size();
     table.rows().next_bucket(position, rows);
+    if (position > end) {
+      rows.resize(before);
+    }
+  }
+
+  std::uint64_t begin = 0;
+  std::uint64_t end = Rows::kEnd;
+};
+
+std::size_t count_rows(const Command& command, const Table& table) {
+  const auto slot = slot_filter_of(command);
+  return slot ? table.rows().live_in(*slot) : table.size();
+}
+
+std::vector<const Row*> live_rows(const Command& command, const Table& table) {
+  std::vector<const Row*> rows;
+  rows.reserve(count_rows(command, table));
+  const ScanRange range(command);
+  for (auto position = range.begin; position < range.end;) {
+    range.next_bucket(table, position, rows);
   }
   std::erase_if(rows, [](const Row* row) {
     work::charge(work::kElementNs);
@@ -55,16 +86,21 @@ void reply_keys(const std::vector<const Row*>& rows, ReplyWriter& reply) {
 
 }  // namespace
 
-void read_keys(ByteView pattern, const ReadStep& step) {
-  auto rows = live_rows(step.table);
-  keep_matching(pattern, rows);
+void read_key_count(const Command& command, const ReadStep& step) {
+  step.reply.integer(static_cast<std::int64_t>(count_rows(command, step.table)));
+}
+
+void read_keys(const Command& command, const ReadStep& step) {
+  auto rows = live_rows(command, step.table);
+  keep_matching(command.args[0], rows);
+  rows.resize(std::min(rows.size(), max_listed_keys(command)));
   if (reserve_keys(step.table, rows)) {
     reply_keys(rows, step.reply);
   }
 }
 
 void read_sorted_keys(const Command& command, const ReadStep& step) {
-  auto rows = live_rows(step.table);
+  auto rows = live_rows(command, step.table);
   if (!command.args.empty()) {
     keep_matching(command.args[0], rows);
   }
@@ -98,14 +134,15 @@ struct Slice {
 
 Slice next_rows(const Command& command, const Table& table) {
   constexpr std::size_t kBytes = std::size_t{1} << 20;
-  auto position = static_cast<std::uint64_t>(command.number);
+  const ScanRange range(command);
+  auto position = std::max(static_cast<std::uint64_t>(command.number), range.begin);
   const auto count =
       static_cast<std::size_t>(std::clamp<std::int64_t>(command.number2, 1, kScanRows));
   Slice slice;
   std::size_t bytes = 0;
-  while (position < Rows::kEnd && slice.rows.size() < count && bytes < kBytes) {
+  while (position < range.end && slice.rows.size() < count && bytes < kBytes) {
     const auto before = slice.rows.size();
-    table.rows().next_bucket(position, slice.rows);
+    range.next_bucket(table, position, slice.rows);
     for (auto i = before; i < slice.rows.size(); ++i) {
       bytes += slice.rows[i]->key().size() +
                (command.op == Op::kDump ? table.value_bytes(*slice.rows[i]) : 0);
@@ -116,7 +153,7 @@ Slice next_rows(const Command& command, const Table& table) {
     return row->gone() ||
            (command.flags != 0 && static_cast<unsigned>(row->type()) + 1 != command.flags);
   });
-  slice.next = position < Rows::kEnd ? position : 0;
+  slice.next = position < range.end ? position : 0;
   return slice;
 }
 

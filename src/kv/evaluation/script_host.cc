@@ -20,6 +20,7 @@
 #include "model/copy_options.h"
 #include "model/keys.h"
 #include "model/limit_advice.h"
+#include "model/slot_filter.h"
 
 namespace kvorum::kv {
 namespace {
@@ -291,12 +292,12 @@ bool ScriptHost::admit_shebang() {
 }
 
 void ScriptHost::redirect_by_first_key(const Command& call) {
-  each_key(call, [this](ByteView key) {
-    if (std::exchange(runner_.may_redirect_, false) &&
-        !reaches(command_, scripts_.partition, slot_of(key))) {
-      runner_.failure_ = redirect_to(slot_of(key));
-    }
-  });
+  auto slot = slot_filter_of(call);
+  each_key(call, [&slot](ByteView key) { slot = slot ? slot : slot_of(key); });
+  runner_.may_redirect_ = !slot;
+  if (slot && !reaches(command_, scripts_.partition, *slot)) {
+    runner_.failure_ = redirect_to(*slot);
+  }
 }
 
 Result<void> ScriptHost::prepare(Command& command) {
@@ -317,7 +318,11 @@ Result<void> ScriptHost::prepare(Command& command) {
     ignores_maxmemory_ = true;
   }
   if (partitions_in_reach(command_) > 1) {
-    bool here = command.op != Op::kScan && !cmd::spec_of(command).has(cmd::kAllPartitions);
+    bool here = true;
+    if (command.op == Op::kScan || cmd::spec_of(command).has(cmd::kAllPartitions)) {
+      const auto slot = slot_filter_of(command);
+      here = slot && reaches(command_, scripts_.partition, *slot);
+    }
     each_key(command, [&](ByteView key) {
       here = here && reaches(command_, scripts_.partition, slot_of(key));
     });

@@ -265,6 +265,7 @@ class Rows {
 
   void count_gone(const KeyRef& ref, bool gone);  // keeps the number of live rows
   std::size_t live() const { return live_; }
+  std::size_t live_in(Slot slot) const { return table(slot).live(); }
   std::size_t memory_bytes() const { return memory_bytes_; }
   // An estimate of the part that would remain if all values were evicted. Deleted keys do not
   // count: like changed values, they wait only for the next checkpoint.

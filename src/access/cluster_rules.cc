@@ -1,0 +1,86 @@
+#include "access/cluster_rules.h"
+
+#include <algorithm>
+
+#include "base/ascii.h"
+
+namespace kvorum::access {
+namespace {
+
+using Use = ClusterCommand::Use;
+
+constexpr Categories kSlowCommand = bit(Category::kSlow);
+constexpr Categories kAdminCommand =
+    kSlowCommand | bit(Category::kAdmin) | bit(Category::kDangerous);
+constexpr ClusterCommand kClusterCommands[] = {
+    {"asking", bit(Category::kFast) | bit(Category::kConnection), Use::kDiscovery},
+    {"cluster|help", kSlowCommand, Use::kDiscovery},
+    {"cluster|info", kSlowCommand, Use::kDiscovery},
+    {"cluster|keyslot", kSlowCommand, Use::kDiscovery},
+    {"cluster|myid", kSlowCommand, Use::kDiscovery},
+    {"cluster|nodes", kSlowCommand, Use::kDiscovery},
+    {"cluster|shards", kSlowCommand, Use::kDiscovery},
+    {"cluster|slots", kSlowCommand, Use::kDiscovery},
+    {"cluster|myshardid", kSlowCommand},
+    {"cluster|replicas", kAdminCommand},
+    {"cluster|slaves", kAdminCommand},
+    {"cluster|countkeysinslot", kSlowCommand, Use::kKeys},
+    {"cluster|getkeysinslot", kSlowCommand, Use::kKeys},
+};
+
+ByteView parent_of(const ClusterCommand& command) {
+  return command.name.substr(0, command.name.find('|'));
+}
+
+bool is_in_category(const ClusterCommand& command, ByteView name) {
+  const auto category = parse_category(name);
+  return category ? (command.categories & bit(*category)) != 0 : name == "all";
+}
+
+// In the order of precedence between selectors.
+enum class Grant : std::uint8_t { kNone, kRemovedByName, kGiven };
+
+Grant grant_of(const Selector& selector, const ClusterCommand& command) {
+  auto grant = Grant::kNone;
+  for (const ByteView rule : selector.command_rules) {
+    const auto subject = rule.substr(1);
+    const bool adds = rule.starts_with('+');
+    if (subject == command.name || subject == parent_of(command)) {
+      grant = adds ? Grant::kGiven : Grant::kRemovedByName;
+    } else if (subject.starts_with('@') && is_in_category(command, subject.substr(1)) &&
+               (adds || grant == Grant::kGiven)) {
+      grant = adds ? Grant::kGiven : Grant::kNone;
+    }
+  }
+  return grant;
+}
+
+}  // namespace
+
+std::span<const ClusterCommand> cluster_commands() { return kClusterCommands; }
+
+const ClusterCommand* find_cluster_command(std::span<const ByteView> args) {
+  for (const auto& command : kClusterCommands) {
+    const auto parent = parent_of(command);
+    if (same_word(args[0], parent) &&
+        (parent == command.name ||
+         (args.size() > 1 && same_word(args[1], command.name.substr(parent.size() + 1))))) {
+      return &command;
+    }
+  }
+  return nullptr;
+}
+
+bool grants(const Selector& selector, const ClusterCommand& command) {
+  return grant_of(selector, command) == Grant::kGiven;
+}
+
+bool may_run(const User& user, const ClusterCommand& command) {
+  auto grant = Grant::kNone;
+  for (const auto& selector : user.selectors) {
+    grant = std::max(grant, grant_of(selector, command));
+  }
+  return grant == Grant::kGiven || (grant == Grant::kNone && command.use == Use::kDiscovery);
+}
+
+}  // namespace kvorum::access

@@ -1,0 +1,32 @@
+// What rules say about CLUSTER and ASKING. Only the Cluster port has these commands, so they are
+// not in the catalog.
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include "access/rules.h"
+
+namespace kvorum::access {
+
+struct ClusterCommand {
+  enum class Use : std::uint8_t {
+    // Cluster clients cannot work without it, so only a rule that names it takes it away.
+    kDiscovery,
+    kInspection,
+    kKeys,  // it needs the database too
+  };
+  ByteView name;  // as in rules
+  Categories categories = 0;
+  Use use = Use::kInspection;
+};
+
+std::span<const ClusterCommand> cluster_commands();
+// Null for other commands, and for unknown subcommands.
+const ClusterCommand* find_cluster_command(std::span<const ByteView> args);
+
+// Both ignore databases.
+bool grants(const Selector& selector, const ClusterCommand& command);
+bool may_run(const User& user, const ClusterCommand& command);
+
+}  // namespace kvorum::access
