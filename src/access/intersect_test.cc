@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "access/cluster_rules.h"
+
 namespace kvorum::access::intersect_test {
 namespace {
 
@@ -30,6 +32,20 @@ TEST(Intersect, ALoginMustSucceedInBothLists) {
         };
         EXPECT_EQ(accepts(intersect(list(a), list(b))), accepts(list(a)) && accepts(list(b)))
             << a << " | " << b << " | " << password;
+      }
+    }
+  }
+}
+
+TEST(Intersect, AClusterCommandMustBeAllowedByBothLists) {
+  const std::string lists[] = {"u +@all", "u +@all -cluster", "u +get", "u +get -cluster|slots",
+                               "u -cluster (+cluster|slots)"};
+  for (const auto& a : lists) {
+    for (const auto& b : lists) {
+      const auto common = intersect(list(a), list(b));
+      for (const auto& command : cluster_commands()) {
+        const auto in = [&](const Users& users) { return may_run(*users.find("u"), command); };
+        EXPECT_EQ(in(common), in(list(a)) && in(list(b))) << a << " | " << b << ' ' << command.name;
       }
     }
   }
