@@ -116,7 +116,7 @@ kvorum_library(node
           forwarding/forwarded_request.cc forwarding/host_selector.cc forwarding/hosted_lane.cc
           forwarding/lane_links.cc forwarding/module.cc forwarding/remote_lane.cc
           forwarding/hosted_wait.cc forwarding/remote_wait.cc
-          slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc
+          slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc slots/slot_query.cc
           planning/replica_moves.cc planning/spread.cc ordered/group_directory.cc
           ordered/placement_report.cc ordered/tombstones.cc placement/module.cc
           placement/replicas_change.cc placement/reporter.cc placement/retirement.cc
@@ -185,6 +185,7 @@ kvorum_library(node
         tests/partition_scope_test.cc tests/overlap_test.cc
         tests/waiting_requests_test.cc
         tests/cluster_port_test.cc tests/lanes_test.cc tests/placement_test.cc
+        tests/slot_keys_test.cc
         tests/placed_features_test.cc)
 
 kvorum_fuzz(lane_fuzz tests/lane_fuzz.cc node)

@@ -208,7 +208,14 @@ void AclCommand::dry_run(const Session& session, Args args, ReplyWriter& reply) 
   if (user == nullptr) {
     return reply.error({ErrorCode::kGeneric, with_word("User '{}' not found", args[2])});
   }
+  const auto report = [&](const Denial& denial) {
+    denial.reason == Denial::Reason::kNone ? reply.status("OK")
+                                           : reply.bulk(denial_text(denial, user->name, true));
+  };
   auto asked = args.subspan(3);
+  if (const auto* command = access::find_cluster_command(asked)) {
+    return report(authorizer_.denial_for(*user, *command));
+  }
   if (find_command(asked[0]) == nullptr) {
     return reply.error({ErrorCode::kGeneric, with_word("Command '{}' not found", asked[0])});
   }
@@ -221,11 +228,9 @@ void AclCommand::dry_run(const Session& session, Args args, ReplyWriter& reply) 
   if (!parsed) {
     return reply.error(parsed.error());
   }
-  const auto denial = needs_no_login(parsed->handler)
-                          ? Denial{}
-                          : authorizer_.denial_for(*user, session.keyspace, *parsed, asked);
-  denial.reason == Denial::Reason::kNone ? reply.status("OK")
-                                         : reply.bulk(denial_text(denial, user->name, true));
+  report(needs_no_login(parsed->handler)
+             ? Denial{}
+             : authorizer_.denial_for(*user, session.keyspace, *parsed, asked));
 }
 
 void AclCommand::denial_log(Args args, ReplyWriter& reply) {

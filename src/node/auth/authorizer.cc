@@ -57,6 +57,18 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
     const ByteView flush[] = {"FLUSHDB"};  // the port has one database
     return authorize(session, *parse(flush, {}), flush);
   }
+  return deny(session, denial);
+}
+
+Result<void> Authorizer::authorize(const Session& session, const access::ClusterCommand& command) {
+  if (command.use == access::ClusterCommand::Use::kKeys && !deps_.users.directory().is_known()) {
+    return tl::unexpected(users_unknown());
+  }
+  const auto denial = denial_for(*session.login.user, command);
+  return denial.reason == Denial::Reason::kNone ? Result<void>() : deny(session, denial);
+}
+
+Result<void> Authorizer::deny(const Session& session, const Denial& denial) {
   const auto object = printable(denial.object.substr(0, kShownWord));
   log_denial(session, denial.reason, session.transaction.is_open() ? "multi" : "toplevel", object);
   return tl::unexpected(denial_error(denial, session.login.user->name));
@@ -83,6 +95,21 @@ Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, con
     return {Denial::Reason::kCommand, parsed.spec->name};
   }
   return judge(user, parsed, args, selection(keyspace));
+}
+
+Denial Authorizer::denial_for(const access::User& user,
+                              const access::ClusterCommand& command) const {
+  if (!may_run(user, command)) {
+    return {Denial::Reason::kCommand, command.name};
+  }
+  const auto main = selection(KeyspaceId()).database();
+  const auto allows = [&](const access::Selector& selector) {
+    return grants(selector, command) && selector.databases.contains(main);
+  };
+  return command.use != access::ClusterCommand::Use::kKeys ||
+                 std::ranges::any_of(user.selectors, allows)
+             ? Denial()
+             : Denial{Denial::Reason::kDatabase, main.name};
 }
 
 void Authorizer::audit(const Session& session, Handler handler, Args args) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "access/cluster_rules.h"
 #include "access/rules.h"
 #include "kv/machine.h"
 #include "node/auth/denial_log.h"
@@ -45,11 +46,14 @@ class Authorizer {
   }
   // Every command of a client passes here, whatever prefix it has.
   Result<void> authorize(Session& session, const Parsed& parsed, Args args);
+  // The connection must have a user.
+  Result<void> authorize(const Session& session, const access::ClusterCommand& command);
   // Checks a forwarded command again, after it has been blocked.
   Result<void> authorize_hosted(const Session& lane, const Parsed& parsed, Args args) const;
   // Until all nodes can check permissions inside scripts, only unrestricted users may run them.
   Denial denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
                     Args args) const;
+  Denial denial_for(const access::User& user, const access::ClusterCommand& command) const;
   Selection selection(KeyspaceId keyspace) const { return {deps_.metadata.keyspaces(), keyspace}; }
   // Logs commands that change what other clients rely on, without values, rules or passwords.
   void audit(const Session& session, Handler handler, Args args);
@@ -64,6 +68,8 @@ class Authorizer {
   void log_script_denials(const Session& session, ByteView taken);
 
  private:
+  // Logs the denial, and returns its error.
+  Result<void> deny(const Session& session, const Denial& denial);
   void log_denial(const Session& session, Denial::Reason reason, ByteView context,
                   std::string object);
 

@@ -3,14 +3,23 @@
 #include <memory>
 #include <utility>
 
+#include "access/cluster_rules.h"
 #include "base/ascii.h"
 #include "node/commands/radius_store.h"
 #include "node/commands/subcommands.h"
 #include "node/session/connection_state.h"
 #include "node/session/immediate.h"
 #include "node/session/transaction.h"
+#include "node/slots/slot_query.h"
 
 namespace kvorum::node {
+namespace {
+
+tl::unexpected<Error> data_in_monitor() {
+  return fail(ErrorCode::kGeneric, "a connection in MONITOR mode cannot use data; send RESET");
+}
+
+}  // namespace
 
 void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   Pending pending{.request = nullptr,
@@ -156,9 +165,8 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
     auto own = session.door == Door::kSentinel ? sentinel_port_(session, args)
                                                : deps_.cluster_port.make_request(session, args);
     if (!own || *own != nullptr) {
-      return own.map([&](RequestPtr& request) {
-        pending.request = std::move(request);
-        enqueue(session, pending, {});
+      return own.and_then([&](RequestPtr& request) {
+        return admit_port_command(session, args, std::move(request), pending);
       });
     }
   }
@@ -176,6 +184,31 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
   }
   deps_.batch.end();
   return admit_command(session, call, pending);
+}
+
+Result<void> Dispatcher::admit_port_command(Session& session, Args args, RequestPtr request,
+                                            Pending& pending) {
+  const auto* known = session.door == Door::kCluster ? access::find_cluster_command(args) : nullptr;
+  if (known != nullptr) {
+    if (auto allowed = deps_.authorizer.authorize(session, *known); !allowed) {
+      return allowed;
+    }
+  }
+  if (known == nullptr || known->use != access::ClusterCommand::Use::kKeys) {
+    pending.request = std::move(request);
+    enqueue(session, pending, {});
+    return {};
+  }
+  if (session.client.monitors) {
+    return data_in_monitor();
+  }
+  return parse_slot_query(args, deps_.lanes.cluster.version).and_then([&](Command&& query) {
+    deps_.builder.limit(query);
+    return deps_.router.route(session, query, Wrappers()).map([&](RequestPtr&& routed) {
+      pending.request = std::move(routed);
+      enqueue(session, pending, query);
+    });
+  });
 }
 
 Result<void> Dispatcher::admit_queued(Session& session, const Invocation& call, Pending& pending) {
@@ -248,7 +281,7 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
   }
   note_parsed(session, *parsed, args, pending);
   if (session.client.monitors && !CommandFeed::is_allowed_in_monitor(*parsed->spec)) {
-    return fail(ErrorCode::kGeneric, "a connection in MONITOR mode cannot use data; send RESET");
+    return data_in_monitor();
   }
   deps_.feed.publish(session, args);
   if (PubSubHooks::intercepts(session, *parsed)) {

@@ -86,6 +86,9 @@ class Dispatcher {
   // Enqueues the request unless it returns an error, which also aborts an open transaction.
   // `controls`: the command controls the open transaction and is not a part of it.
   Result<void> admit(Session& session, const Invocation& call, bool controls, Pending& pending);
+  // For the own commands of the Sentinel and Cluster ports. `request` is the port's answer.
+  Result<void> admit_port_command(Session& session, Args args, RequestPtr request,
+                                  Pending& pending);
   Result<void> admit_queued(Session& session, const Invocation& call, Pending& pending);
   // The short path, for a command from CommandBuilder::parse_plain().
   Result<void> admit_plain(Session& session, const CommandSpec& spec, Args args, Command& command,

@@ -9,10 +9,12 @@
 #include "base/checksum.h"
 #include "kv/evaluation/effects.h"
 #include "kv/legacy/rules.h"
+#include "kv/opcodes.h"
 #include "model/keys.h"
 #include "model/level.h"
 #include "model/meta.h"
 #include "model/partitions.h"
+#include "model/slot_filter.h"
 #include "model/transaction.h"
 #include "node/blocking/commands.h"
 #include "node/commands/arguments.h"
@@ -49,15 +51,20 @@ Result<KeySpread> spread_of(const Keyspace& keyspace, const Command& command) {
     return spread_of(keyspace, decoded(command.args[0]));
   }
   KeySpread spread;
-  each_key(command, [&](ByteView key) {
-    const auto slot = slot_of(key);
+  const auto add = [&](Slot slot) {
     spread.crosses = spread.crosses || (spread.slot && keyspace.partition_of(*spread.slot) !=
                                                            keyspace.partition_of(slot));
     spread.slot = spread.slot.value_or(slot);
-  });
+  };
+  each_key(command, [&](ByteView key) { add(slot_of(key)); });
   if (is_transaction(command.op) && keyspace.partitions > 1 && !spread.crosses) {
-    spread.crosses = !each_command(command, [](const Command& part) {
-      return !covers_everything(part.op) && part.op != Op::kScan;
+    spread.crosses = !each_command(command, [&](const Command& part) {
+      if (!covers_everything(part.op) && part.op != Op::kScan) {
+        return true;
+      }
+      const auto slot = slot_filter_of(part);
+      add(slot.value_or(Slot()));
+      return slot && !spread.crosses;
     });
   }
   return spread;
@@ -79,9 +86,13 @@ bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
 // Such a script starts in the keyspace's first partition, which stops it if its first key is
 // elsewhere (kv/evaluation/redirect.h). A write follows that redirect only once it is committed, so
 // no resend can still run in the first partition. A transaction must not name or watch any key.
+// On the Cluster port, the script starts in the first partition of its master.
 bool is_keyless_script(const Command& command) {
   return is_once(command.op) ? is_keyless_script(decoded(command.args[0]))
-                             : kv::holds_script(command) && !slot_of_any_key(command);
+                             : kv::holds_script(command) && !slot_of_any_key(command) &&
+                                   !kv::any_command(command, [](const Command& part) {
+                                     return slot_filter_of(part).has_value();
+                                   });
 }
 
 // Its next log entry closes them all.
@@ -187,7 +198,8 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
   if (around.context) {
     return fail(ErrorCode::kGeneric, "KV.CONTEXT is for leaderless keyspaces");
   }
-  if (keyspace->partitions > 1 && session.door != Door::kCluster &&
+  if (keyspace->partitions > 1 &&
+      !(session.door == Door::kCluster && KVORUM_MUTANT(kPinnedScript)) &&
       (is_script(command) || is_transaction(command.op) || is_once(command.op)) &&
       deps_.operations.version.allows(kScriptRedirectsSince) && is_keyless_script(command)) {
     command.flags |= kMayRedirect;
@@ -319,7 +331,8 @@ Result<void> Router::check_queued(Session& session, Command& command) const {
 
 Result<RequestPtr> Router::route_again(const Session& session, const Request& old,
                                        Command& command) const {
-  if (session.door == Door::kCluster) {  // the client chooses the node
+  const bool on_cluster_port = session.door == Door::kCluster;
+  if (on_cluster_port && !(old.may_redirect && old.redirect)) {  // the client chooses the node
     if (!old.redirect) {
       return nullptr;
     }
@@ -335,6 +348,9 @@ Result<RequestPtr> Router::route_again(const Session& session, const Request& ol
   if (old.redirect) {
     terms.partition = keyspace->partition_of(*old.redirect);
     command.flags &= ~std::uint32_t{kMayRedirect};
+    if (on_cluster_port) {
+      return route_to_owner(session, *keyspace, command, terms, *old.redirect);
+    }
   }
   if (command.op != Op::kWatch && !covers_everything(command.op)) {
     return route_in(session, *keyspace, command, terms);
@@ -343,6 +359,21 @@ Result<RequestPtr> Router::route_again(const Session& session, const Request& ol
   return choose(session, *keyspace, command, route).and_then([&] {
     return make(session, *keyspace, command, terms, route);
   });
+}
+
+Result<RequestPtr> Router::route_to_owner(const Session& session, const Keyspace& keyspace,
+                                          const Command& script, const Terms& terms,
+                                          Slot slot) const {
+  // A KV.ONCE write always begins in the first partition, so the owner might send it back.
+  const auto facts = facts_of(session, keyspace, script, terms.partition);
+  if (!is_once(script.op) && choose_destination(facts) == Destination::kRedirect) {
+    if (auto owned = deps_.port.check_owner(session, slot); !owned) {
+      return tl::unexpected(std::move(owned.error()));
+    }
+  }
+  return has_replica(keyspace, terms.partition)
+             ? route_here(session, script, terms)
+             : make_forwarded(keyspace, script, terms, facts.extent);
 }
 
 Result<RequestPtr> Router::route_in(const Session& session, const Keyspace& keyspace,

@@ -97,6 +97,9 @@ class Router {
   // For a command whose partition and level are decided. It is never redirected.
   Result<RequestPtr> route_in(const Session& session, const Keyspace& keyspace,
                               const Command& command, const Terms& terms) const;
+  // For a script on the Cluster port whose first key has turned out to be in that slot.
+  Result<RequestPtr> route_to_owner(const Session& session, const Keyspace& keyspace,
+                                    const Command& script, const Terms& terms, Slot slot) const;
   // Refuses a write for which this node lacks disk space or memory.
   Result<void> check_room(const Keyspace& keyspace, const Command& command) const;
   RequestPtr make_plain(const Session& session, const Keyspace& keyspace, const Command& command,

@@ -61,7 +61,8 @@ ForwardedRequest::ForwardedRequest(const Deps& deps, const Terms& terms, Request
 void ForwardedRequest::divert(const Deps& deps, Session& connection, Pending& pending) {
   const auto& routed = *pending.request;
   const bool is_read = routed.kind == Kind::kOrderedRead;
-  const bool needs_connection = pending.filter != nullptr || connection.pubsub.tracking.on ||
+  const bool needs_connection = routed.may_redirect || pending.filter != nullptr ||
+                                connection.pubsub.tracking.on ||
                                 !connection.transaction.watched.empty();
   if ((!is_read && routed.kind != Kind::kOrderedWrite) || !routed.partition || needs_connection) {
     return;

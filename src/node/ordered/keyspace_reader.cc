@@ -7,6 +7,7 @@
 #include "base/checksum.h"
 #include "kv/kept_reply.h"
 #include "model/partitions.h"
+#include "model/slot_filter.h"
 #include "node/session/combined_reply.h"
 
 namespace kvorum::node {
@@ -67,7 +68,10 @@ void KeyspaceReader::read_all(std::span<Partition* const> partitions, const Comm
 
 void KeyspaceReader::scan(const Keyspace& keyspace, const Partition& partition,
                           const Command& command, ReplyWriter& reply) {
-  const std::uint64_t next = first_slot(keyspace, partition.id().next()) % kSlotCount;
+  std::uint64_t next = first_slot(keyspace, partition.id().next()) % kSlotCount;
+  if (const auto slot = slot_filter_of(command)) {
+    next = keyspace.partition_of(*slot) > partition.id() ? slot->value() : 0;
+  }
   ScanReply chained(reply, next << kCursorSlotShift);
   partition.machine().read(command, {partition.clock().at(runtime_.now().mono)}, chained);
 }

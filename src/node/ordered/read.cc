@@ -105,7 +105,7 @@ void OrderedRead::prepare(Session& session, const Command& command) {
   if (key_.has_value()) {
     target_.cold().prefetch(command);
   } else if (is_walk(command.op)) {
-    walk_.reset(new Scan{Walk(command, scope_.ids()), {}, {}, {}});
+    walk_.reset(new Scan{Walk(command, scope_.ids(), true), {}, {}, {}});
   } else if (names_many(command)) {
     const auto kept = decoded(saved_command);
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});

@@ -11,6 +11,7 @@
 #include "model/level.h"
 #include "model/partitions.h"
 #include "model/query.h"
+#include "model/slot_filter.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
 #include "node/ordered/partition.h"
@@ -27,6 +28,9 @@ std::vector<PartitionId> looked_at(const Keyspace& keyspace, const Command& comm
   }
   const auto all = partitions_of(keyspace);
   if (command.op != Op::kScan) {
+    if (const auto slot = slot_filter_of(command)) {
+      return {keyspace.partition_of(*slot)};
+    }
     return {all.begin(), all.end()};
   }
   const auto ordinal = scan_ordinal(command);

@@ -4,8 +4,11 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/checksum.h"
 #include "base/parse.h"
 #include "kv/kept_reply.h"
+#include "model/partitions.h"
+#include "model/slot_filter.h"
 
 namespace kvorum::node {
 namespace {
@@ -14,10 +17,16 @@ constexpr std::size_t kToldBytes = std::size_t{256} << 10;  // at a time
 
 }  // namespace
 
-Walk::Walk(const Command& command, std::vector<PartitionId> partitions)
+Walk::Walk(const Command& command, std::vector<PartitionId> partitions, bool has_slot_order)
     : op_(command.op),
       pattern_(command.args.empty() ? ByteView("*") : command.args[0]),
-      partitions_(std::move(partitions)) {
+      partitions_(std::move(partitions)),
+      slot_(queried_slot(command)),
+      max_rows_(max_listed_keys(command)) {
+  if (slot_ && has_slot_order) {
+    begin_cursor_ = first_cursor(*slot_);
+    end_cursor_ = first_cursor(slot_->next());
+  }
   if (names_many(command)) {
     keys_.assign(command.args.begin(), command.args.end());
   }
@@ -33,7 +42,7 @@ Command Walk::next() const {
     return command;
   }
   command.op = op_ == Op::kDump ? Op::kDump : Op::kScan;
-  command.number = static_cast<std::int64_t>(cursor_);
+  command.number = static_cast<std::int64_t>(std::max(cursor_, begin_cursor_));
   command.number2 = kv::kScanRows;
   if (op_ == Op::kKeys) {
     command.args.push_back(pattern_);
@@ -90,6 +99,10 @@ void Walk::bulk(ByteView bytes) {
     cursor_ = parse_number<std::uint64_t>(bytes).value_or(0);
     part_ = Part::kRows;
     return;
+  }
+  if (slot_ && (count_ - rows_left_ >= max_rows_ || slot_of(bytes) != *slot_)) {
+    --count_;
+    return take(0);
   }
   if (op_ == Op::kDump && !key_) {
     key_ = bytes;
@@ -161,6 +174,9 @@ void Walk::end_read() {
     return;
   }
   part_ = Part::kHead;
+  if (count_ >= max_rows_ || cursor_ >= end_cursor_) {
+    cursor_ = 0;
+  }
   cursor_ += keys_.empty() ? 0 : kv::kScanRows;
   at_ += cursor_ == 0 || (!keys_.empty() && cursor_ >= keys_.size()) ? 1 : 0;
 }

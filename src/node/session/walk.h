@@ -39,8 +39,9 @@ inline Error too_many_rows() {
 
 class Walk final : public ReplyWriter {
  public:
-  // Many keys are borrowed from the command's bytes.
-  Walk(const Command& command, std::vector<PartitionId> partitions);
+  // Many keys are borrowed from the command's bytes. `has_slot_order`: the partitions' cursors
+  // are those of kv::Machine, so a walk of one slot can skip the others.
+  Walk(const Command& command, std::vector<PartitionId> partitions, bool has_slot_order = false);
 
   bool done() const { return at_ == partitions_.size(); }
   // Whose rows come next, and the read of them. Its reply, [cursor, [row, ...]], goes to this walk.
@@ -80,6 +81,11 @@ class Walk final : public ReplyWriter {
   std::vector<PartitionId> partitions_;
   std::size_t at_ = 0;
   std::uint64_t cursor_ = 0;  // or the next one of the keys
+
+  std::optional<Slot> slot_;  // the keys of other slots are left out
+  std::size_t max_rows_;
+  std::uint64_t begin_cursor_ = 0;
+  std::uint64_t end_cursor_ = UINT64_MAX;
 
   std::size_t count_ = 0;
   std::size_t bytes_ = 0;

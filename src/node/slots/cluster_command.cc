@@ -25,6 +25,10 @@ constexpr ByteView kClusterHelp[] = {
     "    Report whether all slots have an owner.",
     "KEYSLOT <key>",
     "    Return the slot of a key.",
+    "COUNTKEYSINSLOT <slot>",
+    "    Return the number of keys in one of this node's slots.",
+    "GETKEYSINSLOT <slot> <count>",
+    "    Return up to <count> of those keys.",
     "MYID",
     "    Return the id of this node.",
 };

@@ -32,7 +32,7 @@ class ClusterPort {
     }
   }
   void on_connect(Session& session);
-  // For CLUSTER and ASKING, which every user may send. Null leaves it to the command table.
+  // For CLUSTER and ASKING, before their permission check. Null leaves it to the command table.
   Result<RequestPtr> make_request(const Session& session, Args args);
   // -MOVED, if another node owns the slot.
   Result<void> check_owner(const Session& session, Slot slot) const;

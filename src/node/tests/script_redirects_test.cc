@@ -49,8 +49,8 @@ class KeylessScript : public testing::Test {
     return cluster.node(1).node->group(id)->leader().value();
   }
   std::uint32_t follower_of(PartitionId id) { return leader_of(id) % 3 + 1; }
-  std::string ask(const std::vector<std::string>& args, Door door = Door::kLogin) {
-    const auto conn = cluster.connect(1, door);
+  std::string ask(const std::vector<std::string>& args) {
+    const auto conn = cluster.connect(1);
     cluster.send(1, conn, args);
     const bool replied = cluster.run_until([&] { return !cluster.replies(1, conn).empty(); });
     return replied ? cluster.replies(1, conn).front() : "no reply";
@@ -226,14 +226,6 @@ TEST_F(KeylessScript, BringsItsTextToThePartition) {
   EXPECT_EQ(client.ask(fmt::format("EVALSHA {} 0 INCR a", sha1_hex(kCall))), "1");
   const auto* machine = cluster.node(leader_of(kLast)).node->machine(kLast);
   EXPECT_NE(machine->scripts().find(sha1_hex(kCall)), nullptr);
-}
-
-TEST_F(KeylessScript, IsNotRedirectedOnTheClusterPort) {
-  int served = 0;
-  for (const std::string key : {"a", "b", "c", "d"}) {
-    served += ask(words(eval("INCR " + key)), Door::kCluster) == "1" ? 1 : 0;
-  }
-  EXPECT_LE(served, 1);
 }
 
 class KeylessScriptInAnUpgrade : public KeylessScript {
