@@ -10,8 +10,6 @@ namespace {
 using Use = ClusterCommand::Use;
 
 constexpr Categories kSlowCommand = bit(Category::kSlow);
-constexpr Categories kAdminCommand =
-    kSlowCommand | bit(Category::kAdmin) | bit(Category::kDangerous);
 constexpr ClusterCommand kClusterCommands[] = {
     {"asking", bit(Category::kFast) | bit(Category::kConnection), Use::kDiscovery},
     {"cluster|help", kSlowCommand, Use::kDiscovery},
@@ -21,9 +19,6 @@ constexpr ClusterCommand kClusterCommands[] = {
     {"cluster|nodes", kSlowCommand, Use::kDiscovery},
     {"cluster|shards", kSlowCommand, Use::kDiscovery},
     {"cluster|slots", kSlowCommand, Use::kDiscovery},
-    {"cluster|myshardid", kSlowCommand},
-    {"cluster|replicas", kAdminCommand},
-    {"cluster|slaves", kAdminCommand},
     {"cluster|countkeysinslot", kSlowCommand, Use::kKeys},
     {"cluster|getkeysinslot", kSlowCommand, Use::kKeys},
 };

@@ -13,12 +13,11 @@ struct ClusterCommand {
   enum class Use : std::uint8_t {
     // Cluster clients cannot work without it, so only a rule that names it takes it away.
     kDiscovery,
-    kInspection,
     kKeys,  // it needs the database too
   };
   ByteView name;  // as in rules
   Categories categories = 0;
-  Use use = Use::kInspection;
+  Use use = Use::kKeys;
 };
 
 std::span<const ClusterCommand> cluster_commands();

@@ -9,12 +9,10 @@
 #include "base/checksum.h"
 #include "kv/evaluation/effects.h"
 #include "kv/legacy/rules.h"
-#include "kv/opcodes.h"
 #include "model/keys.h"
 #include "model/level.h"
 #include "model/meta.h"
 #include "model/partitions.h"
-#include "model/slot_filter.h"
 #include "model/transaction.h"
 #include "node/blocking/commands.h"
 #include "node/commands/arguments.h"
@@ -34,42 +32,6 @@ bool is_plain_call(const Command& command) {
          (cmd::spec_of(command).flags & kSpecial) == 0;
 }
 
-struct KeySpread {
-  std::optional<Slot> slot;  // of the first key, or of the cursor
-  bool crosses = false;      // partitions
-};
-
-Result<KeySpread> spread_of(const Keyspace& keyspace, const Command& command) {
-  if (command.op == Op::kScan) {
-    const auto slot = static_cast<std::uint64_t>(command.number) >> kCursorSlotShift;
-    if (slot >= kSlotCount) {
-      return fail(ErrorCode::kInvalidCursor);
-    }
-    return KeySpread{Slot(static_cast<std::uint16_t>(slot))};
-  }
-  if (is_once(command.op)) {
-    return spread_of(keyspace, decoded(command.args[0]));
-  }
-  KeySpread spread;
-  const auto add = [&](Slot slot) {
-    spread.crosses = spread.crosses || (spread.slot && keyspace.partition_of(*spread.slot) !=
-                                                           keyspace.partition_of(slot));
-    spread.slot = spread.slot.value_or(slot);
-  };
-  each_key(command, [&](ByteView key) { add(slot_of(key)); });
-  if (is_transaction(command.op) && keyspace.partitions > 1 && !spread.crosses) {
-    spread.crosses = !each_command(command, [&](const Command& part) {
-      if (!covers_everything(part.op) && part.op != Op::kScan) {
-        return true;
-      }
-      const auto slot = slot_filter_of(part);
-      add(slot.value_or(Slot()));
-      return slot && !spread.crosses;
-    });
-  }
-  return spread;
-}
-
 // If not, this node has all partitions, so choose_destination() keeps every command local or
 // refuses it. FLUSHALL is the exception, because it also concerns other keyspaces.
 bool has_other_routes(const Session& session, const Keyspace& keyspace) {
@@ -82,18 +44,6 @@ bool flushes_all_databases(const Command& command) {
 }
 
 bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
-
-// Such a script starts in the keyspace's first partition, which stops it if its first key is
-// elsewhere (kv/evaluation/redirect.h). A write follows that redirect only once it is committed, so
-// no resend can still run in the first partition. A transaction must not name or watch any key.
-// On the Cluster port, the script starts in the first partition of its master.
-bool is_keyless_script(const Command& command) {
-  return is_once(command.op) ? is_keyless_script(decoded(command.args[0]))
-                             : kv::holds_script(command) && !slot_of_any_key(command) &&
-                                   !kv::any_command(command, [](const Command& part) {
-                                     return slot_filter_of(part).has_value();
-                                   });
-}
 
 // Its next log entry closes them all.
 bool has_only_idle_clients(const Partition& partition, const Runtime& runtime) {
@@ -125,10 +75,6 @@ Result<void> check_once_room(const Keyspace& keyspace, const Command& open,
 }
 
 }  // namespace
-
-bool covers_everything(Op op) {
-  return cmd::spec_of(op).has(cmd::kAllPartitions) || opens_or_closes_client(op);
-}
 
 inline Result<void> Router::check_room(const Keyspace& keyspace, const Command& command) const {
   if (opens_or_closes_client(command.op) && !closes_client(command)) [[unlikely]] {

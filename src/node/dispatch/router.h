@@ -12,6 +12,7 @@
 #include "node/commands/prefixes.h"
 #include "node/dispatch/destination.h"
 #include "node/dispatch/key_limit.h"
+#include "node/dispatch/key_spread.h"
 #include "node/dispatch/levels.h"
 #include "node/forwarding/forwarded_request.h"
 #include "node/leaderless/fencing.h"
@@ -116,8 +117,5 @@ class Router {
 
   Deps deps_;
 };
-
-// Whether the operation concerns all partitions of its keyspace.
-bool covers_everything(Op op);
 
 }  // namespace kvorum::node
