@@ -26,7 +26,8 @@ kvorum_library(node
           dispatch/command_builder.cc dispatch/busy_scripts.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/key_monitor.cc resources/key_pressure.cc
-          dispatch/key_limit.cc dispatch/module.cc dispatch/once_builder.cc dispatch/key_spread.cc dispatch/router.cc
+          dispatch/key_limit.cc dispatch/module.cc dispatch/once_builder.cc
+          dispatch/key_spread.cc dispatch/router.cc
           dispatch/transaction_builder.cc
           dispatch/write_permits.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
           failover/departure.cc failover/events.cc failover/module.cc failover/monitor.cc
