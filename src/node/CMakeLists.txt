@@ -61,7 +61,8 @@ kvorum_library(node
           cluster/settings.cc cluster/value_limit.cc
           cluster/last_backup.cc cluster/peer_health.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
-          pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
+          pubsub/logged_messages.cc pubsub/module.cc
+          pubsub/moved_channels.cc pubsub/relay.cc pubsub/relay_format.cc
           pubsub/change_source.cc pubsub/recent_channels.cc pubsub/remote_tracking.cc
           pubsub/requests.cc pubsub/subscription_start.cc
           pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc
@@ -118,6 +119,7 @@ kvorum_library(node
           forwarding/lane_links.cc forwarding/module.cc forwarding/remote_lane.cc
           forwarding/hosted_wait.cc forwarding/remote_wait.cc
           slots/cluster_command.cc slots/cluster_port.cc slots/slot_map.cc slots/slot_query.cc
+          slots/slot_history.cc slots/slot_view.cc
           planning/replica_moves.cc planning/spread.cc ordered/group_directory.cc
           ordered/placement_report.cc ordered/tombstones.cc placement/module.cc
           placement/replicas_change.cc placement/reporter.cc placement/retirement.cc
@@ -185,6 +187,7 @@ kvorum_library(node
         tests/forwarded_blocking_test.cc tests/forwarding_test.cc tests/host_change_test.cc
         tests/partition_scope_test.cc tests/overlap_test.cc
         tests/waiting_requests_test.cc
+        tests/moving_slots_test.cc
         tests/cluster_port_test.cc tests/lanes_test.cc tests/placement_test.cc
         tests/slot_keys_test.cc
         tests/placed_features_test.cc)

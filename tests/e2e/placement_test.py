@@ -61,7 +61,8 @@ class PlacementTest(unittest.TestCase):
     def fullest_share(self, nodes):
         """Waits until each key is on exactly three nodes. No client may be adding keys."""
         def share():
-            keys = sum(self.cluster.ask_cluster_port(node, "DBSIZE") for node in nodes)
+            keys = sum(self.cluster.ask_cluster_port(node, "DBSIZE") for node in nodes
+                       if self.cluster.ask_cluster_port(node, "ROLE")[0] == "master")
             stored = [stored_keys(self.cluster, node) for node in nodes]
             return keys and sum(stored) == 3 * keys and max(stored) / keys
         return wait_for(share, "three replicas of each key")

@@ -2,11 +2,32 @@
 
 #include <algorithm>
 
+#include "base/codec.h"
+
 namespace kvorum::node {
 namespace {
 
 constexpr ByteView kMembersRecord = "members";
 constexpr ByteView kAnnouncedRecord = "announced";
+constexpr ByteView kClusterPortsRecord = "cluster-ports";
+
+Bytes encode_cluster_ports(const std::map<NodeId, std::uint16_t>& ports) {
+  Bytes out;
+  for (const auto& [node, port] : ports) {
+    put_varint(out, node.value());
+    put_varint(out, port);
+  }
+  return out;
+}
+
+std::map<NodeId, std::uint16_t> decode_cluster_ports(ByteView stored) {
+  std::map<NodeId, std::uint16_t> ports;
+  for (Reader reader(stored); reader.ok() && !reader.done();) {
+    const NodeId node(static_cast<NodeId::rep>(reader.varint()));
+    ports[node] = static_cast<std::uint16_t>(reader.varint());
+  }
+  return ports;
+}
 
 }  // namespace
 
@@ -26,9 +47,11 @@ store::Operation put_members(const MemberList& list) {
 
 Result<void> Membership::open(const store::Store& store) {
   const auto announced = store.record(kAnnouncedRecord);
-  if (!announced) {
-    return tl::unexpected(announced.error());
+  const auto ports = store.record(kClusterPortsRecord);
+  if (!announced || !ports) {
+    return tl::unexpected(announced ? ports.error() : announced.error());
   }
+  cluster_ports_ = decode_cluster_ports(ports->value_or(Bytes()));
   for (const auto& [node, address] : decode_announced(announced->value_or(Bytes()))) {
     set_announced(node, address);
   }
@@ -153,6 +176,18 @@ void Membership::on_peer_up(const PeerHello& hello, Instant now) {
   peer.up = true;
   peer.hello = hello;
   set_announced(hello.node, hello.announced);
+  if (hello.redis_cluster_port != last_cluster_port(hello.node)) {
+    std::erase_if(cluster_ports_, [this](const auto& entry) {
+      return !contains(entry.first) && !peers_.contains(entry.first);
+    });
+    cluster_ports_[hello.node] = hello.redis_cluster_port;
+    ports_due_ = true;
+  }
+}
+
+std::uint16_t Membership::last_cluster_port(NodeId node) const {
+  const auto found = cluster_ports_.find(node);
+  return found != cluster_ports_.end() ? found->second : std::uint16_t{0};
 }
 
 void Membership::set_announced(NodeId node, const AnnouncedAddress& address) {
@@ -176,6 +211,10 @@ void Membership::persist(store::Batch& batch) {
   if (std::exchange(list_due_, false)) {
     batch.operations.push_back(put_members(list_));
     batch.sync = true;
+  }
+  if (std::exchange(ports_due_, false)) {
+    batch.operations.emplace_back(
+        store::PutRecord{Bytes(kClusterPortsRecord), encode_cluster_ports(cluster_ports_)});
   }
   if (std::exchange(announced_due_, false)) {
     batch.operations.emplace_back(

@@ -50,6 +50,8 @@ class Membership {
   NodeAddress own_address() const;
   // From the last handshake with each node, even if that was before this node's restart.
   const AnnouncedAddresses& announced() const { return announced_; }
+  // The same for the Cluster port of another node; 0 if it has none.
+  std::uint16_t last_cluster_port(NodeId node) const;
 
   // The other nodes whose link has gone up or down since the start.
   const std::map<NodeId, Peer>& peers() const { return peers_; }
@@ -90,12 +92,14 @@ class Membership {
   std::map<NodeId, NodeAddress> stored_;    // by this list or an earlier one
   std::map<NodeId, NodeAddress> reported_;  // in handshakes, and not stored yet
   AnnouncedAddresses announced_;
+  std::map<NodeId, std::uint16_t> cluster_ports_;
   std::map<NodeId, Peer> peers_;
   std::vector<NodeId> to_disconnect_;
   bool repeat_handshakes_ = false;
   bool changed_ = false;
   bool list_due_ = false;       // not on disk yet
   bool routes_due_ = false;     // not handed out yet
+  bool ports_due_ = false;      // not on disk yet
   bool announced_due_ = false;  // not on disk yet
 };
 

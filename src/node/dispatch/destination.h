@@ -32,6 +32,7 @@ struct RouteFacts {
   bool is_sent_to_every_master = false;  // by clients, which combine the replies
   bool has_other_owner = false;
   bool reads_replica = false;  // a read after READONLY
+  bool may_forward = false;    // it answers for partitions that it lacks
 };
 
 enum class Destination : std::uint8_t {
@@ -40,7 +41,7 @@ enum class Destination : std::uint8_t {
   kDivided,    // a lane for each partition
   kRedirect,   // -MOVED
   kCrossSlot,  // -CROSSSLOT
-  kNowhere,    // an empty result, because this node owns no partition
+  kNowhere,    // an empty result, because this node covers no (further) partition
 };
 
 inline Destination choose_destination(const RouteFacts& facts) {
@@ -50,11 +51,17 @@ inline Destination choose_destination(const RouteFacts& facts) {
       return To::kCrossSlot;
     }
     if (facts.is_sent_to_every_master) {
+      if (facts.may_forward) {
+        return facts.extent == Extent::kAllPartitions ? To::kDivided : To::kLane;
+      }
       return facts.has_replica ? To::kLocal : To::kNowhere;
     }
     const bool needs_owner = facts.has_keys ? !(facts.reads_replica && facts.has_replica)
                                             : facts.is_placed && !facts.has_replica;
-    return needs_owner && facts.has_other_owner ? To::kRedirect : To::kLocal;
+    if (!needs_owner || !facts.has_other_owner) {
+      return To::kLocal;
+    }
+    return facts.may_forward && facts.extent == Extent::kOnePartition ? To::kLane : To::kRedirect;
   }
   switch (facts.extent) {
     case Extent::kOnePartition:  // in a lane, it does not wait for other partitions

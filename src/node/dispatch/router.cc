@@ -168,7 +168,10 @@ inline RouteFacts Router::facts_of(const Session& session, const Keyspace& keysp
     const auto owner = deps_.port.slots().owner(id);
     facts.has_other_owner = owner && owner != deps_.forwarded.runtime.self();
     facts.reads_replica = session.client.reads_replicas && !is_write(command.op);
-    facts.has_replica = facts.reads_replica && deps_.port.slots().has_replica(id);
+    if (facts.reads_replica) {
+      facts.has_replica = deps_.port.slots().has_replica(id);
+      facts.may_forward = !facts.has_replica && deps_.port.may_forward(session, command.op, id);
+    }
   } else {
     facts.has_replica = has_replica(keyspace, id);
     facts.is_pipelined =
@@ -194,7 +197,7 @@ Result<void> Router::choose(const Session& session, const Keyspace& keyspace, Co
   } else if (command.op == Op::kWatch && (facts.is_placed || facts.has_partition_scope)) {
     route.only = {route.partition};
   } else if (!facts.has_keys || command.op == Op::kSearch) {
-    if (auto widened = widen(keyspace, command, facts, route); !widened) {
+    if (auto widened = widen(session, keyspace, command, facts, route); !widened) {
       return widened;
     }
   }
@@ -225,8 +228,8 @@ Result<void> Router::keep_inspection_local(const Keyspace& keyspace, const Wrapp
   return {};
 }
 
-Result<void> Router::widen(const Keyspace& keyspace, Command& command, RouteFacts& facts,
-                           Route& route) const {
+Result<void> Router::widen(const Session& session, const Keyspace& keyspace, Command& command,
+                           RouteFacts& facts, Route& route) const {
   const auto op = command.op;
   const bool needs_no_replica = op == Op::kSearch || changes_scripts(op);
   facts.extent = needs_no_replica        ? Extent::kThisNode
@@ -234,8 +237,10 @@ Result<void> Router::widen(const Keyspace& keyspace, Command& command, RouteFact
                                          : facts.extent;
   if (facts.on_cluster_port && !facts.has_keys) {
     facts.is_sent_to_every_master = ClusterPort::is_sent_to_every_master(op);
-    return deps_.port.own_partitions(command).map([&](std::vector<PartitionId>&& own) {
+    return deps_.port.own_partitions(session, command).map([&](std::vector<PartitionId>&& own) {
       facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
+      facts.may_forward = facts.is_sent_to_every_master && !deps_.port.has_replicas(own);
+      route.partition = facts.may_forward ? own.front() : route.partition;
       route.only = std::move(own);
     });
   }
@@ -259,7 +264,7 @@ inline Result<RequestPtr> Router::make(const Session& session, const Keyspace& k
   terms.met = command.op == Op::kWatch ? Level{} : terms.met;
   return route.destination == Destination::kLocal
              ? make_local(session, keyspace, command, terms, route.only)
-             : make_forwarded(keyspace, command, terms, route.extent);
+             : make_forwarded(keyspace, command, terms, route.extent, route.only);
 }
 
 Result<void> Router::check_queued(Session& session, Command& command) const {
@@ -407,7 +412,8 @@ Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& ses
 }
 
 Result<RequestPtr> Router::make_forwarded(const Keyspace& keyspace, const Command& command,
-                                          const Terms& terms, Extent extent) const {
+                                          const Terms& terms, Extent extent,
+                                          std::span<const PartitionId> only) const {
   using Form = ForwardedRequest::Form;
   auto form = extent == Extent::kAllPartitions ? Form::kEverywhere
               : extent >= Extent::kDivisible   ? Form::kByKeys
@@ -424,7 +430,12 @@ Result<RequestPtr> Router::make_forwarded(const Keyspace& keyspace, const Comman
                 "this node lacks a replica, and cannot forward commands until all nodes run this "
                 "version: use the Cluster port");
   }
-  return make_pooled<ForwardedRequest>(pool(), deps_.forwarded, terms, keyspace, command.op, form);
+  auto made =
+      make_pooled<ForwardedRequest>(pool(), deps_.forwarded, terms, keyspace, command.op, form);
+  if (form == Form::kEverywhere && !only.empty()) {
+    static_cast<ForwardedRequest&>(*made).restrict_to(only);
+  }
+  return made;
 }
 
 // Cluster clients send each change to every master, and all masters share one catalog.

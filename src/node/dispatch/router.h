@@ -45,7 +45,7 @@ class Router {
     const ScatterRead::Deps& scatter_reads;
     Levels& levels;
     const ForwardedRequest::Deps& forwarded;
-    const ClusterPort& port;
+    ClusterPort& port;
   };
 
   explicit Router(const Deps& deps) : deps_(deps) {}
@@ -76,7 +76,7 @@ class Router {
     Destination destination = Destination::kLocal;
     Extent extent = Extent::kOnePartition;
     PartitionId partition = {};          // of the first key
-    std::vector<PartitionId> only = {};  // limits a local command to these partitions
+    std::vector<PartitionId> only = {};  // limits the command to these partitions
   };
 
   BlockPool& pool() const { return deps_.ordered_writes.sessions.pool(); }
@@ -91,8 +91,8 @@ class Router {
   Result<void> keep_inspection_local(const Keyspace& keyspace, const Wrappers& around,
                                      Route& route) const;
   // Sets what differs for a command that concerns more than the partition of its keys.
-  Result<void> widen(const Keyspace& keyspace, Command& command, RouteFacts& facts,
-                     Route& route) const;
+  Result<void> widen(const Session& session, const Keyspace& keyspace, Command& command,
+                     RouteFacts& facts, Route& route) const;
   Result<RequestPtr> make(const Session& session, const Keyspace& keyspace, const Command& command,
                           Terms& terms, const Route& route) const;
   // For a command whose partition and level are decided. It is never redirected.
@@ -106,7 +106,8 @@ class Router {
   RequestPtr make_plain(const Session& session, const Keyspace& keyspace, const Command& command,
                         const Terms& terms) const;
   Result<RequestPtr> make_forwarded(const Keyspace& keyspace, const Command& command,
-                                    const Terms& terms, Extent extent) const;
+                                    const Terms& terms, Extent extent,
+                                    std::span<const PartitionId> only = {}) const;
   Result<RequestPtr> make_local(const Session& session, const Keyspace& keyspace,
                                 const Command& command, Terms& terms,
                                 std::span<const PartitionId> only) const;

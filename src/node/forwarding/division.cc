@@ -118,7 +118,7 @@ std::vector<Division::Part> Division::repeat(std::span<const PartitionId> partit
   piece.number = command.op == Op::kFlush ? 0 : command.number;  // FLUSHALL becomes FLUSHDB
   auto& step = steps_.emplace_back(Step{command.op});
   std::vector<Part> parts;
-  for (const auto id : partitions) {
+  for (const auto id : only_.empty() ? partitions : std::span<const PartitionId>(only_)) {
     step.parts.push_back(static_cast<PartNumber>(parts.size()));
     parts.push_back({id, encoded(piece)});
   }
@@ -171,8 +171,8 @@ bool Division::merge_step(const Step& step, std::span<const ByteView> replies, B
 }
 
 std::size_t Division::memory_bytes() const {
-  auto bytes =
-      sizeof(Division) + numbers_.size() * kTreeNodeBytes<std::pair<PartitionId, PartNumber>>;
+  auto bytes = sizeof(Division) + only_.size() * sizeof(PartitionId) +
+               numbers_.size() * kTreeNodeBytes<std::pair<PartitionId, PartNumber>>;
   for (const auto& step : steps_) {
     bytes += sizeof(Step) + (step.parts.capacity() + step.owners.capacity()) * sizeof(PartNumber);
   }

@@ -27,6 +27,8 @@ class Division {
 
   // For WATCH, and for a divisible command. The first part has the first key.
   std::vector<Part> divide_keys(const Keyspace& keyspace, const Command& command);
+  // Makes repeat() skip all other partitions.
+  void restrict_to(std::span<const PartitionId> only) { only_.assign(only.begin(), only.end()); }
   // For a command that concerns all keys.
   std::vector<Part> repeat(std::span<const PartitionId> partitions, const Command& command);
 
@@ -49,6 +51,7 @@ class Division {
   // `replies` is indexed by part.
   bool merge_step(const Step& step, std::span<const ByteView> replies, Bytes& out) const;
 
+  std::vector<PartitionId> only_;
   std::vector<Step> steps_;
   std::map<PartitionId, PartNumber> numbers_;
   bool is_transaction_ = false;

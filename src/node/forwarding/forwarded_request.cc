@@ -76,6 +76,11 @@ void ForwardedRequest::divert(const Deps& deps, Session& connection, Pending& pe
   }
 }
 
+void ForwardedRequest::restrict_to(std::span<const PartitionId> only) {
+  division_ = std::make_unique<Division>();
+  division_->restrict_to(only);
+}
+
 PartitionId ForwardedRequest::pipeline_id() const {
   constexpr PartitionId::rep kForwardedBit = PartitionId::rep{1} << 31;
   return PartitionId(kForwardedBit | (has_partition_scope_ ? 0 : terms_.partition.value()));
@@ -153,7 +158,9 @@ void ForwardedRequest::submit_remote(Session& session, Pending& pending, const C
 void ForwardedRequest::divide(const Session& session, const Command& command, Charge& charge) {
   const auto& keyspaces = deps_.cluster.keyspaces;
   const auto& keyspace = *keyspaces.of(session);
-  division_ = std::make_unique<Division>();
+  if (division_ == nullptr) {
+    division_ = std::make_unique<Division>();
+  }
   auto parts =
       form_ == Form::kByKeys
           ? division_->divide_keys(keyspace, command)

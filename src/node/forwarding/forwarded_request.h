@@ -46,6 +46,8 @@ class ForwardedRequest final : public DataRequest {
   // Has a routed read or write of one partition run in a local lane. Any other request stays as it
   // is, and waits for all requests ahead of it.
   static void divert(const Deps& deps, Session& connection, Pending& pending);
+  // Limits Form::kEverywhere to these partitions.
+  void restrict_to(std::span<const PartitionId> only);
 
   bool may_follow(Session& session, const Request&) override {
     return is_pipelined() && session.started_in == pipeline_id() &&

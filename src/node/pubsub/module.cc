@@ -67,6 +67,7 @@ void PubSubModule::tick() {
   }
   logged.tick(now);
   relayed.tick();
+  moved_channels_.tick();
   changes.tick(lag_monitor_, now);
   remote_tracking.tick();
   if (tracking.clients() > 0) {

@@ -6,6 +6,7 @@
 #include "node/pubsub/change_source.h"
 #include "node/pubsub/dispatch_hooks.h"
 #include "node/pubsub/lag_monitor.h"
+#include "node/pubsub/moved_channels.h"
 
 namespace kvorum::node {
 
@@ -63,6 +64,7 @@ class PubSubModule {
  private:
   Deps deps_;
   Charge peers_charge_{deps_.sessions.memory().shared(), MemoryKind::kPeerSubscriptions};
+  MovedChannels moved_channels_{deps_.sessions, deps_.pipeline, subscriptions, deps_.slots};
   LagMonitor lag_monitor_;
   bool isolated_ = false;
   Instant stop_deadline_ = Instant::min();

@@ -81,6 +81,9 @@ void Subscriptions::add(Session& session, TopicKind kind, const Bytes& name) {
   if (!subscriber.names[index_of(kind)].insert(name).second) {
     return;
   }
+  if (kind == TopicKind::kShard && session.door == Door::kCluster) {
+    new_shard_subscribers_.insert(session.id);
+  }
   ++session.pubsub.subscriptions[index_of(kind)];
   auto& receivers = table_.find_or_add(kind, name);
   name_bytes_ += receivers.empty() ? name.size() + kNameOverheadBytes : 0;

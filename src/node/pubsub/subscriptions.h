@@ -54,6 +54,10 @@ class Subscriptions {
   void confirm(const Session& session);
   void remove(Session& session, TopicKind kind, const Bytes& name);
   void remove_all(Session& session);
+  // The connections of the Cluster port that have added a shard channel since the last call.
+  std::set<ConnId> take_new_shard_subscribers() {
+    return std::exchange(new_shard_subscribers_, {});
+  }
 
   // Returns the number of deliveries. A keyspace notification reaches only its database's users.
   // Cluster clients subscribe at every master, so they get it only if it `is_own`: from this node's
@@ -90,6 +94,7 @@ class Subscriptions {
   Table table_;
   Charge table_charge_{sessions_.memory().shared(), MemoryKind::kSubscriptions};
   std::map<ConnId, Subscriber> subscribers_;
+  std::set<ConnId> new_shard_subscribers_;
   std::size_t name_bytes_ = 0;
   std::uint64_t disconnections_ = 0;
 };

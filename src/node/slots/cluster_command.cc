@@ -62,6 +62,7 @@ class SlotReport {
 std::vector<NodeId> SlotReport::nodes_of(const Shard& shard) {
   auto nodes = shard.replicas;
   nodes.insert(nodes.begin(), shard.master);
+  nodes.insert(nodes.end(), shard.failed_replicas.begin(), shard.failed_replicas.end());
   return nodes;
 }
 
@@ -74,7 +75,8 @@ void SlotReport::reply_slots(ReplyWriter& reply) const {
   }
   reply.array(ranges.size());
   for (const auto& [range, shard] : ranges) {
-    const auto nodes = nodes_of(*shard);
+    auto nodes = shard->replicas;  // this format cannot flag the failed ones
+    nodes.insert(nodes.begin(), shard->master);
     reply.array(2 + nodes.size());
     reply.integer(range.first);
     reply.integer(range.second);
@@ -100,8 +102,9 @@ void SlotReport::reply_shards(ReplyWriter& reply) const {
       reply.integer(range.last);
     }
     reply.bulk("nodes");
-    reply.array(1 + shard.replicas.size());
-    for (const auto node : nodes_of(shard)) {
+    const auto nodes = nodes_of(shard);
+    reply.array(nodes.size());
+    for (const auto node : nodes) {
       reply_shard_node(node, node == shard.master, reply);
     }
   }
@@ -131,11 +134,12 @@ std::string SlotReport::nodes() const {
     for (const auto node : nodes_of(shard)) {
       const auto address = endpoint(node);
       const bool is_master = node == shard.master;
+      const ByteView failure = is_master && !shard.has_failed ? ",fail?" : ",fail";
       text += fmt::format("{} {}:{}@{} {}{}{} {} 0 0 {} {}", id_of(node), address.host,
                           address.port, context_.membership.address(node).peer_port,
                           node == context_.options.self ? "myself," : "",
-                          is_master ? "master" : "slave", is_up(node) ? "" : ",fail?",
-                          is_master ? "-" : id_of(shard.master), shard.epoch.value(),
+                          is_master ? "master" : "slave", is_up(node) ? "" : failure,
+                          is_master ? "-" : id_of(shard.master), shard.epoch,
                           is_up(node) ? "connected" : "disconnected");
       for (const auto range : shard.ranges) {
         text += is_master ? fmt::format(" {}-{}", range.first, range.last) : "";
@@ -150,14 +154,14 @@ std::string SlotReport::info() const {
   std::uint32_t assigned = 0;
   std::uint32_t reachable = 0;
   std::size_t known = 0;
-  Term epoch;
-  Term own_epoch;
+  std::uint64_t epoch = 0;
+  std::uint64_t own_epoch = 0;
   for (const auto& shard : shards_) {
     for (const auto range : shard.ranges) {
       assigned += range.last - range.first + 1;
       reachable += is_up(shard.master) ? range.last - range.first + 1 : 0;
     }
-    known += 1 + shard.replicas.size();
+    known += nodes_of(shard).size();
     epoch = std::max(epoch, shard.epoch);
     own_epoch = has_node(nodes_of(shard), context_.options.self) ? shard.epoch : own_epoch;
   }
@@ -166,10 +170,12 @@ std::string SlotReport::info() const {
   return fmt::format(
       "cluster_state:{}\r\ncluster_slots_assigned:{}\r\ncluster_slots_ok:{}\r\n"
       "cluster_slots_pfail:{}\r\ncluster_slots_fail:{}\r\ncluster_known_nodes:{}\r\n"
-      "cluster_size:{}\r\ncluster_current_epoch:{}\r\ncluster_my_epoch:{}\r\n",
+      "cluster_size:{}\r\ncluster_current_epoch:{}\r\ncluster_my_epoch:{}\r\n"
+      "cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\n"
+      "total_cluster_links_buffer_limit_exceeded:0\r\n",
       assigned == kSlotCount && !context_.slots.lacks_leaders() ? "ok" : "fail", assigned,
       reachable, assigned - reachable - failed, failed, std::max<std::size_t>(known, 1),
-      shards_.size(), epoch.value(), own_epoch.value());
+      shards_.size(), epoch, own_epoch);
 }
 
 // Some clients replace their whole map with an incomplete one. After an error they ask another
@@ -181,14 +187,16 @@ bool has_all_owners(const SlotMap& slots) {
 
 }  // namespace
 
-void reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter& reply) {
+bool reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter& reply) {
   const auto subcommand = check_subcommand(args, kClusterForms);
   if (!subcommand) {
-    return reply.error(subcommand.error());
+    reply.error(subcommand.error());
+    return false;
   }
   const auto name = *subcommand;
   if (name == "KEYSLOT") {
-    return reply.integer(slot_of(args[2]).value());
+    reply.integer(slot_of(args[2]).value());
+    return false;
   }
   const SlotReport report(context);
   if (name == "HELP") {
@@ -204,9 +212,12 @@ void reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter&
     reply.error(no_owner());
   } else if (name == "NODES") {
     reply.verbatim("txt", report.nodes());
+    return true;
   } else {
     name == "SLOTS" ? report.reply_slots(reply) : report.reply_shards(reply);
+    return true;
   }
+  return false;
 }
 
 void reply_master_role(const std::vector<SlotMap::Endpoint>& replicas, ReplyWriter& reply) {

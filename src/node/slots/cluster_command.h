@@ -16,7 +16,8 @@ struct ClusterCommandContext {
   ByteView local_address;  // this node's end of the client's connection
 };
 
-void reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter& reply);
+// Returns whether the reply is the slot map.
+bool reply_cluster(const ClusterCommandContext& context, Args args, ReplyWriter& reply);
 // ROLE. On the Cluster port, it follows the slot map.
 void reply_master_role(const std::vector<SlotMap::Endpoint>& replicas, ReplyWriter& reply);
 void reply_cluster_role(const SlotMap& slots, ByteView local_address, ReplyWriter& reply);

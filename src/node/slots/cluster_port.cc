@@ -14,14 +14,16 @@
 #include "node/session/handlers.h"
 #include "node/session/immediate.h"
 #include "node/slots/cluster_command.h"
+#include "node/slots/slot_view.h"
 
 namespace kvorum::node {
 namespace {
 
 class ClusterReplies final : public PortFilter {
  public:
-  ClusterReplies(const SlotMap& slots, Connections& connections)
-      : slots_(slots), connections_(connections) {}
+  ClusterReplies(const SlotMap& slots, Connections& connections, const SlotView& view)
+      : slots_(slots), connections_(connections), view_(view) {}
+  SlotView& view() { return view_; }
   ByteView mode() const override { return "cluster"; }
   bool is_replica() const override { return slots_.master() != NodeId(); }
   bool intercept(Handler handler, Session& session, Args args, ReplyWriter& reply) override {
@@ -48,6 +50,7 @@ class ClusterReplies final : public PortFilter {
 
   const SlotMap& slots_;
   Connections& connections_;
+  SlotView view_;
 };
 
 bool waits_for_leader(const Session& session) {
@@ -57,15 +60,8 @@ bool waits_for_leader(const Session& session) {
          kind == Kind::kMetadataChange;
 }
 
-// Moves the cursor past the partitions of other nodes. Returns false if that ends the scan.
-bool skip_to_owned(const Keyspace& keyspace, const std::vector<PartitionId>& owned, Command& scan) {
-  const auto slot = static_cast<std::uint64_t>(scan.number) >> kCursorSlotShift;
-  const auto at = keyspace.partition_of(Slot(static_cast<std::uint16_t>(slot)));
-  const auto next = std::ranges::lower_bound(owned, at);
-  if (next != owned.end() && *next != at) {
-    scan.number = std::int64_t{first_slot(keyspace, *next)} << kCursorSlotShift;
-  }
-  return next != owned.end();
+SlotView& slot_view_of(const Session& session) {
+  return static_cast<ClusterReplies&>(*session.port_filter).view();
 }
 
 }  // namespace
@@ -80,7 +76,8 @@ void ClusterPort::on_connect(Session& session) {
   if (session.door != Door::kCluster) {
     return;
   }
-  session.port_filter = std::make_unique<ClusterReplies>(slots_, deps_.sessions.connections());
+  session.port_filter = std::make_unique<ClusterReplies>(slots_, deps_.sessions.connections(),
+                                                         SlotView(slots_, last_scan_));
   session.has_filters = true;
   session.charges.fixed.add(sizeof(ClusterReplies));
   if (is_closed_ && slots_.lacks_leaders()) {
@@ -112,8 +109,12 @@ Result<RequestPtr> ClusterPort::make_request(const Session& session, Args args) 
       return reply.status("OK");
     }
     const auto socket = deps_.sessions.connections().socket(conn);
-    reply_cluster({deps_.runtime.options(), deps_.cluster.membership, slots_, socket.local_address},
-                  unpack(packed), reply);
+    if (reply_cluster(
+            {deps_.runtime.options(), deps_.cluster.membership, slots_, socket.local_address},
+            unpack(packed), reply)) {
+      slots_.update_history();
+      slot_view_of(deps_.sessions.at(conn)).on_map_loaded();
+    }
   });
 }
 
@@ -134,22 +135,19 @@ bool ClusterPort::is_sent_to_every_master(Op op) {
          op == Op::kRandomKey || op == Op::kFlush;
 }
 
-Result<std::vector<PartitionId>> ClusterPort::own_partitions(Command& command) const {
+Result<std::vector<PartitionId>> ClusterPort::own_partitions(const Session& session,
+                                                             Command& command) {
   const auto& main = *slots_.keyspace();
   std::vector<PartitionId> own;
   if (!slots_.is_sharded()) {
     return own;
   }
-  if (is_sent_to_every_master(command.op) ||
-      (!main.is_placed() && (is_script(command) || is_transaction(command.op)))) {
-    auto owned = slots_.owned();
-    if (owned && owned->empty() && command.op == Op::kFlush) {
-      return fail(ErrorCode::kReadOnly);
-    }
-    if (owned && command.op == Op::kScan && !skip_to_owned(main, *owned, command)) {
-      owned->clear();
-    }
-    return owned;
+  if (is_sent_to_every_master(command.op)) {
+    slots_.update_history();
+    return slot_view_of(session).partitions_for(command);
+  }
+  if (!main.is_placed() && (is_script(command) || is_transaction(command.op))) {
+    return slots_.owned();
   }
   // A KV.ONCE write stays in the first partition, where all its attempts meet.
   if (main.is_placed() && !is_once(command.op)) {
@@ -164,6 +162,17 @@ Result<std::vector<PartitionId>> ClusterPort::own_partitions(Command& command) c
     }
   }
   return own;
+}
+
+bool ClusterPort::has_replicas(const std::vector<PartitionId>& ids) const {
+  return std::ranges::all_of(
+      ids, [this](PartitionId id) { return slots_.has_replica(id) || slots_.owns(id); });
+}
+
+// On this port, watches and invalidations need a local replica.
+bool ClusterPort::may_forward(const Session& session, Op op, PartitionId id) const {
+  return op != Op::kWatch && !session.pubsub.tracking.on && slots_.history().covers(id) &&
+         deps_.cluster.version.allows(kForwardingSince);
 }
 
 RequestPtr ClusterPort::make_empty_result(Op op, bool with_receipt) const {
@@ -185,6 +194,9 @@ RequestPtr ClusterPort::make_empty_result(Op op, bool with_receipt) const {
 }
 
 void ClusterPort::tick() {
+  if (is_enabled_) {
+    slots_.update_history();
+  }
   if (!is_enabled_ || !slots_.lacks_leaders()) {
     is_closed_ = false;
     return no_leader_since_.reset();

@@ -39,7 +39,11 @@ class ClusterPort {
   static bool is_sent_to_every_master(Op op);
   // Where a command without keys runs. Moves the cursor of SCAN there. Empty if this node has no
   // such partition, or if the command runs where it does on other ports.
-  Result<std::vector<PartitionId>> own_partitions(Command& command) const;
+  Result<std::vector<PartitionId>> own_partitions(const Session& session, Command& command);
+  // Whether this node can serve all of them without forwarding.
+  bool has_replicas(const std::vector<PartitionId>& ids) const;
+  // Whether a read after READONLY is forwarded if this node lacks the partition.
+  bool may_forward(const Session& session, Op op, PartitionId id) const;
   RequestPtr make_empty_result(Op op, bool with_receipt) const;
   void tick();
 
@@ -48,6 +52,7 @@ class ClusterPort {
 
   Deps deps_;
   SlotMap slots_;
+  std::optional<SlotHistory::Revision> last_scan_;  // see SlotView
   bool is_enabled_;
   std::optional<Instant> no_leader_since_;
   bool is_closed_ = false;

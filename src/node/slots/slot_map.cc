@@ -1,6 +1,7 @@
 #include "node/slots/slot_map.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 #include "model/meta.h"
@@ -19,18 +20,22 @@ bool SlotMap::is_sharded() const {
   return main != nullptr && !main->leaderless() && (main->partitions > 1 || main->is_placed());
 }
 
-NodeId SlotMap::owner(PartitionId id) const {
-  auto leader = groups_.leadership(id).leader;
-  if (!leader) {
-    const auto* reported = groups_.find(id);
-    const auto history = histories_.find(id);
-    if (history != histories_.end() &&
-        (reported == nullptr || history->second.term > reported->term)) {
-      leader = history->second.leader;
-    } else if (reported != nullptr) {
-      leader = reported->leader;
-    }
+inline GroupDirectory::Leadership SlotMap::last_leadership(PartitionId id) const {
+  if (const auto current = groups_.leadership(id); current.leader) {
+    return current;
   }
+  const auto* reported = groups_.find(id);
+  const auto history = histories_.find(id);
+  if (history != histories_.end() &&
+      (reported == nullptr || history->second.term > reported->term)) {
+    return {history->second.leader, history->second.term};
+  }
+  return reported != nullptr ? GroupDirectory::Leadership{reported->leader, reported->term}
+                             : GroupDirectory::Leadership{};
+}
+
+NodeId SlotMap::owner(PartitionId id) const {
+  const auto leader = last_leadership(id).leader;
   // A placed partition may stay without a majority, and clients need a whole map for the others.
   const bool needs_owner =
       !leader && metadata_.is_placed(id) &&
@@ -76,11 +81,12 @@ bool SlotMap::lacks_leaders() const {
 
 std::uint32_t SlotMap::failed_slots() const {
   std::uint32_t count = 0;
-  if (const auto* main = keyspace(); is_placed()) {
+  if (const auto* main = keyspace(); main != nullptr && !main->leaderless()) {
     for (const auto id : partitions_of(*main)) {
-      count += groups_.is_available(id) && owner(id)
-                   ? 0
-                   : first_slot(*main, id.next()) - first_slot(*main, id);
+      const auto node = owner(id);
+      const bool is_served =
+          node && (groups_.is_available(id) || (!is_placed() && membership_.reaches(node)));
+      count += is_served ? 0 : first_slot(*main, id.next()) - first_slot(*main, id);
     }
   }
   return count;
@@ -88,10 +94,12 @@ std::uint32_t SlotMap::failed_slots() const {
 
 std::vector<Shard> SlotMap::shards() const {
   std::vector<Shard> all;
+  std::uint64_t terms = 0;
   const auto add = [&](NodeId node, PartitionId id, Shard::Range range) {
     auto shard = std::ranges::find(all, node, &Shard::master);
     shard = shard == all.end() ? all.insert(shard, Shard{node}) : shard;
-    shard->epoch = std::max(shard->epoch, groups_.leadership(id).term);
+    shard->partitions.push_back(id);
+    terms += KVORUM_MUTANT(kStaleEpoch) ? 0 : last_leadership(id).term.value();
     if (!shard->ranges.empty() && shard->ranges.back().last + 1 == range.first) {
       shard->ranges.back().last = range.last;
     } else {
@@ -110,14 +118,47 @@ std::vector<Shard> SlotMap::shards() const {
       }
     }
   }
-  std::size_t replicas = 0;
+  // Each new leader raises the sum of the terms. The offset makes the epochs unique.
+  auto epoch = main != nullptr ? terms * main->partitions : 0;
+  for (auto& shard : all) {
+    shard.epoch = epoch++;
+    shard.has_failed = !membership_.reaches(shard.master) &&
+                       std::ranges::none_of(shard.partitions, [this](PartitionId id) {
+                         return groups_.is_available(id);
+                       });
+  }
+  add_replicas(all);
+  return all;
+}
+
+// Unlisted members count too, so that nodes with different links agree on each replica's master.
+void SlotMap::add_replicas(std::vector<Shard>& shards) const {
+  std::size_t position = 0;
   for (const auto node : membership_.nodes()) {
-    const bool is_master = std::ranges::count(all, node, &Shard::master) > 0;
-    if (!all.empty() && is_listed(node) && (!is_master || KVORUM_MUTANT(kMixedRoles))) {
-      all[replicas++ % all.size()].replicas.push_back(node);
+    const bool is_master = std::ranges::count(shards, node, &Shard::master) > 0;
+    if (shards.empty() || (is_master && !KVORUM_MUTANT(kMixedRoles))) {
+      continue;
+    }
+    auto& shard = shards[position++ % shards.size()];
+    if (is_listed(node)) {
+      shard.replicas.push_back(node);
+    } else if (is_active(node) && membership_.last_cluster_port(node) != 0 &&
+               !KVORUM_MUTANT(kUnlistedFailure)) {
+      shard.failed_replicas.push_back(node);
     }
   }
-  return all;
+}
+
+void SlotMap::update_history() {
+  if (is_sharded()) {
+    for (auto& shard : shards()) {
+      const bool is_master = shard.master == runtime_.self();
+      if (is_master || has_node(shard.replicas, runtime_.self())) {
+        return history_.record(std::move(shard.partitions), is_master);
+      }
+    }
+  }
+  history_.record({}, false);
 }
 
 NodeId SlotMap::master() const {
@@ -136,7 +177,8 @@ std::vector<NodeId> SlotMap::replicas() const {
 }
 
 SlotMap::Endpoint SlotMap::endpoint(NodeId node, ByteView local_address) const {
-  return {client_host(membership_, node, local_address), port_of(node)};
+  return {client_host(membership_, node, local_address),
+          node == runtime_.self() ? port_of(node) : membership_.last_cluster_port(node)};
 }
 
 void SlotMap::observe(const Partition& partition) {
@@ -148,7 +190,10 @@ void SlotMap::observe(const Partition& partition) {
   }
   auto& [leader, term, terms] = histories_[id];
   term = group.term();
-  leader = group.leader();
+  if (leader != group.leader()) [[unlikely]] {
+    leader = group.leader();
+    update_history();
+  }
   terms.erase(terms.begin(), terms.lower_bound(partition.machine().applied_term()));
   if (owns(id)) {
     terms.insert(group.term());
@@ -166,10 +211,14 @@ std::uint16_t SlotMap::port_of(NodeId node) const {
                                            : peer->second.hello.redis_cluster_port;
 }
 
-bool SlotMap::is_listed(NodeId node) const {
+bool SlotMap::is_active(NodeId node) const {
   const auto* member = membership_.list().find(node);
-  return node == runtime_.self() || (membership_.is_up(node) && port_of(node) != 0 &&
-                                     (member == nullptr || member->state == MemberState::kActive));
+  return member == nullptr || member->state == MemberState::kActive;
+}
+
+bool SlotMap::is_listed(NodeId node) const {
+  return node == runtime_.self() ||
+         (membership_.is_up(node) && port_of(node) != 0 && is_active(node));
 }
 
 }  // namespace kvorum::node

@@ -14,6 +14,7 @@
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
+#include "node/slots/slot_history.h"
 
 namespace kvorum::node {
 
@@ -26,8 +27,11 @@ struct Shard {
 
   NodeId master;
   std::vector<Range> ranges = {};
+  std::vector<PartitionId> partitions = {};
   std::vector<NodeId> replicas = {};
-  Term epoch = {};  // the highest term of its partitions
+  std::vector<NodeId> failed_replicas = {};
+  bool has_failed = false;  // the master is unreachable, and none of its partitions has a leader
+  std::uint64_t epoch = 0;
 };
 
 class SlotMap {
@@ -64,7 +68,7 @@ class SlotMap {
   bool owns_applied_entry(PartitionId id) const;
   // Whether no partition of an ordered `main` has a leader, as far as this node knows.
   bool lacks_leaders() const;
-  // Of the partitions of a placed `main` that have no leader, or no replica with this port.
+  // Of the partitions that have no owner, or no leader and either a placement or a dead owner.
   std::uint32_t failed_slots() const;
 
   // Ordered by their first slots, and without the partitions that have no owner.
@@ -77,6 +81,9 @@ class SlotMap {
 
   // Call it before the partition applies entries, and whenever its leader may have changed.
   void observe(const Partition& partition);
+  // As of the last update_history(). It is empty unless `main` is sharded.
+  const SlotHistory& history() const { return history_; }
+  void update_history();
 
  private:
   struct History {
@@ -85,7 +92,10 @@ class SlotMap {
     boost::container::flat_set<Term> owned;  // terms that may have unapplied entries
   };
 
+  GroupDirectory::Leadership last_leadership(PartitionId id) const;
+  void add_replicas(std::vector<Shard>& shards) const;
   std::uint16_t port_of(NodeId node) const;
+  bool is_active(NodeId node) const;
   bool is_listed(NodeId node) const;
 
   const Runtime& runtime_;
@@ -94,6 +104,7 @@ class SlotMap {
   const Partitions& partitions_;
   const GroupDirectory& groups_;
   std::map<PartitionId, History> histories_;
+  SlotHistory history_;
 };
 
 Error no_owner();

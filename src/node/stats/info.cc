@@ -356,7 +356,8 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
     Expiring expiring;
     for (const auto id : partitions_of(keyspace)) {
       if (sample.cluster_client != nullptr &&
-          (keyspace.id != KeyspaceId() || (deps_.slots.is_sharded() && !deps_.slots.owns(id)))) {
+          (keyspace.id != KeyspaceId() ||
+           (deps_.slots.is_sharded() && !deps_.slots.history().covers(id)))) {
         continue;
       }
       const auto* partition = deps_.partitions.find(id);

@@ -36,16 +36,19 @@ class ClusterPortFixture : public testing::Test {
     cluster->run_for(200ms);
     for (std::uint32_t i = 0; i < leaders.size(); ++i) {
       if (leaders[i] != 1) {
-        cluster->node(1).node->step(Query{NodeId(leaders[i]),
-                                          NodeId(1),
-                                          0,
-                                          KeyspaceId(),
-                                          {PartitionId(i + 1)},
-                                          PeerCommand{PeerOp::kLead}.encode()},
-                                    cluster->now());
+        transfer(i + 1, 1, leaders[i]);
       }
     }
     cluster->run_for(200ms);
+  }
+  void transfer(std::uint32_t partition, std::uint32_t from, std::uint32_t to) {
+    cluster->node(from).node->step(Query{NodeId(to),
+                                         NodeId(from),
+                                         0,
+                                         KeyspaceId(),
+                                         {PartitionId(partition)},
+                                         PeerCommand{PeerOp::kLead}.encode()},
+                                   cluster->now());
   }
   TestClient client(std::uint32_t at) { return {*cluster, at, "0", Door::kCluster}; }
   TextConnections& connections(std::uint32_t at) { return *cluster->node(at).connections; }

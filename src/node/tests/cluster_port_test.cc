@@ -123,12 +123,14 @@ TEST_F(ClusterPortTest, KeyspaceWideCommandsCoverOwnedPartitions) {
   ASSERT_EQ(TestClient(*cluster, 1, "1").ask("SET c 1"), "OK");
   EXPECT_EQ(scan(1), "ca");
   EXPECT_EQ(scan(2), "bd");
-  EXPECT_EQ(scan(3), "");
+  EXPECT_EQ(scan(3), "bd");
   EXPECT_THAT(client(1).ask("INFO keyspace"),
               AllOf(HasSubstr("db0:keys=2"), Not(HasSubstr("db1"))));
   EXPECT_EQ(client(1).ask("EVAL return(redis.call('GET','c')) 0"), "\"1\"");
   const std::vector<std::string> all{"DBSIZE", "KEYS *", "RANDOMKEY", "FLUSHALL"};
-  EXPECT_THAT(client(3).packet(all), ElementsAre("0", "[]", "nil", StartsWith("-READONLY")));
+  EXPECT_THAT(
+      client(3).packet(all),
+      ElementsAre("2", R"(["b" "d"])", testing::AnyOf("\"b\"", "\"d\""), StartsWith("-READONLY")));
   EXPECT_THAT(client(1).packet(all),
               ElementsAre("2", R"(["c" "a"])", testing::AnyOf("\"a\"", "\"c\""), "OK"));
   EXPECT_EQ(cluster->ask(3, "KEYS *"), R"(["b" "d"])");

@@ -18,7 +18,7 @@ class PlacedFeaturesTest : public PlacementFixture {
   int count_keys() {
     int keys = 0;
     for (const auto at : nodes) {
-      keys += std::stoi(client(at).ask("DBSIZE"));
+      keys += listed_master(at) == at ? std::stoi(client(at).ask("DBSIZE")) : 0;
     }
     return keys;
   }

@@ -113,6 +113,14 @@ class PlacementFixture : public testing::Test {
   }
 
   TestClient client(std::uint32_t at) { return {*cluster, at, "0", Door::kCluster}; }
+  // In the slot map. A master is its own.
+  std::uint32_t listed_master(std::uint32_t at) {
+    const std::string prefix = R"(["slave" "h)";
+    const auto role = client(at).ask("ROLE");
+    return role.starts_with(prefix)
+               ? static_cast<std::uint32_t>(std::stoul(role.substr(prefix.size())))
+               : at;
+  }
   // Follows a redirect.
   std::string ask(const std::string& line) {
     const auto reply = client(any()).ask(line);

@@ -26,7 +26,7 @@ TEST_F(PlacedKeyspaceTest, SixNodesKeepHalfEach) {
     EXPECT_THAT(cluster->ask(at, "KV.WHERE b"),
                 HasSubstr(fmt::format(R"("leader" {})", leader(1))));
     EXPECT_THAT(cluster->ask(at, "INFO"), HasSubstr("keys="));
-    keys += std::stoi(client(at).ask("DBSIZE"));
+    keys += listed_master(at) == at ? std::stoi(client(at).ask("DBSIZE")) : 0;
   }
   EXPECT_EQ(keys, kKeys);
   increment_to(2);
@@ -137,8 +137,9 @@ TEST_F(PlacedKeyspaceTest, ServesTransactionsScriptsAndReplicaReads) {
   for (const auto at : nodes) {
     EXPECT_EQ(client(at).ask("EVAL return(7) 0"), "7");
     EXPECT_THAT(client(at).ask("SCRIPT LOAD return(8)"), StartsWith("\""));
-    EXPECT_THAT(client(at).packet({"READONLY", "GET c"}).back(),
-                StartsWith(group(at, 2) != nullptr ? "\"1\"" : "-MOVED"));
+    EXPECT_THAT(
+        client(at).packet({"READONLY", "GET c"}).back(),
+        StartsWith(group(at, 2) != nullptr || listed_master(at) == leader(2) ? "\"1\"" : "-MOVED"));
   }
   EXPECT_EQ(client(outsider(2))
                 .ask("KV.SESSION " +

@@ -1,0 +1,65 @@
+#include "node/slots/slot_view.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/mutant.h"
+#include "model/partitions.h"
+
+namespace kvorum::node {
+
+Result<std::vector<PartitionId>> SlotView::partitions_for(Command& command) {
+  if (auto owned = slots_.owned(); !owned || (owned->empty() && KVORUM_MUTANT(kEmptyReplica))) {
+    return owned;
+  }
+  if (command.op == Op::kScan) {
+    return advance_scan(command);
+  }
+  const auto& history = slots_.history();
+  // Only once, because most clients reload the map on another connection.
+  if ((command.op == Op::kKeys || command.op == Op::kDbSize) &&
+      history.has_lost_any(std::exchange(counted_, history.revision())) &&
+      !KVORUM_MUTANT(kSilentCount)) {
+    return fail(ErrorCode::kClusterDown,
+                "slots have moved to another node; reload the slot map and ask every master again");
+  }
+  const bool is_flush = command.op == Op::kFlush;
+  const auto since = KVORUM_MUTANT(kPartialFlush) ? history.revision() : loaded_;
+  std::vector<PartitionId> ids;
+  for (const auto id : partitions_of(*slots_.keyspace())) {
+    if (is_flush ? history.has_owned(id, since) : history.covers(id)) {
+      ids.push_back(id);
+    }
+  }
+  if (is_flush && ids.empty()) {
+    return fail(ErrorCode::kReadOnly);
+  }
+  return ids;
+}
+
+std::vector<PartitionId> SlotView::advance_scan(Command& scan) {
+  const auto& main = *slots_.keyspace();
+  const auto& history = slots_.history();
+  if (scan.number == 0) {
+    last_scan_ = scan_ = loaded_;
+  }
+  const auto since = KVORUM_MUTANT(kPartialScan)
+                         ? history.revision()
+                         : scan_.value_or(std::min(loaded_, last_scan_.value_or(loaded_)));
+  const auto first_cursor = [&main](PartitionId id) {
+    return std::int64_t{first_slot(main, id)} << kCursorSlotShift;
+  };
+  const auto at = main.partition_of(Slot(static_cast<Slot::rep>(scan.number >> kCursorSlotShift)));
+  if (scan.number != first_cursor(at)) {
+    return {at};  // a scan finishes the partition that it has begun
+  }
+  for (auto id = at; main.has(id); id = id.next()) {
+    if (history.has_covered(id, since)) {
+      scan.number = first_cursor(id);
+      return {id};
+    }
+  }
+  return {};
+}
+
+}  // namespace kvorum::node
