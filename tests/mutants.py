@@ -50,7 +50,7 @@ def run_without_mutant(program, seed, out, settings):
 
 def runs_for(corner, seeds):
     """(where, its arguments, seed) of each run, in the order of the search."""
-    if corner in ("merge", "liveness"):
+    if corner in ("merge", "liveness", "slots"):
         return [(corner, ("--set", "load=" + corner), seed) for seed in range(1, seeds + 1)]
     default = [("default seeds", (), seed) for seed in range(1, seeds + 1)]
     if corner == "scenario":

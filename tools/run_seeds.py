@@ -48,6 +48,12 @@ MARKS = {
         "limits altered", "limits before the upgrade", "own limits checked",
         "eviction orders checked", "partitions on a full node", "partitions beside a full node",
         "key evictions checked", "placement changes", "members added", "members removed"),
+    "slots": (
+        "scans at masters", "scans at replicas", "counts at masters", "counts at replicas",
+        "flushes at masters", "flushed keys checked", "outdated scans served",
+        "outdated counts refused", "outdated flushes served", "shard messages",
+        "shard subscriptions ended", "epochs raised", "failed members listed", "keyless scripts",
+        "placement changes", "members added", "members removed"),
 }
 COUNT = re.compile(r"^  (\w.*?) +(\d+)$", re.M)
 FINDING = re.compile(r"^seed \d+: (?!undecided).*\n  see it again: .*\n", re.M)

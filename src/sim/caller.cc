@@ -33,10 +33,11 @@ wire::Reply error_reply(const char* text) {
   return reply;
 }
 
-// The replies to SUBSCRIBE and its variants are pushes, too.
+// The replies to SUBSCRIBE and its variants are pushes, too. No client sends SUNSUBSCRIBE.
 bool is_message(const wire::Reply& reply) {
   return reply.type == wire::Reply::Type::kPush &&
-         !reply.elements.at(0).text.ends_with("subscribe");
+         (!reply.elements.at(0).text.ends_with("subscribe") ||
+          reply.elements[0].text == "sunsubscribe");
 }
 
 bool goes_to_owner(const Cluster& cluster, const Target& target, const Caller::Args& args) {

@@ -101,6 +101,11 @@ ClusterLoad::Kind ClusterLoad::any_kind(Client& client, const std::string& list,
   }
   const auto kind = random.chance(1, 30) ? kRare.at(random.below(kRare.size()))
                                          : kCommon.at(random.below(kCommon.size()));
+  if (const auto& options = cluster_.options(); kind == Kind::kScript && !client.is_ordinary &&
+                                                options.scan_clients > 0 &&
+                                                options.upgrade_ms == 0 && random.chance(1, 4)) {
+    return Kind::kKeylessScript;
+  }
   const bool is_impossible = (kind == Kind::kOnce && client.once_id.empty()) ||
                              (kind == Kind::kCrossSlot && lists_.size() == 1);
   return is_impossible ? Kind::kPush : kind;
@@ -214,6 +219,7 @@ void ClusterLoad::on_reply(Client& client, NodeId node, const wire::Reply& reply
       ++counts_["pipelines forwarded"];
     }
     counts_["cluster large replies"] += request.kind == Kind::kLargeRead ? 1 : 0;
+    counts_["keyless scripts"] += request.kind == Kind::kKeylessScript ? 1 : 0;
     counts_["cluster repeated writes"] += request.unknown_since ? 1 : 0;
     if (request.kind == Kind::kSetString) {
       with_string_.insert(request.list);

@@ -43,6 +43,9 @@ void ClusterRequest::generate(Prng& random, const std::string& other_list) {
     case Kind::kScript:
       last = {"EVAL", "return {redis.call('RPUSH', KEYS[1], ARGV[1]), ARGV[1]}", "1", list, id};
       break;
+    case Kind::kKeylessScript:
+      last = {"EVAL", "return {redis.call('RPUSH', ARGV[1], ARGV[2]), ARGV[2]}", "0", list, id};
+      break;
     case Kind::kWatchedTransaction:
       commands.push_back({"WATCH", string_key});
       [[fallthrough]];
@@ -102,6 +105,7 @@ bool ClusterRequest::replies_fit() const {
       return reply.type == wire::Reply::Type::kInteger &&
              (commands.back().front() == "KV.RECEIPT") == !replies.back().elements.empty();
     case Kind::kScript:
+    case Kind::kKeylessScript:
       return has_id;
     case Kind::kTransaction:
       return has_id && replies[0].text == "OK" && replies[1].text == "QUEUED";

@@ -19,6 +19,7 @@ struct ClusterRequest {
   enum class Kind : std::uint8_t {
     kPush,
     kScript,
+    kKeylessScript,
     kTransaction,
     kWatchedTransaction,
     kOnce,

@@ -153,7 +153,7 @@ constexpr Corner kCommonCorners[] = {
     {"cluster-clients",
      "partitions=6 clients=1 operations=50 think_us=50000 cluster_clients=3 request_timeout_ms=300 "
      "delay_mean_us=1000 disk_mean_us=1000 disk_slow_ms=500 pause_ms=1500 crash_ms=2000 "
-     "cut_ms=700 fault_for_ms=500 faults_end_ms=5000"},
+     "cut_ms=700 fault_for_ms=500 faults_end_ms=5000 scan_clients=1"},
     // Replicas move, are deleted and return, while nodes join, leave and fail.
     {"placement",
      "placed=1 nodes=9 spares=2 member_ms=200 partitions=4 cluster_clients=2 "

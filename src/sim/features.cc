@@ -79,6 +79,11 @@ Options without_conflicts(Options options) {
   if (evicts_any_key(options)) {
     options.cluster_clients = options.pipeline_clients = options.scope_clients = 0;
   }
+  // A recovery can undo a flush, and the other checks do not expect further keys and messages.
+  if (options.lose_majority_ms > 0 || options.eviction > 0 || options.tenants != 0 ||
+      options.liveness != 0 || options.heal_history != 0 || ordered_partitions(options) == 0) {
+    options.scan_clients = 0;
+  }
   // A disk that returns can be older than a policy that its empty stand-in has confirmed.
   if (options.unmount_ms > 0 || evicts_any_key(options)) {
     options.policy_ms = 0;

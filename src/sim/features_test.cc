@@ -124,6 +124,14 @@ TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
   }
 }
 
+TEST(FeaturesTest, ClusterClientsScanFlushAndSubscribeWithOutdatedMaps) {
+  auto counts = run_seeds(2, "clients=0 scan_clients=3 partitions=2 pause_ms=1000");
+  for (const auto* name : {"flushed keys checked", "scans at replicas", "outdated scans served",
+                           "shard subscriptions ended", "epochs raised", "failed members listed"}) {
+    EXPECT_GT(counts[name], 0U) << name;
+  }
+}
+
 TEST(FeaturesTest, TheCatalogChangesWhileItIsUsed) {
   auto counts = run_seeds(1, "catalog_clients=3 clog_ms=300");
   EXPECT_GT(counts["catalog changes"], 10U);

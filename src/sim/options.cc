@@ -87,6 +87,8 @@ constexpr OptionInfo kTable[] = {
     {"subscribers", &Options::subscribers, 0, 4096,
      "Pub/sub clients, which also use client-side caching"},
     {"cluster_clients", &Options::cluster_clients, 0, 4096, "Clients of the Cluster port"},
+    {"scan_clients", &Options::scan_clients, 0, 16,
+     "Clients of each Cluster port that scan and flush; adds shard subscribers"},
     {"pipeline_clients", &Options::pipeline_clients, 0, 4096,
      "Clients that send the same pipelines to the ordinary port"},
     {"scope_clients", &Options::scope_clients, 0, 4096,
@@ -303,6 +305,10 @@ Result<void> set(Options& options, std::string_view assignment) {
   }
   if (assignment == "load=tenants") {
     options = draw_tenant_run(options.seed);
+    return {};
+  }
+  if (assignment == "load=slots") {
+    options = draw_slot_run(options.seed);
     return {};
   }
   const auto equals = assignment.find('=');

@@ -78,6 +78,9 @@ struct Options {
   std::int64_t cluster_clients = 0;
   std::int64_t pipeline_clients = 0;
 
+  // Clients with outdated slot maps (sim/scan_load.h, sim/shard_subscribers.h).
+  std::int64_t scan_clients = 0;
+
   // Clients of a keyspace with scope=partition (sim/scope_load.h).
   std::int64_t scope_clients = 0;
 
@@ -236,10 +239,12 @@ Options draw_healing_run(std::uint64_t seed);
 Options draw_liveness_run(std::uint64_t seed);
 // A short run of keyspaces with their own limits, placed or not.
 Options draw_tenant_run(std::uint64_t seed);
+// A short run of cluster clients that scan, flush and subscribe, placed or not.
+Options draw_slot_run(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
-// "load=merge", "load=placed", "load=forwarded", "load=healing", "load=liveness" and "load=tenants"
-// replace all options with such a run of the seed.
+// "load=merge", "load=placed", "load=forwarded", "load=healing", "load=liveness", "load=tenants"
+// and "load=slots" replace all options with such a run of the seed.
 // "corner=NAME" replaces them with those of a corner case (sim/corners.h).
 Result<void> set(Options& options, std::string_view assignment);
 

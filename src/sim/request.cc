@@ -26,7 +26,12 @@ std::string pair_key(std::size_t number, char which) {
   return fmt::format("{{pair{}}}{}", number, which);
 }
 
-// Other loads need their keys.
+std::optional<std::string> text_of(const wire::Reply& reply) {
+  return reply.is_nil() ? std::nullopt : std::optional(reply.text);
+}
+
+}  // namespace
+
 bool may_flush(const Options& options) {
   const bool caches_in_main = options.placed != 0 && options.eviction > 0;
   return !copies_data(options) && !caches_in_main &&
@@ -34,12 +39,6 @@ bool may_flush(const Options& options) {
                  options.pipeline_clients ==
              0;
 }
-
-std::optional<std::string> text_of(const wire::Reply& reply) {
-  return reply.is_nil() ? std::nullopt : std::optional(reply.text);
-}
-
-}  // namespace
 
 std::string RequestMaker::key(std::size_t number) const {
   return fmt::format("{}{}", "ran"[number % 3], number);

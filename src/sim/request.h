@@ -75,6 +75,9 @@ class RequestMaker {
   std::map<std::string, std::string> last_written_;  // a guess for a cas to expect
 };
 
+// False if other loads need their keys in `main`.
+bool may_flush(const Options& options);
+
 // Whether the reply has the form of an answer to this request; an error has.
 bool fits(const Request& request, const wire::Reply& reply);
 

@@ -35,9 +35,10 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
     options.members.emplace_back(id);
   }
   options.addresses[self] = address_of(self);
-  options.redis_cluster_port = from.cluster_clients > 0 || redirects_clients(from)
-                                   ? cluster_port_of(self)
-                                   : std::uint16_t{0};
+  options.redis_cluster_port =
+      from.cluster_clients + from.scan_clients > 0 || redirects_clients(from)
+          ? cluster_port_of(self)
+          : std::uint16_t{0};
   options.preview = from.preview != 0;
   options.zone = zone_of(from, self);
   options.faults = from.corrupt_ms > 0;

@@ -29,8 +29,11 @@
 #include "sim/pubsub_load.h"
 #include "sim/queue_load.h"
 #include "sim/rolling_upgrade.h"
+#include "sim/scan_load.h"
 #include "sim/scope_load.h"
 #include "sim/script_text_load.h"
+#include "sim/shard_subscribers.h"
+#include "sim/slot_drill.h"
 #include "sim/tenant_drill.h"
 #include "sim/tenant_load.h"
 #include "sim/versions.h"
@@ -83,6 +86,7 @@ class World final : private Audience {
   void turned(const Server& server) override {
     probes_.on_iteration(server);
     healing_.on_iteration();
+    shard_subscribers_.on_iteration();
     leases_.on_iteration(server);
     expiry_load_.on_iteration(server);
     tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
@@ -128,12 +132,15 @@ class World final : private Audience {
   Liveness liveness_{features_.caller(), nemesis_};
   TenantLoad tenants_{features_.caller()};
   RollingUpgrade upgrade_{cluster_};
+  ScanLoad scans_{cluster_};
+  ShardSubscribers shard_subscribers_{cluster_};
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{
-      &workload_,    &queues_,       &pubsub_,  &free_load_,  &merges_,     &leases_,
-      &operator_,    &cluster_load_, &probes_,  &corruption_, &scope_load_, &script_texts_,
-      &expiry_load_, &homes_,        &healing_, &tenants_,    &upgrade_};
+  const std::vector<Load*> loads_{&workload_,    &queues_,     &pubsub_,           &free_load_,
+                                  &merges_,      &leases_,     &operator_,         &cluster_load_,
+                                  &probes_,      &corruption_, &scope_load_,       &script_texts_,
+                                  &expiry_load_, &homes_,      &healing_,          &tenants_,
+                                  &upgrade_,     &scans_,      &shard_subscribers_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -250,6 +257,7 @@ Outcome World::run() {
   homes_.check_arrival();
   probe_leaders(features_.caller());
   healing_.run_history();
+  run_slot_drill(features_.caller(), scans_, shard_subscribers_);
   Outcome outcome;
   tell(outcome);
   outcome.counts.merge(drilled);

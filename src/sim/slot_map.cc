@@ -30,13 +30,15 @@ Result<SlotMap> SlotMap::parse(const wire::Reply& reply, std::int64_t nodes) {
       if (!node) {
         return fail(ErrorCode::kProtocol, "no node has port {}", port);
       }
-      (i == 2 ? map.masters : map.replicas).insert(*node);
-      if (map.masters.contains(*node) && map.replicas.contains(*node)) {
-        return fail(ErrorCode::kProtocol, "node {} is a master and a replica", node->value());
-      }
       if (i == 2) {
+        map.masters.insert(*node);
         map.ranges[fields[1].integer] = *node;
         spans.emplace(fields[0].integer, fields[1].integer);
+      } else {
+        map.replicas[*node] = map.ranges.at(fields[1].integer);
+      }
+      if (map.masters.contains(*node) && map.replicas.contains(*node)) {
+        return fail(ErrorCode::kProtocol, "node {} is a master and a replica", node->value());
       }
     }
   }

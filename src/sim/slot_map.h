@@ -18,10 +18,11 @@ struct SlotMap {
   static Result<SlotMap> parse(const wire::Reply& reply, std::int64_t nodes);
 
   NodeId owner(Slot slot) const { return ranges.lower_bound(slot.value())->second; }
+  NodeId master_of(NodeId node) const { return replicas.contains(node) ? replicas.at(node) : node; }
 
   std::map<std::int64_t, NodeId> ranges;  // by their last slot
   std::set<NodeId> masters;
-  std::set<NodeId> replicas;
+  std::map<NodeId, NodeId> replicas;  // with their masters
 };
 
 // The node in "MOVED slot host:port". Empty if the error names no node.

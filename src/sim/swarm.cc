@@ -475,6 +475,33 @@ Options draw_tenant_run(std::uint64_t seed) {
   return options;
 }
 
+Options draw_slot_run(std::uint64_t seed) {
+  Options options;
+  options.seed = seed;
+  Draw draw(chance_of(seed, "slot run"));
+  options.clients = 0;
+  options.keys = 1;
+  options.scan_clients = draw.of({1, 2});
+  options.cluster_clients = draw.maybe(15, {1});
+  options.partitions = draw.of({1, 2, 3, 4, 12});
+  options.placed = draw.maybe(50, {1, 2, 2});
+  options.forwarding = options.placed != 0 ? 1 : 0;  // else lists would rule out flushes
+  options.spares = draw.maybe(30, {1});
+  options.nodes = options.spares + draw.of({3, 4, 5}) + options.forwarding;
+  options.member_ms = options.spares > 0 ? 1'000 : 0;
+  options.request_timeout_ms = 1'000;
+  options.delay_mean_us = draw.of({100, 2'000});
+  options.disk_mean_us = draw.of({200, 5'000});
+  options.slice_us = draw.of({10, 2000});
+  options.vote_again_ms = 200;
+  draw_faults(draw, options);
+  options.stop_ms = draw.of({1'000, 3'000});
+  options.late_table_ms = options.placed != 0 ? draw.maybe(30, {2'000}) : 0;
+  options.faults_end_ms = 7'000;
+  draw_memory(draw, options);
+  return options;
+}
+
 Options draw_liveness_run(std::uint64_t seed) {
   Options options;
   options.seed = seed;

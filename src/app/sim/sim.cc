@@ -294,6 +294,7 @@ std::string simulator_options_help() {
              "--set load=healing does so with either, and with nodes that stay down for long.\n"
              "--set load=liveness does so for permanent faults and distant nodes.\n"
              "--set load=tenants does so for keyspaces with their own limits, and full nodes.\n"
+             "--set load=slots does so for cluster clients that scan, flush and subscribe.\n"
              "--set corner=NAME replaces them with one of these corner cases: {}",
              fmt::join(sim::corner_names(), ", "));
 }

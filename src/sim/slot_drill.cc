@@ -1,0 +1,34 @@
+#include "sim/slot_drill.h"
+
+namespace kvorum::sim {
+
+void run_slot_drill(Caller& caller, ScanLoad& scans, ShardSubscribers& subscribers) {
+  auto& cluster = caller.cluster();
+  if (cluster.options().scan_clients == 0 || cluster.failure() != Failure::kNone ||
+      cluster.nodes_in_service().size() < 3) {
+    return;
+  }
+  const auto master = [&] { return cluster.leader(PartitionId(1)).value_or(NodeId()); };
+  const auto await_clients = [&] {
+    subscribers.await_fail_flags();
+    subscribers.await_delivery();
+    scans.await_progress();
+  };
+  scans.resume();
+  subscribers.resume();
+  await_clients();
+  if (const auto node = master()) {  // it loses its slots, and keeps its connections
+    cluster.freeze(node, true);
+    caller.run_until(10s, [&] { return master() != node; });
+    cluster.freeze(node, false);
+    await_clients();
+  }
+  if (const auto node = master()) {
+    cluster.kill(node);
+    await_clients();
+    cluster.start(node);
+    await_clients();
+  }
+}
+
+}  // namespace kvorum::sim
