@@ -26,7 +26,7 @@ list(APPEND more backup restore_partitions merge merge_expiry merge_faults merge
 list(APPEND more merge_sessions)
 list(APPEND everyday redis_cluster)
 list(APPEND everyday readme)
-list(APPEND more redis_cluster_clients placement zones cluster_zones healing)
+list(APPEND more redis_cluster_clients redis_cluster_restart placement zones cluster_zones healing)
 list(APPEND more forwarding forwarding_faults scaling placed_tools)
 list(APPEND everyday expected_failures)
 
