@@ -4,6 +4,8 @@ kvorum_library(model
           receipt.cc slot_filter.cc spelling.cc conflict.cc eviction_policy.cc keyspace_limit.cc
           commands/table.cc node_zones.cc
           status/decode.cc status/info.cc status/text.cc
+          status/assessment.cc status/availability.cc status/cluster_problems.cc status/event_log.cc
+          status/health_text.cc status/node_problems.cc status/phrases.cc
   DEPS base
   TESTS fault_test.cc model_test.cc peer_ranking_test.cc node_zones_test.cc policy_test.cc
-          status/status_test.cc)
+          status/health_test.cc status/status_test.cc)

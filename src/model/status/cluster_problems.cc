@@ -1,0 +1,181 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "model/members.h"
+#include "model/status/phrases.h"
+#include "model/status/problems.h"
+
+namespace kvorum::status {
+namespace {
+
+constexpr std::size_t kMaxHealingNotes = 3;
+
+void add_full_databases(const HealthFacts& facts, bool own, std::vector<Problem>& problems) {
+  std::vector<std::string> names;
+  for (const auto& keyspace : facts.keyspaces) {
+    if (keyspace.is_full && keyspace.has_own_limit == own) {
+      names.push_back(keyspace.name);
+    }
+  }
+  if (names.empty()) {
+    return;
+  }
+  const bool is_one = names.size() == 1;
+  const auto command =
+      own ? fmt::format("KV.KEYSPACE ALTER {} maxmemory=SIZE", is_one ? names.front() : "NAME")
+          : "CONFIG SET maxmemory SIZE";
+  problems.push_back(
+      {"database-full",
+       kCritical,
+       sentence(fmt::format("{} {} at {} maxmemory limit, with nothing to evict",
+                            name_all("keyspace", names), is_one ? "is" : "are",
+                            !own     ? "the shared"
+                            : is_one ? "its own"
+                                     : "their own")),
+       "Writes that add data are refused with -OOM.",
+       fmt::format("Delete keys, change the eviction policy, or raise the limit with `{}`.",
+                   command),
+       {},
+       names});
+}
+
+void add_key_limit(const HealthFacts& facts, std::vector<Problem>& problems) {
+  Problem problem{"key-limit", kCritical, "", "",
+                  "Delete keys, or restart with a larger `--memory-budget`."};
+  for (const auto& node : facts.nodes) {
+    if (!node.refuses_keys) {
+      continue;
+    }
+    problem.nodes.push_back(node.id);
+    if (const auto& name = node.largest_keyspace;
+        !name.empty() && std::ranges::count(problem.keyspaces, name) == 0) {
+      problem.keyspaces.push_back(name);
+    }
+    if (node.awaited) {
+      problem.remedy = fmt::format(
+          "Start node {0}, for which expired keys are kept, or run `kvorum members remove {0} "
+          "--force`.",
+          node.awaited.value());
+    }
+  }
+  if (!problem.nodes.empty()) {
+    problem.cause =
+        sentence(nodes_with_verb(problem.nodes, "has", "have") + " no memory for more keys");
+    problem.effect = fmt::format(
+        "New keys{} are refused with -OOM.",
+        problem.keyspaces.empty() ? "" : " of " + name_all("keyspace", problem.keyspaces));
+    problems.push_back(std::move(problem));
+  }
+}
+
+// Empty if the move can continue.
+std::optional<Problem> stuck_move(const MoveFacts& move, const HealthFacts& facts,
+                                  const Availability& availability) {
+  const auto failed = members_where(facts, [&](const NodeFacts& node) {
+    return has_node(move.waiting_for, node.id) &&
+           (!availability.is_running(node.id) || has_alarm(node, "disk-stalled") ||
+            has_alarm(node, "disk-full"));
+  });
+  if (!failed.empty()) {
+    return Problem{"move-stuck",
+                   kWarning,
+                   sentence("a move of replicas is stuck: it waits for " + name_nodes(failed)),
+                   "",
+                   fmt::format("Start, repair or remove {}.", name_nodes(failed)),
+                   failed};
+  }
+  // The first report of a node arrives within a second.
+  if (move.obstacle.empty() || move.obstacle.ends_with("not reported yet")) {
+    return std::nullopt;
+  }
+  return Problem{"move-stuck",
+                 kWarning,
+                 sentence("a move of replicas is stuck: " + move.obstacle),
+                 "",
+                 "Provide what is missing. The move then continues by itself.",
+                 move.waiting_for};
+}
+
+void add_moves(const HealthFacts& facts, const Availability& availability,
+               std::vector<Problem>& problems) {
+  std::map<std::string, Problem> stuck;  // by cause
+  std::vector<std::string> moving;
+  std::uint64_t done = 0;
+  std::uint64_t total = 0;
+  for (const auto& move : facts.moves) {
+    if (const auto problem = stuck_move(move, facts, availability)) {
+      stuck.try_emplace(problem->cause, *problem).first->second.keyspaces.push_back(move.keyspace);
+    } else {
+      moving.push_back(move.keyspace);
+      done += move.done;
+      total += move.total;
+    }
+  }
+  const bool is_removal = std::ranges::count(facts.nodes, "leaving", &NodeFacts::membership) > 0;
+  for (auto& [cause, problem] : stuck) {
+    problem.effect =
+        sentence(name_all("keyspace", problem.keyspaces) + " cannot finish rebalancing");
+    problem.remedy += is_removal ? " To keep the leaving node, run `kvorum members cancel`." : "";
+    problems.push_back(std::move(problem));
+  }
+  if (!moving.empty()) {
+    problems.push_back({"moving",
+                        kNotice,
+                        fmt::format("Replicas of {} are moving.", name_all("keyspace", moving)),
+                        total == 0 ? "" : fmt::format("{} of {} are in place.", done, total),
+                        "Wait for them with `kvorum members wait`.",
+                        {},
+                        moving});
+  }
+}
+
+void add_healing(const std::vector<std::string>& notes, std::vector<Problem>& problems) {
+  if (notes.empty()) {
+    return;
+  }
+  std::string effect;
+  for (std::size_t i = 0; i < std::min(notes.size(), kMaxHealingNotes); ++i) {
+    effect.append(i == 0 ? "" : " ").append(sentence(notes[i]));
+  }
+  problems.push_back({"healing", kNotice, "Healing has noticed an absent node.", effect,
+                      "Follow its progress with `kvorum members`."});
+}
+
+// Nodes of earlier releases do not report their version.
+void add_mixed_versions(const HealthFacts& facts, std::vector<Problem>& problems) {
+  std::map<std::string, NodeIds> by_version;
+  for (const auto& node : facts.nodes) {
+    if (!node.summary.reads.empty()) {
+      by_version[node.vitals.version.value_or("0.6 or earlier")].push_back(node.id);
+    }
+  }
+  if (by_version.size() < 2) {
+    return;
+  }
+  std::string effect;
+  for (const auto& [version, nodes] : by_version) {
+    effect += fmt::format("{}{} {}", effect.empty() ? "" : "; ",
+                          nodes_with_verb(nodes, "runs", "run"), version);
+  }
+  problems.push_back({"mixed-versions", kNotice, "The nodes run different versions.",
+                      sentence(effect), "Finish the upgrade, or roll it back."});
+}
+
+}  // namespace
+
+void add_cluster_problems(const HealthFacts& facts, const Availability& availability,
+                          std::vector<Problem>& problems) {
+  add_full_databases(facts, false, problems);
+  add_full_databases(facts, true, problems);
+  add_key_limit(facts, problems);
+  add_moves(facts, availability, problems);
+  add_healing(facts.healing, problems);
+  add_mixed_versions(facts, problems);
+  for (const auto& note : facts.notes) {
+    problems.push_back({"note", kWarning, sentence(note)});
+  }
+}
+
+}  // namespace kvorum::status

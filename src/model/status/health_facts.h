@@ -1,0 +1,106 @@
+// What a node knows about the cluster without asking: the input of assess().
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "model/status/health.h"
+#include "model/status/info.h"
+
+namespace kvorum::status {
+
+// What a node reports to the others after its NodeSummary. Releases up to 0.6 report none of it.
+struct NodeVitals {
+  static constexpr std::size_t kMaxSlowRequests = 4;
+
+  std::optional<std::string> version;
+  std::optional<std::uint64_t> uptime_seconds;
+  std::optional<std::uint64_t> cpu_percent;
+  std::optional<Decimal> errors_per_sec;
+  std::optional<std::string> redundancy;  // as in KV.READY
+  std::vector<SlowRequest> slow_requests;
+
+  static void each_field(auto& self, const auto& field) {
+    field("version", self.version);
+    field("uptime_seconds", self.uptime_seconds);
+    field("cpu_percent", self.cpu_percent);
+    field("errors_per_sec", self.errors_per_sec);
+    field("redundancy", self.redundancy);
+  }
+};
+
+struct NodeFacts {
+  NodeId id;
+  std::string zone;
+  std::string address;
+  std::optional<std::string> announced;
+  std::string membership = "active";
+  bool is_connected = false;  // to the observing node
+  bool answers = false;
+  bool is_voteless = false;
+  bool is_fenced = false;
+
+  // These are known only if it answers.
+  NodeIds peers;  // to which it has a working link
+  NodeSummary summary;
+  NodeVitals vitals;
+  bool refuses_keys = false;     // it is at its limit for keys, and cannot evict
+  std::string largest_keyspace;  // if so
+  NodeId awaited;                // the silent node for which it keeps expired keys
+};
+
+// A partition needs some of these nodes.
+struct QuorumRule {
+  NodeIds members;
+  std::size_t needed = 0;
+  std::string purpose = {};  // such as "for w=2 r=2"; empty for a majority
+
+  static QuorumRule majority_of(const NodeIds& voters) { return {voters, voters.size() / 2 + 1}; }
+};
+
+struct PartitionFacts {
+  NodeIds holders;                  // of complete replicas
+  std::vector<QuorumRule> quorums;  // if ordered, the first has the current voters
+  NodeId leader = {};
+};
+
+struct KeyspaceFacts {
+  std::string name;
+  bool is_leaderless = false;
+  bool is_placed = false;    // ordered, with replicas=
+  std::size_t replicas = 0;  // wanted; 0: one on every node
+  std::vector<PartitionFacts> partitions;
+  std::optional<std::uint64_t> keys;
+  std::optional<std::uint64_t> bytes;
+  std::uint64_t limit_bytes = 0;  // 0: none
+  bool has_own_limit = false;
+  bool is_full = false;  // at that limit, with nothing to evict
+};
+
+struct MoveFacts {
+  std::string keyspace;
+  std::uint64_t done = 0;
+  std::uint64_t total = 0;
+  NodeIds waiting_for;
+  std::string obstacle;
+};
+
+struct HealthFacts {
+  std::string cluster;
+  NodeId self;
+  std::int64_t time_ms = 0;
+  std::uint32_t cluster_version = 0;
+  std::optional<std::int64_t> last_backup_ms;
+  std::string not_formed;        // why; empty once the cluster is bootstrapped
+  std::vector<NodeFacts> nodes;  // ascending
+  PartitionFacts metadata;
+  std::vector<KeyspaceFacts> keyspaces;
+  std::vector<MoveFacts> moves;
+  std::vector<std::string> healing;  // what the planner will do about silent nodes
+  std::vector<std::string> notes;    // about the configuration
+};
+
+}  // namespace kvorum::status
