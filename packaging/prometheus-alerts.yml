@@ -43,6 +43,34 @@ groups:
           summary: The job kvorum has no targets
           description: All nodes have left service discovery, or the job has another name.
 
+      # As in `kvorum status`, the best view counts: a node may only be partitioned from the others.
+      - alert: KvorumDataUnavailable
+        expr: max by (job, namespace, cluster_id) (kvorum_data_available) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Data of cluster {{ $labels.cluster_id }} is unavailable
+          description: kvorum status names the cause and the remedy.
+
+      - alert: KvorumDatabaseFull
+        expr: max by (job, namespace, cluster_id) (kvorum_problems{kind="database-full"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            A keyspace of cluster {{ $labels.cluster_id }} is at its maxmemory, and refuses writes
+          description: kvorum status names the keyspace, and the command that raises its limit.
+
+      - alert: KvorumMoveStuck
+        expr: max by (job, namespace, cluster_id) (kvorum_problems{kind="move-stuck"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            A move of replicas in cluster {{ $labels.cluster_id }} cannot continue
+          description: kvorum status names what it waits for.
+
       - alert: KvorumNotReady
         expr: kvorum_ready == 0
         for: 1m
@@ -50,7 +78,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} does not serve {{ $labels.requests }}
-          description: /readyz and KV.STATUS report the reason.
+          description: /readyz and kvorum status report the reason.
 
       # A node reports the first metric only for its own replicas, and all of those may be down.
       - alert: KvorumNoLeader

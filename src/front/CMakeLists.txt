@@ -6,10 +6,11 @@ kvorum_library(front
           json_body.cc json_value.cc memcached_front.cc memcached_parser.cc metrics.cc
           three_byte_front.cc advice_json.cc http_advice.cc
           http_cluster.cc http_console.cc http_keys.cc http_policies.cc http_replicas.cc
-          http_trust.cc status_json.cc
+          health_json.cc http_health.cc http_trust.cc status_json.cc
   DEPS base model wire access
   LIBS nlohmann_json::nlohmann_json prometheus-cpp::core fmt
   TESTS http_admin_test.cc http_console_test.cc http_keys_test.cc http_policies_test.cc
+        http_health_test.cc
         http_login_test.cc http_test.cc memcached_front_test.cc three_byte_front_test.cc)
 
 kvorum_page(front console/page.html kConsolePage)

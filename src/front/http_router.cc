@@ -25,6 +25,8 @@ const std::vector<Path>& paths() {
       {"/v1/status", {Method::kGet}, false, true},
       {"/v1/advice", {Method::kGet}, false, true},
       {"/v1/cluster", {Method::kGet}, false, true, true},
+      {"/v1/health", {Method::kGet}, false, true, true},
+      {"/v1/events", {Method::kGet}, false, true, true},
       {"/v1/replicas/", {Method::kGet}, true, true, true},
       {"/v1/history", {Method::kGet}, false, true},
       {"/v1/keys", {Method::kGet}, false, true},
@@ -140,6 +142,9 @@ Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path
   }
   if (path.path == "/v1/replicas/") {
     return replicas_exchange(request, target, options.self);
+  }
+  if (path.path == "/v1/health" || path.path == "/v1/events") {
+    return health_exchange(target, options.self);
   }
   if (path.path == "/v1/history") {
     return history_exchange(target);

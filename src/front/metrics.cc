@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "model/members.h"
+#include "model/status/health.h"
 #include "model/status/text.h"
 
 namespace kvorum::front {
@@ -133,6 +134,17 @@ constexpr Source kClusterMetrics[] = {
      "Whether a node is joining or leaving, or data is being rebalanced", MetricType::Gauge},
     {"last_backup_time", "kvorum_last_backup_timestamp_seconds",
      "When the last completed backup was taken, in Unix time; 0: never", MetricType::Gauge},
+};
+
+constexpr Source kHealthMetrics[] = {
+    {"available", "kvorum_data_available", "Whether all data is available, as this node sees it",
+     MetricType::Gauge},
+    {"failures_tolerated", "kvorum_failures_tolerated",
+     "Further nodes that may fail without making data unavailable", MetricType::Gauge},
+    {"unavailable_partitions", "kvorum_unavailable_partitions",
+     "Partitions without a quorum or a leader", MetricType::Gauge},
+    {"under_replicated_partitions", "kvorum_under_replicated_partitions",
+     "Available partitions with too few working replicas", MetricType::Gauge},
 };
 
 constexpr Source kLevelMetrics[] = {
@@ -340,6 +352,20 @@ void add_identity(const status::Fields& fields, const status::Node& node, Famili
   families.add_all(kClusterMetrics, fields, {{"cluster_id", cluster}});
 }
 
+void add_health(const status::Section& section, Families& families) {
+  const auto cluster = label_value(section.fields, "cluster");
+  families.add_all(kHealthMetrics, section.fields, {{"cluster_id", cluster}});
+  for (const auto kind : status::kProblemKinds) {
+    const auto count = std::ranges::count_if(section.records, [kind](const status::Record& one) {
+      return label_value(one.fields, "kind") == kind;
+    });
+    families.add({nullptr, "kvorum_problems", "Problems that kvorum status reports, by kind",
+                  MetricType::Gauge},
+                 static_cast<double>(count),
+                 {{"cluster_id", cluster}, {"kind", std::string(kind)}});
+  }
+}
+
 void add_staleness(const status::Fields& record, Families& families) {
   const auto seconds = [&record](ByteView field) {
     return number(record, field).value_or(0) / 1e6;
@@ -418,6 +444,10 @@ std::string metrics_text(const status::Info& info, const status::NodeStatus& nod
   Families families;
   double cpu = 0;
   for (const auto& section : info.sections) {
+    if (section.title == "Health") {
+      add_health(section, families);
+      continue;
+    }
     add_section(section.fields, families);
     add_identity(section.fields, node.node, families);
     cpu += number(section.fields, "used_cpu_sys").value_or(0) +

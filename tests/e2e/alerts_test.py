@@ -23,6 +23,8 @@ MEMBERS = 'kvorum_members{cluster_id="%s",instance="%s"}'
 PLACED_LEADER = 'kvorum_placement_leader{keyspace="main",partition="7"}'
 UP = 'up{job="kvorum"}'
 CHANGING = 'kvorum_membership_changing{cluster_id="a"}'
+AVAILABLE = 'kvorum_data_available{cluster_id="%s",instance="%s"}'
+PROBLEMS = 'kvorum_problems{cluster_id="a",kind="%s"}'
 
 # One sample a minute, for an hour.
 HEALTHY = {
@@ -30,6 +32,12 @@ HEALTHY = {
     MEMBERS % ("a", 1): "2x60",
     MEMBERS % ("a", 2): "2x60",
     MEMBERS % ("b", 3): "1x60",
+    AVAILABLE % ("a", 1): "1x60",
+    AVAILABLE % ("a", 2): "1x60",
+    AVAILABLE % ("b", 3): "1x60",
+    PROBLEMS % "database-full": "0x60",
+    PROBLEMS % "move-stuck": "0x60",
+    PROBLEMS % "moving": "1x60",
     "kvorum_ready": "1x60",
     "kvorum_partition_leader": "2x60",
     PLACED_LEADER: "2x60",
@@ -75,6 +83,10 @@ FAULTS = [
     (MEMBERS % ("a", 2), "2x57 stale", []),  # a pod is being replaced
     (MEMBERS % ("b", 3), "1x50 stale", ["ClusterMissing"]),
     (EXPIRY, f"{29 * DAY}x60", []),  # a renewal is a day late
+    (AVAILABLE % ("b", 3), "0x60", ["DataUnavailable"]),
+    (AVAILABLE % ("a", 2), "0x60", []),  # only that node is partitioned
+    (PROBLEMS % "database-full", "1x60", ["DatabaseFull"]),
+    (PROBLEMS % "move-stuck", "1x60", ["MoveStuck"]),
     ("kvorum_ready", "0x60", ["NotReady"]),
     ("kvorum_partition_leader", "0x60", ["NoLeader"]),
     (PLACED_LEADER, "0x60", ["NoLeader"]),  # no running node has a replica
