@@ -27,7 +27,7 @@ list(APPEND more merge_sessions)
 list(APPEND everyday redis_cluster)
 list(APPEND everyday readme)
 list(APPEND more redis_cluster_clients redis_cluster_restart placement zones cluster_zones healing)
-list(APPEND more forwarding forwarding_faults scaling placed_tools)
+list(APPEND more forwarding forwarding_faults scaling placed_tools status)
 list(APPEND everyday expected_failures)
 
 foreach(name build passed phases run_seeds run_tests)
@@ -37,7 +37,8 @@ endforeach()
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_library(disk_quota MODULE e2e/disk_quota.cc)  # for e2e/resources
-add_custom_target(e2e_libraries DEPENDS glibc_malloc disk_quota)
+add_library(disk_stall MODULE e2e/disk_stall.cc)  # for e2e/status
+add_custom_target(e2e_libraries DEPENDS glibc_malloc disk_quota disk_stall)
 add_dependencies(unit_tests e2e_libraries)
 
 add_library(fuzz_replay STATIC fuzz_replay.cc)  # for kvorum_fuzz

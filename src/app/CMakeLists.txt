@@ -15,8 +15,9 @@ kvorum_library(app
           cluster/cluster.cc cluster/cluster_dir.cc cluster/cluster_ops.cc cluster/cluster_run.cc
           cluster/cluster_start.cc cluster/cluster_zones.cc cluster/process.cc
           cluster/cluster_members.cc members/admin.cc members/members.cc members/recover.cc
-          members/can_stop.cc
-          members/member_wait.cc members/placed_votes.cc members/recovery_report.cc server/joiner.cc
+          members/can_stop.cc members/member_listing.cc cluster/cluster_status.cc
+          status/health_query.cc status/health_screen.cc status/legacy_facts.cc status/status.cc
+          members/member_wait.cc members/recovery_report.cc server/joiner.cc
           server/peer_list.cc server/peer_start.cc server/peer_plan.cc server/waiting_server.cc
           help/command.cc help/completion.cc help/help.cc help/help_pages.cc help/help_text.cc
           cli/known_nodes.cc cli/policy_hints.cc cli/shell_maps.cc
@@ -44,7 +45,7 @@ kvorum_library(app
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
   TESTS config_test.cc environment_test.cc unit_flags_test.cc
         cli/cli_test.cc cli/known_nodes_test.cc cli/shell_test.cc
-        cluster/cluster_test.cc members/placed_votes_test.cc
+        cluster/cluster_test.cc
         import/import_test.cc server/announce_test.cc server/peer_start_test.cc
         server/cpu_share_test.cc server/memory_share_test.cc)
 kvorum_cold(kvorum_app)

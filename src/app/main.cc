@@ -23,6 +23,7 @@ int run(int argc, char** argv) {
   add_server_verb(app, exit_code);
   add_cluster_verb(app, exit_code);
   add_members_verb(app, exit_code);
+  add_status_verb(app, exit_code);
   add_ready_verb(app, exit_code);
   add_recover_verb(app, exit_code);
   add_cli_verb(app, exit_code);

@@ -20,6 +20,7 @@ inline constexpr int kUndecided = 3;  // a judge ran out of its budget
 
 void add_server_verb(CLI::App& app, int& exit_code);
 void add_cluster_verb(CLI::App& app, int& exit_code);
+void add_status_verb(CLI::App& app, int& exit_code);
 void add_members_verb(CLI::App& app, int& exit_code);
 void add_ready_verb(CLI::App& app, int& exit_code);
 void add_advise_verb(CLI::App& app, int& exit_code);

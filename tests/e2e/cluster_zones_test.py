@@ -53,7 +53,7 @@ class Zones(ClusterTest):
         self.command("add")
         zones = ["eu", "us", "eu", "ap", "us"]
         self.assertEqual(self.registered_zones(), zones)
-        rows = self.command("status").stdout.splitlines()[1:]
+        rows = self.command("status").stdout.split("\n\n")[0].splitlines()[1:]
         self.assertEqual([row.split()[-1] for row in rows], ["zone", *zones])
 
 

@@ -21,7 +21,7 @@ import command_line  # noqa: E402
 OFFLINE = ["init", "check", "completion", "help"]
 EXPERIMENTS = ["run", "sim"]
 CLIENTS = ["", "ready", "cli", "advise", "members", "members list", "members can-stop", "backup",
-           "restore", "export", "import", "bench"]
+           "restore", "export", "import", "bench", "status"]
 LOCAL_CLUSTER = ["cluster start", "cluster status", "cluster kill", "cluster restart",
                  "cluster add", "cluster remove", "cluster stop", "cluster"]
 MEMBERSHIP = ["members wait", "members cancel", "members replace", "members remove"]

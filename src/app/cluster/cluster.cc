@@ -16,6 +16,7 @@ struct ClusterFlags {
   std::string data = "./kvorum-data";
   std::string node;
   std::optional<std::string> zone;
+  bool json = false;
   bool hard = false;
   bool force = false;
   bool ignore_zones = false;
@@ -149,7 +150,8 @@ void add_cluster_verb(CLI::App& app, int& exit_code) {
   auto* status =
       cluster->add_subcommand("status", "Show every node: up or down, role, leader, term");
   add_data(status, *flags);
-  status->callback([flags, &exit_code] { exit_code = cluster_status(flags->data); });
+  status->add_flag("--json", flags->json, "Print one JSON object");
+  status->callback([flags, &exit_code] { exit_code = cluster_status(flags->data, flags->json); });
 
   auto* add = cluster->add_subcommand("add", "Add a node, and wait until it has its data");
   add->add_option("--zone", flags->zone,

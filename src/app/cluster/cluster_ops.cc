@@ -1,4 +1,4 @@
-// kvorum cluster stop, status, kill and restart
+// kvorum cluster stop, kill and restart
 #include "app/cluster/cluster_ops.h"
 
 #include <fmt/format.h>
@@ -14,7 +14,6 @@
 #include "app/members/admin.h"
 #include "app/verbs.h"
 #include "base/parse.h"
-#include "base/shown_text.h"
 #include "node/cluster/forming.h"
 
 namespace kvorum::app {
@@ -38,23 +37,6 @@ Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
     return fail(ErrorCode::kGeneric, "there is no leader at the moment");
   }
   return *leader;
-}
-
-void print_row(const NodeConfig& node, const std::optional<Process>& process,
-               const std::string& zone) {
-  const auto pid = process ? std::to_string(process->pid()) : "-";
-  const auto status = process ? ask_status(node) : fail(ErrorCode::kGeneric, "down");
-  const auto cell = [&](auto member) {
-    return status ? fmt::to_string(status->node.*member) : "-";
-  };
-  fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}{}{}\n", node.id.value(),
-             status    ? "up"
-             : process ? "silent"
-                       : "down",
-             pid, node.resp_port, cell(&status::Node::role), cell(&status::Node::leader),
-             cell(&status::Node::term), cell(&status::Node::applied),
-             zone.empty() ? "" : "  " + zone,
-             process && !status ? "  " + printable(status.error().detail) : "");
 }
 
 // As open_node(), or all nodes of a zone.
@@ -137,22 +119,6 @@ int cluster_stop(const std::string& data) {
     fmt::print("the cluster in {} was not running\n", dir.shown());
   } else {
     fmt::print("stopped {} node{}\n", members.size(), members.size() == 1 ? "" : "s");
-  }
-  return kOk;
-}
-
-int cluster_status(const std::string& data) {
-  const ClusterDir dir(data);
-  const auto config = dir.config();
-  if (!config) {
-    return complain(kBadInput, config.error().detail);
-  }
-  auto zones = dir.zones();
-  fmt::print("cluster {:016x} in {}\n", config->cluster.value(), dir.shown());
-  fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}{}\n", "node", "state", "pid",
-             "port", "role", "leader", "term", "applied", zones.empty() ? "" : "  zone");
-  for (const auto& node : config->nodes) {
-    print_row(node, dir.find(node.id), zones[node.id]);
   }
   return kOk;
 }

@@ -49,7 +49,7 @@ int cluster_add(const std::string& data, const std::optional<std::string>& zone)
 int cluster_remove(const std::string& data, const std::string& node, bool force, bool ignore_zones);
 int cluster_start(const StartOptions& options);
 int cluster_stop(const std::string& data);
-int cluster_status(const std::string& data);
+int cluster_status(const std::string& data, bool json);
 int cluster_kill(const std::string& data, const std::string& node, bool hard);
 int cluster_restart(const std::string& data, const std::string& node);
 

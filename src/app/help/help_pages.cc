@@ -44,6 +44,10 @@ constexpr HelpPage kHelpPages[] = {
     {"kvorum members remove", "kvorum members remove 4 -p 7001"},
     {"kvorum members cancel", "kvorum members cancel 4 -p 7001"},
     {"kvorum members replace", "kvorum members replace 3 4 -p 7001"},
+    {"kvorum status",
+     "kvorum status -p 7001\n"
+     "kvorum status --data ./kvorum-data --json",
+     "0 all data is available, 1 some is not or no node answered, 2 bad input"},
     {"kvorum ready",
      "kvorum ready -p 7001 --wait 30s\n"
      "kvorum ready -u redis://127.0.0.1:7002 --reads --wait 5s",

@@ -10,11 +10,10 @@
 #include "app/address_flags.h"
 #include "app/members/admin.h"
 #include "app/members/can_stop.h"
+#include "app/members/member_listing.h"
 #include "app/members/member_wait.h"
-#include "app/members/placed_votes.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
-#include "lab/text_table.h"
 
 namespace kvorum::app {
 namespace {
@@ -27,59 +26,10 @@ struct MembersFlags {
   std::uint32_t successor = 0;
   bool force = false;
   bool ignore_zones = false;
+  bool json = false;
   bool no_wait = false;
   Duration timeout{0};
 };
-
-// Prints nothing if the user may not run INFO.
-void print_placed_votes(Admin& admin, const MemberTable& table) {
-  if (std::ranges::all_of(table.members, [](const auto& one) { return one.role == "voter"; })) {
-    return;
-  }
-  if (const auto topology = admin.call({"INFO", "topology"})) {
-    fmt::print("{}", describe_placed_votes(table, topology->text));
-  }
-}
-
-void print_members(Admin& admin, const MemberTable& table) {
-  lab::TextRows rows = {{"node", "address", "state", "role", "link"}};
-  const bool has_zones = table.has_zones();
-  if (has_zones) {
-    rows.back().emplace_back("zone");
-  }
-  for (const auto& member : table.members) {
-    rows.push_back({fmt::to_string(member.id.value()), printable(member.address.client_text()),
-                    member.away && member.state == "active" ? "away" : member.state, member.role,
-                    member.up ? "up" : "down"});
-    if (has_zones) {
-      rows.back().push_back(member.zone.empty() ? "-" : printable(member.zone));
-    }
-  }
-  fmt::print("{}", lab::text_table(rows, {{}, {}, {.min_width = 8}, {.min_width = 7}}));
-  print_placed_votes(admin, table);
-  for (const auto& member : table.members) {
-    if (member.announced) {
-      fmt::print("node {} announces {}\n", member.id.value(), to_string(*member.announced));
-    }
-  }
-  for (const auto& move : table.moves) {
-    fmt::print(
-        "rebalancing '{}': phase {}{}{}{}\n", move.keyspace, move.phase,
-        move.total == 0 ? "" : fmt::format(", {} of {} replicas done", move.done, move.total),
-        move.details(), move.waiting_for == "-" ? "" : ", waiting for node " + move.waiting_for);
-  }
-  for (const auto& note : table.healing) {
-    fmt::print("{}\n", printable(note));
-  }
-  int margin = 0;
-  for (const auto& member : table.members) {
-    margin += member.role != "voter" ? 0 : member.up ? 1 : -1;
-  }
-  if (margin <= 0) {
-    complain(kOk, fmt::format("warning: node {} does not reach a majority of the voters",
-                              table.node.value()));
-  }
-}
 
 Result<MemberTable> wait_for_admission(Admin& admin, NodeId node) {
   const auto deadline = std::chrono::steady_clock::now() + kAppearanceTimeout;
@@ -158,6 +108,7 @@ void add_members_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<MembersFlags>();
   auto* members = app.add_subcommand("members", "List, remove and replace the nodes of a cluster");
   add_address_flags(members, flags->address);
+  auto* json = members->add_flag("--json", flags->json, "Print one JSON object (list and wait)");
   members->require_subcommand(0, 1)->fallthrough();
   members->add_subcommand("list", "Show every node, and what is being rebalanced (the default)");
   auto* wait = members->add_subcommand(
@@ -190,7 +141,10 @@ void add_members_verb(CLI::App& app, int& exit_code) {
       ->add_option("node", flags->node,
                    "The id of the node to keep (default: the one that is leaving)")
       ->check(CLI::Range(1U, kMaxNodeId));
-  const auto* can_stop = add_can_stop(*members, flags->address, exit_code);
+  auto* can_stop = add_can_stop(*members, flags->address, exit_code);
+  for (auto* verb : {remove, replace, cancel, can_stop}) {
+    verb->excludes(json);
+  }
   members->footer("To add a node, start it with `kvorum server --join HOST:PORT`.");
   members->callback([flags, wait, remove, replace, cancel, can_stop, &exit_code] {
     if (can_stop->parsed()) {
@@ -208,7 +162,9 @@ void add_members_verb(CLI::App& app, int& exit_code) {
       }
       auto table = wait_for_admission(admin, node);
       return (table && wait->parsed() ? wait_until_ready(admin, node) : table)
-          .map([&](const MemberTable& shown) { print_members(admin, shown); });
+          .map([&](const MemberTable& shown) {
+            (flags->json ? print_members_json : print_members)(admin, shown);
+          });
     });
     exit_code = done ? kOk : report(done.error());
   });

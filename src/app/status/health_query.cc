@@ -1,0 +1,78 @@
+#include "app/status/health_query.h"
+
+#include <chrono>
+#include <tuple>
+
+#include "app/endpoint.h"
+#include "app/members/admin.h"
+#include "app/status/legacy_facts.h"
+#include "model/status/assessment.h"
+#include "model/status/health_text.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr Duration kHealthTimeout = 3s;
+constexpr Duration kOtherViewTimeout = 1s;
+constexpr Duration kAllViewsTimeout = 5s;
+
+Result<status::Health> health_at(const client::Endpoint& endpoint, Duration timeout) {
+  Admin admin(client::Options{{endpoint}, timeout, timeout});
+  return admin.call({"INFO", "health"}).and_then([&](const wire::Reply& reply) {
+    const auto health = status::decode_health(reply.text);
+    return health ? Result<status::Health>(*health) : query_legacy_facts(admin).map(status::assess);
+  });
+}
+
+// From outside the nodes' network, a member's address can lead to another cluster.
+std::optional<status::Health> view_of(const status::NodeHealth& node, const std::string& cluster) {
+  for (const auto& address : {node.announced.value_or(""), node.address}) {
+    if (address.empty()) {
+      continue;
+    }
+    const auto view = parse_endpoint(address, 0, "address").and_then([](const auto& endpoint) {
+      return health_at(endpoint, kOtherViewTimeout);
+    });
+    if (view && view->cluster == cluster && view->node == node.id) {
+      return *view;
+    }
+  }
+  return std::nullopt;
+}
+
+status::Health best_view(const status::Health& first) {
+  const auto rank = [](const status::Health& view) {
+    return std::tuple(view.available, view.partitions - view.unavailable_partitions);
+  };
+  const auto deadline = std::chrono::steady_clock::now() + kAllViewsTimeout;
+  auto best = first;
+  for (const auto& node : first.nodes) {
+    if (best.available || std::chrono::steady_clock::now() >= deadline) {
+      break;
+    }
+    const auto view = node.state == "up" ? std::nullopt : view_of(node, first.cluster);
+    if (view && rank(*view) > rank(best)) {
+      best = *view;
+    }
+  }
+  return best;
+}
+
+}  // namespace
+
+Result<status::Health> query_health(const std::vector<client::Endpoint>& endpoints) {
+  Error error{ErrorCode::kIo, "no node is running"};
+  for (const auto& endpoint : endpoints) {
+    const auto health = health_at(endpoint, kHealthTimeout);
+    if (health) {
+      return best_view(*health);
+    }
+    error = health.error();
+    if (error.code != ErrorCode::kIo && error.code != ErrorCode::kBusy) {
+      break;
+    }
+  }
+  return tl::unexpected(error);
+}
+
+}  // namespace kvorum::app

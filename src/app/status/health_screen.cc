@@ -1,0 +1,151 @@
+#include "app/status/health_screen.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <tuple>
+
+#include "app/units.h"
+#include "base/shown_text.h"
+#include "lab/text_table.h"
+#include "model/members.h"
+#include "model/status/phrases.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr std::size_t kScreenWidth = 100;
+constexpr std::size_t kProblemIndent = 10;
+constexpr std::size_t kListedKeyspaces = 10;
+
+// A command in backticks stays on one line, so that it can be copied.
+std::string labeled_paragraph(ByteView label, const std::string& text) {
+  std::string out;
+  auto line = fmt::format("{:<{}}", printable(label), kProblemIndent - 1);
+  std::string piece;
+  bool is_in_command = false;
+  for (const char c : printable(text) + ' ') {
+    is_in_command ^= c == '`';
+    if (c != ' ' || is_in_command) {
+      piece += c;
+    } else if (!piece.empty()) {
+      if (line.size() + 1 + piece.size() > kScreenWidth) {
+        out.append(std::exchange(line, std::string(kProblemIndent - 1, ' '))).append("\n");
+      }
+      line.append(" ").append(std::exchange(piece, {}));
+    }
+  }
+  return out + line + (piece.empty() ? "" : " " + piece) + '\n';
+}
+
+std::string problem_paragraphs(const status::Problem& problem) {
+  return labeled_paragraph(problem.severity + ':', problem.cause + ' ' + problem.effect) +
+         (problem.remedy.empty() ? "" : labeled_paragraph("  remedy:", problem.remedy));
+}
+
+std::string rough_duration(std::uint64_t seconds) {
+  constexpr std::pair<std::uint64_t, char> kUnits[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}};
+  for (const auto& [length, unit] : kUnits) {
+    if (seconds >= 2 * length) {
+      return fmt::format("{}{}", seconds / length, unit);
+    }
+  }
+  return fmt::format("{}s", seconds);
+}
+
+std::string size_cell(std::optional<std::uint64_t> bytes) { return bytes ? size_text(*bytes) : ""; }
+
+// Leaves out the columns that have only a heading.
+std::string compact_table(const lab::TextRows& rows) {
+  lab::TextRows kept(rows.size());
+  for (std::size_t column = 0; column < rows.front().size(); ++column) {
+    const auto is_empty = [column](const auto& row) { return row[column].empty(); };
+    if (std::all_of(rows.begin() + 1, rows.end(), is_empty)) {
+      continue;
+    }
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+      kept[i].push_back(is_empty(rows[i]) ? "-" : printable(rows[i][column]));
+    }
+  }
+  return rows.size() > 1 ? '\n' + lab::text_table(kept) : "";
+}
+
+std::string node_table(std::vector<status::NodeHealth> nodes) {
+  std::ranges::stable_sort(nodes, {}, &status::NodeHealth::zone);
+  lab::TextRows rows = {{"node", "zone", "address", "state", "version", "uptime", "cpu", "memory",
+                         "disk free", "replicas", "leads"}};
+  for (const auto& node : nodes) {
+    auto state = node.alarms.empty() ? node.state : node.alarms.front();
+    state += node.membership == "active" ? "" : ", " + node.membership;
+    rows.push_back(
+        {fmt::to_string(node.id.value()), node.zone, node.address, state, node.version.value_or(""),
+         node.uptime_seconds ? rough_duration(*node.uptime_seconds) : "",
+         node.cpu_percent ? fmt::format("{}%", *node.cpu_percent) : "", size_cell(node.memory_used),
+         size_cell(node.disk_free), fmt::to_string(node.replicas), fmt::to_string(node.leads)});
+  }
+  return compact_table(rows);
+}
+
+std::string partitions_cell(const status::KeyspaceHealth& keyspace) {
+  const auto unavailable = keyspace.unavailable_partitions;
+  const auto count = unavailable > 0 ? unavailable : keyspace.under_replicated_partitions;
+  return count == 0 ? fmt::to_string(keyspace.partitions)
+                    : fmt::format("{} ({} {})", keyspace.partitions, count,
+                                  unavailable > 0 ? "unavailable" : "under-replicated");
+}
+
+std::string keyspace_table(std::vector<status::KeyspaceHealth> keyspaces, bool all) {
+  std::string rest;
+  if (!all && keyspaces.size() > kListedKeyspaces) {
+    std::ranges::stable_sort(keyspaces, std::greater(), [](const status::KeyspaceHealth& one) {
+      return std::tuple(one.unavailable_partitions > 0, one.under_replicated_partitions > 0,
+                        one.keys);
+    });
+    rest = fmt::format("and {} more, which --all lists\n", keyspaces.size() - kListedKeyspaces);
+    keyspaces.resize(kListedKeyspaces);
+  }
+  lab::TextRows rows = {
+      {"keyspace", "partitions", "keys", "size", "limit", "placement", "leaders"}};
+  for (const auto& one : keyspaces) {
+    rows.push_back({one.name, partitions_cell(one), one.keys ? with_commas(*one.keys) : "",
+                    size_cell(one.bytes),
+                    size_cell(one.limit_bytes) + (one.limit_shared ? " shared" : ""), one.placement,
+                    one.core == "leaderless" ? one.core : join_nodes(one.leaders)});
+  }
+  return compact_table(rows) + rest;
+}
+
+std::string backup_sentence(const status::Health& health) {
+  if (!health.last_backup_ms) {
+    return "No backup is recorded.";
+  }
+  const auto age = std::max<std::int64_t>(health.time_ms / 1000 - *health.last_backup_ms / 1000, 0);
+  return fmt::format("The last backup is {} old.", rough_duration(static_cast<std::uint64_t>(age)));
+}
+
+}  // namespace
+
+std::string health_screen(const status::Health& health, bool all_keyspaces) {
+  auto text = printable(health.summary) + (health.problems.empty() ? "\n" : "\n\n");
+  for (const auto& problem : health.problems) {
+    text += problem_paragraphs(problem);
+  }
+  return fmt::format("{}{}{}\nReported by node {}. {}\n", text, node_table(health.nodes),
+                     keyspace_table(health.keyspaces, all_keyspaces), health.node.value(),
+                     backup_sentence(health));
+}
+
+std::string health_verdict(const status::Health& health) {
+  auto text = fmt::format("\n{}\n", printable(health.summary));
+  std::uint64_t warnings = 0;
+  for (const auto& problem : health.problems) {
+    text += problem.severity == status::kCritical ? problem_paragraphs(problem) : "";
+    warnings += problem.severity == status::kWarning ? 1 : 0;
+  }
+  if (warnings > 0) {
+    text += fmt::format("`kvorum status` shows {}.\n", status::counted(warnings, "warning"));
+  }
+  return text;
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,64 @@
+// kvorum status
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <memory>
+
+#include "app/address_flags.h"
+#include "app/cluster/cluster_run.h"
+#include "app/members/admin.h"
+#include "app/status/health_query.h"
+#include "app/status/health_screen.h"
+#include "app/verbs.h"
+#include "front/health_json.h"
+
+namespace kvorum::app {
+namespace {
+
+struct StatusFlags {
+  ClusterAddress address;
+  bool json = false;
+  bool all = false;
+};
+
+// The selected node accepts connections, but it may be frozen.
+std::vector<client::Endpoint> status_endpoints(const ClusterAddress& address) {
+  std::vector endpoints{address.endpoint};
+  if (address.config_path().empty() || address.has_host || address.has_port) {
+    return endpoints;
+  }
+  if (const auto config = load_config(address.config_path())) {
+    for (const auto& node : config->nodes) {
+      if (endpoint_of(node) != address.endpoint) {
+        endpoints.push_back(endpoint_of(node));
+      }
+    }
+  }
+  return endpoints;
+}
+
+int show_status(StatusFlags& flags) {
+  const auto health = resolve_address(flags.address).and_then([&] {
+    return query_health(status_endpoints(flags.address));
+  });
+  if (!health) {
+    return report(health.error());
+  }
+  fmt::print("{}", flags.json ? front::json_line(front::health_json(*health))
+                              : health_screen(*health, flags.all));
+  return health->available ? kOk : kFailed;
+}
+
+}  // namespace
+
+void add_status_verb(CLI::App& app, int& exit_code) {
+  const auto flags = std::make_shared<StatusFlags>();
+  auto* command = app.add_subcommand(
+      "status", "Show whether all data is available, what is wrong, and what to do");
+  add_address_flags(command, flags->address);
+  command->add_flag("--all", flags->all, "List all keyspaces in use, not only ten");
+  command->add_flag("--json", flags->json, "Print one JSON object");
+  command->callback([flags, &exit_code] { exit_code = show_status(*flags); });
+}
+
+}  // namespace kvorum::app
