@@ -6,7 +6,7 @@ set(everyday cluster cut clients check leaderless http shell saved session text 
     blocking pubsub scripts
     users tls rights database_rules upgrade)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
-    client_memory memory_limit console
+    client_memory memory_limit console console_large console_overview
     released disk pipeline repair)
 list(APPEND everyday sentinel import import_files export newer_servers)
 list(APPEND more sentinel_clients import_cluster import_complete import_database)

@@ -9,7 +9,9 @@
 #include "front/bytes_html.h"
 #include "front/cluster_view_html.h"
 #include "front/dom_html.h"
+#include "front/event_view_html.h"
 #include "front/graph_html.h"
+#include "front/health_view_html.h"
 #include "front/key_view_html.h"
 #include "front/key_write_html.h"
 #include "front/keyspace_field_html.h"
@@ -43,7 +45,9 @@ constexpr ConsoleFile kConsoleFiles[] = {
     {"/console/bytes.js", kScriptType, kConsoleBytes},
     {"/console/cluster_view.js", kScriptType, kConsoleClusterView},
     {"/console/dom.js", kScriptType, kConsoleDom},
+    {"/console/event_view.js", kScriptType, kConsoleEventView},
     {"/console/graph.js", kScriptType, kConsoleGraph},
+    {"/console/health_view.js", kScriptType, kConsoleHealthView},
     {"/console/key_view.js", kScriptType, kConsoleKeyView},
     {"/console/key_write.js", kScriptType, kConsoleKeyWrite},
     {"/console/keyspace_field.js", kScriptType, kConsoleKeyspaceField},

@@ -51,8 +51,8 @@ class ConsoleTest(unittest.TestCase):
     def origin(self, node):
         return f"http://127.0.0.1:{self.cluster.base + 2000 + node - 1}"
 
-    def open(self, node=1, health="healthy"):
-        self.driver.get(f"{self.origin(node)}/console")
+    def open(self, node=1, health="healthy", tab="cluster"):
+        self.driver.get(f"{self.origin(node)}/console" + (f"#tab={tab}" if tab else ""))
         self.expect("#health", health)
 
     def resize(self, width, height):

@@ -134,8 +134,8 @@ class Console(ConsoleTest):
         self.expect("#prefixes-list tbody tr", r"cache:\* literal \*", "lock:")
         self.expect("#prefixes-list .notice", "no wildcard")
         self.shoot("literal-star")
-        self.click("#tabs [data-tab=cluster]")
-        self.expect("#notes .notice", r"keyspace 'main' .* literal \*")
+        self.click("#tabs [data-tab=overview]")
+        self.expect("#problems li", r"keyspace 'main' .* literal \*")
 
     def test_the_loser_of_last_writer_wins_is_listed(self):
         self.open(2)
@@ -257,7 +257,7 @@ class Console(ConsoleTest):
                          "+@connection", "+kv.receipt")
         self.cluster.ask(1, "ACL", "SETUSER", "viewer", "on", ">two", "+info", "+kv.status")
         self.cluster.ask(1, "ACL", "SETUSER", "default", "resetpass", ">three")
-        self.open(health="signed out")
+        self.open(health="signed out", tab=None)
         self.fill(user="shop", password="wrong\n")
         self.expect("#login-reason", "invalid")
         self.shoot("login")
@@ -413,7 +413,7 @@ class Console(ConsoleTest):
         self.cluster.ask(1, "CONFIG", "SET", "maxmemory", "64mb")
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "cache", "maxmemory=8mb")
         self.cluster.kill(3)
-        self.open(health="unreachable")
+        self.open(health="degraded")
         self.click("#tabs [data-tab=load]")
         self.expect("#rate-note", "a node did not report")
         self.fill("#rates", node=3)
@@ -428,7 +428,7 @@ class Console(ConsoleTest):
     def test_it_says_when_a_node_is_down_and_recovers(self):
         self.open()
         self.cluster.kill(3)
-        self.expect("#node-list [data-node='3'] .badge", "unreachable")
+        self.expect("#node-list [data-node='3'] .badge", "down")
         self.cluster.kill(1)
         self.expect("#notices", "Node 1 is not responding")
         self.expect("#health", "node down")
@@ -477,7 +477,7 @@ class Console(ConsoleTest):
         self.cluster.kill(2)
         self.cluster.kill(3)
         self.expect("#placement-list .bad", "1 without leader",
-                    "2 .* unreachable", "3 .* unreachable")
+                    "2 .* down", "3 .* down")
         self.click("#tabs [data-tab=keys]")
         self.click("#search")
         self.expect("#browser-note", "Slots 0-16383 have no leader")

@@ -124,6 +124,7 @@ function adopt(cluster, id, theirs) {
 export async function loadCluster() {
   const cluster = await fetchCluster("");
   cluster.home = cluster.status.node.node;
+  cluster.health = await call("", "v1/health", { timeoutMs: STATUS_TIMEOUT_MS });
   const direct = directNodes(cluster);
   const silent = cluster.nodes.filter(({ id, reporting }) => !reporting && direct.has(id));
   await Promise.all(silent.map(async ({ id }) => {

@@ -2,7 +2,7 @@
 
 import { consoleUrl } from "./api.js";
 import {
-  badge, byId, count, durations, html, plural, render, row, size, stackingTable, table,
+  badge, byId, count, durations, html, plural, rate, render, row, size, stackingTable, table,
 } from "./dom.js";
 
 /** @type {Record<string, string>} */
@@ -29,34 +29,17 @@ const holdersOf = ({ resident, leaving }) => [resident, leaving].flatMap(idsOf);
 /** @type {(partition: PlacedPartition) => boolean} */
 const isMoving = ({ arriving, leaving }) => [arriving, leaving].flatMap(idsOf).length > 0;
 
-// Before cluster version 6, nodes send no reports, and only their links are known.
-/** @type {(cluster: Cluster, node: ClusterNode) => boolean} */
-const isLinked = (cluster, node) => cluster.staleness.length === 0 &&
-  cluster.status.peers.some(({ peer, link }) => peer === node.id && link === "up");
-
-// Returns the tone and the text of the badge in the page's header.
-/** @type {(cluster: Cluster) => [string, string]} */
-export function health(cluster) {
-  const reporting = cluster.nodes.filter((node) => node.reporting);
-  const missing = cluster.nodes.filter((node) => !node.reporting && !isLinked(cluster, node));
-  if (missing.length > 0) {
-    return ["bad", `${plural(missing.length, "node")} unreachable`];
-  }
-  if (reporting.some((node) => !isReady(node) || alarmsOf(node).length > 0)) {
-    return ["bad", "degraded"];
-  }
-  if (cluster.links.some(({ up }) => !up)) {
-    return ["warn", "link down"];
-  }
-  return cluster.faults.length > 0 ? ["warn", "faults active"] : ["good", "healthy"];
-}
+/** @type {(alarm: string) => HTMLElement} */
+export const alarmBadge = (alarm) => badge("bad", ALARMS[alarm] ?? alarm);
+/** @type {(node: {state: string}) => HTMLElement} */
+export const stateBadge = ({ state }) => badge(state === "up" ? "good" : "bad", state);
+/** @type {(cluster: Cluster, id: number) => string} */
+const stateOf = ({ health }, id) => health.nodes.find((node) => node.id === id)?.state ?? "unknown";
 
 /** @type {(node: ClusterNode, kind: string) => Content} */
 function requests(node, kind) {
-  const rate = node[`${kind}s_per_sec`];
   const p50 = node[`${kind}_p50_usec`];
-  return [html("dt", `${kind}s`), html("dd",
-    `${rate.toLocaleString("en", { maximumFractionDigits: rate < 10 ? 1 : 0 })}/s`,
+  return [html("dt", `${kind}s`), html("dd", rate(node[`${kind}s_per_sec`]),
     p50 && html("small", durations(p50, node[`${kind}_p99_usec`])))];
 }
 
@@ -75,10 +58,8 @@ function nodeTile(cluster, node) {
     html("article.tile", { "data-node": node.id }, html("h3", name, state), body);
   const zone = node.zone && [html("dt", "zone"), html("dd", node.zone)];
   if (!node.reporting) {
-    return isLinked(cluster, node)
-      ? tile(badge("good", "connected"), html("p.hint", "Reports begin at cluster version 6."))
-      : tile(badge("bad", "unreachable"), zone && html("dl", zone),
-        html("p.hint", `Node ${cluster.home} has no recent report from this node.`));
+    return tile(stateBadge({ state: stateOf(cluster, node.id) }), zone && html("dl", zone),
+      html("p.hint", `Node ${cluster.home} has no recent report from this node.`));
   }
   const reason = node.writes === "ready" ? node.reads : node.writes;
   const peer = cluster.status.peers.find((one) => one.peer === node.id);
@@ -91,8 +72,7 @@ function nodeTile(cluster, node) {
       html("dt", "leads"), html("dd", plural(node.leads, "partition")),
       html("dt", "lag"), html("dd", `${lag} ${lag === 1 ? "entry" : "entries"}`),
       requests(node, "read"), requests(node, "write")),
-    alarmsOf(node).filter((alarm) => alarm !== reason)
-      .map((alarm) => badge("bad", ALARMS[alarm] ?? alarm)));
+    alarmsOf(node).filter((alarm) => alarm !== reason).map(alarmBadge));
 }
 
 /** @type {(cluster: Cluster, partition: PartitionStatus) => HTMLElement} */
@@ -117,9 +97,10 @@ function replicaBadges(cluster, partitions) {
       const node = cluster.nodes.find((one) => one.id === id);
       const held = ids.filter((one) => one === id).length;
       const move = state !== "resident" && state;
+      const isUp = stateOf(cluster, id) === "up";
       const parts = [id, node?.zone && `(${node.zone})`, held < partitions.length && `×${held}`,
-        move, !node?.reporting && "unreachable"];
-      const tone = !node?.reporting ? "bad" : move ? "warn" : "";
+        move, !isUp && stateOf(cluster, id)];
+      const tone = !isUp ? "bad" : move ? "warn" : "";
       return [badge(tone, parts.filter(Boolean).join(" ")), " "];
     });
   });
@@ -168,8 +149,6 @@ export function showPlacement(cluster) {
 /** @type {(cluster: Cluster) => void} */
 export function showNodes(cluster) {
   render(byId("node-list"), cluster.nodes.map((node) => nodeTile(cluster, node)));
-  render(byId("notes"), cluster.status.notes.map((note) =>
-    html("p.notice.warn", `Node ${cluster.home} reports: ${note}`)));
   render(byId("partition-list"), table(
     ["Partition", "Keyspace", "Leader", "Term", "Commit", "Applied", "Keys", "Integrity"],
     cluster.status.partitions.map((partition) => partitionRow(cluster, partition))));

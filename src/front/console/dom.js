@@ -35,6 +35,11 @@ export function svg(tag, attributes, ...children) {
 /** @type {(tone: string, text: string) => HTMLElement} */
 export const badge = (tone, text) => html(`span.badge.${tone}`, text);
 
+// Text from the server, which puts commands between backticks.
+/** @type {(text: string) => Content} */
+export const sentence = (text) =>
+  text.split(/`([^`]+)`/).map((part, i) => (i % 2 === 1 ? html("code", part) : part));
+
 /** @type {(...cells: Content[]) => HTMLElement} */
 export const row = (...cells) => html("tr", cells.map((cell) => html("td", cell)));
 
@@ -101,6 +106,18 @@ export function duration(usec) {
   const seconds = ms / 1000;
   return seconds < 120 ? `${seconds.toFixed(1)}\u00a0s` : `${Math.round(seconds / 60)}\u00a0min`;
 }
+
+// An uptime or an age, in the largest unit of which it has at least two.
+/** @type {(seconds: number) => string} */
+export function period(seconds) {
+  const [unit, length] = Object.entries({ d: 86400, h: 3600, min: 60 })
+    .find(([, one]) => seconds >= 2 * one) ?? ["s", 1];
+  return `${Math.max(Math.floor(seconds / length), 0)}\u00a0${unit}`;
+}
+
+/** @type {(perSecond: number) => string} */
+export const rate = (perSecond) =>
+  `${perSecond.toLocaleString("en", { maximumFractionDigits: perSecond < 10 ? 1 : 0 })}/s`;
 
 // Two durations, with their unit only once if they share it: "2.5 / 10 ms".
 /** @type {(first: number, second: number) => string} */

@@ -74,13 +74,8 @@ function linkAttributes(cluster, a, b) {
 
 // The nodes that lead a partition of the chosen keyspace.
 /** @type {(cluster: Cluster) => Set<number>} */
-function leadersOf({ keyspaces, placement, status }) {
-  const { first_partition: first, partitions, replicas } =
-    keyspaces.find(({ name }) => name === keyspaceChoice.value) ?? {};
-  return new Set((replicas ? placement : status.partitions)
-    .filter(({ partition }) => partition >= first && partition < first + partitions)
-    .map(({ leader }) => leader));
-}
+const leadersOf = ({ health }) =>
+  new Set(health.keyspaces.find(({ name }) => name === keyspaceChoice.value)?.leaders);
 
 /** @type {(node: ClusterNode, leaders: Set<number>) => string} */
 const nodeClass = ({ id, reporting }, leaders) =>
@@ -163,7 +158,7 @@ function hint(cluster) {
 /** @type {(cluster: Cluster) => void} */
 export function showLinks(cluster) {
   shown = cluster;
-  const ordered = namedFirst(cluster.keyspaces).filter(({ core }) => core === "ordered");
+  const ordered = namedFirst(cluster.health.keyspaces).filter(({ core }) => core === "ordered");
   setOptions(keyspaceChoice, ordered.map(({ name }) => [name, name]));
   keyspaceChoice.parentElement.hidden = ordered.length === 0;
   const fitsMap = cluster.nodes.length <= MAX_NODES_ON_MAP;

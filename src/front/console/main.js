@@ -3,15 +3,17 @@
 import { adviceLoader, bindAdvice } from "./advice_view.js";
 import { loadCluster, poller as pollerOf, setLogin } from "./api.js";
 import { bindBrowser, resetBrowser, showBrowser, showBrowserForm } from "./browser_view.js";
-import { consoleLink, health, showNodes, showPlacement } from "./cluster_view.js";
+import { consoleLink, showNodes, showPlacement } from "./cluster_view.js";
 import { byId, fieldsOf, html, render } from "./dom.js";
+import { bindEvents, eventPoller, resetEvents } from "./event_view.js";
+import { showOverview, toneOf } from "./health_view.js";
 import { bindInspector, inspect, resetInspector, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
 import { bindPolicies, policyPollers, resetPolicies, setPolicyCluster } from "./policy_view.js";
 import { bindRates, ratePoller } from "./rate_view.js";
 import { showResources } from "./resource_view.js";
 import { bindStaleness, showStaleness } from "./staleness_view.js";
-import { bindTabs, openTab } from "./tabs.js";
+import { bindTabs, openTab, showTab } from "./tabs.js";
 
 /** @import { ApiError } from "./api.js" */
 
@@ -20,7 +22,9 @@ const USERS_POLL_MS = 10000;
 
 // What a tab loads while it is open, besides the cluster's state.
 /** @type {Record<string, Poller[]>} */
-const POLLERS = { load: [ratePoller], policies: [adviceLoader, ...policyPollers] };
+const POLLERS = {
+  overview: [eventPoller], load: [ratePoller], policies: [adviceLoader, ...policyPollers],
+};
 
 const main = document.querySelector("main");
 /** @type {?string} */
@@ -42,6 +46,7 @@ const usersPoller = pollerOf("v1/policies/users", USERS_POLL_MS, (result) => {
 function showHealth(tone, text) {
   byId("health").className = `badge ${tone}`;
   render(byId("health"), text);
+  byId("faults-active").hidden = true;
 }
 
 function refreshKeys() {
@@ -80,8 +85,10 @@ function showCluster(cluster) {
   last = { cluster, at: new Date() };
   document.title = `kvorum node ${cluster.home}`;
   render(byId("home"), `node ${cluster.home} · version ${cluster.status.node.version}`);
-  showHealth(...health(cluster));
+  showHealth(toneOf(cluster.health.state), cluster.health.state);
+  byId("faults-active").hidden = cluster.faults.length === 0;
   render(byId("notices"));
+  showOverview(cluster);
   showNodes(cluster);
   showPlacement(cluster);
   showLinks(cluster);
@@ -96,7 +103,7 @@ function showDown(error) {
   const cluster = last?.cluster;
   const name = cluster ? `Node ${cluster.home}` : "This node";
   const others = cluster?.consoles.filter(({ node }) => node !== cluster.home) ?? [];
-  showHealth("bad", error.status ? "unavailable" : "node down");
+  showHealth("bad", error.status ? "node error" : "node down");
   render(byId("notices"), html("p.notice.bad",
     html("strong", error.status ? `${name} is unavailable: ${error.message}.`
       : `${name} is not responding.`),
@@ -114,6 +121,9 @@ function showRestricted(error) {
   byId("account").hidden = false;
   render(byId("notices"), html("p.notice.warn",
     `The cluster's state and load need the commands INFO and KV.STATUS: ${error.message}.`));
+  if (openTab() === "overview") {
+    showTab("cluster");  // its key inspector still works
+  }
   showMain("restricted", null);
 }
 
@@ -155,6 +165,7 @@ function switchUser(name, password) {
   setLogin(name, password);
   resetInspector();
   resetBrowser();
+  resetEvents();
   resetPolicies();
   main.hidden = byId("login").hidden = true;
   restartPollers();
@@ -177,6 +188,7 @@ byId("account").addEventListener("click", () => {
     poll();
   }
 });
+bindEvents();
 bindLinks();
 bindStaleness();
 bindAdvice();

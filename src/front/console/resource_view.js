@@ -2,7 +2,6 @@
 
 import { badge, byId, count, html, render, row, size, stackingTable } from "./dom.js";
 
-const NEARLY_FULL = 0.9;
 const NODE_COLUMNS = ["Node", "Process memory", "Data in memory", "Of that, keys", "Clients",
   "Work in progress", "File system"];
 
@@ -11,8 +10,7 @@ function usage(used, limit, isAlarm) {
   if (used === undefined) {
     return "–";
   }
-  const tone = isAlarm ? "bad" : limit > 0 && used >= NEARLY_FULL * limit ? "warn" : "";
-  return html(`span.usage.${tone}`, size(used), " ",
+  return html(`span.usage.${isAlarm ? "bad" : ""}`, size(used), " ",
     html("small", limit ? `of ${size(limit)} (${Math.floor(100 * used / limit)}%)` : "no limit"));
 }
 
@@ -33,17 +31,21 @@ function nodeRow(node) {
 
 // The keyspaces with a limit of their own, then the shared limit and those that use it.
 /** @type {(cluster: Cluster) => HTMLElement[]} */
-function limitRows({ shared_limit: shared, limits }) {
+function limitRows({ shared_limit: shared, limits, health }) {
+  const full = health.problems.filter(({ kind }) => kind === "database-full")
+    .flatMap(({ keyspaces }) => keyspaces);
   const own = limits.filter(({ scope }) => scope === "own").map((one) =>
-    row(html("code", one.keyspace), usage(one.used_memory, one.maxmemory), one.maxmemory_policy,
+    row(html("code", one.keyspace),
+      usage(one.used_memory, one.maxmemory, full.includes(one.keyspace)), one.maxmemory_policy,
       count(one.evicted_keys)));
   if (!shared.shared_maxmemory) {
     return own;
   }
   const sharing = limits.filter((one) =>
     one.scope === "shared" && one.used_memory + one.evicted_keys > 0);
+  const isFull = sharing.some(({ keyspace }) => full.includes(keyspace));
   return [...own,
-    row("Shared limit", usage(shared.shared_used_memory, shared.shared_maxmemory),
+    row("Shared limit", usage(shared.shared_used_memory, shared.shared_maxmemory, isFull),
       shared.shared_maxmemory_policy, count(sharing.reduce((n, one) => n + one.evicted_keys, 0))),
     ...sharing.map((one) => row(html("code", one.keyspace),
       html("span.usage", size(one.used_memory), " ", html("small", "of the shared limit")),

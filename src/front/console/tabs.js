@@ -20,7 +20,7 @@ export const isOnOpenTab = (section) => !byId(section).hidden;
 
 // An unknown name opens the first tab.
 /** @type {(name: ?string) => void} */
-function showTab(name) {
+export function showTab(name) {
   const buttons = [...byId("tabs").querySelectorAll("button")];
   const open = buttons.find((button) => button.dataset.tab === name) ?? buttons[0];
   buttons.forEach((button) => button.setAttribute("aria-current", String(button === open)));
@@ -32,7 +32,7 @@ function showTab(name) {
 
 /** @type {(onChange: () => void) => void} */
 export function bindTabs(onChange) {
-  showTab(savedInUrl("tab"));
+  showTab(savedInUrl("tab") ?? (savedInUrl("key") && "cluster"));
   onButton("tabs", ({ tab }) => {
     saveInUrl({ tab });
     showTab(tab);

@@ -79,9 +79,94 @@ interface KeyspaceLimit {
   evicted_keys: number;
 }
 
+interface Problem {
+  kind: string;
+  severity: "critical" | "warning" | "notice";
+  cause: string;
+  effect: string;
+  remedy: string;
+  keyspaces: string[];
+}
+
+interface NodeUsage {
+  cpu_percent?: number;
+  requests_per_sec?: number;
+  errors_per_sec?: number;
+  memory_used?: number;
+  memory_limit?: number;
+  disk_free?: number;
+  disk_total?: number;
+}
+
+interface HealthNode extends NodeUsage {
+  id: number;
+  zone: string;
+  address: string;
+  state: string;
+  membership: string;
+  replicas: number;
+  leads: number;
+  alarms: string[];
+  version?: string;
+  uptime_seconds?: number;
+}
+
+interface Availability {
+  partitions: number;
+  unavailable_partitions: number;
+  under_replicated_partitions: number;
+  failures_tolerated: number;
+}
+
+interface HealthKeyspace extends Availability {
+  name: string;
+  core: "ordered" | "leaderless";
+  placement: string;
+  leaders: number[];
+  keys?: number;
+  bytes?: number;
+  limit_bytes?: number;
+  limit_shared: boolean;
+}
+
+interface Health extends Availability {
+  state: "healthy" | "degraded" | "unavailable";
+  summary: string;
+  node: number;
+  time_ms: number;
+  cluster_version: number;
+  last_backup_ms?: number;
+  problems: Problem[];
+  nodes: HealthNode[];
+  keyspaces: HealthKeyspace[];
+}
+
+interface ClusterEvent {
+  time_ms: number;
+  kind: string;
+  severity: string;
+  text: string;
+}
+
+interface SlowRequest {
+  time_ms: number;
+  node: number;
+  duration_usec: number;
+  command: string;
+  keyspace: string;
+  arguments?: string[];
+}
+
+interface Events {
+  time_ms: number;
+  events: ClusterEvent[];
+  slow_requests: SlowRequest[];
+}
+
 interface Cluster {
   cluster: string;
   home: number;  // the node that serves this page; added by loadCluster()
+  health: Health;  // as that node sees it; added by loadCluster()
   fault_injection: boolean;
   consoles: { node: number; host: string; port: number }[];
   nodes: ClusterNode[];
@@ -100,7 +185,6 @@ interface Cluster {
     node: { node: number; version: string; "cluster-version": number };
     peers: { peer: number; link: string; lag?: number }[];
     partitions: PartitionStatus[];
-    notes: string[];
   };
 }
 
