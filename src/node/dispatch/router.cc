@@ -39,6 +39,16 @@ bool has_other_routes(const Session& session, const Keyspace& keyspace) {
          KVORUM_MUTANT(kDividedWithoutScope);
 }
 
+// The code's default text must stay as it is, because a script can store it.
+[[gnu::cold]] tl::unexpected<Error> cross_slot(bool scope_would_help = false) {
+  return fail(ErrorCode::kCrossSlot,
+              "Keys in request don't hash to the same partition; give them one hash tag, as in "
+              "{{user1}}:a and {{user1}}:b{}",
+              scope_would_help ? ", or set scope=partition on the keyspace, which makes the "
+                                 "command atomic only per partition"
+                               : "");
+}
+
 bool flushes_all_databases(const Command& command) {
   return command.op == Op::kFlush && command.number != 0;
 }
@@ -258,7 +268,7 @@ inline Result<RequestPtr> Router::make(const Session& session, const Keyspace& k
                                        const Command& command, Terms& terms,
                                        const Route& route) const {
   if (route.destination == Destination::kCrossSlot) {
-    return fail(ErrorCode::kCrossSlot);
+    return cross_slot(session.door != Door::kCluster && route.extent == Extent::kDivisible);
   }
   terms.partition = route.partition;
   terms.met = command.op == Op::kWatch ? Level{} : terms.met;
@@ -277,7 +287,7 @@ Result<void> Router::check_queued(Session& session, Command& command) const {
   if (!chosen) {
     session.transaction.redirect = std::make_unique<Error>(chosen.error());
   }
-  return route.destination == Destination::kCrossSlot ? fail(ErrorCode::kCrossSlot) : chosen;
+  return route.destination == Destination::kCrossSlot ? cross_slot() : chosen;
 }
 
 Result<RequestPtr> Router::route_again(const Session& session, const Request& old,
@@ -461,7 +471,7 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
   if (keyspace.partitions > 1 || command.op == Op::kScan) {
     const auto spread = spread_of(keyspace, command);
     if (!spread || spread->crosses) {
-      return spread ? fail(ErrorCode::kCrossSlot) : tl::unexpected(spread.error());
+      return spread ? cross_slot(is_divisible(keyspace, command)) : tl::unexpected(spread.error());
     }
     terms.partition = spread->slot ? keyspace.partition_of(*spread->slot) : terms.partition;
   }

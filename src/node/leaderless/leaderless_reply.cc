@@ -51,7 +51,7 @@ void reply_row(const Command& command, const dynamo::Row* row, WallMs now, Reply
 tl::unexpected<Error> refuse_unserved(const Command& command) {
   return fail(ErrorCode::kRefused,
               "this keyspace is leaderless, for GET, SET and DEL: for this command, SELECT an "
-              "ordered one{} (KV.KEYSPACE LIST shows them)",
+              "ordered one{} (KV.KEYSPACE LIST VERBOSE shows them)",
               has_action(merge_action_of(command)) ? ", or one with conflict=merge" : "");
 }
 
@@ -59,7 +59,7 @@ tl::unexpected<Error> refuse_unserved(const Command& command) {
 
 constexpr const char* kNoScripts =
     "scripts need an ordered keyspace, and this one is leaderless: SELECT an ordered one, or one "
-    "with conditions=local (KV.KEYSPACE LIST shows them)";
+    "with conditions=local (KV.KEYSPACE LIST VERBOSE shows them)";
 
 Result<void> check_leaderless(const Command& command) {
   constexpr std::uint16_t kLifetime = kRelativeTtl | kAbsoluteTtl;
@@ -69,7 +69,7 @@ Result<void> check_leaderless(const Command& command) {
         return fail(
             ErrorCode::kRefused,
             "a leaderless keyspace does not read a key before it writes it: for NX, XX, IFEQ, GET, "
-            "KEEPTTL and KV.IF, SELECT an ordered one (KV.KEYSPACE LIST shows them)");
+            "KEEPTTL and KV.IF, SELECT an ordered one (KV.KEYSPACE LIST VERBOSE shows them)");
       }
       return {};
     case Op::kDel:
@@ -115,12 +115,12 @@ Result<void> check_leaderless(const Command& command) {
       if (cmd::spec_of(command).group == cmd::Group::kStream) {
         return fail(ErrorCode::kRefused,
                     "streams need an ordered keyspace, and this one is leaderless: SELECT an "
-                    "ordered one (KV.KEYSPACE LIST shows them)");
+                    "ordered one (KV.KEYSPACE LIST VERBOSE shows them)");
       }
       if (may_block(command)) {
         return fail(ErrorCode::kRefused,
                     "blocking commands need an ordered keyspace, and this one is leaderless: "
-                    "SELECT an ordered one (KV.KEYSPACE LIST shows them)");
+                    "SELECT an ordered one (KV.KEYSPACE LIST VERBOSE shows them)");
       }
       if (is_script(command)) {
         return fail(ErrorCode::kRefused, kNoScripts);

@@ -98,7 +98,7 @@ ByteView unmerged_part(const Command& command, Merge merge) {
 tl::unexpected<Error> needs_agreement(ByteView what, ByteView alternative = {}) {
   return fail(ErrorCode::kRefused,
               "{} needs agreement among the replicas, and this keyspace is leaderless: SELECT an "
-              "ordered one (KV.KEYSPACE LIST shows them){}",
+              "ordered one (KV.KEYSPACE LIST VERBOSE shows them){}",
               what, alternative);
 }
 
