@@ -23,8 +23,7 @@ class HealthExchange final : public StatusExchange {
 };
 
 // The arguments of slow requests come from SLOWLOG GET, so that its permissions apply. A refusal
-// would be recorded in the ACL log at every poll, so it is sent only if there is an entry to look
-// up.
+// would be recorded in the ACL log at every poll, so it is sent only for users who may run it.
 class EventsExchange final : public Exchange {
  public:
   explicit EventsExchange(NodeId self) : self_(self) {}
@@ -33,7 +32,10 @@ class EventsExchange final : public Exchange {
 
   void take_report(StatusReply&& reply) override {
     if (const auto* info = std::get_if<status::Info>(&reply.content)) {
-      recent_ = status::decode_events(status::to_text(*info));
+      const auto text = status::to_text(*info);
+      recent_ = status::decode_events(text);
+      may_read_slow_log_ =
+          text.find(fmt::format("\n{}:1", status::kSlowLogAccessField)) != Bytes::npos;
     }
   }
 
@@ -45,7 +47,8 @@ class EventsExchange final : public Exchange {
     if (error) {
       return error_response(*error);
     }
-    if (std::ranges::count(recent_.slow_requests, self_, &status::SlowRequest::node) == 0) {
+    if (!may_read_slow_log_ ||
+        std::ranges::count(recent_.slow_requests, self_, &status::SlowRequest::node) == 0) {
       return respond({});
     }
     return std::vector<Words>{Words{"SLOWLOG", "GET", "128"}};
@@ -71,6 +74,7 @@ class EventsExchange final : public Exchange {
 
   NodeId self_;
   status::RecentEvents recent_;
+  bool may_read_slow_log_ = false;
   bool has_events_ = false;
 };
 

@@ -37,7 +37,9 @@ class HttpHealth : public testing::Test {
     health.problems = {{"majority-lost", status::kCritical, "a, b", "", "", {NodeId(4)}}};
     const status::RecentEvents recent{
         0, {}, {{0, NodeId(1), 7, 0, "get", "main"}, {0, NodeId(2), 7, 0, "get", "main"}}};
-    reply.report({status::Info{{to_section(health), to_section(recent)}}});
+    auto events = to_section(recent);
+    events.fields.emplace_back(status::kSlowLogAccessField, forbidden_ != "SLOWLOG");
+    reply.report({status::Info{{to_section(health), events}}});
   }
 
   Bytes get(ByteView path) {

@@ -110,7 +110,7 @@ kvorum_library(node
           dispatch/client_pause.cc dispatch/command_feed.cc stats/command_stats.cc
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
-          stats/rate_history.cc stats/topology.cc
+          stats/rate_history.cc stats/topology.cc stats/cluster_health.cc stats/vitals.cc
           forwarding/lane.cc forwarding/local_lane.cc
           session/combined_reply.cc ordered/overlap.cc commands/short_replies.cc
           pubsub/upcoming_subscriptions.cc

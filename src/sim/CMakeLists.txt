@@ -9,7 +9,7 @@ kvorum_library(sim
           merge_lifetimes.cc merge_load.cc
           merge_replicas.cc
           cluster_check.cc cluster_load.cc cluster_request.cc list_history.cc slot_map.cc
-          node_table.cc scan_load.cc shard_subscribers.cc slot_drill.cc
+          node_table.cc scan_load.cc shard_subscribers.cc slot_drill.cc health_check.cc
           corruption.cc placement_probes.cc swarm.cc watch_placement.cc zone_check.cc
           leader_homes.cc healing.cc healing_check.cc healing_histories.cc healing_runner.cc
           census.cc expiry_load.cc forwarding_check.cc scope_load.cc script_text_load.cc

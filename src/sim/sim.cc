@@ -19,6 +19,7 @@
 #include "sim/forwarding_check.h"
 #include "sim/free_load.h"
 #include "sim/healing.h"
+#include "sim/health_check.h"
 #include "sim/leader_homes.h"
 #include "sim/leases.h"
 #include "sim/liveness.h"
@@ -258,6 +259,7 @@ Outcome World::run() {
   probe_leaders(features_.caller());
   healing_.run_history();
   run_slot_drill(features_.caller(), scans_, shard_subscribers_);
+  check_health(features_.caller());
   Outcome outcome;
   tell(outcome);
   outcome.counts.merge(drilled);

@@ -39,6 +39,10 @@ node::ProcessFigures process_figures(std::int64_t start_seconds, const std::stri
 
 status::ResourceUsage resource_usage(const std::string& data) {
   status::ResourceUsage usage;
+  if (rusage times{}; getrusage(RUSAGE_SELF, &times) == 0) {
+    usage.cpu_usec =
+        (duration_of(times.ru_utime) + duration_of(times.ru_stime)) / std::chrono::microseconds(1);
+  }
   std::ifstream statm("/proc/self/statm");
   std::uint64_t total_pages = 0;
   std::uint64_t resident_pages = 0;

@@ -160,8 +160,11 @@ Health assess(const HealthFacts& facts) {
   std::ranges::stable_sort(problems, {}, [](const Problem& one) {
     return one.severity == kCritical ? 0 : one.severity == kWarning ? 1 : 2;
   });
-  const bool is_degraded = health.under_replicated_partitions > 0 ||
-                           (!problems.empty() && problems.front().severity != kNotice);
+  const auto degrades = [](const Problem& one) {
+    return one.severity != kNotice && one.kind != "note";
+  };
+  const bool is_degraded =
+      health.under_replicated_partitions > 0 || std::ranges::any_of(problems, degrades);
   health.state = !health.available ? "unavailable" : is_degraded ? "degraded" : "healthy";
   health.summary = summary_line(health);
   return health;

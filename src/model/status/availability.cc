@@ -50,7 +50,8 @@ bool lacks_vote(const NodeFacts& node) { return node.is_voteless || has_alarm(no
 bool is_in_doubt(const NodeFacts& node) { return node.is_fenced || has_alarm(node, "in-doubt"); }
 
 bool is_catching_up(const NodeFacts& node) {
-  return node.summary.reads == "catching-up" || node.vitals.redundancy;
+  const auto& lack = node.vitals.redundancy;
+  return node.summary.reads == "catching-up" || (lack && lack != "no-link" && lack != "in-doubt");
 }
 
 NodeIds best_linked(const NodeIds& nodes, const std::function<bool(NodeId, NodeId)>& are_linked) {

@@ -12,7 +12,6 @@ namespace kvorum::status {
 namespace {
 
 constexpr ByteView kHealthTitle = "Health";
-constexpr ByteView kEventsTitle = "Events";
 constexpr ByteView kProblemRecord = "problem";
 constexpr ByteView kNodeHealthRecord = "health_node";
 constexpr ByteView kKeyspaceHealthRecord = "health_keyspace";

@@ -9,6 +9,10 @@
 
 namespace kvorum::status {
 
+inline constexpr ByteView kEventsTitle = "Events";
+// In that section: whether the asking user may run SLOWLOG GET.
+inline constexpr ByteView kSlowLogAccessField = "slowlog_access";
+
 Section to_section(const Health& health);
 Section to_section(const RecentEvents& recent);
 // Lines to append to those of a NodeSummary. Earlier releases skip them.

@@ -135,6 +135,7 @@ struct ResourceUsage {
   std::optional<std::uint64_t> memory_clients_limit;
   std::optional<std::uint64_t> memory_work;
   std::optional<std::uint64_t> memory_work_limit;
+  std::optional<std::uint64_t> cpu_usec;  // since the start; not part of a summary
 };
 
 struct NodeSummary {

@@ -26,7 +26,8 @@ constexpr AlarmText kAlarmTexts[] = {
      "Free disk space, enlarge the volume, or delete keys."},
     {"integrity", "quarantine", kCritical, "a damaged or diverged replica",
      "It is repaired once a majority has equal data.",
-     "Start any nodes that are down. If `KV.STATUS` still reports no-majority, run `KV.REPAIR KEEP "
+     "Start any nodes that are down. If the alarm stays, find the partition in `KV.STATUS`, and "
+     "run `KV.REPAIR KEEP "
      "PARTITION` on one node whose data is right."},
     {"above-budget", "memory", kWarning, "exceeded the memory budget", "",
      "Delete keys, or restart with a larger `--memory-budget`."},

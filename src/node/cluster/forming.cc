@@ -6,6 +6,7 @@
 
 #include "base/codec.h"
 #include "kv/machine.h"
+#include "model/meta.h"
 #include "raft/raft.h"
 
 namespace kvorum::node {
@@ -75,15 +76,6 @@ Result<void> check_members(const store::Store& store, const std::vector<NodeId>&
                 encode(members), encode(formed));
   }
   return {};
-}
-
-std::string name_nodes(const std::vector<NodeId>& nodes) {
-  std::string text = nodes.size() == 1 ? "node " : "nodes ";
-  for (std::size_t i = 0; i < nodes.size(); ++i) {
-    const char* before = i == 0 ? "" : i + 1 == nodes.size() ? " and " : ", ";
-    text += fmt::format("{}{}", before, nodes[i].value());
-  }
-  return text;
 }
 
 }  // namespace kvorum::node

@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/ids.h"
+#include "model/status/phrases.h"
 #include "store/store.h"
 
 namespace kvorum::node {
@@ -23,7 +24,6 @@ Result<void> check_restored(const store::Store& store);
 // kConfig: group 0 on this disk was made of other nodes than `members`.
 Result<void> check_members(const store::Store& store, const std::vector<NodeId>& members);
 
-// "nodes 2 and 3"
-std::string name_nodes(const std::vector<NodeId>& nodes);
+using status::name_nodes;
 
 }  // namespace kvorum::node

@@ -16,7 +16,7 @@ ClusterModule::ClusterModule(const Deps& deps)
       peer_health(deps.runtime, membership),
       clock(deps.runtime, metadata, deps.meta),
       bootstrap(deps.runtime, membership, metadata, deps.meta),
-      health(deps.runtime, membership, metadata, deps.meta, bootstrap),
+      health(deps.runtime, membership, metadata, deps.meta, bootstrap, peer_health),
       version(deps.runtime, membership, metadata, deps.meta, bootstrap),
       registration(deps.runtime, membership, metadata, deps.meta, bootstrap),
       queries(deps.runtime.random().next()),

@@ -31,6 +31,18 @@ std::vector<NodeId> QuorumHealth::voteless() const {
   return nodes;
 }
 
+std::vector<NodeId> QuorumHealth::silent(std::vector<NodeId> nodes) const {
+  std::erase_if(nodes, [this](NodeId node) { return peers_.answers(node); });
+  return nodes;
+}
+
+std::vector<NodeId> QuorumHealth::stalled(std::vector<NodeId> nodes) const {
+  std::erase_if(nodes, [this](NodeId node) {
+    return !peers_.answers(node) || !peers_.has_stalled_disk(node);
+  });
+  return nodes;
+}
+
 std::string QuorumHealth::diagnosis() const {
   const bool alone =
       std::all_of(membership_.peers().begin(), membership_.peers().end(), [](const auto& known) {
@@ -56,15 +68,23 @@ std::string QuorumHealth::diagnosis() const {
   const auto& group = meta_.raft();
   const auto& voters = group.config().voters;
   const auto empty = voteless();
-  auto gone = voters;
-  std::erase_if(gone, [this](NodeId node) { return membership_.reaches(node); });
-  if (group.leader() || 2 * (voters.size() - empty.size() - gone.size()) > voters.size()) {
+  const auto gone = silent(voters);
+  const auto stuck = stalled(voters);
+  const auto usable = std::ranges::count_if(voters, [&](NodeId node) {
+    return !has_node(empty, node) && !has_node(gone, node) && !has_node(stuck, node);
+  });
+  if (group.leader() || 2 * usable > std::ssize(voters)) {
     return {};
   }
+  const auto without_vote = empty.empty() ? "" : "; without a vote: " + name_nodes(empty);
   if (!gone.empty()) {
-    return fmt::format("{} of the {} voters {} down or unreachable{}", name_nodes(gone),
-                       voters.size(), gone.size() == 1 ? "is" : "are",
-                       empty.empty() ? "" : "; without a vote: " + name_nodes(empty));
+    return fmt::format("{} of the {} voters {} down or unreachable{}{}", name_nodes(gone),
+                       voters.size(), gone.size() == 1 ? "is" : "are", without_vote,
+                       stuck.empty() ? "" : "; stalled disk: " + name_nodes(stuck));
+  }
+  if (!stuck.empty()) {
+    return fmt::format("{} a stalled disk{}", status::nodes_with_verb(stuck, "has", "have"),
+                       without_vote);
   }
   return fmt::format(
       "{} started with an empty data directory and cannot vote, so no majority of the {} voters "

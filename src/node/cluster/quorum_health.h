@@ -8,6 +8,7 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/metadata_group.h"
+#include "node/cluster/peer_health.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -15,15 +16,19 @@ namespace kvorum::node {
 class QuorumHealth {
  public:
   QuorumHealth(Runtime& runtime, Membership& membership, const Metadata& metadata,
-               MetadataGroup& meta, Bootstrap& bootstrap)
+               MetadataGroup& meta, Bootstrap& bootstrap, const PeerHealth& peers)
       : runtime_(runtime),
         membership_(membership),
         metadata_(metadata),
         meta_(meta),
-        bootstrap_(bootstrap) {}
+        bootstrap_(bootstrap),
+        peers_(peers) {}
 
   // The voters of group 0 that are up but have no vote, because their disks were empty.
   std::vector<NodeId> voteless() const;
+  // Those of the nodes that do not answer, and those that answer but store nothing.
+  std::vector<NodeId> silent(std::vector<NodeId> nodes) const;
+  std::vector<NodeId> stalled(std::vector<NodeId> nodes) const;
   // Why no leader can be elected; empty if one can.
   std::string diagnosis() const;
   Error no_leader() const;
@@ -36,6 +41,7 @@ class QuorumHealth {
   const Metadata& metadata_;
   MetadataGroup& meta_;
   Bootstrap& bootstrap_;
+  const PeerHealth& peers_;
   std::string logged_;
 };
 

@@ -81,11 +81,13 @@ Error GroupDirectory::no_leader(PartitionId id) const {
     return health_.no_leader();
   }
   const auto replicas = complete_holders(id);
-  auto gone = replicas;
-  std::erase_if(gone, [this](NodeId node) { return membership_.reaches(node); });
-  const auto cause = gone.empty() ? std::string()
-                                  : fmt::format(", of which {} {} down or unreachable",
-                                                name_nodes(gone), gone.size() == 1 ? "is" : "are");
+  const auto gone = health_.silent(replicas);
+  auto cause = gone.empty() ? std::string()
+                            : fmt::format(", of which {} {} down or unreachable", name_nodes(gone),
+                                          gone.size() == 1 ? "is" : "are");
+  if (const auto stalled = health_.stalled(replicas); !stalled.empty()) {
+    cause += "; stalled disk: " + name_nodes(stalled);
+  }
   return {
       ErrorCode::kNoLeader,
       fmt::format("no leader of partition {} was reached in time: it is on {}{}; nothing was done",

@@ -10,6 +10,7 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "model/provided_level.h"
+#include "model/status/availability.h"
 #include "node/cluster/forming.h"
 #include "node/cluster/metadata.h"
 
@@ -214,23 +215,17 @@ class QuorumLister {
     quorums_.push_back(std::move(quorum));
   }
 
-  // A leader or a coordinator needs a link to each other node of its quorum.
   void count_linked(const Nodes& able, Quorum& quorum) const {
     const auto are_linked = [this](NodeId a, NodeId b) {
       return a == b || (has_node(facts_.conditions.at(a).links, b) &&
                         has_node(facts_.conditions.at(b).links, a));
     };
-    const auto degree = [&](NodeId from) {
-      return std::ranges::count_if(able, [&](NodeId to) { return are_linked(from, to); });
-    };
-    const auto hub = able.empty() || degree(able.front()) == std::ssize(able)
-                         ? able.begin()
-                         : std::ranges::max_element(able, {}, degree);
+    const auto linked = status::best_linked(able, are_linked);
     for (const auto node : able) {
-      if (are_linked(*hub, node)) {
+      if (has_node(linked, node)) {
         ++quorum.usable;
       } else {
-        quorum.unusable[node] = fmt::format("has no link to node {}", hub->value());
+        quorum.unusable[node] = fmt::format("has no link to node {}", linked.front().value());
       }
     }
   }

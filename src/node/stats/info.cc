@@ -16,6 +16,7 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "model/redis_version.h"
+#include "model/status/health_text.h"
 #include "node/cluster/last_backup.h"
 #include "node/planning/replica_moves.h"
 
@@ -91,10 +92,15 @@ status::Info Info::collect(Args sections, KeyspaceId selected,
       {"History", &Info::add_history, false, false},  // too long for tools that poll INFO ALL
       {"Topology", &Info::add_topology, false},
       {"Staleness", &Info::add_staleness, false},
+      {"Health", &Info::add_health, false, false},
+      {"Events", &Info::add_events, false, false},
   };
-  const Sample sample{
-      deps_.runtime.options().process ? deps_.runtime.options().process() : ProcessFigures(),
-      deps_.sessions.connections().figures(), selected, cluster_client};
+  // Measuring the process takes time for every open connection.
+  const bool is_poll = sections.size() == 1 &&
+                       (same_word(sections[0], "HEALTH") || same_word(sections[0], "EVENTS"));
+  const auto& measure = deps_.runtime.options().process;
+  const Sample sample{measure && !is_poll ? measure() : ProcessFigures(),
+                      deps_.sessions.connections().figures(), selected, cluster_client};
   status::Info info;
   info.sections.reserve(std::size(kSections));
   for (const auto& section : kSections) {
@@ -409,7 +415,7 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
       {"write_usec", deps_.statistics.writes().histogram()},
       {"peer_port_unauthenticated", deps_.runtime.options().open_peer_port},
       {"failed_logins", deps_.logins.failures()},
-      {"voter_expected", deps_.metadata.votes(deps_.runtime.self())},
+      {"voter_expected", is_meant_to_vote()},
       {"disk_lost", deps_.voter_recovery.is_voteless()},
       {"disk_sync_usec", deps_.statistics.syncs().histogram()},
       {"disk_stalled", deps_.disk.is_stalled()},
@@ -442,9 +448,31 @@ void Info::add_cluster_state(status::Fields& fields) const {
   fields.emplace_back("last_backup_time", last_backup.value_or(WallMs()).value() / 1000);
 }
 
+void Info::add_health(const Sample&, status::Section& out) const {
+  deps_.eviction.limit.refresh_all();
+  out = status::to_section(deps_.health.assess());
+}
+
+void Info::add_events(const Sample&, status::Section& out) const {
+  out = status::to_section(deps_.health.events());
+}
+
+bool Info::has_placed_seat(const Partition& partition) const {
+  return deps_.metadata.is_placed(partition.id()) && partition.is_resident() &&
+         has_node(deps_.groups.wanted_voters(partition.id()), deps_.runtime.self());
+}
+
+bool Info::is_meant_to_vote() const {
+  return deps_.metadata.votes(deps_.runtime.self()) ||
+         deps_.partitions.any([this](const Partition& one) { return has_placed_seat(one); });
+}
+
 bool Info::is_voter() const {
   return deps_.metadata.registered().contains(deps_.runtime.self()) &&
-         !deps_.voter_recovery.is_voteless() && deps_.metadata.votes(deps_.runtime.self());
+         !deps_.voter_recovery.is_voteless() && is_meant_to_vote() &&
+         !deps_.partitions.any([this](const Partition& one) {
+           return has_placed_seat(one) && !one.raft().has_committed_vote();
+         });
 }
 
 }  // namespace kvorum::node

@@ -24,6 +24,7 @@
 #include "node/session/connections.h"
 #include "node/session/sessions.h"
 #include "node/slots/slot_map.h"
+#include "node/stats/cluster_health.h"
 #include "node/stats/memory_command.h"
 #include "node/stats/readiness.h"
 #include "node/stats/saves.h"
@@ -60,6 +61,7 @@ class Info {
     const VersionGate& version;
     const SlotMap& slots;
     const GroupDirectory& groups;
+    const ClusterHealth& health;
   };
 
   explicit Info(const Deps& deps) : deps_(deps) {}
@@ -108,6 +110,10 @@ class Info {
   void add_history(const Sample&, status::Section& out) const {
     out.records = deps_.topology.rate_history().records(deps_.runtime.now().mono);
   }
+  void add_health(const Sample&, status::Section& out) const;
+  void add_events(const Sample&, status::Section& out) const;
+  bool has_placed_seat(const Partition& partition) const;
+  bool is_meant_to_vote() const;
   bool is_voter() const;
   std::uint64_t expired_keys() const;
 

@@ -5,10 +5,12 @@
 
 #include "base/ascii.h"
 #include "model/reply.h"
+#include "model/status/health_text.h"
 #include "model/status/status_reply.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/commands/database_rights.h"
+#include "node/commands/rights.h"
 #include "node/session/session.h"
 #include "node/stats/info_request.h"
 #include "node/stats/node_settings.h"
@@ -29,6 +31,14 @@ void bind_slow_log(Handlers& handlers, SlowLog& log, const Metadata& metadata) {
   }
 }
 
+bool may_read_slow_log(const access::User* user) {
+  static constexpr ByteView kRequest[] = {"SLOWLOG", "GET"};
+  const auto place = catalog_place(*find_command(kRequest[0]), kRequest);
+  return user != nullptr && std::ranges::any_of(user->selectors, [place](const auto& selector) {
+           return selector.may_run(place, kRequest);
+         });
+}
+
 void define_settings(const StatsModule::Deps& deps) {
   define_node_settings(deps.cluster.settings,
                        {deps.runtime.options(), deps.cluster.metadata, deps.sessions,
@@ -36,7 +46,8 @@ void define_settings(const StatsModule::Deps& deps) {
                         deps.pubsub.tracking.max_keys()});
 }
 
-std::vector<Level> leaderless_user_levels(const access::Users& users, const KeyspaceTable& table) {
+std::vector<Level> leaderless_user_levels(const StatsModule::Deps& deps) {
+  const auto& table = deps.cluster.metadata.keyspaces();
   const auto has_access = [&table](const access::Selector& selector) {
     return std::ranges::any_of(table.keyspaces, [&](const Keyspace& one) {
       return one.leaderless() &&
@@ -44,7 +55,7 @@ std::vector<Level> leaderless_user_levels(const access::Users& users, const Keys
     });
   };
   std::vector<Level> levels;
-  for (const auto& [name, user] : users.all) {
+  for (const auto& [name, user] : deps.auth.users.current().all) {
     if (user.on && user.level && std::ranges::count(levels, *user.level) == 0 &&
         std::ranges::any_of(user.selectors, has_access)) {
       levels.push_back(*user.level);
@@ -60,6 +71,13 @@ StatsModule::StatsModule(const Deps& deps)
                  deps.cluster.version, deps.auth.users, deps.partitions, deps.leaderless.fencing,
                  deps.leaderless.replica, deps.dispatch.levels, deps.staleness,
                  deps.ordered.groups}),
+      vitals({deps.runtime, deps.sessions, deps.cluster.metadata, readiness,
+              deps.statistics.slow_log()}),
+      health({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
+              deps.leaderless.replica, deps.members.observer, deps.eviction.limit,
+              deps.dispatch.key_limit.monitor(), deps.staleness,
+              [deps] { return leaderless_user_levels(deps); },
+              [this] { return status.configuration_notes(); }}),
       topology({deps.runtime, deps.disk, deps.memory, deps.sessions.memory(), deps.cluster,
                 deps.partitions, deps.ordered.voter_recovery, deps.leaderless, deps.staleness,
                 deps.statistics, readiness, deps.ordered.groups}),
@@ -88,23 +106,23 @@ StatsModule::StatsModule(const Deps& deps)
             saves,
             deps.cluster.version,
             deps.slots,
-            deps.ordered.groups}),
+            deps.ordered.groups,
+            health}),
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
-              deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
-              deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
-              deps.leaderless.fencing, deps.members.command, deps.sessions, deps.ordered.groups,
-              deps.cluster.peer_health}),
+              deps.cluster.clock, health, deps.cluster.version, deps.auth.users, deps.partitions,
+              deps.ordered.voter_recovery, deps.leaderless.replica, deps.leaderless.fencing,
+              deps.members.command, deps.sessions, deps.ordered.groups}),
       config(deps.cluster.settings),
       script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
                       deps.dispatch.feed) {
   define_settings(deps);
-  deps.staleness.summarize_with([this] { return topology.summarize(); });
+  deps.staleness.summarize_with([this] {
+    health.observe();
+    return topology.summarize() + vitals.encode();
+  });
   deps.members.stop.set_sources({[this] { return readiness.redundancy(); },
                                  [&disk = deps.disk] { return disk.is_low(); },
-                                 [deps] {
-                                   return leaderless_user_levels(deps.auth.users.current(),
-                                                                 deps.cluster.metadata.keyspaces());
-                                 }});
+                                 [deps] { return leaderless_user_levels(deps); }});
   bind(deps);
 }
 
@@ -112,8 +130,15 @@ void StatsModule::bind(const Deps& deps) {
   auto& handlers = deps.handlers;
   saves.bind(handlers);
   handlers.on_reply(Handler::kInfo, [this](Session& session, Args args, ReplyWriter& reply) {
-    reply.report({info.collect(args.subspan(1), session.keyspace,
-                               session.door == Door::kCluster ? &session : nullptr)});
+    auto report = info.collect(args.subspan(1), session.keyspace,
+                               session.door == Door::kCluster ? &session : nullptr);
+    for (auto& section : report.sections) {
+      if (section.title == status::kEventsTitle) {
+        section.fields.emplace_back(status::kSlowLogAccessField,
+                                    may_read_slow_log(session.login.user));
+      }
+    }
+    reply.report({std::move(report)});
   });
   handlers.on_request(Handler::kInfo, [deps](Args args) -> RequestPtr {
     if (deps.ordered.groups.all().empty() || !Info::includes_keyspaces(args.subspan(1)) ||

@@ -14,6 +14,7 @@
 #include "node/runtime.h"
 #include "node/session/handlers.h"
 #include "node/session/sessions.h"
+#include "node/stats/cluster_health.h"
 #include "node/stats/config_command.h"
 #include "node/stats/info.h"
 #include "node/stats/readiness.h"
@@ -22,6 +23,7 @@
 #include "node/stats/statistics.h"
 #include "node/stats/status.h"
 #include "node/stats/topology.h"
+#include "node/stats/vitals.h"
 
 namespace kvorum::node {
 
@@ -50,6 +52,8 @@ struct StatsModule {
   StatsModule(const StatsModule&) = delete;  // its parts refer to one another
 
   Readiness readiness;
+  VitalsSampler vitals;
+  ClusterHealth health;
   Topology topology;
   Saves saves;
   Info info;

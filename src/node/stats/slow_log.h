@@ -25,6 +25,16 @@ class SlowLog {
     std::string address;
     std::string name;
   };
+  struct Entry {
+    std::int64_t id = 0;
+    std::int64_t seconds = 0;  // since the Unix epoch
+    std::int64_t microseconds = 0;
+    Brief brief;
+    Client client;
+    KeyspaceId keyspace;
+
+    std::size_t memory_bytes() const;
+  };
   struct Settings {
     std::int64_t log_above_us = 10'000;  // -1: none
     std::int64_t most_kept = 128;
@@ -46,6 +56,7 @@ class SlowLog {
   // The turn's answers leave at `end`.
   void end_turn(Instant end, Now now, const std::function<Client(ConnId)>& client);
 
+  const std::deque<Entry>& entries() const { return entries_; }
   void reset_histograms() { histograms_.clear(); }
 
   // SLOWLOG and LATENCY.
@@ -57,16 +68,6 @@ class SlowLog {
     Instant arrived;
     ConnId conn;
     KeyspaceId keyspace;
-  };
-  struct Entry {
-    std::int64_t id = 0;
-    std::int64_t seconds = 0;  // since the Unix epoch
-    std::int64_t microseconds = 0;
-    Brief brief;
-    Client client;
-    KeyspaceId keyspace;
-
-    std::size_t memory_bytes() const;
   };
   struct Spike {
     std::int64_t seconds = 0;

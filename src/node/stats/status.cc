@@ -3,29 +3,17 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <vector>
 
 #include "model/meta.h"
 #include "model/partitions.h"
-#include "node/cluster/forming.h"
 #include "node/cluster/leader_zones.h"
 #include "node/ordered/partition.h"
 #include "node/planning/zones.h"
 #include "node/stats/certificate_expiry.h"
 
 namespace kvorum::node {
-namespace {
-
-void add_stalled_disks(const Status::Deps& deps, std::vector<std::string>& notes) {
-  for (const auto node : deps.membership.nodes()) {
-    if (deps.peer_health.has_stalled_disk(node)) {
-      notes.push_back(
-          fmt::format("the disk of node {} has stalled; keep all other nodes up", node.value()));
-    }
-  }
-}
-
-}  // namespace
 
 status::NodeStatus Status::collect() const {
   const auto* main = deps_.metadata.keyspaces().find(KeyspaceId());
@@ -127,42 +115,31 @@ std::vector<status::Peer> Status::peers(const raft::Raft& raft) const {
 
 std::vector<std::string> Status::notes() const {
   std::vector<std::string> notes;
-  for (const auto node :
-       !deps_.metadata.is_formed() ? std::vector<NodeId>() : deps_.health.voteless()) {
-    notes.push_back(fmt::format(
-        "node {} cannot vote, because it started with an empty or outdated data directory. "
-        "It votes "
-        "again once it has been in contact with most other nodes for a while and has caught up; "
-        "keep all other nodes up until then",
-        node.value()));
-  }
-  add_stalled_disks(deps_, notes);
-  if (const auto why = deps_.health.diagnosis(); !why.empty()) {
-    notes.emplace_back(why);
+  const auto health = deps_.health.assess();
+  for (const auto& problem : health.problems) {
+    if (problem.kind != "note" && problem.severity != status::kNotice) {
+      notes.push_back(fmt::format("{} {}{}{}", problem.cause, problem.effect,
+                                  problem.effect.empty() ? "" : " ", problem.remedy));
+    }
   }
   for (const auto& [id, partition] : deps_.partitions) {
     if (partition->integrity().has_alarm()) {
       notes.push_back(fmt::format(
-          "the repair of partition {0} needs a majority of voters with equal data. If there "
-          "is none, start the nodes that are down, or run KV.REPAIR KEEP {0} on one node whose "
-          "data is right",
+          "if the repair of partition {0} finds no majority with equal data, run KV.REPAIR KEEP "
+          "{0} on one node whose data is right",
           id.value()));
     }
   }
+  std::ranges::move(configuration_notes(), std::back_inserter(notes));
+  return notes;
+}
+
+std::vector<std::string> Status::configuration_notes() const {
+  std::vector<std::string> notes;
   for (const auto* placed : deps_.metadata.placed_keyspaces()) {
     if (const auto warning = zone_warning(deps_.membership.list(), placed->placement.wanted_n);
         !warning.empty()) {
       notes.push_back(fmt::format("keyspace '{}' with {}", placed->name, warning));
-    }
-    const auto where =
-        placed->id == KeyspaceId() ? "" : fmt::format(" of keyspace '{}'", placed->name);
-    for (const auto id : partitions_of(*placed)) {
-      if (!deps_.groups.is_available(id)) {
-        notes.push_back(
-            fmt::format("slots {}-{}{} are unavailable: partition {}, on {}, has no known leader",
-                        first_slot(*placed, id), first_slot(*placed, id.next()) - 1, where,
-                        id.value(), name_nodes(deps_.groups.holders(id))));
-      }
     }
   }
   if (const auto warning = certificate_warning(deps_.sessions.connections().certificate_expiry(),

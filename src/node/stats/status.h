@@ -10,8 +10,6 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
-#include "node/cluster/peer_health.h"
-#include "node/cluster/quorum_health.h"
 #include "node/cluster/version_gate.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
@@ -23,6 +21,7 @@
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
 #include "node/session/sessions.h"
+#include "node/stats/cluster_health.h"
 #include "raft/raft.h"
 
 namespace kvorum::node {
@@ -36,7 +35,7 @@ class Status {
     Membership& membership;
     const Metadata& metadata;
     ClusterClock& clock;
-    const QuorumHealth& health;
+    const ClusterHealth& health;
     const VersionGate& version;
     UserStore& users;
     Partitions& partitions;
@@ -46,12 +45,12 @@ class Status {
     const MembersCommand& members;
     Sessions& sessions;
     const GroupDirectory& groups;
-    const PeerHealth& peer_health;
   };
 
   explicit Status(const Deps& deps) : deps_(deps) {}
 
   status::NodeStatus collect() const;
+  std::vector<std::string> configuration_notes() const;
 
  private:
   status::Node describe_node(const Partition& shown) const;

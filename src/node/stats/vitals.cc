@@ -1,0 +1,64 @@
+#include "node/stats/vitals.h"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include "model/status/health_text.h"
+#include "model/status/node_status.h"
+
+namespace kvorum::node {
+
+std::string VitalsSampler::encode() {
+  if (!deps_.runtime.options().resource_usage) {
+    return {};
+  }
+  // Longer than the interval at which the others record events, so that they see every sample.
+  constexpr Duration kVitalsInterval = 2500ms;
+  const auto now = deps_.runtime.now().mono;
+  if (now - sampled_at_ >= kVitalsInterval) {
+    sample();
+  }
+  vitals_.version = deps_.runtime.options().version;
+  vitals_.uptime_seconds = (now - deps_.runtime.started()) / 1s;
+  const std::string redundancy = deps_.readiness.redundancy();
+  vitals_.redundancy = redundancy == "ready" ? std::nullopt : std::optional(redundancy);
+  return status::encode_vitals(vitals_);
+}
+
+void VitalsSampler::sample() {
+  const auto now = deps_.runtime.now().mono;
+  const auto usec = static_cast<std::uint64_t>((now - std::exchange(sampled_at_, now)) /
+                                               std::chrono::microseconds(1));
+  const auto before = std::exchange(cpu_usec_, deps_.runtime.options().resource_usage().cpu_usec);
+  if (before && cpu_usec_) {
+    vitals_.cpu_percent = 100 * (*cpu_usec_ - *before) / usec;
+  }
+  const auto counts = deps_.sessions.connections().figures().errors;
+  const auto errors = std::accumulate(counts.begin(), counts.end(), std::uint64_t{0});
+  const auto added = errors - std::min(errors, std::exchange(errors_, errors));
+  vitals_.errors_per_sec =
+      status::Decimal{1e6 * static_cast<double>(added) / static_cast<double>(usec), 1};
+
+  constexpr std::size_t kMaxExamined = 128;
+  auto& slow = vitals_.slow_requests;
+  slow.clear();
+  const auto first_new = next_slow_id_;
+  for (const auto& entry : deps_.slow_log.entries()) {
+    if (entry.id < first_new || slow.size() == kMaxExamined) {
+      break;
+    }
+    next_slow_id_ = std::max(next_slow_id_, entry.id + 1);
+    if (std::ranges::count(entry.brief.words(), status::kProbeKey) > 0) {
+      continue;
+    }
+    const auto* keyspace = deps_.metadata.keyspaces().find(entry.keyspace);
+    slow.push_back({1000 * entry.seconds, deps_.runtime.self(), entry.id, entry.microseconds,
+                    std::string(entry.brief.spec->name),
+                    keyspace != nullptr ? keyspace->name : ""});
+  }
+  std::ranges::stable_sort(slow, std::greater(), &status::SlowRequest::duration_usec);
+  slow.resize(std::min(slow.size(), status::NodeVitals::kMaxSlowRequests));
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,40 @@
+// Measures what this node adds to its summary for the health reports of the others.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "model/status/health_facts.h"
+#include "node/session/sessions.h"
+#include "node/stats/readiness.h"
+#include "node/stats/slow_log.h"
+
+namespace kvorum::node {
+
+class VitalsSampler {
+ public:
+  struct Deps {
+    const Runtime& runtime;
+    Sessions& sessions;
+    const Metadata& metadata;
+    const Readiness& readiness;
+    const SlowLog& slow_log;
+  };
+
+  explicit VitalsSampler(const Deps& deps) : deps_(deps) {}
+
+  // Empty unless the node runs in a process of its own.
+  std::string encode();
+
+ private:
+  void sample();
+
+  Deps deps_;
+  status::NodeVitals vitals_;
+  Instant sampled_at_ = deps_.runtime.started();
+  std::optional<std::uint64_t> cpu_usec_;
+  std::uint64_t errors_ = 0;
+  std::int64_t next_slow_id_ = 0;
+};
+
+}  // namespace kvorum::node
