@@ -157,7 +157,7 @@ kvorum_library(node
         cluster/peer_health_test.cc tests/nearest_test.cc
         staleness/meter_test.cc tests/staleness_test.cc
         tests/node_commands_test.cc tests/node_settings_test.cc
-        stats/stats_module_test.cc tests/level_stats_test.cc
+        stats/stats_module_test.cc tests/level_stats_test.cc tests/health_test.cc
         tests/ask_test.cc tests/bounded_test.cc tests/calls_test.cc tests/clients_test.cc
         tests/quorum_expiry_test.cc
         tests/clock_test.cc tests/cluster_test.cc tests/cold_pipeline_test.cc

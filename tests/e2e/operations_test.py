@@ -73,7 +73,8 @@ class Page(ClusterTest):
 
     def test_status(self):
         self.cluster.ask(1, "SET", "k", "v")
-        told = set(re.findall(r"([\w-]+):", self.cluster.ask(self.cluster.leader(), "KV.STATUS")))
+        status = re.sub(r"(?m)^note: .*", "", self.cluster.ask(self.cluster.leader(), "KV.STATUS"))
+        told = set(re.findall(r"([\w-]+):", status))
         self.assertIn("lag", told)
         self.assertEqual(told - table_words("reference/status.md", "Node status"), set())
 

@@ -289,7 +289,7 @@ class SecuredLifecycle(Lifecycle):
             before = self.uids(3)
             self.helm("upgrade", tls=tls, settings=settings)
             self.wait_for_cluster(3, replaced=before)
-        self.assertNotIn("note:", self.nodes[0].ask("KV.STATUS"))
+        wait_for(lambda: "note:" not in self.nodes[0].ask("KV.STATUS"), "no problems")
         self.assert_nothing_lost(3)
 
     def secret(self, reference):
@@ -376,7 +376,7 @@ class Scaling(PodsTest):
                              f"--from-literal=peer-secret={'0123' * 8}")
         self.password = PASSWORD
         self.wait_for_cluster(5)
-        self.assertNotIn("note:", self.nodes[0].ask("KV.STATUS"))
+        wait_for(lambda: "note:" not in self.nodes[0].ask("KV.STATUS"), "no problems")
         self.start_writers()
         before = self.uids(3)
         for node in self.nodes:  # as the kubelet does when the secret changes

@@ -99,10 +99,12 @@ TEST(Forming, ANodeWithoutAMajorityNamesThoseThatAreGone) {
   cluster.run_for(2s);
   EXPECT_EQ(cluster.ask(1, "SET k v"),
             "-NOLEADER nodes 2 and 3 of the 3 voters are down or unreachable; nothing was done");
-  EXPECT_THAT(cluster.ask(1, "KV.STATUS"), HasSubstr("\nnote: nodes 2 and 3 of the 3 voters are"));
+  EXPECT_THAT(cluster.ask(1, "KV.STATUS"), HasSubstr("\nnote: Nodes 2 and 3 are down"));
   cluster.start(3);
   EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(1, "SET k v") == "OK"; }));
-  EXPECT_THAT(cluster.ask(1, "KV.STATUS"), Not(HasSubstr("note:")));
+  cluster.run_for(1s);
+  EXPECT_THAT(cluster.ask(1, "KV.STATUS"), HasSubstr("\nnote: Node 2 is down"));
+  EXPECT_THAT(cluster.ask(1, "KV.STATUS"), Not(HasSubstr("no quorum")));
 }
 
 TEST(Forming, EveryNodeNamesTheOneThatLostItsVote) {
@@ -114,7 +116,8 @@ TEST(Forming, EveryNodeNamesTheOneThatLostItsVote) {
   EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(2, "SET k v") == "OK"; }));
   cluster.run_for(1s);
   for (const std::uint32_t id : {1u, 2u, 3u}) {
-    EXPECT_THAT(cluster.ask(id, "KV.STATUS"), HasSubstr("\nnote: node 2 cannot vote")) << id;
+    EXPECT_THAT(cluster.ask(id, "KV.STATUS"), HasSubstr("\nnote: Node 2 started with an empty"))
+        << id;
     EXPECT_THAT(cluster.ask(id, "INFO kvorum"), HasSubstr(id == 2 ? "voter:0" : "voter:1"));
   }
   EXPECT_TRUE(cluster.run_until(

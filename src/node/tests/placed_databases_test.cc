@@ -107,7 +107,7 @@ TEST_F(PlacedDatabasesTest, ANodeWithoutReplicasIsReadyAndReportsTheKeys) {
   cluster->isolate(at);
   cluster->run_for(3s);
   EXPECT_THAT(cluster->ask(at, "INFO everything"), HasSubstr("writes:no-leader"));
-  EXPECT_THAT(cluster->ask(at, "KV.STATUS"), HasSubstr("of keyspace 'db1' are unavailable"));
+  EXPECT_THAT(cluster->ask(at, "KV.STATUS"), testing::ContainsRegex("'db1'.* have no quorum"));
 }
 
 TEST_F(PlacedDatabasesTest, ConnectedSlavesIsWhatWaitCanReach) {

@@ -312,11 +312,13 @@ TEST_F(PartlyPlacedTest, ALearnerOfTheMetadataReportsItsLostVotes) {
   const auto learner = group(1, 0)->config().learners.at(0).value();
   const auto info = [&] { return cluster->ask(learner, "INFO kvorum"); };
   place();
-  EXPECT_THAT(info(), AllOf(HasSubstr("voter_expected:0"), HasSubstr("disk_lost:0")));
+  EXPECT_THAT(info(),
+              AllOf(HasSubstr("voter_expected:1"), HasSubstr("voter:1"), HasSubstr("disk_lost:0")));
   cluster->wipe(learner);
   cluster->start(learner, false);
   cluster->run_for(5s);
-  EXPECT_THAT(info(), AllOf(HasSubstr("voter_expected:0"), HasSubstr("disk_lost:1")));
+  EXPECT_THAT(info(),
+              AllOf(HasSubstr("voter_expected:1"), HasSubstr("voter:0"), HasSubstr("disk_lost:1")));
   EXPECT_THAT(cluster->ask(learner, "KV.STATUS"), HasSubstr("disk-lost"));
 }
 

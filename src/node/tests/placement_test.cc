@@ -110,7 +110,8 @@ TEST_F(PlacedKeyspaceTest, ReportsSlotsWithoutAMajorityAndServesTheOthers) {
   cluster->run_for(2s);
   cluster->start(at);
   cluster->run_for(4s);
-  EXPECT_THAT(cluster->ask(at, "KV.STATUS"), HasSubstr("slots 0-4095 are unavailable"));
+  EXPECT_THAT(cluster->ask(at, "KV.STATUS"),
+              HasSubstr("2 of 4 partitions of keyspace 'main' have no quorum"));
   EXPECT_THAT(client(at).ask("CLUSTER INFO"), HasSubstr("cluster_slots_fail:8192"));
   EXPECT_THAT(client(at).ask("CLUSTER SLOTS"), StartsWith("[[0 4095"));
   EXPECT_EQ(client(leader(2)).ask("INCR c"), "1");

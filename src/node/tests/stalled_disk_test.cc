@@ -37,7 +37,7 @@ TEST_F(StalledDiskTest, IsReportedUntilItEnds) {
   EXPECT_THAT(cluster_.ask(second_, "KV.STATUS"), HasSubstr("disk:stalled"));
   EXPECT_THAT(cluster_.ask(second_, "INFO"), HasSubstr("disk_stalled:1"));
   EXPECT_THAT(cluster_.ask(first_, "INFO topology"), HasSubstr("alarms=disk-stalled"));
-  EXPECT_THAT(cluster_.ask(first_, "KV.STATUS"), HasSubstr("has stalled"));
+  EXPECT_THAT(cluster_.ask(first_, "KV.STATUS"), HasSubstr("has a stalled disk"));
   EXPECT_THAT(cluster_.node(second_).notes, HasSubstr("the disk has stalled"));
   EXPECT_THAT(cluster_.ask(second_, "DEL k"), StartsWith("-BUSY the disk of node"));
   cluster_.node(second_).disk_held = false;
