@@ -59,7 +59,9 @@ struct Options {
   Lookups* lookups = nullptr;  // where the commands that this node runs for clients are counted
   // The error if maxmemory is reached, and nothing can be evicted, when the partition has this
   // logical size. Only an evaluation consults it.
-  std::function<std::optional<Error>(PartitionId, std::uint64_t bytes)> memory_refusal = {};
+  // The keyspace may grow to `percent` of its limit.
+  std::function<std::optional<Error>(PartitionId, std::uint64_t bytes, unsigned percent)>
+      memory_refusal = {};
 };
 
 // The limit on the live Lua objects of one script, and on all loaded scripts and libraries.

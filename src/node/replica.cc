@@ -72,8 +72,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.node = &stats_.script_commands;
   options_.kv.lookups = &statistics_.lookups();
   options_.kv.script_directory = &ordered_.script_directory;
-  options_.kv.memory_refusal = [this](PartitionId id, std::uint64_t bytes) {
-    return eviction_.limit.is_on() ? eviction_.limit.script_refusal(id, bytes) : std::nullopt;
+  options_.kv.memory_refusal = [&limit = eviction_.limit](auto... args) {
+    return limit.is_on() ? limit.script_refusal(args...) : std::nullopt;
   };
   define_command_limits(cluster_.settings, options_, cluster_.version);
   memory_.work().set_databases([this](PartitionId id) {

@@ -85,7 +85,8 @@ LineResult CliSession::run_command(std::span<const ByteView> args, const std::st
     }
   }
   result = *planned ? run_plan(**planned, where) : run_remote(args, where);
-  if (options_.discovers_members && sender_.connected()) {
+  // CLIENT CACHING applies to the next request, which must be the user's.
+  if (options_.discovers_members && sender_.connected() && !same_word(args[0], "client")) {
     static_cast<void>(sender_.discover_members());  // the next command reports a failure
   }
   return result;

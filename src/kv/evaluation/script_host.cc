@@ -250,14 +250,15 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
   return command;
 }
 
-std::optional<Error> ScriptHost::memory_refusal(std::uint64_t partition_bytes) const {
+std::optional<Error> ScriptHost::memory_refusal(std::uint64_t partition_bytes,
+                                                unsigned percent) const {
   const auto& check = runner_.state_.options.memory_refusal;
-  return check ? check(scripts_.partition, partition_bytes) : std::nullopt;
+  return check ? check(scripts_.partition, partition_bytes, percent) : std::nullopt;
 }
 
 // The shared limit has the bare error of Redis, and raises it where Redis does.
 std::optional<Error> ScriptHost::check_maxmemory(bool only_moves) {
-  auto refusal = memory_refusal(runner_.logical_bytes_before_);
+  auto refusal = memory_refusal(runner_.logical_bytes_before_, 100);
   if (!refusal || refusal->detail.empty()) {
     return refusal;
   }
@@ -277,10 +278,10 @@ std::optional<Error> ScriptHost::growth_refusal() const {
     return std::nullopt;
   }
   // Pausing or cleaning a queue sets a flag or appends an event.
-  constexpr std::uint64_t kUpdatePercent = 101;
-  constexpr std::uint64_t kConsumerPercent = 110;
+  constexpr unsigned kUpdatePercent = 101;
+  constexpr unsigned kConsumerPercent = 110;
   const auto percent = has_added_keys ? 100 : kUpdatePercent;
-  return memory_refusal(table.logical_bytes() * 100 / (is_consumer ? kConsumerPercent : percent));
+  return memory_refusal(table.logical_bytes(), is_consumer ? kConsumerPercent : percent);
 }
 
 // A script that declares its flags is checked against maxmemory once, before it runs.

@@ -32,7 +32,7 @@ class ScriptHost final : private script::Host {
   Result<std::size_t> count_keys(const Source& source) const;
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
-  std::optional<Error> memory_refusal(std::uint64_t partition_bytes) const;
+  std::optional<Error> memory_refusal(std::uint64_t partition_bytes, unsigned percent) const;
   // At maxmemory, refuses the script or leaves the decision to growth_refusal().
   std::optional<Error> check_maxmemory(bool only_moves);
   std::optional<Error> growth_refusal() const;

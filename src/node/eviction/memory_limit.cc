@@ -195,10 +195,10 @@ Error MemoryLimit::refusal(KeyspaceId id) const {
 }
 
 // Scripts that were written for the shared limit may compare the whole text with that of Redis.
-std::optional<Error> MemoryLimit::script_refusal(PartitionId id,
-                                                 std::uint64_t partition_bytes) const {
+std::optional<Error> MemoryLimit::script_refusal(PartitionId id, std::uint64_t partition_bytes,
+                                                 unsigned percent) const {
   const auto& pool = pool_of(id);
-  if (!pool.is_exhausted_at(id, partition_bytes)) {
+  if (!pool.is_exhausted_at(id, partition_bytes, percent)) {
     return std::nullopt;
   }
   const auto* const owner = pool.id() == kSharedPool ? nullptr : metadata_.keyspace_of(id);

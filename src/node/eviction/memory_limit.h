@@ -58,7 +58,8 @@ class MemoryLimit {
   // The same for a forwarded command: false if it has to wait.
   Result<bool> admits(const Session& lane, const Command& command) const;
   // For kv::Options::memory_refusal.
-  std::optional<Error> script_refusal(PartitionId id, std::uint64_t partition_bytes) const;
+  std::optional<Error> script_refusal(PartitionId id, std::uint64_t partition_bytes,
+                                      unsigned percent) const;
   // For a write that cannot wait, or has waited too long.
   Error refusal(KeyspaceId id) const;
 

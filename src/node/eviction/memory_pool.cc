@@ -99,10 +99,12 @@ void MemoryPool::on_dispatched(const Command& command, Request& request) {
   }
 }
 
-bool MemoryPool::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes) const {
+bool MemoryPool::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes,
+                                 unsigned percent) const {
   const bool evicts_any_key =
       policy_.order != EvictionPolicy::Order::kNone && !policy_.only_volatile;
-  return bytes_ != 0 && total_.bytes - usage_of(id).bytes + partition_bytes >= full_at() &&
+  return bytes_ != 0 &&
+         (total_.bytes - usage_of(id).bytes + partition_bytes) * 100 / percent >= full_at() &&
          total_.candidates == 0 && !evicts_any_key;
 }
 

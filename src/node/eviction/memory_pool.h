@@ -70,8 +70,8 @@ class MemoryPool {
   bool is_exhausted() const {
     return bytes_ != 0 && total_.bytes >= full_at() && total_.candidates == 0;
   }
-  // The same if the partition had this size.
-  bool is_exhausted_at(PartitionId id, std::uint64_t partition_bytes) const;
+  // The same if the partition had this size, and the limit were scaled by `percent`.
+  bool is_exhausted_at(PartitionId id, std::uint64_t partition_bytes, unsigned percent) const;
   // Writes that are only queued, for example behind BLPOP, may never start: nobody waits for those.
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);

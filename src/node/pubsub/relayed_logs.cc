@@ -73,14 +73,19 @@ void RelayedLogs::queue(RelayRecord record, PartitionId id, Term term) {
   record.partition = id.value();
   record.term = term.value();
   relay_.send_logged(record);
-  if (record.type != RelayRecord::Type::kLogged ||
-      (!pending_.is_full() && local_.count({record.kind, record.name, record.payload}) > 0)) {
+  const bool is_message = record.type == RelayRecord::Type::kLogged;
+  if (is_message && local_.count({record.kind, record.name, record.payload}) == 0) {
+    return;
+  }
+  if (is_message && pending_.is_full()) {
+    has_dropped_ = true;
+  } else {
     pending_.add(record);
   }
 }
 
 void RelayedLogs::flush() {
-  if (pending_.is_full()) {
+  if (std::exchange(has_dropped_, false)) {
     local_.disconnect_all("too many messages were published at once");
   }
   const auto records = pending_.take();

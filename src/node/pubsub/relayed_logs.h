@@ -100,6 +100,7 @@ class RelayedLogs {
   std::map<PartitionId, Source> sources_;
   std::map<PartitionId, Stream> streams_;
   PendingRecords pending_;
+  bool has_dropped_ = false;  // a message that did not fit into pending_
   Charge held_;
   Charge recent_;
 };

@@ -80,7 +80,6 @@ void WorkMemory::Item::force(std::size_t bytes) {
     memory_.queue_.push_back(this);
   }
   waits_ = false;
-  waits_ = false;
   memory_.admitted_ += bytes - std::exchange(bytes_, bytes);
 }
 
