@@ -362,9 +362,8 @@ class LearnedMembers(ShellTest):
         return shell
 
     def test_the_login_keyspace_and_level_are_kept(self):
-        self.cluster.ask(2, "ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "-@admin",
-                         "+kv.members|list")
-        self.cluster.ask(2, "ACL", "SETUSER", "default", "-kv.members")
+        self.cluster.ask(2, "ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "-@admin")
+        self.cluster.ask(2, "ACL", "SETUSER", "default", "-kv.members", "-info")
         shell = self.started("PING", "AUTH app pw", "SELECT fast", "KV.LEVEL quorum", "put k v")
         self.cluster.kill(2)
         shell.type("get k\nACL WHOAMI\nKV.LEVEL")

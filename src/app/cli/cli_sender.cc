@@ -78,7 +78,13 @@ Result<void> CliSender::discover_members() {
       (members_connection_ == connection && Clock::now() < members_due_)) {
     return {};
   }
-  return call(kListMembers, client::Repeat::kHarmless, false).map([this](const wire::Reply& reply) {
+  auto listing =
+      call(lists_by_health_ ? kShowHealth : kListMembers, client::Repeat::kHarmless, false);
+  if (!lists_by_health_ && listing && client::has_error_code(*listing, ErrorCode::kNoPerm)) {
+    lists_by_health_ = true;
+    listing = call(kShowHealth, client::Repeat::kHarmless, false);
+  }
+  return listing.map([this](const wire::Reply& reply) {
     nodes_.learn(client_.endpoint(), reply);
     client_.set_endpoints(nodes_.endpoints());
     members_connection_ = client_.connections();
@@ -300,6 +306,7 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
     login_.clear();
     wire::append_request(args, login_);
     members_due_ = {};
+    lists_by_health_ = false;
     core_ = Core::kUnknown;
   } else if (verb == node::Handler::kSelect) {
     keyspace_ = args.back();

@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "client/error_reply.h"
 #include "model/login_delay.h"
+#include "model/status/health_text.h"
 #include "wire/resp.h"
 
 namespace kvorum::app {
@@ -17,15 +18,36 @@ namespace {
 // A frozen node accepts connections, and is skipped after this time.
 constexpr Duration kVerificationTimeout = 5s;
 
-// The announced address first, because the shell may be outside the nodes' network.
-std::vector<client::Endpoint> listed_addresses(const wire::Reply& member) {
-  std::vector<client::Endpoint> addresses;
-  if (auto announced = parse_endpoint(field_of(member, "announced").text, 0, "announced")) {
-    addresses.push_back(std::move(*announced));
+struct ListedNodes {
+  Bytes identity;
+  std::int64_t source = 0;
+  // A node's announced address comes first, because the shell may be outside the nodes' network.
+  std::vector<std::pair<std::int64_t, client::Endpoint>> addresses = {};
+
+  void add(std::int64_t id, const std::string& address) {
+    if (auto endpoint = parse_endpoint(address, 0, "address")) {
+      addresses.emplace_back(id, std::move(*endpoint));
+    }
   }
-  addresses.push_back({field_of(member, "host").text,
-                       static_cast<std::uint16_t>(field_of(member, "port").integer)});
-  return addresses;
+};
+
+ListedNodes listed_nodes(const wire::Reply& reply) {
+  if (const auto health = status::decode_health(reply.text)) {
+    ListedNodes listed{health->cluster, health->node.value()};
+    for (const auto& node : health->nodes) {
+      listed.add(node.id.value(), node.announced.value_or(""));
+      listed.add(node.id.value(), node.address);
+    }
+    return listed;
+  }
+  ListedNodes listed{field_of(reply, "bootstrap-id").text, field_of(reply, "node").integer};
+  for (const auto& member : field_of(reply, "members").elements) {
+    const auto id = field_of(member, "id").integer;
+    const auto port = static_cast<std::uint16_t>(field_of(member, "port").integer);
+    listed.add(id, field_of(member, "announced").text);
+    listed.addresses.emplace_back(id, client::Endpoint{field_of(member, "host").text, port});
+  }
+  return listed;
 }
 
 Result<wire::Reply> exchange_on(client::Connection& connection, ByteView request,
@@ -42,25 +64,24 @@ KnownNodes::KnownNodes(const std::vector<client::Endpoint>& given,
   }
 }
 
-void KnownNodes::learn(const client::Endpoint& source, const wire::Reply& members) {
-  const auto& listed = field_of(members, "members").elements;
-  if (listed.empty()) {
+void KnownNodes::learn(const client::Endpoint& source, const wire::Reply& reply) {
+  auto listed = listed_nodes(reply);
+  if (listed.addresses.empty()) {
     return;
   }
-  bootstrap_id_ = field_of(members, "bootstrap-id").text;
+  identity_ = listed.identity;
+  uses_health_ = reply.elements.empty();
   std::erase_if(entries_,
                 [&](const Entry& entry) { return !entry.is_given && entry.endpoint != source; });
   if (const auto own = std::ranges::find(entries_, source, &Entry::endpoint);
       own != entries_.end()) {
-    own->id = field_of(members, "node").integer;
+    own->id = listed.source;
   }
-  for (const auto& member : listed) {
-    for (auto& address : listed_addresses(member)) {
-      // The loopback address of another machine would send the password to the wrong one.
-      const bool is_foreign = is_loopback_host(address.host) && !is_loopback_host(source.host);
-      if (!is_foreign && find(address) == nullptr && entries_.size() < kMaxAddresses) {
-        entries_.push_back({std::move(address), field_of(member, "id").integer});
-      }
+  for (auto& [id, address] : listed.addresses) {
+    // The loopback address of another machine would send the password to the wrong one.
+    const bool is_foreign = is_loopback_host(address.host) && !is_loopback_host(source.host);
+    if (!is_foreign && find(address) == nullptr && entries_.size() < kMaxAddresses) {
+      entries_.push_back({std::move(address), id});
     }
   }
   // The other addresses of the current node precede it, so they are tried last.
@@ -71,7 +92,7 @@ void KnownNodes::learn(const client::Endpoint& source, const wire::Reply& member
 
 Result<void> KnownNodes::verify(client::Connection& connection, ByteView login) const {
   const auto* entry = find(connection.endpoint());
-  if (bootstrap_id_.empty() || entries_.size() == 1 || entry == nullptr) {
+  if (identity_.empty() || entries_.size() == 1 || entry == nullptr) {
     return {};
   }
   auto reply = login.empty()
@@ -79,14 +100,14 @@ Result<void> KnownNodes::verify(client::Connection& connection, ByteView login) 
                    : exchange_on(connection, login, kMaxLoginDelay + kVerificationTimeout);
   if (reply && !reply->is_error()) {
     Bytes request;
-    wire::append_request(kListMembers, request);
+    wire::append_request(uses_health_ ? kShowHealth : kListMembers, request);
     reply = exchange_on(connection, request, kVerificationTimeout);
   }
   if (!reply) {
     return tl::unexpected(std::move(reply.error()));
   }
   // After AUTH as a user who may not list the members, the accepted login must suffice.
-  if (entry->is_given || field_of(*reply, "bootstrap-id").text == bootstrap_id_ ||
+  if (entry->is_given || listed_nodes(*reply).identity == identity_ ||
       (!login.empty() && client::has_error_code(*reply, ErrorCode::kNoPerm))) {
     return {};
   }

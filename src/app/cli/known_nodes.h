@@ -11,6 +11,7 @@
 namespace kvorum::app {
 
 inline constexpr ByteView kListMembers[] = {"KV.MEMBERS", "LIST"};
+inline constexpr ByteView kShowHealth[] = {"INFO", "health"};  // for users without @admin
 
 class KnownNodes {
  public:
@@ -19,9 +20,9 @@ class KnownNodes {
   // `ids` are those of the endpoints, or empty.
   KnownNodes(const std::vector<client::Endpoint>& given, const std::vector<std::uint32_t>& ids);
 
-  // Replaces the learned members by those in the reply of `source` to kListMembers. Any other reply
-  // changes nothing.
-  void learn(const client::Endpoint& source, const wire::Reply& members);
+  // Replaces the learned members by those in the reply of `source` to kListMembers or kShowHealth.
+  // Any other reply changes nothing.
+  void learn(const client::Endpoint& source, const wire::Reply& reply);
 
   // Whether the shell may continue on a new connection. A learned address can lead to another
   // cluster, as when the given one is a tunnel. `login` is an encoded request, or empty.
@@ -42,7 +43,8 @@ class KnownNodes {
   const Entry* find(const client::Endpoint& endpoint) const;
 
   std::vector<Entry> entries_;
-  Bytes bootstrap_id_;
+  Bytes identity_;  // of the cluster
+  bool uses_health_ = false;
 };
 
 }  // namespace kvorum::app
