@@ -110,6 +110,7 @@ class World final : private Audience {
   bool run_until(Instant end, const std::function<bool()>& done);
   bool idle() const { return std::ranges::all_of(loads_, &Load::idle); }
   std::string unrest() const;
+  void run_final_checks();
   void tell(Outcome& outcome);
 
   const Options options_;
@@ -246,6 +247,14 @@ Outcome World::run() {
     tracks_merges() ? merges_.check_restored(caller, file) : void();
   });
   auto drilled = run_tenant_drill(features_.caller());
+  run_final_checks();
+  Outcome outcome;
+  tell(outcome);
+  outcome.counts.merge(drilled);
+  return outcome;
+}
+
+void World::run_final_checks() {
   if (options_.forwarding != 0) {
     check_forwarding(features_.caller());
     check_lower_bound(features_.caller());
@@ -260,10 +269,6 @@ Outcome World::run() {
   healing_.run_history();
   run_slot_drill(features_.caller(), scans_, shard_subscribers_);
   check_health(features_.caller());
-  Outcome outcome;
-  tell(outcome);
-  outcome.counts.merge(drilled);
-  return outcome;
 }
 
 void World::tell(Outcome& outcome) {

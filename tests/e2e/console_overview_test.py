@@ -68,6 +68,7 @@ class Overview(ConsoleTest):
         self.fill(user="viewer", password="two\n")
         self.expect("#slow-list", r"EVAL in main on node\s1")
         self.assertNotRegex(self.texts("body")[0], "onerror|elsewhere")
+        self.assertNotIn("slowlog", str(self.cluster.ask(1, "ACL", "LOG")))
 
     def test_a_link_to_a_key_opens_the_inspector(self):
         self.cluster.ask(1, "SET", "k", "linked")

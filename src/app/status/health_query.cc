@@ -50,7 +50,7 @@ status::Health best_view(const status::Health& first) {
     if (best.available || std::chrono::steady_clock::now() >= deadline) {
       break;
     }
-    const auto view = node.state == "up" ? std::nullopt : view_of(node, first.cluster);
+    const auto view = node.id == first.node ? std::nullopt : view_of(node, first.cluster);
     if (view && rank(*view) > rank(best)) {
       best = *view;
     }
