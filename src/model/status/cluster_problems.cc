@@ -70,6 +70,20 @@ void add_key_limit(const HealthFacts& facts, std::vector<Problem>& problems) {
   }
 }
 
+const char* obstacle_remedy(ByteView obstacle) {
+  constexpr std::pair<ByteView, const char*> kRemedies[] = {
+      {"too little disk", "Free disk space on that node, or enlarge its volume."},
+      {"too little memory", "Delete keys, or restart that node with a larger `--memory-budget`."},
+      {"no Cluster port", "Restart that node with a Cluster port."},
+      {"no leader", "Start or repair the nodes that hold the partition."}};
+  for (const auto& [words, remedy] : kRemedies) {
+    if (obstacle.find(words) != ByteView::npos) {
+      return remedy;
+    }
+  }
+  return "Check that node and its links.";
+}
+
 // Empty if the move can continue.
 std::optional<Problem> stuck_move(const MoveFacts& move, const HealthFacts& facts,
                                   const Availability& availability) {
@@ -86,15 +100,19 @@ std::optional<Problem> stuck_move(const MoveFacts& move, const HealthFacts& fact
                    fmt::format("Start, repair or remove {}.", name_nodes(failed)),
                    failed};
   }
-  // The first report of a node arrives within a second.
-  if (move.obstacle.empty() || move.obstacle.ends_with("not reported yet")) {
+  // The first report of a node or of a partition's leader arrives within a second.
+  const bool awaits_leader_report =
+      move.obstacle.ends_with("has no leader") &&
+      std::ranges::all_of(availability.partitions(), &PartitionState::is_available);
+  if (move.obstacle.empty() || move.obstacle.ends_with("not reported yet") ||
+      awaits_leader_report) {
     return std::nullopt;
   }
   return Problem{"move-stuck",
                  kWarning,
                  sentence("a move of replicas is stuck: " + move.obstacle),
                  "",
-                 "Provide what is missing. The move then continues by itself.",
+                 obstacle_remedy(move.obstacle),
                  move.waiting_for};
 }
 
