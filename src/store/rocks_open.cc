@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/flush_block_policy.h>
 #include <rocksdb/table.h>
 #include <unistd.h>
 
@@ -26,11 +27,43 @@ using rocksdb::Slice;
 constexpr std::size_t kWriteBufferRotates = 4;  // rotate() comes first, unless flushes fall behind
 constexpr std::size_t kReclaimedRotates = 2;    // the least dropped data that is worth a compaction
 constexpr std::size_t kCacheBytes = std::size_t{8} << 20;
+constexpr int kCacheShardBits = 2;  // an index that exceeds its shard is read for every lookup
 // The newest that RocksDB 7.8 reads. With a later default, data could not move to Debian 12.
 constexpr std::uint32_t kTableFormat = 5;
 constexpr double kFilterBits = 10;  // for each row: one look in a hundred is in vain
 constexpr std::array<const char*, kFamilies> kFamilyNames{"default", "log", "meta", "data"};
 constexpr std::size_t kTakenOver = std::size_t{1} << 20;  // bytes of the old log family in a write
+
+// A table's index has up to one whole key for each block, and is built and read in one piece. So
+// blocks grow with their keys: at the usual 4 kB, the index could be half as large as the table.
+class BlockBoundaries final : public rocksdb::FlushBlockPolicy {
+ public:
+  explicit BlockBoundaries(rocksdb::FlushBlockPolicy* by_size) : by_size_(by_size) {}
+
+  // Whether this row begins a new block.
+  bool Update(const Slice& key, const Slice& value) override {
+    const bool begins = bytes_ >= std::min(kBytesPerKeyByte * key.size(), kMaxBytes) &&
+                        by_size_->Update(key, value);
+    bytes_ = (begins ? 0 : bytes_) + key.size() + value.size();
+    return begins;
+  }
+
+ private:
+  static constexpr std::size_t kBytesPerKeyByte = 32;
+  static constexpr std::size_t kMaxBytes = std::size_t{512} << 10;
+
+  std::unique_ptr<rocksdb::FlushBlockPolicy> by_size_;
+  std::size_t bytes_ = 0;
+};
+
+class BlockBoundariesFactory final : public rocksdb::FlushBlockBySizePolicyFactory {
+ public:
+  rocksdb::FlushBlockPolicy* NewFlushBlockPolicy(
+      const rocksdb::BlockBasedTableOptions& options,
+      const rocksdb::BlockBuilder& block) const override {
+    return new BlockBoundaries(FlushBlockBySizePolicyFactory::NewFlushBlockPolicy(options, block));
+  }
+};
 
 // Of rows, with filters that tell who looks for a single one which tables do not have it.
 std::shared_ptr<rocksdb::TableFactory> tables(const std::shared_ptr<rocksdb::Cache>& cache,
@@ -42,6 +75,7 @@ std::shared_ptr<rocksdb::TableFactory> tables(const std::shared_ptr<rocksdb::Cac
   table.cache_index_and_filter_blocks = true;
   if (of_rows) {
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(kFilterBits));
+    table.flush_block_policy_factory = std::make_shared<BlockBoundariesFactory>();
   }
   return std::shared_ptr<rocksdb::TableFactory>(rocksdb::NewBlockBasedTableFactory(table));
 }
@@ -229,7 +263,7 @@ Result<void> RocksStore::open_with(bool read_only) {
   }
   auto& data = descriptors[kData].options;
   data.level0_file_num_compaction_trigger = merged_files_usually();
-  rows_cache_ = rocksdb::NewLRUCache(kCacheBytes);
+  rows_cache_ = rocksdb::NewLRUCache(kCacheBytes, kCacheShardBits);
   data.table_factory = tables(rows_cache_, true);
   data.optimize_filters_for_hits = true;
   data.compaction_filter = &compaction_pauses_;

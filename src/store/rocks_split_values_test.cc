@@ -1,6 +1,7 @@
 #include "store/rocks_split_values.h"
 
 #include <gmock/gmock.h>
+#include <rocksdb/sst_file_reader.h>
 
 #include "base/prng.h"
 #include "store/rocks_fixture.h"
@@ -81,6 +82,30 @@ TEST_F(LongValues, StayWholeUntilTheFormatIsRaised) {
   put("long", 3 * kPiece);
   EXPECT_EQ(piece_records(), 3U);
   expect_values();
+}
+
+TEST_F(LongValues, LongKeysLeaveTheIndexOfATableSmall) {
+  enable();
+  RowChanges changes;
+  for (int i = 0; i < 1000; ++i) {  // in threes that differ only at the end
+    const auto key = std::to_string(i / 3) + Bytes(5000, 'k') + std::to_string(i);
+    changes.put(key, expected_[key] = "v");
+  }
+  ASSERT_TRUE(
+      ingest(*store_, {ChangeRows{kOne, kFirst, changes}, PutPartition{kOne, "record"}}).value());
+  reopen();
+  expect_values();
+  store_.reset();
+  std::uint64_t index_bytes = 0;
+  for (const auto& file : fs::directory_iterator(path_)) {
+    if (file.path().extension() == ".sst") {
+      rocksdb::SstFileReader table{rocksdb::Options()};
+      ASSERT_TRUE(table.Open(file.path()).ok());
+      index_bytes += table.GetTableProperties()->index_size;
+    }
+  }
+  EXPECT_GT(index_bytes, 0U);
+  EXPECT_LT(index_bytes, changes.bytes() / 20);
 }
 
 TEST_F(LongValues, SurviveRandomChangesAndLeaveNoPieceBehind) {
