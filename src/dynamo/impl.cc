@@ -335,7 +335,7 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
   if (self.frontiers.unconfirmed().may_expose() &&
       !has_node(partition.owners.readable(), message.from)) {
     for (const auto& item : answer.rows) {
-      const Row* row = partition.table.find(item.key);
+      const Row* row = partition.table.find_versions(item.key);
       answer.exposed = std::max(answer.exposed, row != nullptr ? self.expose(row->context) : 0);
     }
   }

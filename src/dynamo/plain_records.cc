@@ -10,6 +10,14 @@
 #include "dynamo/partition.h"
 
 namespace kvorum::dynamo {
+namespace {
+
+// A write without a context supersedes all values, so it needs none of them.
+const Row* find_for_write(const Table& table, const WriteRequest& request) {
+  return request.seen ? table.find(request.key) : table.find_versions(request.key);
+}
+
+}  // namespace
 
 // Whether a sibling that the write has not seen is not here: it stays beside it, or loses to it and
 // is noted.
@@ -26,7 +34,7 @@ bool PlainRecords::lacks_values(Partition& partition, const WriteRequest& reques
 
 std::optional<Error> PlainRecords::write(Partition& partition, const WriteRequest& request,
                                          Result& result, Bytes&) {
-  auto why = apply(partition, request, partition.table.find(request.key), result);
+  auto why = apply(partition, request, find_for_write(partition.table, request), result);
   if (why) {
     result.row = {};
     self_.say(fmt::format("a write was refused: {}", why->detail));
@@ -36,7 +44,7 @@ std::optional<Error> PlainRecords::write(Partition& partition, const WriteReques
 
 bool PlainRecords::try_write(Partition& partition, const WriteRequest& request, Result& result,
                              Bytes&) {
-  const Row* held = partition.table.find(request.key);
+  const Row* held = find_for_write(partition.table, request);
   if (held != nullptr) {
     self_.clock.note(*held);
   }
@@ -99,7 +107,7 @@ std::optional<Error> PlainRecords::apply(Partition& partition, const WriteReques
 }
 
 PlainRecords::Absorbed PlainRecords::absorb(Partition& partition, ByteView key, Row& from) {
-  const Row* held = partition.table.find(key);
+  const Row* held = partition.table.find_versions(key);
   const bool undelete = KVORUM_MUTANT(kUndelete) && held != nullptr && is_gone(*held);
   const Row none;
   const Row& ours = held != nullptr && !undelete ? *held : none;
@@ -124,7 +132,7 @@ PlainRecords::Absorbed PlainRecords::absorb(Partition& partition, ByteView key, 
   }
   const bool whole = supersedes(from, ours);
   if (!whole) {
-    merged_ = ours;
+    merged_ = ours.cold() ? *partition.table.find(key) : ours;
   }
   Row& row = whole ? from : merged_;
   if (!whole && !merge(row, from)) {
@@ -173,7 +181,7 @@ RecordKind::Taken PlainRecords::take(Partition& partition, ByteView key, ByteVie
     return {std::nullopt, true};
   }
   auto& answer = absorbed.answer;
-  const Row* ours = partition.table.find(key);
+  const Row* ours = partition.table.find_versions(key);
   if (!answer && ours != nullptr && fingerprint(key, *ours) != their_print) {
     if (partition.want_if_cold(key)) {
       return {std::nullopt, true};

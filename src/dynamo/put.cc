@@ -115,7 +115,8 @@ void Writes::begin(std::unique_ptr<Write> write) {
   if (!write->caught_up && partition->is_behind(write->request)) {
     return catch_up(*partition, std::move(write));
   }
-  if (const Row* held = partition->mine ? partition->table.find(write->request.key) : nullptr) {
+  if (const Row* held =
+          partition->mine ? partition->table.find_versions(write->request.key) : nullptr) {
     self_.clock.note(*held);
   }
   // Asks for its values even where it waits behind others.
@@ -327,7 +328,7 @@ bool Writes::send_again(std::uint64_t id) {
   }
   const Bytes& key = write.request.key;
   Partition* partition = partitions_.find(write.request.partition);
-  const Row* held = partition != nullptr ? partition->table.find(key) : nullptr;
+  const Row* held = partition != nullptr ? partition->table.find_versions(key) : nullptr;
   if (held == nullptr || !held->context.covers(write.result.dot)) {
     return true;  // the partition's rows were dropped
   }

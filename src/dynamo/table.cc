@@ -123,15 +123,17 @@ void Table::add_memory(std::size_t bytes) {
   }
 }
 
-// Of what put() has encoded. A row that is as long as the one before takes its place.
-void Table::pack(Slot& slot, Head head, ByteView key) {
-  const auto bytes = sizeof head + key.size() + packed_.size();
+// Stores `packed_` and `tail`. A row that is as long as the one before takes its place.
+void Table::pack(Slot& slot, Head head, ByteView key, ByteView tail) {
+  const auto bytes = sizeof head + key.size() + packed_.size() + tail.size();
   if (!slot.block || sizeof head + slot.key().size() + slot.row().size() != bytes) {
+    slot.block.reset();
     slot.block = std::make_unique_for_overwrite<char[]>(bytes);
   }
   slot.set(head);
   key.copy(slot.block.get() + sizeof head, key.size());
   packed_.copy(slot.block.get() + sizeof head + key.size(), packed_.size());
+  tail.copy(slot.block.get() + bytes - tail.size(), tail.size());
   if (packed_.size() > kFoundBytes) {
     Bytes().swap(packed_);
   }
@@ -146,6 +148,17 @@ void Table::unpack(const Slot& slot, Row& row) {
   CHECK(decode(reader, row) && reader.done());
   for (Sibling& sibling : row.siblings) {
     sibling.cold = cold && !sibling.deleted;
+  }
+}
+
+void Table::unpack_versions(const Slot& slot, Row& row) {
+  if (const auto head = slot.head(); head.row_bytes <= kFoundBytes || head.cold != 0) [[likely]] {
+    return unpack(slot, row);
+  }
+  Reader reader(slot.row());
+  CHECK(decode_versions(reader, row).has_value());
+  for (Sibling& sibling : row.siblings) {
+    sibling.cold = !sibling.deleted;
   }
 }
 
@@ -237,6 +250,17 @@ const Row* Table::find(ByteView key, KeyPrint& print) const {
   return &row;
 }
 
+const Row* Table::find_versions(ByteView key) const {
+  const auto place = look_up(key);
+  if (!place.known) {
+    return nullptr;
+  }
+  const auto& slot = leaves_[leaf_of(place.hash)].slots[place.at];
+  use(slot);
+  unpack_versions(slot, found_);
+  return &found_;
+}
+
 ByteView Table::packed(ByteView key) const {
   const auto place = look_up(key);
   if (!place.known) {
@@ -305,7 +329,7 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
     head.changed = at->head().changed;
     if (expiring_.rows() > 0) {
       Row before;
-      unpack(*at, before);
+      unpack_versions(*at, before);
       if (const auto end = end_of(before)) {
         expiring_.remove(*end);
       }
@@ -322,15 +346,16 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
     return;
   }
   packed_.clear();
-  encode(row, packed_);
+  const auto tail = encode_head(row, packed_);
+  const auto bytes = packed_.size() + tail.size();
   if (const auto end = end_of(row)) {
     expiring_.add(*end);
   }
   CHECK_LT(key.size(), std::size_t{1} << 27);
-  CHECK_LT(packed_.size(), std::size_t{1} << 31);
+  CHECK_LT(bytes, std::size_t{1} << 31);
   head.fingerprint = fingerprint(place.hash, row);
   head.key_bytes = static_cast<std::uint32_t>(key.size()) & 0x7ffffff;
-  head.row_bytes = static_cast<std::uint32_t>(packed_.size()) & 0x7fffffff;
+  head.row_bytes = static_cast<std::uint32_t>(bytes) & 0x7fffffff;
   head.tombstone = is_tombstone(row) ? 1 : 0;
   head.put = head.on_disk = on_disk ? 1 : 0;
   head.used = changed ? 1 : 0;
@@ -339,12 +364,12 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
     changed_.push_back(place.hash);
   }
   if (place.known) {
-    pack(*at, head, key);
+    pack(*at, head, key, tail);
     count(*at, true);
     return;
   }
   Slot fresh{place.hash, nullptr};
-  pack(fresh, head, key);
+  pack(fresh, head, key, tail);
   count(fresh, true);
   const auto room = slots.capacity();
   if (slots.size() == room) {  // by a quarter: there are many leaves, and twice is much to spare
@@ -353,13 +378,6 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
   slots.insert(slots.begin() + static_cast<std::ptrdiff_t>(place.at), std::move(fresh));
   add_memory((slots.capacity() - room) * sizeof(Slot));
   last_.known = true;
-}
-
-void Table::each_of(std::uint64_t hash, const std::function<void(const Item& item)>& visit) const {
-  const auto& slots = leaves_[leaf_of(hash)].slots;
-  for (auto at = lower_bound(slots, hash); at < slots.size() && slots[at].hash == hash; ++at) {
-    visit(item_of(slots[at]));
-  }
 }
 
 // Visits slots from the hash `next` on, and deducts the work from `slice`. `visit` returns the
@@ -424,24 +442,6 @@ bool Table::each_droppable(std::uint64_t& next, Slice slice, bool all,
   });
 }
 
-bool Table::release(std::size_t count) {
-  for (std::size_t i = 0; i < count && !large_.empty(); ++i) {
-    large_.erase(large_.begin());
-  }
-  if (!large_.empty()) {
-    return false;
-  }
-  for (; !leaves_.empty(); leaves_.pop_back()) {
-    auto& slots = leaves_.back().slots;
-    if (slots.size() > count) {
-      slots.resize(slots.size() - count);
-      return false;
-    }
-    count -= slots.size();
-  }
-  return true;
-}
-
 void Table::on_disk(const KeyPrint& row) {
   auto& slots = leaves_[leaf_of(row.hash)].slots;
   for (auto at = lower_bound(slots, row.hash); at < slots.size() && slots[at].hash == row.hash;
@@ -476,19 +476,16 @@ void Table::chill(Slot& slot) {
     return;  // unpack() would not mark it as cold
   }
   Row row;
-  unpack(slot, row);
   if (const LargeRecord* large = large_of(slot.key())) {
+    unpack(slot, row);
     const std::size_t bytes = large->record.bytes();
     drop_large(slot.key());
     head.cold = 1;
     laps_ = 0;
     return repack(slot, head, row, bytes);
   }
-  std::size_t values = 0;
-  for (Sibling& sibling : row.siblings) {
-    values += sibling.value.size();
-    Bytes().swap(sibling.value);
-  }
+  Reader reader(slot.row());
+  const auto values = decode_versions(reader, row).value_or(0);
   const auto hot = slot.memory_bytes();
   const auto most = sizeof head + head.key_bytes + head.row_bytes - values + sizeof(std::uint32_t);
   if (values > 0 && block_bytes(most) + hot / 4 <= hot) {
@@ -521,7 +518,10 @@ bool Table::restore(ByteView key, std::uint64_t print, const std::optional<Bytes
   const auto place = look_up(key);
   Row row;
   Reader reader(stored ? ByteView(*stored) : ByteView());
-  const bool whole = stored && decode(reader, row) && reader.done();
+  const bool whole = stored &&
+                     (KVORUM_MUTANT(kTakeOldRow) ? decode(reader, row)
+                                                 : decode_versions(reader, row).has_value()) &&
+                     reader.done();
   if (KVORUM_MUTANT(kTakeOldRow) && place.known && whole) {
     put(key, row, false, true);
     return true;
@@ -540,7 +540,6 @@ bool Table::restore(ByteView key, std::uint64_t print, const std::optional<Bytes
   head.cold = 0;
   head.used = 1;
   head.row_bytes = static_cast<std::uint32_t>(stored->size()) & 0x7fffffff;
-  row.siblings.clear();  // repack() would hold two more copies of a long value
   count(slot, false);
   slot.block = std::make_unique_for_overwrite<char[]>(sizeof head + key.size() + stored->size());
   slot.set(head);

@@ -66,6 +66,8 @@ class Table {
   const Row* find(ByteView key) const;
   // Also returns the key's hash and print(key), without a second lookup.
   const Row* find(ByteView key, KeyPrint& print) const;
+  // Like find(), but a long row is returned as if it were cold, so its values are not copied.
+  const Row* find_versions(ByteView key) const;
   // Asks memory for the rows of these keys, by their hashes, at once, to wait for it once and not
   // for each: a large table is not in any cache. What comes next finds or replaces them.
   static constexpr std::size_t kFetch = 16;  // at a time, as many as a cache takes
@@ -221,11 +223,12 @@ class Table {
   void repack(Slot& slot, Head head, const Row& row, std::size_t large_bytes = 0);
   void use(const Slot& slot) const;
   static void unpack(const Slot& slot, Row& row);
+  static void unpack_versions(const Slot& slot, Row& row);
   static std::size_t leaf_of(std::uint64_t hash) { return range_of(hash, kDepth).number; }
   // The first of that hash, or where it would be.
   static std::size_t lower_bound(const Slots& slots, std::uint64_t hash);
   Place look_up(ByteView key) const;
-  void pack(Slot& slot, Head head, ByteView key);
+  void pack(Slot& slot, Head head, ByteView key, ByteView tail = {});
   std::span<const Leaf> leaves(Range range) const;
   void count(const Slot& slot, bool added);
   void add_memory(std::size_t bytes);  // modulo 2^64

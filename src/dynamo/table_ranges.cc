@@ -1,8 +1,9 @@
-// The sums, fingerprints and rows of a table's hash ranges.
+// The sums, fingerprints and rows of a table's hash ranges, and their release.
 #include <algorithm>
 
 #include "base/check.h"
 #include "base/prefetch.h"
+#include "dynamo/merge/patch.h"
 #include "dynamo/table.h"
 
 namespace kvorum::dynamo {
@@ -53,6 +54,31 @@ void Table::each(Range range,
       }
     }
   }
+}
+
+void Table::each_of(std::uint64_t hash, const std::function<void(const Item& item)>& visit) const {
+  const auto& slots = leaves_[leaf_of(hash)].slots;
+  for (auto at = lower_bound(slots, hash); at < slots.size() && slots[at].hash == hash; ++at) {
+    visit(item_of(slots[at]));
+  }
+}
+
+bool Table::release(std::size_t count) {
+  for (std::size_t i = 0; i < count && !large_.empty(); ++i) {
+    large_.erase(large_.begin());
+  }
+  if (!large_.empty()) {
+    return false;
+  }
+  for (; !leaves_.empty(); leaves_.pop_back()) {
+    auto& slots = leaves_.back().slots;
+    if (slots.size() > count) {
+      slots.resize(slots.size() - count);
+      return false;
+    }
+    count -= slots.size();
+  }
+  return true;
 }
 
 }  // namespace kvorum::dynamo

@@ -438,5 +438,31 @@ TEST(Table, KnowsItsRanges) {
   EXPECT_EQ(Table::range_of(0x1230'0000'0000'0000, 2), (Range{2, 0x12}));
 }
 
+TEST(LongRows, VersionsAreFoundWithoutCopyingTheValues) {
+  Row row;
+  for (const std::uint64_t node : {1U, 2U}) {
+    Sibling fresh;
+    fresh.dot = {replica(node), 1};
+    fresh.value = Bytes(100'000, static_cast<char>(node));
+    put(row, fresh, {});
+  }
+  Bytes encoded;
+  encode(row, encoded);
+  Table table;
+  table.load("k", row, true, false);
+  EXPECT_TRUE(table.packed("k") == encoded);
+
+  const Row versions = *table.find_versions("k");
+  EXPECT_TRUE(versions.cold());
+  EXPECT_TRUE(versions.siblings.front().value.empty() && versions.siblings.back().value.empty());
+  EXPECT_EQ(fingerprint("k", versions), table.print("k"));
+
+  table.evict(10);
+  ASSERT_TRUE(table.is_cold("k"));
+  EXPECT_TRUE(*table.find_versions("k") == versions);
+  ASSERT_TRUE(table.restore("k", table.print("k"), encoded));
+  EXPECT_TRUE(*table.find("k") == row);
+}
+
 }  // namespace
 }  // namespace kvorum::dynamo

@@ -276,7 +276,10 @@ bool decode(Reader& reader, Context& context) {
   return reader.ok();
 }
 
-void encode(const Row& row, Bytes& out) {
+namespace {
+
+template <class PutValue>
+void encode_row_with(const Row& row, Bytes& out, const PutValue& put_value) {
   FieldWriter fields(out);
   write_context(row.context, fields);
   fields.varint(row.siblings.size());
@@ -303,14 +306,15 @@ void encode(const Row& row, Bytes& out) {
     CHECK(!sibling.cold, "a row goes somewhere without its value");
     fields.varint(sibling.value.size());
     fields.flush();
-    out.append(sibling.value);
+    put_value(sibling);
   }
   if (row.siblings.empty()) {
     fields.flush();
   }
 }
 
-bool decode(Reader& reader, Row& row) {
+template <class TakeValue>
+bool decode_row_with(Reader& reader, Row& row, const TakeValue& take_value) {
   if (!decode(reader, row.context)) {
     return false;
   }
@@ -342,9 +346,41 @@ bool decode(Reader& reader, Row& row) {
       sibling.deadline = WallMs(reader.fixed<std::int64_t>());
     }
     sibling.tag = (flags & kHasTag) != 0 ? reader.fixed<std::uint32_t>() : 0;
-    sibling.value.assign(reader.bytes());
+    take_value(sibling, reader.bytes());
   }
   return reader.ok();
+}
+
+}  // namespace
+
+void encode(const Row& row, Bytes& out) {
+  encode_row_with(row, out, [&out](const Sibling& sibling) { out.append(sibling.value); });
+}
+
+ByteView encode_head(const Row& row, Bytes& out) {
+  ByteView last;
+  encode_row_with(row, out, [&](const Sibling& sibling) {
+    if (&sibling == &row.siblings.back()) {
+      last = sibling.value;
+    } else {
+      out.append(sibling.value);
+    }
+  });
+  return last;
+}
+
+bool decode(Reader& reader, Row& row) {
+  return decode_row_with(reader, row,
+                         [](Sibling& sibling, ByteView value) { sibling.value.assign(value); });
+}
+
+std::optional<std::size_t> decode_versions(Reader& reader, Row& row) {
+  std::size_t bytes = 0;
+  const auto skip = [&bytes](Sibling& sibling, ByteView value) {
+    sibling.value.clear();
+    bytes += value.size();
+  };
+  return decode_row_with(reader, row, skip) ? std::optional(bytes) : std::nullopt;
 }
 
 std::string to_text(const Context& context) {

@@ -107,6 +107,10 @@ void encode(const Context& context, Bytes& out);
 bool decode(Reader& reader, Context& context);
 void encode(const Row& row, Bytes& out);  // which is not cold
 bool decode(Reader& reader, Row& row);    // false: malformed; nothing may be read from `row` then
+// These two avoid copies of long values. The first returns the end of the encoding, which is the
+// last value, instead of appending it. The second leaves the values empty, and returns their size.
+ByteView encode_head(const Row& row, Bytes& out);
+std::optional<std::size_t> decode_versions(Reader& reader, Row& row);
 
 // What a client carries from a get to a put: hex of the encoded context. Empty text: an empty one.
 // Nothing in it proves that its counters were ever issued. Refused beyond kMaxReplicasInText.
