@@ -26,6 +26,7 @@ kvorum_library(app
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
           run/run_play.cc run/target_stage.cc
           server/fronts.cc server/memory_share.cc
+          large_blocks.cc
           server/memory_trimmer.cc server/process_figures.cc server/server.cc server/server_flags.cc
           server/cgroup.cc server/cpu_share.cc server/udp_feed.cc
           server/announce.cc server/trace_file.cc
@@ -51,7 +52,7 @@ kvorum_library(app
 kvorum_cold(kvorum_app)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 
-add_executable(kvorum main.cc large_blocks.cc)
+add_executable(kvorum main.cc)
 target_link_libraries(kvorum PRIVATE kvorum_app)
 kvorum_cold(kvorum)
 if(NOT KVORUM_SANITIZE)

@@ -9,4 +9,8 @@ namespace kvorum::app {
 // take 15 to 20 % more memory. Nothing is done where the allocator is another one.
 void prepare_large_blocks();
 
+// Trades that speed for memory, or back: freed large blocks are returned at once, and new ones get
+// no huge pages, which reach beyond a block's ends. For one thread at a time.
+void economize_large_blocks(bool on);
+
 }  // namespace kvorum::app
