@@ -286,10 +286,13 @@ bool Table::evict(std::size_t count) {
         }
         continue;
       }
+      if (row->cold() || !Rows::worth_chilling(*row)) {
+        continue;  // without hashing its key
+      }
       const auto link = rows_.find(KeyRef(row->key()));
       const bool used = row->used();
       (*link)->set_used(false);
-      if (!used && !row->dirty() && !row->cold() && Rows::worth_chilling(*row)) {
+      if (!used && !row->dirty()) {
         chill(link);
         laps_ = 0;
       }
