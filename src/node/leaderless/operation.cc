@@ -318,6 +318,10 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
       (deps_.keyspaces.of(session)->n > 1 && share_in(terms_) != Share::kCount)) {
     return false;
   }
+  if (deps_.sessions.memory().is_half_full() &&
+      value_bytes(*deps_.keyspaces.of(session), command) >= kLargeReadBytes) {
+    return false;  // it has to wait for client memory
+  }
   if (terms_.merges) {
     return query_at_once(session, command);
   }

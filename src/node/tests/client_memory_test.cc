@@ -134,5 +134,17 @@ TEST_F(ClientMemoryTest, ALargeLeaderlessValueIsNotReadForAClientThatTakesNoRepl
   EXPECT_EQ(TestClient(cluster_, 2, "loose").ask("KV.AT all GET k").size(), 100'002U);
 }
 
+TEST_F(ClientMemoryTest, ALargeLocalLeaderlessReadWaitsWhileMemoryIsShort) {
+  ASSERT_EQ(admin_.ask("KV.KEYSPACE CREATE loose leaderless"), "OK");
+  TestClient client(cluster_, 2, "loose");
+  ASSERT_EQ(client.ask("SET k " + std::string(100'000, 'v')), "OK");
+  const Charge others(memory(2).shared(), MemoryKind::kOutput, 900'000);
+  cluster_.node(2).connections->full.insert(client.conn());
+  client.send("KV.AT eventual GET k");
+  cluster_.run_for(200ms);
+  EXPECT_LT(client.last().size(), 100U);
+  EXPECT_EQ(TestClient(cluster_, 2, "loose").ask("KV.AT eventual GET k").size(), 100'002U);
+}
+
 }  // namespace
 }  // namespace kvorum::node::client_memory_test
