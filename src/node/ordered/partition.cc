@@ -14,6 +14,22 @@
 #include "node/ordered/background_scan.h"
 
 namespace kvorum::node {
+namespace {
+
+// A fetch pays for one step of eviction with this much of its work memory.
+constexpr std::size_t kFetchBytesPerStep = std::size_t{16} << 10;
+constexpr std::size_t kKeysPerEvictionStep = 64;
+
+// Whether the node's data has outgrown its part of the share, and these values contribute to that.
+bool crowds_memory(const kv::Machine& machine, const MemoryBudget& memory, std::size_t budget) {
+  const auto limit = std::max(memory.key_limit(), budget);
+  const auto plan = memory.plan();
+  return budget != 0 && memory.key_limit() != 0 &&
+         machine.memory_bytes() > machine.key_bytes() + plan.writing_bytes &&
+         memory.used() > limit + limit / 4 + plan.work_bytes;
+}
+
+}  // namespace
 
 Partition::Partition(PartitionId id, const Deps& deps)
     : deps_(deps),
@@ -288,8 +304,23 @@ std::size_t Partition::memory_bytes() const {
 }
 
 void Partition::fetch(Output& out) {
+  auto& memory = deps_.memory;
+  // Nothing is evicted during a checkpoint, so fetched values would pile up.
+  const bool awaits_checkpoint =
+      checkpointer_.is_writing() && !worker_.is_busy() && !cold_.blocks_apply() &&
+      !cold_.is_partly_restored() && !deps_.disk.is_low() && !deps_.disk.queue().is_overdue() &&
+      crowds_memory(machine(), memory, deps_.runtime.options().memory_budget);
   // While a snapshot is installed, the disk is dropping the current generation.
-  snapshots_.is_installing() ? cold_.pause() : cold_.drain(worker_.is_busy(), out);
+  if (snapshots_.is_installing() || awaits_checkpoint) {
+    return cold_.pause();
+  }
+  const auto before = memory.work().used();
+  cold_.drain(worker_.is_busy(), out);
+  // The regular sweep is too slow to find a few large values among many keys.
+  auto paid = before + kFetchBytesPerStep;
+  while (paid <= memory.work().used() && memory.is_overrun() && evict(kKeysPerEvictionStep)) {
+    paid += kFetchBytesPerStep;
+  }
 }
 
 bool Partition::evict(std::size_t rows) {

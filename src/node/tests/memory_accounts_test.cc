@@ -63,6 +63,65 @@ struct SharedWorkMemory : testing::Test {
                       }};
 };
 
+// Twelve cold values of 4 MiB, on a node with a budget of as much as one.
+struct FetchedValues : testing::Test {
+  static constexpr std::size_t kValues = 12;
+
+  void SetUp() override {
+    cluster.wait_leader();
+    cluster.run_for(2s);
+    conn = cluster.connect(1);
+    for (std::size_t i = 0; i < kValues; ++i) {
+      cluster.send(1, conn, {"SET", std::to_string(i), Bytes(4 * kMega, 'v')});
+      cluster.run_for(1s);
+    }
+  }
+  void read_all() {
+    conn = cluster.connect(1);
+    for (std::size_t i = 0; i < kValues; ++i) {
+      cluster.send(1, conn, {"GETRANGE", std::to_string(i), "0", "0"});
+    }
+  }
+  bool has_read_all() {
+    return cluster.run_until(
+        [&] {
+          peak = std::max(peak, cluster.node(1).node->machine(PartitionId(1))->memory_bytes());
+          return cluster.replies(1, conn) == std::vector<std::string>(kValues, "\"v\"");
+        },
+        1s);
+  }
+
+  TestCluster cluster{1, 1, [](Options& options) {
+                        options.memory_budget = options.key_memory_limit = 4 * kMega;
+                        options.checkpoint_interval = 500ms;
+                      }};
+  ConnId conn;
+  std::size_t peak = 0;
+};
+
+TEST_F(FetchedValues, DoNotPileUpDuringACheckpoint) {
+  cluster.node(1).ingests_held = true;
+  cluster.send(1, conn, {"SET", "changed", Bytes(kMega / 2, 'v')});
+  ASSERT_TRUE(cluster.run_until([&] { return !cluster.node(1).ingests.empty(); }));
+  read_all();
+  EXPECT_FALSE(has_read_all());
+  cluster.node(1).ingests_held = false;
+  EXPECT_TRUE(has_read_all());
+  EXPECT_LT(peak, 30 * kMega);
+}
+
+TEST_F(FetchedValues, DoNotPileUpAmongManyKeys) {
+  std::vector<std::string> set = {"MSET"};
+  for (int i = 0; i < 30'000; ++i) {
+    set.insert(set.end(), {"k" + std::to_string(i), "v"});
+  }
+  cluster.send(1, conn, set);
+  cluster.run_for(3s);
+  read_all();
+  EXPECT_TRUE(has_read_all());
+  EXPECT_LT(peak, 20 * kMega);
+}
+
 TEST_F(SharedWorkMemory, LongRepliesOfSeveralDatabasesTakeTurns) {
   auto first = with_list("0");
   auto second = with_list("1");
