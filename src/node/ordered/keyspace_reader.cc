@@ -70,7 +70,8 @@ void KeyspaceReader::scan(const Keyspace& keyspace, const Partition& partition,
                           const Command& command, ReplyWriter& reply) {
   std::uint64_t next = first_slot(keyspace, partition.id().next()) % kSlotCount;
   if (const auto slot = slot_filter_of(command)) {
-    next = keyspace.partition_of(*slot) > partition.id() ? slot->value() : 0;
+    const auto tagged = keyspace.partition_of(*slot);
+    next = tagged > partition.id() ? first_slot(keyspace, tagged) : 0;
   }
   ScanReply chained(reply, next << kCursorSlotShift);
   partition.machine().read(command, {partition.clock().at(runtime_.now().mono)}, chained);

@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "model/partitions.h"
+#include "model/slot_filter.h"
 
 namespace kvorum::node {
 
@@ -16,6 +17,10 @@ Result<std::vector<PartitionId>> SlotView::partitions_for(Command& command) {
     return advance_scan(command);
   }
   const auto& history = slots_.history();
+  if (const auto slot = queried_slot(command)) {
+    const auto id = slots_.keyspace()->partition_of(*slot);
+    return history.has_covered(id, loaded_) ? std::vector{id} : std::vector<PartitionId>();
+  }
   // Only once, because most clients reload the map on another connection.
   if ((command.op == Op::kKeys || command.op == Op::kDbSize) &&
       history.has_lost_any(std::exchange(counted_, history.revision())) &&
@@ -53,8 +58,9 @@ std::vector<PartitionId> SlotView::advance_scan(Command& scan) {
   if (scan.number != first_cursor(at)) {
     return {at};  // a scan finishes the partition that it has begun
   }
+  const auto tag = slot_filter_of(scan);
   for (auto id = at; main.has(id); id = id.next()) {
-    if (history.has_covered(id, since)) {
+    if (history.has_covered(id, since) && (!tag || main.partition_of(*tag) == id)) {
       scan.number = first_cursor(id);
       return {id};
     }

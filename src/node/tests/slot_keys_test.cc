@@ -122,14 +122,14 @@ TEST_F(SlotKeys, ScriptsAndTransactionsListTheKeysOfAHashTag) {
 }
 
 TEST_F(SlotKeys, AScanWithAHashTagSkipsOtherSlots) {
-  start({1, 1, 1, 2});
+  start({2, 1, 1, 2});
   auto one = client(1);
-  for (const auto& tag : {std::string("b"), tag_near_c(-1), tag_near_c(1), std::string("d")}) {
+  for (const auto& tag : {tag_near_c(-1), tag_near_c(1), std::string("d")}) {
     fill(one, tag, 100);
   }
   fill(one, "c", 25);
-  for (const auto& [at, expected] : {std::pair(1U, 25), {2U, 0}}) {
-    auto scanner = client(at);
+  for (auto [scanner, expected] :
+       {std::pair(one, 25), {client(2), 0}, {TestClient(*cluster, 3, "main"), 25}}) {
     std::string cursor = "0";
     std::int64_t found = 0;
     int pages = 0;
@@ -181,6 +181,23 @@ TEST_F(PlacedSlotKeys, QueriesWorkAtEveryNodeOfALeaderlessKeyspace) {
     EXPECT_EQ(tagged_keys(client(at).ask(list_in("c", 9))), 5);
     EXPECT_EQ(tagged_keys(client(at).ask("KEYS {c}*")), 5);
   }
+}
+
+TEST_F(SlotKeys, QueriesCoverASlotThatHasMovedUntilTheMapIsReloaded) {
+  start({1, 2, 2, 2});
+  auto two = client(2);
+  fill(two, "c", 1);
+  cluster->node(2).node->step(Query{NodeId(3),
+                                    NodeId(2),
+                                    0,
+                                    KeyspaceId(),
+                                    {PartitionId(2)},
+                                    PeerCommand{PeerOp::kLead}.encode()},
+                              cluster->now());
+  cluster->run_for(300ms);
+  EXPECT_THAT(two.packet({count_in("c"), list_in("c", 5), "DBSIZE", "CLUSTER SLOTS"}),
+              ElementsAre("1", R"(["{c}0"])", StartsWith("-CLUSTERDOWN"), StartsWith("[[")));
+  EXPECT_EQ(two.ask(count_in("c")), "0");
 }
 
 TEST_F(SlotKeys, QueriesCheckTheirArguments) {
