@@ -36,13 +36,14 @@ void MovedChannels::check(Session& session) {
   const auto& history = slots_.history();
   for (const auto& channel : subscriptions_.names_of(session, TopicKind::kShard)) {
     const auto id = slots_.keyspace()->partition_of(slot_of(channel));
-    if (history.covers(id) || !slots_.owner(id)) {
+    if (history.covers(id)) {
       continue;
     }
-    if (ignores_sunsubscribe(session)) {
+    const bool is_lost = history.has_covered(id, checked_);
+    if (ignores_sunsubscribe(session) && (is_lost || slots_.owner(id))) {
       return subscriptions_.disconnect({session.id}, "another node owns their shard channels");
     }
-    if (history.has_covered(id, checked_)) {
+    if (is_lost) {
       unsubscribe(session, channel);
     }
   }

@@ -177,8 +177,7 @@ std::vector<NodeId> SlotMap::replicas() const {
 }
 
 SlotMap::Endpoint SlotMap::endpoint(NodeId node, ByteView local_address) const {
-  return {client_host(membership_, node, local_address),
-          node == runtime_.self() ? port_of(node) : membership_.last_cluster_port(node)};
+  return {client_host(membership_, node, local_address), port_of(node)};
 }
 
 void SlotMap::observe(const Partition& partition) {
@@ -206,9 +205,7 @@ std::uint16_t SlotMap::port_of(NodeId node) const {
   if (node == runtime_.self()) {
     return runtime_.options().redis_cluster_port;
   }
-  const auto peer = membership_.peers().find(node);
-  return peer == membership_.peers().end() ? std::uint16_t{0}
-                                           : peer->second.hello.redis_cluster_port;
+  return membership_.last_cluster_port(node);
 }
 
 bool SlotMap::is_active(NodeId node) const {
