@@ -54,7 +54,7 @@ class Overview(ConsoleTest):
 
         # A node reports only a few of its slow requests at a time.
         def is_longer_than_shown():
-            for node, argument in ((1, MARKUP), (2, "elsewhere")):
+            for node, argument in ((1, MARKUP), (2, "of-node-2")):
                 self.cluster.ask(node, "EVAL", "for i = 1, 5e6 do end", 0, argument)
             return self.texts("#slow-list button")
         wait_for(is_longer_than_shown, "many slow requests")
@@ -67,7 +67,7 @@ class Overview(ConsoleTest):
         self.click("#account")
         self.fill(user="viewer", password="two\n")
         self.expect("#slow-list", r"EVAL in main on node\s1")
-        self.assertNotRegex(self.texts("body")[0], "onerror|elsewhere")
+        self.assertNotRegex(self.texts("body")[0], "onerror|of-node-2")
         self.assertNotIn("slowlog", str(self.cluster.ask(1, "ACL", "LOG")))
 
     def test_a_link_to_a_key_opens_the_inspector(self):

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
+#include <set>
 #include <utility>
 
 #include "model/status/phrases.h"
@@ -30,7 +32,14 @@ void EventLog::observe(const HealthFacts& facts, const std::vector<Problem>& pro
 void EventLog::add(const char* kind, const std::string& text, const std::string& severity) {
   auto& events = recent_.events;
   events.insert(events.begin(), {recent_.time_ms, kind, severity, text.substr(0, kMaxTextBytes)});
-  events.resize(std::min(events.size(), kMaxEntries));
+  if (events.size() > kMaxEntries) {
+    // The many elections of a rebalancing must not displace the alarm that explains them.
+    const auto is_election = [](const Event& one) { return one.kind == "election"; };
+    const bool has_many = 2 * std::ranges::count_if(events, is_election) > std::ssize(events);
+    const auto oldest =
+        has_many ? std::find_if(events.rbegin(), events.rend(), is_election) : events.rbegin();
+    events.erase(std::prev(oldest.base()));
+  }
 }
 
 void EventLog::compare_members(const HealthFacts& facts) {
@@ -85,23 +94,27 @@ void EventLog::compare_problems(const std::vector<Problem>& problems) {
 
 void EventLog::compare_leaders(const HealthFacts& facts) {
   auto before = std::exchange(leaders_, {});
-  std::map<NodeId, std::vector<std::string>> won;  // the keyspace of each partition
+  std::set<NodeId> winners;
+  std::vector<std::string> names;  // the keyspace of each partition
   for (const auto& keyspace : facts.keyspaces) {
     auto& leaders = leaders_[keyspace.name] = std::move(before[keyspace.name]);
     leaders.resize(keyspace.partitions.size());
     for (std::size_t i = 0; i < leaders.size(); ++i) {
       const auto leader = keyspace.partitions[i].leader;
       if (leader && leaders[i] && leader != leaders[i]) {
-        won[leader].push_back(keyspace.name);
+        winners.insert(leader);
+        names.push_back(keyspace.name);
       }
       leaders[i] = leader ? leader : leaders[i];
     }
   }
-  for (auto& [node, names] : won) {
+  if (!winners.empty()) {
     const auto partitions = counted(names.size(), "partition");
     names.erase(std::unique(names.begin(), names.end()), names.end());
-    add("election", fmt::format("Node {} has become the leader of {} of {}.", node.value(),
-                                partitions, name_all("keyspace", names)));
+    const auto subject = nodes_with_verb({winners.begin(), winners.end()}, "has become the leader",
+                                         "have become the leaders");
+    add("election",
+        sentence(fmt::format("{} of {} of {}", subject, partitions, name_all("keyspace", names))));
   }
 }
 

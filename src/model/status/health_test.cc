@@ -214,12 +214,30 @@ TEST_F(Assessment, TheRemedyNamesTheLimitThatApplies) {
   EXPECT_THAT(health().problems[1].remedy, HasSubstr("Start node 3"));
 }
 
+TEST_F(Assessment, ANoteDoesNotDegradeTheCluster) {
+  facts_.notes = {"the certificate expires soon"};
+  EXPECT_EQ(kinds(), "note");
+  EXPECT_EQ(health().state, "healthy");
+}
+
+TEST_F(Assessment, ElectionsDoNotDisplaceAnAlarm) {
+  EventLog log;
+  kill(3);
+  for (std::uint32_t i = 0; i < 2 * EventLog::kMaxEntries; ++i) {
+    facts_.keyspaces[0].partitions[0].leader = NodeId(1 + i % 2);
+    log.observe(facts_, health().problems);
+  }
+  EXPECT_EQ(log.recent().events.size(), EventLog::kMaxEntries);
+  EXPECT_EQ(log.recent().events.back().kind, "alarm");
+}
+
 TEST_F(Assessment, AMoveIsStuckOnlyWithAnObstacle) {
   facts_.moves = {{"a", 1, 3, ids({3}), ""}, {"b", 0, 3, ids({3}), ""}};
   EXPECT_EQ(kinds(), "moving");
   EXPECT_EQ(health().state, "healthy");
   facts_.moves[0].obstacle = "node 3 has too little disk space for partition 1";
   EXPECT_EQ(kinds(), "move-stuck moving");
+  EXPECT_THAT(worst().remedy, HasSubstr("Free disk space"));
   kill(3);
   facts_.healing = {"node 3 is away", "nothing moves"};
   EXPECT_EQ(kinds(), "node-down move-stuck healing");

@@ -8,6 +8,16 @@
 #include "model/status/node_status.h"
 
 namespace kvorum::node {
+namespace {
+
+// On a busy node, the console's own polls would displace the requests of applications.
+bool is_monitoring(const Brief& request) {
+  constexpr ByteView kPolled[] = {"info", "kv.status", "kv.ready", "slowlog|get"};
+  return std::ranges::count(kPolled, request.spec->name) > 0 ||
+         std::ranges::count(request.words(), status::kProbeKey) > 0;
+}
+
+}  // namespace
 
 std::string VitalsSampler::encode() {
   if (!deps_.runtime.options().resource_usage) {
@@ -49,7 +59,7 @@ void VitalsSampler::sample() {
       break;
     }
     next_slow_id_ = std::max(next_slow_id_, entry.id + 1);
-    if (std::ranges::count(entry.brief.words(), status::kProbeKey) > 0) {
+    if (is_monitoring(entry.brief)) {
       continue;
     }
     const auto* keyspace = deps_.metadata.keyspaces().find(entry.keyspace);

@@ -38,7 +38,7 @@ TEST_F(ClusterHealthTest, MovesAndHandoversAreNoOutage) {
   const auto successor = holders(1)[holders(1).front() == leader(1) ? 1 : 0];
   cluster->send(successor, cluster->connect(successor), {"KV.LEAD"});
   expect_no_outage_for(3s);
-  EXPECT_THAT(cluster->ask(outsider(1), "INFO events"), HasSubstr("has become the leader"));
+  EXPECT_THAT(cluster->ask(outsider(1), "INFO events"), HasSubstr("become the leader"));
   for (const auto at : nodes) {
     EXPECT_EQ(health(at).state, "healthy");
     EXPECT_EQ(health(at).failures_tolerated, 1U);
