@@ -111,6 +111,7 @@ class World final : private Audience {
   bool idle() const { return std::ranges::all_of(loads_, &Load::idle); }
   std::string unrest() const;
   void run_final_checks();
+  void check_forwarding_and_memory();
   void tell(Outcome& outcome);
 
   const Options options_;
@@ -255,6 +256,15 @@ Outcome World::run() {
 }
 
 void World::run_final_checks() {
+  check_forwarding_and_memory();
+  homes_.check_arrival();
+  probe_leaders(features_.caller());
+  healing_.run_history();
+  run_slot_drill(features_.caller(), scans_, shard_subscribers_);
+  check_health(features_.caller());
+}
+
+void World::check_forwarding_and_memory() {
   if (options_.forwarding != 0) {
     check_forwarding(features_.caller());
     check_lower_bound(features_.caller());
@@ -264,11 +274,6 @@ void World::run_final_checks() {
     check_client_memory(features_.caller());
   }
   check_work_memory(features_.caller());
-  homes_.check_arrival();
-  probe_leaders(features_.caller());
-  healing_.run_history();
-  run_slot_drill(features_.caller(), scans_, shard_subscribers_);
-  check_health(features_.caller());
 }
 
 void World::tell(Outcome& outcome) {

@@ -1,11 +1,11 @@
 // Generates the options of a run from its seed.
 #include <algorithm>
 #include <array>
-#include <initializer_list>
 
 #include "base/prng.h"
 #include "sim/chance.h"
 #include "sim/corners.h"
+#include "sim/draw.h"
 #include "sim/options.h"
 #include "sim/timed_transfer.h"
 
@@ -13,24 +13,6 @@ namespace kvorum::sim {
 namespace {
 
 constexpr std::uint64_t kLivenessEvery = 20;  // of the default seeds
-
-class Draw {
- public:
-  explicit Draw(std::uint64_t seed) : prng_(seed ^ 0x6f7074696f6e73) {}
-  explicit Draw(Prng prng) : prng_(prng) {}
-
-  std::int64_t of(std::initializer_list<std::int64_t> choices) {
-    return *(choices.begin() + prng_.below(choices.size()));
-  }
-  // One of the choices in `percent` of the draws, else 0.
-  std::int64_t maybe(std::uint64_t percent, std::initializer_list<std::int64_t> choices) {
-    const auto value = of(choices);
-    return prng_.chance(percent, 100) ? value : 0;
-  }
-
- private:
-  Prng prng_;
-};
 
 void draw_load(Draw& draw, Options& options) {
   options.clients = draw.of({1, 3, 8, 16, 32});
