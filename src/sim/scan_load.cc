@@ -198,7 +198,31 @@ void ScanLoad::check() {
   if (!clients_.empty()) {
     require_at_rest(caller_, "replicas answer for their masters",
                     [this] { return compare_replicas(); });
+    require_at_rest(caller_, "a scan for a hash tag covers the same slots",
+                    [this] { return compare_tagged_scans(); });
   }
+}
+
+std::string ScanLoad::compare_tagged_scans() {
+  const auto& tag = tags_.back();
+  caller_.await({leader_of(tag)}, {"SET", tag + "tagged", "1"});
+  for (const auto node : cluster_.nodes_in_service()) {
+    bool is_found = false;
+    std::string cursor = "0";
+    do {
+      const auto page = caller_.await({node}, {"SCAN", cursor, "MATCH", tag + "tag*"});
+      if (page.is_error()) {
+        return page.text;
+      }
+      cursor = page.elements.at(0).text;
+      is_found |= !page.elements.at(1).elements.empty();
+    } while (cursor != "0");
+    if (is_found == caller_.await({node}, {"KEYS", "*tagged"}).elements.empty()) {
+      return fmt::format("at node {}, only {} finds the key", node.value(),
+                         is_found ? "SCAN" : "KEYS");
+    }
+  }
+  return {};
 }
 
 // Clients take the map from any node, so all maps must agree.

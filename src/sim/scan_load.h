@@ -62,6 +62,7 @@ class ScanLoad final : public Load {
   void require_at_most(const Client& client, std::int64_t existing);
   void end_command(Client& client, const std::string& error);
   std::string compare_replicas();
+  std::string compare_tagged_scans();
 
   Cluster& cluster_;
   Caller caller_{cluster_, kFirstScanConn, node::Door::kCluster};
