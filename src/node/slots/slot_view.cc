@@ -50,7 +50,7 @@ std::vector<PartitionId> SlotView::advance_scan(Command& scan) {
   }
   const auto since = KVORUM_MUTANT(kPartialScan)
                          ? history.revision()
-                         : scan_.value_or(std::min(loaded_, last_scan_.value_or(loaded_)));
+                         : std::min(scan_.value_or(loaded_), last_scan_.value_or(loaded_));
   const auto first_cursor = [&main](PartitionId id) {
     return std::int64_t{first_slot(main, id)} << kCursorSlotShift;
   };

@@ -129,6 +129,9 @@ TEST_F(MovingSlotsTest, AScanKeepsTheSlotsOfItsStart) {
   EXPECT_EQ(scan(one), "bc");
   EXPECT_EQ(scan(idle), "bca");
   EXPECT_EQ(scan(client(1)), "bc");
+  Scan outdated;
+  outdated.step(idle);
+  EXPECT_EQ(outdated.finish(one), "bca");
 }
 
 TEST_F(MovingSlotsTest, ACountFailsOnceAfterALoss) {
