@@ -167,15 +167,16 @@ TEST_F(SlotKeys, QueriesCountAndListOneSlotInSteps) {
   EXPECT_THAT(client(2).packet({count_in("c"), list_in("c", 5)}), ElementsAre("0", "[]"));
 }
 
-TEST_F(PlacedSlotKeys, QueriesWorkAtEveryNodeOfALeaderlessKeyspace) {
-  start(4, [](Options& options) {
-    options.main.core = Core::kLeaderless;
-    options.main.n = options.main.w = options.main.r = 2;
+TEST_F(SlotKeys, QueriesWorkAtEveryNodeOfALeaderlessKeyspace) {
+  cluster = std::make_unique<TestCluster>(3, 1, [](Options& options) {
+    options.main = parse_keyspace("main", {"leaderless", "n=2", "w=2", "r=2"}, 3).value();
+    options.redis_cluster_port = 7000;
   });
+  cluster->run_for(3s);
   auto one = client(1);
   fill(one, "c", 5);
   fill(one, tag_near_c(1), 5);
-  for (const auto at : nodes) {
+  for (const auto at : {1U, 2U, 3U}) {
     EXPECT_EQ(client(at).ask(count_in("c")), "5");
     EXPECT_EQ(tagged_keys(client(at).ask(list_in("c", 3))), 3);
     EXPECT_EQ(tagged_keys(client(at).ask(list_in("c", 9))), 5);
