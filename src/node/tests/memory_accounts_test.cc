@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "dynamo/core.h"
+#include "kv/machine.h"
 #include "node/pubsub/pending_records.h"
 #include "node/tests/test_client.h"
 
