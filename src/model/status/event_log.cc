@@ -70,7 +70,9 @@ void EventLog::compare_problems(const std::vector<Problem>& problems) {
       const auto is_absence = [](ByteView kind) {
         return kind.starts_with("node-") || kind == "zone-down" || kind == "majority-lost";
       };
-      const bool is_alike = one.kind == old.kind || (is_absence(one.kind) && is_absence(old.kind));
+      const bool is_alike = one.kind == old.kind ||
+                            (is_absence(one.kind) && is_absence(old.kind)) ||
+                            (old.kind == "no-leader" && one.kind == "majority-lost");
       return is_alike && (old.nodes.empty() ||
                           std::ranges::find_first_of(old.nodes, one.nodes) != old.nodes.end());
     });

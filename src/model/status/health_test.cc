@@ -216,7 +216,7 @@ TEST_F(Assessment, TheRemedyNamesTheLimitThatApplies) {
 
 TEST_F(Assessment, ANoteDoesNotDegradeTheCluster) {
   facts_.notes = {"the certificate expires soon"};
-  EXPECT_EQ(kinds(), "note");
+  EXPECT_EQ(worst().kind, "note");
   EXPECT_EQ(health().state, "healthy");
 }
 
