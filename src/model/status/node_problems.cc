@@ -173,7 +173,12 @@ class NodeProblemFinder {
   }
 
   void add_unusable() {
-    const auto frozen = in_contact(Contact::kUnresponsive);
+    // A node with an empty directory answers no probes until it has received the metadata.
+    const auto empty = members_where(facts_, [this](const NodeFacts& node) {
+      return node.is_voteless && availability_.contact(node.id) == Contact::kUnresponsive;
+    });
+    auto frozen = in_contact(Contact::kUnresponsive);
+    std::erase_if(frozen, [&empty](NodeId node) { return has_node(empty, node); });
     add_failure(
         "node-unresponsive", frozen,
         nodes_with_verb(frozen, "is connected, but does", "are connected, but do") + " not answer",
@@ -183,8 +188,10 @@ class NodeProblemFinder {
     add_failure("disk-stalled", stalled,
                 nodes_with_verb(stalled, "has", "have") + " a stalled disk",
                 "Repair or replace the volume, and stop no other node until then.");
-    const auto voteless = others_where(
+    auto voteless = others_where(
         [](const NodeFacts& node) { return lacks_vote(node) && node.membership != "joining"; });
+    voteless.insert(voteless.end(), empty.begin(), empty.end());
+    std::ranges::sort(voteless);
     add_failure(
         "no-vote", voteless,
         name_nodes(voteless) + " started with an empty or outdated data directory, and cannot vote",

@@ -68,7 +68,9 @@ std::string QuorumHealth::diagnosis() const {
   const auto& group = meta_.raft();
   const auto& voters = group.config().voters;
   const auto empty = voteless();
-  const auto gone = silent(voters);
+  auto gone = silent(voters);
+  // These are connected, but send no probes until they have the metadata.
+  std::erase_if(gone, [&empty](NodeId node) { return has_node(empty, node); });
   const auto stuck = stalled(voters);
   const auto usable = std::ranges::count_if(voters, [&](NodeId node) {
     return !has_node(empty, node) && !has_node(gone, node) && !has_node(stuck, node);

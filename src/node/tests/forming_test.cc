@@ -78,6 +78,7 @@ TEST(Forming, AMajorityThatLostItsDisksJoinsTheNodeThatHasTheData) {
   }
   EXPECT_EQ(cluster.ask(1, "KV.AT prefix GET k"), "\"v\"");
   EXPECT_EQ(cluster.leader(), 0u);
+  EXPECT_THAT(cluster.ask(1, "KV.STATUS"), HasSubstr("Nodes 2 and 3 started with an empty"));
   // Nor do they form a cluster once the node that has the data is gone.
   cluster.crash(1);
   for (const std::uint32_t id : {2u, 3u}) {

@@ -17,7 +17,8 @@ class ClusterHealthTest : public ForwardingFixture {
     });
   }
   status::Health health(std::uint32_t at) {
-    return status::decode_health(cluster->ask(at, "INFO health")).value_or(status::Health());
+    const auto quoted = cluster->ask(at, "INFO health");
+    return status::decode_health(quoted.substr(1, quoted.size() - 2)).value_or(status::Health());
   }
   void expect_no_outage_for(Duration duration) {
     for (const auto end = cluster->now().mono + duration; cluster->now().mono < end;) {
@@ -47,7 +48,8 @@ TEST_F(ClusterHealthTest, MovesAndHandoversAreNoOutage) {
 
 TEST_F(ClusterHealthTest, NoLeaderNamesTheSameNodes) {
   place();
-  const auto replicas = holders(1);
+  auto replicas = holders(1);
+  std::swap(replicas[1], *std::ranges::find(replicas, leader(1)));  // the leader will freeze
   const auto other = outsider(1);
   cluster->node(replicas[0]).disk_held = true;
   plain(replicas[2]).ask("SET b v");
