@@ -12,7 +12,7 @@ from http_test import OPENAPI, HttpTest
 ABOUT_THE_NODE = {"/", "/console", "/metrics", "/healthz", "/readyz", "/readyz/reads",
                   "/readyz/writes", "/v1/status", "/v1/cluster", "/v1/history", "/v1/advice",
                   "/v1/policies/keyspaces", "/v1/policies/prefixes", "/v1/policies/users",
-                  "/v1/faults"}
+                  "/v1/faults", "/v1/health", "/v1/events"}
 ONE_REPLICA = "/v1/keys"  # in a leaderless keyspace, like SCAN
 
 
