@@ -72,6 +72,9 @@ void SubscribeRequest::reply(Session& session) {
       !session.pushes.messages.empty()) {
     session.pushes = {};
     deps_.local.disconnect({session.id}, "their first messages came over a link that failed");
+    if (!session.pubsub.is_subscribed()) {  // its shard channel has moved meanwhile
+      connections.cut(session.id);
+    }
     return connections.omit_reply(session.id);
   }
   for (std::size_t i = 0; i < counts_.size(); ++i) {
