@@ -84,12 +84,7 @@ void Actor::request(const Operation& operation) {
     last_ = request.record;
     return recorder_.end(number, std::move(request.record));
   }
-  const auto connections = connection_.connections() + (reads_ ? reads_->connections() : 0);
-  if (connections != std::exchange(connections_, connections)) {
-    const auto node = node_of(connection);
-    recorder_.add(EventKind::kConnected, static_cast<std::int32_t>(client_.number), node,
-                  fmt::format("node {}", node.value()));
-  }
+  record_new_connection(connection);
   if (scenario_.local_write && operation.op != HistoryOp::kGet) {
     // Where it is refused, the write is forwarded as ever.
     constexpr ByteView kLead[] = {"KV.LEAD"};
@@ -101,11 +96,21 @@ void Actor::request(const Operation& operation) {
   }
 }
 
+void Actor::record_new_connection(const client::Client& connection) {
+  const auto connections = connection_.connections() + (reads_ ? reads_->connections() : 0);
+  if (connections != std::exchange(connections_, connections)) {
+    const auto node = node_of(connection);
+    recorder_.add(EventKind::kConnected, static_cast<std::int32_t>(client_.number), node,
+                  fmt::format("node {}", node.value()));
+  }
+}
+
 void Actor::send(client::Client& connection, sim::Request& request) {
   request.record.node = node_of(connection).value();
   const auto number = recorder_.begin(request.record);
   dialect_.send(connection, request);
   request.record.node = node_of(connection).value();  // a read may have moved on
+  record_new_connection(connection);
   last_ = request.record;
   recorder_.end(number, std::move(request.record));
 }

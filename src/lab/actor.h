@@ -25,6 +25,7 @@ class Actor {
  private:
   bool take(const Step& step);
   void request(const Operation& operation);
+  void record_new_connection(const client::Client& connection);
   void send(client::Client& connection, sim::Request& request);
   NodeId node_of(const client::Client& connection) const;
 

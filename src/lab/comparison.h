@@ -34,6 +34,8 @@ std::string comparison_table(const std::vector<LevelRow>& rows, const std::strin
 
 // As compared(), with more rows.
 std::vector<std::vector<std::string>> detail_rows(const std::vector<LevelResult>& results);
+// How the clients connect, and whether they pass session tokens, a sentence each.
+std::vector<std::string> describe_clients(const Comparison& comparison);
 // What limits the comparison, a sentence each.
 std::vector<std::string> comparison_notes(const Comparison& comparison);
 // The invariant, a summary with one line per level, costs and details. The kept runs are listed as

@@ -11,6 +11,7 @@
  * @typedef {Object} Result
  * @property {string} name
  * @property {boolean} leaderless
+ * @property {boolean} session_tokens whether the clients passed them
  * @property {number} mean latency of all successful requests
  * @property {Times} read
  * @property {Times} write
@@ -36,6 +37,7 @@
  * @typedef {Object} Comparison
  * @property {string} name
  * @property {string} conditions
+ * @property {string[]} clients what they do, a sentence each
  * @property {string[]} notes
  * @property {number} stall the wait from which a client counts as stalled
  * @property {Result[]} results
@@ -137,7 +139,8 @@ function showApplication() {
   $("invariant").textContent = `Invariant: ${comparison.invariant}`;
   const count = comparison.weakest.length;
   const {runs} = comparison.results[0];
-  const scope = runs === 1 ? "this run" : `all ${runs} runs`;
+  const scope = (runs === 1 ? "this run" : `all ${runs} runs`) +
+    (comparison.results.some((result) => result.session_tokens) ? " without session tokens" : "");
   $("weakest").textContent = count === 0 ? `No level is known to have kept it in ${scope}.`
     : `Weakest ${count === 1 ? "level" : "levels"} that kept it in ${scope}: `;
   add($("weakest"), "b", comparison.weakest.join(", "));
@@ -256,6 +259,7 @@ choose_theme();
 say($("title"), `${comparison.name}: consistency levels compared`);
 say($("conditions"), comparison.conditions.replace(`${comparison.name}: `, ""));
 if (comparison.invariant) showApplication();
+for (const sentence of comparison.clients) add($("clients"), "li", sentence);
 showSummary();
 showDetails();
 setUpCharts();

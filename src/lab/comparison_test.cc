@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "lab/client_sessions.h"
 #include "lab/form.h"
 #include "lab/sim_play.h"
 #include "lab/variant.h"
@@ -55,9 +56,10 @@ Comparison compare_simulated(const std::string& text, const char* list) {
   comparison.scenario = parse_scenario(text, "</script>").value();
   const auto variants = parse_variants(list).value();
   for (const auto& variant : variants) {
-    const auto scenario = apply_variant(comparison.scenario, variant).value();
+    auto scenario = apply_variant(comparison.scenario, variant).value();
+    scenario.session_tokens = variant.tokens;
     auto& result = comparison.results.emplace_back();
-    result.side.system = variant.name;
+    result.side.system = variant.name + (variant.tokens ? kTokensSuffix : "");
     result.level = variant.level;
     result.keyspace = form(scenario)->main;
     PlayOptions options;
@@ -101,16 +103,79 @@ TEST(Comparison, NamesEachWeakestLevelThatKeptTheInvariant) {
   const auto comparison = compare_simulated(
       R"({"workload": {"application": "post", "clients": 1, "operations": 3},
           "delays": [{"ms": 20}]})",
-      "linearizable,causal,quorum,session,eventual");
+      "linearizable,all,quorum,w=3,r=1,eventual");
   const auto text = comparison_text(comparison, "");
   EXPECT_THAT(text, ContainsRegex("eventual +broken +3 of 3 posts were missing"));
-  EXPECT_THAT(text, HasSubstr("kept the invariant in this run: quorum, session\n"));
+  EXPECT_THAT(text, HasSubstr("kept the invariant in this run: quorum, w=3,r=1\n"));
   const auto page = comparison_page(comparison);
-  EXPECT_THAT(page, HasSubstr(R"("weakest":["quorum","session"])"));
+  EXPECT_THAT(page, HasSubstr(R"("weakest":["quorum","w=3,r=1"])"));
   EXPECT_THAT(page, HasSubstr(R"("name":"\u003c/script>")"));
   EXPECT_THAT(page, HasSubstr(R"(["stale reads","0 of 3","0 of 3","0 of 3","0 of 3","3 of 3"])"));
   EXPECT_THAT(page, Not(HasSubstr("http://")));
   EXPECT_THAT(page, Not(HasSubstr("@include")));
+}
+
+TEST(Comparison, DoesNotRecommendALevelThatNeedsSessionTokens) {
+  for (const auto* level : {"session", "causal", "sequential"}) {
+    const auto comparison = compare_simulated(
+        R"({"workload": {"application": "cart", "clients": 1, "operations": 6},
+            "delays": [{"ms": 20}]})",
+        fmt::format("{0},{0}+tokens,linearizable", level).c_str());
+    const auto text = comparison_text(comparison, "");
+    EXPECT_THAT(text, ContainsRegex(fmt::format("  {0} +broken .*\n  {0}.tokens +kept ", level)));
+    EXPECT_THAT(text, HasSubstr("in this run without session tokens: linearizable\n"));
+    EXPECT_STREQ(comparison.results[0].verdict(), "ok") << comparison.results[0].why;
+    EXPECT_THAT(comparison_page(comparison), HasSubstr(R"("weakest":["linearizable"])"));
+    EXPECT_THAT(comparison_page(comparison), HasSubstr("pass a KV.SESSION token"));
+  }
+}
+
+TEST(Comparison, AReadThatIsRetriedAtAnotherNodeBelongsToTheNewSession) {
+  const auto comparison = compare_simulated(R"({"clients": [{"node": 1, "requests": [
+      {"type": "fault", "do": "cut 1 2"}, {"type": "fault", "do": "cut 2 3"},
+      {"type": "put", "key": "x", "value": 1}, {"type": "fault", "do": "pause", "node": 1},
+      {"type": "get", "key": "x"}]}]})",
+                                            "session");
+  const auto& result = comparison.results.front();
+  EXPECT_EQ(result.side.tally.stale, 1u);
+  EXPECT_STREQ(result.verdict(), "ok") << result.why;
+}
+
+TEST(ClientSessions, WithoutTokensALevelStillHoldsWithinEachConnection) {
+  const auto result_with = [](EventKind between, bool tokens) {
+    RunRecord record;
+    record.scenario = apply_variant({}, *parse_variant("sequential")).value();
+    record.scenario.session_tokens = tokens;
+    record.history = {read_by(0, 0, 1), read_by(0, 2, 3)};
+    record.history[0].op = HistoryOp::kPut;
+    record.history[0].value = "missed";
+    std::int32_t replies = 0;
+    for (const auto kind : {EventKind::kConnected, EventKind::kConnected, EventKind::kReply,
+                            between, EventKind::kReply}) {
+      record.events.push_back(
+          {kind, 0, 0, NodeId(1), kind == EventKind::kReply ? replies++ : -1, ""});
+    }
+    judge(history_of(record), kBudget, record);
+    return result_of(record);
+  };
+  EXPECT_EQ(result_with(EventKind::kConnected, false), PlayResult::kMet);
+  EXPECT_EQ(result_with(EventKind::kSlept, false), PlayResult::kNotMet);
+  EXPECT_EQ(result_with(EventKind::kConnected, true), PlayResult::kNotMet);
+}
+
+TEST(ClientSessions, TokensMatterIfAClientMovesOrANodeFails) {
+  const auto described = [](const char* level, const char* step) {
+    const auto text = fmt::format(
+        R"({{"level": "{}", "clients": [{{"requests": [{}, {{"type": "get", "key": "x"}}]}}]}})",
+        level, step);
+    return describe_level(parse_scenario(text, "s").value());
+  };
+  for (const auto* step :
+       {R"({"type": "move", "node": 2})", R"({"type": "fault", "do": "kill", "node": 1})"}) {
+    EXPECT_EQ(described("causal", step), "causal with session tokens");
+    EXPECT_EQ(described("quorum", step), "quorum");
+  }
+  EXPECT_EQ(described("causal", R"({"type": "fault", "do": "cut 1 2"})"), "causal");
 }
 
 }  // namespace

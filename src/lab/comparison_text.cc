@@ -6,6 +6,7 @@
 
 #include "base/shown_text.h"
 #include "lab/applications/application.h"
+#include "lab/client_sessions.h"
 #include "lab/comparison.h"
 #include "lab/latency.h"
 #include "lab/text_table.h"
@@ -123,7 +124,10 @@ std::string invariant_text(const Application& application,
   }
   const auto weakest = weakest_that_kept_invariant(results);
   const auto count = results.front().side.tally.plays;
-  const auto runs = count == 1 ? std::string("this run") : fmt::format("all {} runs", count);
+  auto runs = count == 1 ? std::string("this run") : fmt::format("all {} runs", count);
+  if (std::ranges::any_of(results, &LevelResult::session_tokens)) {
+    runs += " without session tokens";
+  }
   return fmt::format(
       "\ninvariant: {}\n{}\n{}", application.invariant,
       weakest.empty() ? "no level is known to have kept the invariant in " + runs
@@ -132,9 +136,24 @@ std::string invariant_text(const Application& application,
       indented_table(rows));
 }
 
+const char* reconnects_text(Reconnects reconnects) {
+  switch (reconnects) {
+    case Reconnects::kEachRound:
+      return "Each client connects to the next node in every round, as behind a load balancer.";
+    case Reconnects::kOnMove:
+      return "Each client keeps one connection, until the scenario moves it or its node fails.";
+    case Reconnects::kOnFailure:
+      return "Each client keeps one connection, and connects to the next node if its node fails.";
+    case Reconnects::kNever:
+      break;
+  }
+  return "Each client keeps one connection to one node.";
+}
+
 std::string answer_text(const Comparison& comparison) {
   const auto* application = application_of(comparison.scenario);
   auto text = application != nullptr ? invariant_text(*application, comparison.results) : "";
+  text += fmt::format("\nclients:\n  {}\n", fmt::join(describe_clients(comparison), "\n  "));
   text += summary_text(comparison.results) + zones_text(comparison.results);
   if (const auto notes = comparison_notes(comparison); !notes.empty()) {
     text += fmt::format("\nnote: {}\n", fmt::join(notes, "\nnote: "));
@@ -182,6 +201,26 @@ TextRows detail_rows(const std::vector<LevelResult>& results) {
   return rows;
 }
 
+std::vector<std::string> describe_clients(const Comparison& comparison) {
+  const auto& results = comparison.results;
+  const auto reconnects = reconnects_of(comparison.scenario);
+  std::vector<std::string> sentences = {reconnects_text(reconnects)};
+  if (std::ranges::any_of(results, &LevelResult::session_tokens)) {
+    sentences.emplace_back(
+        "Only in the +tokens rows does it pass a KV.SESSION token. Ordinary Redis clients do not.");
+    sentences.emplace_back(
+        "Without tokens, each connection is a new session, and the verdict is for those sessions.");
+  } else {
+    sentences.emplace_back("Like an ordinary Redis client, it passes no session token.");
+  }
+  if (reconnects != Reconnects::kEachRound &&
+      std::ranges::any_of(results, is_per_session, &LevelResult::level)) {
+    sentences.emplace_back(
+        "With a connection pool, the guarantees of session, causal and sequential need tokens.");
+  }
+  return sentences;
+}
+
 std::vector<std::string> comparison_notes(const Comparison& comparison) {
   auto notes = comparison.skipped;
   std::vector<std::string> too_fast;
@@ -189,10 +228,12 @@ std::vector<std::string> comparison_notes(const Comparison& comparison) {
     if (result.missed_faults > 0) {
       too_fast.push_back(result.name());
     }
-    if (result.level.kind == LevelKind::kCausal && !result.keyspace.leaderless()) {
-      notes.emplace_back(
-          "The scenario needs an ordered keyspace, which serves causal as sequential.");
-    }
+  }
+  if (std::ranges::any_of(comparison.results, [](const LevelResult& result) {
+        return result.level.kind == LevelKind::kCausal && !result.keyspace.leaderless();
+      })) {
+    notes.emplace_back(
+        "The scenario needs an ordered keyspace, which serves causal as sequential.");
   }
   if (!too_fast.empty()) {
     notes.push_back(fmt::format(

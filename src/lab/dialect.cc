@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "lab/client_sessions.h"
 #include "lab/requests.h"
 #include "wire/resp.h"
 
@@ -48,7 +49,7 @@ class KvorumDialect final : public Dialect {
   // What the session has seen is good at any node.
   void settle(client::Client& client, const ScenarioClient& who,
               const Scenario& scenario) const override {
-    if (!keeps_place(who, scenario)) {
+    if (!passes_token(who, scenario)) {
       return;
     }
     constexpr ByteView kSession[] = {"KV.SESSION"};

@@ -6,6 +6,7 @@
 
 #include "check/judge.h"
 #include "lab/applications/application.h"
+#include "lab/client_sessions.h"
 #include "lab/requests.h"
 #include "lab/siblings.h"
 #include "model/level_table.h"
@@ -158,6 +159,9 @@ check::Verdict check_model(const RunRecord& record, const check::History& histor
 void judge(const check::History& history, std::chrono::nanoseconds budget, RunRecord& record) {
   const auto& expect = record.scenario.expect;
   const auto judged = [&](const check::Model& model) {
+    if (!record.scenario.session_tokens && is_per_session(record.scenario.level)) {
+      return check_model(record, split_by_connection(history, record), model, budget);
+    }
     return check_model(record, history, model, budget);
   };
   const auto required = required_model(record);

@@ -64,8 +64,9 @@ std::size_t count_missed_faults(const RunRecord& record) {
       planned - std::ranges::count(record.events, EventKind::kFault, &Event::kind));
 }
 
-bool kept_invariant(const LevelResult& result) {
-  return result.invariant && result.invariant->state() == InvariantState::kKept;
+bool kept_without_tokens(const LevelResult& result) {
+  return !result.session_tokens && result.invariant &&
+         result.invariant->state() == InvariantState::kKept;
 }
 
 // The `w` and `r` settings of a variant replace the counts of its level.
@@ -104,6 +105,7 @@ std::vector<check::Verdict> add_run(const RunRecord& record, std::chrono::nanose
   if (result.side.tally.plays == 0) {
     result.timeline = {record.took_ns, availability(record, kTimelineSlices), record.faults};
   }
+  result.session_tokens = record.scenario.session_tokens;
   add_latencies(record, result);
   add_zone_latencies(record, result.zones);
   add_verdict(record, result);
@@ -125,10 +127,10 @@ std::vector<std::string> weakest_that_kept_invariant(const std::vector<LevelResu
       const auto replicas = result.keyspace.n;
       const auto level = effective_level(result);
       const auto other_level = effective_level(other);
-      return kept_invariant(other) && implies(level, other_level, replicas) &&
+      return kept_without_tokens(other) && implies(level, other_level, replicas) &&
              !implies(other_level, level, replicas);
     };
-    if (kept_invariant(result) && std::ranges::none_of(results, is_weaker)) {
+    if (kept_without_tokens(result) && std::ranges::none_of(results, is_weaker)) {
       names.push_back(result.name());
     }
   }

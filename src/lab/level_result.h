@@ -36,6 +36,7 @@ struct RunTimeline {
 struct LevelResult {
   Level level;
   Keyspace keyspace;
+  bool session_tokens = false;    // the clients passed them
   Side side;                      // its `system` is the variant's name
   std::vector<double> read_ms;    // of each successful read
   std::vector<double> write_ms;   // of each acknowledged write
@@ -64,7 +65,8 @@ std::vector<check::Verdict> add_run(const RunRecord& record, std::chrono::nanose
                                     LevelResult& result);
 
 // The names of the variants that kept the invariant while no weaker one did. There are several if
-// their levels are equivalent or do not imply each other.
+// their levels are equivalent or do not imply each other. Variants with session tokens are left
+// out, because an unchanged application would not get their result.
 std::vector<std::string> weakest_that_kept_invariant(const std::vector<LevelResult>& results);
 
 }  // namespace kvorum::lab

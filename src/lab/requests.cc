@@ -9,7 +9,6 @@
 #include "check/history.h"
 #include "lab/form.h"
 #include "lab/siblings.h"
-#include "model/level_table.h"
 
 namespace kvorum::lab {
 namespace {
@@ -131,10 +130,6 @@ Result<wire::Reply> no_error(const std::vector<std::string>& words, wire::Reply 
     return fail(ErrorCode::kGeneric, "{}: {}", fmt::join(words, " "), reply.text);
   }
   return reply;
-}
-
-bool keeps_place(const ScenarioClient& client, const Scenario& scenario) {
-  return row_of(client.level.value_or(scenario.level).kind).moves;
 }
 
 Duration draw(const DelayRange& range, Prng& prng) {

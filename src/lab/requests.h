@@ -27,9 +27,6 @@ std::optional<std::string> set_value(const wire::Reply& members);
 // An answer that is an error is one here, too.
 Result<wire::Reply> no_error(const std::vector<std::string>& words, wire::Reply reply);
 
-// Whether what its session has seen is good at any node that it moves on to.
-bool keeps_place(const ScenarioClient& client, const Scenario& scenario);
-
 // Drawn evenly.
 Duration draw(const DelayRange& range, Prng& prng);
 // What such a client draws from when it sleeps.

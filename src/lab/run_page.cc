@@ -7,6 +7,7 @@
 #include "check/report/page.h"
 #include "lab/applications/application.h"
 #include "lab/applications/invariant.h"
+#include "lab/client_sessions.h"
 #include "lab/diagram_data.h"
 #include "lab/json_writer.h"
 #include "lab/latency.h"
@@ -21,7 +22,7 @@ constexpr std::size_t kMaxOperations = 10'000;  // that a page holds
 std::string about(const RunRecord& record) {
   const auto& scenario = record.scenario;
   const auto what =
-      record.system.empty() ? to_string(scenario.level) : record.system + ", which has no levels";
+      record.system.empty() ? describe_level(scenario) : record.system + ", which has no levels";
   return fmt::format("{}, {} node{}, {}, took {:.1f} ms", what, scenario.nodes,
                      scenario.nodes == 1 ? "" : "s",
                      record.simulated ? fmt::format("simulated with seed {}", record.seed)

@@ -45,7 +45,7 @@ struct Sleep {
   DelayRange time;
 };
 
-// The client goes on at another node, with what its session has seen.
+// The client opens a new connection to that node.
 struct Move {
   NodeId node;
 };
@@ -153,6 +153,8 @@ struct Scenario {
   // Before each write its client has the node lead (KV.LEAD); not in the file, but how it is
   // played.
   bool local_write = false;
+  // Whether a client continues its session on a new connection. Only comparisons turn this off.
+  bool session_tokens = true;
   bool until_quiet = false;  // wait for equal replicas at the end; always so with `final`
   Expectations expect;
   std::uint32_t repeat = 1;

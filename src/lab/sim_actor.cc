@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "lab/client_sessions.h"
 #include "lab/play.h"
 #include "lab/requests.h"
 
@@ -86,10 +87,7 @@ void SimActor::request(const Operation& operation) {
       recorder_.end(behind, request_.record);
       return go_in(kThought);
     }
-    if (connection_.connections() != std::exchange(connections_, connection_.connections())) {
-      const auto node = connection_.node();
-      recorder_.add(EventKind::kConnected, number(), node, fmt::format("node {}", node.value()));
-    }
+    record_new_connection();
     if (!scenario_.local_write || request_.record.op == HistoryOp::kGet) {
       return send();
     }
@@ -101,6 +99,13 @@ void SimActor::request(const Operation& operation) {
   });
 }
 
+void SimActor::record_new_connection() {
+  if (connection_.connections() != std::exchange(connections_, connection_.connections())) {
+    const auto node = connection_.node();
+    recorder_.add(EventKind::kConnected, number(), node, fmt::format("node {}", node.value()));
+  }
+}
+
 void SimActor::send() {
   request_.record.node = connection_.node().value();
   const auto at = recorder_.begin(request_.record);
@@ -110,9 +115,10 @@ void SimActor::send() {
       return;
     }
     request_.record.node = connection_.node().value();  // a read may have moved on
+    record_new_connection();
     conclude(request_, reply);
     recorder_.end(at, request_.record);
-    if (keeps_place(client_, scenario_) && request_.record.ended != Ended::kUnknown) {
+    if (passes_token(client_, scenario_) && request_.record.ended != Ended::kUnknown) {
       return keep_place();
     }
     go_in(kThought);

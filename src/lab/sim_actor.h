@@ -29,6 +29,7 @@ class SimActor {
  private:
   bool take(const Step& step);
   void request(const Operation& operation);
+  void record_new_connection();
   void send();
   void keep_place();
   void go_in(Duration time);

@@ -9,6 +9,7 @@
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "lab/at_level.h"
+#include "lab/client_sessions.h"
 #include "lab/form.h"
 
 namespace kvorum::lab {
@@ -67,7 +68,8 @@ std::optional<std::pair<std::uint32_t, std::uint32_t>> quorum_sizes(const Level&
 }  // namespace
 
 Result<Variant> parse_variant(std::string_view text) {
-  const auto parts = split_at(text, '+');
+  const bool tokens = text.ends_with(kTokensSuffix);
+  const auto parts = split_at(tokens ? text.substr(0, text.rfind('+')) : text, '+');
   const auto level = parse_level(parts.front());
   if (!level) {
     return fail(ErrorCode::kConfig,
@@ -76,8 +78,16 @@ Result<Variant> parse_variant(std::string_view text) {
                 "such as w=2,r=2",
                 printable(parts.front()));
   }
-  Variant variant{to_string(*level), *level, {}};
+  if (tokens && !is_per_session(*level)) {
+    return fail(ErrorCode::kConfig, "'{}': only sequential, causal and session use session tokens",
+                printable(text));
+  }
+  Variant variant{to_string(*level), *level, {}, tokens};
   for (std::size_t i = 1; i < parts.size(); ++i) {
+    if ('+' + parts[i] == kTokensSuffix) {
+      return fail(ErrorCode::kConfig, "'{}': write {} once, at the end", printable(text),
+                  kTokensSuffix);
+    }
     if (!read_setting(parts[i], variant.settings)) {
       return fail(
           ErrorCode::kConfig,
@@ -107,7 +117,10 @@ Result<std::vector<Variant>> parse_variants(std::string_view list) {
     if (!variant) {
       return tl::unexpected(std::move(variant.error()));
     }
-    if (std::ranges::count(variants, variant->name, &Variant::name) > 0) {
+    const auto is_same = [&variant](const Variant& other) {
+      return other.name == variant->name && other.tokens == variant->tokens;
+    };
+    if (std::ranges::any_of(variants, is_same)) {
       return fail(ErrorCode::kConfig, "'{}' is listed twice", printable(variant->name));
     }
     variants.push_back(std::move(*variant));

@@ -15,10 +15,14 @@ namespace kvorum::lab {
 struct Variant {
   std::string name;  // "quorum", "eventual+conflict=siblings"
   Level level;
-  MainWords settings;  // those that replace the scenario's; without a level
+  MainWords settings;   // those that replace the scenario's; without a level
+  bool tokens = false;  // it ends with kTokensSuffix, which is not part of `name`
 };
 
-// A level, followed by any number of "+setting=value".
+// In a comparison, only the clients of such a variant pass session tokens.
+inline constexpr const char* kTokensSuffix = "+tokens";
+
+// A level, followed by any number of "+setting=value", and optionally by kTokensSuffix.
 Result<Variant> parse_variant(std::string_view text);
 // Variants separated by commas. A comma that can be part of a level, as in "w=2,r=2", is.
 Result<std::vector<Variant>> parse_variants(std::string_view list);

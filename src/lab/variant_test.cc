@@ -45,6 +45,9 @@ TEST(Variants, BadListsAreRejected) {
   EXPECT_THAT(names_in("eventual,strong"), StartsWith("'strong' is not a consistency level"));
   EXPECT_THAT(names_in("w=2,"), StartsWith("'' is not a consistency level"));
   EXPECT_EQ(names_in("1,one"), "'one' is listed twice");
+  EXPECT_EQ(names_in("quorum+tokens"),
+            "'quorum+tokens': only sequential, causal and session use session tokens");
+  EXPECT_EQ(names_in("session+tokens+n=2"), "'session+tokens+n=2': write +tokens once, at the end");
   for (const auto* setting : {"color=red", "n=x", "n", ""}) {
     EXPECT_THAT(names_in(fmt::format("one+{}", setting)),
                 StartsWith(fmt::format("'{}' is not a valid keyspace setting", setting)));

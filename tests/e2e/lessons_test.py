@@ -169,6 +169,17 @@ class Lessons(unittest.TestCase):
                     code, output = self.play(name, seed)
                     self.assertEqual(code, 0, output)
 
+    def test_the_lessons_about_sessions_need_tokens(self):
+        for name, needs in (("shopping-cart", "session"), ("post-then-read", "causal"),
+                            ("bank-transfer", "sequential")):
+            with self.subTest(name), tempfile.TemporaryDirectory(prefix="kvorum-lesson-") as out:
+                done = run("run", os.path.join(SCENARIOS, f"{name}.json"), "--sim", "--seed", 1,
+                           "--repeat", 3, f"--compare={needs},lease", "--json", "--out", out)
+                result = json.loads(done.stdout)
+                self.assertEqual([one["invariant"]["state"] for one in result["levels"]],
+                                 ["broken", "kept", "kept"])
+                self.assertEqual(result["weakest"], ["lease"])
+
     def test_each_fails_when_a_setting_takes_its_mechanism_out(self):
         self.check_failures(row for row in REMOVALS if callable(row[2]))
 

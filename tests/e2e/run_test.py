@@ -233,14 +233,39 @@ class Levels(Run):
                     "delays": [{"from": 1, "to": 2, "ms": 300}]}
         for flags in ((), ("--sim",)):
             with self.subTest(flags=flags):
-                done = self.play(scenario, "--compare=eventual,session", "--repeat", 1, *flags)
+                done = self.play(scenario, "--compare=eventual,session,all", "--repeat", 1, *flags)
                 self.assertRegex(done.stdout, "eventual +broken +[12] of 2 posts were missing")
-                self.assertIn("weakest level that kept the invariant in this run: session\n",
-                              done.stdout)
+                self.assertRegex(done.stdout, r"session +broken .*\n  session\+tokens +kept ")
+                self.assertIn("in this run without session tokens: all\n", done.stdout)
                 self.assertIn("\nNO   invariant kept",
                               read(self.out, "eventual-violates-invariant", "verdict.txt"))
         done = self.play(scenario, "--level", "eventual", "--sim")
         self.assertRegex(done.stdout, "\ninvariant broken: [12] of 2 posts were missing")
+
+    def test_a_level_runs_again_with_tokens_only_if_its_clients_reconnect(self):
+        def compare(application, levels):
+            workload = {"application": application, "clients": 1, "operations": 3}
+            done = self.play({"workload": workload, "delays": [{"ms": 20}]}, f"--compare={levels}",
+                             "--sim", "--seed", 1, "--repeat", 1, "--json")
+            result = json.loads(done.stdout)
+            return result, [(one["level"], one["session_tokens"], one["invariant"]["state"])
+                            for one in result["levels"]]
+        for levels in ("session,quorum", "session,session+tokens,quorum"):
+            result, rows = compare("cart", levels)
+            self.assertEqual(rows, [("session", False, "broken"), ("session+tokens", True, "kept"),
+                                    ("quorum", False, "kept")])
+            self.assertEqual((result["weakest"], result["notes"]), (["quorum"], []))
+        result, rows = compare("lock", "sequential")
+        self.assertEqual(rows, [("sequential", False, "kept")])
+        self.assertIn("connection pool", result["clients"][-1])
+
+    def test_a_single_run_says_that_it_passes_tokens(self):
+        scenario = {"workload": {"application": "cart", "clients": 1, "operations": 3}}
+        done = self.play(scenario, "--level=session", "--sim")
+        self.assertIn("3 nodes, session with session tokens\n", done.stdout)
+        self.assertIn("session with session tokens", read(self.out, "report.html"))
+        done = self.play(scenario, "--level=session", "--sim", "--json")
+        self.assertIs(json.loads(done.stdout)["session_tokens"], True)
 
     COUNTER = {"level": "eventual", "conflict": "merge",
                "workload": {"application": "counter", "clients": 2, "operations": 2},

@@ -16,6 +16,7 @@
 #include "app/verbs.h"
 #include "base/shown_text.h"
 #include "client/client.h"
+#include "lab/client_sessions.h"
 #include "lab/comparison.h"
 #include "lab/expect.h"
 #include "lab/form.h"
@@ -88,6 +89,26 @@ std::string label_of(const lab::Variant& variant, const lab::Scenario& applied) 
   return variant.settings.conflict || rule == "lww"
              ? variant.name
              : fmt::format("{}+conflict={}", variant.name, rule);
+}
+
+// A level runs without session tokens, and again with them if they can make a difference.
+void add_entries(const lab::Variant& variant, const lab::Scenario& applied, ComparisonPlan& plan) {
+  const auto add_once = [&](const std::string& name, bool tokens) {
+    if (std::ranges::count(plan.entries, name, &ComparisonPlan::Entry::name) > 0) {
+      return false;
+    }
+    plan.entries.push_back({name, applied});
+    plan.entries.back().scenario.session_tokens = tokens;
+    return true;
+  };
+  const auto label = label_of(variant, applied);
+  if (!variant.tokens && !add_once(label, false)) {
+    plan.skipped.push_back(fmt::format(
+        "{} ran only once: a level without a conflict rule uses that of the scenario.", label));
+  }
+  if (variant.tokens || lab::relies_on_tokens(applied)) {
+    add_once(label + lab::kTokensSuffix, true);
+  }
 }
 
 bool is_kept(const std::string& model, const lab::LevelResult& result) {
@@ -243,13 +264,7 @@ Result<ComparisonPlan> plan_comparison(const lab::Scenario& scenario, const std:
       if (delay > Duration()) {
         put_delay(delay, *applied);
       }
-      auto name = label_of(variant, *applied);
-      if (std::ranges::count(plan.entries, name, &ComparisonPlan::Entry::name) > 0) {
-        plan.skipped.push_back(fmt::format(
-            "{} ran only once: a level without a conflict rule uses that of the scenario.", name));
-        continue;
-      }
-      plan.entries.push_back({std::move(name), std::move(*applied)});
+      add_entries(variant, *applied, plan);
     } else if (is_all && variant.level != Level()) {  // the default level must always be possible
       plan.skipped.push_back("Skipped " + applied.error().detail);
     } else {

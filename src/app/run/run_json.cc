@@ -1,5 +1,6 @@
 #include "app/run/run_json.h"
 
+#include "lab/client_sessions.h"
 #include "lab/json_writer.h"
 #include "lab/latency.h"
 
@@ -49,7 +50,7 @@ void write_compared_level(const lab::LevelResult& result, lab::JsonWriter& json)
   const auto cost = lab::cost_of(result);
   const auto known = [](double value) { return value < 0 ? std::nullopt : std::optional(value); };
   json.begin_object().member("level", result.name()).member("result", result.verdict());
-  json.member("why", result.why);
+  json.member("why", result.why).member("session_tokens", result.session_tokens);
   write_side_members(result.side, json);
   json.member("lost_to_conflicts", result.conflict_losses);
   json.member("messages_per_op", known(cost.messages)).member("fsyncs_per_op", known(cost.fsyncs));
@@ -57,6 +58,15 @@ void write_compared_level(const lab::LevelResult& result, lab::JsonWriter& json)
     write_invariant_member(*result.invariant, json);
   }
   json.end_object();
+}
+
+void write_strings_member(const char* name, const std::vector<std::string>& strings,
+                          lab::JsonWriter& json) {
+  json.key(name).begin_array();
+  for (const auto& one : strings) {
+    json.value(one);
+  }
+  json.end_array();
 }
 
 }  // namespace
@@ -68,6 +78,7 @@ std::string run_json(const RunReport& report, const std::filesystem::path& folde
   write_scenario_members(kept.scenario, kept.seed, kept.simulated, folder, json.begin_object());
   if (kept.system.empty()) {
     json.member("level", to_string(kept.scenario.level));
+    json.member("session_tokens", lab::relies_on_tokens(kept.scenario));
   } else {
     json.member("target", report.side.system);
   }
@@ -94,11 +105,13 @@ std::string comparison_json(const lab::Comparison& comparison, std::uint64_t see
   for (const auto& result : comparison.results) {
     write_compared_level(result, json);
   }
-  json.end_array().key("notes").begin_array();
-  for (const auto& note : lab::comparison_notes(comparison)) {
-    json.value(note);
+  json.end_array();
+  if (comparison.results.front().invariant) {
+    write_strings_member("weakest", lab::weakest_that_kept_invariant(comparison.results), json);
   }
-  json.end_array().end_object();
+  write_strings_member("clients", lab::describe_clients(comparison), json);
+  write_strings_member("notes", lab::comparison_notes(comparison), json);
+  json.end_object();
   return out + '\n';
 }
 

@@ -17,6 +17,7 @@
 #include "app/server/udp_feed.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
+#include "lab/client_sessions.h"
 #include "lab/play.h"
 #include "lab/run_logs.h"
 #include "lab/sim_play.h"
@@ -225,7 +226,6 @@ Result<void> Runner::prepare_folder(const char* result_file) {
   if (!flags_.sim) {
     hold_signals();  // there are processes to stop
   }
-  introduce(to_string(scenario_.level));
   return {};
 }
 
@@ -237,6 +237,7 @@ int Runner::compare_levels() {
   if (const auto prepared = prepare_folder("comparison.txt"); !prepared) {
     return complain_of(prepared.error());
   }
+  introduce(to_string(scenario_.level));
   const auto repeat = flags_.sim && !scenario_.has_repeat ? kSimulatedRepeats : scenario_.repeat;
   return run_comparison(*plan, {folder_, seed_, repeat, flags_.budget, flags_.sim, flags_.json});
 }
@@ -245,6 +246,7 @@ int Runner::run_here() {
   if (const auto prepared = prepare_folder("verdict.txt"); !prepared) {
     return complain_of(prepared.error());
   }
+  introduce(lab::describe_level(scenario_));
   side_.system = "kvorum, " + to_string(scenario_.level);
   std::unique_ptr<ProcessStage> stage;
   if (!flags_.sim) {
