@@ -17,19 +17,24 @@ kvorum_library(check
           workload/workload.cc
           load/load.cc load/csv.cc load/edn.cc load/file.cc load/items.cc load/jepsen.cc
           load/jepsen_workloads.cc load/json.cc load/lines.cc
+          positions/check.cc positions/collector.cc positions/fields.cc positions/json.cc
+          positions/order.cc
+          positions/read.cc positions/report.cc positions/witnesses.cc positions/write.cc
           report/anomaly.cc report/page.cc report/report.cc report/html.cc report/timeline.cc
   DEPS base model
   LIBS simdjson::simdjson ZLIB::ZLIB
   LONG_TESTS BoundedRandom.* IsolationRandom.* LinearizableProperty.* LinearizableRandom.*
-             Transactions.TheJudgeAgrees* Witness.*
+             PositionsRandom.* Transactions.TheJudgeAgrees* Witness.*
   TESTS bounded_test.cc causal_test.cc durability_test.cc ends_test.cc histories_test.cc
         history_test.cc judge_test.cc linearizable_random_test.cc linearizable_test.cc
         load/jepsen_test.cc load/load_test.cc report/report_test.cc sequential_test.cc
         isolation/anomaly_test.cc isolation/random_test.cc isolation/test_store.cc queue_test.cc
         session_test.cc test_brute.cc test_history.cc test_random.cc test_weak.cc
         transactions_test.cc witness_test.cc quorum_test.cc isolation/weak_levels_test.cc
+        positions/check_test.cc positions/collector_test.cc positions/file_test.cc
         workload/merge_test.cc workload/workload_test.cc
   TEST_LIBS rapidcheck)
 kvorum_page(check report/report.html kReportPage)
 
 kvorum_fuzz(load_fuzz load/load_fuzz.cc check)
+kvorum_fuzz(positions_fuzz positions/positions_fuzz.cc check)

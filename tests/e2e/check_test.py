@@ -9,9 +9,10 @@ import re
 import shutil
 import subprocess
 import tempfile
+import textwrap
 import unittest
 
-from harness import run
+from harness import ROOT, run
 
 LINE = re.compile(r"^(?P<file>.+): (?P<answer>ok|violation|unknown) ops=(?P<ops>\d+)"
                   r" time=(?P<time>\d+\.\d{3})( reason=(?P<reason>\w+))?"
@@ -320,6 +321,76 @@ class BadInput(Check):
         self.assertIn("linearizable", done.stdout)
         self.assertIn("Exit code", done.stdout)
         self.assertTrue(all(len(line) <= 100 for line in done.stdout.splitlines()))
+
+
+class Positions(Check):
+    SAMPLES = ROOT / "tests/corpus/positions_fuzz"
+
+    def setUp(self):
+        super().setUp()
+        self.path = str(self.SAMPLES / "ordered")
+        self.lines = (self.SAMPLES / "ordered").read_text().splitlines(keepends=True)
+
+    def report(self, path, code=1):
+        report = json.loads(self.check("-m", "positions", "--json", path, code=code).stdout)
+        self.assertEqual(report.pop("file"), path)
+        return report
+
+    def test_the_reference_shows_the_report(self):
+        done = self.check("-m", "positions", self.path, code=1)
+        first, rest = done.stdout.split("\n", 1)
+        self.assertRegex(first, r": violation ops=4 time=")
+        self.assertIn(f"```text\n{textwrap.dedent(rest)}```",
+                      (ROOT / "docs/reference/positions.md").read_text())
+
+    def test_json_has_both_requests_and_what_was_missed(self):
+        report = self.report(self.path)
+        [example] = report["examples"]
+        self.assertEqual([example["earlier"], example["later"]],
+                         [json.loads(line) for line in self.lines[1:3]])
+        [row] = [row for row in report["rows"] if row["level"] == "bounded:200ms"]
+        self.assertEqual([row[name] for name in ("checked", "compared", "stale", "max_age_ms")],
+                         [2, 1, 1, 99])
+        self.assertEqual((report["unchecked"], report["dropped"], report["gaps"][0]["node"]),
+                         ({"unknown_outcome": 2}, 3, 3))
+
+    def test_leaderless_rules(self):
+        report = self.report(str(self.SAMPLES / "leaderless"))
+        self.assertEqual([example["rule"] for example in report["examples"]], ["quorum", "session"])
+
+    def test_ok_needs_a_comparable_pair(self):
+        good = self.write("good", "".join(line for line in self.lines if "lease" not in line))
+        done = self.check("-m", "positions", good)
+        self.assertIn("no violation in 3 requests", done.stdout)
+        self.assertIn("the audit wrote 5 records, but the file has 4", done.stdout)
+        for count in (1, 2):
+            short = self.write("short", "".join(self.lines[:count]))
+            self.assertEqual(self.report(short, code=3)["answer"], "unknown")
+        done = self.check("-m", "positions", good, self.path, short, code=1)
+        self.assertEqual([line["answer"] for line in self.answers(done)],
+                         ["ok", "violation", "unknown"])
+
+    def test_other_forms_of_the_file(self):
+        expected = self.report(self.path)
+        text = "".join(self.lines)
+        for form in (gzip.compress(text.encode()), text.replace("\n", "\r\n\r\n").encode("utf-16"),
+                     json.dumps(list(map(json.loads, self.lines)), indent=2, sort_keys=True),
+                     self.lines[0] + "".join(reversed(self.lines[1:]))):
+            self.assertEqual(self.report(self.write("form", form)), expected)
+
+    def test_bad_input(self):
+        text = "".join(self.lines)
+        for words, error in (
+                (["linearizable", self.path], "--model positions"),
+                (["positions,prefix", self.path], "cannot be combined"),
+                (["positions", "--together", self.path], "--together does not apply"),
+                (["positions", self.write("values", GOOD)], "values:1: not a file of"),
+                (["positions", self.write("empty", "")], "empty:1: not a file of"),
+                (["positions", self.write("twice", text * 2)], "twice:7: another audit"),
+                (["positions", self.write("cut", text[:-9])], "cut:6: not JSON")):
+            done = self.check("-m", *words, code=2)
+            self.assertIn(error, done.stderr)
+            self.assertEqual(done.stdout, "")
 
 
 if __name__ == "__main__":

@@ -37,6 +37,9 @@ constexpr const char* kFooter = R"(Models, strongest first:
   queue                 no job is lost, invented, delivered twice or out of order
   all                   all models, and the strongest one that holds
 
+For the files of `kvorum audit --out`:
+  positions             each request's log position satisfies its level
+
 Jepsen's workloads, one at a time:
   bank, counter, set, set-full, long-fork, mutex
 
@@ -64,6 +67,8 @@ std::string read_models(const std::string& words, CheckOptions& out) {
     begin = end + 1;
     if (standard_spelling(word) == "all") {
       out.all = true;
+    } else if (standard_spelling(word) == "positions") {
+      out.positions = true;
     } else if (standard_spelling(word) == "session") {
       const auto guarantees = check::models_of({.kind = LevelKind::kSession});
       out.models.insert(out.models.end(), guarantees.begin(), guarantees.end());
@@ -79,6 +84,9 @@ std::string read_models(const std::string& words, CheckOptions& out) {
       return fmt::format("'{}' and '{}' check different workloads", to_string(out.models.front()),
                          to_string(model));
     }
+  }
+  if (out.positions && (out.all || !out.models.empty())) {
+    return "'positions' cannot be combined with other models";
   }
   return out.all && !out.models.empty() ? "'all' cannot be combined with other models" : "";
 }
@@ -156,10 +164,18 @@ void add_check_verb(CLI::App& app, int& exit_code) {
   verb->add_flag("--together", options->together, "The files are parts of one history");
   verb->add_flag("--stats", options->stats,
                  "Print reads per key, the share of unknown outcomes, the concurrency");
-  verb->callback([words, options, &exit_code] {
+  verb->callback([verb, words, options, &exit_code] {
     if (const auto wrong = read_words(*words, *options); !wrong.empty()) {
       exit_code = complain(kBadInput, wrong);
       return;
+    }
+    for (const auto* flag : {"--budget", "--memory", "--html", "--initial", "--clock-error",
+                             "--together", "--stats"}) {
+      if (options->positions && verb->count(flag) > 0) {
+        exit_code =
+            complain(kBadInput, fmt::format("{} does not apply to --model positions", flag));
+        return;
+      }
     }
     options->repeated = repeated(*words, *options);
     for (auto& file : options->files) {

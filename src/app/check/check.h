@@ -12,7 +12,8 @@ namespace kvorum::app {
 
 struct CheckOptions {
   std::vector<check::Model> models;
-  bool all = false;  // every model, instead of `models`
+  bool all = false;        // every model, instead of `models`
+  bool positions = false;  // the files are audits; instead of `models`
   std::vector<std::string> files;
   bool together = false;
   std::chrono::nanoseconds budget = std::chrono::seconds(60);

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <optional>
 #include <set>
+#include <sstream>
 
 #include "app/check/check.h"
 #include "app/check/run_logs.h"
@@ -16,6 +17,8 @@
 #include "base/units.h"
 #include "check/initial.h"
 #include "check/judge.h"
+#include "check/positions/file.h"
+#include "check/positions/report.h"
 #include "check/report/report.h"
 #include "check/stats.h"
 #include "lab/json_writer.h"
@@ -252,9 +255,45 @@ int check_files(const CheckOptions& options, const std::vector<std::string>& fil
   return Judgement(options, *history, quoted_files).run();
 }
 
+int check_audit_file(const std::string& file, bool json) {
+  std::optional<ProgressLine> progress;
+  if (file != "-") {
+    progress.emplace("checking " + printable(file));
+  }
+  const auto history = check::positions::load_history(file);
+  if (!history) {
+    progress.reset();
+    return complain(kBadInput, history.error().detail);
+  }
+  const auto begin = Clock::now();
+  const auto findings = check::positions::check(*history);
+  const std::chrono::duration<double> time = Clock::now() - begin;
+  progress.reset();
+  if (json) {
+    print(report_json(*history, findings, file) + '\n');
+  } else {
+    print(fmt::format("{}: {} ops={} time={:.3f}{}\n", printable(file), to_string(findings.answer),
+                      history->requests.size(), time.count(),
+                      findings.answer == check::Answer::kUnknown ? " reason=unsupported" : ""));
+    std::istringstream report(report_text(*history, findings));
+    for (std::string line; std::getline(report, line);) {
+      print(line.empty() ? "\n" : fmt::format("  {}\n", line));
+    }
+  }
+  std::fflush(stdout);
+  return code_of(findings.answer);
+}
+
 }  // namespace
 
 int run_check(const CheckOptions& options) {
+  int code = kOk;
+  if (options.positions) {
+    for (const auto& file : options.files) {
+      code = worse(code, check_audit_file(file, options.json));
+    }
+    return code;
+  }
   if (options.together) {
     std::string all;
     for (const auto& file : options.quoted_files) {
@@ -262,7 +301,6 @@ int run_check(const CheckOptions& options) {
     }
     return check_files(options, options.files, all);
   }
-  int code = kOk;
   std::set<std::vector<std::string>> runs;
   for (std::size_t i = 0; i < options.files.size(); ++i) {
     auto files = logs_of_same_run(options.files[i]);

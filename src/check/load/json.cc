@@ -79,6 +79,15 @@ bool is_jepsen_json(const Source& source) {
   return !ours && (!root["process"].get(ignored) || !root["type"].get(ignored));
 }
 
+bool is_audit_file(const Source& source) {
+  const auto item = JsonItems(source).next();
+  dom::parser parser;
+  std::string_view format;
+  return item && *item &&
+         !parser.parse((*item)->text.data(), (*item)->text.size(), false)["format"].get(format) &&
+         format == kAuditFormat;
+}
+
 Result<void> read_jepsen_json(const Source& source, const std::string& prefix, History& history) {
   JepsenEvents events(source, prefix, history);
   JsonItems items(source);

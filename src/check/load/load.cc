@@ -12,7 +12,14 @@ namespace {
 
 using Reader = Result<void> (*)(const Source&, const std::string&, History&);
 
+Result<void> reject_audit_file(const Source& source, const std::string&, History&) {
+  return source.error(1, "an audit records no values; check it with --model positions");
+}
+
 Reader json_reader(const Source& source) {
+  if (is_audit_file(source)) {
+    return reject_audit_file;
+  }
   return is_jepsen_json(source) ? read_jepsen_json : read_lines;
 }
 

@@ -1,4 +1,4 @@
-// What the readers of the single file formats share. Private to load*.cc.
+// What the readers of the single file formats share. Private to check/.
 #pragma once
 
 #include <cstddef>
@@ -58,6 +58,9 @@ Result<void> read_csv(const Source& source, const std::string& prefix, History& 
 
 // Whether JSON holds Jepsen's events, by its first object.
 bool is_jepsen_json(const Source& source);
+// Whether JSON is the file of an audit, by its first object.
+inline constexpr std::string_view kAuditFormat = "kvorum-audit";
+bool is_audit_file(const Source& source);
 // Whether it is Jepsen's log, or the history.txt that it writes: an event a line.
 bool is_jepsen_log(const Source& source);
 

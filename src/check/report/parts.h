@@ -1,4 +1,4 @@
-// What the reports share. Private to report*.cc.
+// What the reports share. Private to check/.
 #pragma once
 
 #include <cstddef>

@@ -1,0 +1,134 @@
+#include "check/positions/collector.h"
+
+#include <algorithm>
+#include <limits>
+
+#include "base/units.h"
+#include "model/keyspace.h"
+
+namespace kvorum::check::positions {
+namespace {
+
+// A request that blocked for more polls is taken to have begun with its recording.
+constexpr std::size_t kPollsKept = 1 << 16;
+// Few enough that the clocks hardly drift meanwhile.
+constexpr std::size_t kPollsForOffset = 100;
+
+constexpr std::chrono::microseconds kMicrosecond{1};
+
+Duration node_time(std::uint64_t us) {
+  const auto limited = std::min<std::uint64_t>(us, kMaxDuration / kMicrosecond);
+  return static_cast<std::int64_t>(limited) * kMicrosecond;
+}
+
+std::uint32_t slack_us(Duration slack) {
+  return static_cast<std::uint32_t>(
+      std::min<std::int64_t>(slack / kMicrosecond, std::numeric_limits<std::uint32_t>::max()));
+}
+
+Group group_for(const AuditRequest& record) {
+  Group group{record.keyspace, record.prefix, record.is_write, record.level};
+  if (record.is_leaderless) {
+    group.quorum = record.quorum;
+    group.replicas = record.replicas;
+    if (record.level.kind != LevelKind::kQuorum) {
+      group.level = {.kind = record.level.kind};  // its name has no counts
+    }
+  }
+  return group;
+}
+
+bool is_plausible(const AuditRequest& record, std::uint64_t poll) {
+  const bool has_replicas = record.replicas > 0 && record.replicas <= Keyspace::kMaxReplicas &&
+                            record.quorum <= record.replicas;
+  return record.after_poll < poll && record.began <= record.ended &&
+         (!record.is_leaderless || (has_replicas && record.key != 0));
+}
+
+}  // namespace
+
+Result<void> Collector::add(const AuditBatch& batch, Duration sent, Duration received) {
+  if (auto valid = validate(batch); !valid) {
+    return valid;
+  }
+  if (!recording_) {
+    recording_ = history_->recordings.add({batch.node, history_->recordings.size()});
+  }
+  const auto round_trip = received - sent;
+  polls_.push_back({batch.poll, sent, round_trip, sent + round_trip / 2 - node_time(batch.at_us)});
+  if (polls_.size() > kPollsKept) {
+    polls_.pop_front();
+  }
+  const auto offset = clock_offset();
+  for (const auto& record : batch.requests) {
+    add_request(record, received, offset);
+  }
+  for (const auto& change : batch.changes) {
+    const auto partition = history_->partitions.add({change.epoch, change.partition});
+    history_->changes.insert({partition, change.key, change.index.value()});
+  }
+  add_counts(batch.counts);
+  return {};
+}
+
+Result<void> Collector::validate(const AuditBatch& batch) const {
+  if (recording_ && (history_->recordings[*recording_].node != batch.node ||
+                     batch.poll <= polls_.back().number)) {
+    return fail(ErrorCode::kGeneric, "the audit records belong to another recording");
+  }
+  for (const auto& record : batch.requests) {
+    if (!is_plausible(record, batch.poll)) {
+      return fail(ErrorCode::kGeneric, "an audit record is inconsistent");
+    }
+  }
+  return {};
+}
+
+Duration Collector::sent_no_later_than(std::uint64_t poll) const {
+  const auto next = std::ranges::upper_bound(polls_, poll, {}, &Poll::number);
+  return next == polls_.begin() ? started_ : std::prev(next)->sent;
+}
+
+// The quickest recent poll has the smallest error, and among equals the latest has the least drift.
+Duration Collector::clock_offset() const {
+  const auto recent = static_cast<std::ptrdiff_t>(std::min(polls_.size(), kPollsForOffset));
+  return std::ranges::min_element(polls_.rbegin(), polls_.rbegin() + recent, {}, &Poll::round_trip)
+      ->clock_offset;
+}
+
+void Collector::add_request(const AuditRequest& record, Duration received, Duration offset) {
+  const auto start = sent_no_later_than(record.after_poll);
+  const auto likely_start = std::clamp(node_time(record.began_us) + offset, start, received);
+  const auto likely_end = std::clamp(node_time(record.ended_us) + offset, likely_start, received);
+  const bool has_tiebreak = record.is_write && !record.is_leaderless;
+  history_->requests.push_back({
+      .start = start,
+      .end = received,
+      .start_event = record.began,
+      .end_event = record.ended,
+      .session = record.session,
+      .key = record.key,
+      .position = record.position,
+      .tiebreak = has_tiebreak ? static_cast<std::uint32_t>(record.tiebreak) : 0,
+      .partition = history_->partitions.add({record.epoch, record.partition, record.is_leaderless}),
+      .recording = *recording_,
+      .group = history_->groups.add(group_for(record)),
+      .start_slack_us = slack_us(likely_start - start),
+      .end_slack_us = slack_us(received - likely_end),
+  });
+}
+
+void Collector::add_counts(const AuditCounts& totals) {
+  auto& coverage = history_->coverage;
+  coverage.seen += totals.seen - counts_.seen;
+  coverage.dropped += totals.dropped - counts_.dropped;
+  coverage.dropped_changes += totals.dropped_changes - counts_.dropped_changes;
+  for (std::size_t reason = 0; reason < kUncheckedReasons; ++reason) {
+    if (const auto added = totals.unchecked[reason] - counts_.unchecked[reason]; added > 0) {
+      coverage.unchecked[to_string(static_cast<Unchecked>(reason))] += added;
+    }
+  }
+  counts_ = totals;
+}
+
+}  // namespace kvorum::check::positions

@@ -1,0 +1,193 @@
+// Reads audit files.
+#include <fmt/format.h>
+
+#include "base/utf8.h"
+#include "check/load/parts.h"
+#include "check/positions/fields.h"
+#include "check/positions/file.h"
+#include "check/positions/json.h"
+#include "model/keyspace.h"
+
+namespace kvorum::check::positions {
+namespace {
+
+class FileReader {
+ public:
+  explicit FileReader(const Source& source) : source_(source) {}
+
+  Result<History> run() && {
+    if (!is_audit_file(source_)) {
+      return source_.error(1,
+                           "not a file of `kvorum audit --out`: the first line is not its header");
+    }
+    JsonItems items(source_);
+    simdjson::dom::parser parser;
+    auto item = items.next();
+    for (; item && *item; item = items.next()) {
+      const auto [text, line] = **item;
+      Fields::Element object;
+      if (const auto error = parser.parse(text.data(), text.size(), false).get(object)) {
+        return source_.error(line, "not JSON: {}", simdjson::error_message(error));
+      }
+      read_line(Fields(object, problem_));
+      if (!problem_.empty()) {
+        return source_.error(line, "{}", problem_);
+      }
+    }
+    if (!item) {
+      return tl::unexpected(item.error());
+    }
+    if (announced_ && *announced_ != history_.records()) {
+      history_.coverage.notes.push_back(fmt::format(
+          "the audit wrote {} records, but the file has {}", *announced_, history_.records()));
+    }
+    return std::move(history_);
+  }
+
+ private:
+  void read_line(const Fields& fields) {
+    if (!std::exchange(has_header_, true)) {
+      read_header(fields);
+      return;
+    }
+    if (fields.has("format")) {
+      problem_ = "another audit begins here; each needs its own file, because their clocks differ";
+      return;
+    }
+    fields.require({"op", "partition", "position"});
+    const auto op = fields.text("op");
+    if (op == "change") {
+      fields.require({"key"});
+      history_.changes.insert(
+          {read_partition(fields, false), fields.hash("key"), fields.position().first});
+    } else if (op == "read" || op == "write") {
+      read_request(fields, read_group(fields, op == "write"));
+    } else {
+      fields.reject("op", "read, write or change");
+    }
+  }
+
+  void read_header(const Fields& fields) {
+    if (fields.number<std::uint32_t>("version") != kFileVersion) {
+      fields.reject("version", fmt::format("{}; a later one needs a newer kvorum", kFileVersion));
+    }
+    if (fields.has("records")) {
+      announced_ = fields.number<std::uint64_t>("records");
+    }
+    auto& coverage = history_.coverage;
+    coverage.duration = Duration(fields.number("duration_ns", kMaxTime));
+    coverage.sample = std::max<std::uint64_t>(fields.number<std::uint64_t>("sample"), 1);
+    coverage.prefix = from_utf8(fields.text("prefix"));
+    coverage.seen = fields.number<std::uint64_t>("seen");
+    coverage.dropped = fields.number<std::uint64_t>("dropped");
+    coverage.dropped_changes = fields.number<std::uint64_t>("dropped_changes");
+    if (const auto object = fields.find("unchecked")) {
+      const Fields reasons(*object, problem_);
+      for (const auto& member : reasons.members()) {
+        coverage.unchecked[from_utf8(member.first)] = reasons.number<std::uint64_t>(member.first);
+      }
+    }
+    for (const auto& object : fields.list("gaps")) {
+      const Fields gap(object, problem_);
+      coverage.gaps.push_back(
+          {NodeId(gap.number<NodeId::rep>("node")), Duration(gap.number("start_ns", kMaxTime)),
+           Duration(gap.number("end_ns", kMaxTime)), from_utf8(gap.text("reason"))});
+    }
+    for (const auto& item : fields.list("notes")) {
+      std::string_view note;
+      if (item.get(note)) {
+        fields.reject("notes", "an array of strings");
+      }
+      coverage.notes.push_back(from_utf8(note));
+    }
+  }
+
+  std::uint32_t read_partition(const Fields& fields, bool is_leaderless) {
+    return history_.partitions.add({fields.hash("epoch"),
+                                    PartitionId(fields.number<PartitionId::rep>("partition")),
+                                    is_leaderless});
+  }
+
+  static Group read_group(const Fields& fields, bool is_write) {
+    fields.require({"level"});
+    const auto level = parse_level(fields.text("level"));
+    if (!level) {
+      fields.reject("level", "a consistency level");
+    }
+    Group group{from_utf8(fields.text("keyspace")), from_utf8(fields.text("prefix")), is_write,
+                level.value_or(Level())};
+    if (fields.has("quorum")) {
+      fields.require({"replicas"});
+    }
+    group.replicas = fields.number("replicas", Keyspace::kMaxReplicas);
+    group.quorum = fields.number("quorum", group.replicas);
+    return group;
+  }
+
+  static std::pair<std::uint64_t, std::uint64_t> read_interval(const Fields& fields,
+                                                               std::string_view name) {
+    fields.require({name});
+    const auto interval = fields.pair(name, kMaxTime);
+    if (interval.first > interval.second) {
+      fields.reject(name, "a start and an end that is not before it");
+    }
+    return interval;
+  }
+
+  void read_request(const Fields& fields, const Group& group) {
+    fields.require({"node"});
+    const auto [start, end] = read_interval(fields, "time_ns");
+    const auto [start_event, end_event] = read_interval(fields, "events");
+    const auto [start_slack, end_slack] = fields.pair("slack_us", UINT32_MAX);
+    const auto [position, tiebreak] = fields.position();
+    const auto key = fields.hash("key");
+    if (start_slack + end_slack > (end - start) / 1000) {
+      fields.reject("slack_us", "no more in total than the length of 'time_ns'");
+    }
+    if (group.is_leaderless() && key == 0) {
+      fields.reject("key", "set in a leaderless request");
+    }
+    history_.requests.push_back({
+        .start = Duration(start),
+        .end = Duration(end),
+        .start_event = start_event,
+        .end_event = end_event,
+        .session = fields.number<std::uint64_t>("session"),
+        .key = key,
+        .position = position,
+        .tiebreak = group.is_write && !group.is_leaderless() ? tiebreak : 0,
+        .partition = read_partition(fields, group.is_leaderless()),
+        .recording = history_.recordings.add({NodeId(fields.number<NodeId::rep>("node")),
+                                              fields.number<std::uint32_t>("recording")}),
+        .group = history_.groups.add(group),
+        .start_slack_us = static_cast<std::uint32_t>(start_slack),
+        .end_slack_us = static_cast<std::uint32_t>(end_slack),
+    });
+  }
+
+  const Source& source_;
+  History history_;
+  std::string problem_;
+  bool has_header_ = false;
+  std::optional<std::uint64_t> announced_;
+};
+
+Result<History> read_history(const Result<PaddedText>& text, const std::string& name) {
+  if (!text) {
+    return tl::unexpected(text.error());
+  }
+  const Source source{text->view(), name};
+  return FileReader(source).run();
+}
+
+}  // namespace
+
+Result<History> load_history(const std::string& path) {
+  return read_history(read_file(path), path);
+}
+
+Result<History> parse_history(std::string_view bytes, const std::string& name) {
+  return read_history(padded(bytes, name), name);
+}
+
+}  // namespace kvorum::check::positions

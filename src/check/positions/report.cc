@@ -1,0 +1,252 @@
+#include "check/positions/report.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <numeric>
+#include <set>
+
+#include "base/shown_text.h"
+#include "check/positions/json.h"
+#include "check/report/parts.h"
+
+namespace kvorum::check::positions {
+namespace {
+
+constexpr std::size_t kMaxRows = 40;
+constexpr std::size_t kMaxGaps = 20;
+constexpr std::size_t kMaxExamples = 5;
+
+struct RuleText {
+  std::string_view name;
+  std::string_view earlier;  // describes the earlier request
+};
+
+RuleText rule_text(Rule rule) {
+  constexpr std::array<RuleText, 4> kTexts{{
+      {"real_time", "that ended before it began"},
+      {"bounded", "that ended longer ago than the bound"},
+      {"session", "that came earlier in its session"},
+      {"quorum", "that an overlapping quorum had acknowledged"},
+  }};
+  return kTexts[static_cast<std::size_t>(rule)];
+}
+
+double in_seconds(Duration time) { return std::chrono::duration<double>(time).count(); }
+double in_ms(Duration time) { return std::chrono::duration<double, std::milli>(time).count(); }
+const char* op_name(const Group& group) { return group.is_write ? "write" : "read"; }
+
+std::string counted(std::uint64_t count, std::string_view noun) {
+  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+std::string prefix_text(const Group& group) {
+  return group.prefix.empty() ? "(none)" : kvorum::shown(group.prefix);
+}
+
+std::string level_text(const Group& group) {
+  const auto name = to_string(group.level);
+  return group.quorum == 0 ? name
+                           : fmt::format("{} ({} of {})", name, group.quorum, group.replicas);
+}
+
+Coverage coverage_of(const History& history, const Findings& findings) {
+  auto coverage = history.coverage;
+  if (findings.unwitnessed > 0) {
+    coverage.unchecked["no_witness"] += findings.unwitnessed;
+  }
+  return coverage;
+}
+
+// In alphabetical order. Beyond the limit, those with violations, stale reads or many requests.
+std::vector<std::uint32_t> listed_groups(const History& history, const Findings& findings,
+                                         std::size_t limit) {
+  std::vector<std::uint32_t> groups(history.groups.size());
+  std::iota(groups.begin(), groups.end(), 0U);
+  std::ranges::stable_sort(groups, std::greater(), [&](std::uint32_t group) {
+    const auto& tally = findings.groups[group];
+    return std::tuple(tally.violations, tally.stale, tally.checked);
+  });
+  groups.resize(std::min(groups.size(), limit));
+  std::sort(groups.begin(), groups.end(),
+            [&](auto a, auto b) { return history.groups[a] < history.groups[b]; });
+  return groups;
+}
+
+// The first violation of each group and rule.
+std::vector<Violation> examples_of(const History& history, const Findings& findings) {
+  std::vector<Violation> examples;
+  std::set<std::pair<std::uint32_t, Rule>> kinds;
+  for (const auto& violation : findings.violations) {
+    if (examples.size() < kMaxExamples &&
+        kinds.emplace(history.requests[violation.later].group, violation.rule).second) {
+      examples.push_back(violation);
+    }
+  }
+  return examples;
+}
+
+std::string summary(const Findings& findings) {
+  const auto& total = findings.total;
+  const auto requests = counted(total.checked, "request");
+  if (findings.answer != Answer::kUnknown) {
+    return fmt::format(
+        "{} in {}", total.violations == 0 ? "no violation" : counted(total.violations, "violation"),
+        requests);
+  }
+  return total.checked == 0
+             ? "no request that can be checked was recorded"
+             : fmt::format("{} recorded, but no level promises an order between two of them",
+                           requests);
+}
+
+using TableRow = std::array<std::string, 9>;
+
+TableRow table_row(const Group& group, const Tally& tally) {
+  std::string stale = group.is_write ? "-" : "0";
+  std::string age = "-";
+  if (tally.stale > 0) {
+    const auto share = static_cast<double>(tally.stale) / static_cast<double>(tally.checked);
+    stale = fmt::format("{} ({:.1f}%)", tally.stale, 100 * share);
+    age = fmt::format("{:.1f} ms", in_ms(tally.max_age));
+  }
+  return {kvorum::shown(group.keyspace),
+          prefix_text(group),
+          op_name(group),
+          level_text(group),
+          fmt::to_string(tally.checked),
+          fmt::to_string(tally.compared),
+          fmt::to_string(tally.violations),
+          stale,
+          age};
+}
+
+std::string table_text(const History& history, const Findings& findings) {
+  constexpr std::size_t kLeftAligned = 4;
+  std::vector<TableRow> rows{{"keyspace", "prefix", "op", "level", "checked", "compared",
+                              "violations", "stale", "max age"}};
+  for (const auto group : listed_groups(history, findings, kMaxRows)) {
+    rows.push_back(table_row(history.groups[group], findings.groups[group]));
+  }
+  std::array<std::size_t, std::tuple_size_v<TableRow>> widths{};
+  for (const auto& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      widths[i] = std::max(widths[i], columns(row[i]));
+    }
+  }
+  std::string out;
+  for (const auto& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      const std::string padding(widths[i] - columns(row[i]), ' ');
+      out += i < kLeftAligned ? row[i] + padding : padding + row[i];
+      out += i + 1 < row.size() ? "  " : "\n";
+    }
+  }
+  if (history.groups.size() > kMaxRows) {
+    out += fmt::format("and {}; --json has all\n",
+                       counted(history.groups.size() - kMaxRows, "more row"));
+  }
+  return out + "Stale reads and their ages are estimates.\n";
+}
+
+std::string request_text(const History& history, std::string_view label, std::uint32_t id) {
+  const auto& request = history.requests[id];
+  const auto& group = history.group_of(id);
+  return fmt::format(
+      "  {:<9}{} at {}, keyspace {}, prefix {}, key hash {:x}\n"
+      "           position {} of partition {}, node {}, session {}, "
+      "within {:.3f}..{:.3f} s, events {}..{}\n",
+      label, op_name(group), level_text(group), kvorum::shown(group.keyspace), prefix_text(group),
+      request.key, position_text(request), history.partitions[request.partition].id.value(),
+      history.recordings[request.recording].node.value(), request.session,
+      in_seconds(request.start), in_seconds(request.end), request.start_event, request.end_event);
+}
+
+std::string coverage_text(const Coverage& coverage) {
+  auto out = fmt::format(
+      "recorded: {}{} for {:.1f} s, out of {}\n",
+      coverage.sample == 1 ? "all keys" : fmt::format("1 in {} keys", coverage.sample),
+      coverage.prefix.empty() ? ""
+                              : fmt::format(" with the prefix {}", kvorum::shown(coverage.prefix)),
+      in_seconds(coverage.duration), counted(coverage.seen, "request"));
+  for (const auto& [reason, count] : coverage.unchecked) {
+    out += fmt::format("unchecked: {} ({})\n", counted(count, "request"), printable(reason));
+  }
+  if (coverage.dropped > 0 || coverage.dropped_changes > 0) {
+    out += fmt::format("dropped: {} and {}, because a node's buffer was full; sample fewer keys\n",
+                       counted(coverage.dropped, "request"),
+                       counted(coverage.dropped_changes, "key change"));
+  }
+  for (std::size_t i = 0; i < std::min(coverage.gaps.size(), kMaxGaps); ++i) {
+    const auto& gap = coverage.gaps[i];
+    out += fmt::format("not recorded: node {} from {:.1f} s to {:.1f} s: {}\n", gap.node.value(),
+                       in_seconds(gap.start), in_seconds(gap.end), printable(gap.reason));
+  }
+  if (coverage.gaps.size() > kMaxGaps) {
+    out += fmt::format("not recorded: {}; --json has all\n",
+                       counted(coverage.gaps.size() - kMaxGaps, "more gap"));
+  }
+  for (const auto& note : coverage.notes) {
+    out += fmt::format("note: {}\n", printable(note));
+  }
+  return out;
+}
+
+std::string tally_members(const Tally& tally) {
+  return fmt::format(R"("checked":{},"compared":{},"violations":{},"stale":{},"max_age_ms":{:.3f})",
+                     tally.checked, tally.compared, tally.violations, tally.stale,
+                     in_ms(tally.max_age));
+}
+
+}  // namespace
+
+std::string describe(const History& history, const Violation& violation) {
+  const auto& earlier = history.requests[violation.earlier];
+  const auto& later = history.requests[violation.later];
+  const auto& group = history.groups[later.group];
+  return fmt::format(
+      "A {} {} on node {} was at position {}, behind a {} at {} on node {} {}.",
+      to_string(group.level), op_name(group), history.recordings[later.recording].node.value(),
+      position_text(later), op_name(history.groups[earlier.group]), position_text(earlier),
+      history.recordings[earlier.recording].node.value(), rule_text(violation.rule).earlier);
+}
+
+std::string report_text(const History& history, const Findings& findings) {
+  auto out = fmt::format("{}{}\n\n", findings.answer == Answer::kUnknown ? "unknown: " : "",
+                         summary(findings));
+  if (!history.requests.empty()) {
+    out += table_text(history, findings) + '\n';
+  }
+  for (const auto& example : examples_of(history, findings)) {
+    out += fmt::format("{}\n{}{}\n", describe(history, example),
+                       request_text(history, "earlier", example.earlier),
+                       request_text(history, "later", example.later));
+  }
+  return out + coverage_text(coverage_of(history, findings));
+}
+
+std::string report_json(const History& history, const Findings& findings, std::string_view file) {
+  const auto groups = listed_groups(history, findings, history.groups.size());
+  const auto rows = joined(groups, [&](std::uint32_t number) {
+    const auto& group = history.groups[number];
+    return fmt::format(R"({{{},"leaderless":{},{}}})", json_members(group), group.is_leaderless(),
+                       tally_members(findings.groups[number]));
+  });
+  const auto examples = joined(examples_of(history, findings), [&](const Violation& example) {
+    return fmt::format(R"({{"rule":"{}","sentence":{},"earlier":{{{}}},"later":{{{}}}}})",
+                       rule_text(example.rule).name, json_string(describe(history, example)),
+                       json_members(history, history.requests[example.earlier]),
+                       json_members(history, history.requests[example.later]));
+  });
+  return fmt::format(R"({{{}"model":"positions","answer":"{}",{}"detail":{},"ops":{},{},{},)"
+                     R"("rows":[{}],"examples":[{}]}})",
+                     file.empty() ? "" : fmt::format(R"("file":{},)", json_string(file)),
+                     to_string(findings.answer),
+                     findings.answer == Answer::kUnknown ? R"("reason":"unsupported",)" : "",
+                     json_string(summary(findings)), history.requests.size(),
+                     tally_members(findings.total), json_members(coverage_of(history, findings)),
+                     rows, examples);
+}
+
+}  // namespace kvorum::check::positions
