@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Instructions per request, counted with callgrind on a three-node cluster.
 
-usage: instructions.py [--against BIN] [--only TEXT] [--pipeline N] [--profiles DIR]
+usage: instructions.py [--against BIN | --audit [N]] [--only TEXT] [--pipeline N] [--profiles DIR]
   --against   also count another build, and print this build's count divided by that one's
+  --audit     count while an audit samples one of N keys, and divide by the count without one. The
+              default, 256, gives 2,000 records a second at half a million requests a second
   --only      run only the loads whose name contains TEXT
   --pipeline  pipeline depth of each of the 50 connections, 1 to 64 (16)
   --profiles  keep the leader's profile of each load there, for callgrind_annotate
@@ -39,6 +41,7 @@ ROUNDS = 5
 REQUESTS = 3200  # per round
 SETTLE_SECONDS = 0.2  # for followers to apply the last batch
 IDLE_SECONDS = 0.5
+AUDIT_SAMPLE = 256
 TIMEOUT_SECONDS = 180
 # Long timeouts, because callgrind slows a node down about fifty times.
 CONFIG = """cluster = "1257c0de"
@@ -142,6 +145,7 @@ class CountedNode:
 class CountedCluster:
     def __init__(self, binary: str, depth: int, cleanup: contextlib.ExitStack) -> None:
         self.depth = depth
+        self.auditors: list[Any] = []
         self.base = free_base_port()
         folder = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="instructions-"))
         with open(os.path.join(folder, "cluster.toml"), "w", encoding="utf-8") as file:
@@ -215,6 +219,11 @@ class CountedCluster:
         numbers = random.Random(1).choices(range(KEYS), k=REQUESTS)
         return [encode(*load.request(number, sha)) for number in numbers]
 
+    def start_audit(self, one_in: int, cleanup: contextlib.ExitStack) -> None:
+        self.auditors = [cleanup.enter_context(self.connect(node)) for node in NODES]
+        for auditor in self.auditors:
+            auditor.ask("KV.AUDIT", "START", 1, one_in)
+
     def start_counting(self) -> None:
         for node in self.nodes.values():
             node.control("instrumentation", "on")
@@ -229,6 +238,8 @@ class CountedCluster:
 
     def run_round(self, requests: list[bytes]) -> Count:
         self.send(requests, self.depth)
+        for auditor in self.auditors:  # at full speed, the tool polls about once in a round
+            auditor.ask("KV.AUDIT", "READ")
         time.sleep(SETTLE_SECONDS)
         counts = {number: node.busy_count() / len(requests) for number, node in self.nodes.items()}
         return Count(counts.pop(self.leader), statistics.mean(counts.values()))
@@ -244,11 +255,13 @@ class CountedCluster:
 
 
 def count_all(binary: str, loads: list[Load], options: argparse.Namespace,
-              label: str) -> dict[str, Count]:
+              label: str, audit: Optional[int] = None) -> dict[str, Count]:
     counts = {}
     with contextlib.ExitStack() as cleanup:
         cluster = CountedCluster(binary, options.pipeline, cleanup)
         prepared = [(load, cluster.prepare(load)) for load in loads]
+        if audit is not None:
+            cluster.start_audit(audit, cleanup)
         cluster.start_counting()
         for load, requests in prepared:
             if requests is None:
@@ -272,26 +285,31 @@ def cells(load: Load, ours: Optional[Count], theirs: Optional[Count], compare: b
         row.append(f"{one:,.0f}" if one else "-")
         if compare:
             row.append(f"{other:,.0f}" if other else "-")
-            row.append(f"{one / other:.2f}" if one and other else "-")
+            row.append(f"{one / other:.3f}" if one and other else "-")
     return row
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("--against")
+    baseline = parser.add_mutually_exclusive_group()
+    baseline.add_argument("--against")
+    baseline.add_argument("--audit", type=int, nargs="?", const=AUDIT_SAMPLE, metavar="N")
     parser.add_argument("--only", default="")
     parser.add_argument("--pipeline", type=int, choices=range(1, 65), default=16, metavar="N")
     parser.add_argument("--profiles")
     options = parser.parse_args()
+    if options.audit is not None and options.audit < 1:
+        parser.error("--audit needs a positive number")
     loads = [load for load in LOADS if options.only.lower() in load.name.lower()]
     if not loads:
         sys.exit(f"instructions.py: no load's name contains '{options.only}'")
     for program in filter(None, ("valgrind", "vgdb", "taskset", BINARY, options.against)):
         if not shutil.which(program):
             sys.exit(f"instructions.py: {program} is not an executable program")
-    ours = count_all(BINARY, loads, options, "this")
-    theirs = count_all(options.against, loads, options, "other") if options.against else {}
-    comparison = ["other", "ratio"] if options.against else []
+    ours = count_all(BINARY, loads, options, "this", options.audit)
+    other = BINARY if options.audit else options.against
+    theirs = count_all(other, loads, options, "other") if other else {}
+    comparison = ["no audit" if options.audit else "other", "ratio"] if other else []
     rows = [["instructions per request", "leader", *comparison, "follower", *comparison]]
     rows += [[load.name, *cells(load, ours.get(load.name), theirs.get(load.name), bool(comparison))]
              for load in loads]

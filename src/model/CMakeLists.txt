@@ -8,4 +8,4 @@ kvorum_library(model
           status/health_text.cc status/node_problems.cc status/phrases.cc
   DEPS base
   TESTS fault_test.cc model_test.cc peer_ranking_test.cc node_zones_test.cc policy_test.cc
-          status/health_test.cc status/status_test.cc)
+          status/health_test.cc status/status_test.cc audit_record_test.cc)

@@ -68,10 +68,9 @@ struct AuditFieldReader {
 }  // namespace
 
 const char* to_string(Unchecked reason) {
-  constexpr std::array kNames{"failed",      "unknown_outcome", "several_partitions",
-                              "no_position", "conflict_rule",   "several_keys",
-                              "miss",        "stand_in",        "refilling",
-                              "clock_reset", "not_durable"};
+  constexpr std::array kNames{"failed",   "unknown_outcome", "several_partitions", "no_position",
+                              "recovery", "conflict_rule",   "several_keys",       "miss",
+                              "stand_in", "refilling"};
   static_assert(kNames.size() == kUncheckedReasons);
   return kNames[static_cast<std::size_t>(reason)];
 }

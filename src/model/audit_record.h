@@ -36,8 +36,8 @@ struct AuditRequest {
   Level level = {};         // the effective one
   std::uint64_t epoch = 0;  // positions of different epochs are not comparable
   PartitionId partition = {};
-  // Ordered: the log index, and a write's place in that entry. Leaderless: the timestamp and the
-  // node of the key's winning write.
+  // Ordered: the log index, and a write's place in that entry. Leaderless: LwwPosition::stamp, and
+  // 0.
   std::uint64_t position = 0;
   std::uint64_t tiebreak = 0;
   // Leaderless only: W of a write or R of a read, and N.
@@ -51,7 +51,7 @@ struct AuditRequest {
   friend bool operator==(const AuditRequest&, const AuditRequest&) = default;
 };
 
-// A change of a sampled key in an ordered partition. Every replica reports it.
+// A change of a sampled key in an ordered partition. Its leader reports it.
 struct AuditChange {
   std::uint64_t epoch = 0;
   PartitionId partition = {};
@@ -68,16 +68,15 @@ enum class Unchecked : std::uint8_t {
   kUnknownOutcome,
   kSeveralPartitions,
   kNoPosition,
+  kRecovery,
   // Leaderless keyspaces:
   kConflictRule,
   kSeveralKeys,
   kMiss,
   kStandIn,
   kRefilling,
-  kClockReset,
-  kNotDurable,
 };
-inline constexpr std::size_t kUncheckedReasons = 11;
+inline constexpr std::size_t kUncheckedReasons = 10;
 // A name in snake case, such as "unknown_outcome".
 const char* to_string(Unchecked reason);
 

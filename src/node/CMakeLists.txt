@@ -10,6 +10,7 @@ kvorum_library(node
           auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
           auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc
           auth/users_change.cc
+          audit/module.cc audit/position.cc audit/recorder.cc audit/recording.cc
           blocking/commands.cc blocking/leader_link.cc blocking/messages.cc
           blocking/module.cc blocking/request.cc blocking/scheduler.cc blocking/wait_queue.cc
           blocking/stream_command.cc blocking/stream_readers.cc blocking/waiters.cc
@@ -189,7 +190,7 @@ kvorum_library(node
         tests/waiting_requests_test.cc
         tests/moving_slots_test.cc
         tests/cluster_port_test.cc tests/lanes_test.cc tests/placement_test.cc
-        tests/slot_keys_test.cc
+        tests/slot_keys_test.cc tests/audit_test.cc
         tests/placed_features_test.cc)
 
 kvorum_fuzz(lane_fuzz tests/lane_fuzz.cc node)

@@ -11,6 +11,7 @@
 #include "model/forward.h"
 #include "model/query.h"
 #include "node/advisor/module.h"
+#include "node/audit/module.h"
 #include "node/auth/module.h"
 #include "node/backup/module.h"
 #include "node/blocking/module.h"
@@ -151,6 +152,9 @@ class Replica final : public Node {
   ForwardingModule forwarding_{{runtime_, sessions_, pipeline_, disk_, memory_, partitions_,
                                 cluster_, auth_.authorizer, ordered_.groups, eviction_.access}};
   DispatchModule dispatch_;
+  AuditModule audit_{{runtime_, sessions_, partitions_, cluster_, members_, dispatch_.dispatcher},
+                     handlers_,
+                     ordered_.partition_deps.observers};
   StalenessModule staleness_;
   StatsModule stats_;
   FailoverModule failover_;

@@ -23,6 +23,7 @@ void Replica::disconnect(ConnId conn) {
     sessions_.close(*session);
     failover_.on_disconnect(conn);
     backup_.on_disconnect(conn);
+    audit_.on_disconnect(conn);
   }
 }
 

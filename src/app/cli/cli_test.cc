@@ -103,7 +103,7 @@ TEST(Complete, OffersCommandsAndLevels) {
   using Words = std::vector<std::string>;
   EXPECT_EQ(complete("getr"), Words{"getrange"});
   EXPECT_EQ(complete("GETR"), Words{"GETRANGE"});
-  EXPECT_EQ(complete("kv.a"), (Words{"kv.advise", "kv.at"}));
+  EXPECT_EQ(complete("kv.a"), (Words{"kv.advise", "kv.at", "kv.audit"}));
   EXPECT_EQ(complete("KV.AT se"), (Words{"sequential", "session"}));
   EXPECT_EQ(complete("KV.AT prefix STRL"), Words{"STRLEN"});
   EXPECT_EQ(complete("KV.CONTEXT "), Words{});

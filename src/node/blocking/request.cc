@@ -178,6 +178,9 @@ void BlockingRequest::report_result(Session& session) const {
   if (session.hosted != nullptr) {
     session.hosted->on_popped(waiter_->command->put_back(waiter_->reply));
   }
+  if (!waiter_->saw_empty && waiter_->reply.empty()) {
+    return;  // it was unblocked before it read
+  }
   filled.durable = deps_.runtime.options().durable;
   if (const auto& applied = waiter_->applied) {
     const auto voters = applied->voters(deps_.metadata.voters().size());
@@ -196,9 +199,7 @@ void BlockingRequest::report_result(Session& session) const {
     filled.term = machine.applied_term();
     filled.replicas = 1;
   }
-  if (waiter_->saw_empty || !waiter_->reply.empty()) {  // else it was unblocked before it read
-    session.see(terms_.partition, filled.index);
-  }
+  session.see(terms_.partition, filled.index);
 }
 
 void BlockingRequest::start_redirect(Session& session) {

@@ -41,8 +41,8 @@ const cmd::CommandSpec* help_subject(std::span<const ByteView> args) {
   if (args.size() != 2 || !same_word(args[1], "HELP")) {
     return nullptr;
   }
-  for (const auto* name : {"config", "function", "kv.advise", "kv.keyspace", "kv.policy", "memory",
-                           "module", "object", "script"}) {
+  for (const auto* name : {"config", "function", "kv.advise", "kv.audit", "kv.keyspace",
+                           "kv.policy", "memory", "module", "object", "script"}) {
     if (same_word(args[0], name)) {
       return cmd::find_command(name);
     }

@@ -27,6 +27,7 @@ void reset_settings(Session& session) {
   session.read_level.reset();
   session.write_level.reset();
   session.protocol = 2;
+  session.audit_number = 0;
   session.client.replies_off = session.client.no_touch = session.client.monitors = false;
   session.client.reads_replicas = false;
 }

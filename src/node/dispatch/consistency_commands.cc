@@ -108,6 +108,7 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
                           : to_string(SessionToken{deps_.membership.token_id(),
                                                    session.seen_partition, session.seen_index}));
   }
+  session.audit_number = 0;
   const bool fresh = same_word(args[1], "NEW");
   if (args.size() > (fresh ? 3U : 2U)) {
     return refuse(reply, "wrong number of arguments for 'kv.session' command");

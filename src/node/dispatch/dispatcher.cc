@@ -374,6 +374,9 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
   if (session.door == Door::kCluster && deps_.cluster_port.slots().is_sharded()) {
     ForwardedRequest::divert(deps_.lanes, session, pending);
   }
+  if (observer_ != nullptr) [[unlikely]] {
+    observer_->on_admitted(session, command, *pending.request);
+  }
   if (deps_.permits.is_large(pending)) [[unlikely]] {
     return enqueue_large(session, pending, command);
   }

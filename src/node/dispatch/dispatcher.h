@@ -33,6 +33,13 @@
 
 namespace kvorum::node {
 
+// Sees each data request of this node's clients, when it is routed and before it is queued.
+class AdmissionObserver {
+ public:
+  virtual ~AdmissionObserver() = default;
+  virtual void on_admitted(const Session& session, const Command& command, Request& request) = 0;
+};
+
 class Dispatcher {
  public:
   struct Deps {
@@ -67,6 +74,7 @@ class Dispatcher {
 
   explicit Dispatcher(const Deps& deps) : deps_(deps) {}
   void on_sentinel_port(PortHandler handler) { sentinel_port_ = std::move(handler); }
+  void set_observer(AdmissionObserver* observer) { observer_ = observer; }  // null: none
 
   void dispatch(Session& session, Args args, Instant arrived);
   // Queues the error for a request that the protocol parser refused.
@@ -108,6 +116,7 @@ class Dispatcher {
 
   Deps deps_;
   PortHandler sentinel_port_;
+  AdmissionObserver* observer_ = nullptr;
   ArgumentBlocks argument_blocks_;
 };
 

@@ -21,6 +21,8 @@ class KeyObserver {
   virtual ~KeyObserver() = default;
   // Asked before each slice of applying. A partition that nobody observes reports nothing.
   virtual bool observes(PartitionId partition) const = 0;
+  // If the next two are all that it needs, it costs less while it is the only observer.
+  virtual bool needs_only_changes() const { return false; }
   virtual void on_key_changed(PartitionId, ByteView /*key*/) {}
   virtual void on_flush(PartitionId) {}
   virtual void before_write(PartitionId, const Command&, const kv::Table&) {}
@@ -47,6 +49,11 @@ class KeyEvents final : private kv::KeyListener {
     active_.clear();
     std::copy_if(all_.begin(), all_.end(), std::back_inserter(active_),
                  [this](const KeyObserver* one) { return one->observes(partition_); });
+    if (active_.size() == 1 && active_.front()->needs_only_changes()) {
+      only_changes_.observer = active_.front();
+      active_.clear();
+      return &only_changes_;
+    }
     return active_.empty() ? nullptr : this;
   }
 
@@ -68,6 +75,15 @@ class KeyEvents final : private kv::KeyListener {
   }
 
  private:
+  struct OnlyChanges final : kv::KeyListener {
+    explicit OnlyChanges(PartitionId id) : partition(id) {}
+    void on_key_changed(ByteView key) override { observer->on_key_changed(partition, key); }
+    void on_flush() override { observer->on_flush(partition); }
+
+    PartitionId partition;
+    KeyObserver* observer = nullptr;
+  };
+
   void on_key_changed(ByteView key) override {
     for (auto* observer : active_) {
       observer->on_key_changed(partition_, key);
@@ -107,6 +123,7 @@ class KeyEvents final : private kv::KeyListener {
   PartitionId partition_;
   const KeyObservers& all_;
   KeyObservers active_;
+  OnlyChanges only_changes_{partition_};
 };
 
 }  // namespace kvorum::node

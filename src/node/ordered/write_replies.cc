@@ -113,7 +113,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
     auto streamed = std::make_unique<StreamedReply>(deps_.runtime, deps_.sessions, write.terms(),
                                                     share(std::move(long_reply)));
     streamed->reads = std::move(write.reads);
-    first.request = std::move(streamed);
+    first.continue_with(std::move(streamed));
     first.charge.set(0);  // the reply's size replaces the arguments and the estimate
     session->charges.first_request.set(first.request->held_bytes());
     return deps_.runtime.wake(conn);

@@ -291,7 +291,7 @@ void Pipeline::start_next(Session& session) {
 void Pipeline::reroute(Session& session, Pending& pending) {
   if (auto next = on_redirect_(session, *pending.request)) {
     if (*next != nullptr) {
-      pending.request = std::move(*next);
+      pending.continue_with(std::move(*next));
     }
   } else {
     pending.request = std::make_unique<Refusal>(sessions_, pending.failure(next.error()));

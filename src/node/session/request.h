@@ -9,6 +9,7 @@
 
 #include "model/command.h"
 #include "model/level.h"
+#include "model/lww_position.h"
 #include "model/placement.h"
 #include "model/receipt.h"
 #include "model/reply.h"
@@ -20,10 +21,14 @@
 
 namespace kvorum::node {
 
+class Request;
+
 // Follows one request to its reply, which may be an error.
 class ReplyProbe {
  public:
   virtual ~ReplyProbe() = default;
+  // Returns whether it goes on to follow the request that continues its own.
+  virtual bool move_to(Request& /*successor*/) { return false; }
   // Before on_replied(), if a lane's reply is an error.
   virtual void on_lane_error(ErrorCode) {}
   virtual void on_replied(const Session& session) = 0;
@@ -100,6 +105,8 @@ class Request {
   virtual bool unblock(const std::optional<Error>&) { return false; }
   // What is known of the receipt before the reply.
   virtual Receipt receipt() const { return {}; }
+  // Of a leaderless request, right after its reply.
+  virtual LwwPosition lww_position(const Session&) const { return {}; }
 
   // Whether it is ready as soon as it is first in its queue.
   bool is_immediate() const {
@@ -183,6 +190,13 @@ struct Pending {
   bool is_once = false;                      // a numbered KV.ONCE write
   std::unique_ptr<ReplyFilter> filter = {};  // needs Session::has_filters
 
+  // Replaces the request by one that carries on its work.
+  void continue_with(RequestPtr successor) {
+    if (request->probe != nullptr && request->probe->move_to(*successor)) {
+      successor->probe = std::move(request->probe);
+    }
+    request = std::move(successor);
+  }
   // The error for giving up on the request.
   Error failure(const Error& error) const { return is_once ? unknown_outcome(error) : error; }
   bool is_part() const { return request->kind == Request::Kind::kTransactionPart; }

@@ -166,6 +166,7 @@ struct Session {
   HostedOutlet* hosted = nullptr;  // the same, if it was forwarded to this node
   Duration blocked_before{};       // how long a redirected blocking command has waited
   HeldPushes pushes;
+  std::uint64_t audit_number = 0;  // assigned by audit/; back to 0 when a new session begins
 };
 
 inline bool is_blocked(const Session& session) {

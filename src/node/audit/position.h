@@ -1,0 +1,25 @@
+// Decides which requests have a position that an audit may compare (docs/internals/audit.md).
+#pragma once
+
+#include <optional>
+
+#include "model/audit_record.h"
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+// For a command that names no key: whether it reads or changes keys all the same.
+bool reaches_unnamed_keys(const Command& command);
+
+// Why a request that has just been routed will have no position, if that is known already.
+std::optional<Unchecked> foresee_unchecked(const Keyspace& keyspace, const Command& command,
+                                           const Request& request);
+
+// Right after the reply of any other request: completes the record, or returns why it cannot.
+std::optional<Unchecked> fill_position(const Session& session, const Request& request,
+                                       AuditRequest& record);
+
+}  // namespace kvorum::node

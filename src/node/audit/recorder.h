@@ -1,0 +1,65 @@
+// Records sampled requests and key changes while an audit runs (docs/internals/audit.md).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "node/audit/recording.h"
+#include "node/cluster/module.h"
+#include "node/dispatch/dispatcher.h"
+#include "node/members/module.h"
+#include "node/ordered/key_events.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class AuditRecorder final : public AdmissionObserver, public KeyObserver {
+ public:
+  struct Deps {
+    const Runtime& runtime;
+    Sessions& sessions;
+    const Partitions& partitions;
+    const ClusterModule& cluster;
+    const MembersModule& members;
+    Dispatcher& dispatcher;
+  };
+
+  explicit AuditRecorder(const Deps& deps) : deps_(deps) {}
+
+  // Replaces the current recording. Requests that are in progress are left out.
+  void start(AuditSample sample);
+  void stop();
+  // Null while no audit runs.
+  AuditRecording* recording() const { return recording_.get(); }
+
+  // AdmissionObserver
+  void on_admitted(const Session& session, const Command& command, Request& request) override;
+
+  // KeyObserver
+  bool observes(PartitionId partition) const override;
+  bool needs_only_changes() const override { return true; }
+  void on_key_changed(PartitionId partition, ByteView key) override;
+  void on_flush(PartitionId partition) override { add_change(partition, 0); }
+
+ private:
+  class Probe;
+
+  void admit_any(const Session& session, const Command& command, Request& request);
+  void admit_key(const Session& session, const Command& command, Request& request, ByteView key);
+  void follow(const Session& session, const Command& command, Request& request, ByteView key,
+              std::uint64_t hash);
+  void finish(const Session& session, const Request& request, AuditRequest& record);
+  void add_change(PartitionId partition, std::uint64_t hash);
+  // Nothing during a recovery, which lowers the indexes before it changes the id.
+  std::optional<std::uint64_t> epoch() const;
+
+  Deps deps_;
+  std::shared_ptr<AuditRecording> recording_;  // probes may outlive it, and the recorder
+  std::uint64_t keyless_requests_ = 0;
+  std::uint64_t last_session_ = 0;
+};
+
+}  // namespace kvorum::node
