@@ -5,7 +5,8 @@ kvorum_library(node
           pacer.cc version.cc
           advisor/advice.cc advisor/advise_command.cc advisor/key_prefix.cc advisor/module.cc
           advisor/access_kinds.cc advisor/observations.cc advisor/recent_writes.cc
-          advisor/sampler.cc advisor/summary.cc
+          advisor/followed_reads.cc advisor/local_keys.cc advisor/sampler.cc advisor/summary.cc
+          advisor/write_pattern.cc
           auth/acl_command.cc auth/authorizer.cc auth/cluster_password.cc auth/denial_log.cc
           auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
           auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc

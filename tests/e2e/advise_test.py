@@ -34,7 +34,8 @@ class Advise(unittest.TestCase):
         text = self.advise("--all").stdout
         self.assertRegex(text, r"Observed 121 requests in \d+ s on 3 of 3 nodes")
         self.assertRegex(text, r"main +cache: +linearizable +40 +0 +0 +40 +0.00% \(up to 8.77%\)")
-        self.assertIn("try: KV.POLICY SET main cache: bounded:1s\n", text)
+        self.assertIn("try: KV.POLICY SET main cache: bounded:1s\n  risk: by 40 samples, 0% of "
+                      "local reads would have missed a new key", text)
         self.assertIn("keep the current level\n  warning: these keys are used as locks", text)
         self.assertNotIn("safe", text)
         url = f"http://127.0.0.1:{self.cluster.base + 2000}/v1/advice"
@@ -93,7 +94,8 @@ class Advise(unittest.TestCase):
         done = self.advise(check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn("on 2 of 3 nodes", done.stdout)
-        self.assertIn("cache:", done.stdout)
+        self.assertRegex(done.stdout, "cache: .*\n  cannot tell: a node did not answer")
+        self.assertNotIn("try: ", done.stdout)
         self.assertIn("node 3 did not answer", done.stderr)
 
 

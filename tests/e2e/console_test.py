@@ -352,6 +352,7 @@ class Console(ConsoleTest):
         self.click("#tabs [data-tab=policies]")
         self.expect("#advice .answer", "^Set 1 policy to save")
         self.expect("#advice .suggestion h3", "page:.*try bounded:1s", "lock:.*keep its level")
+        self.expect("#advice-report .suggestion", "Risk: .* missed a new key")
         self.expect("#advice-rest .suggestion", "used as locks")
         self.expect("#advice .warn")
         self.click("#advice summary")

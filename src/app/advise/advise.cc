@@ -73,18 +73,22 @@ void print_advice_entry(const wire::Reply& row) {
   if (const auto& share = field_of(row, "wait_share_ppm"); !share.is_nil()) {
     fmt::print(" ({:.1f}% of the waiting time)", static_cast<double>(share.integer) / 1e4);
   }
-  if (field_of(row, "command").is_nil()) {
+  if (!field_of(row, "unknown").is_nil()) {
+    fmt::print("\n  cannot tell: {}\n", advice_text(row, "unknown"));
+  } else if (field_of(row, "command").is_nil()) {
     fmt::print("\n  keep the current level\n");
   } else {
-    fmt::print("\n  try: {}\n  stale reads: {}\n  evidence: {}\n", advice_text(row, "command"),
-               advice_text(row, "stale"), advice_text(row, "evidence"));
+    fmt::print(
+        "\n  try: {}\n  risk: {}\n  stale reads: {}\n  evidence: {}\n", advice_text(row, "command"),
+        advice_text(row, "risk", "this node's release does not recognize tokens and sessions"),
+        advice_text(row, "stale"), advice_text(row, "evidence"));
   }
   for (const auto& warning : field_of(row, "warnings").elements) {
     fmt::print("  warning: {}\n", printable(warning.text));
   }
 }
 
-// Prints the suggestions, and then the other prefixes with warnings.
+// Prints the suggestions, and then the other prefixes with warnings or too little evidence.
 void print_advice_entries(const std::vector<wire::Reply>& rows, bool all) {
   constexpr std::size_t kMaxWarnedPrefixes = 5;
   for (const auto& row : rows) {
@@ -94,7 +98,9 @@ void print_advice_entries(const std::vector<wire::Reply>& rows, bool all) {
   }
   std::size_t warned = 0;
   for (const auto& row : rows) {
-    if (field_of(row, "command").is_nil() && !field_of(row, "warnings").elements.empty() &&
+    const bool has_reason =
+        !field_of(row, "warnings").elements.empty() || !field_of(row, "unknown").is_nil();
+    if (field_of(row, "command").is_nil() && has_reason &&
         (all || ++warned <= kMaxWarnedPrefixes)) {
       print_advice_entry(row);
     }

@@ -15,6 +15,8 @@ import { editPolicy } from "./policy_view.js";
  * @property {?string} suggested_level
  * @property {?string} command
  * @property {?string} evidence
+ * @property {?string} risk
+ * @property {?string} unknown
  * @property {number} wait_share_ppm
  * @property {number} top
  * @property {number} reads
@@ -85,13 +87,16 @@ function entry(row) {
     html("h3", row.keyspace, prefixOf(row),
       html("small", `${(row.wait_share_ppm / 1e4).toFixed(1)}% of the waiting time`),
       row.command ? badge("good", `try ${row.suggested_level}`)
-        : isAtRisk(row) ? badge("warn", "check its level") : badge("", "keep its level")),
+        : isAtRisk(row) ? badge("warn", "check its level")
+          : badge("", row.unknown ? "cannot tell" : "keep its level")),
     row.command && [
       html("p", html("code", row.command), " ", html("button", {
         type: "button", "data-keyspace": row.keyspace, "data-prefix": row.prefix ?? "",
         "data-level": row.suggested_level,
       }, "Use this")),
+      html("p", html("strong", "Risk:"), ` ${row.risk}.`),
       html("p.hint", `Stale reads: ${row.stale}. Evidence: ${row.evidence}.`)],
+    row.unknown && html("p.hint", `Too little evidence: ${row.unknown}.`),
     row.warnings.map((warning) => (isAtRisk(row)
       ? html("p.notice.warn", html("strong", "Warning:"), ` ${warning}.`)
       : html("p.hint", `Note: ${warning}.`))));
@@ -100,7 +105,7 @@ function entry(row) {
 /** @type {(report: AdviceReport) => void} */
 function showReport({ summary, rows, notes, nodes, silent_nodes: silent, ...totals }) {
   const entries = rows.map((row) => withoutRepeats(row, rows))
-    .filter((row) => row.command || row.warnings.length > 0);
+    .filter((row) => row.command || row.unknown || row.warnings.length > 0);
   const first = [entries.filter((row) => row.top), entries.filter(isAtRisk)]
     .flatMap((list) => list.slice(0, MAX_FIRST_ENTRIES));
   const rest = entries.filter((row) => !first.includes(row));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/calls.h"
+#include "node/advisor/key_prefix.h"
 
 namespace kvorum::node {
 
@@ -21,6 +22,16 @@ bool inspects_key(const Command& command) {
   return std::ranges::count(kOps, command.op) > 0 ||
          (command.op == Op::kAsk &&
           std::ranges::count(kCalls, static_cast<Call>(command.number)) > 0);
+}
+
+bool stores_value(const Command& command) {
+  constexpr Op kOps[] = {Op::kDel, Op::kGetDel, Op::kExpire, Op::kPersist, Op::kGetEx};
+  return is_write(command.op) && std::ranges::count(kOps, command.op) == 0;
+}
+
+bool is_django_page(ByteView key) {
+  return key.substr(0, KeyPrefix::kMaxBytes).find("views.decorators.cache.cache_") !=
+         ByteView::npos;
 }
 
 }  // namespace kvorum::node

@@ -11,4 +11,10 @@ bool consumes_items(const Command& command);
 // Whether it reads only a key's type, TTL or size, as key browsers and monitoring probes do.
 bool inspects_key(const Command& command);
 
+// Whether it is a write that does more than delete a key or change its TTL.
+bool stores_value(const Command& command);
+
+// Django's cache_page writes two keys after a miss of either: a page and its list of headers.
+bool is_django_page(ByteView key);
+
 }  // namespace kvorum::node

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/shown_text.h"
+#include "node/advisor/write_pattern.h"
 
 namespace kvorum::node {
 namespace {
@@ -43,15 +44,22 @@ struct CoveredKeys {
   KeyUses uses;
   std::uint64_t writes = 0;
   std::uint64_t recent_percent = 0;  // the highest of any prefix with enough reads
+  bool has_tokens = false;
+  bool has_unknown_writes = false;
 };
 
-CoveredKeys keys_under_prefix(const Observations::Rows& rows, ByteView prefix) {
+CoveredKeys keys_under_prefix(const Observations::Rows& rows, ByteView prefix,
+                              const Observations::Gaps& gaps) {
   constexpr std::uint64_t kMinFoundReads = 10;
   CoveredKeys covered;
   for (auto row = rows.lower_bound(prefix); row != rows.end() && row->first.starts_with(prefix);
        ++row) {
     const auto& counts = row->second;
+    const auto pattern = write_pattern(counts, gaps);
     covered.uses.add(counts.uses);
+    covered.uses.rewrites += pattern.rewrites;
+    covered.has_tokens = covered.has_tokens || pattern.has_tokens;
+    covered.has_unknown_writes = covered.has_unknown_writes || pattern.is_unknown;
     covered.writes += counts.writes;
     if (counts.found_reads >= kMinFoundReads) {
       covered.recent_percent =
@@ -76,6 +84,65 @@ void warn_of_uses(const KeyUses& uses, std::vector<std::string>& warnings) {
   warn(uses.scripts, "in scripts", "they may hold locks, counters or queues");
 }
 
+// Each of these warnings prevents a suggestion.
+void warn_of_patterns(const CoveredKeys& covered, std::vector<std::string>& warnings) {
+  warn_of_uses(covered.uses, warnings);
+  if (covered.recent_percent > 50) {
+    warnings.push_back(fmt::format(
+        "{}% of the reads came within a second after a write, as with sessions and one-time "
+        "codes: a stale read can miss that write",
+        covered.recent_percent));
+  } else if (covered.has_tokens) {
+    warnings.emplace_back(
+        "new keys are written without a miss before and are read at once, as tokens and sessions "
+        "are: a stale read can find nothing");
+  }
+}
+
+// Whether keys whose prefix found no room, and which any policy may cover, could be at risk.
+bool may_hide_risks(const Observations::Rows& rows, const Observations::Gaps& gaps) {
+  const auto other = rows.find(ByteView());
+  if (!gaps.has_overflowed || other == rows.end()) {
+    return false;
+  }
+  const auto pattern = write_pattern(other->second, gaps);
+  return pattern.has_tokens || pattern.rewrites > 0 || pattern.is_unknown;
+}
+
+// Empty if there is enough.
+std::string missing_evidence(const PrefixCounts& counts, const CoveredKeys& covered,
+                             const Observations::Rows& rows, const Observations::Gaps& gaps) {
+  if (gaps.has_silent_nodes) {
+    return "a node did not answer, and its clients may use these keys differently";
+  }
+  if (gaps.has_old_nodes) {
+    return "a node runs an older release, which does not recognize tokens and sessions";
+  }
+  if (counts.samples < kMinAdviceSamples) {
+    return fmt::format("it takes {} sampled reads, and these keys have {}", kMinAdviceSamples,
+                       counts.samples);
+  }
+  if (covered.has_unknown_writes) {
+    return "only some requests were sampled, and they do not show that writes follow misses";
+  }
+  return may_hide_risks(rows, gaps) ? "the table of prefixes is full, and may hide tokens" : "";
+}
+
+std::string risk_sentence(const PrefixCounts& counts) {
+  const auto share = [&counts](std::uint64_t reads) {
+    // Rounded up, so that a rare case does not look like none.
+    const double hundredths =
+        std::ceil(1e4 * static_cast<double>(reads) / static_cast<double>(counts.compared_reads));
+    return fmt::format("{:g}%", hundredths / 100);
+  };
+  return fmt::format(
+      "by {} samples, {} of local reads would have missed a new key, {} returned an old value, and "
+      "{} found a deleted key",
+      counts.samples, share(counts.missed_reads),
+      share(counts.stale_reads - counts.missed_reads - counts.deleted_reads),
+      share(counts.deleted_reads));
+}
+
 void warn_of_counts(const PrefixCounts& counts, std::vector<std::string>& warnings) {
   if (counts.failed_samples > 0) {
     warnings.push_back(fmt::format("{} of {} sampled reads failed, and count as stale",
@@ -89,7 +156,7 @@ void warn_of_counts(const PrefixCounts& counts, std::vector<std::string>& warnin
 }
 
 ByteView level_to_try(const Keyspace& keyspace, const PrefixCounts& counts) {
-  if (counts.is_level_local || counts.samples < kMinAdviceSamples || counts.saved_us == 0) {
+  if (counts.saved_us == 0) {
     return "";
   }
   if (keyspace.leaderless()) {
@@ -105,9 +172,10 @@ void suggest_level(const Keyspace& keyspace, const CoveredKeys& covered, Advice&
   if (advice.level.empty()) {
     return;
   }
+  advice.risk = risk_sentence(advice.counts);
   advice.evidence = fmt::format(
-      "no read-modify-write cycle, lock, counter or queue was seen, and {}% of the reads came "
-      "within a second after a write",
+      "no token, read-modify-write cycle, lock, counter or queue was seen, and {}% of the reads "
+      "came within a second after a write",
       covered.recent_percent);
   if (covered.writes == 0) {
     advice.warnings.emplace_back("no write was sampled, so it is unknown how these keys change");
@@ -131,7 +199,8 @@ void suggest_level(const Keyspace& keyspace, const CoveredKeys& covered, Advice&
 
 }  // namespace
 
-std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& rows) {
+std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& rows,
+                           const Observations::Gaps& gaps) {
   const auto other = rows.find(ByteView());
   const bool has_unplaced_uses = other != rows.end() && other->second.unplaced_uses.any();
   std::vector<Advice> all;
@@ -140,23 +209,18 @@ std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& r
     advice.prefix = prefix;
     advice.counts = counts;
     estimate_stale_share(advice);
-    const auto covered = keys_under_prefix(rows, prefix);
-    warn_of_uses(covered.uses, advice.warnings);
-    const bool is_read_after_write = covered.recent_percent > 50;
-    if (is_read_after_write) {
-      advice.warnings.push_back(fmt::format(
-          "{}% of the reads came within a second after a write, as with sessions and one-time "
-          "codes: a stale read can miss that write",
-          covered.recent_percent));
-    }
+    advice.counts.uses.rewrites += write_pattern(counts, gaps).rewrites;
+    const auto covered = keys_under_prefix(rows, prefix, gaps);
+    warn_of_patterns(covered, advice.warnings);
     if (has_unplaced_uses && !prefix.empty()) {
       advice.warnings.emplace_back(
           "locks, counters, queues, WATCH or scripts were seen while the table was full, possibly "
-          "on "
-          "these keys");
+          "on these keys");
     }
+    const bool may_weaken = advice.warnings.empty() && !counts.is_level_local;
     warn_of_counts(counts, advice.warnings);
-    if (!covered.uses.any() && !has_unplaced_uses && !is_read_after_write) {
+    advice.unknown = may_weaken ? missing_evidence(counts, covered, rows, gaps) : "";
+    if (may_weaken && advice.unknown.empty()) {
       suggest_level(keyspace, covered, advice);
     }
     all.push_back(std::move(advice));

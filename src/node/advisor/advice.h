@@ -23,11 +23,14 @@ struct Advice {
   std::string level;            // to try; empty if there is none
   std::string command;          // that sets it
   std::string evidence;         // why that level seems harmless
+  std::string risk;             // one sentence: what reads at that level would have returned
+  std::string unknown;          // why the advisor cannot tell, if so
   std::vector<std::string> warnings;
 };
 
 // One entry for each row.
-std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& rows);
+std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& rows,
+                           const Observations::Gaps& gaps);
 
 // Whether the user may read every key with this prefix. `~cache:a*` does not cover "cache:".
 // Without a database, the user needs all of them.

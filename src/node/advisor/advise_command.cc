@@ -58,7 +58,9 @@ void reply_advice_row(ReplyWriter& reply, const RankedAdvice& row) {
       {"stale", advice.stale_text},
       {"suggested_level", advice.level},
       {"command", advice.command},
-      {"evidence", advice.evidence}};
+      {"evidence", advice.evidence},
+      {"risk", advice.risk},
+      {"unknown", advice.unknown}};
   const std::pair<ByteView, std::uint64_t> numbers[] = {
       {"reads", counts.reads},
       {"local_reads", counts.local_reads},
@@ -96,7 +98,7 @@ class AdviseRequest final : public PeerRequest {
         deps_(deps),
         resets_(resets),
         format_(deps.cluster.version.allows(kAdviceEvidenceSince)
-                    ? Observations::Format::kVersion8
+                    ? Observations::Format::kWithFills
                     : Observations::Format::kVersion7) {}
 
   Result<void> start(Session& session, const Command&) override {
@@ -129,6 +131,7 @@ class AdviseRequest final : public PeerRequest {
       }
     }
     std::ranges::sort(answered);
+    all.gaps.has_silent_nodes = !silent_.empty();
     auto& reply = deps_.sessions.reply(session);
     if (!resets_) {
       report(session, all, answered, reply);
@@ -150,7 +153,7 @@ class AdviseRequest final : public PeerRequest {
       if (rows == all.keyspaces().end() || user == nullptr) {
         continue;
       }
-      for (auto& advice : advise(keyspace, rows->second)) {
+      for (auto& advice : advise(keyspace, rows->second, all.gaps)) {
         if (may_read_whole_prefix(*user, advice.prefix, database_of(keyspace))) {
           visible.push_back({&keyspace, std::move(advice)});
         }
@@ -178,11 +181,11 @@ class AdviseRequest final : public PeerRequest {
       texts.push_back(fmt::format(
           "Node {} did not answer, so its requests and their warnings are missing.", node.value()));
     }
-    if (format_ == Observations::Format::kVersion7) {
+    if (all.gaps.has_old_nodes) {
       texts.emplace_back(
           "Until all nodes run this version, the warnings of other nodes are incomplete.");
     }
-    if (all.has_overflowed) {
+    if (all.gaps.has_overflowed) {
       texts.emplace_back("The table of prefixes is full. Further ones count as other keys.");
     }
     if (session.login.user == nullptr || !may_read_whole_prefix(*session.login.user, "")) {
@@ -223,8 +226,9 @@ bool AdviseCommand::on_query(const Query& query) {
   if (command->number == 1) {
     deps_.sampler.reset();
   }
-  const auto format =
-      command->number2 == 0 ? Observations::Format::kVersion7 : Observations::Format::kVersion8;
+  constexpr auto kNewestFormat = static_cast<std::int64_t>(Observations::Format::kWithFills);
+  const auto format = static_cast<Observations::Format>(
+      std::clamp<std::int64_t>(command->number2, 0, kNewestFormat));
   deps_.cluster.queries.reply({deps_.runtime.self(), query.from, query.id, std::nullopt,
                                deps_.sampler.observations().encode(format)});
   return true;

@@ -21,7 +21,7 @@ using testing::IsEmpty;
 using testing::Key;
 
 const PartitionId kMain(1);
-constexpr auto kFormat = Observations::Format::kVersion8;
+constexpr auto kFormat = Observations::Format::kWithFills;
 
 // A name without digits, and another one for each number.
 std::string letters(std::size_t number) {
@@ -35,7 +35,7 @@ void add_fresh_samples(Observations& seen, ByteView key, std::uint64_t samples =
 
 Advice advice_for(const Observations& seen, ByteView prefix,
                   const Keyspace& keyspace = main_keyspace()) {
-  const auto all = advise(keyspace, seen.keyspaces().at(kMain));
+  const auto all = advise(keyspace, seen.keyspaces().at(kMain), seen.gaps);
   const auto found = std::ranges::find_if(all, [&](const Advice& a) { return a.prefix == prefix; });
   EXPECT_TRUE(found != all.end()) << prefix;
   return found == all.end() ? Advice() : *found;
@@ -163,6 +163,55 @@ TEST(AdvisorAdvice, ReadsAfterWritesOfALongerPrefixPreventASuggestion) {
   EXPECT_THAT(advice_for(seen, "app:").warnings, ElementsAre(HasSubstr("55% of the reads")));
 }
 
+TEST(AdvisorAdvice, TheRiskNamesEachKindOfStaleRead) {
+  Observations seen;
+  add_fresh_samples(seen, "page:1", 100'000);
+  auto& row = seen.row(kMain, "page:1");
+  row.fills = row.stores.all = {10, 10, 0};
+  row.stale_reads = 2501;
+  row.missed_reads = 2000;
+  row.deleted_reads = 1;
+  const auto sent = Observations::decode(seen.encode(kFormat), kFormat).value();
+  EXPECT_EQ(advice_for(sent, "page:").risk,
+            "by 100000 samples, 2% of local reads would have missed a new key, 0.5% returned an "
+            "old value, and 0.01% found a deleted key");
+}
+
+TEST(AdvisorAdvice, ATokenPreventsTheSuggestionsThatMayCoverIt) {
+  Observations seen;
+  add_fresh_samples(seen, "app:1");
+  add_fresh_samples(seen, "page:1");
+  seen.row(kMain, "app:token:1").missed_reads = 1;
+  seen.row(kMain, "other").missed_reads = 1;
+  EXPECT_THAT(advice_for(seen, "app:").warnings, ElementsAre(HasSubstr("as tokens")));
+  EXPECT_EQ(advice_for(seen, "page:").level, "bounded:1s");
+  seen.gaps.has_overflowed = true;
+  EXPECT_THAT(advice_for(seen, "page:").unknown, HasSubstr("is full"));
+}
+
+TEST(AdvisorAdvice, CannotTellIfRareWritesMayHaveEscapedTheSamples) {
+  Observations seen;
+  add_fresh_samples(seen, "a:1");
+  seen.row(kMain, "a:1").first_read = WallMs(2000);
+  seen.gaps.last_skipped_write = WallMs(1000);
+  EXPECT_EQ(advice_for(seen, "a:").level, "bounded:1s");
+  Observations busy;
+  busy.gaps.last_skipped_write = WallMs(3000);
+  seen.merge(Observations::decode(busy.encode(kFormat), kFormat).value());
+  EXPECT_EQ(advice_for(seen, "a:").level, "");
+  EXPECT_THAT(advice_for(seen, "a:").unknown, HasSubstr("only some requests"));
+}
+
+TEST(AdvisorAdvice, CannotTellIfANodeAnswersInAnEarlierFormat) {
+  Observations old;
+  add_fresh_samples(old, "a:1");
+  Observations seen;
+  seen.merge(Observations::decode(old.encode(Observations::Format::kVersion8), kFormat).value());
+  EXPECT_EQ(advice_for(seen, "a:").counts.reads, 100U);
+  EXPECT_EQ(advice_for(seen, "a:").level, "");
+  EXPECT_THAT(advice_for(seen, "a:").unknown, HasSubstr("older release"));
+}
+
 TEST(AdvisorSummary, CoversTheFiveSuggestionsThatSaveMost) {
   Observations seen;
   for (std::size_t i = 1; i <= 7; ++i) {
@@ -172,7 +221,7 @@ TEST(AdvisorSummary, CoversTheFiveSuggestionsThatSaveMost) {
   seen.row(kMain, "lock:1").saved_us = 7'200'000;
   const auto keyspace = main_keyspace();
   std::vector<RankedAdvice> rows;
-  for (auto& advice : advise(keyspace, seen.keyspaces().at(kMain))) {
+  for (auto& advice : advise(keyspace, seen.keyspaces().at(kMain), seen.gaps)) {
     rows.push_back({&keyspace, std::move(advice)});
   }
   rank_advice(rows);
@@ -182,7 +231,9 @@ TEST(AdvisorSummary, CoversTheFiveSuggestionsThatSaveMost) {
             "Set 5 policies to save 25.0% of the time that reads wait (2.500 s so far). 2 more "
             "would save another 3.0%.");
   rows.resize(1);
-  EXPECT_THAT(summarize_advice(rows), HasSubstr("Keep the current levels"));
+  EXPECT_THAT(summarize_advice(rows), HasSubstr("cannot tell"));
+  rows[0].advice.unknown.clear();
+  EXPECT_THAT(summarize_advice(rows), HasSubstr("no safe gain"));
 }
 
 TEST(AdvisorAdvice, StatesItsUncertainty) {
@@ -191,6 +242,7 @@ TEST(AdvisorAdvice, StatesItsUncertainty) {
   add_fresh_samples(seen, "b:1", 100);
   EXPECT_EQ(advice_for(seen, "a:").stale_text, "0 of 29 (too few)");
   EXPECT_EQ(advice_for(seen, "a:").command, "");
+  EXPECT_THAT(advice_for(seen, "a:").unknown, HasSubstr("these keys have 29"));
   EXPECT_EQ(advice_for(seen, "b:").stale_text, "0.00% (up to 3.70%)");
   seen.row(kMain, "b:1").stale_reads = 4;
   seen.row(kMain, "b:1").failed_reads = 6;

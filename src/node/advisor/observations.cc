@@ -10,7 +10,7 @@
 namespace kvorum::node {
 namespace {
 
-// The order of both lists is that of the encoding.
+// The order of these lists is that of the encoding.
 constexpr std::array kSummedCounts = {
     &PrefixCounts::reads,          &PrefixCounts::local_reads,   &PrefixCounts::explicit_reads,
     &PrefixCounts::compared_reads, &PrefixCounts::stale_reads,   &PrefixCounts::failed_reads,
@@ -19,6 +19,13 @@ constexpr std::array kSummedCounts = {
     &PrefixCounts::conflicts};
 constexpr std::array kUseCounts = {&KeyUses::locks, &KeyUses::counters, &KeyUses::watches,
                                    &KeyUses::scripts, &KeyUses::rewrites};
+constexpr std::array kFillFormatCounts = {&PrefixCounts::missed_reads, &PrefixCounts::deleted_reads,
+                                          &PrefixCounts::followed_samples,
+                                          &PrefixCounts::overwritten_samples};
+
+// The flags of the encoding.
+constexpr std::uint64_t kRowsOverflowed = 1;
+constexpr std::uint64_t kRowsHaveFills = 2;
 
 // Moves the counts of all longer prefixes into the row of `prefix`.
 PrefixCounts& collapse_rows(Observations::Rows& rows, ByteView prefix) {
@@ -48,6 +55,59 @@ std::size_t count_child_rows(const Observations::Rows& rows, ByteView prefix) {
   return count;
 }
 
+void put_observed_time(Bytes& out, WallMs time) {
+  put_varint(out, static_cast<std::uint64_t>(time.value()));
+}
+
+WallMs read_observed_time(Reader& reader) {
+  return WallMs(static_cast<std::int64_t>(reader.varint()));
+}
+
+void put_sampled_count(Bytes& out, const SampledCount& count) {
+  for (const auto number : {count.total, count.samples, count.variance}) {
+    put_varint(out, number);
+  }
+}
+
+SampledCount read_sampled_count(Reader& reader) {
+  return {reader.varint(), reader.varint(), reader.varint()};
+}
+
+void put_stored_values(Bytes& out, const StoredValues& stores) {
+  put_sampled_count(out, stores.all);
+  put_varint(out, stores.overwrites);
+}
+
+StoredValues read_stored_values(Reader& reader) {
+  return {read_sampled_count(reader), reader.varint()};
+}
+
+void put_fill_counts(Bytes& out, const PrefixCounts& counts) {
+  for (const auto field : kFillFormatCounts) {
+    put_varint(out, counts.*field);
+  }
+  put_sampled_count(out, counts.fills);
+  put_stored_values(out, counts.stores);
+  put_observed_time(out, counts.first_read);
+  put_varint(out, counts.loads.size());
+  for (const auto& load : counts.loads) {
+    put_stored_values(out, load.stores);
+    put_observed_time(out, load.ended);
+  }
+}
+
+void read_fill_counts(Reader& reader, PrefixCounts& counts) {
+  for (const auto field : kFillFormatCounts) {
+    counts.*field = reader.varint();
+  }
+  counts.fills = read_sampled_count(reader);
+  counts.stores = read_stored_values(reader);
+  counts.first_read = read_observed_time(reader);
+  for (auto left = reader.varint(); left > 0 && reader.ok(); --left) {
+    counts.loads.push_back({read_stored_values(reader), read_observed_time(reader)});
+  }
+}
+
 void put_prefix_counts(Bytes& out, const PrefixCounts& counts, Observations::Format format) {
   for (const auto field : kSummedCounts) {
     put_varint(out, counts.*field);
@@ -59,13 +119,16 @@ void put_prefix_counts(Bytes& out, const PrefixCounts& counts, Observations::For
   put_varint(out, counts.max_stale_us);
   put_bytes(out, kvorum::to_string(counts.level));
   put_varint(out, counts.is_level_local ? 1 : 0);
-  put_varint(out, static_cast<std::uint64_t>(counts.last_read.value()));
+  put_observed_time(out, counts.last_read);
   put_varint(out, counts.is_merged ? 1 : 0);
-  if (format == Observations::Format::kVersion8) {
+  if (format >= Observations::Format::kVersion8) {
     put_varint(out, counts.uses.queues);
     put_varint(out, counts.unplaced_uses.queues);
     put_varint(out, counts.found_reads);
     put_varint(out, counts.recent_reads);
+  }
+  if (format == Observations::Format::kWithFills) {
+    put_fill_counts(out, counts);
   }
 }
 
@@ -81,13 +144,16 @@ PrefixCounts read_prefix_counts(Reader& reader, Observations::Format format) {
   counts.max_stale_us = reader.varint();
   counts.level = parse_level(reader.bytes()).value_or(Level{});
   counts.is_level_local = reader.varint() != 0;
-  counts.last_read = WallMs(static_cast<std::int64_t>(reader.varint()));
+  counts.last_read = read_observed_time(reader);
   counts.is_merged = reader.varint() != 0;
-  if (format == Observations::Format::kVersion8) {
+  if (format >= Observations::Format::kVersion8) {
     counts.uses.queues = reader.varint();
     counts.unplaced_uses.queues = reader.varint();
     counts.found_reads = reader.varint();
     counts.recent_reads = reader.varint();
+  }
+  if (format == Observations::Format::kWithFills) {
+    read_fill_counts(reader, counts);
   }
   return counts;
 }
@@ -101,10 +167,44 @@ void KeyUses::add(const KeyUses& other) {
   queues += other.queues;
 }
 
+void SampledCount::add(const SampledCount& other) {
+  total += other.total;
+  samples += other.samples;
+  variance += other.variance;
+}
+
+void StoredValues::add(const StoredValues& other) {
+  all.add(other.all);
+  overwrites += other.overwrites;
+}
+
+void PrefixCounts::note_read(WallMs time) {
+  if (first_read == WallMs() || (time != WallMs() && time < first_read)) {
+    first_read = time;
+  }
+}
+
+StoredValues& PrefixCounts::stores_at(WallMs now) {
+  constexpr std::int64_t kPauseMs = 1000;
+  if (first_read != WallMs() || (!loads.empty() && now - loads.back().ended >= kPauseMs)) {
+    return stores;
+  }
+  auto& load = loads.empty() ? loads.emplace_back() : loads.back();
+  load.ended = now;
+  return load.stores;
+}
+
 void PrefixCounts::add(const PrefixCounts& other) {
   for (const auto field : kSummedCounts) {
     this->*field += other.*field;
   }
+  for (const auto field : kFillFormatCounts) {
+    this->*field += other.*field;
+  }
+  fills.add(other.fills);
+  stores.add(other.stores);
+  loads.insert(loads.end(), other.loads.begin(), other.loads.end());
+  note_read(other.first_read);
   found_reads += other.found_reads;
   recent_reads += other.recent_reads;
   max_stale_us = std::max(max_stale_us, other.max_stale_us);
@@ -133,7 +233,7 @@ Observations::Place Observations::place(PartitionId keyspace, ByteView key) {
     }
   }
   if (!prefix.text.empty() && size() >= kMaxRows) {
-    has_overflowed = true;
+    gaps.has_overflowed = true;
     return {&rows[Bytes()], true};
   }
   return {&rows[Bytes(prefix.text)]};
@@ -164,7 +264,10 @@ void Observations::forget_dropped(const KeyspaceTable& table) {
 void Observations::merge(Observations&& other) {
   requests += other.requests;
   duration_ms = std::max(duration_ms, other.duration_ms);
-  has_overflowed = has_overflowed || other.has_overflowed;
+  gaps.has_overflowed = gaps.has_overflowed || other.gaps.has_overflowed;
+  gaps.has_old_nodes = gaps.has_old_nodes || other.gaps.has_old_nodes;
+  gaps.last_skipped_read = std::max(gaps.last_skipped_read, other.gaps.last_skipped_read);
+  gaps.last_skipped_write = std::max(gaps.last_skipped_write, other.gaps.last_skipped_write);
   for (auto& [keyspace, theirs] : other.keyspaces_) {
     auto& ours = keyspaces_[keyspace];
     collapse_rows_as_in(ours, theirs);
@@ -183,7 +286,12 @@ Bytes Observations::encode(Format format) const {
   Bytes out;
   put_varint(out, requests);
   put_varint(out, duration_ms);
-  put_varint(out, has_overflowed ? 1 : 0);
+  const bool has_fills = format == Format::kWithFills;
+  put_varint(out, (gaps.has_overflowed ? kRowsOverflowed : 0) | (has_fills ? kRowsHaveFills : 0));
+  if (has_fills) {
+    put_observed_time(out, gaps.last_skipped_read);
+    put_observed_time(out, gaps.last_skipped_write);
+  }
   for (const auto& [keyspace, rows] : keyspaces_) {
     for (const auto& [prefix, counts] : rows) {
       put_varint(out, keyspace.value());
@@ -199,7 +307,16 @@ std::optional<Observations> Observations::decode(ByteView bytes, Format format) 
   Observations observations;
   observations.requests = reader.varint();
   observations.duration_ms = reader.varint();
-  observations.has_overflowed = reader.varint() != 0;
+  const auto flags = reader.varint();
+  auto& missing = observations.gaps;
+  missing.has_overflowed = (flags & kRowsOverflowed) != 0;
+  missing.has_old_nodes = (flags & kRowsHaveFills) == 0;
+  if (missing.has_old_nodes) {
+    format = std::min(format, Format::kVersion8);
+  } else {
+    missing.last_skipped_read = read_observed_time(reader);
+    missing.last_skipped_write = read_observed_time(reader);
+  }
   while (reader.ok() && !reader.rest().empty()) {
     const PartitionId keyspace(static_cast<std::uint32_t>(reader.varint()));
     const auto prefix = reader.bytes();

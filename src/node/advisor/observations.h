@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/ids.h"
@@ -29,13 +30,39 @@ struct KeyUses {
   bool any() const { return locks + counters + watches + scripts + rewrites + queues > 0; }
 };
 
+// An estimate from weighted samples.
+struct SampledCount {
+  std::uint64_t total = 0;
+  std::uint64_t samples = 0;
+  std::uint64_t variance = 0;
+
+  void add_sample(std::uint64_t weight) { add({weight, 1, weight * (weight - 1)}); }
+  void add(const SampledCount& other);
+};
+
+// Writes other than deletions and changes of a TTL.
+struct StoredValues {
+  SampledCount all;
+  std::uint64_t overwrites = 0;  // of keys that existed
+
+  void add(const StoredValues& other);
+};
+
 struct PrefixCounts {
+  // A node's first writes, until it sees a read or the writes pause.
+  struct Load {
+    StoredValues stores;
+    WallMs ended;
+  };
+
   // Estimates: each sample counts for the requests that it stands for.
   std::uint64_t reads = 0;
   std::uint64_t local_reads = 0;
   std::uint64_t explicit_reads = 0;  // their request or connection chose the level
   std::uint64_t compared_reads = 0;
-  std::uint64_t stale_reads = 0;  // of the compared ones, without those that failed
+  std::uint64_t stale_reads = 0;    // of the compared ones, without those that failed
+  std::uint64_t missed_reads = 0;   // of the stale ones: the node lacked the key
+  std::uint64_t deleted_reads = 0;  // of the stale ones: only the node still had it
   std::uint64_t failed_reads = 0;
   std::uint64_t saved_us = 0;  // sum over the compared reads that did not fail
   std::uint64_t stale_us = 0;  // sum over the stale reads
@@ -48,6 +75,13 @@ struct PrefixCounts {
   std::uint64_t failed_samples = 0;
   std::uint64_t max_stale_us = 0;
 
+  std::uint64_t followed_samples = 0;     // reads after which a replica of their key was watched
+  std::uint64_t overwritten_samples = 0;  // reads whose value was soon replaced, except `rewrites`
+  SampledCount fills;                     // misses whose key was soon written
+  StoredValues stores;                    // without those of `loads`
+  std::vector<Load> loads;
+  WallMs first_read;
+
   std::uint64_t conflicts = 0;
   KeyUses uses;
   KeyUses unplaced_uses;  // only with the empty prefix: of keys whose prefix found no room
@@ -58,6 +92,9 @@ struct PrefixCounts {
   bool is_merged = false;  // it also counts all longer prefixes, because there were too many
 
   void add(const PrefixCounts& other);
+  void note_read(WallMs time);
+  // Where a write at this time counts.
+  StoredValues& stores_at(WallMs now);
 };
 
 class Observations {
@@ -70,6 +107,16 @@ class Observations {
   // By the first partition, whose number a new keyspace never reuses.
   using ByKeyspace = std::map<PartitionId, Rows>;
 
+  // What the rows may lack.
+  struct Gaps {
+    bool has_overflowed = false;
+    bool has_old_nodes = false;  // which answered in an earlier format
+    bool has_silent_nodes = false;
+    // When a node last had too many requests to sample them all.
+    WallMs last_skipped_read;
+    WallMs last_skipped_write;
+  };
+
   // The result is valid until the next call.
   PrefixCounts& row(PartitionId keyspace, ByteView key) { return *place(keyspace, key).row; }
   void add_uses(PartitionId keyspace, ByteView key, const KeyUses& uses);
@@ -78,14 +125,16 @@ class Observations {
   void merge(Observations&& other);
 
   const ByKeyspace& keyspaces() const { return keyspaces_; }
-  // kVersion7 lacks queues, found_reads and recent_reads. The node that asks chooses the format.
-  enum class Format : std::uint8_t { kVersion7, kVersion8 };
+  // kVersion7 lacks queues, found_reads and recent_reads, and kVersion8 what write_pattern.h needs.
+  // The node that asks chooses the format. A program that does not know kWithFills answers with
+  // kVersion8, which decode() recognizes.
+  enum class Format : std::uint8_t { kVersion7, kVersion8, kWithFills };
   Bytes encode(Format format) const;
   static std::optional<Observations> decode(ByteView bytes, Format format);
 
   std::uint64_t requests = 0;     // all data commands, sampled or not
   std::uint64_t duration_ms = 0;  // after merge(): the longest
-  bool has_overflowed = false;
+  Gaps gaps;
 
  private:
   struct Place {

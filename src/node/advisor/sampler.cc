@@ -2,19 +2,17 @@
 
 #include <algorithm>
 #include <chrono>
-#include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 
-#include "dynamo/table.h"
+#include "base/checksum.h"
 #include "model/calls.h"
 #include "model/keys.h"
 #include "model/status/node_status.h"
 #include "model/transaction.h"
 #include "node/advisor/access_kinds.h"
 #include "node/commands/arguments.h"
-#include "node/leaderless/leaderless_reply.h"
-#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {
@@ -50,13 +48,42 @@ std::uint64_t whole_microseconds(Duration duration) {
   return static_cast<std::uint64_t>(std::max(duration, Duration()) / std::chrono::microseconds(1));
 }
 
+// Calls visit(key, stores) for each key, also inside a transaction or KV.ONCE.
+template <class Visit>
+void each_key_access(const Command& command, const Visit& visit) {
+  if (is_once(command.op)) {
+    each_key_access(decoded(command.args[0]), visit);
+  } else if (is_transaction(command.op)) {
+    each_command(command, [&](const Command& inner) {
+      each_key_access(inner, visit);
+      return true;
+    });
+  } else {
+    each_key(command, [&](ByteView key) { visit(key, stores_value(command)); });
+  }
+}
+
+LocalKeys::Place place_of_sample(const Keyspace& keyspace, PartitionId partition) {
+  return {.keyspace = keyspace.first_partition,
+          .partition = partition,
+          .is_leaderless = keyspace.leaderless(),
+          .merges = keyspace.conflict == Conflict::kMerge};
+}
+
+bool has_level_of_policy(const Command& read, const Request& request) {
+  const auto kind = request.kind;
+  return (kind == Request::Kind::kLeaderless || kind == Request::Kind::kOrderedRead ||
+          kind == Request::Kind::kForwarded) &&
+         read.op != Op::kWatch && !is_transaction(read.op) && !is_script(read);
+}
+
 }  // namespace
 
 // Compares what this node had when a read arrived with what the read returned.
 class Sampler::Comparison final : public ReplyProbe {
  public:
   Comparison(Sampler& sampler, const Session& session, const Read& read, ByteView key,
-             const KeyState& before)
+             const std::optional<LocalKeys::State>& before)
       : sampler_(sampler),
         charge_(*session.account, MemoryKind::kRequests, sizeof(Comparison) + key.size()),
         read_(read),
@@ -66,14 +93,17 @@ class Sampler::Comparison final : public ReplyProbe {
         is_behind_write_(is_queued_behind_write(session)) {}
 
   void on_replied(const Session& session) override {
-    auto& row = sampler_.count_read(read_, key_);
     const auto& receipt = session.receipt;
     const bool has_failed = receipt.path == Path::kNone;
     // With conflict=merge, a read merges what it finds into this node's record.
-    const auto after = read_.is_leaderless && !read_.merges
-                           ? std::optional(KeyState{{}, receipt.dot, receipt.siblings})
-                           : sampler_.local_state(read_, key_);
-    if (!has_failed && !after) {
+    const auto after = read_.place.is_leaderless && (!read_.place.merges || !before_)
+                           ? std::optional(LocalKeys::State{{}, receipt.dot, receipt.siblings})
+                           : sampler_.keys_.state(read_.place, key_);
+    const bool is_followed =
+        !has_failed && after &&
+        sampler_.follow(session, read_, key_, *after, before_.value_or(*after));
+    auto& row = sampler_.count_read(session, read_, key_);
+    if (!before_ || (!has_failed && !after)) {
       return;
     }
     ++row.samples;
@@ -83,26 +113,30 @@ class Sampler::Comparison final : public ReplyProbe {
       row.failed_reads += read_.weight;
       return;
     }
-    sampler_.remember_read(session, read_, key_, *after);
+    row.followed_samples += is_followed ? 1 : 0;
     sampler_.count_found(read_, key_, *after, row);
     if (!is_behind_write_) {
-      count_wait(row, *after != before_);
+      count_wait(row, *after);
     }
   }
 
  private:
-  void count_wait(PrefixCounts& row, bool is_stale) const {
+  void count_wait(PrefixCounts& row, const LocalKeys::State& after) const {
     const auto wait = sampler_.deps_.runtime.now().mono - arrived_;
     row.saved_us += read_.weight * whole_microseconds(wait);
-    if (!is_stale) {
+    if (after == *before_) {
       return;
     }
     // Read repair has stored the missing write, which can be much older than the wait.
-    const bool is_repaired = read_.is_leaderless && sampler_.local_state(read_, key_) != before_;
+    const bool is_repaired =
+        read_.place.is_leaderless && sampler_.keys_.state(read_.place, key_) != before_;
     const auto stale_us = whole_microseconds(
-        is_repaired ? std::max(wait, sampler_.age_of_last_write(read_.partition, key_)) : wait);
+        is_repaired ? std::max(wait, sampler_.keys_.age_of_last_write(read_.place.partition, key_))
+                    : wait);
     ++row.stale_samples;
     row.stale_reads += read_.weight;
+    row.missed_reads += before_->exists() ? 0 : read_.weight;
+    row.deleted_reads += before_->exists() && !after.exists() ? read_.weight : 0;
     row.stale_us += read_.weight * stale_us;
     row.max_stale_us = std::max(row.max_stale_us, stale_us);
   }
@@ -111,16 +145,19 @@ class Sampler::Comparison final : public ReplyProbe {
   Charge charge_;
   Read read_;
   Bytes key_;
-  KeyState before_;
+  std::optional<LocalKeys::State> before_;
   Instant arrived_;
   bool is_behind_write_;
 };
 
 Sampler::Sampler(const Deps& deps)
     : deps_(deps),
-      rate_(deps.runtime.options().seed ^ deps.runtime.client_id().value() ^ kSamplerSeedMask),
+      clients_(deps.runtime.options().seed ^ deps.runtime.client_id().value() ^ kSamplerSeedMask),
+      hosted_(deps.runtime.options().seed + deps.runtime.client_id().value()),
       adapted_(deps.runtime.now().mono),
-      reset_at_(adapted_) {}
+      reset_at_(adapted_),
+      keys_(deps.partitions, deps.cluster, deps.leaderless),
+      followed_(keys_, observations_) {}
 
 void Sampler::note_uses(const Session& session, const Command& command) {
   // Without conditions, a merging keyspace serves everything alike at every level.
@@ -146,143 +183,136 @@ void Sampler::note_uses_in(PartitionId keyspace, const Command& command) {
   }
 }
 
-void Sampler::sample(const Session& session, const Command& command, Request& request) {
-  auto weight = rate_.take();
-  const auto* keyspace = deps_.cluster.keyspaces.of(session);
-  // One random key stands for all keys of the command.
-  ByteView key;
-  std::uint64_t keys = 0;
-  const auto pick = [&](ByteView one) {
-    key = ++keys == 1 || rate_.random().chance(1, keys) ? one : key;
+Sampler::Sample Sampler::take_sample(SampleRate& rate, const Session& session,
+                                     const Command& command) {
+  const auto requests = rate.take();
+  Sample sample;
+  each_key_access(command, [&](ByteView key, bool stores) {
+    if (++sample.keys == 1 || rate.random().chance(1, sample.keys)) {
+      sample.key = key;
+      sample.stores = stores;
+    }
+  });
+  if (sample.keys == 0 || sample.key == status::kProbeKey || session.client.no_touch) {
+    return sample;
+  }
+  sample.weight = requests * sample.keys;
+  sample.keyspace = deps_.cluster.keyspaces.of(session);
+  if (requests > 1) {
+    auto& gaps = observations_.gaps;
+    (is_write(command.op) ? gaps.last_skipped_write : gaps.last_skipped_read) =
+        deps_.runtime.now().wall;
+  }
+  return sample;
+}
+
+void Sampler::sample_write(SampleRate& rate, const Session& session, const Command& command,
+                           const Request& request) {
+  const auto [key, stores, keys, weight, keyspace] = take_sample(rate, session, command);
+  if (keyspace == nullptr) {
+    return;
+  }
+  if (!request.is_forwarded()) {
+    match_with_reads(session, command);
+  }
+  auto& row = observations_.row(keyspace->first_partition, key);
+  row.writes += session.hosted == nullptr ? weight : 0;
+  if (!stores || request.is_forwarded()) {
+    return;
+  }
+  const bool is_fill = is_django_page(key);
+  if (is_fill) {
+    row.fills.add_sample(weight);
+  }
+  const auto old =
+      keys_.state(place_of_sample(*keyspace, keyspace->partition_of(slot_of(key))), key);
+  auto& stored = row.stores_at(deps_.runtime.now().wall);
+  stored.all.add_sample(weight);
+  stored.overwrites += !is_fill && old && old->exists() ? weight : 0;
+}
+
+void Sampler::match_with_reads(const Session& session, const Command& command) {
+  const auto match = [&](ByteView key, bool stores) {
+    const auto* keyspace = followed_.may_have(key) ? deps_.cluster.keyspaces.of(session) : nullptr;
+    if (keyspace != nullptr) {
+      followed_.on_write(session.id, keyspace->first_partition, key, stores,
+                         deps_.runtime.now().mono);
+    }
   };
-  is_once(command.op) ? each_key(decoded(command.args[0]), pick) : each_key(command, pick);
-  if (keyspace == nullptr || keys == 0 || key == status::kProbeKey || session.client.no_touch) {
+  command.op == Op::kSet ? match(command.args[0], true) : each_key_access(command, match);
+}
+
+void Sampler::sample_read(SampleRate& rate, const Session& session, const Command& command,
+                          Request& request) {
+  const auto [key, stores, keys, weight, keyspace] = take_sample(rate, session, command);
+  if (keyspace == nullptr || !has_level_of_policy(command, request)) {
     return;
   }
-  weight *= keys;
-  if (is_write(command.op)) {
-    observations_.row(keyspace->first_partition, key).writes += weight;
-    return;
-  }
-  const bool is_leaderless = request.kind == Request::Kind::kLeaderless;
-  if ((!is_leaderless && request.kind != Request::Kind::kOrderedRead &&
-       (request.kind != Request::Kind::kForwarded || command.op == Op::kWatch)) ||
-      is_transaction(command.op) || is_script(command)) {
-    return;  // no policy changes its level
-  }
+  const bool is_leaderless = keyspace->leaderless();
+  const bool inspects = inspects_key(command);
   const auto& terms = static_cast<const DataRequest&>(request).terms();
   const auto kind = terms.met.kind;
-  const Read read{.keyspace = keyspace->first_partition,
-                  .partition = terms.partition,
-                  .weight = weight,
-                  .level = terms.met,
-                  .is_leaderless = is_leaderless,
-                  .merges = keyspace->conflict == Conflict::kMerge,
-                  .is_local = is_leaderless
-                                  ? terms.met.r <= 1
-                                  : kind != LevelKind::kLinearizable && kind != LevelKind::kLease,
-                  .is_explicit = terms.source == LevelSource::kRequest ||
-                                 terms.source == LevelSource::kConnection};
+  const Read read{
+      .place = place_of_sample(*keyspace,
+                               keys == 1 ? terms.partition : keyspace->partition_of(slot_of(key))),
+      .weight = weight,
+      .level = terms.met,
+      .is_local = is_leaderless ? terms.met.r <= 1
+                                : kind != LevelKind::kLinearizable && kind != LevelKind::kLease,
+      .is_explicit =
+          terms.source == LevelSource::kRequest || terms.source == LevelSource::kConnection,
+      .returns_value = !inspects && command.op != Op::kExists};
   deps_.leaderless.coordinator.flush();  // it may hold earlier writes of this connection
-  const auto before = local_state(read, key);
-  if (before) {
-    remember_read(session, read, key, *before);
-  }
-  if (inspects_key(command)) {
-    return;
-  }
+  const auto before = request.is_forwarded() ? std::nullopt : keys_.state(read.place, key);
   // The receipt of a leaderless read describes only one key.
-  if (before && !read.is_local && (!is_leaderless || keys == 1)) {
-    request.probe = std::make_unique<Comparison>(*this, session, read, key, *before);
+  if (!inspects && !request.is_forwarded() && (!read.is_local || !before) &&
+      (!is_leaderless || keys == 1)) {
+    request.probe = std::make_unique<Comparison>(*this, session, read, key, before);
     return;
   }
-  count_found(read, key, before.value_or(KeyState()), count_read(read, key));
+  const bool is_followed = before && follow(session, read, key, *before, *before);
+  if (!inspects) {
+    auto& row = count_read(session, read, key);
+    row.followed_samples += is_followed ? 1 : 0;
+    count_found(read, key, before.value_or(LocalKeys::State()), row);
+  }
 }
 
-void Sampler::remember_read(const Session& session, const Read& read, ByteView key,
-                            const KeyState& state) {
-  constexpr Duration kMaxRewriteDelay = 1s;
-  const auto hash = std::hash<ByteView>()(key);
-  reads_expire_at(session) = deps_.runtime.now().mono + kMaxRewriteDelay;
-  recent_read(session, hash) = {session.id, read, hash, state, reads_expire_at(session)};
+bool Sampler::follow(const Session& session, const Read& read, ByteView key,
+                     const LocalKeys::State& returned, const LocalKeys::State& local) {
+  return is_django_page(key) ||
+         followed_.add(session.id, key,
+                       {read.place, read.weight, read.returns_value, returned, local},
+                       deps_.runtime.now().mono);
 }
 
-// Filling a cache is no rewrite: the read found no key, or the key has changed or expired since.
-void Sampler::check_rewrites(const Session& session, const Command& command) {
-  const auto check = [&](ByteView key) {
-    const auto hash = std::hash<ByteView>()(key);
-    auto& last = recent_read(session, hash);
-    if (last.conn != session.id || last.key_hash != hash) {
-      return;
-    }
-    last.conn = ConnId();
-    const auto* keyspace = deps_.cluster.keyspaces.of(session);
-    if (deps_.runtime.now().mono < last.expires_at && last.state != KeyState() &&
-        keyspace != nullptr && keyspace->first_partition == last.read.keyspace &&
-        local_state(last.read, key) == last.state) {
-      observations_.add_uses(last.read.keyspace, key, {.rewrites = 1});
-    }
-  };
-  is_once(command.op) ? each_key(decoded(command.args[0]), check) : each_key(command, check);
-}
-
-void Sampler::count_found(const Read& read, ByteView key, const KeyState& state,
+void Sampler::count_found(const Read& read, ByteView key, const LocalKeys::State& state,
                           PrefixCounts& row) const {
-  if (state == KeyState()) {
+  if (!state.exists()) {
     return;
   }
+  const auto partition = read.place.partition;
   const bool is_recent =
-      read.is_leaderless
-          ? age_of_last_write(read.partition, key) < RecentWrites::kWindow
-          : recent_writes_.contains(read.partition, state.version, deps_.runtime.now().mono);
+      read.place.is_leaderless
+          ? keys_.age_of_last_write(partition, key) < RecentWrites::kWindow
+          : recent_writes_.contains(partition, state.version, deps_.runtime.now().mono);
   row.found_reads += read.weight;
   row.recent_reads += is_recent ? read.weight : 0;
 }
 
-PrefixCounts& Sampler::count_read(const Read& read, ByteView key) {
-  auto& row = observations_.row(read.keyspace, key);
-  row.reads += read.weight;
-  row.local_reads += read.is_local ? read.weight : 0;
-  row.explicit_reads += read.is_explicit ? read.weight : 0;
-  row.level = read.level;
-  row.is_level_local = read.is_local;
-  row.last_read = deps_.runtime.now().wall;
+PrefixCounts& Sampler::count_read(const Session& session, const Read& read, ByteView key) {
+  auto& row = observations_.row(read.place.keyspace, key);
+  const auto now = deps_.runtime.now().wall;
+  row.note_read(now);
+  if (session.hosted == nullptr) {
+    row.reads += read.weight;
+    row.local_reads += read.is_local ? read.weight : 0;
+    row.explicit_reads += read.is_explicit ? read.weight : 0;
+    row.level = read.level;
+    row.is_level_local = read.is_local;
+    row.last_read = now;
+  }
   return row;
-}
-
-std::optional<Sampler::KeyState> Sampler::local_state(const Read& read, ByteView key) const {
-  if (!read.is_leaderless) {
-    const auto* partition = deps_.partitions.find(read.partition);
-    if (partition == nullptr || partition->machine().is_locked()) {
-      return std::nullopt;
-    }
-    return KeyState{partition->machine().version_of(key), {}, 0};
-  }
-  const auto& core = deps_.leaderless.replica.core();
-  if (!core.has_data(read.partition)) {
-    return std::nullopt;
-  }
-  const auto* record = core.table(read.partition)->find(key);
-  const auto live = record == nullptr ? Live() : look(*record, deps_.cluster.clock.now().wall);
-  if (read.merges && live.count > 0) {
-    return KeyState{{}, {}, live.count, core.table(read.partition)->print(key)};
-  }
-  return KeyState{{}, live.newest == nullptr ? Dot{} : live.newest->dot, live.count};
-}
-
-Duration Sampler::age_of_last_write(PartitionId partition, ByteView key) const {
-  const auto* table = deps_.leaderless.replica.core().table(partition);
-  const auto* record = table == nullptr ? nullptr : table->find(key);
-  if (record == nullptr || record->siblings.empty()) {
-    return {};
-  }
-  WallMs written;
-  for (const auto& sibling : record->siblings) {
-    written = std::max(written, sibling.stamp.wall());
-  }
-  constexpr std::int64_t kMaxAgeMs = std::int64_t{365} * 24 * 3600 * 1000;
-  return std::chrono::milliseconds(
-      std::clamp<std::int64_t>(deps_.cluster.clock.now().wall - written, 0, kMaxAgeMs));
 }
 
 void Sampler::collect_conflicts() {
@@ -302,7 +332,11 @@ void Sampler::collect_conflicts() {
 
 void Sampler::tick() {
   const auto now = deps_.runtime.now().mono;
-  rate_.adapt(now - std::exchange(adapted_, now));
+  const auto elapsed = now - std::exchange(adapted_, now);
+  for (auto* rate : {&clients_.reads, &clients_.writes, &hosted_.reads, &hosted_.writes}) {
+    rate->adapt(elapsed);
+  }
+  followed_.check(now);
   recent_writes_.tick(deps_.partitions, now);
   collect_conflicts();
   observations_.forget_dropped(deps_.cluster.metadata.keyspaces());
@@ -310,7 +344,8 @@ void Sampler::tick() {
 
 const Observations& Sampler::observations() {
   collect_conflicts();
-  observations_.requests = rate_.requests() - requests_at_reset_;
+  followed_.check(deps_.runtime.now().mono);
+  observations_.requests = clients_.requests() - requests_at_reset_;
   observations_.duration_ms = whole_microseconds(deps_.runtime.now().mono - reset_at_) / 1000;
   return observations_;
 }
@@ -318,7 +353,8 @@ const Observations& Sampler::observations() {
 void Sampler::reset() {
   collect_conflicts();
   observations_ = {};
-  requests_at_reset_ = rate_.requests();
+  followed_.clear();
+  requests_at_reset_ = clients_.requests();
   reset_at_ = deps_.runtime.now().mono;
 }
 

@@ -1,13 +1,11 @@
 // Observes this node's data commands for the advisor (docs/developing/advisor.md).
 #pragma once
 
-#include <array>
 #include <cstdint>
-#include <optional>
 
 #include "model/command.h"
-#include "model/dot.h"
-#include "model/entry.h"
+#include "node/advisor/followed_reads.h"
+#include "node/advisor/local_keys.h"
 #include "node/advisor/observations.h"
 #include "node/advisor/recent_writes.h"
 #include "node/advisor/sample_rate.h"
@@ -36,12 +34,12 @@ class Sampler {
     if (command.op != Op::kGet && (command.op != Op::kSet || command.flags != 0)) {
       note_uses(session, command);
     }
-    if (is_write(command.op) && deps_.runtime.now().mono < reads_expire_at(session)) [[unlikely]] {
-      check_rewrites(session, command);
-    }
-    if (rate_.is_due()) [[unlikely]] {
-      sample(session, command, request);
-    }
+    observe(clients_, session, command, request);
+  }
+  // The same for a request that was forwarded to this node. Its origin counts it, but only this
+  // node can compare it with a replica.
+  void on_hosted_command(const Session& lane, const Command& command, Request& request) {
+    observe(hosted_, lane, command, request);
   }
 
   // About once a second.
@@ -51,65 +49,69 @@ class Sampler {
 
  private:
   class Comparison;
-  // What a read of a key returns, as far as it takes to tell two results apart.
-  struct KeyState {
-    Version version;  // in an ordered keyspace
-    Dot newest;       // in a leaderless one
-    std::size_t siblings = 0;
-    std::uint64_t print = 0;  // with conflict=merge, where no single write stands for the value
-    friend bool operator==(const KeyState&, const KeyState&) = default;
+  // Writes have their own rate, so that many reads do not hide a few writes.
+  struct Rates {
+    explicit Rates(std::uint64_t seed) : reads(seed), writes(~seed) {}
+    std::uint64_t requests() const { return reads.requests() + writes.requests(); }
+
+    SampleRate reads;
+    SampleRate writes;
   };
   struct Read {
-    PartitionId keyspace;  // as in Observations
-    PartitionId partition;
+    LocalKeys::Place place;
     std::uint64_t weight = 1;
     Level level;
-    bool is_leaderless = false;
-    bool merges = false;
     bool is_local = false;
     bool is_explicit = false;
+    bool returns_value = true;
+  };
+  // One random key, which stands for all keys of a sampled command.
+  struct Sample {
+    ByteView key;
+    bool stores = false;
+    std::uint64_t keys = 0;
+    std::uint64_t weight = 1;
+    const Keyspace* keyspace = nullptr;  // null if the advisor ignores the command
   };
 
-  // A sampled read, and what it found.
-  struct RecentRead {
-    ConnId conn;
-    Read read;
-    std::size_t key_hash = 0;
-    KeyState state;
-    Instant expires_at;
-  };
-
-  // When the connection's last entry in recent_reads_ expires, or later: connections share slots.
-  Instant& reads_expire_at(const Session& session) {
-    return reads_expire_at_[session.id.value() % reads_expire_at_.size()];
+  void observe(Rates& rates, const Session& session, const Command& command, Request& request) {
+    if (!is_write(command.op)) {
+      if (rates.reads.is_due()) [[unlikely]] {
+        sample_read(rates.reads, session, command, request);
+      }
+    } else if (rates.writes.is_due()) [[unlikely]] {
+      sample_write(rates.writes, session, command, request);
+    } else if (followed_.has_just_read(session.id, deps_.runtime.now().mono)) [[unlikely]] {
+      match_with_reads(session, command);
+    }
   }
-  // The slot may hold the read of another connection or key.
-  RecentRead& recent_read(const Session& session, std::size_t key_hash) {
-    return recent_reads_[(key_hash + session.id.value()) % recent_reads_.size()];
-  }
-  void remember_read(const Session& session, const Read& read, ByteView key, const KeyState& state);
-  void check_rewrites(const Session& session, const Command& command);
-  void count_found(const Read& read, ByteView key, const KeyState& state, PrefixCounts& row) const;
   void note_uses(const Session& session, const Command& command);
   void note_uses_in(PartitionId keyspace, const Command& command);
-  void sample(const Session& session, const Command& command, Request& request);
-  PrefixCounts& count_read(const Read& read, ByteView key);
-  // Nothing if this node could not answer the read by itself right now.
-  std::optional<KeyState> local_state(const Read& read, ByteView key) const;
-  // The age of the latest write in this node's record of a leaderless key.
-  Duration age_of_last_write(PartitionId partition, ByteView key) const;
+  Sample take_sample(SampleRate& rate, const Session& session, const Command& command);
+  void sample_write(SampleRate& rate, const Session& session, const Command& command,
+                    const Request& request);
+  void match_with_reads(const Session& session, const Command& command);
+  void sample_read(SampleRate& rate, const Session& session, const Command& command,
+                   Request& request);
+  PrefixCounts& count_read(const Session& session, const Read& read, ByteView key);
+  // Returns false if there is no room.
+  bool follow(const Session& session, const Read& read, ByteView key,
+              const LocalKeys::State& returned, const LocalKeys::State& local);
+  void count_found(const Read& read, ByteView key, const LocalKeys::State& state,
+                   PrefixCounts& row) const;
   void collect_conflicts();
 
   Deps deps_;
-  SampleRate rate_;
+  Rates clients_;
+  Rates hosted_;
   Instant adapted_;
   Instant reset_at_;
   std::uint64_t requests_at_reset_ = 0;
   std::uint64_t conflicts_seen_ = 0;  // dynamo::Stats::conflicts at the last collection
   Observations observations_;
   RecentWrites recent_writes_;
-  std::array<RecentRead, 1024> recent_reads_;  // several times the samples of one second
-  std::array<Instant, 256> reads_expire_at_;
+  LocalKeys keys_;
+  FollowedReads followed_;
 };
 
 }  // namespace kvorum::node

@@ -51,6 +51,13 @@ std::string summarize_advice(const std::vector<RankedAdvice>& rows) {
       totals.saved_us += row.advice.counts.saved_us;
     }
   }
+  const auto unknown = std::ranges::count_if(
+      rows, [](const RankedAdvice& row) { return !row.advice.unknown.empty(); });
+  if (top.count == 0 && unknown > 0) {
+    return fmt::format(
+        "Keep the current levels for now: the advisor cannot tell whether a weaker one suits {}.",
+        unknown == 1 ? "1 prefix" : fmt::format("{} prefixes", unknown));
+  }
   if (top.count == 0) {
     return "Keep the current levels: the traffic so far shows no safe gain from a weaker one.";
   }

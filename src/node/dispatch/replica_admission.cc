@@ -27,6 +27,9 @@ Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Reque
 Result<RequestPtr> ReplicaAdmission::admit(Session& lane, Command& command, const Terms& terms,
                                            bool touches) {
   auto routed = route(lane, command, terms, touches);
+  if (routed && *routed != nullptr) {
+    deps_.sampler.on_hosted_command(lane, command, **routed);
+  }
   if (routed || !is_once(command.op)) {
     return routed;
   }

@@ -1,6 +1,7 @@
 // The steps that a request takes on the node of its replica, wherever its client is.
 #pragma once
 
+#include "node/advisor/sampler.h"
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/router.h"
 #include "node/eviction/module.h"
@@ -18,6 +19,7 @@ class ReplicaAdmission final : public CallAdmission {
     EvictionModule& eviction;
     PubSubHooks& pubsub;
     const ScriptSharing& scripts;
+    Sampler& sampler;
   };
 
   explicit ReplicaAdmission(const Deps& deps) : deps_(deps) {}

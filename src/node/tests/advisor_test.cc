@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "node/tests/forwarding_fixture.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node::advisor_test {
@@ -14,17 +15,24 @@ using testing::HasSubstr;
 using testing::Not;
 using testing::StartsWith;
 
+// The report from the row of this prefix to the end of its warnings; empty if it has none.
+std::string row_in(const std::string& report, const std::string& prefix) {
+  const auto start = report.find(fmt::format(R"("prefix" "{}")", prefix));
+  return start == std::string::npos ? "" : report.substr(start, report.find("]]", start) - start);
+}
+
+auto objects(const std::string& reason) {
+  return AllOf(HasSubstr(R"("command" nil)"), HasSubstr(reason));
+}
+
 struct Advisor : testing::Test {
   void SetUp() override {
     leader = cluster.wait_leader();
     follower = leader % 3 + 1;
     cluster.run_for(3s);
   }
-  // The report from the row of this prefix to the end of its warnings; empty if it has none.
   std::string row(const std::string& prefix) {
-    const auto report = cluster.ask(leader, "KV.ADVISE");
-    const auto start = report.find(fmt::format(R"("prefix" "{}")", prefix));
-    return start == std::string::npos ? "" : report.substr(start, report.find("]]", start) - start);
+    return row_in(cluster.ask(leader, "KV.ADVISE"), prefix);
   }
   static std::int64_t number(const std::string& fields, const std::string& name) {
     const auto at = fields.find('"' + name + "\" ");
@@ -62,6 +70,13 @@ struct Advisor : testing::Test {
   void read_often(const std::string& key) {
     TestClient(cluster, follower, "main").packet(std::vector<std::string>(40, "GET " + key));
   }
+  // Most reads of the prefix are then of an old key.
+  void load_and_read(const std::string& key) {
+    cluster.ask(leader, "SET " + key + " x");
+    cluster.run_for(3s);
+    read_often(key);
+  }
+  std::uint32_t third() const { return follower % 3 + 1; }
 
   TestCluster cluster{3};
   std::uint32_t leader = 0;
@@ -161,6 +176,111 @@ TEST_F(Advisor, SuggestsNothingForKeysThatAreReadJustAfterAWriteThroughAnotherNo
   }
 }
 
+TEST_F(Advisor, OneMissedTokenPreventsASuggestionAlsoAmongCachedPages) {
+  load_and_read("app:1");
+  repeat({"GET app:#", "SET app:# x"});
+  EXPECT_THAT(row("app:"), HasSubstr("app: bounded:1s"));
+  cluster.ask(leader, "GET app:2");  // a token that has expired
+  cluster.ask(leader, "EXISTS app:3");
+  read_while_behind({"SET app:3 x"}, {"GET app:3"}, 10ms);
+  EXPECT_THAT(row("app:"), objects("as tokens"));
+}
+
+TEST_F(Advisor, RecognizesATokenThatOnlyTheLeaderReads) {
+  load_and_read("token:1");
+  cluster.ask(leader, "SET token:2 x");
+  EXPECT_THAT(row("token:"), HasSubstr("token: bounded:1s"));
+  cluster.ask(leader, "GET token:2");
+  EXPECT_THAT(row("token:"), objects("as tokens"));
+}
+
+TEST_F(Advisor, ACacheMayBeMissedFilledAndReadOnThreeNodes) {
+  load_and_read("page:1");
+  cluster.ask(third(), "GET page:2");
+  cluster.run_for(3s);
+  read_while_behind({"SET page:2 x", "DEL page:1"}, {"GET page:2", "GET page:1", "GET page:1"},
+                    10ms);
+  EXPECT_THAT(row("page:"),
+              AllOf(HasSubstr("page: bounded:1s"),
+                    HasSubstr("by 44 samples, 2.28% of local reads would have missed a new key, 0% "
+                              "returned an old value, and 4.55% found a deleted key")));
+}
+
+TEST_F(Advisor, ClientsThatMissTogetherAndInvalidationsAreNoRewrites) {
+  load_and_read("page:1");
+  TestClient fast(cluster, leader, "main");
+  TestClient slow(cluster, third(), "main");
+  fast.ask("DEL page:1");
+  fast.ask("GET page:1");
+  slow.ask("GET page:1");
+  fast.ask("SET page:1 a");
+  cluster.ask(follower, "GET page:1");
+  slow.ask("SET page:1 b");
+  cluster.run_for(2s);
+  EXPECT_THAT(row("page:"), HasSubstr("page: bounded:1s"));
+}
+
+TEST_F(Advisor, DjangosPageCacheWritesTwoKeysAfterOneMiss) {
+  const std::string header = ":1:views.decorators.cache.cache_header..0a1b";
+  const std::string page = ":1:views.decorators.cache.cache_page..GET.0a1b.";
+  TestClient site(cluster, follower, "main");
+  site.ask("GET " + header);
+  read_while_behind({"SET " + header + " h", "SET " + page + "en x"},
+                    {"GET " + header, "GET " + page + "en"}, 10ms);
+  site.packet({"GET " + header, "GET " + page + "de"});
+  site.packet({"SET " + header + " h", "SET " + page + "de x"});
+  cluster.run_for(3s);
+  read_often(page + "en");
+  EXPECT_THAT(row(":1:views.decorators."), HasSubstr("decorators. bounded:1s"));
+}
+
+TEST_F(Advisor, FindsAReadModifyWriteAcrossConnectionsAndNodes) {
+  for (const std::string keyspace : {"main", "fast"}) {
+    for (const auto at : {follower, leader}) {
+      const auto prefix = fmt::format("{}{}:", keyspace, at);
+      TestClient reader(cluster, follower, keyspace);
+      TestClient writer(cluster, at, keyspace);
+      for (int round = 0; round < 3; ++round) {
+        reader.ask("KV.AT quorum GET " + prefix + "1");
+        writer.ask("SET " + prefix + "1 x");
+        cluster.run_for(2s);
+      }
+      EXPECT_THAT(row(prefix), objects("read-modify-write cycles (2 times)"));
+    }
+  }
+}
+
+TEST_F(Advisor, OnABusyNodeOnlyTheCacheGetsASuggestion) {
+  TestClient reader(cluster, follower, "main");
+  TestClient writer(cluster, leader, "main");
+  writer.packet({"SET page:1 x", "SET token:1 x"});
+  cluster.run_for(3s);
+  for (int round = 10; round < 50; ++round) {
+    std::vector<std::string> reads(100, "GET token:1");
+    reads.resize(200, "GET page:1");
+    std::vector<std::string> writes;
+    for (int page = 10; page < 30; ++page) {
+      reads.push_back(fmt::format("GET page:{}{}", round, page));
+      writes.push_back(fmt::format("SET page:{}{} x", round, page));
+    }
+    if (round == 40) {
+      writes.emplace_back("SET token:2 x");
+    }
+    reader.packet(reads);
+    writer.packet(writes);
+    cluster.run_for(150ms);
+  }
+  EXPECT_LT(number(row("page:"), "samples"), 1000);
+  EXPECT_THAT(row("page:"), HasSubstr("page: bounded:1s"));
+  EXPECT_THAT(row("token:"), objects("only some requests were sampled"));
+}
+
+TEST_F(Advisor, CannotTellWhileANodeIsSilent) {
+  load_and_read("page:1");
+  cluster.isolate(third());
+  EXPECT_THAT(row("page:"), objects("a node did not answer"));
+}
+
 TEST_F(Advisor, SuggestsNothingForQueues) {
   TestClient(cluster, follower, "main")
       .packet({"RPUSH queue:1 a b", "LPOP queue:1", "BRPOP queue:1 0", "GETDEL queue:2"});
@@ -249,6 +369,39 @@ TEST_F(Advisor, ForgetsADroppedKeyspace) {
   ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE DROP jobs"), "OK");
   ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE CREATE jobs ordered"), "OK");
   EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"), Not(HasSubstr("jobs")));
+}
+
+class AdvisorWithoutReplica : public ForwardingFixture {};
+
+TEST_F(AdvisorWithoutReplica, JudgesForwardedRequestsAndCountsThemOnce) {
+  auto one = plain(origin);
+  auto other = plain(origin);
+  one.packet({"HSET stock:{b} left 9", "SET cart:{b} x", "GET page:{b}", "GET token:{b}1"});
+  other.ask("SET page:{b} x");
+  cluster->run_for(3s);
+  one.packet({"HGET stock:{b} left", "GET cart:{b}", "SET token:{b}2 x"});
+  one.ask("HSET stock:{b} left 8");
+  other.packet({"SET cart:{b} y", "GET token:{b}2"});
+  one.packet(std::vector<std::string>(40, "GET page:{b}"));
+  const auto report = cluster->ask(origin, "KV.ADVISE");
+  EXPECT_THAT(row_in(report, "stock:"), objects("lose an update"));
+  EXPECT_THAT(row_in(report, "cart:"), objects("lose an update"));
+  EXPECT_THAT(row_in(report, "token:"), objects("as tokens"));
+  EXPECT_THAT(row_in(report, "page:"),
+              AllOf(HasSubstr("page: bounded:1s"),
+                    HasSubstr(R"("reads" 41 "local_reads" 0 "writes" 1 "samples" 41)")));
+}
+
+TEST_F(AdvisorWithoutReplica, FindsALeaderlessReadModifyWriteAtEveryNode) {
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE CREATE few leaderless replicas=3"), "OK");
+  settle();
+  TestClient(*cluster, origin, "few").ask("KV.AT all SET cart:1 x");
+  for (const auto at : nodes) {
+    TestClient user(*cluster, at, "few");
+    user.ask("KV.AT quorum GET cart:1");
+    user.ask("KV.AT all SET cart:1 y");
+  }
+  EXPECT_THAT(row_in(cluster->ask(origin, "KV.ADVISE"), "cart:"), objects("cycles (6 times)"));
 }
 
 TEST(AdvisorBeforeVersion8, AsksOtherNodesInTheEarlierFormat) {

@@ -1,0 +1,65 @@
+#include "node/advisor/write_pattern.h"
+
+#include <algorithm>
+#include <cmath>
+
+namespace kvorum::node {
+namespace {
+
+// Data that was loaded before any node saw a read says nothing about the application.
+StoredValues stores_since_first_read(const PrefixCounts& counts) {
+  auto stores = counts.stores;
+  for (const auto& load : counts.loads) {
+    if (counts.first_read != WallMs() && load.ended > counts.first_read) {
+      stores.add(load.stores);
+    }
+  }
+  return stores;
+}
+
+// Whether sampling cannot explain that so many more writes than filled misses were seen.
+bool exceeds_sampling_error(std::uint64_t surplus, const StoredValues& stores,
+                            const PrefixCounts& counts) {
+  constexpr double kStandardDeviations = 3;
+  const auto real = [](std::uint64_t number) { return static_cast<double>(number); };
+  const double read_weight = real(counts.compared_reads) / std::max(real(counts.samples), 1.0);
+  const double variance = real(stores.all.variance) + real(counts.fills.variance) +
+                          real(surplus) * std::max(read_weight - 1, 0.0);
+  return real(surplus) > kStandardDeviations * std::sqrt(variance);
+}
+
+bool may_lack_reads(const PrefixCounts& counts, const Observations::Gaps& gaps) {
+  return counts.followed_samples < counts.reads || gaps.last_skipped_read > counts.first_read;
+}
+
+}  // namespace
+
+WritePattern write_pattern(const PrefixCounts& counts, const Observations::Gaps& gaps) {
+  const auto stores = stores_since_first_read(counts);
+  const auto& fills = counts.fills;
+  const bool has_sampled_writes = gaps.last_skipped_write > counts.first_read;
+  if (stores.all.total == 0 && fills.total == 0) {
+    // Reads can show the effects of writes that were not sampled.
+    return {.has_tokens = counts.missed_reads > 0,
+            .rewrites = counts.overwritten_samples,
+            .is_unknown = has_sampled_writes};
+  }
+  const auto surplus = stores.all.total - std::min(stores.all.total, fills.total);
+  if (!exceeds_sampling_error(surplus, stores, counts)) {
+    constexpr std::uint64_t kMinFillSamples = 5;
+    const bool is_exact = surplus == 0 && fills.variance == 0;
+    // Clients that miss a key together overwrite it too, but rarely that often.
+    const bool may_rewrite =
+        counts.overwritten_samples > 0 && 4 * stores.overwrites > stores.all.total;
+    return {.is_unknown = !is_exact && (fills.samples < kMinFillSamples || may_rewrite)};
+  }
+  // A read on the leader misses nothing, but would after a failover. In a cache, reads come soon
+  // after writes anyway, so a few writes without a miss are no such sign.
+  const bool could_miss = counts.recent_reads > 0 && 10 * surplus > stores.all.total &&
+                          stores.all.total - stores.overwrites > fills.total;
+  return {.has_tokens = counts.missed_reads > 0 || could_miss,
+          .rewrites = std::min(counts.overwritten_samples, stores.overwrites),
+          .is_unknown = has_sampled_writes || may_lack_reads(counts, gaps)};
+}
+
+}  // namespace kvorum::node
