@@ -28,6 +28,20 @@ bool exceeds_sampling_error(std::uint64_t surplus, const StoredValues& stores,
   return real(surplus) > kStandardDeviations * std::sqrt(variance);
 }
 
+WritePattern pattern_of_likely_cache(const StoredValues& stores, const PrefixCounts& counts) {
+  const auto& fills = counts.fills;
+  // Clients that miss a key together overwrite it too, but then each miss has its write. A cart
+  // can be missed many times while it is empty.
+  const auto rewrites = 4 * stores.overwrites > stores.all.total
+                            ? std::min(counts.overwritten_samples, stores.overwrites)
+                            : 0;
+  if (fills.variance == 0 && fills.total >= stores.all.total) {
+    return {.rewrites = fills.total == stores.all.total ? 0 : rewrites};
+  }
+  constexpr std::uint64_t kMinFillSamples = 5;
+  return {.is_unknown = fills.samples < kMinFillSamples || rewrites > 0};
+}
+
 bool may_lack_reads(const PrefixCounts& counts, const Observations::Gaps& gaps) {
   return counts.followed_samples < counts.reads || gaps.last_skipped_read > counts.first_read;
 }
@@ -46,12 +60,7 @@ WritePattern write_pattern(const PrefixCounts& counts, const Observations::Gaps&
   }
   const auto surplus = stores.all.total - std::min(stores.all.total, fills.total);
   if (!exceeds_sampling_error(surplus, stores, counts)) {
-    constexpr std::uint64_t kMinFillSamples = 5;
-    const bool is_exact = surplus == 0 && fills.variance == 0;
-    // Clients that miss a key together overwrite it too, but rarely that often.
-    const bool may_rewrite =
-        counts.overwritten_samples > 0 && 4 * stores.overwrites > stores.all.total;
-    return {.is_unknown = !is_exact && (fills.samples < kMinFillSamples || may_rewrite)};
+    return pattern_of_likely_cache(stores, counts);
   }
   // A read on the leader misses nothing, but would after a failover. In a cache, reads come soon
   // after writes anyway, so a few writes without a miss are no such sign.

@@ -250,6 +250,16 @@ TEST_F(Advisor, FindsAReadModifyWriteAcrossConnectionsAndNodes) {
   }
 }
 
+TEST_F(Advisor, ManyMissesOfAnEmptyCartDoNotExcuseItsRewrites) {
+  for (int connection = 0; connection < 5; ++connection) {
+    cluster.ask(follower, "GET cart:1");
+  }
+  for (const auto* command : {"SET cart:1 a", "GET cart:1", "SET cart:1 a,b"}) {
+    cluster.ask(follower, command);
+  }
+  EXPECT_THAT(row("cart:"), objects("lose an update"));
+}
+
 TEST_F(Advisor, OnABusyNodeOnlyTheCacheGetsASuggestion) {
   TestClient reader(cluster, follower, "main");
   TestClient writer(cluster, leader, "main");
