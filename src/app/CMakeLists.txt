@@ -42,11 +42,12 @@ kvorum_library(app
           import/aof_age.cc import/source_users.cc import/user_import.cc
           import/backup_cursor.cc import/backup_file.cc import/selection.cc import/write_filter.cc
           import/temp_file.cc import/translation.cc import/verifier.cc
+          audit/audit.cc audit/auditor.cc audit/node_poller.cc audit/sampler.cc
   DEPS base model access wire front rdb dynamo kv node store net client trace sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
   TESTS config_test.cc environment_test.cc unit_flags_test.cc
         cli/cli_test.cc cli/known_nodes_test.cc cli/shell_test.cc
-        cluster/cluster_test.cc
+        audit/sampler_test.cc cluster/cluster_test.cc
         import/import_test.cc server/announce_test.cc server/peer_start_test.cc
         server/cpu_share_test.cc server/memory_share_test.cc)
 kvorum_cold(kvorum_app)

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "app/cluster/cluster_run.h"
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/endpoint.h"
@@ -112,6 +113,21 @@ Result<void> resolve_address(ClusterAddress& address) {
   return trust_cluster(address.config_path()).and_then([&] { return apply_url(address); }).map([&] {
     select_node(address);
   });
+}
+
+std::vector<client::Endpoint> candidate_endpoints(const ClusterAddress& address) {
+  std::vector endpoints{address.endpoint};
+  if (address.config_path().empty() || address.has_host || address.has_port) {
+    return endpoints;
+  }
+  if (const auto config = load_config(address.config_path())) {
+    for (const auto& node : config->nodes) {
+      if (endpoint_of(node) != address.endpoint) {
+        endpoints.push_back(endpoint_of(node));
+      }
+    }
+  }
+  return endpoints;
 }
 
 void accept_bracketed_hosts(CLI::App* verb, std::initializer_list<const char*> options) {

@@ -3,6 +3,7 @@
 
 #include <initializer_list>
 #include <string>
+#include <vector>
 
 #include "client/connection.h"
 
@@ -35,6 +36,9 @@ void add_address_flags(CLI::App* verb, ClusterAddress& address);
 
 // Sets the endpoint, and this process's login and TLS files. Errors are kConfig.
 Result<void> resolve_address(ClusterAddress& address);
+// The resolved endpoint, which may be frozen, and then the configuration's other nodes, unless the
+// command line chose one.
+std::vector<client::Endpoint> candidate_endpoints(const ClusterAddress& address);
 
 // The steps of resolve_address(), for a subcommand that chooses its TLS files itself, and first.
 

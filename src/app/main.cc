@@ -28,6 +28,7 @@ int run(int argc, char** argv) {
   add_recover_verb(app, exit_code);
   add_cli_verb(app, exit_code);
   add_advise_verb(app, exit_code);
+  add_audit_verb(app, exit_code);
   add_backup_verb(app, exit_code);
   add_restore_verb(app, exit_code);
   add_import_verb(app, exit_code);

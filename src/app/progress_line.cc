@@ -53,6 +53,11 @@ void ProgressLine::set_text(std::string text) {
   text_ = std::move(text);
 }
 
+void ProgressLine::print(const std::string& line) {
+  const std::lock_guard lock(mutex_);
+  std::fprintf(stderr, "%s%s\n", thread_.joinable() ? "\r\x1b[K" : "", printable(line).c_str());
+}
+
 void ProgressLine::redraw_until_done() {
   const auto start = std::chrono::steady_clock::now();
   bool drawn = false;

@@ -10,7 +10,7 @@
 namespace kvorum::app {
 
 // While it exists, a thread redraws "TEXT: 3 s" on standard error if that is a terminal. A short
-// computation shows nothing. The destructor erases the line, and nothing may be printed before.
+// computation shows nothing. The destructor erases the line, and only print() may print before.
 class ProgressLine {
  public:
   explicit ProgressLine(std::string text);
@@ -19,6 +19,8 @@ class ProgressLine {
   ProgressLine& operator=(const ProgressLine&) = delete;
 
   void set_text(std::string text);
+  // Prints a line that stays, above the progress.
+  void print(const std::string& line);
 
  private:
   void redraw_until_done();

@@ -24,6 +24,7 @@ void add_status_verb(CLI::App& app, int& exit_code);
 void add_members_verb(CLI::App& app, int& exit_code);
 void add_ready_verb(CLI::App& app, int& exit_code);
 void add_advise_verb(CLI::App& app, int& exit_code);
+void add_audit_verb(CLI::App& app, int& exit_code);
 void add_recover_verb(CLI::App& app, int& exit_code);
 void add_backup_verb(CLI::App& app, int& exit_code);
 void add_restore_verb(CLI::App& app, int& exit_code);

@@ -5,6 +5,7 @@ import subprocess
 import threading
 import unittest
 
+from audit_harness import Audited
 from harness import BINARY, DEADLINE, ClusterTest, node_clients
 
 import django.conf  # where the harness told Python to look, as the next ones
@@ -13,7 +14,7 @@ import limits.strategies
 import redis
 
 
-class StockClients(ClusterTest):
+class StockClients(Audited, ClusterTest):
     def test_all_of_them(self):
         ports = ",".join(str(self.cluster.port(node)) for node in (1, 2, 3))
         done = subprocess.run(["npm", "test", "--silent"], cwd=node_clients(), text=True,
@@ -141,7 +142,7 @@ class Databases(ClusterTest):
         self.assertEqual([one.dbsize() for one in databases], [0] * 16)
 
 
-class RollingRestart(ClusterTest):
+class RollingRestart(Audited, ClusterTest):
     extra = ("--databases", 2)
 
     def test_node_redis_keeps_its_database_subscriptions_and_cache(self):

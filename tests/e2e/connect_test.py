@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 import unittest
 
+from audit_harness import Audited
 from harness import ClusterTest, node_clients, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -26,7 +27,7 @@ def source(name):
     return program
 
 
-class Programs(ClusterTest):
+class Programs(Audited, ClusterTest):
     def start(self, name, *command, **environment):
         """The program of that name, with this cluster's ports in place of the page's."""
         program = source(name)

@@ -10,6 +10,7 @@ import tempfile
 import threading
 import unittest
 
+from audit_harness import audited
 from harness import (BINARY, DEADLINE, Cluster, ClusterTest, Connection,
                      free_base_port, run, wait_for)
 
@@ -99,6 +100,7 @@ class Memcached(FrontsTest):
 
     def test_objects_of_stock_clients(self):
         """They are pickled, and flags tell how."""
+        self.enterContext(audited(self, self.cluster))
         one = self.client(1, serde=serde.pickle_serde)
         two = self.client(2, serde=serde.pickle_serde)
         basket = {"items": [1, 2.5, "drei", b"\0"], "who": None}

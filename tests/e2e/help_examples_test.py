@@ -71,7 +71,8 @@ class Examples(unittest.TestCase):
 
     def test_no_command_is_left_out(self):
         self.assertCountEqual(
-            [*OFFLINE, *EXPERIMENTS, *CLIENTS, *LOCAL_CLUSTER, *MEMBERSHIP, "server", "recover"],
+            [*OFFLINE, *EXPERIMENTS, *CLIENTS, *LOCAL_CLUSTER, *MEMBERSHIP, "server", "recover",
+             "audit"],
             [" ".join(words) for words, _ in command_line.help_texts()])
 
     def test_offline_commands(self):
@@ -89,6 +90,11 @@ class Examples(unittest.TestCase):
         self.run_examples(CLIENTS)
         with Connection(self.base) as connection:
             self.assertEqual(connection.ask("GET", "imported"), "yes")
+
+    def test_audit(self):
+        self.succeed("kvorum cluster start --detach")
+        self.serve("redis-cli -p 7001 -r -1 -i 0.01 GET cache:home", self.base)
+        self.run_examples(["audit"])
 
     def test_local_cluster(self):
         self.run_examples(LOCAL_CLUSTER)

@@ -7,6 +7,7 @@ import unittest
 from unittest import mock
 
 import redis_commands as commands
+from audit_harness import Audited
 from harness import RespError, encode, needs_redis_7_0, wait_for
 from merge_harness import MERGING_MAIN, Merging, ask_all
 from queue_harness import command_for
@@ -25,7 +26,8 @@ MORE_TEMPLATES = {
 CALL = "return redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))"
 
 
-class Applications(Merging):
+class Applications(Audited, Merging):
+    has_ordered_data = False
     options = ("conditions=local", f"id={NUMBER}")
 
     def visit(self, node):

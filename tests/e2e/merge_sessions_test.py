@@ -4,6 +4,7 @@ import json
 import subprocess
 import unittest
 
+from audit_harness import Audited
 from harness import wait_for
 from merge_harness import Merging
 from queue_harness import command_for
@@ -14,7 +15,8 @@ SESSIONS = ("idle", "renewed", "saved on one side, renewed on the other", "logge
             "logged out, then renewed", "saved, then logged out", "logged out, then saved")
 
 
-class LongPartition(Merging):
+class LongPartition(Audited, Merging):
+    has_ordered_data = False
     options = ("conditions=local", f"id={NUMBER}")
     maxDiff = None
 

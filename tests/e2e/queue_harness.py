@@ -18,6 +18,7 @@ import subprocess
 import tempfile
 import unittest
 
+from audit_harness import audited
 from harness import Cluster, Connection, free_base_port, node_clients, wait_for
 
 APPS = pathlib.Path(__file__).resolve().parents[1] / "apps"
@@ -35,10 +36,13 @@ class ApplicationTest(unittest.TestCase):
     nodes = 3
     delay_seconds = 3  # of every fourth job
     environment = {}
+    is_audited = not os.environ.get("KVORUM_APPS_ON_REDIS")
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.start_servers()
+        if self.is_audited:
+            self.enterContext(audited(self, self.cluster))
 
     def start_servers(self):
         if os.environ.get("KVORUM_APPS_ON_REDIS"):

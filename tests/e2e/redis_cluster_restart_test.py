@@ -12,6 +12,7 @@ import subprocess
 import time
 import unittest
 
+from audit_harness import audited
 from harness import DEADLINE, Connection, node_clients, wait_for
 from placement_harness import place
 from redis_cluster_harness import PartitionedCluster, key_per_partition
@@ -154,6 +155,7 @@ class RollingRestart(unittest.TestCase):
         self.addCleanup(self.cluster.destroy)
         if is_placed:
             place(self.cluster)
+        self.enterContext(audited(self, self.cluster))
         self.check_clients("at the start", nodes)
         for node in nodes:
             self.cluster.terminate(node)

@@ -3,6 +3,7 @@
 import subprocess
 import unittest
 
+from audit_harness import audited
 from harness import ClusterTest, RespError, run, wait_for
 from placement_harness import place, placement, stored_keys
 from queue_harness import command_for
@@ -61,6 +62,7 @@ class Cache(SixNodes):
     def test_django_runs_unchanged(self):
         cluster = self.cluster
         place(cluster)
+        self.enterContext(audited(self, self.cluster))
         self.assertIn("hash to the same partition", self.django(1, "fill").stderr)
         cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", "scope=partition")
         self.expect_django(1, "fill")

@@ -3,6 +3,7 @@
 import signal
 import unittest
 
+from audit_harness import audited
 from harness import wait_for
 from sentinel_harness import CLIENTS, SentinelCluster, Writer, others
 
@@ -11,6 +12,7 @@ class StockClients(unittest.TestCase):
     def setUp(self):
         self.cluster = SentinelCluster()
         self.addCleanup(self.cluster.destroy)
+        self.enterContext(audited(self, self.cluster))
 
     def start(self, name, setup=""):
         writer = Writer(self.cluster, name, setup)

@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 import unittest
 
+from audit_harness import audited
 from harness import RespError, wait_for
 from memory_limit_test import peak_megabytes
 from memory_share_test import MB, LimitedCluster, unenforced_limit
@@ -38,6 +39,7 @@ class SharedCluster(unittest.TestCase):
         wait_for(lambda: self.cluster.ask(1, "KV.KEYSPACE", "ALTER", *words), "the limit")
 
     def start_queue(self, scenario):
+        self.enterContext(audited(self, self.cluster))
         self.queue = self.enterContext(subprocess.Popen(
             [*command_for("shared_queue.js"), scenario, str(self.cluster.port(1))],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))

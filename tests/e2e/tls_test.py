@@ -12,6 +12,7 @@ import time
 import unittest
 from unittest import mock
 
+from audit_harness import Audit
 from harness import Cluster, Connection, free_base_port, node_clients, run, wait_for
 from shell_test import Shell
 
@@ -79,6 +80,12 @@ class TlsTest(unittest.TestCase):
         cluster.kill(2)
         shell.type("get k")
         self.assertEqual(shell.end()[:2], (0, ["OK", '"v"']))
+
+    def test_an_audit_reaches_all_nodes(self):
+        cluster = self.start(clients_prove=True)
+        audit = Audit(self, cluster)
+        run("cli", "--data", cluster.data, input="set k v\nget k\n")
+        audit.finish(0)
 
     def test_clients(self):
         cluster = self.start()

@@ -9,6 +9,7 @@ import subprocess
 import threading
 import unittest
 
+from audit_harness import Audit
 from cluster_test import Writer
 from harness import BINARY, CLUSTER_VERSION, RELEASES, Cluster, RespError, encode, run, wait_for
 from placement_harness import place, place_and_move
@@ -258,6 +259,14 @@ class MixedForwarding(unittest.TestCase):
     def test_from_an_older_program_to_this_one(self):
         self.upgrade(2, 3, 4)
         self.check_forwarding()
+
+    def test_an_audit_names_the_nodes_that_cannot_record(self):
+        if self.cluster.ask(2, "COMMAND", "DOCS", "KV.AUDIT"):
+            self.skipTest("that program can record")
+        self.upgrade(1)
+        audit = Audit(self, self.cluster)
+        self.check_forwarding()
+        self.assertRegex(audit.finish(3), "(?s)^no violation.*node 2[^\n]*older release")
 
 
 def forwards(released):

@@ -66,6 +66,10 @@ constexpr HelpPage kHelpPages[] = {
      "kvorum advise -p 7001 --reset\n"
      "kvorum advise --data ./kvorum-data --json",
      "0 done, 1 failed or a node did not answer, 2 bad input"},
+    {"kvorum audit",
+     "kvorum audit -p 7001 --for 3s\n"
+     "kvorum audit -p 7001 --for 3s --prefix cache: --sample 1/1 --out cache.audit --json",
+     "0 no violation, 1 a violation, 2 bad input, 3 unknown or incomplete"},
     {"kvorum backup",
      "kvorum backup --data ./kvorum-data --out monday.backup\n"
      "kvorum backup --verify monday.backup"},
@@ -133,6 +137,7 @@ constexpr FlagLabel kHelpSections[] = {
 
 // The first match counts.
 constexpr FlagLabel kValueNames[] = {
+    {"kvorum audit", "FILE", "--out"},
     {"kvorum backup", "FILE", "--out"},
     {"kvorum export", "FILE", "--out"},
     {"kvorum check", "DURATION", "--budget --clock-error"},

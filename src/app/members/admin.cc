@@ -42,6 +42,9 @@ Error error_of_reply(const wire::Reply& reply) {
   }
   ByteView detail = reply.text;
   const auto code = take_until(detail, ' ');
+  if (client::has_error_code(reply, ErrorCode::kNoPerm)) {
+    return {ErrorCode::kNoPerm, std::string(detail)};
+  }
   return {std::ranges::count(kTransientErrors, code) > 0       ? ErrorCode::kBusy
           : client::has_error_code(reply, ErrorCode::kRefused) ? ErrorCode::kRefused
                                                                : ErrorCode::kGeneric,
@@ -108,39 +111,41 @@ Result<wire::Reply> Admin::call(const std::vector<std::string>& args) {
   return reply->is_error() ? tl::unexpected(error_of_reply(*reply)) : reply;
 }
 
+MemberTable parse_member_table(const wire::Reply& reply) {
+  MemberTable table;
+  table.node = node_field(reply, "node");
+  table.formation =
+      Formation(parse_number<std::uint64_t>(field_of(reply, "bootstrap-id").text, 16).value_or(0));
+  table.settled = field_of(reply, "settled").integer != 0;
+  table.version = field_of(reply, "version").integer;
+  table.next_id = node_field(reply, "next-id");
+  for (const auto& row : field_of(reply, "members").elements) {
+    table.members.push_back(
+        {node_field(row, "id"),
+         {field_of(row, "host").text, port_field(row, "port"), port_field(row, "peer-port")},
+         field_of(row, "state").text,
+         field_of(row, "role").text,
+         field_of(row, "link").text == "up"});
+    table.members.back().zone = field_of(row, "zone").text;
+    table.members.back().away = field_of(row, "away").integer != 0;
+    if (auto announced = parse_endpoint(field_of(row, "announced").text, 0, "announced")) {
+      table.members.back().announced = std::move(*announced);
+    }
+  }
+  for (const auto& note : field_of(reply, "healing").elements) {
+    table.healing.push_back(note.text);
+  }
+  for (const auto& row : field_of(reply, "rebalancing").elements) {
+    table.moves.push_back({field_of(row, "keyspace").text, field_of(row, "phase").text,
+                           field_of(row, "done").integer, field_of(row, "total").integer,
+                           field_of(row, "waiting-for").text, field_of(row, "done-bytes").integer,
+                           field_of(row, "total-bytes").integer, field_of(row, "obstacle").text});
+  }
+  return table;
+}
+
 Result<MemberTable> Admin::members() {
-  return call({"KV.MEMBERS", "LIST"}).map([](const wire::Reply& reply) {
-    MemberTable table;
-    table.node = node_field(reply, "node");
-    table.formation = Formation(
-        parse_number<std::uint64_t>(field_of(reply, "bootstrap-id").text, 16).value_or(0));
-    table.settled = field_of(reply, "settled").integer != 0;
-    table.version = field_of(reply, "version").integer;
-    table.next_id = node_field(reply, "next-id");
-    for (const auto& row : field_of(reply, "members").elements) {
-      table.members.push_back(
-          {node_field(row, "id"),
-           {field_of(row, "host").text, port_field(row, "port"), port_field(row, "peer-port")},
-           field_of(row, "state").text,
-           field_of(row, "role").text,
-           field_of(row, "link").text == "up"});
-      table.members.back().zone = field_of(row, "zone").text;
-      table.members.back().away = field_of(row, "away").integer != 0;
-      if (auto announced = parse_endpoint(field_of(row, "announced").text, 0, "announced")) {
-        table.members.back().announced = std::move(*announced);
-      }
-    }
-    for (const auto& note : field_of(reply, "healing").elements) {
-      table.healing.push_back(note.text);
-    }
-    for (const auto& row : field_of(reply, "rebalancing").elements) {
-      table.moves.push_back({field_of(row, "keyspace").text, field_of(row, "phase").text,
-                             field_of(row, "done").integer, field_of(row, "total").integer,
-                             field_of(row, "waiting-for").text, field_of(row, "done-bytes").integer,
-                             field_of(row, "total-bytes").integer, field_of(row, "obstacle").text});
-    }
-    return table;
-  });
+  return call({"KV.MEMBERS", "LIST"}).map(parse_member_table);
 }
 
 Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {

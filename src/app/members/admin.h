@@ -59,6 +59,8 @@ struct MemberTable {
   bool has_zones() const;
 };
 
+MemberTable parse_member_table(const wire::Reply& reply);
+
 class Admin {
  public:
   explicit Admin(client::Options options) : client_(std::move(options)) {}

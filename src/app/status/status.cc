@@ -5,7 +5,6 @@
 #include <memory>
 
 #include "app/address_flags.h"
-#include "app/cluster/cluster_run.h"
 #include "app/members/admin.h"
 #include "app/status/health_query.h"
 #include "app/status/health_screen.h"
@@ -21,25 +20,9 @@ struct StatusFlags {
   bool all = false;
 };
 
-// The selected node accepts connections, but it may be frozen.
-std::vector<client::Endpoint> status_endpoints(const ClusterAddress& address) {
-  std::vector endpoints{address.endpoint};
-  if (address.config_path().empty() || address.has_host || address.has_port) {
-    return endpoints;
-  }
-  if (const auto config = load_config(address.config_path())) {
-    for (const auto& node : config->nodes) {
-      if (endpoint_of(node) != address.endpoint) {
-        endpoints.push_back(endpoint_of(node));
-      }
-    }
-  }
-  return endpoints;
-}
-
 int show_status(StatusFlags& flags) {
   const auto health = resolve_address(flags.address).and_then([&] {
-    return query_health(status_endpoints(flags.address));
+    return query_health(candidate_endpoints(flags.address));
   });
   if (!health) {
     return report(health.error());

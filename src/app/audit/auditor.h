@@ -1,0 +1,30 @@
+// Records the requests of a running cluster, with one thread for each member.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "check/positions/history.h"
+#include "client/connection.h"
+
+namespace kvorum::app {
+
+struct AuditOptions {
+  Duration duration = 60s;
+  std::string prefix;
+  std::optional<std::uint64_t> sample;  // one of so many keys; empty: it follows the traffic
+};
+
+struct RecordedAudit {
+  check::positions::History history;
+  std::optional<std::string> shortfall;  // why this is only a part of what was asked for
+};
+
+// Finds the members through the first endpoint that answers, and shows progress on standard error.
+// The caller must hold_signals(); a signal ends the audit. It fails if no node can be recorded.
+Result<RecordedAudit> record_audit(const std::vector<client::Endpoint>& endpoints,
+                                   const AuditOptions& options);
+
+}  // namespace kvorum::app
