@@ -5,7 +5,7 @@
 
 KVORUM is the program of the `mutants` build. The search begins in the corner case that a bug's row
 names, and continues with the default seeds. Exit 0: each one was caught within N seeds, by a seed
-that finds nothing while all of them sleep.
+that finds nothing while all of them sleep. "audit:NAME" is a bug that the audit must catch.
 """
 import argparse
 import functools
@@ -19,6 +19,16 @@ from concurrent.futures import ThreadPoolExecutor
 
 VIOLATION, NOT_CONVERGED = 1, 4
 CORNER_SEEDS = 150  # tried before the default seeds
+# The audit must catch these too, without the invariants and the history checker, in these runs.
+AUDITED = {
+    "audit:read-without-quorum": "corner=frozen-leader",
+    "audit:long-lease": "corner=replaced-lease",
+    "audit:stale-bounded": "corner=isolated-reads",
+    "audit:forget-lower-bound": "corner=forwarded-levels",
+    "audit:read-few": "corner=replicas free_level=2",
+    "audit:forget-session": "corner=sessions",
+    "audit:stamp-by-self": "corner=unsynced-clocks",
+}
 
 
 def run(program, mutant, seed, out, settings):
@@ -34,7 +44,8 @@ def run(program, mutant, seed, out, settings):
         return "CHECK", lines[-1].split("/")[-1]
     why = re.search(r"^(?:violation|not converged): (.*)$", done.stdout, re.M)
     if done.returncode == VIOLATION:
-        return "judge" if why.group(1).startswith("level ") else "invariant", why.group(1)
+        finders = {"level": "judge", "audit:": "audit"}
+        return finders.get(why.group(1).split()[0], "invariant"), why.group(1)
     if done.returncode == NOT_CONVERGED:
         return "liveness", why.group(1)
     if done.returncode not in (0, 3):
@@ -48,8 +59,12 @@ def run_without_mutant(program, seed, out, settings):
     return run(program, None, seed, out, settings)
 
 
-def runs_for(corner, seeds):
+def runs_for(name, corner, seeds):
     """(where, its arguments, seed) of each run, in the order of the search."""
+    if name in AUDITED:
+        words = [*AUDITED[name].split(), "audit=2"]
+        settings = tuple(arg for word in words for arg in ("--set", word))
+        return [(corner, settings, seed) for seed in range(1, min(seeds, CORNER_SEEDS) + 1)]
     if corner in ("merge", "liveness", "slots"):
         return [(corner, ("--set", "load=" + corner), seed) for seed in range(1, seeds + 1)]
     default = [("default seeds", (), seed) for seed in range(1, seeds + 1)]
@@ -59,12 +74,13 @@ def runs_for(corner, seeds):
     return [(corner, settings, seed) for seed in range(1, min(seeds, CORNER_SEEDS) + 1)] + default
 
 
-def look(program, mutant, corner, seeds, out):
+def look(program, name, corner, seeds, out):
     """(where, seed, how, the reason in words) of the first run that notices, and finds nothing
     without the mutant."""
-    for where, settings, seed in runs_for(corner, seeds):
-        how, why = run(program, mutant, seed, os.path.join(out, mutant), settings)
-        if how:
+    mutant = name.removeprefix("audit:")
+    for where, settings, seed in runs_for(name, corner, seeds):
+        how, why = run(program, mutant, seed, os.path.join(out, name), settings)
+        if how == "audit" or (how and name not in AUDITED):
             clean, reason = run_without_mutant(program, seed, out, settings)
             if clean:
                 sys.exit("seed %d of %s fails without any planted bug: %s" % (seed, where, reason))
@@ -84,6 +100,7 @@ def main():
     listing = subprocess.run([args.program, "--mutants"], capture_output=True, text=True,
                              check=True).stdout
     corners = dict(line.split()[:2] for line in listing.splitlines())
+    corners |= {name: words.split()[0].removeprefix("corner=") for name, words in AUDITED.items()}
     if unknown := set(args.names) - set(corners):
         parser.error("there is no mutant called " + ", ".join(sorted(unknown)))
     names = args.names or [name for name, corner in corners.items() if corner != "scenario"]

@@ -54,6 +54,12 @@ MARKS = {
         "outdated counts refused", "outdated flushes served", "shard messages",
         "shard subscriptions ended", "epochs raised", "failed members listed", "keyless scripts",
         "placement changes", "members added", "members removed"),
+    "audit": (
+        "audited writes", "audited linearizable reads", "audited lease reads",
+        "audited bounded reads", "audited sequential reads", "audited lww quorum reads",
+        "audited lww session reads", "audited lww session writes", "audit stale reads",
+        "unaudited miss", "unaudited unknown_outcome", "placement changes", "requests forwarded",
+        "cluster requests served", "jobs delivered", "catalog calls", "members added"),
 }
 COUNT = re.compile(r"^  (\w.*?) +(\d+)$", re.M)
 FINDING = re.compile(r"^seed \d+: (?!undecided).*\n  see it again: .*\n", re.M)

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154  # `./dev` sources this file, and sets its variables
 # The groups of `./dev test` (docs/internals/testing.md).
 
-simulated_loads=(default merge placed forwarded healing liveness tenants slots)
+simulated_loads=(default merge placed forwarded healing liveness tenants slots audit)
 long_labels='more|topologies'  # of the tests that `./dev test` omits
 
 # Without an argument: the everyday tests, which are the unit tests and the real processes that

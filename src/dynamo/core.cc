@@ -4,6 +4,7 @@
 #include <boost/container/static_vector.hpp>
 #include <utility>
 
+#include "base/checksum.h"
 #include "dynamo/impl.h"
 
 namespace kvorum::dynamo {
@@ -209,6 +210,23 @@ Context Core::implied_context(PartitionId partition) const {
 Context Core::cover(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found != nullptr && found->mine ? found->cover() : Context();
+}
+std::optional<std::uint64_t> Core::epoch(PartitionId partition) const {
+  const Partition* found = impl_->partitions.find(partition);
+  if (found == nullptr || found->config.phase != MovePhase::kStable) {
+    return std::nullopt;
+  }
+  const Self& self = impl_->self;
+  Bytes state;
+  put_varint(state, found->config.generation.value());
+  put_varint(state, found->config.placement);
+  for (const NodeId node : found->config.replicas) {
+    const auto incarnation = node == self.id.node
+                                 ? self.id.incarnation
+                                 : self.peers.incarnation(node).value_or(Incarnation());
+    put_fixed(state, incarnation.value());
+  }
+  return checksum(state);
 }
 std::uint64_t Core::cover_of(PartitionId partition, ReplicaId origin) const {
   const Partition* found = impl_->partitions.find(partition);

@@ -400,6 +400,9 @@ class Core {
   // Whether the configured reconciliation is complete and on disk, or this node is no replica.
   bool is_reconciled(PartitionId partition) const;
   bool refilled(PartitionId partition) const;
+  // A hash that changes whenever a replica may have lost or given away records, as far as this node
+  // knows. Empty during a move, and for an unknown partition.
+  std::optional<std::uint64_t> epoch(PartitionId partition) const;
   // With conflict=merge: the writes that every record here has seen, even if its context no longer
   // says so. Otherwise empty.
   Context implied_context(PartitionId partition) const;

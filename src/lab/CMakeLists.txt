@@ -17,7 +17,7 @@ kvorum_library(lab
           applications/lock.cc applications/post.cc scenario_application.cc step_source.cc
           availability.cc comparison_text.cc conflict_losses.cc level_result.cc variant.cc
           client_sessions.cc merged_reads.cc quorums.cc
-          diagram_data.cc node_lanes.cc run_trace.cc
+          diagram_data.cc node_lanes.cc run_trace.cc seed_audit.cc
   DEPS base model wire client trace sim check
   LONG_TESTS Produced.Causal* Produced.Overlapping* ScenarioErrors.AreOneLine* SeedRun.Swarm*
              SimPlay.TheScenarios*

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "check/judge.h"
 #include "lab/expect.h"
+#include "lab/seed_audit.h"
 
 namespace kvorum::lab {
 
@@ -140,7 +141,14 @@ SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
       });
   run.kind = run.outcome.kind;
   run.why = run.outcome.why;
-  if (run.outcome.failure != sim::Failure::kNone) {
+  auto audit = check_audit(std::exchange(run.outcome.audit, {}));
+  run.outcome.counts.merge(audit.counts);
+  if (!audit.violation.empty()) {
+    run.finding = Finding::kUnsafe;
+    run.kind = "audit";
+    run.why = "audit: " + audit.violation;
+    run.audit_file = std::move(audit.file);
+  } else if (run.outcome.failure != sim::Failure::kNone) {
     run.finding =
         run.outcome.failure == sim::Failure::kSafety ? Finding::kUnsafe : Finding::kNotConverged;
   } else if (!has_history) {

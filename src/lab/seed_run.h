@@ -30,6 +30,7 @@ struct SeedRun {
   // Of kUndecided: durability and convergence, which are cheap to judge, were found to hold.
   bool cheap_hold = false;
   std::size_t operations = 0;  // of all histories: `history`, sessions and queues
+  std::string audit_file;      // if the audit has found a violation
 };
 
 // Runs and judges. The judge may take `budget` of real time, so kUndecided alone may differ between

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/test_size.h"
+#include "lab/seed_audit.h"
 
 namespace kvorum::lab {
 namespace {
@@ -37,6 +38,33 @@ TEST(SeedRun, JobQueuesAndPubSubSurviveCrashesAndLostMessages) {
     EXPECT_GT(run.outcome.counts.at("jobs delivered"), 50U);
     EXPECT_GT(run.outcome.counts.at("messages delivered"), 50U);
   }
+}
+
+TEST(SeedRun, TheAuditContinuesAfterCrashesAndFindsAnOldPosition) {
+  sim::Options options;
+  options.audit = 1;
+  options.nodes = 3;
+  options.clients = 4;
+  options.operations = 400;
+  options.think_us = 30'000;
+  options.crash_ms = 500;
+  options.fault_for_ms = 100;
+  auto recordings = sim::run(options).audit;
+  ASSERT_GT(recordings.size(), 3U);
+  const auto audit = check_audit(recordings);
+  EXPECT_EQ(audit.violation, "");
+  EXPECT_GT(audit.counts.at("audited writes"), 20U);
+
+  // The same requests, an hour later.
+  for (auto recording : std::vector(recordings)) {
+    recording.started += 3600s;
+    for (auto& poll : recording.polls) {
+      poll.sent += 3600s;
+      poll.received += 3600s;
+    }
+    recordings.push_back(std::move(recording));
+  }
+  EXPECT_NE(check_audit(recordings).violation, "");
 }
 
 // A cluster whose requests all time out at once cannot answer the final reads in time: a failure

@@ -142,6 +142,7 @@ kvorum_library(node
         leaderless/core_requests_test.cc leaderless/merge_interpreter_test.cc tests/merge_test.cc
         tests/local_conditions_test.cc
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
+        tests/lww_position_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
         ordered/leader_choice_test.cc tests/leader_zones_test.cc

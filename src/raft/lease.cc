@@ -24,6 +24,9 @@ Instant Lease::start_of_promise(const Message& reply, Instant now) {
   if (reply.sent_at == Instant() || reply.sent_at > now) {
     return Instant::min();
   }
+  if (KVORUM_MUTANT(kLongLease)) {
+    return reply.sent_at + 10 * kLeaseDuration;
+  }
   return KVORUM_MUTANT(kLeaseFromReply) ? now : reply.sent_at;
 }
 

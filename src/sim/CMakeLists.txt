@@ -17,7 +17,7 @@ kvorum_library(sim
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc
           operator.cc versions_move.cc versions_read.cc refusals.cc watch.cc workload.cc
           versions_context.cc rolling_upgrade.cc tenant_drill.cc tenant_load.cc
-          expected_failures.cc liveness.cc cut_off_checks.cc
+          expected_failures.cc liveness.cc cut_off_checks.cc auditor.cc
           progress_check.cc progress_clients.cc timed_overlap.cc timed_transfer.cc
   DEPS base model wire dynamo node store
   LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*

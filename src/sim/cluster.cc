@@ -177,7 +177,8 @@ std::vector<NodeId> Cluster::nodes_in_service() const {
 }
 
 void Cluster::fail(Failure failure, const char* kind, const std::string& why) {
-  if (failure_ == Failure::kNone) {
+  const bool is_ignored = failure == Failure::kSafety && options_.audit == kAuditAlone;
+  if (failure_ == Failure::kNone && !is_ignored) {
     failure_ = failure;
     kind_ = kind;
     why_ = failure == Failure::kSafety ? kind_ + ": " + why : why;

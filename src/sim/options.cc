@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/checksum.h"
@@ -134,6 +135,8 @@ constexpr OptionInfo kTable[] = {
     {"key_limit_kb", &Options::key_limit_kb, 0, 512,
      "With tenants: a node's memory for keys, raised to at least 64; 0: no limit"},
     {"limited_nodes", &Options::limited_nodes, 0, 30, "Nodes that have that limit; 0: all"},
+    {"audit", &Options::audit, 0, kAuditAlone,
+     "1: an audit checks all requests; 2: and the invariants are ignored"},
     {"heal_ms", &Options::heal_ms, 0, 60'000, "replace-replicas-after; 0: the server's default"},
     {"heal_history", &Options::heal_history, 0, 4,
      "Scripted failures; 1: each rule, 2: returns, 3: faults during moves, 4: random"},
@@ -202,6 +205,13 @@ constexpr OptionInfo kTable[] = {
     {"transfer_kb", &Options::transfer_kb, 128, 1 << 16, "Size of the transferred data"},
     {"expect_failures", &Options::expect_failures, 0, 1,
      "0: the known faults of the server also fail that phase"},
+};
+
+constexpr std::pair<std::string_view, Options (*)(std::uint64_t)> kLoads[] = {
+    {"load=merge", draw_merge_run},         {"load=placed", draw_placed_run},
+    {"load=forwarded", draw_forwarded_run}, {"load=healing", draw_healing_run},
+    {"load=liveness", draw_liveness_run},   {"load=tenants", draw_tenant_run},
+    {"load=slots", draw_slot_run},          {"load=audit", draw_audit_run},
 };
 
 // Parses a plain number, or a duration or size, into the unit that the option's name ends in.
@@ -283,33 +293,11 @@ std::uint32_t ordered_partitions(const Options& options) {
 std::span<const OptionInfo> option_table() { return kTable; }
 
 Result<void> set(Options& options, std::string_view assignment) {
-  if (assignment == "load=merge") {
-    options = draw_merge_run(options.seed);
-    return {};
-  }
-  if (assignment == "load=placed") {
-    options = draw_placed_run(options.seed);
-    return {};
-  }
-  if (assignment == "load=forwarded") {
-    options = draw_forwarded_run(options.seed);
-    return {};
-  }
-  if (assignment == "load=healing") {
-    options = draw_healing_run(options.seed);
-    return {};
-  }
-  if (assignment == "load=liveness") {
-    options = draw_liveness_run(options.seed);
-    return {};
-  }
-  if (assignment == "load=tenants") {
-    options = draw_tenant_run(options.seed);
-    return {};
-  }
-  if (assignment == "load=slots") {
-    options = draw_slot_run(options.seed);
-    return {};
+  for (const auto& [word, draw_run] : kLoads) {
+    if (assignment == word) {
+      options = draw_run(options.seed);
+      return {};
+    }
   }
   const auto equals = assignment.find('=');
   const auto name = assignment.substr(0, equals);

@@ -120,6 +120,9 @@ struct Options {
   std::int64_t key_limit_kb = 0;
   std::int64_t limited_nodes = 0;
 
+  // sim/auditor.h
+  std::int64_t audit = 0;
+
   // Healing (sim/healing.h).
   std::int64_t heal_ms = 0;
   std::int64_t heal_history = 0;
@@ -182,6 +185,10 @@ struct Options {
   std::int64_t expect_failures = 1;
 };
 
+// With this value of `audit`, a broken invariant does not end the run. It shows what the audit
+// finds.
+inline constexpr std::int64_t kAuditAlone = 2;
+
 // One number of Options: what --set and --shrink know of it.
 struct OptionInfo {
   const char* name;
@@ -241,10 +248,12 @@ Options draw_liveness_run(std::uint64_t seed);
 Options draw_tenant_run(std::uint64_t seed);
 // A short run of cluster clients that scan, flush and subscribe, placed or not.
 Options draw_slot_run(std::uint64_t seed);
+// A short placed or forwarded run with leaderless clients, under an audit.
+Options draw_audit_run(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
-// "load=merge", "load=placed", "load=forwarded", "load=healing", "load=liveness", "load=tenants"
-// and "load=slots" replace all options with such a run of the seed.
+// "load=merge", "load=placed", "load=forwarded", "load=healing", "load=liveness", "load=tenants",
+// "load=slots" and "load=audit" replace all options with such a run of the seed.
 // "corner=NAME" replaces them with those of a corner case (sim/corners.h).
 Result<void> set(Options& options, std::string_view assignment);
 

@@ -9,6 +9,7 @@
 
 #include "model/meta.h"
 #include "raft/raft.h"
+#include "sim/auditor.h"
 #include "sim/chance.h"
 #include "sim/cluster.h"
 #include "sim/cluster_load.h"
@@ -137,13 +138,14 @@ class World final : private Audience {
   RollingUpgrade upgrade_{cluster_};
   ScanLoad scans_{cluster_};
   ShardSubscribers shard_subscribers_{cluster_};
+  Auditor auditor_{cluster_};
   FreeLoad free_load_;
   Versions versions_;
-  const std::vector<Load*> loads_{&workload_,    &queues_,     &pubsub_,           &free_load_,
-                                  &merges_,      &leases_,     &operator_,         &cluster_load_,
-                                  &probes_,      &corruption_, &scope_load_,       &script_texts_,
-                                  &expiry_load_, &homes_,      &healing_,          &tenants_,
-                                  &upgrade_,     &scans_,      &shard_subscribers_};
+  const std::vector<Load*> loads_{
+      &workload_,          &queues_,       &pubsub_,  &free_load_,  &merges_,     &leases_,
+      &operator_,          &cluster_load_, &probes_,  &corruption_, &scope_load_, &script_texts_,
+      &expiry_load_,       &homes_,        &healing_, &tenants_,    &upgrade_,    &scans_,
+      &shard_subscribers_, &auditor_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {

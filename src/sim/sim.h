@@ -9,11 +9,24 @@
 #include <string>
 #include <vector>
 
+#include "base/bytes.h"
+#include "base/time.h"
 #include "model/history.h"
 #include "sim/failure.h"
 #include "sim/options.h"
 
 namespace kvorum::sim {
+
+// The replies to KV.AUDIT READ after one KV.AUDIT START, in simulated time.
+struct AuditRecording {
+  struct Poll {
+    Duration sent;
+    Duration received;
+    Bytes batch;
+  };
+  Duration started;
+  std::vector<Poll> polls;
+};
 
 struct Outcome {
   Failure failure = Failure::kNone;
@@ -21,6 +34,7 @@ struct Outcome {
   std::string why;
   std::vector<HistoryRecord> history;
   std::vector<HistoryRecord> queue_history;
+  std::vector<AuditRecording> audit;
   std::map<std::string, std::uint64_t> counts;  // of faults, elections, requests, ...
   std::uint64_t trace_hash = 0;                 // of every event
   std::int64_t simulated_ms = 0;

@@ -295,6 +295,7 @@ std::string simulator_options_help() {
              "--set load=liveness does so for permanent faults and distant nodes.\n"
              "--set load=tenants does so for keyspaces with their own limits, and full nodes.\n"
              "--set load=slots does so for cluster clients that scan, flush and subscribe.\n"
+             "--set load=audit does so for an audit of placed and leaderless keyspaces.\n"
              "--set corner=NAME replaces them with one of these corner cases: {}",
              fmt::join(sim::corner_names(), ", "));
 }

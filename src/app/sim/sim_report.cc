@@ -55,6 +55,11 @@ void keep_files(const sim::Options& options, const lab::SeedRun& run,
     verdict += explained;
     files.emplace_back("report.html", check::explain_html(run.history, run.verdict, {}, again));
   }
+  if (!run.audit_file.empty()) {
+    files.emplace_back("audit.jsonl", run.audit_file);
+    fmt::print("the audit's report: {} check --model positions {}\n", program_word(),
+               shell_word((folder / "audit.jsonl").string()));
+  }
   files.emplace_back("verdict.txt", std::move(verdict));
   files.emplace_back("scenario.json", lab::to_json(options));
   for (const auto& [name, text] : files) {

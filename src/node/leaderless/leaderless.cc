@@ -355,6 +355,7 @@ void Leaderless::fence(std::vector<ReplicaId> fenced, Now now) {
 void Leaderless::start_over(Incarnation fenced, Now now) {
   record_.started_over_from = fenced;
   requests_.fail_all();
+  ++handshakes_;  // the new core knows no peer
   record_.self.incarnation = Incarnation(Prng(record_.self.incarnation.value()).next() | 1);
   auto old = std::move(core_);
   create_core(ClientId(record_.self.incarnation.value()), true, now);

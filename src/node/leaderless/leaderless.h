@@ -97,8 +97,11 @@ class Leaderless final : public MemoryUser {
   CoreRequests& requests() { return requests_; }
 
   void peer(NodeId node, bool up, Incarnation replica, Now now) {
+    handshakes_ += up ? 1 : 0;
     core_->peer(node, up, replica, now);
   }
+  // While this count and the table stay the same, so does the epoch of every partition.
+  std::uint32_t handshakes() const { return handshakes_; }
   void set_ranking(const PeerRanking& ranking) { core_->set_ranking(ranking); }
   void set_clock_source(dynamo::ClockSource source, Now now) {
     core_->set_clock_source(source, now);
@@ -176,6 +179,7 @@ class Leaderless final : public MemoryUser {
   dynamo::Output turn_;
   KeyspaceTable table_;
   bool table_dirty_ = false;
+  std::uint32_t handshakes_ = 0;
   std::uint64_t placed_in_ = 0;  // the version that last changed a placement
   std::uint64_t synced_table_ = 0;
   // By the keyspace's first partition.

@@ -55,6 +55,11 @@ ReadRow row_of(const dynamo::Result& result, WallMs now) {
   return {&result.row, result.decided_at ? result.decided_at : now};
 }
 
+// With conflict=lww, a record has at most one version, which may be deleted or expired.
+HybridTime winning_stamp(const dynamo::Row& row) {
+  return row.siblings.empty() ? HybridTime() : row.siblings.front().stamp;
+}
+
 // Whether a change of the policies may change the W of a write.
 bool follows_policies(const Terms& terms) {
   return terms.source >= LevelSource::kPrefix ||
@@ -301,6 +306,20 @@ std::optional<Error> LeaderlessOperation::on_keyspace_dropped(Session&, bool sta
   return started && !waits_for_memory() ? std::nullopt : std::optional(deps_.keyspaces.missing());
 }
 
+LwwPosition LeaderlessOperation::lww_position(const Session& session) const {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  const auto epoch = deps_.leaderless.core().epoch(terms_.partition);
+  const bool is_in_one_epoch = epoch && handshakes_ == deps_.leaderless.handshakes() &&
+                               table_version_ == deps_.leaderless.table().version;
+  if (keyspace == nullptr || !is_in_one_epoch || session.receipt.stand_ins ||
+      session.receipt.refilling) {
+    return {};
+  }
+  const auto& met = terms_.met;
+  const auto quorum = quorum_of(writes() ? met.w : met.r, share_in(terms_), keyspace->n);
+  return {stamp_.packed, *epoch, static_cast<std::uint8_t>(met.sloppy ? 0 : quorum), keyspace->n};
+}
+
 Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) const {
   const auto& met = terms.met;
   return {met.w,
@@ -353,6 +372,7 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   receipt.dot = live.newest == nullptr ? Dot{} : live.newest->dot;
   receipt.tag = live.newest == nullptr ? 0 : live.newest->tag;
   hit = live.count > 0;
+  stamp_ = winning_stamp(*row);
   if (keeps_siblings(deps_.keyspaces.of(session))) {
     session.leaderless.context =
         dynamo::context_of_read(*row, returns_whole_values(command.op), now);
@@ -433,6 +453,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
   receipt.siblings = live.count;
   receipt.dot = receipt.wrote ? result.dot : live.newest == nullptr ? Dot{} : live.newest->dot;
   receipt.tag = writes() || live.newest == nullptr ? 0 : live.newest->tag;
+  stamp_ = winning_stamp(result.row);
   receipt.replicas = 255;
   session.leaderless.waited_for.clear();
   for (const auto& one : results) {  // of several keys: what all of them got

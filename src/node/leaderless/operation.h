@@ -81,6 +81,7 @@ class LeaderlessOperation final : public DataRequest {
     }
   }
   std::optional<Error> on_keyspace_dropped(Session&, bool started) override;
+  LwwPosition lww_position(const Session& session) const override;
 
   std::uint64_t id() const { return id_; }
 
@@ -115,7 +116,9 @@ class LeaderlessOperation final : public DataRequest {
   const Deps& deps_;
   std::uint64_t id_ = 0;                                            // in CoreRequests
   std::uint64_t table_version_ = deps_.leaderless.table().version;  // when its level was chosen
-  bool syncs_ = false;                                              // when it started
+  HybridTime stamp_;  // of the version that it wrote or read
+  std::uint32_t handshakes_ = deps_.leaderless.handshakes();  // when it arrived
+  bool syncs_ = false;                                        // when it started
   std::optional<dynamo::Context> seen_;
   std::unique_ptr<KeyLevels> mixed_;
   std::unique_ptr<KeyBlocks> blocks_;
