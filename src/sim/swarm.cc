@@ -484,28 +484,6 @@ Options draw_slot_run(std::uint64_t seed) {
   return options;
 }
 
-Options draw_audit_run(std::uint64_t seed) {
-  auto options = seed % 4 == 0 ? draw_placed_run(seed) : draw_forwarded_run(seed);
-  Draw draw(chance_of(seed, "audit run"));
-  options.audit = 1;
-  options.faults_end_ms = 5'000;
-  options.weak_percent = options.pipeline == 1 ? draw.of({30, 80}) : 0;
-  options.lease_percent = draw.of({0, 50});
-  options.operations = std::min<std::int64_t>(options.operations, 1'000);
-  options.think_us = 1'000 * options.faults_end_ms * options.clients / options.operations;
-  // Leaderless requests are not checked while their partitions move.
-  options.member_ms *= draw.of({1, 10, 10});
-  options.free_clients = 8;
-  options.free_keys = draw.of({1, 2});
-  options.free_think_us = 40'000;
-  options.talk_percent = draw.maybe(30, {30});
-  options.session_deletes = draw.maybe(30, {1});
-  options.sloppy_percent = draw.maybe(40, {20});
-  options.sweepers = draw.maybe(15, {2});
-  options.sync_ms = draw.of({100, 500});
-  return options;
-}
-
 Options draw_liveness_run(std::uint64_t seed) {
   Options options;
   options.seed = seed;
