@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/checksum.h"
 #include "model/keys.h"
 #include "model/status/node_status.h"
 #include "node/advisor/key_prefix.h"
@@ -130,12 +131,14 @@ void AuditRecorder::on_admitted(const Session& session, const Command& command, 
   if (!current) {
     return recording_->skip(Unchecked::kRecovery);
   }
-  AuditRequest record{.is_write = request.access == Request::Access::kWrite,
-                      .is_leaderless = keyspace->leaderless(),
-                      .epoch = *current,
-                      .key = hash,
-                      .keyspace = keyspace->name,
-                      .prefix = std::string(prefix_of_key(key).text)};
+  AuditRequest record{
+      .is_write = request.access == Request::Access::kWrite,
+      .is_leaderless = keyspace->leaderless(),
+      .epoch = *current,
+      .partition = command.op == Op::kWatch ? keyspace->partition_of(slot_of(key)) : PartitionId(),
+      .key = hash,
+      .keyspace = keyspace->name,
+      .prefix = std::string(prefix_of_key(key).text)};
   if (!recording_->reserve(Probe::bytes_for(record))) {
     ++recording_->counts.dropped;
     return;
@@ -148,8 +151,14 @@ void AuditRecorder::finish(const Session& session, const Request& request, Audit
   if (epoch() != record.epoch) {
     return recording_->skip(Unchecked::kRecovery);
   }
+  const auto watched = record.partition;
   if (const auto reason = fill_position(session, request, record)) {
     return recording_->skip(*reason);
+  }
+  // A local WATCH has just read all partitions, but its receipt describes the first.
+  if (watched && !request.is_forwarded() && !record.is_leaderless) {
+    record.partition = watched;
+    record.position = deps_.partitions.find(watched)->machine().applied().value();
   }
   // Not at its arrival, when a KV.SESSION may still have been queued ahead of it.
   if (session.audit_number == 0) {

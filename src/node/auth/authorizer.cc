@@ -119,7 +119,8 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
       ((handler == Handler::kKvMembers || handler == Handler::kKvRecover) && args.size() > 2 &&
        !same_word(args[1], "CANSTOP")) ||
       (handler == Handler::kKvPolicy && args.size() > 3) ||
-      (handler == Handler::kKvBackup && same_word(args[1], "START")) ||
+      ((handler == Handler::kKvBackup || handler == Handler::kKvAudit) &&
+       same_word(args[1], "START")) ||
       ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2 &&
        !same_word(args[1], "DESCRIBE") && !same_word(args[1], "LIST"));
   if (!told) {
@@ -127,8 +128,10 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
   }
   const bool changes_policy = handler == Handler::kKvPolicy ||
                               (handler == Handler::kKvKeyspace && same_word(args[1], "ALTER"));
+  // With its seed, an audit could be taken over.
+  const std::size_t shown = changes_policy ? 7 : handler == Handler::kKvAudit ? 2 : 3;
   std::string words;
-  for (const auto word : args.first(std::min<std::size_t>(args.size(), changes_policy ? 7 : 3))) {
+  for (const auto word : args.first(std::min(args.size(), shown))) {
     // A password rule takes the place of the user name if the client forgot that.
     const bool secret = handler == Handler::kAcl && word.find_first_of("><#!") != ByteView::npos;
     words += ' ' + printable(secret ? kRedacted : word.substr(0, kShownWord));

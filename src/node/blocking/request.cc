@@ -195,7 +195,9 @@ void BlockingRequest::report_result(Session& session) const {
   } else {
     const auto& machine = target_.machine();
     filled.path = Path::kReadIndex;
-    filled.index = waiter_->read != nullptr ? waiter_->read->index : machine.applied();
+    // A locked machine reports the index from before its task, which may have applied the pop.
+    filled.index = waiter_->read != nullptr ? waiter_->read->index
+                                            : std::max(machine.applied(), waiter_->missed_at);
     filled.term = machine.applied_term();
     filled.replicas = 1;
   }

@@ -316,6 +316,7 @@ void Waiters::on_written(Waiter& waiter) {
     finish(waiter, waiter.error);
   } else {  // another client was faster
     waiter.reply.clear();
+    waiter.missed_at = waiter.applied->version.index();
     waiter.applied.reset();
     waiter.saw_empty = waiter.saw_empty || waiter.command->demand().sources.size() == 1;
     enqueue(waiter);

@@ -54,6 +54,7 @@ struct Waiter {
   std::uint64_t barrier = 0;  // its ReadIndex round
   std::uint64_t seals = 0;    // Outbox::seals() when its pop was added
   bool saw_empty = false;     // at some time after its arrival, so nil is a linearizable reply
+  Index missed_at;            // of its last pop that found nothing
   bool is_suspended = false;  // out of the leader's queue, because its origin is silent
   std::optional<std::size_t> source;  // that its next pop is restricted to
 

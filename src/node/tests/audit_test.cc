@@ -165,6 +165,36 @@ TEST_F(AuditRecords, AWaitThatEndsBeforeItHasReadHasNoPosition) {
   EXPECT_EQ(outline(auditor.read()), " failed=2");
 }
 
+TEST(AuditOfALockedReplica, APopThatTimesOutIsNotOlderThanThePopThatWasFaster) {
+  TestCluster cluster(1, 1,
+                      [](Options& options) { options.work_slice = std::chrono::microseconds(2); });
+  cluster.run_for(2s);
+  ASSERT_EQ(cluster.ask(1, "RPUSH l x"), "1");
+  Auditor auditor(cluster, 1);
+  std::string long_write = "SADD s";
+  for (int i = 0; i < 10'000; ++i) {
+    long_write += fmt::format(" m{}", i);
+  }
+  for (const auto* line : {"LPOP l", "BLPOP l 0.001", long_write.c_str()}) {
+    cluster.send(1, cluster.connect(1), words(line));
+  }
+  cluster.run_for(10s);
+  const auto batch = auditor.read();
+  ASSERT_EQ(outline(batch), "wrw");
+  EXPECT_GE(batch.requests[1].position, batch.requests[0].position);
+}
+
+TEST_F(AuditRecords, AWatchIsInThePartitionOfItsKey) {
+  admin("KV.KEYSPACE CREATE wide ordered partitions=4");
+  cluster.run_for(2s);
+  Auditor auditor(cluster, leader);
+  client("wide").packet({"SET a 1", "WATCH a", "GET a"});
+  const auto batch = auditor.read();
+  ASSERT_EQ(outline(batch), "wrr");
+  EXPECT_EQ(batch.requests[1].partition, batch.requests[2].partition);
+  EXPECT_EQ(batch.requests[1].position, batch.requests[2].position);
+}
+
 TEST_F(AuditRecords, FailuresAreCounted) {
   Auditor auditor(cluster, leader);
   auto patient = client();
@@ -248,6 +278,8 @@ TEST_F(AuditRecords, AreDroppedWhenTheirMemoryIsFull) {
 
 TEST_F(AuditRecords, ANodeHasOneAuditAtATime) {
   Auditor first(cluster, leader);
+  EXPECT_THAT(cluster.node(leader).notes,
+              AllOf(HasSubstr("KV.AUDIT START"), Not(HasSubstr("START 7"))));
   auto other = client();
   EXPECT_THAT(other.ask("KV.AUDIT START 8 1"), StartsWith("-REFUSED another audit"));
   EXPECT_THAT(other.ask("KV.AUDIT READ"), StartsWith("-ERR no audit"));
