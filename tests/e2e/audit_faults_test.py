@@ -15,6 +15,10 @@ from sentinel_harness import FailoverCluster
 from topologies import CrashAtFollowers
 
 
+def checked(report, prefix):
+    return sum(row["checked"] for row in report["rows"] if row["prefix"] == prefix)
+
+
 def nodes_with_gaps(report):
     return {gap["node"] for gap in report["gaps"]}
 
@@ -62,9 +66,28 @@ class Members(ClusterTest):
         write_and_read(self.cluster, (1, 4))
         run("cluster", "remove", 4, "--data", self.cluster.data)
         report = audit.finish(0)
-        self.assertEqual(sum(r["checked"] for r in report["rows"] if r["prefix"] == "item:"), 40)
+        self.assertEqual(checked(report, "item:"), 40)
         self.assertEqual(nodes_with_gaps(report) - {4}, {1})
         self.assertIn("node 4 joined", report["notes"][0])
+
+    def test_it_follows_a_recovery(self):
+        audit = Audit(self, self.cluster, "--json")
+        self.cluster.ask(1, "KV.FAULT", "cut", 1, "*")
+        write_and_read(self.cluster, (2, 3))  # the recovery loses these writes
+        for node in (2, 3):
+            self.cluster.kill(node)
+        wait_for(lambda: run("recover", "-p", self.cluster.port(1), "--yes",
+                             check=False).returncode == 0, "the recovery")
+        threading.Event().wait(1)  # the tool reads the members twice a second
+        write_and_read(self.cluster, (1,), "after:")
+        report = audit.finish(0)
+        self.assertEqual((checked(report, "after:"), nodes_with_gaps(report)), (20, {2, 3}))
+
+    def test_the_loss_of_all_nodes_makes_it_incomplete(self):
+        audit = Audit(self, self.cluster)
+        write_and_read(self.cluster)
+        self.cluster.stop()
+        self.assertIn("incomplete: no node was being recorded", audit.finish(3))
 
     def test_the_others_are_polled_while_a_node_is_frozen(self):
         audit = Audit(self, self.cluster, "--json")

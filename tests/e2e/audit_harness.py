@@ -49,8 +49,8 @@ def audited(test, cluster, ordered=True):
     yield
     report = audit.finish(0, 3)
     served = report["seen"] - report["unchecked"].get("failed", 0)
-    print(f"audit: checked {report['checked']} of {served} requests; dropped {report['dropped']}, "
-          f"unchecked {report['unchecked']}", file=sys.stderr)
+    print(f"audit: checked {report['checked']} of {served} requests;",
+          {name: report[name] for name in ("compared", "dropped", "unchecked")}, file=sys.stderr)
     if ordered:
         test.assertEqual(report["answer"], "ok", report)
         test.assertGreaterEqual(report["checked"], 0.95 * served, report)

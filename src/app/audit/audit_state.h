@@ -7,6 +7,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "app/members/admin.h"
@@ -27,7 +28,6 @@ struct AuditState {
   std::chrono::steady_clock::time_point start = std::chrono::steady_clock::now();
   std::uint64_t seed = 0;
   std::string prefix;
-  Formation formation;
   NodeId entry_node;  // the one that the command line named
   client::Endpoint entry;
 
@@ -35,6 +35,7 @@ struct AuditState {
   std::atomic<bool> is_ending = false;
 
   std::mutex mutex;                     // for the rest
+  std::set<Formation> formations;       // each recovery gives the cluster a new one
   MemberTable members;                  // the newest list that any node has returned
   std::map<NodeId, AuditedNode> nodes;  // from the end of the first attempt to record each
   check::positions::History history;

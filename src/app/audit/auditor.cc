@@ -25,7 +25,7 @@ class Auditor {
     state_.seed = draw();
     state_.prefix = coverage().prefix = options.prefix;
     state_.sample = coverage().sample = options.sample.value_or(1);
-    state_.formation = members.formation;
+    state_.formations = {members.formation};
     state_.entry_node = members.node;
     state_.entry = entry;
     state_.members = members;
@@ -45,15 +45,10 @@ class Auditor {
       return fail(problem.code, "no node can be audited; node {}: {}", state_.entry_node.value(),
                   problem.detail);
     }
-    if (!options_.sample && coverage().sample > 1) {
-      coverage().notes.push_back(fmt::format(
-          "the sample followed the traffic, between all keys and 1/{}", coverage().sample));
+    if (!shortfall_) {
+      shortfall_ = missed_nodes();
     }
-    for (const auto& member : first_members_.members) {
-      if (!shortfall_ && !state_.nodes[member.id].was_recorded) {
-        shortfall_ = fmt::format("node {} was never recorded", member.id.value());
-      }
-    }
+    add_notes();
     return RecordedAudit{std::move(state_.history), shortfall_};
   }
 
@@ -76,6 +71,38 @@ class Auditor {
                                  [](const auto& node) { return node.second.was_recorded; });
   }
 
+  // The outage of some nodes for some time is only a gap, so that a failover can pass an audit.
+  std::optional<std::string> missed_nodes() {
+    bool has_contact = false;
+    for (const auto& member : state_.members.members) {
+      const auto& node = state_.nodes[member.id];
+      if (!node.was_recorded) {
+        return fmt::format("node {} was never recorded", member.id.value());
+      }
+      has_contact = has_contact || !node.problem;
+    }
+    if (!has_contact) {
+      return "no node was being recorded at its end";
+    }
+    return std::nullopt;
+  }
+
+  void add_notes() {
+    auto& notes = coverage().notes;
+    for (const auto& poller : pollers_) {
+      if (state_.members.find(poller.first) == nullptr) {
+        notes.push_back(fmt::format("node {} was removed", poller.first.value()));
+      }
+    }
+    if (!options_.sample && coverage().sample > 1) {
+      notes.push_back(fmt::format("the sample followed the traffic, between all keys and 1 in {}",
+                                  coverage().sample));
+    }
+    if (shortfall_) {
+      notes.push_back("the audit is incomplete: " + *shortfall_);
+    }
+  }
+
   // Returns whether the audit continues.
   bool step() {
     std::unique_lock lock(state_.mutex);
@@ -90,7 +117,6 @@ class Auditor {
     if (records >= kRecordLimit) {
       shortfall_ = fmt::format("it stopped at the limit of {} records; use --sample or --prefix",
                                with_commas(kRecordLimit));
-      coverage().notes.push_back(*shortfall_);
       return false;
     }
     if (!options_.sample) {

@@ -66,7 +66,7 @@ class NodePoller {
       auto connected =
           client::Connection::open(endpoint, kShortTimeout).and_then([this](auto connection) {
             connection_ = std::move(connection);
-            return read_members();
+            return verify_node();
           });
       if (connected) {
         return connected;
@@ -114,21 +114,31 @@ class NodePoller {
     return fail(ErrorCode::kIo, "{}", reply->text);
   }
 
-  // Also verifies the node: from outside the nodes' network, its address can lead to another one.
-  Result<void> read_members() {
+  Result<MemberTable> read_members() {
     members_read_at_ = state_.now();
-    auto table = call({"KV.MEMBERS", "LIST"}).map(parse_member_table);
-    if (!table) {
-      return tl::unexpected(table.error());
-    }
-    if (table->node != node_ || table->formation != state_.formation) {
-      return fail(ErrorCode::kIo, "another node answers at {}", to_string(connection_->endpoint()));
-    }
+    return call({"KV.MEMBERS", "LIST"}).map(parse_member_table);
+  }
+
+  // From outside the nodes' network, a member's address can lead to another node.
+  Result<void> verify_node() {
+    return read_members().and_then([this](const MemberTable& table) -> Result<void> {
+      const std::lock_guard lock(state_.mutex);
+      if (table.node == node_ && state_.formations.contains(table.formation)) {
+        return {};
+      }
+      return fail(ErrorCode::kIo, "{} is {}", to_string(connection_->endpoint()),
+                  table.node != node_ ? "another node"
+                                      : "in another cluster, or was recovered or restored");
+    });
+  }
+
+  void share_members(const MemberTable& table) {
     const std::lock_guard lock(state_.mutex);
-    if (table->version >= state_.members.version) {
-      state_.members = std::move(*table);
+    auto& known = state_.members;
+    if (state_.formations.insert(table.formation).second ||
+        (table.formation == known.formation && table.version >= known.version)) {
+      known = table;
     }
-    return {};
   }
 
   Result<void> start() {
@@ -173,7 +183,7 @@ class NodePoller {
       if (sample_ != state_.sample) {
         step = start();
       } else if (state_.now() - members_read_at_ >= kMembersInterval) {
-        step = read_members();
+        step = read_members().map([this](const MemberTable& table) { share_members(table); });
       }
     }
     return step;
