@@ -18,7 +18,7 @@ kvorum_library(check
           load/load.cc load/csv.cc load/edn.cc load/file.cc load/items.cc load/jepsen.cc
           load/jepsen_workloads.cc load/json.cc load/lines.cc
           positions/check.cc positions/collector.cc positions/fields.cc positions/json.cc
-          positions/order.cc
+          positions/order.cc positions/prefix_table.cc
           positions/read.cc positions/report.cc positions/witnesses.cc positions/write.cc
           report/anomaly.cc report/page.cc report/report.cc report/html.cc report/timeline.cc
   DEPS base model

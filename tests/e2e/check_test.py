@@ -5,6 +5,7 @@ import gzip
 import json
 import lzma
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -324,7 +325,7 @@ class BadInput(Check):
 
 
 class Positions(Check):
-    SAMPLES = ROOT / "tests/corpus/positions_fuzz"
+    SAMPLES = pathlib.Path(ROOT, "tests/corpus/positions_fuzz")
 
     def setUp(self):
         super().setUp()
@@ -341,7 +342,7 @@ class Positions(Check):
         first, rest = done.stdout.split("\n", 1)
         self.assertRegex(first, r": violation ops=4 time=")
         self.assertIn(f"```text\n{textwrap.dedent(rest)}```",
-                      (ROOT / "docs/reference/positions.md").read_text())
+                      pathlib.Path(ROOT, "docs/reference/positions.md").read_text())
 
     def test_json_has_both_requests_and_what_was_missed(self):
         report = self.report(self.path)

@@ -26,8 +26,27 @@ std::uint32_t slack_us(Duration slack) {
       std::min<std::int64_t>(slack / kMicrosecond, std::numeric_limits<std::uint32_t>::max()));
 }
 
-Group group_for(const AuditRequest& record) {
-  Group group{record.keyspace, record.prefix, record.is_write, record.level};
+void merge_groups(const std::string& keyspace, const std::string& parent, History& history) {
+  const auto old = std::exchange(history.groups, {});
+  std::vector<std::uint32_t> numbers(old.size());
+  for (std::uint32_t i = 0; i < old.size(); ++i) {
+    auto group = old[i];
+    if (group.keyspace == keyspace && group.prefix.starts_with(parent)) {
+      group.prefix = parent;
+    }
+    numbers[i] = history.groups.add(group);
+  }
+  for (auto& request : history.requests) {
+    request.group = numbers[request.group];
+  }
+}
+
+std::uint32_t add_group(const AuditRequest& record, History& history) {
+  auto row = history.prefixes.add(record.keyspace, record.prefix);
+  if (row.replaces_children) {
+    merge_groups(record.keyspace, row.prefix, history);
+  }
+  Group group{record.keyspace, std::move(row.prefix), record.is_write, record.level};
   if (record.is_leaderless) {
     group.quorum = record.quorum;
     group.replicas = record.replicas;
@@ -35,7 +54,7 @@ Group group_for(const AuditRequest& record) {
       group.level = {.kind = record.level.kind};  // its name has no counts
     }
   }
-  return group;
+  return history.groups.add(group);
 }
 
 bool is_plausible(const AuditRequest& record, std::uint64_t poll) {
@@ -112,7 +131,7 @@ void Collector::add_request(const AuditRequest& record, Duration received, Durat
       .tiebreak = has_tiebreak ? static_cast<std::uint32_t>(record.tiebreak) : 0,
       .partition = history_->partitions.add({record.epoch, record.partition, record.is_leaderless}),
       .recording = *recording_,
-      .group = history_->groups.add(group_for(record)),
+      .group = add_group(record, *history_),
       .start_slack_us = slack_us(likely_start - start),
       .end_slack_us = slack_us(received - likely_end),
   });

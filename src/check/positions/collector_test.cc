@@ -69,6 +69,26 @@ TEST(PositionsCollector, SumsCountsAndMergesTheChangesOfReplicas) {
   EXPECT_EQ(history.records(), 3U);
 }
 
+TEST(PositionsCollector, MergesAndLimitsPrefixes) {
+  auto batch = batch_of(1, 1, {{.keyspace = "other", .prefix = ":1:user:ann:"}});
+  const auto add = [&batch](const std::string& stem, int count) {
+    for (int i = 0; i < count; ++i) {
+      batch.requests.push_back({.prefix = stem + std::to_string(i) + ':'});
+    }
+  };
+  add(":1:queue:n", 16);
+  add(":1:user:n", 100);
+  add("n", 600);
+  History history;
+  ASSERT_TRUE(Collector(history, 0ms).add(batch, 1ms, 2ms));
+  EXPECT_EQ(history.group_of(0).prefix, ":1:user:ann:");
+  EXPECT_EQ(history.group_of(16).prefix, ":1:queue:n15:");
+  EXPECT_EQ(history.group_of(17).prefix, ":1:user:");
+  EXPECT_EQ(history.requests[17].group, history.requests[116].group);
+  EXPECT_EQ(history.group_of(716).prefix, "");
+  EXPECT_EQ(history.groups.size(), PrefixTable::kMaxPrefixes + 1);
+}
+
 TEST(PositionsCollector, RejectsABatchThatCannotFollow) {
   History history;
   Collector collector(history, 0ms);

@@ -15,6 +15,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "check/positions/prefix_table.h"
 #include "model/level.h"
 
 namespace kvorum::check::positions {
@@ -138,6 +139,7 @@ struct History {
   Numbered<Partition> partitions;
   Numbered<Recording> recordings;
   Numbered<Group> groups;
+  PrefixTable prefixes;  // shared by the collectors
   Coverage coverage;
 
   const Group& group_of(std::uint32_t request) const { return groups[requests[request].group]; }

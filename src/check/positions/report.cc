@@ -42,7 +42,7 @@ std::string counted(std::uint64_t count, std::string_view noun) {
 }
 
 std::string prefix_text(const Group& group) {
-  return group.prefix.empty() ? "(none)" : kvorum::shown(group.prefix);
+  return group.prefix.empty() ? "(other keys)" : kvorum::shown(group.prefix);
 }
 
 std::string level_text(const Group& group) {
@@ -174,9 +174,9 @@ std::string coverage_text(const Coverage& coverage) {
     out += fmt::format("unchecked: {} ({})\n", counted(count, "request"), printable(reason));
   }
   if (coverage.dropped > 0 || coverage.dropped_changes > 0) {
-    out += fmt::format("dropped: {} and {}, because a node's buffer was full; sample fewer keys\n",
-                       counted(coverage.dropped, "request"),
-                       counted(coverage.dropped_changes, "key change"));
+    out += fmt::format(
+        "dropped: {} and {}, because the sample was too large or a node was low on client memory\n",
+        counted(coverage.dropped, "request"), counted(coverage.dropped_changes, "key change"));
   }
   for (std::size_t i = 0; i < std::min(coverage.gaps.size(), kMaxGaps); ++i) {
     const auto& gap = coverage.gaps[i];
