@@ -34,14 +34,16 @@ class Advise(unittest.TestCase):
         text = self.advise("--all").stdout
         self.assertRegex(text, r"Observed 121 requests in \d+ s on 3 of 3 nodes")
         self.assertRegex(text, r"main +cache: +linearizable +40 +0 +0 +40 +0.00% \(up to 8.77%\)")
-        self.assertIn("try: KV.POLICY SET main cache: bounded:1s\n  risk: by 40 samples, 0% of "
-                      "local reads would have missed a new key", text)
+        self.assertIn("try: KV.POLICY SET main cache: bounded:1s\n  risk: unknown without", text)
         self.assertIn("keep the current level\n  warning: these keys are used as locks", text)
         self.assertNotIn("safe", text)
         url = f"http://127.0.0.1:{self.cluster.base + 2000}/v1/advice"
         with urllib.request.urlopen(url) as response:
             self.assertEqual({row["prefix"]: row for row in json.load(response)["rows"]},
                              self.rows())
+        self.cluster.ask(self.follower, "DEL", "cache:1")
+        self.assertIn("risk: by 40 samples, 0% of local reads would have missed a new key",
+                      self.advise().stdout)
         self.advise("--reset")
         self.assertEqual(self.rows(), {})
 

@@ -346,6 +346,7 @@ class Console(ConsoleTest):
         with self.cluster.connect(self.cluster.leader() % 3 + 1) as client:
             for _ in range(40):
                 client.ask("GET", "page:1")
+            client.ask("SET", "page:1", "x")
             client.ask("SET", "lock:1", "me", "NX")
             client.ask("GET", "other")
         self.open()

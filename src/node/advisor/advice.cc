@@ -123,7 +123,8 @@ std::string missing_evidence(const PrefixCounts& counts, const CoveredKeys& cove
                        counts.samples);
   }
   if (covered.has_unknown_writes) {
-    return "only some requests were sampled, and they do not show that writes follow misses";
+    return "only some requests were sampled, and they do not show that writes follow misses; "
+           "observe for longer, or reset the advisor after a bulk load";
   }
   return may_hide_risks(rows, gaps) ? "the table of prefixes is full, and may hide tokens" : "";
 }
@@ -172,7 +173,9 @@ void suggest_level(const Keyspace& keyspace, const CoveredKeys& covered, Advice&
   if (advice.level.empty()) {
     return;
   }
-  advice.risk = risk_sentence(advice.counts);
+  advice.risk = covered.writes > 0 ? risk_sentence(advice.counts)
+                                   : "unknown without writes: a local read can miss a new key, "
+                                     "return an old value or find a deleted key";
   advice.evidence = fmt::format(
       "no token, read-modify-write cycle, lock, counter or queue was seen, and {}% of the reads "
       "came within a second after a write",
@@ -194,6 +197,11 @@ void suggest_level(const Keyspace& keyspace, const CoveredKeys& covered, Advice&
   }
   if (keyspace.leaderless()) {
     advice.warnings.emplace_back("the level also applies to writes, which may get a smaller W");
+  }
+  if (advice.level == "session") {
+    advice.warnings.emplace_back(
+        "without KV.SESSION tokens, the level holds within one connection; across a pool, reads "
+        "can be stale without a bound");
   }
 }
 

@@ -202,6 +202,18 @@ TEST(AdvisorAdvice, CannotTellIfRareWritesMayHaveEscapedTheSamples) {
   EXPECT_THAT(advice_for(seen, "a:").unknown, HasSubstr("only some requests"));
 }
 
+TEST(AdvisorAdvice, ALargeSamplingErrorIsNoEvidenceOfACache) {
+  Observations seen;
+  add_fresh_samples(seen, "a:1");
+  auto& row = seen.row(kMain, "a:1");
+  row.fills = {320, 5, 20'160};
+  row.stale_reads = row.missed_reads = 1;
+  row.stores.all = {400, 400, 0};
+  EXPECT_EQ(advice_for(seen, "a:").level, "bounded:1s");
+  row.stores.all = {700, 700, 0};
+  EXPECT_THAT(advice_for(seen, "a:").unknown, HasSubstr("only some requests"));
+}
+
 TEST(AdvisorAdvice, CannotTellIfANodeAnswersInAnEarlierFormat) {
   Observations old;
   add_fresh_samples(old, "a:1");
@@ -256,6 +268,7 @@ TEST(AdvisorAdvice, SuggestsOnlyLevelsThatTheKeyspaceProvides) {
   auto keyspace = main_keyspace();
   keyspace.core = Core::kLeaderless;
   EXPECT_EQ(advice_for(seen, "a:", keyspace).level, "session");
+  EXPECT_THAT(advice_for(seen, "a:", keyspace).warnings, Contains(HasSubstr("one connection")));
   keyspace.conflict = Conflict::kLexical;
   EXPECT_EQ(advice_for(seen, "a:", keyspace).level, "eventual");
 }

@@ -8,6 +8,7 @@ namespace {
 
 constexpr Duration kMaxRewriteDelay = 1s;
 constexpr Duration kMaxFillDelay = 10s;
+constexpr std::uint64_t kMaxRepeatedMisses = 32;  // beyond that, the client is polling
 constexpr std::size_t kMaxFollowedBytes = std::size_t{512} << 10;
 // Misses stay longer, and must leave room for the other reads.
 constexpr std::size_t kMaxFollowedMissBytes = kMaxFollowedBytes / 4 * 3;
@@ -35,8 +36,12 @@ bool FollowedReads::add(ConnId conn, ByteView key, const Read& read, Instant now
     ++entries_near(hash);
   } else if (entry.key != key) {
     return false;
-  } else if (entry.read.place.keyspace == read.place.keyspace) {
-    count_if_written(entry, read.returned);
+  } else if (entry.read.place.keyspace != read.place.keyspace ||
+             count_if_written(entry, read.returned) || found) {
+    entry.misses = {};
+  }
+  if (!found && entry.misses.samples < kMaxRepeatedMisses) {
+    entry.misses.add_sample(read.weight);
   }
   entry.read = read;
   entry.expires_at = now + (found ? kMaxRewriteDelay : kMaxFillDelay);
@@ -63,8 +68,8 @@ void FollowedReads::on_write(ConnId conn, PartitionId keyspace, ByteView key, bo
       observations_.add_uses(keyspace, key, {.rewrites = 1});
     } else if (follows_read && stores) {
       count_written(entry);
-    } else if (follows_read && !read.returned.exists()) {
-      ++slot;  // a fill may begin with DEL
+    } else if (follows_read) {
+      ++slot;  // a collection is replaced by DEL and a write
       continue;
     }
     slot = erase(slot);
@@ -104,7 +109,7 @@ void FollowedReads::count_written(const Entry& entry) {
   if (entry.read.returned.exists()) {
     ++row.overwritten_samples;
   } else {
-    row.fills.add_sample(entry.read.weight);
+    row.fills.add(entry.misses);
   }
 }
 

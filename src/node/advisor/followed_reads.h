@@ -46,6 +46,7 @@ class FollowedReads {
     Read read;
     Bytes key;
     Instant expires_at;
+    SampledCount misses;  // several tasks may share the connection, and each fills the key
   };
   using Entries = std::map<std::pair<std::size_t, ConnId>, Entry>;  // first by the key's hash
 

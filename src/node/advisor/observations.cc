@@ -76,10 +76,11 @@ SampledCount read_sampled_count(Reader& reader) {
 void put_stored_values(Bytes& out, const StoredValues& stores) {
   put_sampled_count(out, stores.all);
   put_varint(out, stores.overwrites);
+  put_varint(out, stores.late_overwrites);
 }
 
 StoredValues read_stored_values(Reader& reader) {
-  return {read_sampled_count(reader), reader.varint()};
+  return {read_sampled_count(reader), reader.varint(), reader.varint()};
 }
 
 void put_fill_counts(Bytes& out, const PrefixCounts& counts) {
@@ -176,6 +177,7 @@ void SampledCount::add(const SampledCount& other) {
 void StoredValues::add(const StoredValues& other) {
   all.add(other.all);
   overwrites += other.overwrites;
+  late_overwrites += other.late_overwrites;
 }
 
 void PrefixCounts::note_read(WallMs time) {

@@ -43,7 +43,8 @@ struct SampledCount {
 // Writes other than deletions and changes of a TTL.
 struct StoredValues {
   SampledCount all;
-  std::uint64_t overwrites = 0;  // of keys that existed
+  std::uint64_t overwrites = 0;       // of keys that existed
+  std::uint64_t late_overwrites = 0;  // of those, over a second after the previous write
 
   void add(const StoredValues& other);
 };

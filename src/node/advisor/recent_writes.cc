@@ -19,4 +19,9 @@ bool RecentWrites::contains(PartitionId partition, Version version, Instant now)
   return found == applied.end() || version.index() > found->second;
 }
 
+bool RecentWrites::is_older(PartitionId partition, Version version) const {
+  const auto found = previous_.applied.find(partition);
+  return found != previous_.applied.end() && version.index() <= found->second;
+}
+
 }  // namespace kvorum::node

@@ -18,6 +18,8 @@ class RecentWrites {
   void tick(const Partitions& partitions, Instant now);
   // It compares with the note whose age is nearest to kWindow.
   bool contains(PartitionId partition, Version version, Instant now) const;
+  // Whether the version is certainly older than kWindow.
+  bool is_older(PartitionId partition, Version version) const;
 
  private:
   struct Note {

@@ -188,15 +188,17 @@ Sampler::Sample Sampler::take_sample(SampleRate& rate, const Session& session,
   const auto requests = rate.take();
   Sample sample;
   each_key_access(command, [&](ByteView key, bool stores) {
-    if (++sample.keys == 1 || rate.random().chance(1, sample.keys)) {
-      sample.key = key;
-      sample.stores = stores;
+    ++sample.keys;
+    if (stores || sample.stores == 0) {
+      const auto candidates = stores ? ++sample.stores : sample.keys;
+      sample.key = candidates == 1 || rate.random().chance(1, candidates) ? key : sample.key;
     }
   });
   if (sample.keys == 0 || sample.key == status::kProbeKey || session.client.no_touch) {
     return sample;
   }
   sample.weight = requests * sample.keys;
+  sample.stores *= requests;
   sample.keyspace = deps_.cluster.keyspaces.of(session);
   if (requests > 1) {
     auto& gaps = observations_.gaps;
@@ -217,18 +219,23 @@ void Sampler::sample_write(SampleRate& rate, const Session& session, const Comma
   }
   auto& row = observations_.row(keyspace->first_partition, key);
   row.writes += session.hosted == nullptr ? weight : 0;
-  if (!stores || request.is_forwarded()) {
+  if (stores == 0 || request.is_forwarded()) {
     return;
   }
   const bool is_fill = is_django_page(key);
   if (is_fill) {
-    row.fills.add_sample(weight);
+    row.fills.add_sample(stores);
   }
-  const auto old =
-      keys_.state(place_of_sample(*keyspace, keyspace->partition_of(slot_of(key))), key);
+  const auto place = place_of_sample(*keyspace, keyspace->partition_of(slot_of(key)));
   auto& stored = row.stores_at(deps_.runtime.now().wall);
-  stored.all.add_sample(weight);
-  stored.overwrites += !is_fill && old && old->exists() ? weight : 0;
+  stored.all.add_sample(stores);
+  if (const auto old = keys_.state(place, key); !is_fill && old && old->exists()) {
+    const bool is_late = place.is_leaderless
+                             ? keys_.age_of_last_write(place.partition, key) > RecentWrites::kWindow
+                             : recent_writes_.is_older(place.partition, old->version);
+    stored.overwrites += stores;
+    stored.late_overwrites += is_late ? stores : 0;
+  }
 }
 
 void Sampler::match_with_reads(const Session& session, const Command& command) {

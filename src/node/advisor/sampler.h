@@ -65,10 +65,11 @@ class Sampler {
     bool is_explicit = false;
     bool returns_value = true;
   };
-  // One random key, which stands for all keys of a sampled command.
+  // One random key, which stands for all keys of a sampled command. It is one that gets a value, if
+  // any does.
   struct Sample {
     ByteView key;
-    bool stores = false;
+    std::uint64_t stores = 0;  // the writes of values that it stands for
     std::uint64_t keys = 0;
     std::uint64_t weight = 1;
     const Keyspace* keyspace = nullptr;  // null if the advisor ignores the command

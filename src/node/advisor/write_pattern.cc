@@ -30,8 +30,11 @@ bool exceeds_sampling_error(std::uint64_t surplus, const StoredValues& stores,
 
 WritePattern pattern_of_likely_cache(const StoredValues& stores, const PrefixCounts& counts) {
   const auto& fills = counts.fills;
-  // Clients that miss a key together overwrite it too, but then each miss has its write. A cart
-  // can be missed many times while it is empty.
+  // Clients that miss a key together overwrite it too, but at once, and each miss has its write.
+  // A cart can be missed many times while it is empty.
+  if (const auto late = std::min(counts.overwritten_samples, stores.late_overwrites); late > 0) {
+    return {.rewrites = late};
+  }
   const auto rewrites = 4 * stores.overwrites > stores.all.total
                             ? std::min(counts.overwritten_samples, stores.overwrites)
                             : 0;
@@ -39,7 +42,8 @@ WritePattern pattern_of_likely_cache(const StoredValues& stores, const PrefixCou
     return {.rewrites = fills.total == stores.all.total ? 0 : rewrites};
   }
   constexpr std::uint64_t kMinFillSamples = 5;
-  return {.is_unknown = fills.samples < kMinFillSamples || rewrites > 0};
+  const bool may_have_tokens = counts.missed_reads > 0 && 4 * fills.total < 3 * stores.all.total;
+  return {.is_unknown = fills.samples < kMinFillSamples || rewrites > 0 || may_have_tokens};
 }
 
 bool may_lack_reads(const PrefixCounts& counts, const Observations::Gaps& gaps) {
@@ -64,9 +68,9 @@ WritePattern write_pattern(const PrefixCounts& counts, const Observations::Gaps&
   }
   // A read on the leader misses nothing, but would after a failover. In a cache, reads come soon
   // after writes anyway, so a few writes without a miss are no such sign.
-  const bool could_miss = counts.recent_reads > 0 && 10 * surplus > stores.all.total &&
-                          stores.all.total - stores.overwrites > fills.total;
-  return {.has_tokens = counts.missed_reads > 0 || could_miss,
+  const bool could_miss = counts.recent_reads > 0 && 10 * surplus > stores.all.total;
+  const bool creates_without_miss = stores.all.total - stores.overwrites > fills.total;
+  return {.has_tokens = creates_without_miss && (counts.missed_reads > 0 || could_miss),
           .rewrites = std::min(counts.overwritten_samples, stores.overwrites),
           .is_unknown = has_sampled_writes || may_lack_reads(counts, gaps)};
 }

@@ -260,6 +260,24 @@ TEST_F(Advisor, ManyMissesOfAnEmptyCartDoNotExcuseItsRewrites) {
   EXPECT_THAT(row("cart:"), objects("lose an update"));
 }
 
+TEST_F(Advisor, ASpareMissDoesNotExcuseALaterReplacementOfACollection) {
+  for (const auto* command : {"HGETALL cart:1", "HGETALL cart:1", "HSET cart:1 a 1"}) {
+    cluster.ask(follower, command);
+  }
+  cluster.run_for(3s);
+  cluster.ask(follower, "HGETALL cart:1");
+  TestClient(cluster, follower, "main").packet({"MULTI", "DEL cart:1", "HSET cart:1 a 2", "EXEC"});
+  EXPECT_THAT(row("cart:"), objects("lose an update"));
+}
+
+TEST_F(Advisor, TasksThatShareAConnectionMayMissAndFillTogether) {
+  load_and_read("page:1");
+  TestClient shared(cluster, follower, "main");
+  shared.packet({"GET page:2", "GET page:2"});
+  shared.packet({"SET page:2 a", "SET page:2 b", "GET page:2"});
+  EXPECT_THAT(row("page:"), HasSubstr("page: bounded:1s"));
+}
+
 TEST_F(Advisor, OnABusyNodeOnlyTheCacheGetsASuggestion) {
   TestClient reader(cluster, follower, "main");
   TestClient writer(cluster, leader, "main");
