@@ -19,7 +19,7 @@ struct Variant {
   bool tokens = false;  // it ends with kTokensSuffix, which is not part of `name`
 };
 
-// In a comparison, only the clients of such a variant pass session tokens.
+// Labels the rows of a comparison whose clients pass session tokens, and requests such a row.
 inline constexpr const char* kTokensSuffix = "+tokens";
 
 // A level, followed by any number of "+setting=value", and optionally by kTokensSuffix.

@@ -250,7 +250,7 @@ class Levels(Run):
             result = json.loads(done.stdout)
             return result, [(one["level"], one["session_tokens"], one["invariant"]["state"])
                             for one in result["levels"]]
-        for levels in ("session,quorum", "session,session+tokens,quorum"):
+        for levels in ("session,quorum", "session+tokens,quorum", "session+tokens,session,quorum"):
             result, rows = compare("cart", levels)
             self.assertEqual(rows, [("session", False, "broken"), ("session+tokens", True, "kept"),
                                     ("quorum", False, "kept")])

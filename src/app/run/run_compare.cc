@@ -102,7 +102,7 @@ void add_entries(const lab::Variant& variant, const lab::Scenario& applied, Comp
     return true;
   };
   const auto label = label_of(variant, applied);
-  if (!variant.tokens && !add_once(label, false)) {
+  if (!add_once(label, false) && !variant.tokens && applied.conflict) {
     plan.skipped.push_back(fmt::format(
         "{} ran only once: a level without a conflict rule uses that of the scenario.", label));
   }
