@@ -251,6 +251,9 @@ Result<void> Router::widen(const Session& session, const Keyspace& keyspace, Com
       facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
       facts.may_forward = facts.is_sent_to_every_master && !deps_.port.has_replicas(own);
       route.partition = facts.may_forward ? own.front() : route.partition;
+      // Only running the script shows which slot a redirect would have to name.
+      facts.may_forward |= is_script(command) && !session.pubsub.tracking.on &&
+                           deps_.operations.version.allows(kForwardingSince);
       route.only = std::move(own);
     });
   }

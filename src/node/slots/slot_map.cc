@@ -99,7 +99,7 @@ std::vector<Shard> SlotMap::shards() const {
     auto shard = std::ranges::find(all, node, &Shard::master);
     shard = shard == all.end() ? all.insert(shard, Shard{node}) : shard;
     shard->partitions.push_back(id);
-    terms += KVORUM_MUTANT(kStaleEpoch) ? 0 : last_leadership(id).term.value();
+    terms += last_leadership(id).term.value();
     if (!shard->ranges.empty() && shard->ranges.back().last + 1 == range.first) {
       shard->ranges.back().last = range.last;
     } else {
@@ -118,8 +118,7 @@ std::vector<Shard> SlotMap::shards() const {
       }
     }
   }
-  // Each new leader raises the sum of the terms. The offset makes the epochs unique.
-  auto epoch = main != nullptr ? terms * main->partitions : 0;
+  auto epoch = main != nullptr && !KVORUM_MUTANT(kStaleEpoch) ? first_epoch(all, terms) : 0;
   for (auto& shard : all) {
     shard.epoch = epoch++;
     shard.has_failed = !membership_.reaches(shard.master) &&
@@ -129,6 +128,18 @@ std::vector<Shard> SlotMap::shards() const {
   }
   add_replicas(all);
   return all;
+}
+
+// Each new leader raises the sum of the terms. A stand-in gains slots without a new term, so there
+// are spare steps between two sums. Each step has room for one epoch per master.
+std::uint64_t SlotMap::first_epoch(const std::vector<Shard>& shards, std::uint64_t terms) const {
+  constexpr std::uint64_t kStepsPerTerm = 10;
+  const std::uint64_t step = keyspace()->partitions;
+  const bool is_unchanged = std::ranges::equal(shards, last_shards_, [](auto& a, auto& b) {
+    return a.master == b.master && a.partitions == b.partitions;
+  });
+  const auto least = last_shards_.empty() ? 0 : last_shards_[0].epoch + (is_unchanged ? 0 : step);
+  return std::max(least, terms * kStepsPerTerm * step);
 }
 
 // Unlisted members count too, so that nodes with different links agree on each replica's master.
@@ -150,8 +161,12 @@ void SlotMap::add_replicas(std::vector<Shard>& shards) const {
 }
 
 void SlotMap::update_history() {
+  auto current = shards();
+  if (!current.empty()) {
+    last_shards_ = current;
+  }
   if (is_sharded()) {
-    for (auto& shard : shards()) {
+    for (auto& shard : current) {
       const bool is_master = shard.master == runtime_.self();
       if (is_master || has_node(shard.replicas, runtime_.self())) {
         return history_.record(std::move(shard.partitions), is_master);

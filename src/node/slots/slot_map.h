@@ -93,6 +93,7 @@ class SlotMap {
   };
 
   GroupDirectory::Leadership last_leadership(PartitionId id) const;
+  std::uint64_t first_epoch(const std::vector<Shard>& shards, std::uint64_t terms) const;
   void add_replicas(std::vector<Shard>& shards) const;
   std::uint16_t port_of(NodeId node) const;
   bool is_active(NodeId node) const;
@@ -105,6 +106,7 @@ class SlotMap {
   const GroupDirectory& groups_;
   std::map<PartitionId, History> histories_;
   SlotHistory history_;
+  std::vector<Shard> last_shards_;  // at the last update_history()
 };
 
 Error no_owner();

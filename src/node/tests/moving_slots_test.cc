@@ -93,6 +93,20 @@ TEST_F(MovingSlotsTest, AnEpochRisesWithEachGain) {
   EXPECT_EQ(epoch(3), epoch(1));
 }
 
+TEST_F(MovingSlotsTest, AnEpochRisesWhenAStandInGainsSlots) {
+  start({1, 3}, [](Options& options) {
+    if (options.self == NodeId(1)) {
+      options.redis_cluster_port = 0;
+    }
+  });
+  ASSERT_THAT(client(3).ask("GET b"), HasSubstr("h2:7002"));
+  const auto before = epoch(3);
+  cluster->crash(2);
+  cluster->run_for(3s);
+  ASSERT_EQ(client(3).ask("SET b 1"), "OK");
+  EXPECT_GT(epoch(3), before);
+}
+
 TEST_F(MovingSlotsTest, AReplicaAnswersForItsMaster) {
   EXPECT_EQ(scan(client(3)), "bca");
   EXPECT_THAT(client(3).packet({"DBSIZE", "INFO keyspace", "FLUSHALL"}),
@@ -207,6 +221,20 @@ TEST_F(PlacedSlotsTest, AReplicaForwardsWhatItLacks) {
     }
   }
   EXPECT_GT(forwarding, 0);
+}
+
+TEST_F(PlacedSlotsTest, AScriptWithoutKeysGetsTheRedirectOfItsKeyEvenWithoutAReplica) {
+  start(13);  // for 12 replicas
+  place();
+  int without_replica = 0;
+  for (const auto at : nodes) {
+    without_replica += group(at, 1) || group(at, 2) || group(at, 3) || group(at, 4) ? 0 : 1;
+    for (const std::string key : {"a", "b"}) {
+      EXPECT_THAT(client(at).ask("EVAL return(redis.call('SET',ARGV[1],1)) 0 " + key),
+                  testing::AnyOf("OK", client(at).ask("SET " + key + " 1")));
+    }
+  }
+  EXPECT_GT(without_replica, 0);
 }
 
 TEST_F(PlacedSlotsTest, AnOldConnectionReachesPartitionsThatHaveLeft) {
