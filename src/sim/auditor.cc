@@ -79,9 +79,10 @@ void Auditor::poll(const Link& link) {
 }
 
 void Auditor::reconnect(const Link& link, const wire::Reply& error) {
-  // Caller reports a refused or lost connection with these.
-  if (!has_code(error, ErrorCode::kIo) && !has_code(error, ErrorCode::kUnknown)) {
-    cluster_.fail(Failure::kSafety, "every running node can be audited",
+  const bool is_disconnected =
+      has_code(error, ErrorCode::kIo) || has_code(error, ErrorCode::kUnknown);
+  if (!is_disconnected && !has_code(error, ErrorCode::kLoading)) {
+    cluster_.fail(Failure::kSafety, "every loaded node can be audited",
                   fmt::format("node {} answers KV.AUDIT with -{}", link.node.value(), error.text));
   }
   caller_.close(link.conn);
