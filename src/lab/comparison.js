@@ -186,9 +186,10 @@ function showSummary() {
     cell.title = result.why || `Checked with the model ${result.model}`;
     if (result.verdict === "refused") {
       add(cell, "span", `refuses ${result.refused_command}`);
+    } else if (result.verdict === "ok") {
+      add(cell, "span", "guarantee met");
     } else {
-      const text = `guarantee ${result.verdict === "ok" ? "met" : result.verdict}`;
-      addKeptLink(cell, text, result.name, result.model);
+      addKeptLink(cell, `guarantee ${result.verdict}`, result.name, result.model);
     }
   }
 }

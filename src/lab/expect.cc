@@ -158,8 +158,10 @@ check::Verdict check_model(const RunRecord& record, const check::History& histor
 
 void judge(const check::History& history, std::chrono::nanoseconds budget, RunRecord& record) {
   const auto& expect = record.scenario.expect;
+  const bool per_connection =
+      !record.scenario.session_tokens && is_per_session(record.scenario.level);
   const auto judged = [&](const check::Model& model) {
-    if (!record.scenario.session_tokens && is_per_session(record.scenario.level)) {
+    if (per_connection) {
       return check_model(record, split_by_connection(history, record), model, budget);
     }
     return check_model(record, history, model, budget);
@@ -168,6 +170,7 @@ void judge(const check::History& history, std::chrono::nanoseconds budget, RunRe
   if (required) {
     record.verdict = judged(*required);
     record.expected.push_back(expect_model(record.verdict, true));
+    record.expected.back().text += per_connection ? " with each connection as a session" : "";
   }
   if (expect.violates) {
     auto verdict = judged(*expect.violates);
