@@ -3,7 +3,7 @@
 
 A follower's links are delayed. Reads go to it and writes to the leader, without waiting for
 replies. Each pattern runs at `linearizable` for the estimate, and again with the same requests
-under the suggested policy, or `bounded:1s` if there is none. In the second run's history, a read is
+under the policy `bounded:1s`. In the second run's history, a read is
 
   stale     if it missed a write that was acknowledged before the read was sent;
   outdated  if it missed one that was acknowledged before the leader would have confirmed a
@@ -148,8 +148,7 @@ def measure(cluster: Cluster, leader: int, follower: int, name: str, pattern: Pa
     upper = re.search(r"up to ([\d.]+)%", row["stale"])
     if upper is None:
         raise SystemExit(f"the advisor has no estimate after {row['samples']} samples")
-    command = row["command"] or f"KV.POLICY SET main {PREFIX} bounded:1s"
-    cluster.ask(leader, *command.split())
+    cluster.ask(leader, "KV.POLICY", "SET", "main", PREFIX, "bounded:1s")
     reads, writes = record(cluster, leader, follower, pattern(options))
     cluster.ask(leader, "KV.POLICY", "DEL", "main", PREFIX)
     if cluster.leader() != leader:
@@ -157,7 +156,7 @@ def measure(cluster: Cluster, leader: int, follower: int, name: str, pattern: Pa
     saved = mean_latency(strong_reads) - mean_latency(reads)
     outdated = share_missing_a_write(reads, writes, saved - options.delay_ms / 1000)
     stale = share_missing_a_write(reads, writes, 0)
-    print(f"| {name} | {row['suggested_level'] or 'none'} | {row['stale']} | {outdated:.2%} "
+    print(f"| {name} | {row['stale']} | {outdated:.2%} "
           f"| {stale:.2%} | {row['saved_usec'] / 1000:.1f} ms | {saved * 1000:.1f} ms |",
           flush=True)
     return stale * 100 <= float(upper[1])
@@ -183,8 +182,8 @@ def main() -> None:
         for node in NODES:
             if node != follower:
                 cluster.ask(leader, "KV.FAULT", "DELAY", node, follower, f"{options.delay_ms}ms")
-        print("| Pattern | Suggestion | Estimate | Outdated | Stale | Estimated saving "
-              "| Measured saving |\n" + "|---" * 7 + "|", flush=True)
+        print("| Pattern | Estimate | Outdated | Stale | Estimated saving "
+              "| Measured saving |\n" + "|---" * 6 + "|", flush=True)
         within = [measure(cluster, leader, follower, name, pattern, options)
                   for name, pattern in patterns.items()]
     finally:
