@@ -11,6 +11,8 @@ import tempfile
 from harness import BINARY, DEADLINE, wait_for
 
 ALL_KEYS = ("--sample", "1/1")
+# Requests that are unchecked for these reasons were refused, or are leaderless.
+NO_ORDERED_DATA = ("failed", "conflict_rule", "several_keys", "miss")
 
 
 class Audit:
@@ -44,16 +46,18 @@ class Audit:
 @contextlib.contextmanager
 def audited(test, cluster, ordered=True):
     """Fails the test if the audit finds a violation, or, for an application with `ordered` data,
-    checks less than 95% of the requests. Those that failed have not read or changed any data."""
+    checks less than 95% of the requests that read or change such data."""
     audit = Audit(test, cluster, *ALL_KEYS, "--json")
     yield
     report = audit.finish(0, 3)
-    served = report["seen"] - report["unchecked"].get("failed", 0)
-    print(f"audit: checked {report['checked']} of {served} requests;",
+    leaderless = sum(row["checked"] for row in report["rows"] if row["leaderless"])
+    others = sum(report["unchecked"].get(reason, 0) for reason in NO_ORDERED_DATA)
+    checked, served = report["checked"] - leaderless, report["seen"] - leaderless - others
+    print(f"audit: checked {checked} of {served} ordered requests;",
           {name: report[name] for name in ("compared", "dropped", "unchecked")}, file=sys.stderr)
     if ordered:
         test.assertEqual(report["answer"], "ok", report)
-        test.assertGreaterEqual(report["checked"], 0.95 * served, report)
+        test.assertGreaterEqual(checked, 0.95 * served, report)
 
 
 class Audited:
