@@ -44,18 +44,19 @@ class Audit:
 
 
 @contextlib.contextmanager
-def audited(test, cluster, ordered=True):
-    """Fails the test if the audit finds a violation, or, for an application with `ordered` data,
-    checks less than 95% of the requests that read or change such data."""
+def audited(test, cluster):
+    """Fails the test if the audit finds a violation, or checks less than 95% of the requests that
+    read or change ordered data. A test that has none must set `has_ordered_data` to False."""
     audit = Audit(test, cluster, *ALL_KEYS, "--json")
     yield
     report = audit.finish(0, 3)
     leaderless = sum(row["checked"] for row in report["rows"] if row["leaderless"])
-    others = sum(report["unchecked"].get(reason, 0) for reason in NO_ORDERED_DATA)
-    checked, served = report["checked"] - leaderless, report["seen"] - leaderless - others
+    checked = report["checked"] - leaderless
+    served = checked + report["dropped"] + sum(
+        count for reason, count in report["unchecked"].items() if reason not in NO_ORDERED_DATA)
     print(f"audit: checked {checked} of {served} ordered requests;",
-          {name: report[name] for name in ("compared", "dropped", "unchecked")}, file=sys.stderr)
-    if ordered:
+          {name: report[name] for name in ("seen", "compared", "unchecked")}, file=sys.stderr)
+    if getattr(test, "has_ordered_data", True):
         test.assertEqual(report["answer"], "ok", report)
         test.assertGreaterEqual(checked, 0.95 * served, report)
 
@@ -63,8 +64,6 @@ def audited(test, cluster, ordered=True):
 class Audited:
     """Runs each test of a case under an audit of its `cluster`."""
 
-    has_ordered_data = True
-
     def setUp(self):
         super().setUp()
-        self.enterContext(audited(self, self.cluster, self.has_ordered_data))
+        self.enterContext(audited(self, self.cluster))

@@ -9,6 +9,7 @@ An application is a program that talks to the port in $PORT, and takes one argum
 KVORUM_APPS_ON_REDIS=1 uses one redis-server instead, to tell a wrong test from a wrong server.
 """
 
+import contextlib
 import json
 import os
 import pathlib
@@ -36,13 +37,16 @@ class ApplicationTest(unittest.TestCase):
     nodes = 3
     delay_seconds = 3  # of every fourth job
     environment = {}
-    is_audited = not os.environ.get("KVORUM_APPS_ON_REDIS")
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.start_servers()
-        if self.is_audited:
-            self.enterContext(audited(self, self.cluster))
+        self.audit = self.enterContext(contextlib.ExitStack())
+        if not os.environ.get("KVORUM_APPS_ON_REDIS"):
+            self.audit.enter_context(audited(self, self.cluster))
+
+    def tearDown(self):
+        self.audit.close()  # before the workers are killed amid their blocking requests
 
     def start_servers(self):
         if os.environ.get("KVORUM_APPS_ON_REDIS"):
