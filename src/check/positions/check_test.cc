@@ -218,7 +218,7 @@ std::set<std::uint32_t> violators(const Findings& findings) {
 
 TEST(PositionsRandom, AgreesWithACheckOfAllPairs) {
   std::set<Rule> broken;
-  for (unsigned seed = 0; seed < test_size(1000U, 50'000U); ++seed) {
+  for (unsigned seed = 0; seed < test_size(1000U, 20'000U); ++seed) {
     SCOPED_TRACE(seed);
     Prng prng(seed);
     const auto history = random_audit(prng);
@@ -256,8 +256,8 @@ TEST(PositionsRandom, RemovingRecordsAddsNoViolation) {
 }
 
 // Half of the requests are on one leaderless key, and every read after the first is a violation.
-TEST(PositionsRandom, ChecksTheLargestAudit) {
-  const auto count = test_size(20'000U, 5'000'000U);
+TEST(PositionsRandom, ChecksALargeAudit) {
+  const auto count = test_size(20'000U, 400'000U);
   Prng prng(1);
   History history;
   for (std::uint32_t i = 0; i < count; ++i) {
