@@ -26,7 +26,7 @@ list(APPEND more backup restore_partitions merge merge_expiry merge_faults merge
 list(APPEND more merge_sessions)
 list(APPEND everyday redis_cluster)
 list(APPEND everyday readme audit)
-list(APPEND more audit_faults)
+list(APPEND more audit_faults audit_protocols)
 list(APPEND more redis_cluster_clients redis_cluster_restart placement zones cluster_zones healing)
 list(APPEND more forwarding forwarding_faults scaling placed_tools status)
 list(APPEND everyday expected_failures)

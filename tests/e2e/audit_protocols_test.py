@@ -1,0 +1,34 @@
+"""The audit records the requests of HTTP and memcached clients too."""
+
+import contextlib
+import unittest
+
+from pymemcache.client.base import Client
+
+from audit_harness import ALL_KEYS, Audit
+from harness import ClusterTest
+from http_test import ask
+
+MEMCACHED = 3000  # above the port of Redis clients
+
+
+class Protocols(ClusterTest):
+    extra = ("--memcached",)
+
+    def test_each_request_is_checked(self):
+        audit = Audit(self, self.cluster, *ALL_KEYS, "--json")
+        for node in (1, 2, 3):
+            ask(self.cluster, node, "PUT", "/v1/kv/web:1", b"v")
+            ask(self.cluster, node, "GET", "/v1/kv/web:1")
+            address = ("127.0.0.1", self.cluster.port(node) + MEMCACHED)
+            with contextlib.closing(Client(address, default_noreply=False)) as cache:
+                cache.set("cache:1", b"v")
+                self.assertEqual(cache.get("cache:1"), b"v")
+        report = audit.finish(0)
+        for prefix in ("web:", "cache:"):
+            rows = [row for row in report["rows"] if row["prefix"] == prefix]
+            self.assertEqual(sum(row["checked"] for row in rows), 6, report)
+
+
+if __name__ == "__main__":
+    unittest.main()
