@@ -33,7 +33,7 @@ class Applications(ApplicationTest):
         self.run_to_end("channels_app.py", *self.ports)
 
     def test_socket_io(self):
-        self.has_ordered_data = False  # only pub/sub
+        self.audited_share = None  # only pub/sub
         self.run_to_end("socket_io.js", *self.ports)
 
 

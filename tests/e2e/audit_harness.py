@@ -46,7 +46,7 @@ class Audit:
 @contextlib.contextmanager
 def audited(test, cluster):
     """Fails the test if the audit finds a violation, or checks less than 95% of the requests that
-    read or change ordered data. A test that has none must set `has_ordered_data` to False."""
+    read or change ordered data. The test's `audited_share` sets another share, or None."""
     audit = Audit(test, cluster, *ALL_KEYS, "--json")
     yield
     report = audit.finish(0, 3)
@@ -56,9 +56,9 @@ def audited(test, cluster):
         count for reason, count in report["unchecked"].items() if reason not in NO_ORDERED_DATA)
     print(f"audit: checked {checked} of {served} ordered requests;",
           {name: report[name] for name in ("seen", "compared", "unchecked")}, file=sys.stderr)
-    if getattr(test, "has_ordered_data", True):
+    if share := getattr(test, "audited_share", 0.95):
         test.assertEqual(report["answer"], "ok", report)
-        test.assertGreaterEqual(checked, 0.95 * served, report)
+        test.assertGreaterEqual(checked, share * served, report)
 
 
 class Audited:

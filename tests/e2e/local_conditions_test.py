@@ -27,7 +27,7 @@ CALL = "return redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))"
 
 
 class Applications(Audited, Merging):
-    has_ordered_data = False
+    audited_share = None  # no ordered data
     options = ("conditions=local", f"id={NUMBER}")
 
     def visit(self, node):

@@ -16,7 +16,7 @@ SESSIONS = ("idle", "renewed", "saved on one side, renewed on the other", "logge
 
 
 class LongPartition(Audited, Merging):
-    has_ordered_data = False
+    audited_share = None  # no ordered data
     options = ("conditions=local", f"id={NUMBER}")
     maxDiff = None
 

@@ -54,6 +54,8 @@ class Client:
 
 
 class RollingRestart(unittest.TestCase):
+    audited_share = 0.5  # it is a test of flushes and listings, which span partitions
+
     def setUp(self):
         self.drivers = {}
         for library, command in DRIVERS.items():
