@@ -24,9 +24,14 @@ AUDITED = {
     "audit:read-without-quorum": "corner=frozen-leader",
     "audit:long-lease": "corner=replaced-lease",
     "audit:stale-bounded": "corner=isolated-reads",
-    "audit:forget-lower-bound": "corner=forwarded-levels",
+    "audit:stale-sequential": (
+        "corner=forwarded-levels policy_ms=0 token_percent=0 move_percent=0 reader_percent=0 "
+        "think_us=100 zones=3 distance_ms=20 member_ms=60000 cut_ms=0 pause_ms=0 clog_ms=50 "
+        "faults_end_ms=4000"),
     "audit:read-few": "corner=replicas free_level=2",
-    "audit:forget-session": "corner=sessions",
+    "audit:forget-session": (
+        "corner=sessions nodes=7 talk_percent=0 free_keys=2 free_think_us=1000 free_level=1 "
+        "loss_ppm=20000 clog_ms=100"),
     "audit:stamp-by-self": "corner=unsynced-clocks",
 }
 
