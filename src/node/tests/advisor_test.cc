@@ -421,7 +421,7 @@ TEST_F(AdvisorWithoutReplica, JudgesForwardedRequestsAndCountsThemOnce) {
 }
 
 TEST_F(AdvisorWithoutReplica, FindsALeaderlessReadModifyWriteAtEveryNode) {
-  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE CREATE few leaderless replicas=3"), "OK");
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE CREATE few leaderless n=3"), "OK");
   settle();
   TestClient(*cluster, origin, "few").ask("KV.AT all SET cart:1 x");
   for (const auto at : nodes) {
