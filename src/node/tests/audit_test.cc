@@ -278,6 +278,7 @@ TEST_F(AuditRecords, AreDroppedWhenTheirMemoryIsFull) {
 
 TEST_F(AuditRecords, ANodeHasOneAuditAtATime) {
   Auditor first(cluster, leader);
+  cluster.run_for(1ms);
   EXPECT_THAT(cluster.node(leader).notes,
               AllOf(HasSubstr("KV.AUDIT START"), Not(HasSubstr("START 7"))));
   auto other = client();
