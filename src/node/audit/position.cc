@@ -21,7 +21,7 @@ std::optional<Unchecked> foresee_leaderless(const Keyspace& keyspace, const Comm
                                                     : std::optional(Unchecked::kNoPosition);
 }
 
-bool spans_partitions(const Keyspace& keyspace, const Command& command) {
+bool spans_partitions(const Keyspace& keyspace, const Command& command, const Request& request) {
   if (command.op == Op::kFlush && command.number != 0) {  // FLUSHALL
     return true;
   }
@@ -29,7 +29,10 @@ bool spans_partitions(const Keyspace& keyspace, const Command& command) {
     return false;
   }
   const auto spread = spread_of(keyspace, command);
-  return covers_everything(command.op) || command.op == Op::kScan || !spread || spread->crosses;
+  if (command.op == Op::kScan && spread) {  // a step reads only the partition of its cursor
+    return keyspace.partition_of(*spread->slot) != request.receipt().partition;
+  }
+  return covers_everything(command.op) || !spread || spread->crosses;
 }
 
 // Any other request may leave the previous receipt in its session.
@@ -62,7 +65,7 @@ std::optional<Unchecked> foresee_unchecked(const Keyspace& keyspace, const Comma
   if (keyspace.leaderless()) {
     return foresee_leaderless(keyspace, command, request);
   }
-  if (spans_partitions(keyspace, command)) {
+  if (spans_partitions(keyspace, command, request)) {
     return Unchecked::kSeveralPartitions;
   }
   return fills_ordered_receipt(command, request) ? std::nullopt

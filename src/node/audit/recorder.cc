@@ -117,6 +117,7 @@ void AuditRecorder::on_admitted(const Session& session, const Command& command, 
                                              Request& request, ByteView key, std::uint64_t hash) {
   const auto* const keyspace = deps_.cluster.keyspaces.of(session);
   if (keyspace == nullptr || key == status::kProbeKey) {
+    --recording_->counts.seen;
     return;
   }
   if (const auto reason = foresee_unchecked(*keyspace, command, request)) {

@@ -61,7 +61,7 @@ void expect_each_kind_recorded(TestCluster& cluster, std::uint32_t at, Door door
       {{"XADD {b}s * f v", "XREAD BLOCK 50 STREAMS {b}s 0", "XREAD BLOCK 50 STREAMS {b}s $"},
        "wrr"},
       {{"SET {b}long " + std::string(900'000, 'x'), "GETDEL {b}long"}, "ww"},
-      {{"KV.RECEIPT KV.AT sequential GET b"}, "r"},
+      {{"KV.RECEIPT KV.AT sequential GET b", "SCAN 0"}, "rr"},
       {{"PUBLISH c m", "KV.DIGEST", "SCRIPT LOAD return(2)", "GET"}, ""},
   };
   Auditor auditor(cluster, at);
@@ -112,6 +112,7 @@ TEST_F(AuditRecords, HaveThePositionAndTheEffectiveLevelButNoKeyOrValue) {
   const auto batch = auditor.read();
   ASSERT_EQ(outline(batch), "wr");
   EXPECT_THAT(auditor.last(), Not(HasSubstr("secret")));
+  EXPECT_EQ(batch.counts.seen, 2U);
   EXPECT_EQ(batch.node, NodeId(leader));
   EXPECT_THAT(replies[0], HasSubstr(fmt::format("\"index\" {} ", batch.requests[0].position)));
   const auto& read = batch.requests[1];
@@ -341,8 +342,9 @@ TEST_F(PlacedAuditRecords, ARequestNeedsOnePartition) {
     plain(at).packet({"MSET a 1 b 2", "MGET a b", "DBSIZE", "SCAN 0", "FLUSHALL",
                       "EVAL redis.call('set','a',1) 0", "WATCH a b"});
     const auto batch = auditor.read();
-    ASSERT_EQ(outline(batch), "w several_partitions=6");
-    EXPECT_EQ(batch.requests[0].partition, PartitionId(4));  // the script was redirected
+    ASSERT_EQ(outline(batch), "rw several_partitions=5");
+    EXPECT_EQ(batch.requests[0].partition, PartitionId(1));
+    EXPECT_EQ(batch.requests[1].partition, PartitionId(4));  // the script was redirected
   }
 }
 
