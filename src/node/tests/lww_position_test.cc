@@ -39,7 +39,7 @@ TEST_F(LwwPositionTest, EveryNodeReadsThePositionOfTheWrite) {
     const auto write = audit(writer, writer % 2 == 0 ? "KV.AT all DEL k" : "KV.AT all SET k v");
     EXPECT_GT(write.position, std::exchange(previous, write.position));
     for (std::uint32_t reader = 1; reader <= 4; ++reader) {
-      for (const auto* line : {"GET k", "KV.AT quorum GET k", "KV.AT session TTL k"}) {
+      for (const auto* line : {"GET k", "KV.AT quorum GET k", "KV.AT session EXISTS k"}) {
         const auto read = audit(reader, line);
         EXPECT_EQ(read.position, write.position) << line;
         EXPECT_EQ(read.epoch, write.epoch) << line;
