@@ -26,6 +26,7 @@ class BlockingCommand {
   virtual ~BlockingCommand() = default;
 
   Command command() const { return decoded(encoded_); }
+  bool is_same(const BlockingCommand& other) const { return encoded_ == other.encoded_; }
   bool is_read() const { return demand_.count == 0; }
   // A read has no sources before the first inspect().
   const Demand& demand() const { return demand_; }

@@ -47,7 +47,65 @@ BlockingRequest::BlockingRequest(const Deps& deps, const Terms& terms, Partition
   timeout = kNoTimeout;  // Waiters has its own timers
 }
 
+bool BlockingRequest::may_follow(Session& session, const Request&) {
+  auto* const ahead = session.queue[session.started - 1].as<BlockingRequest>();
+  if (ahead == nullptr || ahead->waiter_ == nullptr || &ahead->target_ != &target_ ||
+      !deps_.waiters.may_repeat(*ahead->waiter_) || !ahead->waiter_->command->is_same(*command_) ||
+      session.lane != nullptr || session.ends || !target_.serves() || target_.is_locked()) {
+    return false;
+  }
+  if (!ahead->repeats_) {
+    ahead->repeats_ = ahead->plan_repeats();
+  }
+  return ahead->repeats_->count > 0 && session.account->has_room(ahead->repeats_->bytes) &&
+         deps_.sessions.has_room(session);
+}
+
+BlockingRequest::Repeats BlockingRequest::plan_repeats() const {
+  constexpr std::size_t kMaxRepeats = 63;
+  constexpr std::size_t kMaxRepeatedBytes = std::size_t{1} << 20;
+  const auto bytes = waiting_bytes_ + target_.machine().value_bytes(waiter_->command->command());
+  return {deps_.waiters.count_repeats(*waiter_, std::min(kMaxRepeats, kMaxRepeatedBytes / bytes)),
+          bytes};
+}
+
+void BlockingRequest::follow(Session& session, const BlockingRequest& ahead) {
+  repeats_ = Repeats{ahead.repeats_->count - 1, ahead.repeats_->bytes};
+  waiting_bytes_ = ahead.waiting_bytes_;
+  pipelined_charge_ = {*session.account, MemoryKind::kRequests, repeats_->bytes};
+  waiter_ = &deps_.waiters.repeat(*ahead.waiter_, std::move(command_));
+}
+
+void BlockingRequest::skip_missed_pop(Session& session) {
+  if (session.started == 1) {
+    return deps_.waiters.wait_again(*waiter_);
+  }
+  auto* last = this;
+  for (std::size_t i = 1; i < session.started; ++i) {
+    auto* const next = session.queue[i].as<BlockingRequest>();
+    CHECK(next != nullptr, "another request has started behind a blocking one");
+    std::swap(last->waiter_, next->waiter_);
+    last = next;
+  }
+  auto& missed = *std::exchange(last->waiter_, nullptr);
+  last->saved_command = encoded(missed.command->command());
+  last->command_ = parse_blocking_command(missed.command->command()).value();
+  last->repeats_.reset();
+  last->waiting_bytes_ = 0;
+  last->pipelined_charge_ = {};
+  last->starts_again_ = true;
+  session.queue[--session.started].started = false;
+  deps_.waiters.release(missed, false);
+}
+
 Result<void> BlockingRequest::start(Session& session, const Command&) {
+  if (session.started > 1) {
+    follow(session, *session.queue[session.started - 2].as<BlockingRequest>());
+    return {};
+  }
+  if (starts_again_ && session.ends) {  // Pipeline::close_with() has passed over it
+    return fail(ErrorCode::kNoAuth);
+  }
   // Each key is in the command, in the waiter, and twice in the leader's queue.
   constexpr std::size_t kKeyCopies = 4;
   constexpr std::size_t kKeyOverheadBytes = 512;
@@ -66,6 +124,9 @@ Result<void> BlockingRequest::start(Session& session, const Command&) {
 }
 
 bool BlockingRequest::ready(Session& session) {
+  while (successor_ == nullptr && waiter_->phase == Waiter::Phase::kMissed) {
+    skip_missed_pop(session);
+  }
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
   }

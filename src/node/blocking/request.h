@@ -1,4 +1,8 @@
 // A blocking command in its connection's queue. Later commands start when it has replied.
+//
+// Only repetitions of a pop that seems to have elements for all are pipelined. Their results are
+// interchangeable: if one finds nothing, the later results move up, and the last request goes back
+// to not having started. So nothing has started behind a request that waits.
 #pragma once
 
 #include <memory>
@@ -34,6 +38,7 @@ class BlockingRequest final : public DataRequest {
   BlockingRequest(const Deps& deps, const Terms& terms, Partition& target, Access its_access,
                   std::unique_ptr<BlockingCommand> command);
 
+  bool may_follow(Session& session, const Request&) override;
   Result<void> start(Session& session, const Command&) override;
   bool ready(Session& session) override;
   void reply(Session& session) override;
@@ -48,6 +53,15 @@ class BlockingRequest final : public DataRequest {
   bool uses(PartitionId id) const override { return id == terms_.partition; }
 
  private:
+  // What may still be pipelined behind a pop.
+  struct Repeats {
+    std::size_t count = 0;
+    std::size_t bytes = 0;  // of each, with its estimated reply
+  };
+
+  Repeats plan_repeats() const;
+  void follow(Session& session, const BlockingRequest& ahead);
+  void skip_missed_pop(Session& session);
   void start_read(Session& session);
   void start_streaming(Session& session);
   // Tells the session all but the reply.
@@ -60,6 +74,9 @@ class BlockingRequest final : public DataRequest {
   std::unique_ptr<BlockingCommand> command_;  // until it starts
   Waiter* waiter_ = nullptr;                  // from then on
   std::size_t waiting_bytes_ = 0;             // of its entries in the wait queues
+  std::optional<Repeats> repeats_;
+  Charge pipelined_charge_;
+  bool starts_again_ = false;
   // Takes over from the waiter when XREAD has something to read, or when the reply is long.
   RequestPtr successor_;
 };

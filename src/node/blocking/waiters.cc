@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 
 #include "base/check.h"
 #include "base/mutant.h"
@@ -28,20 +29,26 @@ bool may_skip_read_index(const Waiter& waiter) {
 
 }  // namespace
 
-Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
-                       Duration blocked_before, WaitOrigin* origin) {
-  auto& waiter = waiters_[next_id_];
+Waiter& Waiters::add(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
+                     Instant arrived) {
+  auto& waiter = waiters_.try_emplace(waiters_.end(), next_id_)->second;
   waiter.id = next_id_++;
   waiter.conn = conn;
-  waiter.origin = origin;
   waiter.partition = replica.id();
   waiter.replica = &replica;
   waiter.command = std::move(command);
-  waiter.arrived = deps_.runtime.now().mono - blocked_before;
+  waiter.arrived = arrived;
   const std::chrono::milliseconds timeout(waiter.command->timeout_ms());
   if (timeout > 0ms && timeout <= kLongestWait) {
     waiter.deadline = waiter.arrived + timeout;
   }
+  return waiter;
+}
+
+Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
+                       Duration blocked_before, WaitOrigin* origin) {
+  auto& waiter = add(conn, replica, std::move(command), deps_.runtime.now().mono - blocked_before);
+  waiter.origin = origin;
   const bool may_pop = origin == nullptr || origin->take_confirmation();
   if (stopping_) {
     close(waiter);
@@ -60,6 +67,42 @@ Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<Blocking
     request_pop(waiter);
   }
   return waiter;
+}
+
+bool Waiters::may_repeat(const Waiter& waiter) const {
+  return waiter.phase == Waiter::Phase::kPopping && waiter.barrier == 0 && !waiter.missed_at &&
+         !waiter.source && !waiter.error && !stopping_ &&
+         waiter.seals == waiter.replica->outbox().seals();
+}
+
+std::size_t Waiters::count_repeats(const Waiter& waiter, std::size_t limit) const {
+  const auto& demand = waiter.command->demand();
+  std::size_t pops = 0;
+  for (const auto& source : demand.sources) {
+    if (source.kind == WaitSource::Kind::kStreamGroup ||
+        deps_.scheduler.reserved(waiter.partition, source) > 0) {
+      return 0;
+    }
+    pops += supply_of(*waiter.replica, source, SIZE_MAX).value_or(0) / demand.count;
+  }
+  return std::clamp<std::size_t>(pops, 1, limit + 1) - 1;
+}
+
+Waiter& Waiters::repeat(Waiter& ahead, std::unique_ptr<BlockingCommand> command) {
+  auto& waiter = add(ahead.conn, *ahead.replica, std::move(command), deps_.runtime.now().mono);
+  ahead.is_pipelined = waiter.is_pipelined = true;
+  ahead.next = waiter.id;
+  pop(waiter);
+  return waiter;
+}
+
+void Waiters::wait_again(Waiter& waiter) {
+  waiter.is_pipelined = false;
+  for (const auto& command : std::exchange(waiter.earlier_put_backs, {})) {
+    waiter.replica->outbox().push(decoded(command), ConnId());
+  }
+  enqueue(waiter);
+  block(waiter);
 }
 
 void Waiters::follow_origin(Waiter& waiter) {
@@ -96,7 +139,10 @@ void Waiters::release(Waiter& waiter, bool delivered) {
   if (waiter.phase == Waiter::Phase::kPopping && !withdraw(waiter)) {
     return;  // on_written() continues
   }
-  delivered ? erase(waiter) : put_back(waiter);
+  if (delivered) {
+    waiter.reply.clear();
+  }
+  delivered&& waiter.earlier_put_backs.empty() ? erase(waiter) : put_back(waiter);
 }
 
 void Waiters::begin_shutdown() {
@@ -319,8 +365,8 @@ void Waiters::on_written(Waiter& waiter) {
     waiter.missed_at = waiter.applied->version.index();
     waiter.applied.reset();
     waiter.saw_empty = waiter.saw_empty || waiter.command->demand().sources.size() == 1;
-    enqueue(waiter);
-    block(waiter);
+    waiter.is_pipelined ? enter(waiter, Waiter::Phase::kMissed, Instant::max())
+                        : wait_again(waiter);
     deps_.runtime.wake(waiter.conn);  // its login may have been revoked during the pop
   }
 }
@@ -362,7 +408,13 @@ void Waiters::put_back(Waiter& waiter) {
   CHECK(!waiter.conn, "elements are put back that a client may still receive");
   CHECK(waiter.phase != Waiter::Phase::kPuttingBack, "elements are put back twice");
   auto* partition = deps_.partitions.find(waiter.partition);
-  const auto commands = waiter.command->put_back(waiter.reply);
+  auto commands = waiter.command->put_back(waiter.reply);
+  std::ranges::move(waiter.earlier_put_backs, std::back_inserter(commands));
+  if (auto* next = find(waiter.next);
+      next != nullptr && next->phase != Waiter::Phase::kPuttingBack && next->is_pipelined) {
+    next->earlier_put_backs = std::move(commands);
+    return erase(waiter);
+  }
   if (partition == nullptr || commands.empty()) {
     return erase(waiter);
   }
@@ -390,7 +442,7 @@ void Waiters::enter(Waiter& waiter, Waiter::Phase phase, Instant timer) {
     deps_.readers.remove(waiter.partition, waiter.id);
   }
   if (timer != Instant::max()) {
-    timers_.emplace(timer, waiter.id);
+    timers_.emplace_hint(timers_.end(), timer, waiter.id);
   }
   first_timer_.set(timers_.empty() ? Instant::max() : timers_.begin()->first);
 }

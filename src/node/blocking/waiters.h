@@ -31,6 +31,7 @@ struct Waiter {
     kBlocked,
     kAsking,   // its origin has not confirmed the pop yet
     kPopping,  // its command is in the outbox or the log
+    kMissed,   // it is pipelined and found nothing; its request decides what follows
     kDone,
     kPuttingBack,
   };
@@ -57,6 +58,11 @@ struct Waiter {
   Index missed_at;            // of its last pop that found nothing
   bool is_suspended = false;  // out of the leader's queue, because its origin is silent
   std::optional<std::size_t> source;  // that its next pop is restricted to
+
+  // Pipelined pops (request.h).
+  bool is_pipelined = false;
+  WaiterId next = 0;
+  std::vector<Bytes> earlier_put_backs;  // they follow its own, to restore the order of a list
 
   bool may_read = false;           // the result of XREAD: the local replica has its reply
   std::shared_ptr<ReadTask> read;  // or it was served while the log was applied
@@ -85,6 +91,14 @@ class Waiters final : public WriteListener {
   // The connection is woken when the waiter has a result. The waiter lives until release().
   Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
                 Duration blocked_before, WaitOrigin* origin);
+  // Whether the waiter has never waited, and its pop has not been sent yet.
+  bool may_repeat(const Waiter& waiter) const;
+  // How many more such pops the local replica has elements for, if no waiter has a claim on any.
+  std::size_t count_repeats(const Waiter& waiter, std::size_t limit) const;
+  // Pops again without awaiting the result of `ahead`.
+  Waiter& repeat(Waiter& ahead, std::unique_ptr<BlockingCommand> command);
+  // After a pop that has found nothing.
+  void wait_again(Waiter& waiter);
   // Reacts to a confirmation from the waiter's origin, and to its silence.
   void follow_origin(Waiter& waiter);
   // Ends the wait with the error, or else as a timeout. False if it does not wait any more.
@@ -103,6 +117,8 @@ class Waiters final : public WriteListener {
   void each_read(ConnId, const VisitRead&) override {}
 
  private:
+  Waiter& add(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
+              Instant arrived);
   bool has_backlog(const Waiter& waiter) const;
   void enqueue(const Waiter& waiter);
   void confirm(Waiter& waiter);
@@ -131,7 +147,7 @@ class Waiters final : public WriteListener {
 
   Deps deps_;
   WaiterId next_id_ = 1;
-  // One for each blocked connection, and for each undelivered pop in an outbox.
+  // One for each blocked connection, and for each pop that is not delivered yet.
   std::map<WaiterId, Waiter> waiters_;
   std::set<std::pair<Instant, WaiterId>> timers_;
   Timer first_timer_{deps_.runtime.timers()};

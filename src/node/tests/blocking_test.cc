@@ -29,6 +29,18 @@ struct BlockingTest : testing::Test {
     cluster.send(node, client.conn, words(line));
     return client;
   }
+  Client pipeline(std::uint32_t at, const std::string& line, int times) {
+    const Client client{at, cluster.connect(at)};
+    for (int i = 0; i < times; ++i) {
+      cluster.send(at, client.conn, words(line));
+    }
+    return client;
+  }
+  std::vector<std::string> settled_replies(Client client) {
+    cluster.run_for(1s);
+    const auto& replies = cluster.replies(client.node, client.conn);
+    return {replies.begin(), replies.end()};
+  }
   Client block(std::uint32_t node, const std::string& line) {
     const auto client = send(node, line);
     cluster.run_for(20ms);
@@ -45,10 +57,10 @@ struct BlockingTest : testing::Test {
   Node& node(std::uint32_t id) { return *cluster.node(id).node; }
   std::uint64_t log_size() { return node(leader).group(PartitionId(1))->last_index().value(); }
   // The follower's pop reaches the leader, and the follower hears nothing more.
-  Client pop_and_isolate(const std::string& line) {
+  Client pop_and_isolate(const std::string& line, int times = 1) {
     cluster.ask(follower, "DBSIZE");
     const auto before = log_size();
-    const auto client = send(follower, line);
+    const auto client = pipeline(follower, line, times);
     cluster.run_until([&] { return log_size() > before; });
     cluster.isolate(follower);
     return client;
@@ -169,6 +181,65 @@ TEST_F(BlockingTest, ElementsGoBackIfTheClientHasGone) {
     EXPECT_EQ(ask("LRANGE q 0 -1"), R"(["a" "b" "c"])");
     EXPECT_EQ(ask("ZRANGE z 0 -1 WITHSCORES"), R"(["a" "1" "b" "2.5" "c" "3"])");
     EXPECT_FALSE(node(follower).writes(PartitionId(1)));
+  }
+}
+
+TEST_F(BlockingTest, RepeatedPopsShareAnEntry) {
+  ask("RPUSH q a b c d e");
+  const auto before = log_size();
+  EXPECT_THAT(settled_replies(pipeline(leader, "BRPOPLPUSH q to 0.1", 6)),
+              ElementsAre(R"("e")", R"("d")", R"("c")", R"("b")", R"("a")", "nil"));
+  EXPECT_LE(log_size(), before + 2);  // with a digest check
+}
+
+TEST_F(BlockingTest, RepeatedPopsThatFindNothingWaitOneAtATime) {
+  ask("RPUSH q a b c d");
+  send(leader, "LPOP q 3");
+  const auto client = pipeline(leader, "BLPOP q 0", 4);
+  cluster.send(leader, client.conn, words("SET after 1"));
+  EXPECT_THAT(settled_replies(client), ElementsAre(R"(["q" "d"])"));
+  const auto second = block(leader, "BLPOP q 0");
+  ask("RPUSH q e f");
+  EXPECT_EQ(reply(second), R"(["q" "f"])");
+  EXPECT_EQ(ask("EXISTS after"), "0");
+  ask("RPUSH q g h");
+  EXPECT_THAT(settled_replies(client),
+              ElementsAre(R"(["q" "d"])", R"(["q" "e"])", R"(["q" "g"])", R"(["q" "h"])", "OK"));
+}
+
+TEST_F(BlockingTest, TheFirstOfRepeatedPopsGetsTheFirstElement) {
+  ask("RPUSH q a b");
+  send(leader, "DEL q");
+  const auto client = send(leader, "BLPOP q 0.1");
+  send(leader, "RPUSH q c");
+  cluster.send(leader, client.conn, words("BLPOP q 0.1"));
+  EXPECT_THAT(settled_replies(client), ElementsAre(R"(["q" "c"])", "nil"));
+}
+
+TEST_F(BlockingTest, APopOfAnotherKeyDoesNotPassOneThatWaits) {
+  ask("RPUSH q a b");
+  ask("RPUSH r c");
+  send(leader, "DEL q");
+  const auto client = send(leader, "BLPOP q 0");
+  cluster.send(leader, client.conn, words("BLPOP r 0"));
+  EXPECT_THAT(settled_replies(client), ElementsAre());
+  EXPECT_EQ(ask("LLEN r"), "1");
+}
+
+TEST_F(BlockingTest, RepeatedPopsGoBackInTheirOrder) {
+  ask("RPUSH q a b c d");
+  for (const bool disconnects : {true, false}) {
+    const auto client = pop_and_isolate("BLPOP q 0", 3);
+    EXPECT_EQ(ask("RPUSHX q e"), "2");
+    ask("RPOP q");
+    if (disconnects) {
+      node(follower).disconnect(client.conn);
+    } else {
+      EXPECT_THAT(reply(client), StartsWith("-UNKNOWN"));
+    }
+    cluster.heal();
+    cluster.run_for(3s);
+    EXPECT_EQ(ask("LRANGE q 0 -1"), R"(["a" "b" "c" "d"])");
   }
 }
 
