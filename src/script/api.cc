@@ -35,7 +35,7 @@ int acl_check_cmd(lua_State* lua) {
   if (host == nullptr) {
     raise_missing_global(lua, "acl_check_cmd");
   }
-  std::vector<ByteView> args;
+  CallArguments args;
   if (!take_arguments(lua, args)) {
     return raise_error(lua, "ERR Lua redis lib command arguments must be strings or integers");
   }
@@ -45,7 +45,7 @@ int acl_check_cmd(lua_State* lua) {
   for (const auto arg : args) {
     spend(lua, kValueSteps + arg.size() / kBytesAStep);
   }
-  const auto allowed = host->may_run(args);
+  const auto allowed = host->may_run({args.data(), args.size()});
   if (!allowed) {
     return raise_error(lua, kvorum::to_string(allowed.error()));
   }

@@ -113,13 +113,7 @@ class Interpreter {
     if (script.text.starts_with("#!") && !host.admit_shebang()) {
       return {End::kStopped, {}};
     }
-    // A library's variables must not count towards the memory limit of a script.
-    if (script.function.empty() && std::exchange(holds_library_, false)) {
-      protect([&] {
-        forget_last_run();
-        return Bytes();
-      });
-    }
+    prepare_for(script.function.empty() ? RunKind::kScript : RunKind::kFunction);
     state_.begin(&host, memory_limit, true);
     auto error = protect([&] {
       if (script.function.empty()) {
@@ -133,7 +127,7 @@ class Interpreter {
         return failed;
       }
       state_.chance = Prng(script.seed);
-      return call_loaded(lua_, script, reply, reply_with_value);
+      return launcher_.call_function(lua_, script, reply);
     });
     const auto stop = end();
     if (stop == State::Stop::kRequested) {
@@ -157,6 +151,7 @@ class Interpreter {
       return tl::unexpected(Error{ErrorCode::kScript, compiled.error().error});
     }
     auto library = (*compiled)->library;
+    prepare_for(RunKind::kLoading);
     state_.begin(nullptr, kMaxLoadBytes, true);
     auto error = protect([&] { return run_body(**compiled, library); });
     if (const auto stop = end(); stop == State::Stop::kStackCheck) {
@@ -194,6 +189,8 @@ class Interpreter {
   }
 
  private:
+  enum class RunKind : std::uint8_t { kScript, kFunction, kLoading };
+
   // Returns the error that `body` returns or raises.
   template <class Body>
   Bytes protect(Body body) {
@@ -231,6 +228,17 @@ class Interpreter {
     return stop;
   }
 
+  // A run replaces what one of its own kind has left. Anything else must not be visible to it, nor
+  // count towards its memory limit. This comes before begin(), so that no charge depends on it.
+  void prepare_for(RunKind kind) {
+    if (std::exchange(last_run_, kind) != kind) {
+      protect([&] {
+        forget_last_run();
+        return Bytes();
+      });
+    }
+  }
+
   void forget_last_run() {
     lua_settop(lua_, 0);
     const StackGuard guard(lua_, {.slots = 2});
@@ -242,16 +250,19 @@ class Interpreter {
     lua_pushnil(lua_);
     lua_setfield(lua_, LUA_REGISTRYINDEX, kLoaded);
     lua_pop(lua_, 1);
+    forget_function();
+  }
+
+  void forget_function() {
+    const StackGuard guard(lua_, {.slots = 1});
+    lua_pushnil(lua_);
+    lua_rawseti(lua_, LUA_REGISTRYINDEX, kCalledFunction);
   }
 
   Bytes run_body(const Compiled& compiled, Library& library) {
-    forget_last_run();
-    const StackGuard guard(lua_, {.slots = 2});
-    lua_pushcfunction(lua_, note_place);
-    lua_rawgeti(lua_, LUA_REGISTRYINDEX, compiled.reference);
-    holds_library_ = true;
+    forget_function();
     state_.library = &library;
-    auto error = register_functions(lua_);
+    auto error = launcher_.run_body(lua_, compiled.reference);
     state_.library = nullptr;
     state_.resp3 = false;
     return error;
@@ -264,7 +275,7 @@ class Interpreter {
   TableGuard guard_;
   std::map<Bytes, Compiled, std::less<>> scripts_;
   std::map<Bytes, Compiled, std::less<>> libraries_;
-  bool holds_library_ = false;  // under kLoaded
+  RunKind last_run_ = RunKind::kScript;
   bool was_stopped_ = false;
 };
 

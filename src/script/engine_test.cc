@@ -378,6 +378,7 @@ TEST(Engine, EachCallFindsItsLibraryAsLoaded) {
   EXPECT_TRUE(library->functions.at(1).has("no-writes"));
   EXPECT_EQ(eval(kCounter, "count"), "1 key");
   EXPECT_EQ(eval(kCounter, "count"), "1 key");
+  EXPECT_THAT(eval(kCounter, "absent"), HasSubstr("attempt to call a nil value"));
   eval("return 1");
   EXPECT_THAT(eval(kCounter, "peek"), HasSubstr("nonexistent global variable 'KEYS'"));
 }

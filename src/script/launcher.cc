@@ -36,6 +36,19 @@ void set_global_list(lua_State* lua, int name, std::span<const ByteView> items) 
   lua_rawset(lua, -3);
 }
 
+// The stack holds the error handler, the function and its arguments.
+Bytes call_and_reply(lua_State* lua, int arguments, const Script& script, ReplyWriter& reply) {
+  const StackGuard guard(lua, {.pops = 2 + arguments});
+  Bytes error;
+  if (lua_pcall(lua, arguments, 1, 1) == 0) {
+    reply_with_value(lua, reply);
+  } else {
+    error = pop_error(lua, script);
+  }
+  lua_pop(lua, 1);
+  return error;
+}
+
 }  // namespace
 
 void Launcher::open(lua_State* lua) {
@@ -59,14 +72,24 @@ Bytes Launcher::call(lua_State* lua, int function, const Script& script, ReplyWr
   set_global_list(lua, keys_name_, script.keys);
   set_global_list(lua, args_name_, script.args);
   lua_pop(lua, 1);
-  Bytes error;
-  if (lua_pcall(lua, 0, 1, 1) == 0) {
-    reply_with_value(lua, reply);
-  } else {
-    error = pop_error(lua, script);
-  }
-  lua_pop(lua, 1);
-  return error;
+  return call_and_reply(lua, 0, script, reply);
+}
+
+Bytes Launcher::run_body(lua_State* lua, int library) const {
+  lua_settop(lua, 0);
+  const StackGuard guard(lua, {.slots = 2});
+  internals::real_rawgeti(lua, LUA_REGISTRYINDEX, error_handler_);
+  internals::real_rawgeti(lua, LUA_REGISTRYINDEX, library);
+  return register_functions(lua);
+}
+
+Bytes Launcher::call_function(lua_State* lua, const Script& script, ReplyWriter& reply) const {
+  const StackGuard guard(lua, {.slots = 4});
+  internals::real_rawgeti(lua, LUA_REGISTRYINDEX, error_handler_);
+  internals::real_rawgeti(lua, LUA_REGISTRYINDEX, kCalledFunction);
+  push_list(lua, script.keys);
+  push_list(lua, script.args);
+  return call_and_reply(lua, 2, script, reply);
 }
 
 }  // namespace kvorum::script

@@ -13,6 +13,10 @@ class Launcher {
   // Sets KEYS and ARGV, calls the function with this registry reference, and writes its result.
   // Returns the error, or an empty string.
   Bytes call(lua_State* lua, int function, const Script& script, ReplyWriter& reply) const;
+  // Runs the body of the library with this reference, and returns its error.
+  Bytes run_body(lua_State* lua, int library) const;
+  // As call(), for the function that the body has just registered.
+  Bytes call_function(lua_State* lua, const Script& script, ReplyWriter& reply) const;
 
  private:
   // References in the registry.

@@ -160,7 +160,9 @@ void State::call(lua_State* lua, std::span<const ByteView> args, ReplyWriter& re
     stop(lua, Stop::kMemory);
   }
   pending_ns_ += args.size() * kInternNs + bytes / kCopiedBytesPerWork;
-  poll(lua);
+  if (pending_ns_ >= kPollNs || stop_ != Stop::kNone) {
+    poll(lua);
+  }
   if (!host_->call(args, reply)) {
     stop(lua, Stop::kRequested);
   }

@@ -42,7 +42,7 @@ void* intern_long(lua_State* lua, ByteView text) {
   const auto hash = static_cast<std::uint32_t>(XXH3_64bits(text.data(), text.size()));
   auto*& bucket = global.buckets[hash & static_cast<std::uint32_t>(global.bucket_count - 1)];
   for (auto* known = bucket; known != nullptr; known = known->next) {
-    if (known->hash == hash && ByteView(reinterpret_cast<char*>(known + 1), known->size) == text) {
+    if (known->hash == hash && known->text() == text) {
       // The other white marks garbage that the collector is about to free.
       if ((known->color & (white ^ kBothWhites)) != 0) {
         known->color ^= kBothWhites;

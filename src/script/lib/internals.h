@@ -23,6 +23,8 @@ struct String {
   std::uint8_t keyword;
   std::uint32_t hash;
   std::size_t size;
+
+  ByteView text() const { return {reinterpret_cast<const char*>(this + 1), size}; }
 };
 
 struct Node {

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <lua5.1/lua.hpp>
 #include <utility>
@@ -23,6 +24,8 @@ namespace kvorum::script {
 inline constexpr const char* kLoaded = "loaded";
 // Also in the registry: the table behind the read-only _G.
 inline constexpr const char* kGlobalTable = "globals";
+// And the function that RunVariables::only_function names. luaL_ref() never uses this index.
+inline constexpr int kCalledFunction = -1;
 
 // The options of cjson, by the names of its functions. Switches are 0 or 1.
 struct JsonOptions {
@@ -121,8 +124,9 @@ int raise_error(lua_State* lua, ByteView text);
 
 // Pushes the compiled function, or returns false and pushes the error.
 bool compile(lua_State* lua, ByteView text, const char* name);
+using CallArguments = boost::container::small_vector<ByteView, 8>;
 // Converts all arguments to strings. Returns false if one is neither a string nor a number.
-bool take_arguments(lua_State* lua, std::vector<ByteView>& args);
+bool take_arguments(lua_State* lua, CallArguments& args);
 int load_string(lua_State* lua);
 int json_encode(lua_State* lua);
 int json_decode(lua_State* lua);

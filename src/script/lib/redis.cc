@@ -35,7 +35,7 @@ int run_command(lua_State* lua, bool raises) {
     }
     return raise_error(lua, "ERR a library can't run commands while it is loaded");
   }
-  std::vector<ByteView> args;
+  CallArguments args;
   const bool fits = take_arguments(lua, args);
   if (!fits || args.empty()) {
     const ByteView why = fits ? "ERR Please specify at least one argument for this redis lib call"
@@ -43,7 +43,7 @@ int run_command(lua_State* lua, bool raises) {
     return raises ? raise_error(lua, why) : give_error(lua, why);
   }
   ToLua reply(lua);
-  run_of(lua).call(lua, args, reply);
+  run_of(lua).call(lua, {args.data(), args.size()}, reply);
   if (raises && lua_istable(lua, -1)) {
     push(lua, "err");
     lua_rawget(lua, -2);
@@ -167,10 +167,8 @@ int register_if_called(lua_State* lua) {
   }
   lua_settop(lua, 2);
   if (raw_text(lua, 1) == run_of(lua).only_function) {
-    const StackGuard guard(lua, {.pops = 2, .pushes = 1, .slots = 1});
-    lua_getfield(lua, LUA_REGISTRYINDEX, kLoaded);
-    lua_insert(lua, 1);
-    lua_rawset(lua, 1);
+    const StackGuard guard(lua, {.pops = 1});
+    lua_rawseti(lua, LUA_REGISTRYINDEX, kCalledFunction);
   }
   return 0;
 }
@@ -273,19 +271,20 @@ int raise_error(lua_State* lua, ByteView text) {
   return lua_error(lua);
 }
 
-bool take_arguments(lua_State* lua, std::vector<ByteView>& args) {
+bool take_arguments(lua_State* lua, CallArguments& args) {
   const StackGuard guard(lua, {.slots = 1});
   const int count = lua_gettop(lua);
   args.reserve(static_cast<std::size_t>(count));
   for (int i = 1; i <= count; ++i) {
-    if (lua_type(lua, i) == LUA_TNUMBER) {
+    const auto value = [&] { return internals::thread(lua).base[i - 1]; };  // the stack may move
+    if (value().type == LUA_TNUMBER) {
       push_formatted(lua, lua_tonumber(lua, i));
       lua_replace(lua, i);
     }
-    if (lua_type(lua, i) != LUA_TSTRING) {
+    if (value().type != LUA_TSTRING) {
       return false;
     }
-    args.push_back(raw_text(lua, i));
+    args.push_back(static_cast<const internals::String*>(value().payload)->text());
   }
   return true;
 }

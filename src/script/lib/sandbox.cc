@@ -143,8 +143,10 @@ Bytes compile_error(bool is_library, ByteView reason) {
 
 Bytes register_functions(lua_State* lua) {
   const StackGuard guard(lua, {.pops = 2, .slots = 1});
-  lua_newtable(lua);
-  lua_setfield(lua, LUA_REGISTRYINDEX, kLoaded);
+  if (run_of(lua).only_function.empty()) {
+    lua_newtable(lua);
+    lua_setfield(lua, LUA_REGISTRYINDEX, kLoaded);
+  }
   Bytes error;
   if (lua_pcall(lua, 0, 0, 1) != 0) {
     error = fmt::format("ERR Error registering functions: {}",
