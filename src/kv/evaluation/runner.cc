@@ -102,7 +102,9 @@ Effects Runner::evaluate(const Command& command, Version version) {
   }
   max_result_bytes_ = max_result_bytes(command, state_.options);
   Undo undo(*table_);
+  script_undo_ = is_script(command) ? &undo : nullptr;
   run(command, reply_);
+  script_undo_ = nullptr;
   if (!within_limits()) {
     undo.roll_back();
     table_ = &state_.table;
@@ -110,7 +112,9 @@ Effects Runner::evaluate(const Command& command, Version version) {
     reply_.clear();
     ReplyRecorder(reply_).error(*failure_);
   }
-  work::append(effects_, script_effects_);
+  if (!script_effects_.empty()) {
+    work::append(effects_, script_effects_);
+  }
   return {
       effects_, reply_, denials_, digest_before, table_->digest(), tracks, command.has(kVersion7)};
 }

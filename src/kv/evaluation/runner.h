@@ -38,6 +38,12 @@ class Runner {
  private:
   friend class ScriptHost;
 
+  // Owns its text, because a script can be deleted while it is suspended.
+  struct HeldScript {
+    Bytes id;
+    SharedBytes text;
+  };
+
   void begin(Version version);
   // These append the reply to `out`.
   void run(const Command& command, Bytes& out);
@@ -64,7 +70,9 @@ class Runner {
   // Script state that the effects so far will have changed.
   std::map<Bytes, SharedBytes> cached_scripts_;
   std::int64_t script_time_;
-  std::pair<Bytes, SharedBytes> last_script_;  // of EVALSHA; a batch mostly repeats it
+  // A batch mostly repeats them.
+  HeldScript last_by_id_;
+  HeldScript last_by_text_;
 
   // Of the current command.
   Version version_;                   // 0: it is a read
@@ -73,6 +81,7 @@ class Runner {
   bool may_redirect_ = false;         // it has kMayRedirect, and has touched no key yet
   std::size_t memory_before_ = 0;
   std::uint64_t logical_bytes_before_ = 0;  // with the earlier commands of the batch
+  Undo* script_undo_ = nullptr;             // its own, if it is a script that is being evaluated
   Bytes reply_;
   Bytes effects_;
   Bytes script_effects_;  // those on script state, which stay if the command fails

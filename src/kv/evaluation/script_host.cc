@@ -81,20 +81,17 @@ Result<ScriptHost::Source> ScriptHost::find_source() {
   if (call == Call::eval || call == Call::eval_ro) {
     return take_text();
   }
-  auto& [last_id, last_text] = runner_.last_script_;
-  if (last_text != nullptr && last_id == command_.args[0]) {
-    return Source{last_id, last_text};
+  auto& [id, text] = runner_.last_by_id_;
+  if (text == nullptr || id != command_.args[0]) {
+    id = lower(command_.args[0]);
+    const auto cached = runner_.cached_scripts_.find(id);
+    text = cached != runner_.cached_scripts_.end() ? cached->second : scripts_.resolve(id);
+    if (text == nullptr) {
+      return fail(ErrorCode::kNoScript);
+    }
+    runner_.note_script_use(id);
   }
-  Source source{lower(command_.args[0]), nullptr};
-  const auto cached = runner_.cached_scripts_.find(source.id);
-  source.text =
-      cached != runner_.cached_scripts_.end() ? cached->second : scripts_.resolve(source.id);
-  if (source.text == nullptr) {
-    return fail(ErrorCode::kNoScript);
-  }
-  runner_.last_script_ = {source.id, source.text};
-  runner_.note_script_use(source.id);
-  return source;
+  return Source{id, *text};
 }
 
 Result<ScriptHost::Source> ScriptHost::find_function() {
@@ -119,29 +116,35 @@ Result<ScriptHost::Source> ScriptHost::find_function() {
   ignores_maxmemory_ = std::any_of(functions.begin(), functions.end(), [&](const auto& function) {
     return function.name == name && function.has("allow-oom");
   });
-  return Source{library->id, library->text, std::move(name)};
+  library_ = {library->id, library->text};
+  function_ = std::move(name);
+  return Source{library_.id, *library_.text, function_};
 }
 
 // EVAL adds its text to the script cache, even if the run fails.
 Result<ScriptHost::Source> ScriptHost::take_text() {
   const auto text = command_.args[0];
   work::charge_bytes(2 * text.size());
-  Source source{sha1_hex(text), nullptr};
-  source.text = scripts_.find(source.id);
-  if (source.text != nullptr) {
+  auto& [id, known] = runner_.last_by_text_;
+  if (known == nullptr || *known != text) {
+    id = sha1_hex(text);
+    const bool is_logged = runner_.version_ != Version();
+    known = is_logged ? scripts_.find(id) : nullptr;
+  }
+  const Source source{id, text};
+  if (known != nullptr) {
     runner_.note_script_use(source.id);
     return source;
   }
-  source.text = share(Bytes(text));
   const bool has_fixed_limits = legacy::has_fixed_code_limits(command_);
   if (!may_write_ || (has_fixed_limits && text.size() > Scripts::kLongest) ||
-      runner_.cached_scripts_.contains(source.id)) {
+      runner_.cached_scripts_.contains(id)) {
     return source;
   }
   if (auto error = script::check(source.id, text); !error.empty()) {
     return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
   }
-  runner_.cached_scripts_.emplace(source.id, source.text);
+  runner_.cached_scripts_.emplace(id, share(Bytes(text)));
   Command cache{.op = Op::kCacheScript, .args = {source.id, text}};
   if (!has_fixed_limits) {
     mark_version7(cache);
@@ -195,7 +198,11 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   auto* const table_before = runner_.table_;  // FLUSHDB replaces these three
   const auto flushed_before = runner_.flushed_;
   const auto memory_before = runner_.memory_before_;
-  Undo undo(*runner_.table_);
+  std::optional<Undo> own_undo;
+  auto* undo = runner_.script_undo_;
+  if (undo == nullptr && may_write_) {
+    undo = &own_undo.emplace(*runner_.table_);
+  }
   ReplyRecorder reply(out);
   if (legacy::lacks_resp3_script_types(command_)) {
     reply.use_released_types();
@@ -208,7 +215,7 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
     }
   }
   runner_.supervisor_.set_script(&command_);
-  auto outcome = script::run({source.id, *source.text, source.function, args.first(keys),
+  auto outcome = script::run({source.id, source.text, source.function, args.first(keys),
                               args.subspan(keys), random_.next()},
                              memory_limit, *this, reply);
   runner_.supervisor_.set_script(nullptr);
@@ -222,8 +229,8 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   if (outcome.exceeded_memory) {
     outcome.error += raise_advice(script_memory_setting(options));
   }
-  if (!KVORUM_MUTANT(kKeepFailed)) {
-    undo.roll_back();
+  if (undo != nullptr && !KVORUM_MUTANT(kKeepFailed)) {
+    undo->roll_back();
     runner_.table_ = table_before;
     runner_.flushed_ = flushed_before;
     runner_.memory_before_ = memory_before;

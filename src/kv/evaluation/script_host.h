@@ -18,11 +18,10 @@ class ScriptHost final : private script::Host {
   void run(Bytes& out);
 
  private:
-  // Owns its text, because a script can be deleted while it is suspended.
   struct Source {
-    Bytes id;
-    SharedBytes text;
-    Bytes function = {};
+    ByteView id;
+    ByteView text;
+    ByteView function = {};
   };
 
   Result<Source> find_source();
@@ -58,6 +57,8 @@ class ScriptHost final : private script::Host {
   Runner& runner_;
   Scripts& scripts_;
   const Command& command_;
+  Runner::HeldScript library_;
+  Bytes function_;
   bool may_write_;
   Prng random_;
   Translate translate_;
