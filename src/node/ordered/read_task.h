@@ -21,6 +21,7 @@ struct ReadTask {
   Bytes command;
   ConnId conn;
   std::shared_ptr<const void> token;  // lets the worker count its reads
+  bool holds_script = false;
   State state = State::kWaiting;
   int attempts = 0;
   kv::LongRead result = {};

@@ -145,7 +145,10 @@ bool Worker::kill_script() {
 }
 
 std::shared_ptr<ReadTask> Worker::make_read(const Command& command, ConnId conn) const {
-  auto read = std::make_shared<ReadTask>(ReadTask{{}, conn, read_token_});
+  auto read = std::make_shared<ReadTask>();
+  read->conn = conn;
+  read->token = read_token_;
+  read->holds_script = kv::holds_script(command);
   encode(command, read->command);
   return read;
 }
@@ -154,7 +157,7 @@ bool Worker::try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
   if (is_busy()) {
     read->leave_queue();
   } else if (read->state == ReadTask::State::kWaiting) {
-    if (defers_read_scripts_ && read->conn && kv::holds_script(decoded(read->command))) {
+    if (defers_read_scripts_ && read->conn && read->holds_script) {
       add_waiter(read->conn);
       return false;
     }
@@ -174,12 +177,16 @@ void Worker::start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) 
   if (is_denied && read->is_large) {
     return;
   }
-  start(Task::kRead, [this, read, log_time, is_denied] {
-    const bool restarts =
-        read->attempts++ < kUnlockedFetches && !kv::holds_script(decoded(read->command));
+  auto task = [this, read = read, log_time, is_denied] {
+    const bool restarts = read->attempts++ < kUnlockedFetches && !read->holds_script;
     restartable_ = restarts ? read.get() : nullptr;
     run_read(*read, log_time, is_denied);
     restartable_ = nullptr;
+  };
+  // The task moves to the fiber's stack in the first slice, which saves an allocation.
+  start(Task::kRead, [&task] {
+    const auto own = std::move(task);
+    own();
   });
   if (is_busy() && !is_denied) {
     if (const auto held = bytes > 0 ? bytes : work_bytes(*read); held > 0) {
@@ -191,10 +198,10 @@ void Worker::start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) 
 
 std::size_t Worker::work_bytes(const ReadTask& read) const {
   const auto& options = runtime_.options();
-  const auto command = decoded(read.command);
-  if (options.memory_budget == 0 || !read.conn || kv::holds_script(command)) {
+  if (options.memory_budget == 0 || !read.conn || read.holds_script) {
     return 0;
   }
+  const auto command = decoded(read.command);
   const auto& table = state_.machine->table();
   const auto bytes = std::min(kv::value_bytes(command, table), options.kv.command_memory_bytes);
   return bytes <= kSmallWorkBytes ? 0 : bytes * (table.cold() > 0 ? 2 : 1);
