@@ -1,6 +1,7 @@
 #include "node/advisor/access_kinds.h"
 
 #include <algorithm>
+#include <array>
 
 #include "model/calls.h"
 #include "node/advisor/key_prefix.h"
@@ -8,12 +9,17 @@
 namespace kvorum::node {
 
 bool consumes_items(const Command& command) {
-  constexpr Call kCalls[] = {Call::lpop,      Call::rpop, Call::lmpop,   Call::lmove,
-                             Call::rpoplpush, Call::spop, Call::zpopmin, Call::zpopmax,
-                             Call::zmpop,     Call::xack, Call::hgetdel};
+  static constexpr auto kConsumes = [] {
+    std::array<bool, std::tuple_size_v<decltype(cmd::kByCall)>> by_call{};
+    for (const auto call :
+         {Call::lpop, Call::rpop, Call::lmpop, Call::lmove, Call::rpoplpush, Call::spop,
+          Call::zpopmin, Call::zpopmax, Call::zmpop, Call::xack, Call::hgetdel}) {
+      by_call.at(static_cast<std::size_t>(call)) = true;
+    }
+    return by_call;
+  }();
   return command.op == Op::kGetDel || may_block(command) ||
-         (command.op == Op::kCall &&
-          std::ranges::count(kCalls, static_cast<Call>(command.number)) > 0);
+         (command.op == Op::kCall && kConsumes.at(static_cast<std::size_t>(command.number)));
 }
 
 bool inspects_key(const Command& command) {

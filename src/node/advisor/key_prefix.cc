@@ -6,6 +6,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kMaxSegmentBytes = 40;
+constexpr std::size_t kMaxVersionDigits = 3;
 
 constexpr bool is_decimal_digit(char c) { return c >= '0' && c <= '9'; }
 
@@ -21,8 +22,9 @@ bool is_name_segment(ByteView segment) {
 
 // Django puts "<KEY_PREFIX>:<VERSION>:" before each key. The defaults are "" and 1.
 bool is_version_segment(ByteView before, ByteView segment) {
-  return before == ":" ? segment.size() <= 3 && std::ranges::all_of(segment, is_decimal_digit)
-                       : !before.empty() && segment == "1";
+  return before == ":"
+             ? segment.size() <= kMaxVersionDigits && std::ranges::all_of(segment, is_decimal_digit)
+             : !before.empty() && segment == "1";
 }
 
 }  // namespace
@@ -33,6 +35,9 @@ KeyPrefix prefix_of_key(ByteView key) {
   std::size_t start = 0;
   for (std::size_t at = 0; at < key.size(); ++at) {
     if (key[at] != ':' && key[at] != '/' && key[at] != '.') {
+      if (at - start == kMaxVersionDigits && is_decimal_digit(key[start])) {
+        break;  // neither a name nor a version
+      }
       continue;
     }
     const auto segment = key.substr(start, at - start);
