@@ -139,6 +139,7 @@ Slice next_rows(const Command& command, const Table& table) {
   const auto count =
       static_cast<std::size_t>(std::clamp<std::int64_t>(command.number2, 1, kScanRows));
   Slice slice;
+  slice.rows.reserve(std::min(count, table.size()));
   std::size_t bytes = 0;
   while (position < range.end && slice.rows.size() < count && bytes < kBytes) {
     const auto before = slice.rows.size();

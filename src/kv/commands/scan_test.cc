@@ -179,6 +179,21 @@ TEST_F(ScanTest, WhatIsThereThroughoutIsReturned) {
   }
 }
 
+TEST_F(ScanTest, SlotsWithOnlyDeletedKeysAreSkippedUntilOneReturns) {
+  for (int i = 0; i < 300; ++i) {
+    log_.apply(set(std::to_string(i)));
+    log_.apply(del(std::to_string(i)));
+  }
+  EXPECT_EQ(scan(machine_, 0, 1).cursor, 0U);
+  for (int i = 0; i < 300; ++i) {
+    const auto key = std::to_string(i);
+    log_.apply(set(key));
+    EXPECT_EQ(scan(machine_, 0, 10).keys, std::vector<Bytes>{key});
+    EXPECT_EQ(log_.read({Op::kRandomKey}), '"' + key + '"');
+    log_.apply(del(key));
+  }
+}
+
 TEST_F(ScanTest, KeysTakesAPattern) {
   for (const auto* key : {"one", "two", "three", "four"}) {
     log_.apply(set(key));

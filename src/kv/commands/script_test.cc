@@ -116,8 +116,9 @@ TEST_F(ScriptLog, KeysCostsTheSameAfterARestart) {
   machine_ = reload(*store_, options());
   EXPECT_EQ(steps(), before_restart);
   // As in version 0.2.0 after a restart, so that its logs replay alike.
-  const auto page_table = Machine(kTestPartition, {}).memory_bytes();  // which 0.2.0 lacked
-  EXPECT_EQ(before_restart, 60 + (machine_.memory_bytes() - page_table) / 32);
+  constexpr std::size_t kSlotGroupBytes = 4096;
+  const auto added_since = Machine(kTestPartition, {}).memory_bytes() + kSlotGroupBytes;
+  EXPECT_EQ(before_restart, 60 + (machine_.memory_bytes() - added_since) / 32);
 }
 
 TEST_F(ScriptLog, LeaveNothingWhenTheyFail) {

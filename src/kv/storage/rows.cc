@@ -94,6 +94,7 @@ Rows::~Rows() {
 
 Rows::Rows(Rows&& other) noexcept
     : pages_(std::move(other.pages_)),
+      groups_(std::move(other.groups_)),
       live_(std::exchange(other.live_, 0)),
       cold_(std::exchange(other.cold_, 0)),
       memory_bytes_(std::exchange(other.memory_bytes_, 0)),
@@ -103,6 +104,7 @@ Rows::Rows(Rows&& other) noexcept
 
 Rows& Rows::operator=(Rows&& other) noexcept {
   std::swap(pages_, other.pages_);
+  std::swap(groups_, other.groups_);
   std::swap(live_, other.live_);
   std::swap(cold_, other.cold_);
   std::swap(memory_bytes_, other.memory_bytes_);
@@ -143,7 +145,7 @@ Row* Rows::detach(Slot slot, Link link) {
   Row* row = std::exchange(*link, (*link)->next_);
   ++epoch_;
   --table(slot).rows;
-  --live_;
+  remove_live(slot);
   return row;
 }
 
@@ -160,7 +162,7 @@ Rows::Link Rows::attach(const KeyRef& ref, Row* row) {
   *link = row;
   ++epoch_;
   ++in.rows;
-  ++live_;
+  add_live(ref.slot);
   return link;
 }
 
@@ -219,34 +221,63 @@ bool Rows::worth_chilling(const Row& row) {
 }
 
 void Rows::erase(Slot slot, Link link) {
-  auto& in = table(slot);
-  unlink(in, link);
-  shrink(in);
+  unlink(slot, link);
+  shrink(table(slot));
 }
 
-void Rows::unlink(SlotTable& in, Link link) {
+void Rows::unlink(Slot slot, Link link) {
+  auto& in = table(slot);
   Row* row = *link;
   *link = row->next_;
   ++epoch_;
+  --in.rows;
   if (row->gone()) {
     --in.gone;
   } else {
-    --live_;
+    remove_live(slot);
     key_bytes_ -= row->key_size() + kColdRowBytes;
   }
-  --in.rows;
   release(row);
+}
+
+void Rows::add_live(Slot slot) {
+  if (groups_ == nullptr) {
+    groups_ = std::make_unique<SlotGroups>();
+    memory_bytes_ += sizeof(SlotGroups);
+  }
+  auto& group = (*groups_)[slot.value() / kGroupSlots];
+  group.occupied |= std::uint64_t{1} << slot.value() % kGroupSlots;
+  ++group.live;
+  ++live_;
+}
+
+void Rows::remove_live(Slot slot) {
+  auto& group = (*groups_)[slot.value() / kGroupSlots];
+  if (live_in(slot) == 0) {
+    group.occupied &= ~(std::uint64_t{1} << slot.value() % kGroupSlots);
+  }
+  --group.live;
+  --live_;
+}
+
+std::size_t Rows::next_occupied(std::size_t slot) const {
+  for (; live_ > 0 && slot < kSlotCount; slot = (slot | (kGroupSlots - 1)) + 1) {
+    if (const auto rest = (*groups_)[slot / kGroupSlots].occupied >> slot % kGroupSlots) {
+      return slot + static_cast<std::size_t>(std::countr_zero(rest));
+    }
+  }
+  return kSlotCount;
 }
 
 void Rows::count_gone(const KeyRef& ref, bool gone) {
   auto& in = table(ref.slot);
   if (gone) {
     ++in.gone;
-    --live_;
+    remove_live(ref.slot);
     key_bytes_ -= ref.key.size() + kColdRowBytes;
   } else {
     --in.gone;
-    ++live_;
+    add_live(ref.slot);
     key_bytes_ += ref.key.size() + kColdRowBytes;
   }
 }
@@ -302,12 +333,12 @@ void Rows::shrink(SlotTable& in) {
 void Rows::next_bucket(std::uint64_t& position, std::vector<const Row*>& out) const {
   const auto before = out.size();
   while (position < kEnd && out.size() == before) {
-    const auto slot = position >> 48;
-    const auto& in = table_at(slot);
-    if (in.rows == 0) {
-      position = ((&in == &kEmptySlot ? slot | (kPageSlots - 1) : slot) + 1) << 48;
-      continue;
+    const std::uint64_t slot = next_occupied(position >> 48);
+    position = std::max(position, slot << 48);
+    if (position == kEnd) {
+      return;
     }
+    const auto& in = table_at(slot);
     const auto within = position & ((std::uint64_t{1} << 48) - 1);
     const auto bucket = within >> (48 - in.bits);
     const auto start = (slot << 48) + (bucket << (48 - in.bits));
@@ -327,11 +358,15 @@ const Row* Rows::random(std::uint64_t draw) const {
   }
   Prng prng(draw);
   auto skip = prng.below(live_);
-  const SlotTable* in = &table_at(0);
-  for (std::size_t next = 1; skip >= in->live(); ++next) {
-    skip -= in->live();
-    in = &table_at(next);
+  std::size_t group = 0;
+  for (; skip >= (*groups_)[group].live; ++group) {
+    skip -= (*groups_)[group].live;
   }
+  auto slot = next_occupied(group * kGroupSlots);
+  for (; skip >= table_at(slot).live(); slot = next_occupied(slot + 1)) {
+    skip -= table_at(slot).live();
+  }
+  const SlotTable* in = &table_at(slot);
   // The slot is drawn by its weight; within it a bucket, then a row of its chain. The walk behind a
   // bucket without a live row is short: at least an eighth of the buckets hold a row, unless most
   // rows have just been deleted.
@@ -379,6 +414,7 @@ bool Rows::free_slice(std::size_t count) {
     std::free(std::exchange(in.buckets, nullptr));
   }
   pages_ = {};
+  groups_.reset();
   live_ = cold_ = memory_bytes_ = key_bytes_ = 0;
   return false;
 }

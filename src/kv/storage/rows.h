@@ -258,7 +258,8 @@ class Rows {
   // Enough of the hash to find its bucket.
   static std::uint64_t hash_at(std::uint64_t position) { return position << 16; }
   // Adds the rows of the first bucket at or after `position` that has any, from `position` on, gone
-  // ones included, and moves `position` behind it: to kEnd when there is no more.
+  // ones included, and moves `position` behind it: to kEnd when there is no more. Skips the slots
+  // without a live row.
   void next_bucket(std::uint64_t& position, std::vector<const Row*>& out) const;
   // A live row; every row about as likely for a uniform draw. Null: none.
   const Row* random(std::uint64_t draw) const;
@@ -292,6 +293,14 @@ class Rows {
   using Page = std::array<SlotTable, kPageSlots>;
   static const SlotTable kEmptySlot;
 
+  // Sums up consecutive slots, so that scans and random draws need not visit each of them.
+  struct SlotGroup {
+    std::uint64_t occupied = 0;  // a bit for each slot with a live row
+    std::size_t live = 0;
+  };
+  static constexpr std::size_t kGroupSlots = 64;
+  using SlotGroups = std::array<SlotGroup, kSlotCount / kGroupSlots>;
+
   const SlotTable& table_at(std::size_t slot) const {
     const auto* const page = pages_[slot / kPageSlots].get();
     return page != nullptr ? (*page)[slot % kPageSlots] : kEmptySlot;
@@ -307,11 +316,17 @@ class Rows {
   }
   void resize(SlotTable& table, unsigned bits);
   void shrink(SlotTable& table);
-  void unlink(SlotTable& table, Link link);
+  void unlink(Slot slot, Link link);
+  // Call these after the slot's own counts have changed.
+  void add_live(Slot slot);
+  void remove_live(Slot slot);
+  // The first slot from this one on that has a live row, or kSlotCount.
+  std::size_t next_occupied(std::size_t slot) const;
   Row* allocate(ByteView key, std::size_t value_size, Room room);
   void release(Row* row);
 
   std::array<std::unique_ptr<Page>, kSlotCount / kPageSlots> pages_;
+  std::unique_ptr<SlotGroups> groups_;  // allocated with the first row
   std::size_t live_ = 0;
   std::size_t cold_ = 0;
   std::size_t memory_bytes_ = 0;
@@ -328,7 +343,7 @@ void Rows::visit_bucket(Slot slot, std::uint64_t hash, Visit visit) {
   }
   for (Link link = &in.buckets[in.bucket_of(hash)]; *link != nullptr;) {
     if (visit(**link)) {
-      unlink(in, link);
+      unlink(slot, link);
     } else {
       link = &(*link)->next_;
     }
