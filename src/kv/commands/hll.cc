@@ -52,8 +52,6 @@ std::uint64_t murmur(ByteView bytes) {
   return hash ^ hash >> 47;
 }
 
-using Registers = std::array<std::uint8_t, kRegisters>;
-
 constexpr ByteView kDenseMagic("HYLL\0", 5);
 
 bool is_dense(ByteView sketch) {
@@ -71,28 +69,73 @@ Bytes dense_header() {
   return header;
 }
 
-std::uint8_t register_at(ByteView sketch, std::size_t index) {
-  const auto at = kSketchHead + index * 6 / 8;
-  const auto low = static_cast<unsigned char>(sketch[at]);
-  const auto high = at + 1 < sketch.size() ? static_cast<unsigned char>(sketch[at + 1]) : 0;
-  return static_cast<std::uint8_t>((low | high << 8) >> (index * 6 % 8) & 63);
+// Eight registers of a dense sketch fill six bytes, and are handled as one number.
+constexpr std::size_t kGroupRegisters = 8;
+constexpr std::size_t kGroupBytes = 6;
+constexpr std::size_t kRegisterGroups = kRegisters / kGroupRegisters;
+
+std::uint64_t group_at(const char* sketch, std::size_t group) {
+  const auto* const at = sketch + kSketchHead + group * kGroupBytes;
+  std::uint32_t low = 0;
+  std::uint16_t high = 0;
+  std::memcpy(&low, at, sizeof low);
+  std::memcpy(&high, at + sizeof low, sizeof high);
+  return low | std::uint64_t{high} << 32;
 }
 
-void flip_register_bits(Bytes& sketch, std::size_t index, unsigned mask) {
-  const auto at = kSketchHead + index * 6 / 8;
-  const auto bits = mask << (index * 6 % 8);
-  sketch[at] = static_cast<char>(sketch[at] ^ static_cast<char>(bits));
-  if (bits > 0xff) {
-    sketch[at + 1] = static_cast<char>(sketch[at + 1] ^ static_cast<char>(bits >> 8));
+void set_group(char* sketch, std::size_t group, std::uint64_t registers) {
+  auto* const at = sketch + kSketchHead + group * kGroupBytes;
+  const auto low = static_cast<std::uint32_t>(registers);
+  const auto high = static_cast<std::uint16_t>(registers >> 32);
+  std::memcpy(at, &low, sizeof low);
+  std::memcpy(at + sizeof low, &high, sizeof high);
+}
+
+constexpr std::uint64_t kGroupTopBits = 0x820820820820;
+
+// Compares all registers at once: their top bits keep the subtraction from borrowing. Bits outside
+// the registers are those of `own`.
+template <class Word>
+Word max_registers(Word own, Word other, Word top_bits) {
+  const auto low_bits_win = (other | top_bits) - (own & (top_bits - (top_bits >> 5)));
+  const auto wins = (low_bits_win ^ ((low_bits_win ^ other) & (own ^ other))) & top_bits;
+  return own ^ ((own ^ other) & ((wins << 1) - (wins >> 5)));
+}
+
+// Takes two groups at a time, in the middle of 16 bytes. Neighboring pairs overlap, so they are
+// handled in separate passes: a load would have to wait for the store before it.
+void merge_dense(char* target, const char* source) {
+  using Pair = std::uint64_t __attribute__((vector_size(16)));
+  constexpr auto kLastPair = kRegisterGroups - 2;  // has no bytes after it
+  for (const std::size_t first : {0U, 2U}) {
+    for (auto group = first; group < kLastPair; group += 4) {
+      const auto at = kSketchHead + group * kGroupBytes - 2;
+      Pair own;
+      Pair other;
+      std::memcpy(&own, target + at, sizeof own);
+      std::memcpy(&other, source + at, sizeof other);
+      own = max_registers(own, other, Pair{kGroupTopBits << 16, kGroupTopBits});
+      std::memcpy(target + at, &own, sizeof own);
+    }
+  }
+  for (auto group = kLastPair; group < kRegisterGroups; ++group) {
+    set_group(target, group,
+              max_registers(group_at(target, group), group_at(source, group), kGroupTopBits));
   }
 }
 
-Bytes pack(const Registers& registers) {
+// Returns whether the register was lower.
+bool raise_register(Bytes& dense, std::size_t index, std::uint64_t rank) {
+  const auto group = index / kGroupRegisters;
+  const auto before = group_at(dense.data(), group);
+  const auto after = max_registers(before, rank << index % kGroupRegisters * 6, kGroupTopBits);
+  set_group(dense.data(), group, after);
+  return after != before;
+}
+
+Bytes empty_dense() {
   auto sketch = dense_header();
   sketch.resize(kSketchBytes);
-  for (std::size_t i = 0; i < kRegisters; ++i) {
-    flip_register_bits(sketch, i, registers[i]);
-  }
   return sketch;
 }
 
@@ -124,12 +167,6 @@ bool each_in_runs(ByteView runs, Visit visit) {
   return at == kRegisters;
 }
 
-bool add_runs(ByteView runs, Registers& registers) {
-  return each_in_runs(runs, [&](std::size_t at, std::uint8_t rank) {
-    registers[at] = std::max(registers[at], rank);
-  });
-}
-
 struct Register {
   std::size_t index = 0;
   std::uint8_t rank = 0;
@@ -141,43 +178,50 @@ Bytes pack_used(const std::vector<Register>& used) {
   constexpr std::uint8_t kMaxSparseRank = 32;
   auto sketch = dense_header();
   sketch[kDenseMagic.size() - 1] = 1;
+  sketch.resize(kSketchHead + 3 * used.size() + 2);  // the longest that the runs can be
+  auto* end = sketch.data() + kSketchHead;
   std::size_t next = 0;
   const auto skip_to = [&](std::size_t index) {
     if (const auto zeros = index - next; zeros > 64) {
-      sketch += {static_cast<char>(0x40 | (zeros - 1) >> 8), static_cast<char>(zeros - 1)};
+      *end++ = static_cast<char>(0x40 | (zeros - 1) >> 8);
+      *end++ = static_cast<char>(zeros - 1);
     } else if (zeros > 0) {
-      sketch += static_cast<char>(zeros - 1);
+      *end++ = static_cast<char>(zeros - 1);
     }
   };
   bool fits = true;
   for (const auto& [index, rank] : used) {
     const auto run = 0x80U | (rank - 1U) << 2;
-    const auto last = static_cast<unsigned char>(sketch.back());
+    const auto last = static_cast<unsigned char>(end[-1]);
     if (index == next && index > 0 && (last & ~3U) == run && (last & 3U) < 3) {
-      ++sketch.back();
+      ++end[-1];
     } else {
       skip_to(index);
-      sketch += static_cast<char>(run);
+      *end++ = static_cast<char>(run);
     }
     next = index + 1;
     fits = fits && rank <= kMaxSparseRank;
   }
   skip_to(kRegisters);
+  sketch.resize(static_cast<std::size_t>(end - sketch.data()));
   if (fits && sketch.size() <= kMaxSparseBytes) {
     return sketch;
   }
-  Registers registers{};
+  sketch = empty_dense();
   for (const auto& [index, rank] : used) {
-    registers[index] = rank;
+    raise_register(sketch, index, rank);
   }
-  return pack(registers);
+  return sketch;
 }
 
-Bytes pack_shortest(const Registers& registers) {
+Bytes pack_shortest(ByteView dense) {
   std::vector<Register> used;
-  for (std::size_t index = 0; index < kRegisters; ++index) {
-    if (registers[index] != 0) {
-      used.push_back({index, registers[index]});
+  for (std::size_t group = 0; group < kRegisterGroups; ++group) {
+    auto index = group * kGroupRegisters;
+    for (auto rest = group_at(dense.data(), group); rest != 0; rest >>= 6, ++index) {
+      if ((rest & 63) != 0) {
+        used.emplace_back() = {index, static_cast<std::uint8_t>(rest & 63)};
+      }
     }
   }
   return pack_used(used);
@@ -189,14 +233,28 @@ Register register_of(ByteView element) {
   return {hash % kRegisters, static_cast<std::uint8_t>(std::countr_zero(rest) + 1)};
 }
 
-void add_sketch(ByteView sketch, Registers& registers) {
-  for (std::size_t i = 0; i < kRegisters; ++i) {
-    registers[i] = std::max(registers[i], register_at(sketch, i));
+// Adds a sketch to a dense one. An empty `united` stands for no sketch so far. False: it is
+// invalid.
+bool add_sketch(ByteView sketch, Bytes& united) {
+  if (!is_dense(sketch)) {
+    if (united.empty()) {
+      united = empty_dense();
+    }
+    return is_sparse(sketch) &&
+           each_in_runs(sketch.substr(kSketchHead), [&](std::size_t index, std::uint8_t rank) {
+             raise_register(united, index, rank);
+           });
   }
+  if (united.empty()) {
+    united.assign(sketch).replace(0, kSketchHead, dense_header());
+  } else {
+    merge_dense(united.data(), sketch.data());
+  }
+  return true;
 }
 
 // False: the key holds something else, which was answered.
-bool add_key(const CallStep& step, ByteView key, Registers& registers) {
+bool add_key(const CallStep& step, ByteView key, Bytes& united) {
   const auto* row = step.table.find(key);
   if (!is_string(row)) {
     refuse(step, ErrorCode::kWrongType);
@@ -205,23 +263,28 @@ bool add_key(const CallStep& step, ByteView key, Registers& registers) {
   if (row == nullptr) {
     return true;
   }
-  work::charge(2 * kRegisters);
+  work::charge(kRegisters);
   StringValue value(step.table, row);
   constexpr std::size_t kBeyondAnySketch = std::size_t{64} << 10;
   const auto sketch = value.read({0, value.sparse() ? kBeyondAnySketch : value.size()});
-  if (is_dense(sketch)) {
-    add_sketch(sketch, registers);
+  if (add_sketch(sketch, united)) {
     return true;
   }
-  if (!is_sparse(sketch)) {
-    step.reply.error({ErrorCode::kWrongType, "Key is not a valid HyperLogLog string value."});
-    return false;
+  is_sparse(sketch)
+      ? refuse_corrupted(step)
+      : step.reply.error({ErrorCode::kWrongType, "Key is not a valid HyperLogLog string value."});
+  return false;
+}
+
+// The dense union of the keys in the first arguments. Empty if an error was sent.
+std::optional<Bytes> unite_keys(const CallStep& step, std::size_t count) {
+  Bytes united;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (!add_key(step, step.arg(i), united)) {
+      return std::nullopt;
+    }
   }
-  if (!add_runs(sketch.substr(kSketchHead), registers)) {
-    refuse_corrupted(step);
-    return false;
-  }
-  return true;
+  return united.empty() ? empty_dense() : std::move(united);
 }
 
 double sigma(double x) {
@@ -252,11 +315,32 @@ double tau(double x) {
   return sum / 3;
 }
 
-std::int64_t estimate(const Registers& registers) {
-  std::array<int, 64> ranks{};
-  for (const auto rank : registers) {
-    ++ranks[rank];
+// The number of registers with each rank.
+using RankCounts = std::array<int, 64>;
+
+RankCounts count_ranks(ByteView dense) {
+  // Separate counters for each position, so that an increment need not wait for the last one.
+  std::array<RankCounts, kGroupRegisters> lanes{};
+  for (std::size_t group = 0; group < kRegisterGroups; ++group) {
+    if (const auto registers = group_at(dense.data(), group); registers != 0) {
+#pragma GCC unroll 8
+      for (std::size_t i = 0; i < kGroupRegisters; ++i) {
+        ++lanes[i][registers >> 6 * i & 63];
+      }
+    }
   }
+  RankCounts ranks{kRegisters};
+  for (std::size_t rank = 1; rank < ranks.size(); ++rank) {
+    for (const auto& lane : lanes) {
+      ranks[rank] += lane[rank];
+    }
+    ranks[0] -= ranks[rank];
+  }
+  return ranks;
+}
+
+std::int64_t estimate(ByteView dense) {
+  const auto ranks = count_ranks(dense);
   constexpr double kCount = kRegisters;
   double sum = kCount * tau((kCount - ranks[kRankBits + 1]) / kCount);
   for (int rank = kRankBits; rank >= 1; --rank) {
@@ -267,32 +351,38 @@ std::int64_t estimate(const Registers& registers) {
   return std::llround(kAlpha * kCount * kCount / sum);
 }
 
-// A dense copy of the key's sketch. Empty if an error was sent.
-std::optional<Bytes> dense_copy(const CallStep& step, ByteView key) {
-  const auto* row = step.table.find(key);
-  if (row != nullptr && row->is_flat_string() && is_dense(row->value())) {
-    return dense_header().append(row->value().substr(kSketchHead));
+// Whether the row is a dense sketch that the elements of PFADD would not change.
+bool has_all_elements(const CallStep& step, const Row* row) {
+  if (row == nullptr || !row->is_flat_string() || !is_dense(row->value())) {
+    return false;
   }
-  Registers registers{};
-  return add_key(step, key, registers) ? std::optional(pack(registers)) : std::nullopt;
+  for (std::size_t i = 1; i < step.count(); ++i) {
+    const auto [index, rank] = register_of(step.arg(i));
+    const auto group = group_at(row->value().data(), index / kGroupRegisters);
+    if (rank > (group >> index % kGroupRegisters * 6 & 63)) {
+      return false;
+    }
+  }
+  return true;
 }
 
 void store_sketch(const CallStep& step, ByteView key, ByteView sketch) {
-  const auto spot = step.target->look(key);
+  const auto spot = step.target->look(step.ref_of(key));
   step.target->put(spot, sketch, step.version,
                    spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
 }
 
-bool may_stay_sparse(const CallStep& step, ByteView key) {
-  const auto* row = step.table.find(key);
+bool may_stay_sparse(const CallStep& step, const Row* row) {
   return !legacy::keeps_sketches_dense(step.command) &&
          (row == nullptr || (row->is_flat_string() && is_sparse(row->value())));
 }
 
-void add_to_sparse(const CallStep& step) {
-  const auto* row = step.table.find(step.arg(0));
+void add_to_sparse(const CallStep& step, const Row* row) {
   std::vector<Register> used;
-  const auto collect = [&](std::size_t index, std::uint8_t rank) { used.push_back({index, rank}); };
+  used.reserve(row != nullptr ? std::min(row->value_size(), kRegisters) : 0);
+  const auto collect = [&](std::size_t index, std::uint8_t rank) {
+    used.emplace_back() = {index, rank};
+  };
   if (row != nullptr && !each_in_runs(row->value().substr(kSketchHead), collect)) {
     return refuse_corrupted(step);
   }
@@ -314,28 +404,24 @@ void add_to_sparse(const CallStep& step) {
   step.reply.integer(changes ? 1 : 0);
 }
 
-std::optional<Registers> registers_of(ByteView sketch) {
-  Registers registers{};
-  if (is_dense(sketch)) {
-    add_sketch(sketch, registers);
-  } else if (!is_sparse(sketch) || !add_runs(sketch.substr(kSketchHead), registers)) {
-    return std::nullopt;
-  }
-  return registers;
+std::optional<Bytes> as_dense(ByteView sketch) {
+  Bytes dense;
+  return add_sketch(sketch, dense) ? std::optional(std::move(dense)) : std::nullopt;
 }
 
 }  // namespace
 
 bool is_same_sketch(ByteView first, ByteView second) {
-  const auto registers = registers_of(first);
-  return registers && registers == registers_of(second);
+  const auto dense = as_dense(first);
+  return dense && dense == as_dense(second);
 }
 
 Bytes unite_sketches(ByteView first, std::span<const ByteView> others) {
-  auto united = registers_of(first).value_or(Registers());
+  auto united = as_dense(first).value_or(empty_dense());
   for (const auto other : others) {
-    std::ranges::transform(united, registers_of(other).value_or(Registers()), united.begin(),
-                           [](std::uint8_t a, std::uint8_t b) { return std::max(a, b); });
+    if (const auto dense = as_dense(other)) {
+      add_sketch(*dense, united);
+    }
   }
   return pack_shortest(united);
 }
@@ -343,20 +429,21 @@ Bytes unite_sketches(ByteView first, std::span<const ByteView> others) {
 namespace calls {
 
 void pfadd(const CallStep& step) {
-  if (may_stay_sparse(step, step.arg(0))) {
-    return add_to_sparse(step);
+  const auto* const row = step.table.look(step.ref_of(step.arg(0))).row;
+  if (may_stay_sparse(step, row)) {
+    return add_to_sparse(step, row);
   }
-  auto sketch = dense_copy(step, step.arg(0));
+  if (has_all_elements(step, row)) {
+    return step.reply.integer(0);
+  }
+  bool changes = row == nullptr;
+  auto sketch = unite_keys(step, 1);
   if (!sketch) {
     return;
   }
-  bool changes = step.table.find(step.arg(0)) == nullptr;
   for (std::size_t i = 1; i < step.count(); ++i) {
     const auto [index, rank] = register_of(step.arg(i));
-    if (const auto held = register_at(*sketch, index); rank > held) {
-      flip_register_bits(*sketch, index, rank ^ held);
-      changes = true;
-    }
+    changes = raise_register(*sketch, index, rank) || changes;
   }
   if (changes) {
     store_sketch(step, step.arg(0), *sketch);
@@ -365,25 +452,21 @@ void pfadd(const CallStep& step) {
 }
 
 void pfcount(const CallStep& step) {
-  Registers registers{};
-  for (std::size_t i = 0; i < step.count(); ++i) {
-    if (!add_key(step, step.arg(i), registers)) {
-      return;
-    }
+  if (const auto united = unite_keys(step, step.count())) {
+    step.reply.integer(estimate(*united));
   }
-  step.reply.integer(estimate(registers));
 }
 
 void pfmerge(const CallStep& step) {
-  Registers registers{};
-  bool sparse = true;
-  for (std::size_t i = 0; i < step.count(); ++i) {
-    if (!add_key(step, step.arg(i), registers)) {
-      return;
-    }
-    sparse = sparse && may_stay_sparse(step, step.arg(i));
+  auto united = unite_keys(step, step.count());
+  if (!united) {
+    return;
   }
-  store_sketch(step, step.arg(0), sparse ? pack_shortest(registers) : pack(registers));
+  bool sparse = true;
+  for (std::size_t i = 0; sparse && i < step.count(); ++i) {
+    sparse = may_stay_sparse(step, step.table.find(step.arg(i)));
+  }
+  store_sketch(step, step.arg(0), sparse ? pack_shortest(*united) : std::move(*united));
   step.reply.status("OK");
 }
 

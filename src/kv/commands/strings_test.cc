@@ -1,6 +1,7 @@
 // Every command of single keys: what it answers and what it leaves, as Redis 7 does.
 #include <gtest/gtest.h>
 
+#include "kv/commands/hll.h"
 #include "kv/number.h"
 #include "kv/test_log.h"
 #include "model/calls.h"
@@ -455,6 +456,26 @@ TEST(NumberTest, FloatsAreWrittenAsRedisWritesThem) {
   EXPECT_EQ(parse_float("0x10"), 16.0L);
   EXPECT_EQ(parse_float(Bytes("1\0", 2)), std::nullopt);
   EXPECT_EQ(parse_float(Bytes(6000, '1')), std::nullopt);
+}
+
+TEST(HyperLogLog, AUnionHasTheMaximumOfEveryPairOfRanks) {
+  const auto sketch = [](auto rank_at) {
+    Bytes bytes("HYLL");
+    bytes.resize(16 + 12288);
+    bytes[15] = '\x80';
+    for (unsigned bit = 0; bit < 8 * 12288; ++bit) {
+      auto& byte = bytes[16 + bit / 8];
+      byte =
+          static_cast<char>(byte | static_cast<char>((rank_at(bit / 6) >> bit % 6 & 1) << bit % 8));
+    }
+    return bytes;
+  };
+  const auto first = [](unsigned index) { return index / 3 % 64; };
+  const auto second = [](unsigned index) { return index / 192 % 64; };
+  const auto other = sketch(second);
+  const ByteView others[] = {other, "invalid"};
+  EXPECT_TRUE(unite_sketches(sketch(first), others) ==
+              sketch([&](unsigned index) { return std::max(first(index), second(index)); }));
 }
 
 TEST(HyperLogLog, TheShortFormOfRedisIsRead) {
