@@ -121,6 +121,20 @@ TEST_F(BitmapTest, WhatNeedsTheWholeStringIsRefusedAboveTheMemoryLimit) {
   EXPECT_EQ(machine_.digest(), digest);
 }
 
+TEST_F(BitmapTest, ACachedCountFollowsEveryChangeOfItsSketch) {
+  run("PFADD other x y z");
+  for (const auto* line :
+       {"PFADD p a", "PFADD p b", "PFMERGE p other", "SETBIT p 0 1", "SETBIT p 0 0",
+        "COPY other p REPLACE", "APPEND p x", "DEL p", "PFADD p c", "RENAME other p"}) {
+    run(line);
+    const auto uncached = run("PFCOUNT p p");
+    EXPECT_EQ(run("PFCOUNT p"), uncached) << line;
+    EXPECT_EQ(run("PFCOUNT p"), uncached) << line;
+  }
+  const auto spot = machine_.table().look("p");
+  EXPECT_EQ(machine_.table().sketch_counts().find(spot.ref, *spot.row), 3);
+}
+
 TEST_F(BitmapTest, SortStoresNoElementAboveTheValueSizeLimit) {
   run("SETBIT long 160000000 1");
   run("SETBIT short 800000 1");

@@ -311,6 +311,7 @@ void Table::restore(const Spot& spot, ByteView value) {
   if (!value.empty()) {
     std::memcpy(row.value_data(), value.data(), value.size());
   }
+  sketch_counts_.forget(spot.ref, row);
   laps_ = 0;
 }
 
@@ -321,6 +322,7 @@ Rows Table::drop(bool lists_keys) {
   lists_keys ? deletions_.record_flush(rows_) : deletions_.record_flush();
   deadlines_.clear();
   expiring_hashes_ = {};
+  sketch_counts_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;
   dirty_.clear();
   dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
@@ -336,7 +338,7 @@ Rows Table::drop(bool lists_keys) {
 
 std::size_t Table::memory_bytes() const {
   return rows_.memory_bytes() + deadlines_.memory_bytes() + dirty_.size() * sizeof(std::uint64_t) +
-         large_bytes_ + expiring_hashes_.memory_bytes();
+         large_bytes_ + expiring_hashes_.memory_bytes() + sketch_counts_.memory_bytes();
 }
 
 std::size_t Table::key_bytes() const {
@@ -353,6 +355,7 @@ std::optional<WallMs> Table::next_deadline() const {
 }
 
 void Table::include(const KeyRef& ref, const Row& row) {
+  sketch_counts_.forget(ref, row);
   const auto* const collection = large(row);
   add_to_digest(ref, fingerprint(ref.hash, row, collection));
   logical_bytes_ += logical_bytes(row, collection);

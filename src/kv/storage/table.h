@@ -20,6 +20,7 @@
 #include "kv/storage/field_ttls.h"
 #include "kv/storage/large.h"
 #include "kv/storage/rows.h"
+#include "kv/storage/sketch_counts.h"
 
 namespace kvorum::kv {
 
@@ -162,6 +163,8 @@ class Table {
   // Of the running command; null if it has no limit (kv/memory_limit.h).
   MemoryScope*& memory_scope() const { return memory_scope_; }
 
+  SketchCounts& sketch_counts() const { return sketch_counts_; }
+
   Deletions& deletions() { return deletions_; }
   const Deletions& deletions() const { return deletions_; }
 
@@ -242,6 +245,7 @@ class Table {
   Undo* undo_ = nullptr;    // whoever notes how rows were
   KeyListener* listener_ = nullptr;
   mutable MemoryScope* memory_scope_ = nullptr;
+  mutable SketchCounts sketch_counts_;
 
   ChunkRoom room_;
   std::size_t page_bytes_;
