@@ -11,7 +11,7 @@ kvorum_library(kv
           commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc
           commands/zset_range.cc commands/write_options.cc
           commands/geo_cover.cc commands/geo_order.cc
-          storage/string_value.cc storage/sparse_string.cc commands/bitop.cc
+          storage/string_value.cc storage/sparse_string.cc commands/bitop.cc count_ones.cc
           commands/geo_polygon.cc commands/string_match.cc commands/string_ttl.cc
           commands/stream_delete.cc commands/stream_idempotency.cc
           evaluation/batch.cc evaluation/effects.cc evaluation/runner.cc evaluation/script_host.cc

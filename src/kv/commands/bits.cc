@@ -1,12 +1,12 @@
 // Strings as arrays of bits, the highest of each byte first.
 #include <algorithm>
-#include <bit>
 #include <cstring>
 #include <limits>
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/count_ones.h"
 #include "kv/legacy/rules.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
@@ -148,9 +148,9 @@ std::int64_t count_set_bits(StringValue& value, BitRange range) {
       return;
     }
     for (auto [at, end] = bits_in_block(range, block, offset); at < end;) {
-      if (at % 8 == 0 && at + 64 <= end) {
-        count += std::popcount(word_at(block, at / 8));
-        at += 64;
+      if (const auto bytes = (end - at) / 8; at % 8 == 0 && bytes > 0) {
+        count += static_cast<std::int64_t>(count_ones(block.substr(at / 8, bytes)));
+        at += 8 * bytes;
       } else {
         count += bit_at(block, at++) ? 1 : 0;
       }

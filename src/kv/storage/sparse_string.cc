@@ -1,11 +1,11 @@
 #include "kv/storage/sparse_string.h"
 
 #include <algorithm>
-#include <bit>
 #include <cstring>
 
 #include "base/big_endian.h"
 #include "base/work.h"
+#include "kv/count_ones.h"
 
 namespace kvorum::kv {
 namespace {
@@ -21,17 +21,9 @@ ByteView page_at(const Chunks& map, std::uint64_t position) {
   return read_element(kSortedMapChunk, map.part(position).bytes, 0).value;
 }
 
-std::uint64_t count_ones(ByteView bytes) {
+std::uint64_t count_page_ones(ByteView bytes) {
   work::charge_bytes(bytes.size());
-  std::uint64_t count = 0;
-  for (std::uint64_t word = 0; bytes.size() >= sizeof word; bytes.remove_prefix(sizeof word)) {
-    std::memcpy(&word, bytes.data(), sizeof word);
-    count += word == 0 ? 0 : static_cast<std::uint64_t>(std::popcount(word));
-  }
-  for (const char byte : bytes) {
-    count += static_cast<std::uint64_t>(std::popcount(static_cast<unsigned char>(byte)));
-  }
-  return count;
+  return count_ones(bytes);
 }
 
 }  // namespace
@@ -90,9 +82,9 @@ void SparseString::write_in_page(Large& pages, std::size_t page_bytes, std::size
   if (old == bytes) {
     return;
   }
-  pages.stream_.last_number += count_ones(bytes) - count_ones(old);
+  pages.stream_.last_number += count_page_ones(bytes) - count_page_ones(old);
   bytes.copy(&page[start], bytes.size());
-  if (bytes.find_first_not_of('\0') == ByteView::npos && count_ones(page) == 0) {
+  if (bytes.find_first_not_of('\0') == ByteView::npos && count_page_ones(page) == 0) {
     return map.erase(next.place, 1);
   }
   Bytes element;
