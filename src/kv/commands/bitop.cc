@@ -1,6 +1,7 @@
 // BITOP. It combines its sources page by page, and skips the pages that sparse ones do not store.
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <functional>
 #include <queue>
 #include <utility>
@@ -45,7 +46,20 @@ std::optional<BitOperator> read_bit_operator(const CallStep& step) {
 template <class Operator>
 void fold_bytes(Bytes& target, ByteView bytes, Operator apply) {
   work::charge_bytes(bytes.size());
-  std::transform(bytes.begin(), bytes.end(), target.begin(), target.begin(), apply);
+  using Block = char __attribute__((vector_size(16)));
+  auto* const out = target.data();
+  std::size_t at = 0;
+  for (; at + sizeof(Block) <= bytes.size(); at += sizeof(Block)) {
+    Block own;
+    Block other;
+    std::memcpy(&own, out + at, sizeof own);
+    std::memcpy(&other, bytes.data() + at, sizeof other);
+    own = apply(own, other);
+    std::memcpy(out + at, &own, sizeof own);
+  }
+  for (; at < bytes.size(); ++at) {
+    out[at] = static_cast<char>(apply(out[at], bytes[at]));
+  }
 }
 
 // One page of the result. Sources that are not added, and the ends of short ones, count as zeros.
@@ -61,17 +75,17 @@ class CombinedPage {
   void add(ByteView bytes, bool is_first) {
     --missing_;
     if (op_ == BitOperator::kAnd) {
-      fold_bytes(result_, bytes, std::bit_and<char>());
+      fold_bytes(result_, bytes, std::bit_and<>());
       std::fill_n(result_.data() + bytes.size(), result_.size() - bytes.size(), '\0');
     } else if (op_ == BitOperator::kXor) {
-      fold_bytes(result_, bytes, std::bit_xor<char>());
+      fold_bytes(result_, bytes, std::bit_xor<>());
     } else if (op_ == BitOperator::kOne) {
       Bytes repeated(bytes);
-      fold_bytes(repeated, ByteView(result_).substr(0, bytes.size()), std::bit_and<char>());
-      fold_bytes(other_, repeated, std::bit_or<char>());
-      fold_bytes(result_, bytes, std::bit_or<char>());
+      fold_bytes(repeated, ByteView(result_).substr(0, bytes.size()), std::bit_and<>());
+      fold_bytes(other_, repeated, std::bit_or<>());
+      fold_bytes(result_, bytes, std::bit_or<>());
     } else {
-      fold_bytes(is_first && singles_out_first(op_) ? other_ : result_, bytes, std::bit_or<char>());
+      fold_bytes(is_first && singles_out_first(op_) ? other_ : result_, bytes, std::bit_or<>());
     }
   }
 
@@ -83,14 +97,13 @@ class CombinedPage {
     } else if (op_ == BitOperator::kDiff1 || op_ == BitOperator::kOne) {
       invert(other_);
     }
-    fold_bytes(result_, other_, std::bit_and<char>());
+    fold_bytes(result_, other_, std::bit_and<>());
     return result_;
   }
 
  private:
   static void invert(Bytes& bytes) {
-    work::charge_bytes(bytes.size());
-    std::transform(bytes.begin(), bytes.end(), bytes.begin(), std::bit_not<char>());
+    fold_bytes(bytes, bytes, [](auto own, auto) { return ~own; });
   }
 
   BitOperator op_;
