@@ -19,7 +19,7 @@ constexpr std::uint64_t kMostBits = std::uint64_t{Row::kMaxBytes} * 8;
 
 // The string at a key, empty if there is none. Nothing: it is no string, and that was answered.
 std::optional<StringValue> string_at(const CallStep& step, ByteView key) {
-  const auto* row = step.table.find(key);
+  const auto* row = step.table.look(step.ref_of(key)).row;
   if (!is_string(row)) {
     refuse(step, ErrorCode::kWrongType);
     return std::nullopt;
@@ -197,7 +197,7 @@ std::optional<std::int64_t> find_bit(const Table& table, StringValue& value, Bit
 }
 
 StringWriter writer_of(const CallStep& step) {
-  return {*step.target, KeyRef(step.arg(0)), step.command, step.version};
+  return {*step.target, step.ref_of(step.arg(0)), step.command, step.version};
 }
 
 }  // namespace
@@ -237,7 +237,7 @@ void getbit(const CallStep& step) {
 
 void bitcount(const CallStep& step) {
   auto value = string_at(step, step.arg(0));
-  if (value && step.table.find(step.arg(0)) == nullptr) {
+  if (value && value->size() == 0 && step.table.find(step.arg(0)) == nullptr) {
     return step.reply.integer(0);  // whatever else there is
   }
   const bool lacks_end = step.count() == 2 && legacy::lacks_redis8_options(step.command);
@@ -264,7 +264,7 @@ void bitpos(const CallStep& step) {
     return refuse(step, "The bit argument must be 1 or 0.");
   }
   auto value = string_at(step, step.arg(0));
-  if (value && step.table.find(step.arg(0)) == nullptr) {
+  if (value && value->size() == 0 && step.table.find(step.arg(0)) == nullptr) {
     return step.reply.integer(*bit == 1 ? -1 : 0);
   }
   if (value && step.count() > 5) {
@@ -308,15 +308,16 @@ struct FieldStep {
   Wide least() const { return is_signed ? -most() - 1 : Wide{0}; }
   Wide wrapped(Wide value) const {
     const auto range = Wide{1} << bits;
-    value = ((value % range) + range) % range;
+    value &= range - 1;
     return value > most() ? value - range : value;
   }
   Wide read(ByteView from) const {
     Wide value = 0;
-    for (unsigned i = 0; i < bits; ++i) {
-      value = value << 1 | (bit_at(from, at + i) ? 1 : 0);
+    const auto bytes = BitRange{at, at + bits}.bytes();
+    for (auto i = bytes.first; i < bytes.end; ++i) {
+      value = value << 8 | (i < from.size() ? static_cast<unsigned char>(from[i]) : 0);
     }
-    return wrapped(value);
+    return wrapped(value >> (8 * bytes.end - at - bits));
   }
   void write(Wide value, Bytes& to) const {
     for (unsigned i = 0; i < bits; ++i) {
@@ -465,11 +466,12 @@ void bitfield(const CallStep& step) {
     return;
   }
   step.reply.array(fields->size());
-  const auto spot = step.table.look(step.arg(0));
+  const auto spot = step.table.look(step.ref_of(step.arg(0)));
   // A write clears the memcached flags, which requires replacing the value. A sparse string is too
   // long for that, and keeps them.
   const bool has_flags = spot.row != nullptr && spot.row->tag() != 0;
-  if (end == 0 || (!has_flags && writer_of(step).uses_pages((end + 7) / 8)) ||
+  const bool is_one_edit = spot.row != nullptr && fields->size() == 1;
+  if (end == 0 || (!has_flags && (is_one_edit || writer_of(step).uses_pages((end + 7) / 8))) ||
       writer_of(step).is_sparse_after({(end - 1) / 8, (end + 7) / 8})) {
     for (const auto& field : *fields) {
       run_field_in_place(step, field);
