@@ -1,7 +1,6 @@
 // The constants of RDB, the format of Redis' snapshot files and DUMP payloads.
 #pragma once
 
-#include <boost/crc.hpp>
 #include <cstdint>
 
 #include "base/bytes.h"
@@ -79,11 +78,11 @@ inline constexpr std::size_t kDelimiterBytes = 40;
 // CRC-64 with the Jones polynomial.
 class Checksum {
  public:
-  void add(ByteView bytes) { crc_.process_bytes(bytes.data(), bytes.size()); }
-  std::uint64_t value() const { return crc_.checksum(); }
+  void add(ByteView bytes);
+  std::uint64_t value() const { return crc_; }
 
  private:
-  boost::crc_optimal<64, 0xad93d23594c935a9, 0, 0, true, true> crc_;
+  std::uint64_t crc_ = 0;
 };
 
 }  // namespace kvorum::rdb

@@ -81,6 +81,18 @@ TEST(Rdb, TheChecksumIsTheJonesCrc) {
   EXPECT_EQ(checksum.value(), 0xe9c6d914c4b8d9caU);
 }
 
+TEST(Rdb, TheChecksumDoesNotDependOnHowTheBytesAreDivided) {
+  Bytes bytes;
+  Checksum by_byte;
+  for (int i = 0; i < 100; ++i) {
+    bytes += static_cast<char>(37 * i + 1);
+    by_byte.add(ByteView(&bytes.back(), 1));
+    Checksum whole;
+    whole.add(bytes);
+    EXPECT_EQ(whole.value(), by_byte.value()) << i;
+  }
+}
+
 TEST(Rdb, ZiplistsHaveStringsAndIntegersOfEveryWidth) {
   const auto cells = "\0\1a"s + "\3\xf3" + "\2\xfe\xff" + "\3\xc0\0\x80"s + "\4\xf0\0\0\x80"s +
                      "\5\xd0\0\0\0\1"s + "\xfe\6\0\0\0\xe0\0\0\0\0\0\0\0\x80"s + "\0\x40\1b"s +
