@@ -66,22 +66,15 @@ void Input::stop(Error error) {
   }
 }
 
-ByteView Input::take(std::uint64_t count) {
+void Input::check_and_report(std::uint64_t count) {
   if (ok() && count > rest_.size()) {
     truncated_ = true;
     reject("the data ends too early");
   }
-  if (ok() && unreported_ >= kProgressBytes && options_.on_progress) {
-    unreported_ = 0;
+  unreported_ = 0;
+  if (ok() && options_.on_progress) {
     options_.on_progress(rest_).map_error([this](const Error& error) { stop(error); });
   }
-  if (!ok()) {
-    return {};
-  }
-  const auto taken = rest_.substr(0, count);
-  rest_.remove_prefix(count);
-  unreported_ += count;
-  return taken;
 }
 
 std::uint64_t Input::length_after(std::uint8_t first) {

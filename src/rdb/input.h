@@ -29,7 +29,18 @@ class Input {
   // Borrows both.
   Input(ByteView bytes, const ReadOptions& options) : rest_(bytes), options_(options) {}
 
-  ByteView take(std::uint64_t count);
+  ByteView take(std::uint64_t count) {
+    if (count > rest_.size() || unreported_ >= kProgressBytes) [[unlikely]] {
+      check_and_report(count);
+    }
+    if (!ok()) {
+      return {};
+    }
+    const ByteView taken(rest_.data(), count);
+    rest_.remove_prefix(count);
+    unreported_ += count;
+    return taken;
+  }
   template <class Number>
   Number fixed() {
     return Reader(take(sizeof(Number))).fixed<Number>();
@@ -53,6 +64,8 @@ class Input {
   bool accepts_obsolete() const { return options_.accepts_obsolete; }
 
  private:
+  // Rejects a read beyond the end, and reports progress.
+  void check_and_report(std::uint64_t count);
   std::uint64_t length_after(std::uint8_t first);
   ByteView decompress(ByteView compressed, std::uint64_t size, Bytes& buffer);
 

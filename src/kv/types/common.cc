@@ -27,6 +27,7 @@ void reserve_rdb_output(Bytes& out, const Elements& value) {
 
 bool has_duplicate_names(const Elements& elements) {
   work::Set<ByteView> names;
+  names.reserve(elements.size());
   for (const auto& element : elements) {
     if (!names.insert(element.name).second) {
       return true;
