@@ -18,12 +18,14 @@ namespace {
 constexpr double kPi = 3.14159265358979323846;
 constexpr double kScores = 0x1p52;  // those of places are below
 
+// The even bits of a score, moved together.
 std::uint64_t gathered(std::uint64_t bits) {
-  std::uint64_t out = 0;
-  for (int i = 0; i < kGeoBits; ++i) {
-    out |= (bits >> 2 * i & 1) << i;
-  }
-  return out;
+  bits &= 0x5555555555555555;
+  bits = (bits | bits >> 1) & 0x3333333333333333;
+  bits = (bits | bits >> 2) & 0x0f0f0f0f0f0f0f0f;
+  bits = (bits | bits >> 4) & 0x00ff00ff00ff00ff;
+  bits = (bits | bits >> 8) & 0x0000ffff0000ffff;
+  return (bits | bits >> 16) & ((1U << kGeoBits) - 1);
 }
 
 std::uint64_t cell_of(double value, double most) {

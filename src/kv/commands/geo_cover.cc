@@ -5,11 +5,15 @@
 namespace kvorum::kv {
 
 std::uint64_t cell_score(std::uint64_t longitude, std::uint64_t latitude) {
-  std::uint64_t score = 0;
-  for (int i = 0; i < kGeoBits; ++i) {
-    score |= (latitude >> i & 1) << 2 * i | (longitude >> i & 1) << (2 * i + 1);
-  }
-  return score;
+  const auto to_even_bits = [](std::uint64_t bits) {
+    bits &= (1U << kGeoBits) - 1;
+    bits = (bits | bits << 16) & 0x0000ffff0000ffff;
+    bits = (bits | bits << 8) & 0x00ff00ff00ff00ff;
+    bits = (bits | bits << 4) & 0x0f0f0f0f0f0f0f0f;
+    bits = (bits | bits << 2) & 0x3333333333333333;
+    return (bits | bits << 1) & 0x5555555555555555;
+  };
+  return to_even_bits(latitude) | to_even_bits(longitude) << 1;
 }
 
 // An aligned square with a side of 2^shift cells is one range of scores.
@@ -25,6 +29,7 @@ std::vector<ScoreRange> cover_cells(CellRange longitudes, CellRange latitudes) {
     ++shift;
   }
   std::vector<std::uint64_t> starts;
+  starts.reserve(kMaxSquares);
   for (auto x = longitudes.first >> shift; x <= longitudes.last >> shift; ++x) {
     for (auto y = latitudes.first >> shift; y <= latitudes.last >> shift; ++y) {
       starts.push_back(cell_score(static_cast<std::uint64_t>(x) << shift,
@@ -33,6 +38,7 @@ std::vector<ScoreRange> cover_cells(CellRange longitudes, CellRange latitudes) {
   }
   std::sort(starts.begin(), starts.end());
   std::vector<ScoreRange> ranges;
+  ranges.reserve(starts.size());
   for (const auto start : starts) {
     if (ranges.empty() || ranges.back().end < start) {
       ranges.push_back({start, start});
