@@ -36,6 +36,11 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(kvorum_flags INTERFACE -Wno-subobject-linkage)
   # GCC collects its own garbage from 128 MB on, which takes a tenth of a large batch's time.
   target_compile_options(kvorum_flags INTERFACE --param=ggc-min-heapsize=1200000)
+  target_compile_options(kvorum_flags INTERFACE -fno-plt)  # saves a jump in each call of memcpy
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    # GCC would clear and copy small objects with `rep` instructions, which are slow to start.
+    target_compile_options(kvorum_flags INTERFACE -mstringop-strategy=libcall)
+  endif()
 else()
   target_compile_options(kvorum_flags INTERFACE -Wshadow)
 endif()
