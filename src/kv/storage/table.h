@@ -3,6 +3,7 @@
 #pragma once
 
 #include <bitset>
+#include <boost/unordered/unordered_map.hpp>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -222,7 +223,7 @@ class Table {
   void discount(const Large& large);
   bool evict_chunks(const Row& row, std::size_t& seen, std::size_t count);
 
-  using Larges = std::unordered_map<std::uint64_t, Large>;
+  using Larges = boost::unordered_map<std::uint64_t, Large>;  // its lookups need no division
   using ChunkLists = std::unordered_map<std::uint64_t, std::vector<std::uint32_t>>;
 
   Rows rows_;
