@@ -42,15 +42,25 @@ std::uint64_t Table::fingerprint(std::uint64_t key_hash, const Row& row,
   return row.type() == Type::kString ? h : mix(h + static_cast<std::uint64_t>(row.type()));
 }
 
-Spot Table::look(const KeyRef& key) const {
+[[gnu::always_inline]] inline Spot Table::spot_at(const KeyRef& key, Rows::Link link) const {
   Spot spot(key);
-  spot.link = rows_.find(spot.ref);
+  spot.link = link;
   spot.epoch = rows_.epoch();
-  if (spot.link != nullptr && !(*spot.link)->gone()) {
-    (*spot.link)->set_used(true);
-    spot.row = *spot.link;
+  if (link != nullptr && !(*link)->gone()) {
+    (*link)->set_used(true);
+    spot.row = *link;
   }
   return spot;
+}
+
+Spot Table::look(const KeyRef& key) const { return spot_at(key, rows_.find(key)); }
+
+Spot Table::look(ByteView key) const {
+  if (last_.epoch != rows_.epoch() || last_.link == nullptr || (*last_.link)->key() != key) {
+    const KeyRef ref(key);
+    last_ = {rows_.find(ref), rows_.epoch(), ref.hash, ref.slot};
+  }
+  return spot_at({key, last_.hash, last_.slot}, last_.link);
 }
 
 void Table::prefetch(std::span<const KeyRef> keys) const {

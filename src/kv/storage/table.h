@@ -61,7 +61,9 @@ class Table {
   Table& operator=(const Table&) = delete;
 
   const Row* find(ByteView key) const { return look(key).row; }
-  Spot look(ByteView key) const { return look(KeyRef(key)); }
+  // Statistics, the memory limit and the command itself look up the same key in turn, so the last
+  // result is reused.
+  Spot look(ByteView key) const;
   Spot look(const KeyRef& key) const;
   // Makes a spot valid again after changes. It searches only if rows were added or removed.
   const Spot& refresh(Spot& spot) const {
@@ -193,6 +195,14 @@ class Table {
   friend class Scrubber;
   friend class CheckpointEncoder;
 
+  struct LastLookup {
+    Rows::Link link = nullptr;
+    std::uint64_t epoch = 0;
+    std::uint64_t hash = 0;
+    Slot slot;
+  };
+
+  Spot spot_at(const KeyRef& key, Rows::Link link) const;
   // `key_hash` is the checksum of the row's key, and `collection` is large(row).
   std::uint64_t fingerprint(std::uint64_t key_hash, const Row& row, const Large* collection) const;
   static std::size_t logical_bytes(const Row& row, const Large* collection) {
@@ -227,6 +237,7 @@ class Table {
   using ChunkLists = std::unordered_map<std::uint64_t, std::vector<std::uint32_t>>;
 
   Rows rows_;
+  mutable LastLookup last_;
   Deadlines deadlines_;
   ExpiringHashes expiring_hashes_;
   Deletions deletions_;
