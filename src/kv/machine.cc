@@ -373,8 +373,9 @@ RowRead Machine::read(const Command& command, const ReadContext& context,
     state_->repeat_reply(command, reply);
     return {};
   }
-  return kv::read(command,
-                  {state_->table, std::max(context.now, state_->log_time), reply, state_->scripts});
+  return read_and_count(
+      command, {state_->table, std::max(context.now, state_->log_time), reply, state_->scripts},
+      context.lookups);
 }
 
 RowRead Machine::get(const KeyRef& key, ReplyWriter& reply) const {

@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "kv/evaluation/batch.h"
 #include "kv/key_listener.h"
+#include "kv/lookups.h"
 #include "kv/options.h"
 #include "kv/subscribers.h"
 #include "model/command.h"
@@ -51,6 +52,7 @@ class Observer {
 // What a read may lean on beyond the rows.
 struct ReadContext {
   WallMs now;  // log time as it runs on: only to make TTL answers count down between entries
+  Lookups* lookups = nullptr;  // where Machine::read() counts its keys
 };
 
 // Of a row that was read; version 0: there was none.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "kv/lookups.h"
 #include "kv/number.h"
 #include "kv/scripts.h"
 #include "kv/storage/table.h"
@@ -60,6 +61,8 @@ struct ReadStep {
 
 // Ops from 64 on. Must be well formed. Tells of the row that kGet found.
 RowRead read(const Command& command, const ReadStep& step);
+// count_lookups() and read(), for a read that is neither logged nor a part of another command.
+RowRead read_and_count(const Command& command, const ReadStep& step, Lookups* lookups);
 // The reply of GET for this row, which may be null.
 RowRead reply_get(const Row* row, const ReadStep& step);
 

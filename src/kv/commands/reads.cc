@@ -1,11 +1,11 @@
 // The reads of single rows, and what a well-formed command is.
 #include <algorithm>
 #include <array>
-#include <numeric>
 
 #include "base/work_containers.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/many_keys.h"
 #include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
 #include "kv/nominal_size.h"
@@ -42,21 +42,35 @@ void reply_value(const ReadStep& step, const Row* row) {
   }
 }
 
-void mget(const Command& command, const ReadStep& step) {
+// These two return how many of the keys exist.
+std::size_t mget(const Command& command, const ReadStep& step) {
+  std::size_t found = 0;
   step.reply.array(command.args.size());
-  for (const auto key : command.args) {
-    const auto* row = step.table.find(key);
+  each_spot(step.table, command, 1, [&](const Spot& spot, std::size_t) {
+    found += spot.row != nullptr ? 1 : 0;
     work::charge(work::kLookupNs);
-    work::charge_bytes(row != nullptr ? row->value_size() : 0);
-    reply_value(step, row);
-  }
+    work::charge_bytes(spot.row != nullptr ? spot.row->value_size() : 0);
+    reply_value(step, spot.row);
+  });
+  return found;
 }
 
-void exists(const Command& command, const ReadStep& step) {
-  step.reply.integer(std::count_if(command.args.begin(), command.args.end(), [&](ByteView key) {
+std::size_t exists(const Command& command, const ReadStep& step) {
+  std::size_t found = 0;
+  each_spot(step.table, command, 1, [&](const Spot& spot, std::size_t) {
+    found += spot.row != nullptr ? 1 : 0;
     work::charge(work::kLookupNs);
-    return step.table.find(key) != nullptr;
-  }));
+  });
+  step.reply.integer(static_cast<std::int64_t>(found));
+  return found;
+}
+
+std::size_t total_value_bytes(const Command& command, const Table& table) {
+  std::size_t sum = 0;
+  each_spot(table, command, 1, [&](const Spot& spot, std::size_t) {
+    sum += spot.row != nullptr ? table.value_bytes(*spot.row) : 0;
+  });
+  return sum;
 }
 
 // The bytes that GETRANGE selects from a string of this length.
@@ -312,8 +326,7 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
       return reach == Reach::kWork ? size : byte_range(size, command).size();
     }
     case Op::kMGet:
-      return std::accumulate(command.args.begin(), command.args.end(), std::size_t{0},
-                             [&](std::size_t sum, ByteView key) { return sum + bytes_of(key); });
+      return total_value_bytes(command, table);
     case Op::kKeys:
     case Op::kScan:
     case Op::kDump:
@@ -372,9 +385,9 @@ void read_rest(const Command& command, const ReadStep& step) {
   }
   switch (command.op) {
     case Op::kMGet:
-      return mget(command, step);
+      return void(mget(command, step));
     case Op::kExists:
-      return exists(command, step);
+      return void(exists(command, step));
     case Op::kStrLen: {
       const auto* row = step.table.find(command.args[0]);
       return step.reply.integer(
@@ -483,6 +496,21 @@ RowRead read(const Command& command, const ReadStep& step) {
       memory.admit(step.scripts) && (!memory.is_exact() || !needs_measuring(command, step.table) ||
                                      reserve_measured(command, step, memory));
   return admitted ? read_admitted(command, step) : RowRead{};
+}
+
+RowRead read_and_count(const Command& command, const ReadStep& step, Lookups* lookups) {
+  const auto keys = command.args.size();
+  const auto limit = std::size_t{command.memory_limit_kb} << 10;
+  const bool needs_one_pass =
+      command.op == Op::kExists || (command.op == Op::kMGet && step.table.strings_fit(keys, limit));
+  if (!needs_one_pass || lookups == nullptr) {
+    count_lookups(command, step.table, lookups);
+    return read(command, step);
+  }
+  const auto found = command.op == Op::kMGet ? mget(command, step) : exists(command, step);
+  lookups->hits += found;
+  lookups->misses += keys - found;
+  return {};
 }
 
 }  // namespace kvorum::kv

@@ -7,6 +7,7 @@
 
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/many_keys.h"
 #include "kv/commands/string_match.h"
 #include "kv/commands/write_options.h"
 #include "kv/memory_limit.h"
@@ -116,11 +117,11 @@ void mset(const Command& command, const WriteStep& step) {
       }
     }
   }
-  for (std::size_t i = 0; i < command.args.size(); i += 2) {
+  each_spot(step.table, command, 2, [&](const Spot& spot, std::size_t at) {
+    put(spot, command.args[at + 1], std::nullopt, step);
     work::charge(work::kKeyChangeNs);
-    work::charge_bytes(command.args[i + 1].size());
-    put(step.table.look(command.args[i]), command.args[i + 1], std::nullopt, step);
-  }
+    work::charge_bytes(command.args[at + 1].size());
+  });
   if (only_new) {
     step.reply.integer(1);
   } else {

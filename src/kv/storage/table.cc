@@ -71,18 +71,27 @@ void Table::prefetch(std::span<const KeyRef> keys) const {
   for (const auto& key : keys) {
     rows_.prefetch_bucket(key.slot, key.hash);
   }
-  std::array<const Row*, kPrefetchKeys> rows{};
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    rows.at(i) = rows_.prefetch_row(keys[i].slot, keys[i].hash);
+  struct Search {
+    const Row* row;
+    const KeyRef* key;
+  };
+  CHECK_LE(keys.size(), kPrefetchKeys);
+  std::array<Search, kPrefetchKeys> searches;
+  std::size_t open = 0;
+  const auto add = [&](const Row* row, const KeyRef* key) {
+    searches[open] = {row, key};
+    open += row != nullptr ? 1 : 0;
+  };
+  for (const auto& key : keys) {
+    add(rows_.prefetch_row(key.slot, key.hash), &key);
   }
   for (int depth = 0; depth < kChainDepth; ++depth) {
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-      const auto* const row = std::exchange(rows[i], nullptr);
-      if (row != nullptr && row->key() == keys[i].key) {
+    for (const auto [row, key] : std::span(searches.data(), std::exchange(open, 0))) {
+      if (row->key() == key->key) {
         Rows::prefetch_rest(*row);
         deadlines_.prefetch(*row);
-      } else if (row != nullptr) {
-        rows[i] = Rows::prefetch_next(*row);
+      } else {
+        add(Rows::prefetch_next(*row), key);
       }
     }
   }
@@ -337,6 +346,7 @@ Rows Table::drop(bool lists_keys) {
   dirty_.clear();
   dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
   long_keys_.reset();
+  longest_value_ = 0;
   had_sparse_string_ = false;
   hand_ = laps_ = 0;
   larges_.merge(detached_);
@@ -369,6 +379,9 @@ void Table::include(const KeyRef& ref, const Row& row) {
   const auto* const collection = large(row);
   add_to_digest(ref, fingerprint(ref.hash, row, collection));
   logical_bytes_ += logical_bytes(row, collection);
+  const bool is_paged = collection != nullptr && row.is_paged();
+  longest_value_ =
+      std::max(longest_value_, is_paged ? collection->size() * page_bytes_ : row.value_size());
   if (const FieldTtls ttls(collection); !ttls.empty()) {
     expiring_hashes_.add(ttls.earliest(), row.key());
   }

@@ -81,6 +81,10 @@ class Table {
   // False only if the key is absent or has at most kShortValueBytes. Causes no cache miss.
   static constexpr std::size_t kShortValueBytes = 256;
   bool may_be_long(ByteView key) const { return long_keys_[checksum(key) % long_keys_.size()]; }
+  // True only if no `count` strings together exceed `bytes`. Replicas may differ in this.
+  bool strings_fit(std::size_t count, std::size_t bytes) const {
+    return !had_sparse_string_ && count * longest_value_ <= bytes;
+  }
 
   void put(const Spot& spot, ByteView value, Version version, std::optional<WallMs> deadline,
            Type type = Type::kString, std::uint32_t tag = 0);
@@ -251,6 +255,7 @@ class Table {
   std::size_t dirty_chunk_bytes_ = 0;
   CheckpointEncoder* encoder_ = nullptr;  // of the checkpoint in progress
   std::bitset<4096> long_keys_;           // by hash; a bit stays set until drop()
+  std::size_t longest_value_ = 0;         // since drop(), without large collections
   std::uint64_t expired_ = 0;
   std::uint64_t hand_ = 0;  // of the clock: a position among the rows
   unsigned laps_ = 0;       // times that it came round since it last found a row to make cold

@@ -31,6 +31,10 @@ Duration bound_of(const Level& met) {
 
 constexpr std::size_t kMaxShortReplyBytes = std::size_t{4} << 20;
 
+kv::ReadContext read_context_of(const Partition& partition, const Runtime& runtime) {
+  return {partition.clock().at(runtime.now().mono), runtime.options().kv.lookups};
+}
+
 bool lags_behind(const Partition& partition, const Session& session) {
   return partition.machine().applied() < session.lower_bound(partition.id());
 }
@@ -42,14 +46,14 @@ bool may_have_long_strings(const Partition& partition) {
 
 bool returns_long_string(const Partition& partition, const Command& command) {
   return (command.op == Op::kGet || command.op == Op::kGetRange || command.op == Op::kMGet) &&
+         !partition.machine().table().strings_fit(command.args.size(), kMaxShortReplyBytes) &&
          partition.machine().value_bytes(command) > kMaxShortReplyBytes;
 }
 
 bool needs_fiber(const Partition& partition, const Command& command) {
   return kv::may_take_long(command) ||
          (command.op == Op::kMGet && command.args.size() > 1 &&
-          (partition.is_locked() ||
-           partition.machine().value_bytes(command) > kMaxShortReplyBytes));
+          (partition.is_locked() || returns_long_string(partition, command)));
 }
 
 // The most common reads that can be long, and whose size is known beforehand. Short ones save the
@@ -372,8 +376,7 @@ bool OrderedRead::continue_scan(ConnId conn) {
     if (!target.cold().fetch_values(read, conn)) {
       return false;
     }
-    kv::count_lookups(read, machine.table(), deps_.runtime.options().kv.lookups);
-    machine.read(read, {target.clock().at(deps_.runtime.now().mono)}, walk);
+    machine.read(read, read_context_of(target, deps_.runtime), walk);
     seen += share_of(machine.size());
   }
   walking.hold.reset();
@@ -459,8 +462,7 @@ void OrderedRead::reply(Session& session, const Command& command) {
   } else if (command.op == Op::kScan && keyspace().partitions > 1) {
     deps_.keyspace_reader.scan(keyspace(), target, command, reply);
   } else {
-    kv::count_lookups(command, target.machine().table(), deps_.runtime.options().kv.lookups);
-    found = target.machine().read(command, {target.clock().at(deps_.runtime.now().mono)}, reply);
+    found = target.machine().read(command, read_context_of(target, deps_.runtime), reply);
   }
   finish(session, command.op, found,
          task_ != nullptr                   ? task_->index
