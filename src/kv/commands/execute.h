@@ -36,6 +36,9 @@ enum class Reach : std::uint8_t { kAnswer, kWork };
 std::size_t value_bytes(const Command& command, const Table& table, Reach reach = Reach::kAnswer);
 // The same of a large collection and a call.
 std::size_t reached_bytes(const Command& command, const Large& large, Reach reach);
+// Whether a call with kKnownReplySize would now take so little time and memory that it needs no
+// fiber. False for all other commands.
+bool is_short_read(const Command& command, const Table& table);
 
 // One write at its place in the log.
 struct WriteStep {

@@ -6,6 +6,7 @@
 #include "kv/commands/execute.h"
 #include "kv/number.h"
 #include "model/calls.h"
+#include "model/keys.h"
 
 namespace kvorum::kv {
 namespace {
@@ -41,7 +42,43 @@ std::int64_t count_option(const Command& command, std::int64_t otherwise) {
   return count > 0 ? count : otherwise;
 }
 
+// A pattern can be slow, and a negative count repeats elements, however small the key is.
+bool has_costly_option(const Command& command, cmd::Reach reach) {
+  const auto& args = command.args;
+  if (reach == cmd::Reach::kOneScanPage) {
+    return std::ranges::any_of(args, [](ByteView arg) { return same_word(arg, "MATCH"); });
+  }
+  return reach == cmd::Reach::kCount && args.size() > 1 && args[1].starts_with('-');
+}
+
+// Whether the read can go through more of a collection than reached_bytes() says.
+bool may_exceed_reach(const Command& command, const cmd::Behavior& behavior) {
+  return behavior.memory == cmd::Memory::kIntersection ||
+         behavior.reach == cmd::Reach::kCountOrAll ||
+         (behavior.reach == cmd::Reach::kEitherRange && same_word(command.args.back(), "BYSCORE"));
+}
+
 }  // namespace
+
+bool is_short_read(const Command& command, const Table& table) {
+  constexpr std::size_t kMaxArguments = 16;
+  constexpr std::size_t kMaxBytes = std::size_t{32} << 10;
+  const auto& spec = cmd::spec_of(command);
+  if (!spec.has(cmd::kKnownReplySize) || command.args.size() > kMaxArguments ||
+      has_costly_option(command, spec.behavior.reach)) {
+    return false;
+  }
+  std::size_t bytes = 0;
+  each_key(command, [&](ByteView key) {
+    if (const auto* const row = table.find(key)) {
+      const auto* const large = row->is_paged() ? nullptr : table.large(*row);
+      bytes += large == nullptr || may_exceed_reach(command, spec.behavior)
+                   ? table.value_bytes(*row)
+                   : reached_bytes(command, *large, Reach::kAnswer);
+    }
+  });
+  return bytes <= kMaxBytes;
+}
 
 std::size_t reached_bytes(const Command& command, const Large& large, Reach reach) {
   const auto number = [&command](std::size_t at) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "kv/commands/execute.h"
 #include "kv/evaluation/effects.h"
 #include "kv/evaluation/redirect.h"
 #include "kv/lookups.h"
@@ -56,20 +57,17 @@ bool needs_fiber(const Partition& partition, const Command& command) {
           (partition.is_locked() || returns_long_string(partition, command)));
 }
 
-// The most common reads that can be long, and whose size is known beforehand. Short ones save the
-// cost of a task.
+// Most reads that can be long turn out to be short, which saves the cost of a task.
 bool is_short_range(const Partition& partition, const Command& command) {
-  constexpr std::size_t kMaxShortRangeBytes = std::size_t{32} << 10;
   return command.op == Op::kAsk && !partition.is_locked() &&
-         cmd::spec_of_call(command.number).has(cmd::kKnownReplySize) &&
-         partition.machine().value_bytes(command) <= kMaxShortRangeBytes;
+         kv::is_short_read(command, partition.machine().table());
 }
 
 }  // namespace
 
 bool OrderedRead::reply_at_once(Session& session, const Command& command) {
   const bool waits = !session.queue.empty() || names_many(command) || !waits_for_nothing(session) ||
-                     needs_fiber(target_, command) ||
+                     (needs_fiber(target_, command) && !is_short_range(target_, command)) ||
                      (may_have_long_strings(target_) && returns_long_string(target_, command)) ||
                      !fetch_values(session, command) || !has_memory(session, command);
   if (waits && !(KVORUM_MUTANT(kOverrunOrder) && kind == kKind && !target_.is_locked())) {
@@ -115,7 +113,7 @@ void OrderedRead::prepare(Session& session, const Command& command) {
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
   } else if (!everywhere()) {
     target_.cold().prefetch(command);
-    const bool ranges = is_short_range(target_, command) && session.up_to_write == 0;
+    const bool ranges = session.up_to_write == 0 && is_short_range(target_, command);
     short_at_ = ranges ? target_.machine().applied() : Index();
     task_ = !ranges && needs_fiber(target_, command)
                 ? target_.worker().make_read(command, session.id)
