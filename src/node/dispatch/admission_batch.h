@@ -29,9 +29,9 @@ class AdmissionBatch {
   // during an upgrade, when some options are not available yet.
   void begin(const Session& session, const Parsed& first, const Terms& terms) {
     const auto& spec = *first.spec;
-    if (cmd::spec_of(spec.group).is_batched && spec.decode == Decode::kPlain &&
-        spec.subcommand_rank == UINT8_MAX && !spec.has(cmd::kStrictSubcommands) &&
-        version_.allows(kNewestVersion)) {
+    if ((!cmd::is_call(spec.op) || cmd::spec_of(spec.group).is_batched) &&
+        spec.decode == Decode::kPlain && spec.subcommand_rank == UINT8_MAX &&
+        !spec.has(cmd::kStrictSubcommands) && version_.allows(kNewestVersion)) {
       iteration_ = runtime_.iteration();
       conn_ = session.id;
       spec_ = &spec;
@@ -62,6 +62,7 @@ class AdmissionBatch {
     command.number = spec_->preset_number;
     command.memory_limit_kb = memory_limit_kb_;
     command.value_limit = raised_value_limit_;
+    command.args.reserve(args.size() - 1);
     for (const auto arg : args.subspan(1)) {
       command.args.push_back(arg);
     }

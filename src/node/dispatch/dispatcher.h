@@ -102,7 +102,7 @@ class Dispatcher {
   Result<void> admit_plain(Session& session, const CommandSpec& spec, Args args, Command& command,
                            Pending& pending);
   Result<void> admit_to_batch(Session& session, Args args, Pending& pending);
-  // For a call whose level and partition do not depend on its keys.
+  // For a command whose level and partition do not depend on its keys.
   Result<void> admit_call(Session& session, Command& command, const Terms& terms, Pending& pending);
   Result<void> admit_command(Session& session, const Invocation& call, Pending& pending);
   Result<void> admit_data_command(Session& session, Command& command, const Wrappers& around,

@@ -25,11 +25,16 @@
 namespace kvorum::node {
 namespace {
 
-bool is_plain_call(const Command& command) {
+// Whether it becomes an ordinary read or write in the partition of its keys.
+bool has_plain_route(const Command& command) {
   constexpr auto kSpecial =
       cmd::kBlocking | cmd::kRunsScript | cmd::kUndeclaredKeys | cmd::kAllPartitions;
-  return cmd::is_call(command.op) && !command.args.empty() &&
-         (cmd::spec_of(command).flags & kSpecial) == 0;
+  const auto& spec = cmd::spec_of(command);
+  if (command.args.empty() || (spec.flags & kSpecial) != 0) {
+    return false;
+  }
+  return cmd::is_call(command.op) ||
+         (spec.handler == Handler::kData && !spec.has(cmd::kNoMulti) && spec.keys[0].position == 1);
 }
 
 // If not, this node has all partitions, so choose_destination() keeps every command local or
@@ -369,7 +374,7 @@ RequestPtr Router::route_plain(const Session& session, const Command& command) c
 
 bool Router::choose_for_any_keys(const Session& session, const Command& command,
                                  Terms& terms) const {
-  const auto* keyspace = is_plain_call(command) ? deps_.keyspaces.of(session) : nullptr;
+  const auto* keyspace = has_plain_route(command) ? deps_.keyspaces.of(session) : nullptr;
   if (keyspace == nullptr || keyspace->leaderless() || keyspace->partitions > 1 ||
       !keyspace->prefixes.empty()) {
     return false;

@@ -54,7 +54,8 @@ class Router {
   // A shortcut for a command without prefixes whose first argument decides its partition and
   // level. Returns null in leaderless keyspaces, and if route() would refuse the command.
   RequestPtr route_plain(const Session& session, const Command& command) const;
-  // Chooses the level and partition of a call without prefixes. False if they depend on its keys.
+  // Chooses the level and partition of a command without prefixes. False if they depend on its
+  // keys.
   bool choose_for_any_keys(const Session& session, const Command& command, Terms& terms) const;
   // With terms from choose_for_any_keys(). Returns null if route() would refuse the command.
   RequestPtr route_with(const Terms& terms, const Session& session, const Command& command) const;
