@@ -113,6 +113,18 @@ constexpr auto kByName = [] {
   return index;
 }();
 
+// By the hash of a command's name: none of its subcommands comes before this position.
+constexpr auto kSubcommandsFrom = [] {
+  std::array<std::uint16_t, kSlots> from{};
+  from.fill(std::uint16_t{std::size(kSubcommands)});
+  for (auto i = std::size(kSubcommands); i-- > 0;) {
+    const auto name = kSubcommands[i].name;
+    const ByteView command(name.begin(), std::find(name.begin(), name.end(), '|'));
+    from[hash_of(command)] = static_cast<std::uint16_t>(i);
+  }
+  return from;
+}();
+
 }  // namespace
 
 constexpr ByteIndex<const CommandSpec*> kByHandler =
@@ -151,7 +163,8 @@ std::span<const CommandSpec> subcommands_of(const CommandSpec& command) {
   const auto belongs = [&](const CommandSpec& spec) {
     return spec.name.substr(0, spec.name.find('|')) == command.name;
   };
-  const auto* first = std::find_if(std::begin(kSubcommands), std::end(kSubcommands), belongs);
+  const auto* first = std::find_if(kSubcommands + kSubcommandsFrom[hash_of(command.name)],
+                                   std::end(kSubcommands), belongs);
   return {first, std::find_if_not(first, std::end(kSubcommands), belongs)};
 }
 
