@@ -25,8 +25,10 @@ inline std::string upper(ByteView word) {
 
 // Whether they differ in nothing but case.
 constexpr bool same_word(ByteView a, ByteView b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](char x, char y) { return lower(x) == lower(y); });
+  constexpr int kCaseBit = 'a' - 'A';
+  return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](char x, char y) {
+    return x == y || ((x ^ y) == kCaseBit && (x | kCaseBit) >= 'a' && (x | kCaseBit) <= 'z');
+  });
 }
 
 }  // namespace kvorum

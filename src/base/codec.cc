@@ -20,6 +20,18 @@ void put_bytes(Bytes& out, ByteView bytes) {
 }
 
 Reader::Varint Reader::read_long_varint(ByteView from) {
+  if (from.size() >= 3) {  // lengths, flags and limits have two or three groups
+    const auto at = [from](std::size_t i) -> std::uint64_t {
+      return static_cast<unsigned char>(from[i]);
+    };
+    const auto low = (at(0) & 0x7f) | (at(1) & 0x7f) << 7;
+    if (at(1) < 0x80) {
+      return {low, 2};
+    }
+    if (at(2) < 0x80) {
+      return {low | at(2) << 14, 3};
+    }
+  }
   std::uint64_t value = 0;
   std::size_t i = 0;
   if (from.size() >= sizeof value) {  // up to eight groups are packed together, in three steps

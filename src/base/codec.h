@@ -78,7 +78,7 @@ class Reader {
     std::uint64_t value = 0;
     std::size_t bytes = 0;  // 0: malformed
   };
-  static Varint read_long_varint(ByteView from);
+  static Varint read_long_varint(ByteView from);  // not for one of a single byte
 
   ByteView rest_;
   bool ok_ = true;

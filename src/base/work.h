@@ -20,7 +20,7 @@ void on_slice_used();
 
 // May suspend the caller: never call it in a destructor or a catch block, or while using state
 // that another partition's work can change.
-inline void charge(std::int64_t cost_ns) {
+[[gnu::always_inline]] inline void charge(std::int64_t cost_ns) {
   if ((credit_ns -= cost_ns) < 0) [[unlikely]] {
     on_slice_used();
   }

@@ -303,6 +303,10 @@ MemoryNeed estimate_memory(const Command& command, const Table& table, std::size
   if (is_script(command)) {
     return {};  // each of its calls is checked
   }
+  if (cmd::is_call(command.op) && command.args.size() <= kMinCommandValues &&
+      cmd::spec_of(command).behavior.memory == cmd::Memory::kSmall) {
+    return {};
+  }
   const auto rough = Estimator(table, limit, false).of(command);
   const bool fits = std::max(rough.input, rough.working + rough.output) <= limit;
   return fits ? rough : Estimator(table, limit, true).of(command);

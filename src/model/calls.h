@@ -18,7 +18,7 @@ enum class Call : std::uint16_t {
 };
 
 // EVAL, FCALL and their like.
-inline bool is_script(const Command& command) {
+[[gnu::always_inline]] inline bool is_script(const Command& command) {
   return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kRunsScript);
 }
 
@@ -51,7 +51,7 @@ inline std::size_t given_args(const Command& command) {
 }
 
 // The arguments to which the command's key specs apply.
-inline std::span<const ByteView> key_args(const Command& command) {
+[[gnu::always_inline]] inline std::span<const ByteView> key_args(const Command& command) {
   return {command.args.data(),
           cmd::is_call(command.op) ? given_args(command) : command.args.size()};
 }

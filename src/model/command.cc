@@ -10,6 +10,7 @@ namespace kvorum {
 namespace {
 
 constexpr unsigned kRunCountBits = 24;
+constexpr std::size_t kMaxReservedArguments = 1024;  // the count is not trusted
 
 std::uint64_t zigzag(std::int64_t n) {
   return (static_cast<std::uint64_t>(n) << 1) ^ static_cast<std::uint64_t>(n >> 63);
@@ -88,6 +89,9 @@ bool decode(Reader& from, Command& command) {
   command.number2 = unzigzag(reader.varint());
   const auto count = reader.varint();
   command.args.clear();
+  if (count > command.args.capacity() && count <= kMaxReservedArguments) {
+    command.args.reserve(count);
+  }
   // Each argument takes a byte at least, so a huge count ends with the bytes.
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     command.args.push_back(reader.bytes());

@@ -23,7 +23,9 @@ void each_key_by_spec(const Command& command, Visit visit) {
     visit(command.args[0]);
   }
   for (const auto spec : cmd::spec_of(command).keys) {
-    cmd::visit_keys(spec, key_args(command), visit);
+    if (spec.kind != cmd::KeySpec::Kind::kNone) {
+      cmd::visit_keys(spec, key_args(command), visit);
+    }
   }
 }
 

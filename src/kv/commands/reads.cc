@@ -292,8 +292,12 @@ bool well_formed(const Command& command) {
   }
   const auto [least, most, step] = arity(command.op);
   const auto count = command.args.size();
-  return count >= least && count <= most && count % step == 0 && keys_fit(command) &&
-         args_fit(command);
+  std::size_t bytes = 0;
+  for (const auto arg : command.args) {
+    bytes += arg.size();
+  }
+  return count >= least && count <= most && (step == 1 || count % step == 0) &&
+         (bytes < Row::kMaxKeyBytes || (keys_fit(command) && args_fit(command)));
 }
 
 bool needs_values(const Command& command) {

@@ -69,9 +69,9 @@ class Row {
   static constexpr std::size_t kMaxKeyBytes = std::size_t{1} << 25;  // below that
   static constexpr std::uint32_t kNoTimer = 0xffffffff;
 
-  ByteView key() const { return {key_data(), key_size()}; }
+  [[gnu::always_inline]] ByteView key() const { return {key_data(), key_size()}; }
   // Not of a cold row.
-  ByteView value() const {
+  [[gnu::always_inline]] ByteView value() const {
     if (cold()) [[unlikely]] {
       on_cold_value();
     }

@@ -173,7 +173,7 @@ inline const CommandSpec& spec_of_call(std::int64_t number) {
 inline bool is_known_call(std::int64_t number) {
   return number != 0 && spec_of_call(number).preset_number == number;
 }
-inline const CommandSpec& spec_of(const Command& command) {
+[[gnu::always_inline]] inline const CommandSpec& spec_of(const Command& command) {
   return is_call(command.op) ? spec_of_call(command.number) : spec_of(command.op);
 }
 

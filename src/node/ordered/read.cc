@@ -482,7 +482,8 @@ inline Path OrderedRead::path() const {
   return std::ranges::any_of(scope_.all(), is_leased) ? Path::kLease : Path::kReadIndex;
 }
 
-inline void OrderedRead::describe(const kv::RowRead& found, Index index, Receipt& receipt) const {
+[[gnu::always_inline]] inline void OrderedRead::describe(const kv::RowRead& found, Index index,
+                                                         Receipt& receipt) const {
   begin_receipt(receipt);
   receipt.path = path();
   if (receipt.path == Path::kLocal && bound_of(terms_.met) > Duration()) {

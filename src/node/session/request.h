@@ -239,7 +239,7 @@ struct Terms {
 
 class DataRequest : public Request {
  public:
-  DataRequest(Kind its_kind, Access its_access, const Terms& terms)
+  [[gnu::always_inline]] DataRequest(Kind its_kind, Access its_access, const Terms& terms)
       : Request(its_kind, its_access), terms_(terms) {
     if (its_access != Access::kNone && its_kind != Kind::kMetadataChange) {
       level_class = class_of(terms.asked ? *terms.asked : terms.met, its_access == Access::kWrite);

@@ -50,7 +50,7 @@ class SlowLog {
 
   void answered(const Brief& brief, Instant arrived, ConnId conn, KeyspaceId keyspace = {}) {
     if (brief.spec != nullptr) {
-      open_.push_back({brief, arrived, conn, keyspace});
+      open_.emplace_back(brief, arrived, conn, keyspace);
     }
   }
   // The turn's answers leave at `end`.
@@ -64,6 +64,9 @@ class SlowLog {
 
  private:
   struct Answered {
+    Answered(const Brief& its_brief, Instant at, ConnId by, KeyspaceId in)
+        : brief(its_brief), arrived(at), conn(by), keyspace(in) {}
+
     Brief brief;
     Instant arrived;
     ConnId conn;
