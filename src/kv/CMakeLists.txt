@@ -32,7 +32,7 @@ kvorum_library(kv
         memory_limit_test.cc yield_test.cc
         script_catalog_test.cc
         commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
-        commands/stream_test.cc commands/hash_ttl_test.cc
+        commands/stream_test.cc commands/hash_ttl_test.cc commands/reads_test.cc
         commands/strings_test.cc commands/bitmap_test.cc commands/redis8_test.cc
         commands/cost_test.cc commands/dump_test.cc
         storage/checkpoint_encoder_test.cc storage/cold_test.cc storage/deletions_test.cc

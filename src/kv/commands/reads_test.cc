@@ -1,0 +1,99 @@
+#include <gmock/gmock.h>
+
+#include "kv/commands/execute.h"
+#include "kv/test_log.h"
+
+namespace kvorum::kv::reads_test {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+std::string numbered(const std::string& pattern, int count) {
+  std::string all;
+  for (int i = 0; i < count; ++i) {
+    all += fmt::format(fmt::runtime(pattern), i);
+  }
+  return all;
+}
+
+class DirectReads : public testing::Test {
+ protected:
+  void write(const std::string& line) { log_.apply(spec_from(line)); }
+
+  std::string read(const std::string& line) {
+    const auto spec = spec_from(line);
+    auto command = spec.command();
+    limit_memory(command, std::size_t{100} << 10);
+    TextReply reply;
+    machine_.read(command, {WallMs(), &lookups_}, reply);
+    return reply.take();
+  }
+
+  bool is_short(const std::string& line) const {
+    return is_short_read(spec_from(line).command(), machine_.table());
+  }
+
+  Machine machine_{kTestPartition, {}};
+  TestLog log_{machine_};
+  Lookups lookups_;
+};
+
+TEST_F(DirectReads, ManyKeysKeepTheirOrderAndCountOnce) {
+  write("MSET k1 overwritten" + numbered(" k{0} v{0}", 70));
+  TextReply expected;
+  expected.array(75);
+  for (int i = 0; i < 75; ++i) {
+    i < 70 ? expected.bulk(fmt::format("v{}", i)) : expected.nil();
+  }
+  EXPECT_EQ(read("MGET" + numbered(" k{}", 75)), expected.take());
+  expected.integer(2);
+  EXPECT_EQ(read("EXISTS k1 absent k1"), expected.take());
+  read("STRLEN k1");
+  EXPECT_EQ(lookups_.hits, 73U);
+  EXPECT_EQ(lookups_.misses, 6U);
+}
+
+TEST_F(DirectReads, MgetObeysTheMemoryLimitAfterAStringHasGrown) {
+  for (const auto flags : {0U, unsigned{kVersion6}}) {  // flat, and paged
+    write("FLUSHDB");
+    write("MSET a 1 b 2");
+    auto append = spec_from("APPEND a " + std::string(20'000, 'x'));
+    append.flags = flags;
+    log_.apply(append);
+    log_.apply(append);
+    EXPECT_THAT(read("MGET a a b"), Not(HasSubstr("needs more than")));
+    EXPECT_THAT(read("MGET a a a"), HasSubstr("needs more than"));
+  }
+}
+
+TEST_F(DirectReads, ARepeatedLookupSeesEveryChange) {
+  const auto expect_after = [this](const std::string& line, const std::optional<Bytes>& value) {
+    write(line);
+    EXPECT_EQ(machine_.get("{t}"), value) << line;
+  };
+  expect_after("SET {t} 1", "1");
+  expect_after("SET {t} " + Bytes(500, 'x'), Bytes(500, 'x'));
+  expect_after("MSET" + numbered(" {{t}}{} v", 100), Bytes(500, 'x'));
+  expect_after("DEL {t}", std::nullopt);
+  expect_after("SET {t} 2", "2");
+  expect_after("FLUSHDB", std::nullopt);
+}
+
+TEST_F(DirectReads, OnlyBoundedWorkIsShort) {
+  write("SADD few a b");
+  write("SADD many" + numbered(" {:050}", 1000));
+  write("ZADD z" + numbered(" 1 {:050}", 1000));
+  write("SET bits " + Bytes(50'000, 'x'));
+  for (const auto* line : {"SINTER few few", "SSCAN few 0 COUNT 5", "SRANDMEMBER many 3",
+                           "ZRANGE z 0 1", "BITCOUNT absent"}) {
+    EXPECT_TRUE(is_short(line)) << line;
+  }
+  for (const auto* line : {"SINTER many many", "SSCAN few 0 match *a*", "SRANDMEMBER few -999999",
+                           "ZRANGE z 0 1 BYSCORE", "BITCOUNT bits", "SORT_RO few", "LCS a b"}) {
+    EXPECT_FALSE(is_short(line)) << line;
+  }
+}
+
+}  // namespace
+}  // namespace kvorum::kv::reads_test
