@@ -91,7 +91,8 @@ Result<void> check_once_room(const Keyspace& keyspace, const Command& open,
 
 }  // namespace
 
-inline Result<void> Router::check_room(const Keyspace& keyspace, const Command& command) const {
+[[gnu::always_inline]] inline Result<void> Router::check_room(const Keyspace& keyspace,
+                                                              const Command& command) const {
   if (opens_or_closes_client(command.op) && !closes_client(command)) [[unlikely]] {
     if (auto fits = check_once_room(keyspace, command, deps_.ordered_reads); !fits) {
       return fits;
