@@ -151,5 +151,16 @@ TEST(ReplyParser, RandomBytesNeverHang) {
   }
 }
 
+TEST(ShortBulks, AreFramedAtEveryLength) {
+  Bytes out;
+  Bytes expected;
+  RespWriter writer(out);
+  for (Bytes value; value.size() < 256; value.push_back(static_cast<char>(value.size() + 1))) {
+    writer.bulk(value);
+    expected += fmt::format("${}\r\n{}\r\n", value.size(), value);
+  }
+  EXPECT_EQ(out, expected);
+}
+
 }  // namespace
 }  // namespace kvorum::wire::reply_test

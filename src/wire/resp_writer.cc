@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/short_bytes.h"
+
 namespace kvorum::wire {
 namespace {
 
@@ -12,15 +14,12 @@ constexpr std::size_t kMaxNumberText = 24;  // type, sign, 19 digits, CR LF
 
 // A text of several lines would forge replies, so line ends in it become blanks.
 void RespWriter::line(char type, ByteView text) {
-  out_->push_back(type);
-  const auto start = out_->size();
-  out_->append(text);
-  if (text.find_first_of(ByteView("\r\n", 2)) != ByteView::npos) {
-    for (auto i = start; i < out_->size(); ++i) {
-      (*out_)[i] = (*out_)[i] == '\r' || (*out_)[i] == '\n' ? ' ' : (*out_)[i];
-    }
+  char* to = extend_by(*out_, text.size() + 3);
+  *to++ = type;
+  for (const char c : text) {
+    *to++ = c == '\r' || c == '\n' ? ' ' : c;
   }
-  out_->append("\r\n", 2);
+  copy_short("\r\n", to);
 }
 
 void RespWriter::number(char type, std::int64_t value) {
@@ -54,11 +53,14 @@ void RespWriter::integer(std::int64_t value) {
 void RespWriter::bulk(ByteView bytes) {
   constexpr std::size_t kMaxShortBytes = 200;
   if (bytes.size() <= kMaxShortBytes) {  // one append costs less than three
-    char text[kMaxShortBytes + 8];
+    const auto size = bytes.size();
+    const std::size_t digits = size < 10 ? 1 : size < 100 ? 2 : 3;
+    char* const text = extend_by(*out_, digits + size + 5);
     text[0] = '$';
-    char* end = std::to_chars(text + 1, text + 4, bytes.size()).ptr;
-    end = std::copy(bytes.begin(), bytes.end(), std::copy_n("\r\n", 2, end));
-    out_->append(text, static_cast<std::size_t>(std::copy_n("\r\n", 2, end) - text));
+    for (auto at = digits, rest = size; at > 0; --at, rest /= 10) {
+      text[at] = static_cast<char>('0' + rest % 10);
+    }
+    copy_short("\r\n", copy_short(bytes, copy_short("\r\n", text + 1 + digits)));
     return count(0);
   }
   number('$', static_cast<std::int64_t>(bytes.size()));

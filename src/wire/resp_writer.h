@@ -53,7 +53,7 @@ class RespWriter final : public ReplyWriter {
   void line(char type, ByteView text);
   void number(char type, std::int64_t value);
   // One value was written, with `elements` more to come inside it.
-  void count(std::uint64_t elements) {
+  [[gnu::always_inline]] void count(std::uint64_t elements) {
     pending_ = (pending_ == 0 ? 0 : pending_ - 1) + elements;
     replies_ += pending_ == 0 ? 1 : 0;
     if (muted_until_ != 0 && pending_ == 0) [[unlikely]] {
