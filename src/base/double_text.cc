@@ -17,6 +17,26 @@ constexpr int kMaxTrailingZeros = 7;
 constexpr int kMaxDecimals = 6;
 constexpr int kMaxPlainExponent = 3;  // for a number with more decimals
 
+// Within these limits a decimal has at most 15 digits, so no other such decimal gives the same
+// double. If it converts back, it is therefore the shortest form.
+constexpr double kMaxShortDecimal = 1e9;
+constexpr std::uint32_t kMillion = 1'000'000;
+
+// The number is not an integer.
+Bytes format_millionths(std::uint64_t millionths, bool is_negative) {
+  std::array<char, 32> text{'-'};
+  char* end =
+      std::to_chars(text.data() + (is_negative ? 1 : 0), text.data() + 16, millionths / kMillion)
+          .ptr;
+  *end++ = '.';
+  auto rest = millionths % kMillion;
+  for (int i = 0; i < kMaxDecimals && rest != 0; ++i, rest %= kMillion) {
+    rest *= 10;
+    *end++ = static_cast<char>('0' + rest / kMillion);
+  }
+  return {text.data(), end};
+}
+
 Bytes format_positive(double number) {
   std::array<char, 32> buffer{};
   const ByteView scientific(
@@ -47,8 +67,15 @@ Bytes format_number(double number) {
   if (!std::isfinite(number)) {
     return fmt::format("{}", number);
   }
-  if (std::abs(number) <= 0x1p62 && std::floor(number) == number) {
+  const auto size = std::abs(number);
+  if (size <= 0x1p62 && static_cast<double>(static_cast<std::int64_t>(number)) == number) {
     return fmt::format_int(static_cast<std::int64_t>(number)).str();
+  }
+  if (size < kMaxShortDecimal) {
+    const auto millionths = static_cast<std::int64_t>(size * kMillion + 0.5);
+    if (static_cast<double>(millionths) / kMillion == size) {
+      return format_millionths(static_cast<std::uint64_t>(millionths), number < 0);
+    }
   }
   return number < 0 ? "-" + format_positive(-number) : format_positive(number);
 }

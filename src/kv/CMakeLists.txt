@@ -30,7 +30,7 @@ kvorum_library(kv
   DEPS base model rdb script store
   TESTS apply_test.cc clients_test.cc model_test.cc
         memory_limit_test.cc yield_test.cc
-        script_catalog_test.cc
+        number_test.cc script_catalog_test.cc
         commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
         commands/stream_test.cc commands/hash_ttl_test.cc commands/reads_test.cc
         commands/strings_test.cc commands/bitmap_test.cc commands/redis8_test.cc

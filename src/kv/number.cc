@@ -49,11 +49,26 @@ std::optional<std::int64_t> parse_integer(ByteView text) {
   return parse_number<std::int64_t>(text);
 }
 
-std::optional<long double> parse_float(ByteView text) { return parse_whole(text, std::strtold); }
+std::optional<long double> parse_float(ByteView text) {
+  if (const auto integer = parse_integer(text)) {
+    return static_cast<long double>(*integer);
+  }
+  return parse_whole(text, std::strtold);
+}
+
 std::optional<double> parse_double(ByteView text) {
   work::charge(work::kElementNs);
   if (const auto integer = parse_integer(text)) {
     return static_cast<double>(*integer);  // rounds as strtod() does
+  }
+  // from_chars() is faster and rounds in the same way, but accepts fewer notations.
+  constexpr std::size_t kMaxUsualBytes = 32;
+  if (double value = 0; !text.empty() && text.size() <= kMaxUsualBytes) {
+    const auto* const end = text.data() + text.size();
+    const auto parsed = std::from_chars(text.data(), end, value);
+    if (parsed.ec == std::errc() && parsed.ptr == end && std::isnormal(value)) {
+      return value;
+    }
   }
   return parse_whole(text, std::strtod);
 }
@@ -85,6 +100,12 @@ Bytes format_redis_double(double value) {
 }
 
 Bytes format_float(long double value) {
+  if (std::abs(value) <= 0x1p62L) {
+    if (const auto integer = static_cast<std::int64_t>(value);
+        static_cast<long double>(integer) == value) {
+      return std::to_string(integer);
+    }
+  }
   std::array<char, kMaxFloatText> buffer;
   const auto length = std::snprintf(buffer.data(), buffer.size(), "%.17Lf", value);
   Bytes text(buffer.data(), static_cast<std::size_t>(length));

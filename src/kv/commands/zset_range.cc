@@ -33,7 +33,13 @@ struct Bound {
 std::optional<Bound> score_bound(ByteView text) {
   Bound bound;
   bound.open = text.starts_with('(');
-  const Bytes number(text.substr(bound.open ? 1 : 0));
+  text.remove_prefix(bound.open ? 1 : 0);
+  if (const auto score = parse_double(text)) {
+    bound.score = *score;
+    return bound;
+  }
+  // Unlike a score, a bound may be empty, start with blanks, or be out of range.
+  const Bytes number(text);
   char* end = nullptr;
   bound.score = std::strtod(number.c_str(), &end);
   return *end != '\0' || std::isnan(bound.score) ? std::nullopt : std::optional(bound);
