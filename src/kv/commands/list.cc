@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "base/ascii.h"
+#include "base/short_bytes.h"
 #include "kv/commands/call.h"
 #include "kv/commands/read_ahead.h"
 #include "kv/number.h"
@@ -168,7 +169,7 @@ std::optional<std::vector<std::size_t>> find_indexes(const CallStep& step, const
     const auto earlier = std::ssize(found);
     auto element = list.from(first);
     for (auto index = first; index < first + window; ++index, ++element) {
-      if (element->name == search.element) {
+      if (same_bytes(element->name, search.element)) {
         work::push_back(found, index);
       }
       if (forwards && found.size() == search.max_matches && !read_ahead.saw_cold()) {

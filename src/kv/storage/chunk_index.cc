@@ -36,15 +36,6 @@ std::optional<std::size_t> sum_of_sizes(const std::uint8_t* sizes, std::size_t c
   return (bits & kLongElementSize * kEachByte) == 0 ? std::optional(sum) : std::nullopt;
 }
 
-// Not inlined, so that callers with an index need not save registers.
-[[gnu::noinline]] std::size_t skip_by_decoding(Type type, ByteView elements, std::size_t offset,
-                                               std::size_t count) {
-  for (; count > 0; --count) {
-    offset = read_element(type, elements, offset).end;
-  }
-  return offset;
-}
-
 }  // namespace
 
 ChunkIndex::ChunkIndex(Type type, ByteView elements) {
@@ -53,7 +44,7 @@ ChunkIndex::ChunkIndex(Type type, ByteView elements) {
   }
   std::size_t count = 0;
   for (std::size_t offset = 0; offset < elements.size(); ++count) {
-    offset = read_element(type, elements, offset).end;
+    offset = decode_element(type, elements, offset).end;
   }
   bytes_.resize(2 * count);
   for (std::size_t i = 0, offset = 0; i < count; ++i) {
@@ -95,7 +86,7 @@ std::size_t ChunkIndex::skip_some(Type type, ByteView elements, std::size_t offs
       return offset + *sum;
     }
   }
-  return skip_by_decoding(type, elements, offset, positions.size());
+  return skip_elements(type, elements, offset, positions.size());
 }
 
 void ChunkIndex::update(Type type, std::size_t position, bool removed, ByteView added) {

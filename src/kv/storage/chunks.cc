@@ -378,7 +378,9 @@ void Chunks::edit_chunk(Branch& chunk, Edit& change) {
     node.bytes = view(chunk, change.whole - change.place);
     chunk.cold = false;
   }
-  const auto begin = node.index.skip(type_, node.bytes, 0, {0, change.place});
+  const auto begin = change.place == chunk.sums.elements
+                         ? node.bytes.size()
+                         : node.index.skip(type_, node.bytes, 0, {0, change.place});
   change.removed = std::min(change.remove, chunk.sums.elements - change.place);
   const auto end =
       node.index.skip(type_, node.bytes, begin, {change.place, change.place + change.removed});

@@ -154,17 +154,16 @@ std::uint64_t Large::scan(std::uint64_t cursor, std::size_t count, const Visit& 
   std::uint64_t last = 0;
   for (std::size_t seen = 0; place < names.size();) {
     const auto part = names.part(place);
-    std::size_t offset = 0;
-    for (auto left = place - part.first; left > 0; --left) {
-      offset = read_element(type, part.bytes, offset).end;
-    }
+    auto offset = part.index->skip(type, part.bytes, 0, {0, place - part.first});
     for (; offset < part.bytes.size(); ++place, ++seen) {
       auto element = read_element(type, part.bytes, offset);
-      const auto here = position(element);
-      if (seen >= count && here != last) {
-        return here;
+      if (seen + 1 >= count) {  // a page does not end between equal positions
+        const auto here = position(element);
+        if (seen >= count && here != last) {
+          return here;
+        }
+        last = here;
       }
-      last = here;
       offset = element.end;
       if (has_scores(type_)) {
         element.score = score_in(element);

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/short_bytes.h"
 #include "base/work_containers.h"
 #include "kv/number.h"
 #include "kv/storage/large.h"
@@ -16,9 +17,35 @@ constexpr std::size_t kSmallBytes = 64;
 
 constexpr std::size_t kMaxElementHeadBytes = 18;  // a score and two lengths
 
+// A loop for each format, so that it does not test the type for every element.
+template <Type type>
+std::size_t skip_in_format(ByteView elements, std::size_t offset, std::size_t count) {
+  for (; count > 0 && offset < elements.size(); --count) {
+    offset = decode_element(type, elements, offset).end;
+  }
+  return offset;
+}
+
 }  // namespace
 
 void on_damaged_element() { CHECK(false, "a collection's bytes are damaged"); }
+
+ByteView read_long_piece(const char* at, const char* end) {
+  Reader reader(at < end ? ByteView(at, end) : ByteView());
+  const auto piece = reader.bytes();
+  if (!reader.ok()) {
+    on_damaged_element();
+  }
+  return piece;
+}
+
+std::size_t skip_elements(Type type, ByteView elements, std::size_t offset, std::size_t count) {
+  const auto end = has_scores(type)   ? skip_in_format<Type::kZset>(elements, offset, count)
+                   : has_values(type) ? skip_in_format<Type::kHash>(elements, offset, count)
+                                      : skip_in_format<Type::kList>(elements, offset, count);
+  work::charge_bytes(end - offset);
+  return end;
+}
 
 void put_element(Bytes& out, Type type, const Element& element) {
   const auto bytes = element.name.size() + element.value.size();
@@ -33,23 +60,21 @@ void put_element(Bytes& out, Type type, const Element& element) {
   }
 }
 
-Elements::Iterator& Elements::Iterator::operator++() {
+Elements::Iterator::Iterator(Type type, const Large* large, ByteView bytes, std::size_t next,
+                             std::size_t place)
+    : type_(type), large_(large), bytes_(bytes), next_(next) {
+  element_.end = place;
+  ++*this;
+}
+
+bool Elements::Iterator::enter_next_chunk() {
   work::charge(work::kElementNs);
-  const auto place = element_.end;
-  if (next_ == bytes_.size() && large_ != nullptr && place < large_->size()) {
-    bytes_ = large_->part(place).bytes;
-    next_ = 0;
+  if (large_ == nullptr || element_.end >= large_->size()) {
+    return false;
   }
-  done_ = next_ == bytes_.size();
-  if (!done_) {
-    element_ = read_element(type_, bytes_, next_);
-    next_ = element_.end;
-    if (large_ != nullptr) {
-      element_.begin = place;
-      element_.end = place + 1;
-    }
-  }
-  return *this;
+  bytes_ = large_->part(element_.end).bytes;
+  next_ = 0;
+  return !bytes_.empty();
 }
 
 Elements::Elements(const Large& large) : type_(large.type()), large_(&large) {}
@@ -61,7 +86,7 @@ Elements::Iterator Elements::from(std::size_t place) const {
   const auto part = large_ != nullptr ? large_->part(place) : Chunks::Part{bytes_, 0};
   const Span skipped{0, place - part.first};
   const auto next = large_ != nullptr ? part.index->skip(type_, part.bytes, 0, skipped)
-                                      : ChunkIndex().skip(type_, bytes_, kHeadBytes, skipped);
+                                      : skip_elements(type_, bytes_, kHeadBytes, place);
   return {type_, large_, part.bytes, next, place};
 }
 
@@ -77,13 +102,15 @@ std::uint8_t Elements::marks() const {
 }
 
 std::optional<Element> Elements::find(ByteView name) const {
-  if (large_ != nullptr && !is_sequence(type_)) {
+  if (large_ != nullptr) {
     return large_->find(name);
   }
-  for (const auto& element : *this) {
-    if (element.name == name) {
+  for (auto at = kHeadBytes; at < bytes_.size();) {
+    auto element = read_element(type_, bytes_, at);
+    if (same_bytes(element.name, name)) {
       return element;
     }
+    at = element.end;
   }
   return std::nullopt;
 }
@@ -174,12 +201,8 @@ void Packed::set_value(const Element& element, ByteView value) {
 
 void Packed::erase(Span places) {
   if (places.size() > 0) {
-    auto at = elements().from(places.first);
-    const auto begin = at->begin;
-    for (auto left = places.size() - 1; left > 0; --left) {
-      ++at;
-    }
-    erase(begin, at->end, places.size());
+    const auto begin = skip_elements(type_, bytes_, Elements::kHeadBytes, places.first);
+    erase(begin, skip_elements(type_, bytes_, begin, places.size()), places.size());
   }
 }
 

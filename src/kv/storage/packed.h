@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <iterator>
 #include <optional>
 
@@ -28,29 +29,52 @@ struct Element {
   std::size_t end = 0;
 };
 
-void on_damaged_element();  // stops the process
+[[noreturn]] void on_damaged_element();  // stops the process
 
-// The one that begins at the byte `at` of packed elements; borrows them.
-[[gnu::always_inline]] inline Element read_element(Type type, ByteView elements, std::size_t at) {
-  constexpr std::int64_t kDecodeNs = 15;
-  const auto skipped = std::min(at, elements.size());
-  Reader reader({elements.data() + skipped, elements.size() - skipped});
+inline constexpr std::int64_t kElementDecodeNs = 15;
+
+// A piece is a name or a value. These return the one whose length is at `at`.
+ByteView read_long_piece(const char* at, const char* end);
+[[gnu::always_inline]] inline ByteView read_piece(const char* at, const char* end) {
+  if (at < end) [[likely]] {
+    const std::ptrdiff_t size = static_cast<unsigned char>(*at);
+    if (size < 0x80 && size < end - at) [[likely]] {
+      return {at + 1, static_cast<std::size_t>(size)};
+    }
+  }
+  return read_long_piece(at, end);
+}
+
+// The one that begins at the byte `at` of packed elements; borrows them. Reports no work.
+[[gnu::always_inline]] inline Element decode_element(Type type, ByteView elements, std::size_t at) {
+  const char* const end = elements.data() + elements.size();
   Element element;
   element.begin = at;
   if (has_scores(type)) {
-    element.score = reader.fixed<double>();
+    if (at + sizeof element.score > elements.size()) [[unlikely]] {
+      on_damaged_element();
+    }
+    double score = 0;
+    std::memcpy(&score, elements.data() + at, sizeof score);
+    element.score = score;
+    at += sizeof score;
   }
-  element.name = reader.bytes();
+  auto last = element.name = read_piece(elements.data() + at, end);
   if (has_values(type)) {
-    element.value = reader.bytes();
+    last = element.value = read_piece(last.data() + last.size(), end);
   }
-  if (!reader.ok()) [[unlikely]] {
-    on_damaged_element();
-  }
-  element.end = elements.size() - reader.rest().size();
-  work::charge(kDecodeNs + static_cast<std::int64_t>((element.end - at) / 2));
+  element.end = static_cast<std::size_t>(last.data() + last.size() - elements.data());
   return element;
 }
+// The same, and reports its work.
+[[gnu::always_inline]] inline Element read_element(Type type, ByteView elements, std::size_t at) {
+  auto element = decode_element(type, elements, at);
+  work::charge(kElementDecodeNs + static_cast<std::int64_t>((element.end - at) / 2));
+  return element;
+}
+// The offset after `count` elements from `offset` on, or the end if there are fewer.
+std::size_t skip_elements(Type type, ByteView elements, std::size_t offset, std::size_t count);
+
 void put_element(Bytes& out, Type type, const Element& element);
 
 // Places of elements, first and behind the last.
@@ -74,17 +98,15 @@ class Elements {
     using value_type = Element;
     using difference_type = std::ptrdiff_t;
     // `next` is the byte where the next element begins, `place` its place in a large one.
-    Iterator(Type type, const Large* large, ByteView bytes, std::size_t next, std::size_t place)
-        : type_(type), large_(large), bytes_(bytes), next_(next) {
-      element_.end = place;
-      ++*this;
-    }
+    Iterator(Type type, const Large* large, ByteView bytes, std::size_t next, std::size_t place);
     const Element& operator*() const { return element_; }
     const Element* operator->() const { return &element_; }
-    Iterator& operator++();
+    [[gnu::always_inline]] inline Iterator& operator++();
     bool operator==(std::default_sentinel_t) const { return done_; }
 
    private:
+    bool enter_next_chunk();  // false: there is none
+
     Type type_;
     const Large* large_;
     ByteView bytes_;
@@ -106,13 +128,32 @@ class Elements {
   ByteView bytes() const { return bytes_; }  // not of a large one
   std::size_t size() const;
   std::uint8_t marks() const;
-  std::optional<Element> find(ByteView name) const;
+  std::optional<Element> find(ByteView name) const;  // not in a list
 
  private:
   Type type_;
   ByteView bytes_;
   const Large* large_ = nullptr;
 };
+
+inline Elements::Iterator& Elements::Iterator::operator++() {
+  constexpr std::int64_t kVisitNs = 60;
+  if (next_ == bytes_.size() && !enter_next_chunk()) {
+    done_ = true;
+    return *this;
+  }
+  const auto place = element_.end;
+  const auto begin = next_;
+  auto decoded = decode_element(type_, bytes_, begin);
+  next_ = decoded.end;
+  element_.name = decoded.name;
+  element_.value = decoded.value;
+  element_.score = decoded.score;
+  element_.begin = large_ != nullptr ? place : begin;
+  element_.end = large_ != nullptr ? place + 1 : next_;
+  work::charge(kVisitNs + kElementDecodeNs + static_cast<std::int64_t>((next_ - begin) / 2));
+  return *this;
+}
 
 // Changes one that is a buffer, or makes it.
 class Packed {
