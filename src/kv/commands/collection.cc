@@ -81,7 +81,7 @@ Collection::Collection(const CallStep& step, const Spot& spot, Type type)
   const auto* const row = spot.row;
   large_ = row != nullptr ? step.table.large(*row) : nullptr;
   if (row != nullptr && large_ == nullptr) {
-    packed_ = Packed(type, row->value());
+    packed_.assign(row->value());
   }
 }
 

@@ -1,9 +1,7 @@
 #include "kv/storage/large.h"
 
 #include <algorithm>
-#include <array>
 #include <bit>
-#include <cstring>
 
 #include "base/check.h"
 #include "base/mutant.h"
@@ -34,40 +32,6 @@ Bytes packed_score(double score) {
   put_fixed(bytes, score);
   return bytes;
 }
-
-// One packed element. A short one needs no allocation.
-class PackedElement {
- public:
-  PackedElement(Type type, const Element& element) {
-    if (element.name.size() > kMaxShortBytes || element.value.size() > kMaxShortBytes) {
-      put_element(long_, type, element);
-      return;
-    }
-    work::charge_element(element.name.size() + element.value.size());
-    if (has_scores(type)) {
-      std::memcpy(short_.data(), &element.score, sizeof element.score);
-      size_ = sizeof element.score;
-    }
-    append(element.name);
-    if (has_values(type)) {
-      append(element.value);
-    }
-  }
-
-  ByteView bytes() const { return long_.empty() ? ByteView(short_.data(), size_) : long_; }
-
- private:
-  static constexpr std::size_t kMaxShortBytes = 127;  // so that a length takes one byte
-
-  void append(ByteView piece) {
-    short_[size_++] = static_cast<char>(piece.size());
-    size_ += piece.copy(short_.data() + size_, piece.size());
-  }
-
-  std::array<char, sizeof(double) + 2 * (1 + kMaxShortBytes)> short_;
-  std::size_t size_ = 0;
-  Bytes long_;
-};
 
 // Fills an empty sequence piece by piece, so that there is never a second copy of all elements.
 class SequenceBuilder {

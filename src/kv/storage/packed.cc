@@ -16,6 +16,29 @@ constexpr std::size_t kSmallScored = 128;
 constexpr std::size_t kSmallBytes = 64;
 
 constexpr std::size_t kMaxElementHeadBytes = 18;  // a score and two lengths
+constexpr std::size_t kSpareBufferBytes = 120;
+
+bool is_short_element(const Element& element) {
+  return std::max(element.name.size(), element.value.size()) <= PackedElement::kMaxShortBytes;
+}
+
+std::size_t short_element_bytes(Type type, const Element& element) {
+  return (has_scores(type) ? sizeof element.score : 0) + 1 + element.name.size() +
+         (has_values(type) ? 1 + element.value.size() : 0);
+}
+
+void write_short_element(char* to, Type type, const Element& element) {
+  if (has_scores(type)) {
+    std::memcpy(to, &element.score, sizeof element.score);
+    to += sizeof element.score;
+  }
+  *to = static_cast<char>(element.name.size());
+  to = copy_short(element.name, to + 1);
+  if (has_values(type)) {
+    *to = static_cast<char>(element.value.size());
+    copy_short(element.value, to + 1);
+  }
+}
 
 // A loop for each format, so that it does not test the type for every element.
 template <Type type>
@@ -51,6 +74,9 @@ void put_element(Bytes& out, Type type, const Element& element) {
   const auto bytes = element.name.size() + element.value.size();
   work::charge_element(bytes);
   work::make_room(out, bytes + kMaxElementHeadBytes);
+  if (is_short_element(element)) {
+    return write_short_element(extend_by(out, short_element_bytes(type, element)), type, element);
+  }
   if (has_scores(type)) {
     put_fixed(out, element.score);
   }
@@ -58,6 +84,17 @@ void put_element(Bytes& out, Type type, const Element& element) {
   if (has_values(type)) {
     put_bytes(out, element.value);
   }
+}
+
+PackedElement::PackedElement(Type type, const Element& element) {
+  if (!is_short_element(element)) {
+    long_.reserve(element.name.size() + element.value.size() + kMaxElementHeadBytes);
+    put_element(long_, type, element);
+    return;
+  }
+  size_ = short_element_bytes(type, element);
+  work::charge_element(size_);
+  write_short_element(short_.data(), type, element);
 }
 
 Elements::Iterator::Iterator(Type type, const Large* large, ByteView bytes, std::size_t next,
@@ -115,8 +152,14 @@ std::optional<Element> Elements::find(ByteView name) const {
   return std::nullopt;
 }
 
+void Packed::assign(ByteView bytes) {
+  bytes_.reserve(bytes.size() + kSpareBufferBytes);
+  bytes_ = bytes;
+}
+
 void Packed::open() {
   if (bytes_.empty()) {
+    bytes_.reserve(kSpareBufferBytes);
     bytes_.resize(Elements::kHeadBytes);
   }
 }
@@ -169,9 +212,7 @@ void Packed::append_rest(const Elements& list) {
 
 void Packed::insert(std::size_t at, ByteView name) {
   open();
-  Bytes piece;
-  put_bytes(piece, name);
-  bytes_.insert(at, piece);
+  bytes_.insert(at, PackedElement(type_, {name, {}}).bytes());
   grown({name, {}});
 }
 
@@ -184,16 +225,13 @@ void Packed::insert_scored(double score, ByteView name) {
       break;
     }
   }
-  Bytes piece;
-  put_element(piece, type_, {name, {}, score});
-  bytes_.insert(at, piece);
+  bytes_.insert(at, PackedElement(type_, {name, {}, score}).bytes());
   grown({name, {}});
 }
 
 void Packed::set_value(const Element& element, ByteView value) {
-  Bytes piece;
-  put_element(piece, type_, {element.name, value});
-  bytes_.replace(element.begin, element.end - element.begin, piece);
+  const PackedElement packed(type_, {element.name, value});
+  bytes_.replace(element.begin, element.end - element.begin, packed.bytes());
   if (value.size() > kSmallBytes) {
     bytes_[Elements::kHeadBytes - 1] |= kBig;
   }

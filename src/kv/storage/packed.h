@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -76,6 +77,21 @@ ByteView read_long_piece(const char* at, const char* end);
 std::size_t skip_elements(Type type, ByteView elements, std::size_t offset, std::size_t count);
 
 void put_element(Bytes& out, Type type, const Element& element);
+
+// One packed element. A short one needs no allocation.
+class PackedElement {
+ public:
+  static constexpr std::size_t kMaxShortBytes = 127;  // so that a length takes one byte
+
+  PackedElement(Type type, const Element& element);
+
+  ByteView bytes() const { return long_.empty() ? ByteView(short_.data(), size_) : long_; }
+
+ private:
+  std::array<char, sizeof(double) + 2 * (1 + kMaxShortBytes)> short_;
+  std::size_t size_ = 0;
+  Bytes long_;
+};
 
 // Places of elements, first and behind the last.
 struct Span {
@@ -182,6 +198,8 @@ class Packed {
   const Bytes& bytes() const { return bytes_; }
   Type type() const { return type_; }
 
+  // Copies a collection, with room for a short element more.
+  void assign(ByteView bytes);
   void reserve(std::size_t bytes) { bytes_.reserve(bytes); }
   void append(ByteView name, ByteView value = {}) { append(Element{name, value}); }
   void append(const Element& element);     // of a sorted set: nothing there is behind it

@@ -56,8 +56,8 @@ std::optional<Bytes> put(Chunks& map, ByteView name, ByteView value) {
   if (location.cold || location.value == value) {
     return previous;
   }
-  Bytes element;
-  put_element(element, kSortedMapChunk, {name, value});
+  const PackedElement packed(kSortedMapChunk, {name, value});
+  const auto element = packed.bytes();
   previous ? map.replace(location.position, element) : map.insert(location.position, element);
   return previous;
 }

@@ -256,11 +256,7 @@ std::optional<StreamId> Stream::find_message(MessageKey message) const {
 }
 
 void StreamEditor::append(const StreamEntry& entry) {
-  constexpr std::size_t kMaxEntryOverhead = 24;
-  Bytes element;
-  element.reserve(entry.fields.size() + kMaxEntryOverhead);
-  put_element(element, kSortedMapChunk, {entry_name(entry.id), entry.fields});
-  entries_.push_back(element);
+  entries_.push_back(PackedElement(kSortedMapChunk, {entry_name(entry.id), entry.fields}).bytes());
   header_.last_id = header_.newest_id = entry.id;
   ++header_.entries_added;
 }
