@@ -1,6 +1,7 @@
 #include "kv/storage/chunks.h"
 
 #include <bit>
+#include <cstring>
 #include <utility>
 
 #include "base/big_endian.h"
@@ -59,6 +60,15 @@ std::uint64_t order_of(double score) {
 }
 
 std::uint64_t order_of(ByteView name) { return checksum(name); }
+
+std::uint64_t prefix_order_of(ByteView name) {
+  std::uint64_t order = 0;
+  if (name.size() >= sizeof order) {
+    std::memcpy(&order, name.data(), sizeof order);
+    return __builtin_bswap64(order);
+  }
+  return name.empty() ? 0 : big_endian<std::uint64_t>(name) << 8 * (sizeof order - name.size());
+}
 
 Chunks::Sums& Chunks::Sums::operator+=(const Sums& next) {
   first = elements == 0 ? next.first : first;

@@ -27,6 +27,8 @@ namespace kvorum::kv {
 // A number in the order that elements have in a sequence: of a score, or of a name's hash.
 std::uint64_t order_of(double score);
 std::uint64_t order_of(ByteView name);
+// The same in a sorted map: the first eight bytes of the name.
+std::uint64_t prefix_order_of(ByteView name);
 
 // What the chunks of a table share.
 struct ChunkRoom {
@@ -59,7 +61,7 @@ class Chunks {
     std::uint64_t power = 1;   // what the digest of what follows is multiplied with
     std::uint64_t hot = 0;     // bytes in memory
     std::uint64_t dirty = 0;   // bytes that the disk does not know
-    std::uint64_t first = 0;   // order_of() the first element
+    std::uint64_t first = 0;   // the order of the first element
     std::uint32_t chunks = 0;
     std::uint32_t cold = 0;  // chunks that are on the disk alone
 

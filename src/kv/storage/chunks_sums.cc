@@ -79,6 +79,9 @@ std::uint64_t Chunks::first_order(Type type, ByteView elements) {
     return 0;
   }
   const auto first = read_element(type, elements, 0);
+  if (has_stream_layout(type)) {
+    return prefix_order_of(first.name);
+  }
   return has_scores(type) ? order_of(first.score) : order_of(first.name);
 }
 

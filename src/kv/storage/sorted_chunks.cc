@@ -11,24 +11,42 @@ struct Location {
   bool cold = false;
 };
 
-Location locate(const Chunks& map, ByteView name) {
-  work::charge(kSearchNs);
-  if (map.size() == 0 || name < map.first_name()) {
-    return {};
-  }
-  const auto chunk =
-      map.last_from(std::nullopt, [name](const Element& first) { return first.name <= name; });
+// Skipping an element costs much less than comparing it, so it first goes in growing strides.
+Location locate_in(const Chunks::Part& chunk, ByteView name) {
+  constexpr std::size_t kMaxStride = 8;
   Location location{chunk.first};
-  for (std::size_t offset = 0; offset < chunk.bytes.size(); ++location.position) {
-    const auto element = read_element(kSortedMapChunk, chunk.bytes, offset);
+  std::size_t offset = 0;
+  for (std::size_t stride = 2;; stride = std::min(2 * stride, kMaxStride)) {
+    const auto ahead = skip_elements(kSortedMapChunk, chunk.bytes, offset, stride);
+    const auto other = ahead < chunk.bytes.size()
+                           ? decode_element(kSortedMapChunk, chunk.bytes, ahead).name
+                           : ByteView();
+    if (other.empty() || other > name) {
+      break;
+    }
+    offset = ahead;
+    location.position += stride;
+  }
+  for (; offset < chunk.bytes.size(); ++location.position) {
+    auto element = decode_element(kSortedMapChunk, chunk.bytes, offset);
     location.cold = element.name.empty();
-    if (location.cold || element.name >= name) {
-      location.value = element.name == name ? std::optional(element.value) : std::nullopt;
+    if (const auto order = element.name.compare(name); location.cold || order >= 0) {
+      location.value = order == 0 ? std::optional(element.value) : std::nullopt;
       break;
     }
     offset = element.end;
   }
   return location;
+}
+
+Location locate(const Chunks& map, ByteView name) {
+  work::charge(kSearchNs);
+  const auto order = prefix_order_of(name);
+  if (map.size() == 0 || (order <= map.sums().first && name < map.first_name())) {
+    return {};
+  }
+  return locate_in(
+      map.last_from(order, [name](const Element& first) { return first.name <= name; }), name);
 }
 
 }  // namespace

@@ -38,14 +38,12 @@ void each(const Chunks& map, Span positions, const Visit& visit) {
   for (auto position = positions.first; position < end;) {
     const auto part = map.part(position);
     work::charge_bytes(part.bytes.size());
-    position = part.first;
-    for (std::size_t offset = 0; offset < part.bytes.size() && position < end; ++position) {
-      const auto element = read_element(kSortedMapChunk, part.bytes, offset);
+    auto offset = skip_elements(kSortedMapChunk, part.bytes, 0, position - part.first);
+    for (; position < end && offset < part.bytes.size(); ++position) {
+      auto element = read_element(kSortedMapChunk, part.bytes, offset);
       offset = element.end;
-      if (position >= positions.first) {
-        work::charge(kVisitNs);
-        visit(element);
-      }
+      work::charge(kVisitNs);
+      visit(element);
     }
   }
 }
@@ -56,6 +54,7 @@ void each_reversed(const Chunks& map, Span positions, const Visit& visit) {
   while (positions.size() > 0) {
     const auto first = std::max<std::size_t>(map.part(positions.end - 1).first, positions.first);
     chunk.clear();
+    chunk.reserve(positions.end - first);
     each(map, {first, positions.end}, [&](const Element& element) { chunk.push_back(element); });
     std::for_each(chunk.rbegin(), chunk.rend(), visit);
     positions.end = first;
