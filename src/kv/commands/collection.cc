@@ -41,7 +41,7 @@ bool check_type(const CallStep& step, const Row* row, Type type) {
 }  // namespace
 
 std::optional<Elements> elements_of(const CallStep& step, ByteView key, Type type) {
-  const auto* const row = step.table.find(key);
+  const auto* const row = step.table.look(step.ref_of(key)).row;
   return !check_type(step, row, type) ? std::nullopt
          : row == nullptr             ? std::optional(Elements(type, {}))
                                       : std::optional(step.table.elements(*row));
@@ -67,7 +67,7 @@ bool replace(const CallStep& step, ByteView key, const Packed& value,
   const MemoryNeed need{.working = value.size() * kWorkElementBytes + value.bytes().size(),
                         .output = value.bytes().size()};
   return reserve_memory(step.table, need) &&
-         put_value(step, step.target->look(key), value, deadline);
+         put_value(step, step.target->look(step.ref_of(key)), value, deadline);
 }
 
 void erase(const CallStep& step, ByteView key) {

@@ -304,7 +304,8 @@ void set_field_ttls(const CallStep& step, TimeUnit unit) {
     return;
   }
   change_fields(step, *hash, options->fields, [&](FieldEditor& editor, ByteView field) {
-    const auto current = FieldTtls(hash->elements().large()).of(field);
+    const auto current =
+        options->condition.empty() ? std::nullopt : FieldTtls(hash->elements().large()).of(field);
     return condition_holds(options->condition, current, *deadline) ? editor.expire(field, *deadline)
                                                                    : kConditionFailed;
   });

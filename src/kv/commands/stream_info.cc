@@ -26,8 +26,9 @@ void reply_progress(ReplyWriter& reply, const Stream& stream, const ConsumerGrou
 }
 
 void reply_groups(ReplyWriter& reply, const Stream& stream) {
-  reply.array(stream.group_count());
-  for (const auto& group : stream.groups()) {
+  const auto groups = stream.groups();
+  reply.array(groups.size());
+  for (const auto& group : groups) {
     reply.map(6);
     field(reply, "name").bulk(group.name);
     reply_count(field(reply, "consumers"), stream.consumer_count(group));

@@ -80,10 +80,16 @@ void reply_pending_range(const CallStep& step, const Stream& stream, const Consu
     }
   }
   step.reply.array(found.size());
+  auto owner = PendingEntry::kReleased;  // it has no name
+  ByteView owner_name;
   for (const auto& pending : found) {
+    work::charge(work::kLookupNs);
+    if (std::exchange(owner, pending.consumer) != pending.consumer) {
+      owner_name = stream.owner(group, pending);
+    }
     step.reply.array(4);
     reply_id(step.reply, pending.id);
-    step.reply.bulk(stream.owner(group, pending));
+    step.reply.bulk(owner_name);
     const bool is_released = pending.consumer == PendingEntry::kReleased;
     step.reply.integer(is_released ? -1 : elapsed_ms(step, pending.delivered_ms));
     reply_count(step.reply, pending.deliveries);

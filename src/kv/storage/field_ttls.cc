@@ -23,10 +23,10 @@ WallMs deadline_in(ByteView bytes) {
 }
 
 Bytes by_deadline(ByteView deadline, ByteView field) {
-  return Bytes("d").append(deadline).append(field);
+  return std::move(Bytes("d").append(deadline).append(field));
 }
 
-Bytes by_field(ByteView field) { return Bytes("f").append(field); }
+Bytes by_field(ByteView field) { return std::move(Bytes("f").append(field)); }
 
 void remove_fields(Table& table, const Spot& spot, const std::vector<Bytes>& fields,
                    Version version) {
@@ -81,6 +81,9 @@ void FieldTtls::set(Large& hash, ByteView field, std::optional<WallMs> deadline)
   const auto bytes = deadline ? deadline_bytes(*deadline) : Bytes();
   const auto before = deadline ? sorted_chunks::put(map, by_field(field), bytes)
                                : sorted_chunks::erase(map, by_field(field));
+  if (before == bytes) {
+    return;
+  }
   if (before) {
     sorted_chunks::erase(map, by_deadline(*before, field));
   }

@@ -27,12 +27,21 @@ enum class StreamRecord : char {
 };
 
 // Each number is its length and its significant bytes, so that bytes sort as the numbers do.
-Bytes sortable_numbers(std::initializer_list<std::uint64_t> numbers, Bytes out = {}) {
+Bytes sortable_numbers(std::initializer_list<std::uint64_t> numbers, ByteView prefix = {}) {
+  const auto length_of = [](std::uint64_t number) {
+    return static_cast<std::size_t>(71 - std::countl_zero(number)) / 8;
+  };
+  auto size = prefix.size();
   for (const auto number : numbers) {
-    auto length = (71 - std::countl_zero(number)) / 8;
-    out.push_back(static_cast<char>(length));
+    size += 1 + length_of(number);
+  }
+  Bytes out(size, '\0');
+  char* to = std::copy(prefix.begin(), prefix.end(), out.data());
+  for (const auto number : numbers) {
+    auto length = length_of(number);
+    *to++ = static_cast<char>(length);
     while (length-- > 0) {
-      out.push_back(static_cast<char>(number >> 8 * length));
+      *to++ = static_cast<char>(number >> 8 * length);
     }
   }
   return out;
@@ -47,11 +56,14 @@ StreamId read_sortable_id(Reader& reader) { return {read_sortable(reader), read_
 Bytes entry_name(StreamId id) { return sortable_numbers({id.ms, id.seq}); }
 
 Bytes record_name(StreamRecord kind, std::initializer_list<std::uint64_t> numbers = {}) {
-  return sortable_numbers(numbers, Bytes(1, static_cast<char>(kind)));
+  const auto prefix = static_cast<char>(kind);
+  return sortable_numbers(numbers, {&prefix, 1});
 }
-Bytes group_record(ByteView name) { return record_name(StreamRecord::kGroup).append(name); }
+Bytes group_record(ByteView name) {
+  return std::move(record_name(StreamRecord::kGroup).append(name));
+}
 Bytes consumer_record(const ConsumerGroup& group, ByteView name) {
-  return record_name(StreamRecord::kConsumer, {group.number}).append(name);
+  return std::move(record_name(StreamRecord::kConsumer, {group.number}).append(name));
 }
 Bytes consumer_name_record(const ConsumerGroup& group, std::uint64_t consumer) {
   return record_name(StreamRecord::kConsumerName, {group.number, consumer});
