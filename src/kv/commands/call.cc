@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "base/short_bytes.h"
 #include "kv/commands/execute.h"
 #include "kv/glob.h"
 #include "kv/legacy/rules.h"
@@ -91,14 +92,17 @@ std::optional<std::size_t> mpop_count(const CallStep& step, std::size_t at) {
   return static_cast<std::size_t>(*count);
 }
 
-Names::Names(const CallStep& step, std::size_t first, std::size_t every) : step_(step) {
-  constexpr std::size_t kFew = 8;
+Names::Names(const CallStep& step, std::size_t first, std::size_t every)
+    : step_(step), first_(first), every_(every) {
+  if (step.count() <= first + kFewNames * every) {
+    return;
+  }
+  const auto count = (step.count() - first + every - 1) / every;
+  index_.reserve(initial_names(count));
   for (auto i = first; i < step.count(); i += every) {
-    places_.push_back(i);
+    index_.try_emplace(step.arg(i), i);
   }
-  for (std::size_t i = 0; places_.size() > kFew && i < places_.size(); ++i) {
-    index_.try_emplace(step.arg(places_[i]), places_[i]);
-  }
+  all_differ_ = index_.size() == count;
 }
 
 std::size_t Names::find(ByteView name) const {
@@ -106,14 +110,17 @@ std::size_t Names::find(ByteView name) const {
     const auto found = index_.find(name);
     return found == index_.end() ? 0 : found->second;
   }
-  const auto found = std::find_if(places_.begin(), places_.end(),
-                                  [&](std::size_t at) { return step_.arg(at) == name; });
-  return found == places_.end() ? 0 : *found;
+  for (auto i = first_; i < step_.count(); i += every_) {
+    if (same_bytes(step_.arg(i), name)) {
+      return i;
+    }
+  }
+  return 0;
 }
 
 std::vector<std::optional<Element>> find_all(const CallStep& step, const Elements& elements) {
   std::vector<std::optional<Element>> found(step.count());
-  if (elements.large() != nullptr) {
+  if (elements.large() != nullptr || step.count() <= 1 + kFewNames) {
     for (std::size_t i = 1; i < step.count(); ++i) {
       found[i] = elements.find(step.arg(i));
     }
@@ -126,7 +133,7 @@ std::vector<std::optional<Element>> find_all(const CallStep& step, const Element
     }
   }
   for (std::size_t i = 1; i < step.count(); ++i) {
-    found[i] = found[names.find(step.arg(i))];
+    found[i] = found[names.first_like(i)];
   }
   return found;
 }
@@ -158,7 +165,9 @@ Span span_of(std::int64_t start, std::int64_t stop, std::size_t size) {
 }
 
 Packed sorted(const Elements& like, std::vector<Scored> members) {
-  work::sort(members);
+  if (!std::is_sorted(members.begin(), members.end(), work::charging(std::less<>()))) {
+    work::sort(members);
+  }
   auto set = Packed::emptied(like);
   for (const auto& [score, member] : members) {
     set.append(Element{member, {}, score});
@@ -287,6 +296,7 @@ void scan_elements(const CallStep& step, Type type) {
     return;
   }
   std::vector<Element> found;
+  found.reserve(initial_names(std::min(options->count, elements->size())));
   const auto look = [&](const Element& element) {
     if (!options->glob || options->glob->matches(element.name)) {
       found.push_back(element);

@@ -7,6 +7,7 @@
 
 #include "base/prng.h"
 #include "base/work_containers.h"
+#include "kv/commands/name_map.h"
 #include "kv/memory_limit.h"
 #include "kv/scripts.h"
 #include "kv/storage/packed.h"
@@ -76,7 +77,9 @@ class Collection {
   void add_first(ByteView element);                    // to a list
   void insert(std::size_t at, ByteView element);       // into a list: at an element's begin or end
   void replace(const Element& old, ByteView element);  // in a list
-  void set_field(ByteView field, ByteView value);      // of a hash; its TTL stays
+  // Of a hash; its TTL stays.
+  void set_field(ByteView field, ByteView value) { set_field(field, find(field), value); }
+  void set_field(ByteView field, const std::optional<Element>& old, ByteView value);
   // Of a field that exists; nothing: it has no TTL afterwards.
   void set_deadline(ByteView field, std::optional<WallMs> deadline);
   void make_large();  // of one that has elements
@@ -116,6 +119,9 @@ std::optional<std::size_t> count_keys(const CallStep& step, std::size_t at);
 // LMPOP, ZMPOP: [COUNT count] from the argument `at` on. Nothing: that was answered.
 std::optional<std::size_t> mpop_count(const CallStep& step, std::size_t at);
 
+// Up to this many names are searched for one by one, without a table.
+inline constexpr std::size_t kFewNames = 4;
+
 // Arguments by name, so that one walk over a collection serves them all.
 class Names {
  public:
@@ -123,11 +129,15 @@ class Names {
   Names(const CallStep& step, std::size_t first, std::size_t every = 1);
   // The argument of that name, the first of equal ones; 0: none.
   std::size_t find(ByteView name) const;
+  // The same for the name of an argument.
+  std::size_t first_like(std::size_t at) const { return all_differ_ ? at : find(step_.arg(at)); }
 
  private:
   const CallStep& step_;
-  std::vector<std::size_t> places_;
-  work::Map<ByteView, std::size_t> index_;  // of many
+  std::size_t first_;
+  std::size_t every_;
+  NameMap index_;            // of many
+  bool all_differ_ = false;  // known only of many
 };
 
 // The elements that the arguments from 1 on name, each at its argument's place.

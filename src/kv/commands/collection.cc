@@ -130,8 +130,7 @@ void Collection::replace(const Element& old, ByteView element) {
   packed_.insert(at, element);
 }
 
-void Collection::set_field(ByteView field, ByteView value) {
-  const auto old = find(field);
+void Collection::set_field(ByteView field, const std::optional<Element>& old, ByteView value) {
   if (!old) {
     return add({field, value});
   }
@@ -197,7 +196,8 @@ void remove_named(const CallStep& step, Type type) {
     return;
   }
   const auto before = collection->size();
-  if (auto* const packed = collection->packed()) {
+  if (auto* const packed = collection->packed();
+      packed != nullptr && step.count() > 1 + kFewNames) {
     const Names names(step, 1);
     auto after = Packed::emptied(packed->elements());
     for (const auto& element : packed->elements()) {
@@ -248,6 +248,9 @@ std::vector<std::size_t> draw_places(std::size_t size, std::size_t count, Prng& 
 
 std::vector<Element> draw_large(const Elements& elements, std::int64_t count, Prng prng) {
   const auto size = elements.size();
+  if (count == 1 && size > 0) {
+    return {*elements.from(prng.below(size))};
+  }
   std::vector<Element> drawn;
   for (; count < 0; ++count) {
     work::push_back(drawn, *elements.from(prng.below(size)));
@@ -283,12 +286,11 @@ std::vector<Element> draw(const Elements& elements, std::int64_t count, Prng prn
   }
   auto wanted = std::min(static_cast<std::uint64_t>(count), std::uint64_t{elements.size()});
   auto left = std::uint64_t{elements.size()};
-  for (const auto& element : elements) {
-    if (wanted > 0 && prng.chance(wanted, left)) {
-      work::push_back(drawn, element);
+  for (auto element = elements.begin(); wanted > 0; ++element, --left) {
+    if (prng.chance(wanted, left)) {
+      work::push_back(drawn, *element);
       --wanted;
     }
-    --left;
   }
   return drawn;
 }

@@ -11,11 +11,13 @@ namespace {
 Packed with_fields(const CallStep& step, const Elements& before) {
   const Names names(step, 1, 2);
   std::vector<std::size_t> last(step.count());  // the argument whose value a field gets
+  auto bytes = Elements::kHeadBytes + before.bytes().size();
   for (std::size_t i = 1; i < step.count(); i += 2) {
-    last[names.find(step.arg(i))] = i + 1;
+    last[names.first_like(i)] = i + 1;
+    bytes += step.arg(i).size() + step.arg(i + 1).size() + 2;
   }
   auto after = Packed::emptied(before);
-  after.reserve(before.bytes().size());
+  after.reserve(bytes);
   for (const auto& element : before) {
     if (const auto at = names.find(element.name)) {
       after.append(element.name, step.arg(last[at]));
@@ -111,7 +113,7 @@ void hincrby(const CallStep& step) {
   if (__builtin_add_overflow(*number, *delta, &sum)) {
     return refuse(step, ErrorCode::kOverflow);
   }
-  hash->set_field(step.arg(1), std::to_string(sum));
+  hash->set_field(step.arg(1), old, std::to_string(sum));
   if (keep(step, *hash)) {
     step.reply.integer(sum);
   }
@@ -139,7 +141,7 @@ void hincrbyfloat(const CallStep& step) {
     return refuse(step, ErrorCode::kNanOrInfinity);
   }
   const auto text = format_float(sum);
-  hash->set_field(step.arg(1), text);
+  hash->set_field(step.arg(1), old, text);
   if (keep(step, *hash)) {
     step.reply.bulk(text);
   }

@@ -144,11 +144,12 @@ void sadd(const CallStep& step) {
   }
   const auto before = set->size();
   std::vector<std::size_t> missing;
-  if (const auto* const packed = set->packed()) {
+  const auto* const packed = step.count() > 1 + kFewNames ? set->packed() : nullptr;
+  if (packed != nullptr) {
     const auto found = find_all(step, packed->elements());
     const Names names(step, 1);
     for (std::size_t i = 1; i < step.count(); ++i) {
-      if (!found[i] && names.find(step.arg(i)) == i) {
+      if (!found[i] && names.first_like(i) == i) {
         missing.push_back(i);
       }
     }
@@ -157,7 +158,7 @@ void sadd(const CallStep& step) {
   for (const auto at : missing) {
     set->add({step.arg(at), {}});
   }
-  for (std::size_t i = 1; set->packed() == nullptr && i < step.count(); ++i) {
+  for (std::size_t i = 1; packed == nullptr && i < step.count(); ++i) {
     if (!set->find(step.arg(i))) {
       set->add({step.arg(i), {}});
     }

@@ -86,10 +86,14 @@ void add(const CallStep& step, const ScoreOptions& options) {
   auto* const packed = scores.size() > 1 ? set->packed() : nullptr;
   const auto before = packed != nullptr ? Packed(*packed) : Packed(Type::kZset);
   std::vector<Scored> all;
-  work::Map<ByteView, std::size_t> places;  // in `all`
-  for (const auto& element : before.elements()) {
-    places[element.name] = all.size();
-    all.emplace_back(element.score, element.name);
+  NameMap places;  // in `all`
+  if (packed != nullptr) {
+    all.reserve(initial_names(before.size() + scores.size()));
+    places.reserve(all.capacity());
+    for (const auto& element : before.elements()) {
+      places[element.name] = all.size();
+      all.emplace_back(element.score, element.name);
+    }
   }
   Added last;
   std::int64_t fresh = 0, changed = 0;
