@@ -161,8 +161,9 @@ void draw_elements(const CallStep& step, Type type, ByteView word);
 // HSCAN, SSCAN, ZSCAN: all at once if they lie in one buffer.
 void scan_elements(const CallStep& step, Type type);
 
-// A sorted set of these members, in any order, with the marks of another one.
 using Scored = std::pair<double, ByteView>;
+void sort_scored(std::vector<Scored>& members);
+// A sorted set of these members, in any order, with the marks of another one.
 Packed sorted(const Elements& like, std::vector<Scored> members);
 
 namespace calls {

@@ -16,23 +16,23 @@ enum class Combine : std::uint8_t { kInter, kUnion, kDiff };
 // smaller one, and else looked into, so the time is linear in the sizes of the sets.
 std::vector<ByteView> difference(const std::vector<Elements>& sets) {
   const auto& first = sets.front();
-  work::Set<ByteView> removed;
-  std::vector<const Elements*> larger;
+  NameMap removed;
+  std::vector<MemberFinder> larger;
   for (const auto& other : std::span(sets).subspan(1)) {
     if (other.size() >= first.size()) {
-      larger.push_back(&other);
+      larger.emplace_back(other);
       continue;
     }
     for (const auto& element : other) {
       if (first.large() == nullptr || first.find(element.name)) {
-        removed.insert(element.name);
+        removed.try_emplace(element.name);
       }
     }
   }
   std::vector<ByteView> members;
   for (const auto& element : first) {
-    const auto has = [&](const Elements* other) { return other->find(element.name).has_value(); };
-    if (!removed.contains(element.name) && std::ranges::none_of(larger, has)) {
+    const auto has = [&](MemberFinder& other) { return other.contains(element.name); };
+    if ((removed.empty() || !removed.contains(element.name)) && std::ranges::none_of(larger, has)) {
       work::push_back(members, element.name);
     }
   }
@@ -44,13 +44,18 @@ std::vector<ByteView> intersection(const CallStep& step, const std::vector<Eleme
                                    std::size_t limit) {
   const auto chosen =
       std::ranges::min_element(sets, {}, [](const auto& set) { return set.size(); });
+  std::vector<MemberFinder> others;
+  for (const auto& set : sets) {
+    if (&set != &*chosen) {
+      others.emplace_back(set);
+    }
+  }
   std::vector<ByteView> members;
+  members.reserve(initial_names(limit > 0 ? limit : chosen->size()));
   ReadAhead read_ahead(step);
   for (const auto& element : *chosen) {
-    const bool fits = std::all_of(sets.begin(), sets.end(), [&](const Elements& other) {
-      return &other == &*chosen || other.find(element.name).has_value();
-    });
-    if (fits) {
+    const auto has = [&](MemberFinder& other) { return other.contains(element.name); };
+    if (std::ranges::all_of(others, has)) {
       work::push_back(members, element.name);
     }
     if (limit > 0 && read_ahead.should_stop(members.size() == limit)) {
@@ -60,34 +65,18 @@ std::vector<ByteView> intersection(const CallStep& step, const std::vector<Eleme
   return members;
 }
 
-// The members of the keys' sets put together, in the order of the sets. Nothing: a value is no set;
-// that was answered. It may stop after `limit` members, unless that is 0.
-std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how, std::size_t first,
-                                              std::size_t count, std::size_t limit = 0) {
-  std::vector<Elements> sets;
-  for (std::size_t i = first; i < first + count; ++i) {
-    const auto set = elements_of(step, step.arg(i), Type::kSet);
-    if (!set) {
-      return std::nullopt;
-    }
-    sets.push_back(*set);
-  }
+// Walks all sets. Nothing: it needs too much memory, and that was answered.
+std::optional<std::vector<ByteView>> combined_by_counting(const CallStep& step, Combine how,
+                                                          const std::vector<Elements>& sets) {
   std::vector<ByteView> members;
-  if (how == Combine::kInter &&
-      std::any_of(sets.begin(), sets.end(), [](const Elements& set) { return set.size() == 0; })) {
-    return members;
-  }
-  const bool walks_all = how == Combine::kUnion ||
-                         std::none_of(sets.begin(), sets.end(),
-                                      [](const Elements& set) { return set.large() != nullptr; });
-  if (!walks_all) {
-    return how == Combine::kDiff ? difference(sets) : intersection(step, sets, limit);
-  }
-  work::Map<ByteView, std::size_t> seen;  // in how many sets
-  for (std::size_t i = 0; i < sets.size(); ++i) {
-    for (const auto& element : sets[i]) {
-      const bool counts = how == Combine::kUnion || i == 0 || seen.contains(element.name);
-      if (counts && ++seen[element.name] == 1) {
+  members.reserve(initial_names(sets.front().size()));
+  NameMap seen;  // in how many sets
+  seen.reserve(members.capacity());
+  for (const auto& set : sets) {
+    const bool adds = how == Combine::kUnion || &set == &sets.front();
+    for (const auto& element : set) {
+      const auto known = adds ? seen.try_emplace(element.name).first : seen.find(element.name);
+      if (known != seen.end() && ++known->second == 1) {
         work::push_back(members, element.name);
         if (!reserve_memory(step.table, {.working = members.size() * kWorkElementBytes})) {
           return std::nullopt;
@@ -100,6 +89,32 @@ std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how,
     std::erase_if(members, [&](ByteView member) { return seen[member] != wanted; });
   }
   return members;
+}
+
+// The members of the keys' sets put together, in the order of the sets. Nothing: a value is no set;
+// that was answered. It may stop after `limit` members, unless that is 0.
+std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how, std::size_t first,
+                                              std::size_t count, std::size_t limit = 0) {
+  std::vector<Elements> sets;
+  sets.reserve(count);
+  for (std::size_t i = first; i < first + count; ++i) {
+    const auto set = elements_of(step, step.arg(i), Type::kSet);
+    if (!set) {
+      return std::nullopt;
+    }
+    sets.push_back(*set);
+  }
+  if (how == Combine::kInter &&
+      std::any_of(sets.begin(), sets.end(), [](const Elements& set) { return set.size() == 0; })) {
+    return std::vector<ByteView>();
+  }
+  const bool walks_all = how == Combine::kUnion ||
+                         std::none_of(sets.begin(), sets.end(),
+                                      [](const Elements& set) { return set.large() != nullptr; });
+  if (!walks_all) {
+    return how == Combine::kDiff ? difference(sets) : intersection(step, sets, limit);
+  }
+  return combined_by_counting(step, how, sets);
 }
 
 bool reserve_members(const CallStep& step, const std::vector<ByteView>& members) {

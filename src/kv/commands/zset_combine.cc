@@ -90,6 +90,9 @@ bool read_options(const CallStep& step, std::size_t at, Plan& plan) {
 
 // The order affects the rounding of sums, and Redis starts with the smallest input.
 void order_by_size(Plan& plan) {
+  if (std::ranges::is_sorted(plan.inputs, {}, &Elements::size)) {
+    return;
+  }
   std::vector<std::size_t> order(plan.inputs.size());
   std::iota(order.begin(), order.end(), 0);
   work::stable_sort(order, [&](std::size_t a, std::size_t b) {
@@ -117,6 +120,7 @@ bool read_plan(const CallStep& step, std::size_t at, Plan& plan) {
     refuse(step, ErrorCode::kSyntax);
     return false;
   }
+  plan.inputs.reserve(static_cast<std::size_t>(*count));
   for (auto i = at + 1; i <= at + static_cast<std::size_t>(*count); ++i) {
     const auto* row = step.table.find(step.arg(i));
     const auto type = row != nullptr ? row->type() : Type::kZset;
@@ -215,18 +219,25 @@ std::optional<std::vector<Scored>> combine(const CallStep& step, const Plan& pla
     return combine_by_lookup(step, plan, *source);
   }
   std::vector<Scored> members;
-  std::vector<std::size_t> seen;            // of each: in so many sets
-  work::Map<ByteView, std::size_t> places;  // in both
+  std::vector<std::size_t> seen;  // of each: in so many sets
+  NameMap places;                 // in both
+  members.reserve(initial_names(plan.inputs.front().size()));
+  seen.reserve(members.capacity());
+  places.reserve(members.capacity());
   for (std::size_t i = 0; i < plan.inputs.size(); ++i) {
+    const bool adds = plan.how == How::kUnion || i == 0;
     for (const auto& element : plan.inputs[i]) {
+      const auto known =
+          adds ? places.try_emplace(element.name, members.size()).first : places.find(element.name);
+      if (known == places.end()) {
+        continue;
+      }
       const auto score = weighted(plan, i, element);
-      const auto known = places.find(element.name);
-      if (known != places.end()) {
+      if (known->second < members.size()) {
         auto& old = members[known->second].first;
         old = plan.how == How::kDiff ? old : together(old, score, plan.aggregate);
         ++seen[known->second];
-      } else if (plan.how == How::kUnion || i == 0) {
-        places[element.name] = members.size();
+      } else {
         work::push_back(members, {score, element.name});
         work::push_back(seen, 1);
         if (!reserve_memory(step.table, {.working = members.size() * kWorkElementBytes})) {
@@ -236,16 +247,39 @@ std::optional<std::vector<Scored>> combine(const CallStep& step, const Plan& pla
     }
   }
   const auto wanted = plan.how == How::kInter ? plan.inputs.size() : 1;
-  std::vector<Scored> result;
+  std::size_t kept = 0;
   for (std::size_t i = 0; i < members.size(); ++i) {
+    work::charge_bytes(sizeof(Scored));
     if (plan.how == How::kUnion || seen[i] == wanted) {
-      work::push_back(result, members[i]);
+      members[kept++] = members[i];
     }
   }
-  return result;
+  members.resize(kept);
+  return members;
 }
 
-std::optional<Packed> combine_sorted(const CallStep& step, const Plan& plan) {
+// The size of the intersection. Nothing: it needs too much memory, and that was answered.
+std::optional<std::size_t> count_common(const CallStep& step, const Plan& plan) {
+  if (lookup_source(plan) != nullptr || !std::ranges::all_of(plan.inputs, &Elements::large)) {
+    const auto members = combine(step, plan);
+    return members ? std::optional(members->size()) : std::nullopt;
+  }
+  // What combine() would reserve: the verdict is part of the log format.
+  const auto& first = plan.inputs.front();
+  if (!reserve_memory(step.table, {.working = first.size() * kWorkElementBytes})) {
+    return std::nullopt;
+  }
+  std::vector<MemberFinder> others(plan.inputs.begin() + 1, plan.inputs.end());
+  std::size_t count = 0;
+  first.large()->scan(0, SIZE_MAX, [&](const Element& member) {
+    const auto has = [&](MemberFinder& other) { return other.contains(member.name); };
+    count += std::ranges::all_of(others, has) ? 1U : 0U;
+  });
+  return count;
+}
+
+// Also reserves memory for the result.
+std::optional<std::vector<Scored>> combine_reserved(const CallStep& step, const Plan& plan) {
   auto members = combine(step, plan);
   if (!members) {
     return std::nullopt;
@@ -257,34 +291,37 @@ std::optional<Packed> combine_sorted(const CallStep& step, const Plan& plan) {
   if (!reserve_memory(step.table, {.working = bytes, .output = bytes})) {
     return std::nullopt;
   }
-  return sorted(Elements(Type::kZset, {}), std::move(*members));
+  return members;
 }
 
 void reply_combined(const CallStep& step, Plan plan) {
-  const auto set = read_plan(step, 0, plan) ? combine_sorted(step, plan) : std::nullopt;
-  if (!set) {
+  auto members = read_plan(step, 0, plan) ? combine_reserved(step, plan) : std::nullopt;
+  if (!members) {
     return;
   }
-  plan.with_scores ? step.reply.pairs(set->size()) : step.reply.array(set->size());
-  for (const auto& element : set->elements()) {
+  sort_scored(*members);
+  plan.with_scores ? step.reply.pairs(members->size()) : step.reply.array(members->size());
+  for (const auto& [score, member] : *members) {
+    work::charge_element(member.size());
     if (plan.with_scores) {
       step.reply.pair();
     }
-    step.reply.bulk(element.name);
+    step.reply.bulk(member);
     if (plan.with_scores) {
-      step.reply.real(format_score(step, element.score));
+      step.reply.real(format_score(step, score));
     }
   }
 }
 
 void store_combined(const CallStep& step, Plan plan) {
   plan.stores = true;
-  const auto set = read_plan(step, 1, plan) ? combine_sorted(step, plan) : std::nullopt;
-  if (!set) {
+  auto members = read_plan(step, 1, plan) ? combine_reserved(step, plan) : std::nullopt;
+  if (!members) {
     return;
   }
-  if (replace(step, step.arg(0), *set)) {
-    step.reply.integer(static_cast<std::int64_t>(set->size()));
+  const auto set = sorted(Elements(Type::kZset, {}), std::move(*members));
+  if (replace(step, step.arg(0), set)) {
+    step.reply.integer(static_cast<std::int64_t>(set.size()));
   }
 }
 
@@ -305,8 +342,8 @@ void zdiffstore(const CallStep& step) {
 
 void zintercard(const CallStep& step) {
   Plan plan{.how = How::kInter, .name = "zintercard", .counts = true};
-  if (const auto members = read_plan(step, 0, plan) ? combine(step, plan) : std::nullopt) {
-    const auto size = static_cast<std::int64_t>(members->size());
+  if (const auto count = read_plan(step, 0, plan) ? count_common(step, plan) : std::nullopt) {
+    const auto size = static_cast<std::int64_t>(*count);
     step.reply.integer(plan.limit > 0 ? std::min(size, plan.limit) : size);
   }
 }

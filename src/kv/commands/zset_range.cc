@@ -266,6 +266,7 @@ void zrangestore(const CallStep& step) {
     return;
   }
   std::vector<Scored> members;
+  members.reserve(found->size());
   for (const auto& element : *found) {
     work::push_back(members, {element.score, element.name});
   }

@@ -87,6 +87,9 @@ class Chunks {
     ByteView bytes;
     std::uint64_t first = 0;            // the place of its first element
     const ChunkIndex* index = nullptr;  // null if there is no chunk
+    // Only from last_from(): elements with an order strictly between these can be nowhere else.
+    std::uint64_t above = 0;
+    std::uint64_t below = 0;
   };
 
   // Numbers of its rows are even, or odd, as `last` is: that of the last one given out.
@@ -240,6 +243,7 @@ Chunks::Part Chunks::last_from(std::optional<std::uint64_t> order, const Before&
     return {};
   }
   std::uint64_t place = 0;
+  std::uint64_t below = UINT64_MAX;
   const Branch* at = &top_;
   for (auto height = height_; height > 0; --height) {
     const auto& branches = at->node->branches;
@@ -269,14 +273,18 @@ Chunks::Part Chunks::last_from(std::optional<std::uint64_t> order, const Before&
         place -= branch->sums.elements;
       }
     }
+    below = child + 1 != end ? child[1].sums.first : below;
     at = child;
   }
-  return {view(*at, place), place, &at->node->index};
+  return {view(*at, place), place, &at->node->index, at->sums.first, below};
 }
 
 template <class Before>
 Chunks::Reached Chunks::lower(std::optional<std::uint64_t> order, const Before& is_before) const {
-  auto [bytes, place, index] = last_from(order, is_before);
+  const auto chunk = last_from(order, is_before);
+  const auto bytes = chunk.bytes;
+  const auto* const index = chunk.index;
+  auto place = chunk.first;
   std::size_t offset = 0;
   if (index != nullptr && !index->empty()) {
     bring_near(bytes.data(), std::min(bytes.size(), room_->most));  // the probes' misses overlap

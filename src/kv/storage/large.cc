@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "base/short_bytes.h"
 #include "base/work_containers.h"
 #include "kv/storage/field_ttls.h"
 
@@ -152,11 +153,14 @@ std::size_t Large::memory_bytes() const {
 
 namespace {
 
+Chunks::Part chunk_with_name(const Chunks& names, ByteView name, std::uint64_t hash) {
+  return names.last_from(hash, [name](const Element& first) { return first.name <= name; });
+}
+
 // In a trial it finds nothing in a cold chunk.
 std::optional<Element> find_in(const Chunks& names, Type type, ByteView name) {
   const auto hash = order_of(name);
-  const auto chunk =
-      names.last_from(hash, [name](const Element& first) { return first.name <= name; });
+  const auto chunk = chunk_with_name(names, name, hash);
   auto found =
       chunk.index != nullptr ? chunk.index->find(type, chunk.bytes, name, hash) : std::nullopt;
   if (found) {
@@ -190,6 +194,32 @@ std::optional<Element> Large::find(ByteView name) const {
     found->value = {};
   }
   return found;
+}
+
+bool MemberFinder::contains(ByteView name) {
+  const auto* const large = set_.large();
+  if (large == nullptr || large->size() == 0) {
+    return set_.find(name).has_value();
+  }
+  const bool scored = has_scores(set_.type());
+  const auto type = scored ? kScoreIndexChunk : set_.type();
+  if (!rest_.empty()) {
+    if (auto next = read_element(type, rest_, 0); same_bytes(next.name, name)) {
+      rest_.remove_prefix(next.end);
+      return true;
+    }
+  }
+  work::charge(work::kElementNs);
+  const auto hash = order_of(name);
+  if (hash <= chunk_.above || hash >= chunk_.below) {
+    chunk_ = chunk_with_name(scored ? large->names_ : large->order_, name, hash);
+  }
+  const auto found = chunk_.index->find(type, chunk_.bytes, name, hash);
+  if (found) {
+    const auto last = has_values(type) ? found->value : found->name;
+    rest_ = {last.data() + last.size(), chunk_.bytes.data() + chunk_.bytes.size()};
+  }
+  return found.has_value();
 }
 
 void Large::add(const Element& element) {

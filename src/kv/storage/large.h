@@ -96,6 +96,7 @@ class Large {
 
  private:
   friend class FieldTtls;
+  friend class MemberFinder;
   friend class Scrubber;
   friend class SparseString;
   friend class Stream;
@@ -114,6 +115,20 @@ class Large {
   Chunks order_;
   Chunks names_;  // of a sorted set: member and score, as a hash has them; else a sorted map
   StreamHeader stream_;
+};
+
+// Looks for many names in a set or sorted set that does not change meanwhile. Any order works.
+// In the order of Large::scan(), it is a merge: the search continues after the previous match.
+class MemberFinder {
+ public:
+  explicit MemberFinder(const Elements& set) : set_(set) {}
+
+  bool contains(ByteView name);
+
+ private:
+  Elements set_;
+  Chunks::Part chunk_;
+  ByteView rest_;  // of a chunk, after the previous match
 };
 
 inline std::optional<std::uint64_t> Large::id_of(ByteView handle) {
