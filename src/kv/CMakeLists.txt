@@ -37,6 +37,6 @@ kvorum_library(kv
         commands/cost_test.cc commands/dump_test.cc
         storage/checkpoint_encoder_test.cc storage/cold_test.cc storage/deletions_test.cc
         storage/divide_test.cc storage/durable_test.cc
-        storage/undo_test.cc
+        storage/search_test.cc storage/undo_test.cc
         storage/chunk_index_test.cc storage/large_test.cc storage/scrub_test.cc
         types/type_test.cc)

@@ -42,6 +42,19 @@ TEST_F(Collections, TooManyRepeatsAreOutOfRangeFromVersion7) {
   EXPECT_THAT(log_.run(spec), StartsWith("-ERR value is out of range"));
 }
 
+TEST_F(Collections, RepeatedNamesCountOnceAmongFewAndManyArguments) {
+  const auto run = [this](const std::string& line) { return log_.run(spec_from(line)); };
+  EXPECT_EQ(run("hset h a 1 b 2 a 3"), ":2");
+  EXPECT_EQ(run("hset h c 4 b 5 d 6 c 7 b 8"), ":2");
+  EXPECT_EQ(run("hmget h a b c d b"), R"(["3", "8", "7", "6", "8"])");
+  EXPECT_EQ(run("hdel h a a x"), ":1");
+  EXPECT_EQ(run("sadd s a b a"), ":2");
+  EXPECT_EQ(run("sadd s c a d c e"), ":3");
+  EXPECT_EQ(run("srem s a x a y b"), ":2");
+  EXPECT_EQ(run("srem s c d e e"), ":3");
+  EXPECT_EQ(run("exists s"), ":0");
+}
+
 TEST_F(Collections, CopyChecksItsDatabaseNumberFromVersion7) {
   auto spec = spec_from("copy a b DB text");
   spec.flags |= kVersion6;

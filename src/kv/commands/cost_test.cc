@@ -180,6 +180,20 @@ TEST_F(CostTest, PartialAccessToAStringTouchesOnlyItsPages) {
   EXPECT_LE(trials_, 6U);
 }
 
+TEST_F(CostTest, IntersectionsOfColdSetsEqualThoseOfPackedOnes) {
+  fill(Call::sadd, "all", " m{}");
+  fill(Call::sadd, "tens", " m{}0");
+  fill(Call::zadd, "scored", " {0} m{0}");
+  for (const auto& spec :
+       {call(Call::sintercard, "2 all tens"), call(Call::zintercard, "3 scored tens all"),
+        call(Call::zintercard, "2 tens scored"), call(Call::sinterstore, "out tens all")}) {
+    evict_all();
+    EXPECT_EQ(run(spec), ":199");
+  }
+  evict_all();
+  EXPECT_EQ(run(call(Call::sdiffstore, "out all tens")), ":1801");
+}
+
 TEST_F(CostTest, RepeatedRenamesAndTtlChangesDoNotRewriteALongString) {
   const Spec expire{Op::kExpire, {"a"}, kRelativeTtl, 5000};
   run({Op::kMSet, {"a", Bytes(100 * kPage, 'a'), "b", Bytes(100 * kPage, 'b')}});
