@@ -19,6 +19,7 @@ kvorum_library(app
           status/health_query.cc status/health_screen.cc status/legacy_facts.cc status/status.cc
           members/member_wait.cc members/recovery_report.cc server/joiner.cc
           server/peer_list.cc server/peer_start.cc server/peer_plan.cc server/waiting_server.cc
+          server/load_reporter.cc
           help/command.cc help/completion.cc help/help.cc help/help_pages.cc help/help_text.cc
           cli/known_nodes.cc cli/policy_hints.cc cli/shell_maps.cc
           help/usage_errors.cc cli/shell_recorder.cc progress_line.cc run/run_json.cc

@@ -99,6 +99,10 @@ Result<void> Server::Impl::open() {
                  descriptors_.files(), options_.max_clients);
   }
   figures_.limit = std::min(options_.max_clients, ClientPort::kMaxClients);
+  return {};
+}
+
+Result<void> Server::Impl::listen() {
   for (const auto& port : clients_) {
     if (auto opened = port->open(); !opened) {
       return opened;
@@ -419,6 +423,14 @@ Server::Server(ServerOptions options)
 Server::~Server() = default;
 
 Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
+  return create(std::move(options)).and_then([](std::unique_ptr<Server> server) {
+    return server->listen().map([&server] { return std::move(server); });
+  });
+}
+
+Result<void> Server::listen() { return impl_->listen(); }
+
+Result<std::unique_ptr<Server>> Server::create(ServerOptions options) {
   std::unique_ptr<Server> server(new Server(std::move(options)));
   if (auto opened = server->impl_->open(); !opened) {
     return tl::unexpected(opened.error());

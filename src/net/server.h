@@ -92,6 +92,9 @@ class Server final : public node::Connections {
   // Binds all ports and raises the limit on open files. kConfig, "port 7001 is in use", when one
   // is taken.
   static Result<std::unique_ptr<Server>> open(ServerOptions options);
+  // The same in two steps, of which only the second binds ports.
+  static Result<std::unique_ptr<Server>> create(ServerOptions options);
+  Result<void> listen();
   ~Server() override;
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;

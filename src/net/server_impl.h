@@ -23,6 +23,7 @@ class Server::Impl {
   Impl(ServerOptions options, node::ClientMemory& memory);
 
   Result<void> open();
+  Result<void> listen();
   int run(node::Node& node, node::Disk& disk);
   void stop() {
     asio::post(loop_.io(), [this] { begin_shutdown(); });

@@ -1,5 +1,7 @@
 #include "store/read_ahead.h"
 
+#include <rocksdb/iostats_context.h>
+
 #include <condition_variable>
 #include <deque>
 #include <mutex>
@@ -12,8 +14,8 @@ namespace {
 
 class ReadAheadCursor final : public RowCursor {
  public:
-  explicit ReadAheadCursor(std::unique_ptr<RowCursor> source)
-      : source_(std::move(source)), record_(source_->partition_record()) {
+  ReadAheadCursor(std::unique_ptr<RowCursor> source, LoadProgress& progress)
+      : source_(std::move(source)), progress_(progress), record_(source_->partition_record()) {
     next_batch();
   }
   ~ReadAheadCursor() override { stop(); }
@@ -51,6 +53,8 @@ class ReadAheadCursor final : public RowCursor {
 
   // Only the last batch can be empty.
   Records read_batch() {
+    const auto& thread_io = *rocksdb::get_iostats_context();
+    const auto read_before = thread_io.bytes_read;
     Records batch;
     for (; batch.bytes.size() < kReadAheadBatchBytes && source_->valid(); source_->next()) {
       batch.offsets.push_back(batch.bytes.append(source_->key()).size());
@@ -58,6 +62,8 @@ class ReadAheadCursor final : public RowCursor {
     }
     batch.is_last = !source_->valid();
     batch.status = source_->status();
+    progress_.read_bytes += thread_io.bytes_read - read_before;
+    progress_.records += batch.offsets.size() / 2;
     return batch;
   }
 
@@ -107,6 +113,7 @@ class ReadAheadCursor final : public RowCursor {
   }
 
   std::unique_ptr<RowCursor> source_;  // belongs to the thread while that runs
+  LoadProgress& progress_;
   std::optional<Bytes> record_;
   Records current_;
   std::size_t at_ = 0;  // index of the current key's offset
@@ -122,8 +129,8 @@ class ReadAheadCursor final : public RowCursor {
 
 }  // namespace
 
-std::unique_ptr<RowCursor> read_ahead(std::unique_ptr<RowCursor> source) {
-  return std::make_unique<ReadAheadCursor>(std::move(source));
+std::unique_ptr<RowCursor> read_ahead(std::unique_ptr<RowCursor> source, LoadProgress& progress) {
+  return std::make_unique<ReadAheadCursor>(std::move(source), progress);
 }
 
 }  // namespace kvorum::store

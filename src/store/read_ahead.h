@@ -14,6 +14,6 @@ inline constexpr std::size_t kReadAheadBatchBytes = std::size_t{256} << 10;
 inline constexpr std::size_t kReadAheadBatches = 4;
 
 // Yields what `source` yields. An error of the source appears after the records before it.
-std::unique_ptr<RowCursor> read_ahead(std::unique_ptr<RowCursor> source);
+std::unique_ptr<RowCursor> read_ahead(std::unique_ptr<RowCursor> source, LoadProgress& progress);
 
 }  // namespace kvorum::store

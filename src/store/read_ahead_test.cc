@@ -19,6 +19,7 @@ Bytes value_of(std::size_t number) {
 struct Usage {
   std::size_t records = 0;
   bool on_other_thread = false;
+  LoadProgress progress;
 };
 
 // The keys are the numbers below `count`. A damaged source fails after the last one.
@@ -70,12 +71,14 @@ TEST(ReadAhead, YieldsAllRecordsAndThenTheStatus) {
   for (const auto count : {std::size_t{0}, std::size_t{1}, 2 * kBatchRecords, kManyRecords}) {
     for (const bool damaged : {false, true}) {
       Usage usage;
-      const auto cursor = read_ahead(std::make_unique<Source>(count, damaged, usage));
+      const auto cursor =
+          read_ahead(std::make_unique<Source>(count, damaged, usage), usage.progress);
       EXPECT_EQ(cursor->partition_record(), "record");
       expect_records(*cursor, 0, count);
       EXPECT_FALSE(cursor->valid());
       EXPECT_EQ(cursor->status().has_value(), !damaged) << count;
       EXPECT_EQ(usage.on_other_thread, count == kManyRecords);
+      EXPECT_EQ(usage.progress.records.load(), count);
     }
   }
 }
@@ -83,14 +86,16 @@ TEST(ReadAhead, YieldsAllRecordsAndThenTheStatus) {
 TEST(ReadAhead, StaysCloseAndStopsWhenDestroyed) {
   constexpr std::size_t kTaken = 2 * kReadAheadBatches * kBatchRecords;
   Usage usage;
-  expect_records(*read_ahead(std::make_unique<Source>(SIZE_MAX, false, usage)), 0, kTaken);
+  expect_records(*read_ahead(std::make_unique<Source>(SIZE_MAX, false, usage), usage.progress), 0,
+                 kTaken);
   EXPECT_TRUE(usage.on_other_thread);
   EXPECT_LE(usage.records, kTaken + (kReadAheadBatches + 1) * kBatchRecords);
 }
 
 TEST(ReadAhead, SeekDiscardsWhatWasReadAhead) {
   Usage usage;
-  const auto cursor = read_ahead(std::make_unique<Source>(kManyRecords, false, usage));
+  const auto cursor =
+      read_ahead(std::make_unique<Source>(kManyRecords, false, usage), usage.progress);
   expect_records(*cursor, 0, kManyRecords / 2);
   cursor->seek("7");
   expect_records(*cursor, 7, kManyRecords);

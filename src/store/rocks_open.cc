@@ -192,7 +192,7 @@ Result<void> RocksStore::inspect() {
   }
   Result<void> done;
   if (!fresh_) {
-    verifier_.emplace(database_options(options_, env_, nullptr), options_.path);
+    verifier_.emplace(database_options(options_, env_, nullptr), options_.path, *options_.progress);
     for (const auto step :
          {&RocksStore::check_manifest, &RocksStore::check_families,
           &RocksStore::check_logs_of_writes, &RocksStore::read_database, &RocksStore::cut_tails}) {

@@ -138,7 +138,7 @@ class RocksStore final : public Store {
   Result<std::optional<Bytes>> partition_record(PartitionId partition) const override;
   std::unique_ptr<RowCursor> rows(PartitionId partition, Generation generation) const override;
   std::unique_ptr<RowCursor> all_rows(PartitionId partition, Generation generation) const override {
-    return read_ahead(rows(partition, generation));
+    return read_ahead(rows(partition, generation), *options_.progress);
   }
   Result<std::vector<std::optional<Bytes>>> find_rows(
       PartitionId partition, Generation generation, const std::vector<Bytes>& keys) const override;

@@ -7,14 +7,17 @@
 
 namespace kvorum::store {
 
-TableVerifier::TableVerifier(rocksdb::Options options, std::string folder)
-    : options_(std::move(options)), folder_(std::move(folder)) {
+TableVerifier::TableVerifier(rocksdb::Options options, std::string folder, LoadProgress& progress)
+    : options_(std::move(options)), folder_(std::move(folder)), progress_(progress) {
+  progress_.table_bytes = progress_.verified_bytes = 0;
   std::vector<std::string> names;
   options_.env->GetChildren(folder_, &names).PermitUncheckedError();
   std::sort(names.begin(), names.end());
   for (const auto& name : names) {
     if (name.ends_with(".sst")) {
       files_.push_back({name});
+      options_.env->GetFileSize(folder_ + "/" + name, &files_.back().bytes).PermitUncheckedError();
+      progress_.table_bytes += files_.back().bytes;
     }
   }
   if (!files_.empty()) {
@@ -33,6 +36,7 @@ void TableVerifier::verify_remaining() {
   for (auto at = next_++; at < files_.size(); at = next_++) {
     const auto path = folder_ + "/" + files_[at].name;
     files_[at].intact = rocksdb::VerifySstFileChecksum(options_, rocksdb::EnvOptions(), path).ok();
+    progress_.verified_bytes += files_[at].bytes;
   }
 }
 

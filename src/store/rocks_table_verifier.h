@@ -10,11 +10,13 @@
 #include <thread>
 #include <vector>
 
+#include "store/store.h"
+
 namespace kvorum::store {
 
 class TableVerifier {
  public:
-  TableVerifier(rocksdb::Options options, std::string folder);
+  TableVerifier(rocksdb::Options options, std::string folder, LoadProgress& progress);
   ~TableVerifier();
 
   // Helps with the remaining files, and returns whether all tables of `db` were found intact. Other
@@ -24,6 +26,7 @@ class TableVerifier {
  private:
   struct File {
     std::string name;
+    std::uint64_t bytes = 0;
     bool intact = false;
   };
 
@@ -31,6 +34,7 @@ class TableVerifier {
 
   const rocksdb::Options options_;
   const std::string folder_;
+  LoadProgress& progress_;
   std::vector<File> files_;  // sorted by name
   std::atomic<std::size_t> next_ = 0;
   std::thread thread_;

@@ -180,6 +180,14 @@ class Store {
       PartitionId partition, Generation generation, const std::vector<Bytes>& keys) const = 0;
 };
 
+// How far a start has come. Any thread may read it.
+struct LoadProgress {
+  std::atomic<std::uint64_t> table_bytes = 0;
+  std::atomic<std::uint64_t> verified_bytes = 0;  // of those, while the store opens
+  std::atomic<std::uint64_t> read_bytes = 0;      // of those, by all_rows()
+  std::atomic<std::uint64_t> records = 0;         // by all_rows()
+};
+
 struct RocksOptions {
   std::string path;
   bool create = false;  // false: a missing database is an error
@@ -197,6 +205,7 @@ struct RocksOptions {
   std::size_t lookup_cache_bytes = std::size_t{32} << 20;
   // Told at open about a torn tail that was cut off.
   std::function<void(const std::string&)> notice;
+  std::shared_ptr<LoadProgress> progress = std::make_shared<LoadProgress>();
   // Tests: a rocksdb::Env* that outlives the store; null: the operating system's.
   void* environment = nullptr;
 };

@@ -1,13 +1,16 @@
 """`kvorum cluster start`: quorum flags at an ordered level, its banner, and files with secrets."""
 
+import http.client
+import json
 import os
 import re
 import shlex
 import shutil
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
-from harness import free_base_port, run
+from harness import Connection, free_base_port, run, wait_for
 
 
 class ClusterStart(unittest.TestCase):
@@ -39,6 +42,37 @@ class ClusterStart(unittest.TestCase):
         run("cli", *flags, "SET", "fruit", "plum")
         run("cluster", "kill", 1, "--hard", "--data", self.data)
         self.assertIn("plum", run("cli", *flags, "GET", "fruit").stdout)
+
+    def get(self, path):
+        connection = http.client.HTTPConnection("127.0.0.1", self.base + 2000, timeout=15)
+        self.addCleanup(connection.close)
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, json.load(response)
+
+    def test_a_node_that_loads_says_so(self):
+        self.start("--nodes", 1)
+        run("cli", "-p", self.base, "SET", "fruit", "plum")
+        run("cluster", "kill", 1, "--data", self.data)
+        # A pipe in place of the first file that the node reads stands for a slow disk.
+        path = os.path.join(self.data, "node1", "FORMAT")
+        os.rename(path, path + ".kept")
+        os.mkfifo(path)
+        report = "loading data: opening the data directory"
+        with ThreadPoolExecutor() as pool, open(path, "r+b", buffering=0) as pipe:
+            restart = pool.submit(run, "cluster", "restart", 1, "--data", self.data)
+            wait_for(lambda: report in run("cluster", "status", "--data", self.data).stdout, report)
+            self.assertEqual(self.get("/healthz")[0], 200)
+            self.assertEqual(self.get("/readyz"),
+                             (503, {"reads": "loading", "writes": "loading", "reason": report}))
+            self.assertRaises(ConnectionRefusedError, Connection, self.base)
+            self.assertFalse(restart.done())
+            os.rename(path + ".kept", path)
+            with open(path, "rb") as kept:
+                pipe.write(kept.read())
+        restart.result()
+        wait_for(lambda: self.get("/readyz")[0] == 200, "the node's own HTTP port")
+        self.assertIn("plum", run("cli", "-p", self.base, "GET", "fruit").stdout)
 
     def test_a_configuration_with_a_password_is_private(self):
         os.mkdir(self.data)

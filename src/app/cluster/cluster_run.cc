@@ -7,8 +7,11 @@
 #include <chrono>
 #include <csignal>
 #include <cstring>
+#include <memory>
 #include <utility>
 
+#include "app/progress_line.h"
+#include "app/server/load_reporter.h"
 #include "app/verbs.h"
 #include "client/client.h"
 #include "client/error_reply.h"
@@ -72,7 +75,34 @@ bool is_login_failure(const Error& error) {
   return error.code == ErrorCode::kNoAuth || error.code == ErrorCode::kLoginRefused;
 }
 
+// Shows the reports of a node that loads its data.
+class LoadWatch {
+ public:
+  // Returns whether the report is a new one.
+  bool update(NodeId node, const std::string& report) {
+    if (report == std::exchange(last_, report) || report.empty()) {
+      return false;
+    }
+    const auto text = fmt::format("node {} is {}", node.value(), report);
+    if (line_) {
+      line_->set_text(text);
+    } else {
+      line_ = std::make_unique<ProgressLine>(text);
+    }
+    return true;
+  }
+
+ private:
+  std::string last_;
+  std::unique_ptr<ProgressLine> line_;
+};
+
 }  // namespace
+
+std::string loading_report(const ClusterDir& dir, NodeId node) {
+  const auto line = dir.last_log_line(node);
+  return line.substr(std::min(line.find(kLoadingPrefix), line.size()));
+}
 
 client::Endpoint endpoint_of(const NodeConfig& node) { return {node.host, node.resp_port}; }
 
@@ -117,6 +147,7 @@ Result<void> await(const ClusterDir& dir, const Member& member, Readiness readin
                    Clock::time_point deadline) {
   const auto id = member.config.id;
   auto rejected_since = Clock::time_point::max();
+  LoadWatch loading;
   while (!member.process.wait(Duration(0))) {
     const auto ready = is_ready(member.config, readiness);
     if (ready.value_or(false)) {
@@ -135,6 +166,9 @@ Result<void> await(const ClusterDir& dir, const Member& member, Readiness readin
     }
     if (held_signal(Duration(0)) != 0) {
       return fail(ErrorCode::kGeneric, "interrupted");
+    }
+    if (!ready && loading.update(id, loading_report(dir, id))) {
+      deadline = std::max(deadline, Clock::now() + kStartPatience);
     }
     if (Clock::now() >= deadline) {
       return fail(ErrorCode::kTimeout, "node {} is not ready yet; see {}", id.value(),
@@ -170,12 +204,12 @@ Result<std::vector<Member>> start_all(const ClusterDir& dir, const ClusterConfig
     }
     members.push_back({node, std::move(*process)});
   }
+  for (std::size_t i = 0; serving && i < members.size(); ++i) {
+    serving = await(dir, members[i], Readiness::kAnswers, Clock::now() + kStartPatience);
+  }
   // Nobody leads before an election, and one may fail.
   const auto elections = 4 * std::chrono::milliseconds(config.election_timeout_ms);
-  const auto deadline = std::chrono::steady_clock::now() + kStartPatience + elections;
-  for (std::size_t i = 0; serving && i < members.size(); ++i) {
-    serving = await(dir, members[i], Readiness::kAnswers, deadline);
-  }
+  const auto deadline = Clock::now() + kStartPatience + elections;
   for (std::size_t i = 0; serving && i < members.size(); ++i) {
     serving = await(dir, members[i], Readiness::kServes, deadline);
   }

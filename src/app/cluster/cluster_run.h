@@ -33,11 +33,15 @@ std::vector<Member> running(const ClusterDir& dir, const ClusterConfig& config);
 // for each of the latter.
 void stop_all(const std::vector<Member>& members);
 
+// How far the node has loaded its data, according to its log. Empty if it is not loading.
+std::string loading_report(const ClusterDir& dir, NodeId node);
+
 enum class Readiness : std::uint8_t { kAnswers, kServes };
 
 // Waits until the node answers (a PING), or serves (its links are up, and it answers a read by a
 // majority; a node without a vote need not). The error says why it does not: the process ended, a
-// signal to us (SIGINT, SIGTERM, SIGHUP must be blocked), too long.
+// signal to us (SIGINT, SIGTERM, SIGHUP must be blocked), too long. A node that loads its data has
+// time for as long as it makes progress, which a terminal shows.
 Result<void> await(const ClusterDir& dir, const Member& member, Readiness readiness,
                    std::chrono::steady_clock::time_point deadline);
 

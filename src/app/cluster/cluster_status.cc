@@ -21,6 +21,14 @@ struct ProcessRow {
   const char* state() const { return reply ? "up" : is_silent() ? "silent" : "down"; }
 };
 
+Result<status::NodeStatus> ask_process(const ClusterDir& dir, const NodeConfig& node) {
+  auto reply = ask_status(node);
+  if (const auto report = reply ? "" : loading_report(dir, node.id); !report.empty()) {
+    reply.error().detail = report;
+  }
+  return reply;
+}
+
 void print_process_row(const ProcessRow& row) {
   const auto cell = [&](auto member) {
     return row.reply ? fmt::to_string(row.reply->node.*member) : "-";
@@ -72,7 +80,7 @@ int cluster_status(const std::string& data, bool json) {
   for (const auto& node : config->nodes) {
     const auto process = dir.find(node.id);
     const ProcessRow row{node, zones[node.id], process ? process->pid() : 0,
-                         process ? ask_status(node) : fail(ErrorCode::kGeneric, "down")};
+                         process ? ask_process(dir, node) : fail(ErrorCode::kGeneric, "down")};
     if (row.reply) {
       answering.push_back(endpoint_of(node));
     }

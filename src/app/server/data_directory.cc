@@ -109,7 +109,13 @@ Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& pat
         std::min<std::size_t>(options.lookup_cache_bytes, config.key_memory_limit / 4);
   }
   options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
+  options.progress = load_progress();
   return store::open_rocks(options);
+}
+
+const std::shared_ptr<store::LoadProgress>& load_progress() {
+  static const auto progress = std::make_shared<store::LoadProgress>();
+  return progress;
 }
 
 Result<DirectoryState> inspect_directory(const std::string& path) {

@@ -27,6 +27,9 @@ void unless_in_use(const std::string& path, const std::function<void()>& change)
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config);
 
+// Of the directory that this process has opened last.
+const std::shared_ptr<store::LoadProgress>& load_progress();
+
 struct DirectoryState {
   std::optional<node::Identity> identity;  // nothing: it is no node's
   MemberList members;

@@ -362,7 +362,7 @@ Result<void> PeerStarter::find_self() {
   const auto bind = bind_for(self_.host);
   const auto bind_http = options_.bind_http.empty() ? bind : options_.bind_http;
   server_ = nullptr;
-  return WaitingServer::open({{bind, self_.resp_port},
+  return WaitingServer::open({net::Address{bind, self_.resp_port},
                               {{bind_http, self_.http_port}, {bind_http, options_.probe_port}},
                               tls_options(config_),
                               config_.password,

@@ -30,6 +30,7 @@
 #include "app/server/data_directory.h"
 #include "app/server/fronts.h"
 #include "app/server/joiner.h"
+#include "app/server/load_reporter.h"
 #include "app/server/memory_share.h"
 #include "app/server/memory_trimmer.h"
 #include "app/server/peer_list.h"
@@ -215,10 +216,23 @@ void warn_of_strangers(const store::Store& store, const ClusterConfig& config) {
   }
 }
 
+// Null if there is nothing to load.
+std::unique_ptr<LoadReporter> report_loading(const ServerFlags& flags, const ClusterConfig& config,
+                                             const NodeConfig& self) {
+  if (config.store == "mem" || !is_data_directory(flags.data)) {
+    return nullptr;
+  }
+  WaitingServer::Options ports;
+  ports.http = {{flags.bind_http, self.http_port}, {flags.bind_http, flags.probe_port}};
+  ports.tls = tls_options(config);
+  return std::make_unique<LoadReporter>(*load_progress(), std::move(ports));
+}
+
 // Serves until a signal; the error is what kept it from serving. `shared` is what nodes that join
 // get of the configuration.
 Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeConfig& self,
                   const ClusterConfig& shared, Joiner* joiner) {
+  auto reporter = report_loading(flags, config, self);
   auto store = joiner != nullptr       ? joiner->open(config, self, flags.bind_peers)
                : flags.peer_start      ? flags.peer_start->open(flags.data, config)
                : config.store == "mem" ? store::open_mem()
@@ -234,7 +248,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   const auto raised = std::make_shared<RaisedSizes>();
   const auto announced = std::make_shared<AnnouncedAddresses>();
   auto server =
-      net::Server::open(server_options(flags, config, self, *identity, raised, announced));
+      net::Server::create(server_options(flags, config, self, *identity, raised, announced));
   if (!server) {
     return tl::unexpected(std::move(server.error()));
   }
@@ -268,6 +282,10 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   auto node = node::Node::open(options, **store, **server, net::Loop::now());
   if (!node) {
     return tl::unexpected(std::move(node.error()));
+  }
+  reporter.reset();
+  if (auto listening = (*server)->listen(); !listening) {
+    return tl::unexpected(std::move(listening.error()));
   }
   spdlog::info(
       "node {} of cluster {:016x}: listening on {}, clients on port {}, peers on port {}, start "

@@ -29,7 +29,7 @@ constexpr Duration kWrongPasswordDelay = 500ms;
 // Begins every error message. Older builds and the Helm chart recognize a waiting node by it.
 constexpr ByteView kEmptyNodeMarker = "this node has no data yet: ";
 
-front::HttpResponse answer_probe(ByteView target, const std::string& reason) {
+front::HttpResponse answer_probe(ByteView target, const std::string& reason, bool is_empty) {
   const auto path = target.substr(0, target.find('?'));
   if (path == "/healthz") {
     return front::json_response(
@@ -40,7 +40,8 @@ front::HttpResponse answer_probe(ByteView target, const std::string& reason) {
         503, fmt::format("{{\"reads\":\"loading\",\"writes\":\"loading\",\"reason\":{}}}\n",
                          front::json_text(reason)));
   }
-  return front::error_response({ErrorCode::kLoading, Bytes(kEmptyNodeMarker) + reason});
+  return front::error_response(
+      {ErrorCode::kLoading, Bytes(is_empty ? kEmptyNodeMarker : "") + reason});
 }
 
 }  // namespace
@@ -127,7 +128,7 @@ class WaitingServer::Connection : public std::enable_shared_from_this<Connection
     DateField date;
     front::append_response(
         status == Status::kRequest
-            ? answer_probe(request.target, state_.reason)
+            ? answer_probe(request.target, state_.reason, state_.options.clients.has_value())
             : front::error_response(http_.refusal().status, "ERR", http_.refusal().why),
         {.head = request.method == front::Method::kHead, .close = true, .date = date.now()}, out);
     finish(out);
@@ -237,7 +238,7 @@ Result<std::unique_ptr<WaitingServer>> WaitingServer::open(Options options, std:
       });
     });
   };
-  auto opened = listen(state.options.clients, false);
+  auto opened = state.options.clients ? listen(*state.options.clients, false) : Result<void>();
   for (const auto& address : state.options.http) {
     opened = opened && address.port != 0 ? listen(address, true) : opened;
   }

@@ -1,8 +1,10 @@
 // Answers on the ports of a node that has no data yet, from a thread of its own: peers learn that
-// it is empty, probes that it is alive and not ready, and clients why it does not serve.
+// it is empty, probes that it is alive and not ready, and clients why it does not serve. A
+// node that loads its data uses it without the client port.
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,7 +22,7 @@ inline constexpr const char* kDescribeEmptyNodeByPosition = "EMPTY";
 class WaitingServer {
  public:
   struct Options {
-    net::Address clients;
+    std::optional<net::Address> clients;  // only of an empty node
     std::vector<net::Address> http;
     net::TlsOptions tls;
     std::string password;  // hashed; empty: none
