@@ -133,7 +133,7 @@ rocksdb::Status sync_file_system_of(const std::string& path) {
 Result<void> RocksStore::open() {
   for (const auto step : {&RocksStore::check_mark, &RocksStore::check_presence,
                           &RocksStore::inspect, &RocksStore::open_database, &RocksStore::rotate}) {
-    if (auto done = (this->*step)(); !done) {
+    if (auto done = (this->*step)(); !done || is_peeking()) {
       return done;
     }
   }
@@ -192,11 +192,14 @@ Result<void> RocksStore::inspect() {
   }
   Result<void> done;
   if (!fresh_) {
-    verifier_.emplace(database_options(options_, env_, nullptr), options_.path, *options_.progress);
+    if (!options_.peeks) {
+      verifier_.emplace(database_options(options_, env_, nullptr), options_.path,
+                        *options_.progress);
+    }
     for (const auto step :
          {&RocksStore::check_manifest, &RocksStore::check_families,
           &RocksStore::check_logs_of_writes, &RocksStore::read_database, &RocksStore::cut_tails}) {
-      if (done = (this->*step)(); !done) {
+      if (done = (this->*step)(); !done || is_peeking()) {
         break;
       }
     }
@@ -246,7 +249,9 @@ Result<void> RocksStore::read_database() {
       done = (this->*step)();
     }
   }
-  close();
+  if (!is_peeking()) {
+    close();
+  }
   return done;
 }
 
@@ -310,6 +315,9 @@ Result<void> RocksStore::check_format() {
 
 // If the verifier has not found every table intact, RocksDB checks them again and names the damage.
 Result<void> RocksStore::check_tables() {
+  if (!verifier_) {
+    return {};
+  }
   const auto status = verifier_->finish(*db_) ? rocksdb::Status::OK() : db_->VerifyChecksum();
   return status.ok() ? Result<void>() : failed(status, "checking " + options_.path);
 }

@@ -182,6 +182,7 @@ class RocksStore final : public Store {
 
   Result<void> open_with(bool read_only);
   void close();
+  bool is_peeking() const { return options_.peeks && !fresh_ && db_ != nullptr; }
   tl::unexpected<Error> cut_short() const;
 
   int merged_files_usually() const;

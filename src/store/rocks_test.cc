@@ -673,5 +673,36 @@ TEST_F(FailingDisk, TakingOverAnOlderFormatMayBeCutShort) {
   EXPECT_GT(cuts, 8);
 }
 
+TEST_F(RocksTest, PeekingReadsRecordsAndStartsNoLog) {
+  ASSERT_TRUE(write(*open(true), {PutRecord{"name", "value"}}, true));
+  const auto log = newest_log(path_);
+  auto options = options_for(path_, true);
+  options.peeks = true;
+  EXPECT_EQ(open_rocks(options).value()->record("name").value(), "value");
+  EXPECT_EQ(newest_log(path_), log);
+  const auto owner = open();
+  EXPECT_EQ(error_of_open(options).code, ErrorCode::kLocked);
+}
+
+TEST_F(RocksTest, CountsTheProgressOfAStart) {
+  {
+    const auto store = open(true);
+    ASSERT_TRUE(write(*store, {PrepareIngest{kOne}}, true));
+    Checkpoint checkpoint;
+    checkpoint.batch.operations = {
+        ChangeRows{kOne, kFirst, RowChanges().put("a", Bytes(100'000, 'v')).put("b", "v")},
+        PutPartition{kOne, "record"}};
+    ASSERT_TRUE(store->ingest(checkpoint).value());
+  }
+  const auto options = options_for(path_, false);
+  const auto& progress = *options.progress;
+  const auto store = open_rocks(options).value();
+  EXPECT_GT(progress.table_bytes.load(), 0U);
+  EXPECT_EQ(progress.verified_bytes.load(), progress.table_bytes.load());
+  EXPECT_TRUE(store->all_rows(kOne, kFirst)->valid());
+  EXPECT_EQ(progress.records.load(), 2U);
+  EXPECT_GT(progress.read_bytes.load(), 0U);
+}
+
 }  // namespace
 }  // namespace kvorum::store::testing

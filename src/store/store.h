@@ -191,6 +191,9 @@ struct LoadProgress {
 struct RocksOptions {
   std::string path;
   bool create = false;  // false: a missing database is an error
+  // The caller only reads named records. An existing database stays unchanged, and its tables are
+  // not verified.
+  bool peeks = false;
   // Free space that merges and checkpoints leave to logs and flushes.
   std::uint64_t reserve_bytes = std::uint64_t{16} << 20;
   // Free space below which space() is low in any case. It also is where the next merge does not

@@ -56,6 +56,26 @@ Result<void> move_files_aside(const std::filesystem::path& root, const std::stri
                : Result<void>();
 }
 
+store::RocksOptions store_options(const std::string& path, const ClusterConfig& config) {
+  store::RocksOptions options;
+  options.path = path;
+  options.create = true;
+  // Clients are refused at the reserve; what the node writes by itself may use all of it.
+  options.low_bytes = config.reserve_bytes;
+  options.reserve_bytes = std::min<std::uint64_t>(config.reserve_bytes / 4, kOwnReserveBytes);
+  options.held_bytes = options.reserve_bytes;
+  const auto plan = node::plan_memory(config.memory_budget_bytes.value_or(0));
+  options.rotate_bytes = plan.memtable_bytes;
+  options.memtables = plan.memtables;
+  if (config.key_memory_limit != 0) {  // it follows the node's share, whatever the budget
+    options.lookup_cache_bytes =
+        std::min<std::size_t>(options.lookup_cache_bytes, config.key_memory_limit / 4);
+  }
+  options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
+  options.progress = load_progress();
+  return options;
+}
+
 }  // namespace
 
 bool is_data_directory(const std::string& path) {
@@ -68,7 +88,7 @@ void adopt_stored_cluster_id(const std::string& path, ClusterConfig& config) {
   if (!config.cluster_is_automatic || config.store == "mem" || !is_data_directory(path)) {
     return;
   }
-  const auto identity = open_data_directory(path, config).and_then([](const auto& store) {
+  const auto identity = peek_data_directory(path, config).and_then([](const auto& store) {
     return node::read_identity(*store);
   });
   if (identity && *identity) {
@@ -94,22 +114,13 @@ Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& pat
   if (auto created = create_data_directory(path); !created) {
     return tl::unexpected(std::move(created.error()));
   }
-  store::RocksOptions options;
-  options.path = path;
-  options.create = true;
-  // Clients are refused at the reserve; what the node writes by itself may use all of it.
-  options.low_bytes = config.reserve_bytes;
-  options.reserve_bytes = std::min<std::uint64_t>(config.reserve_bytes / 4, kOwnReserveBytes);
-  options.held_bytes = options.reserve_bytes;
-  const auto plan = node::plan_memory(config.memory_budget_bytes.value_or(0));
-  options.rotate_bytes = plan.memtable_bytes;
-  options.memtables = plan.memtables;
-  if (config.key_memory_limit != 0) {  // it follows the node's share, whatever the budget
-    options.lookup_cache_bytes =
-        std::min<std::size_t>(options.lookup_cache_bytes, config.key_memory_limit / 4);
-  }
-  options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
-  options.progress = load_progress();
+  return store::open_rocks(store_options(path, config));
+}
+
+Result<std::unique_ptr<store::Store>> peek_data_directory(const std::string& path,
+                                                          const ClusterConfig& config) {
+  auto options = store_options(path, config);
+  options.peeks = true;
   return store::open_rocks(options);
 }
 
@@ -120,7 +131,7 @@ const std::shared_ptr<store::LoadProgress>& load_progress() {
 
 Result<DirectoryState> inspect_directory(const std::string& path) {
   if (is_data_directory(path)) {
-    return open_data_directory(path, ClusterConfig()).and_then([](const auto& store) {
+    return peek_data_directory(path, ClusterConfig()).and_then([](const auto& store) {
       return node::read_identity(*store).and_then([&](const auto& identity) {
         return node::read_members(*store).map([&](const MemberList& members) {
           return DirectoryState{identity, members};

@@ -27,6 +27,10 @@ void unless_in_use(const std::string& path, const std::function<void()>& change)
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config);
 
+// Only for reading the named records of an existing one. It does not read all data first.
+Result<std::unique_ptr<store::Store>> peek_data_directory(const std::string& path,
+                                                          const ClusterConfig& config);
+
 // Of the directory that this process has opened last.
 const std::shared_ptr<store::LoadProgress>& load_progress();
 

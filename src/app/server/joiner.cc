@@ -180,7 +180,7 @@ std::optional<std::string> Joiner::stored_host(const ClusterConfig& config) cons
   if (config.store == "mem" || !is_data_directory(data_)) {
     return std::nullopt;
   }
-  const auto store = open_data_directory(data_, config);
+  const auto store = peek_data_directory(data_, config);
   if (!store) {
     return std::nullopt;  // open() reports the cause
   }
