@@ -1,5 +1,6 @@
 // Opening the store on RocksDB: what it says of itself. rocks_files.cc looks at its files.
 #include <fcntl.h>
+#include <rocksdb/concurrent_task_limiter.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/flush_block_policy.h>
@@ -98,7 +99,11 @@ rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env
   db.atomic_flush =
       true;  // flushed rows are never without their log's base, and the other way round
   db.allow_concurrent_memtable_write = false;  // there is one writer
-  db.max_background_jobs = 2;
+  // Each rotation adds a tiny table to `meta`. Those must not wait for a compaction of `data`,
+  // which can take minutes, and are no reason to slow writes down.
+  db.max_background_flushes = 1;
+  db.max_background_compactions = 2;
+  db.level0_slowdown_writes_trigger = std::numeric_limits<int>::max();
   db.max_open_files = static_cast<int>(file_quota().tables);
   db.max_manifest_file_size = std::size_t{4} << 20;
   db.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
@@ -272,6 +277,7 @@ Result<void> RocksStore::open_with(bool read_only) {
   data.table_factory = tables(rows_cache_, true);
   data.optimize_filters_for_hits = true;
   data.compaction_filter = &compaction_pauses_;
+  data.compaction_thread_limiter.reset(rocksdb::NewConcurrentTaskLimiter("data", 1));
   data.memtable_factory = unsorted_memtables(pacer_);
   data.level0_slowdown_writes_trigger = merged_files_usually() + kExcessFiles;
   rocksdb::DB* db = nullptr;
