@@ -16,9 +16,13 @@ class ReadAheadCursor final : public RowCursor {
  public:
   ReadAheadCursor(std::unique_ptr<RowCursor> source, LoadProgress& progress)
       : source_(std::move(source)), progress_(progress), record_(source_->partition_record()) {
+    ++progress_.cursors;
     next_batch();
   }
-  ~ReadAheadCursor() override { stop(); }
+  ~ReadAheadCursor() override {
+    stop();
+    --progress_.cursors;
+  }
 
   const std::optional<Bytes>& partition_record() const override { return record_; }
   bool valid() const override { return at_ + 1 < current_.offsets.size(); }
@@ -56,6 +60,9 @@ class ReadAheadCursor final : public RowCursor {
     const auto& thread_io = *rocksdb::get_iostats_context();
     const auto read_before = thread_io.bytes_read;
     Records batch;
+    if (direct_batches_ > 0) {  // most partitions have only a few records
+      batch.bytes.reserve(kReadAheadBatchBytes + kReadAheadBatchBytes / 8);
+    }
     for (; batch.bytes.size() < kReadAheadBatchBytes && source_->valid(); source_->next()) {
       batch.offsets.push_back(batch.bytes.append(source_->key()).size());
       batch.offsets.push_back(batch.bytes.append(source_->value()).size());

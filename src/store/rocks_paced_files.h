@@ -5,10 +5,13 @@
 #include <rocksdb/compaction_filter.h>
 #include <rocksdb/file_system.h>
 
+#include <chrono>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "store/file_shrinker.h"
+#include "store/store.h"
 #include "store/table_pacer.h"
 
 namespace kvorum::store {
@@ -47,19 +50,27 @@ class PacedFileSystem final : public rocksdb::FileSystemWrapper {
 };
 
 // Keeps every record. It pauses a compaction that drops most of its input, and so writes little.
+// While a partition is being loaded, it leaves the processors and the disk to that.
 class CompactionPauses final : public rocksdb::CompactionFilter {
  public:
-  explicit CompactionPauses(const TablePacer& pacer) : pacer_(pacer) {}
+  CompactionPauses(const TablePacer& pacer, const LoadProgress& load)
+      : pacer_(pacer), load_(load) {}
 
   const char* Name() const override { return "kvorum.CompactionPauses"; }
   bool Filter(int /*level*/, const rocksdb::Slice& /*key*/, const rocksdb::Slice& /*value*/,
               std::string* /*new_value*/, bool* /*changed*/) const override {
+    while (load_.cursors > 0) {
+      std::this_thread::sleep_for(kLoadPoll);
+    }
     pacer_.pause(TablePacer::Work::kCompaction);
     return false;
   }
 
  private:
+  static constexpr std::chrono::milliseconds kLoadPoll{20};
+
   const TablePacer& pacer_;
+  const LoadProgress& load_;
 };
 
 }  // namespace kvorum::store

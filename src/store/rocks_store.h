@@ -236,7 +236,7 @@ class RocksStore final : public Store {
 
   RocksOptions options_;
   TablePacer pacer_;
-  CompactionPauses compaction_pauses_{pacer_};
+  CompactionPauses compaction_pauses_{pacer_, *options_.progress};
   rocksdb::Env* const base_;
   const std::shared_ptr<FullDiskFileSystem> disk_;
   WalEnvironment environment_;

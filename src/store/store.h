@@ -170,7 +170,8 @@ class Store {
   virtual Result<Term> term_at(PartitionId partition, Index index) const = 0;
   virtual Result<std::optional<Bytes>> partition_record(PartitionId partition) const = 0;
   virtual std::unique_ptr<RowCursor> rows(PartitionId partition, Generation generation) const = 0;
-  // Like rows(), for a caller that reads them all without a pause. It may use a second thread.
+  // Like rows(), for a caller that reads them all without a pause. It may use a second thread, and
+  // compactions wait for it.
   virtual std::unique_ptr<RowCursor> all_rows(PartitionId partition, Generation generation) const {
     return rows(partition, generation);
   }
@@ -186,6 +187,7 @@ struct LoadProgress {
   std::atomic<std::uint64_t> verified_bytes = 0;  // of those, while the store opens
   std::atomic<std::uint64_t> read_bytes = 0;      // of those, by all_rows()
   std::atomic<std::uint64_t> records = 0;         // by all_rows()
+  std::atomic<int> cursors = 0;                   // of all_rows() that are open
 };
 
 struct RocksOptions {
