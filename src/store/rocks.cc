@@ -141,6 +141,10 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
     for (const auto& operation : batch->operations) {
       if (const auto* const prepare = std::get_if<PrepareIngest>(&operation)) {
         prepared.push_back(prepare->partition);
+      } else if (const auto* const put = std::get_if<PutPartition>(&operation)) {
+        set_data_bytes(put->partition, put->data_bytes);
+      } else if (const auto* const drop = std::get_if<DropPartition>(&operation)) {
+        set_data_bytes(drop->partition, 0);
       }
     }
   }

@@ -26,6 +26,8 @@ constexpr std::uint64_t kHysteresisDivisor = 8;
 // Tables in level 0 that start a compaction once space is scarce. Garbage is then removed before it
 // fills the disk, and the next compaction has less to read.
 constexpr int kTriggerWhenScarce = 2;
+// Less data than this many memtables is compacted quickly anyway.
+constexpr std::uint64_t kLeastDeferredRotations = 8;
 // Other programs change the free space, too.
 constexpr std::chrono::milliseconds kSpaceLifetime(500);
 
@@ -70,7 +72,11 @@ void FreeSpace::measure() {
   needed_ = std::max(options_.low_bytes, options_.reserve_bytes + next_bytes);
   const auto backlog = backlog_();
   steer_compactions(next_bytes, backlog);
-  set_pace(backlog);
+  std::string text;
+  db_->GetProperty(data_, rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
+  const auto tables = parse_number<int>(text).value_or(0);
+  defer_compactions(tables, next_bytes == 0 && !low_ ? backlog.data_bytes : 0);
+  set_pace(tables, backlog);
   if (disk_.held() < options_.held_bytes && free_ > 2 * needed_ + options_.held_bytes) {
     disk_.hold(options_.held_bytes);
   }
@@ -105,20 +111,39 @@ void FreeSpace::steer_compactions(std::uint64_t next_bytes, const Backlog& backl
                        : next_bytes > 0 && is_scarce(0) ? kTriggerWhenScarce
                                                         : backlog.usual_tables;
   if (trigger != compaction_trigger_) {
-    const auto status = db_->SetOptions(
-        data_,
-        {{"level0_file_num_compaction_trigger", std::to_string(trigger)},
-         {"level0_slowdown_writes_trigger", std::to_string(backlog.usual_tables + kExcessFiles)}});
+    const auto status =
+        db_->SetOptions(data_, {{"level0_file_num_compaction_trigger", std::to_string(trigger)},
+                                {"level0_slowdown_writes_trigger",
+                                 std::to_string(slowdown_tables(backlog.usual_tables))}});
     if (status.ok()) {
       compaction_trigger_ = trigger;
     }
   }
 }
 
-void FreeSpace::set_pace(const Backlog& backlog) {
-  std::string text;
-  db_->GetProperty(data_, rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
-  const auto excess = std::max(parse_number<int>(text).value_or(0) - backlog.usual_tables, 0);
+// Tables that are hardly larger than their data are not worth rewriting. Deferring begins only once
+// all levels are within their limits, or the deeper ones would never get their turn.
+void FreeSpace::defer_compactions(int tables, std::uint64_t data_bytes) {
+  using Properties = rocksdb::DB::Properties;
+  const auto property = [this](const std::string& name) {
+    std::uint64_t value = 0;
+    db_->GetIntProperty(data_, name, &value);
+    return value;
+  };
+  const bool defers = tables < options_.deferred_tables &&
+                      data_bytes >= kLeastDeferredRotations * options_.rotate_bytes &&
+                      property(Properties::kLiveSstFilesSize) <= data_bytes + data_bytes / 4 &&
+                      (defers_ || (property(Properties::kCompactionPending) == 0 &&
+                                   property(Properties::kNumRunningCompactions) == 0));
+  deferred_tables_ = defers_ ? tables : std::min(deferred_tables_, tables);
+  if (defers != defers_ &&
+      db_->SetOptions(data_, {{"disable_auto_compactions", defers ? "true" : "false"}}).ok()) {
+    defers_ = defers;
+  }
+}
+
+void FreeSpace::set_pace(int tables, const Backlog& backlog) {
+  const auto excess = std::max(tables - std::max(backlog.usual_tables, deferred_tables_), 0);
   // Compactions speed up in steps, and no longer sleep well before RocksDB would slow writes down.
   constexpr int kFilesPerStep = kExcessFiles / (TablePacer::kUsualSleep + 2);
   pacer_.set_sleep(TablePacer::Work::kCompaction,

@@ -5,6 +5,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/sst_file_manager.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -32,6 +33,8 @@ class FreeSpace {
     int usual_tables = 0;  // in level 0, before they are compacted
     std::size_t unflushed_bytes = 0;
     bool compacts_dropped_data = false;
+    // Of the live data. 0 if it is unknown, or if lookups need few tables.
+    std::uint64_t data_bytes = 0;
   };
 
   FreeSpace(const RocksOptions& options, FullDiskFileSystem& disk, TablePacer& pacer,
@@ -42,6 +45,10 @@ class FreeSpace {
   void preallocate();
   void configure(rocksdb::DBOptions& options);
   void attach(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* data);
+
+  int slowdown_tables(int usual) const {
+    return std::max(usual, options_.deferred_tables) + kExcessFiles;
+  }
 
   // Asks the file system, and adjusts compactions to the result.
   void measure();
@@ -65,7 +72,8 @@ class FreeSpace {
   std::uint64_t next_compaction_bytes() const;
   std::size_t level0_tables() const;
   void steer_compactions(std::uint64_t next_bytes, const Backlog& backlog);
-  void set_pace(const Backlog& backlog);
+  void defer_compactions(int tables, std::uint64_t data_bytes);
+  void set_pace(int tables, const Backlog& backlog);
 
   const RocksOptions& options_;
   FullDiskFileSystem& disk_;
@@ -84,6 +92,8 @@ class FreeSpace {
   int writes_left_ = 0;  // before the next one
 
   int compaction_trigger_ = 0;  // as RocksDB has it
+  bool defers_ = false;
+  int deferred_tables_ = options_.deferred_tables;  // of level 0, which are no reason to hurry
   bool low_ = false;
   bool has_removed_rows_ = false;  // since the last rotation
   // Compactions may start even if their input would not fit, since much of it may be deleted data.

@@ -152,6 +152,9 @@ Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
   if (!last) {
     return tl::unexpected(last.error());
   }
+  if (!checkpoint.withdrawn) {
+    set_data_bytes(contents.record.partition, contents.record.data_bytes);
+  }
   SplitValues::Edit pieces(split_values_);
   auto ingested = ingester_.ingest(
       checkpoint,

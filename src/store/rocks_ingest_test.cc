@@ -1,6 +1,8 @@
 // What ingested checkpoints do to the files of a database.
 #include <gmock/gmock.h>
 
+#include <algorithm>
+#include <chrono>
 #include <thread>
 
 #include "store/rocks_fixture.h"
@@ -78,6 +80,74 @@ TEST_F(Ingest, ALinkThatACrashLeftDoesNotDamageItsTable) {
   ASSERT_TRUE(ingest_value(*store, "2"));
   EXPECT_EQ(read_file(table), before);
   EXPECT_EQ(rows(*store, kOne, kFirst), "a=1 k=2");
+}
+
+class Compactions : public RocksTest {
+ protected:
+  static constexpr std::uint64_t kMuchData = std::uint64_t{1} << 30;
+  static constexpr int kDeferred = 24;
+
+  void SetUp() override {
+    options_.deferred_tables = kDeferred;
+    options_.rotate_bytes = 100'000;
+    store_ = open_rocks(options_).value();
+  }
+  void add_tables(int count, std::uint64_t data_bytes) {
+    for (int i = 0; i < count; ++i) {
+      ASSERT_TRUE(ingest(*store_, {ChangeRows{kOne, kFirst, RowChanges().put("k", "v")},
+                                   PutPartition{kOne, "record", data_bytes}})
+                      .value());
+    }
+  }
+  // The store reconsiders its compactions after this many writes.
+  void measure() { append(*store_, 70); }
+  std::ptrdiff_t tables() const {
+    return std::ranges::count_if(fs::directory_iterator(path_), [](const auto& file) {
+      return file.path().extension() == ".sst";
+    });
+  }
+  bool shrinks_below(std::ptrdiff_t count) {
+    const auto end = std::chrono::steady_clock::now() + 60s;
+    while (tables() >= count && std::chrono::steady_clock::now() < end) {
+      measure();
+    }
+    return tables() < count;
+  }
+  void defer() {
+    add_tables(1, kMuchData);
+    measure();
+    add_tables(kDeferred - 2, kMuchData);
+    measure();
+    ASSERT_GE(tables(), kDeferred - 1);
+  }
+
+  RocksOptions options_ = options_for(path_, true);
+  std::unique_ptr<Store> store_;
+};
+
+TEST_F(Compactions, AreDeferredUntilTheDataShrinks) {
+  defer();
+  add_tables(1, 1);
+  EXPECT_TRUE(shrinks_below(16));
+}
+
+TEST_F(Compactions, AreDeferredUntilTooManyTablesWait) {
+  defer();
+  add_tables(8, kMuchData);  // the first ones went to the empty levels
+  EXPECT_TRUE(shrinks_below(16));
+}
+
+TEST_F(Compactions, OfMetadataDoNotWaitForThoseOfData) {
+  const auto loading = store_->all_rows(kOne, kFirst);
+  constexpr int kTables = 24;
+  add_tables(kTables, 0);
+  for (int rotations = 0; rotations < 24;) {
+    const auto log = newest_log(path_);
+    ASSERT_TRUE(write(*store_, {PutRecord{"name", Bytes(options_.rotate_bytes, 'v')}}, true));
+    rotations += newest_log(path_) != log ? 1 : 0;
+  }
+  EXPECT_TRUE(shrinks_below(kTables + 12));
+  EXPECT_GT(tables(), kTables);
 }
 
 TEST_F(Ingest, RunsBesideWritesAndNeverOverwritesOneThatFollowsItsWithdrawal) {

@@ -279,7 +279,7 @@ Result<void> RocksStore::open_with(bool read_only) {
   data.compaction_filter = &compaction_pauses_;
   data.compaction_thread_limiter.reset(rocksdb::NewConcurrentTaskLimiter("data", 1));
   data.memtable_factory = unsorted_memtables(pacer_);
-  data.level0_slowdown_writes_trigger = merged_files_usually() + kExcessFiles;
+  data.level0_slowdown_writes_trigger = free_space_.slowdown_tables(merged_files_usually());
   rocksdb::DB* db = nullptr;
   const auto status =
       read_only ? rocksdb::DB::OpenForReadOnly(options, options_.path, descriptors, &families_, &db)

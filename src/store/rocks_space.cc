@@ -1,6 +1,7 @@
 // What the store does between writes to free disk space.
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "store/rocks_store.h"
 
@@ -22,7 +23,16 @@ int RocksStore::merged_files_usually() const {
 }
 
 FreeSpace::Backlog RocksStore::backlog() const {
-  return {merged_files_usually(), since_rotate_, reclaimer_ && reclaimer_->is_compacting()};
+  return {merged_files_usually(), since_rotate_, reclaimer_ && reclaimer_->is_compacting(),
+          finds_rows_ ? 0 : all_data_bytes_.load()};
+}
+
+void RocksStore::set_data_bytes(PartitionId partition, std::uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  all_data_bytes_ += bytes - std::exchange(data_bytes_[partition], bytes);
+  if (bytes == 0) {
+    data_bytes_.erase(partition);
+  }
 }
 
 bool RocksStore::wants_rotation() const {

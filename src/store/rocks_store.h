@@ -187,6 +187,7 @@ class RocksStore final : public Store {
 
   int merged_files_usually() const;
   FreeSpace::Backlog backlog() const;
+  void set_data_bytes(PartitionId partition, std::uint64_t bytes);
   bool wants_rotation() const;
   void reclaim_urgently();
   std::uint64_t max_log_bytes() const;
@@ -284,6 +285,8 @@ class RocksStore final : public Store {
   mutable std::mutex mutex_;
   BatchBuilder::Extents extents_;
   LogIndex index_;
+  std::map<PartitionId, std::uint64_t> data_bytes_;  // as checkpoints have reported them
+  std::atomic<std::uint64_t> all_data_bytes_ = 0;
   mutable std::map<std::uint32_t, LogFile> log_files_;  // open for reading
 };
 

@@ -35,6 +35,8 @@ struct PutPartition {  // the partition's state record (generation, applied inde
                        // rows, same batch
   PartitionId partition;
   Bytes value;
+  // The size of its live data, if known. It is not stored, and tells whether a compaction pays.
+  std::uint64_t data_bytes = 0;
 };
 struct PutHardState {
   PartitionId partition;
@@ -206,6 +208,8 @@ struct RocksOptions {
   // Written between two flushes to tables; bounds memory.
   std::size_t rotate_bytes = std::size_t{16} << 20;
   int memtables = 4;  // of one column family; when all are full, writes wait for a flush
+  // So many tables may wait while a compaction would free little. Each takes memory during it.
+  int deferred_tables = 0;
   // Of the block cache, once find_rows() has been called.
   std::size_t lookup_cache_bytes = std::size_t{32} << 20;
   // Told at open about a torn tail that was cut off.

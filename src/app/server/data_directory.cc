@@ -14,6 +14,7 @@
 #include "node/cluster/identity.h"
 #include "node/cluster/membership.h"
 #include "node/resources/memory_plan.h"
+#include "store/file_quota.h"
 
 namespace kvorum::app {
 namespace {
@@ -67,6 +68,8 @@ store::RocksOptions store_options(const std::string& path, const ClusterConfig& 
   const auto plan = node::plan_memory(config.memory_budget_bytes.value_or(0));
   options.rotate_bytes = plan.memtable_bytes;
   options.memtables = plan.memtables;
+  options.deferred_tables =
+      std::min(plan.deferred_tables, static_cast<int>(store::file_quota().tables / 4));
   if (config.key_memory_limit != 0) {  // it follows the node's share, whatever the budget
     options.lookup_cache_bytes =
         std::min<std::size_t>(options.lookup_cache_bytes, config.key_memory_limit / 4);

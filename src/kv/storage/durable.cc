@@ -141,7 +141,7 @@ bool Machine::continue_checkpoint(std::int64_t budget_ns, store::Batch& batch) {
   for (auto& piece : encoder.take_pieces()) {
     out.push_back(store::ChangeRows{s.partition, record.generation, std::move(piece)});
   }
-  out.push_back(store::PutPartition{s.partition, encode(record)});
+  out.push_back(store::PutPartition{s.partition, encode(record), s.table.logical_bytes()});
   s.checkpoint.reset();
   return true;
 }

@@ -22,6 +22,7 @@ struct MemoryPlan {
   // The store flushes a memtable at this size. While flushes lag, one grows to four times that.
   std::size_t memtable_bytes;
   int memtables;
+  int deferred_tables;  // see store::RocksOptions
   // Of WorkMemory. Its oldest item may exceed it.
   std::size_t work_bytes;
   // Log entries and leaderless journals on their way to disk (disk_queue.h).
@@ -44,6 +45,7 @@ constexpr MemoryPlan plan_memory(std::size_t budget) {
           .log_cache_bytes = all / 8,
           .memtable_bytes = std::clamp(all / 64, 4 * kMiB, 16 * kMiB),
           .memtables = all < 2048 * kMiB ? 2 : 4,
+          .deferred_tables = all < 2048 * kMiB ? 0 : 48,
           .work_bytes = std::max(all / 8, 16 * kMiB),
           .unwritten_bytes = std::clamp(all / 16, 8 * kMiB, 64 * kMiB)};
 }
