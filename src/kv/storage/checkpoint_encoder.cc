@@ -46,7 +46,7 @@ bool CheckpointEncoder::encode(std::int64_t budget_ns) {
     if (!chunks_.empty()) {
       encode_next_chunk();
     } else if (!positions_.empty()) {
-      encode_next_bucket();
+      encode_next_row();
     } else {
       delete_next_chunk();
     }
@@ -95,33 +95,38 @@ Bytes CheckpointEncoder::list_chunks(Large& large) {
   return value;
 }
 
-void CheckpointEncoder::encode_next_bucket() {
+void CheckpointEncoder::encode_next_row() {
   // Also if the row is no longer pending, which after a long script is true of millions.
   work::charge(work::kLookupNs);
   auto& rows = table_.rows_;
-  if (positions_.size() > 3 * kPrefetchDistance) {  // each step reads what the next has fetched
+  if (positions_.size() > 4 * kPrefetchDistance) {  // each step reads what the next has fetched
     const auto row_at = [&](std::uint64_t position) {
       return rows.prefetch_row(Rows::slot_at(position), Rows::hash_at(position));
     };
     if (const auto* const first = row_at(positions_[kPrefetchDistance])) {
-      Rows::prefetch_rest(*first);
-      Rows::prefetch_next(*first);
+      if (is_pending(*first)) {
+        Rows::prefetch_rest(*first);
+      } else {
+        Rows::prefetch_next(*first);
+      }
     }
     row_at(positions_[2 * kPrefetchDistance]);
     const auto far = positions_[3 * kPrefetchDistance];
     rows.prefetch_bucket(Rows::slot_at(far), Rows::hash_at(far));
+    rows.prefetch_slot(Rows::slot_at(positions_[4 * kPrefetchDistance]));
   }
   const auto position = positions_.front();
   positions_.pop_front();
   const auto slot = Rows::slot_at(position);
   spent_ns_ += work::kCompareNs;
-  rows.visit_bucket(slot, Rows::hash_at(position), [&](Row& row) {
-    if (!is_pending(row)) {
-      return false;
+  // Each pending row has its own entry, so the rest of the bucket need not be fetched.
+  if (auto* const link =
+          rows.find_at(position, [this](const Row& row) { return is_pending(row); })) {
+    encode_row(**link, slot);
+    if ((*link)->gone()) {
+      rows.erase(slot, link);
     }
-    encode_row(row, slot);
-    return row.gone();  // frees it
-  });
+  }
 }
 
 void CheckpointEncoder::encode_next_chunk() {

@@ -41,7 +41,7 @@ class CheckpointEncoder {
   bool is_pending(const Row& row) const { return row.dirty() && row.parity() != table_.parity_; }
   void encode_row(Row& row, Slot slot);
   Bytes list_chunks(Large& large);
-  void encode_next_bucket();
+  void encode_next_row();
   void encode_next_chunk();
   void delete_next_chunk();
 

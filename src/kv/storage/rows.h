@@ -242,10 +242,9 @@ class Rows {
   // Puts it back. The key must not be there.
   Link attach(const KeyRef& ref, Row* row);
 
-  // Calls visit(link) for the rows in the bucket of this hash. When visit answers true the row is
-  // erased.
-  template <class Visit>
-  void visit_bucket(Slot slot, std::uint64_t hash, Visit visit);
+  // The first row at this position() for which match(row) is true, or null.
+  template <class Match>
+  Link find_at(std::uint64_t position, Match match) const;
 
   // Walking in order. A position is the slot (14 bits) before the upper 48 bits of the hash.
   static constexpr std::uint64_t kEnd = std::uint64_t{kSlotCount} << 48;
@@ -337,20 +336,19 @@ class Rows {
   std::size_t free_at_ = 0;  // slots before this one are freed
 };
 
-template <class Visit>
-void Rows::visit_bucket(Slot slot, std::uint64_t hash, Visit visit) {
-  auto& in = table(slot);
+template <class Match>
+Rows::Link Rows::find_at(std::uint64_t position, Match match) const {
+  const auto& in = table(slot_at(position));
   if (in.buckets == nullptr) {
-    return;
+    return nullptr;
   }
-  for (Link link = &in.buckets[in.bucket_of(hash)]; *link != nullptr;) {
-    if (visit(**link)) {
-      unlink(slot, link);
-    } else {
-      link = &(*link)->next_;
+  const auto hash = hash_at(position);
+  for (Link link = &in.buckets[in.bucket_of(hash)]; *link != nullptr; link = &(*link)->next_) {
+    if (match(**link) && checksum((*link)->key()) >> 16 == hash >> 16) {
+      return link;
     }
   }
-  shrink(in);
+  return nullptr;
 }
 
 }  // namespace kvorum::kv
