@@ -19,7 +19,7 @@ from harness import Connection, RespError, encode, thread_cpu_seconds
 
 SIZES = {"small": (10, 64), "large": (1000, 16384)}  # elements, and bytes of a string
 DATA_CATEGORIES = {"@read", "@write", "@keyspace", "@scripting"}
-CONNECTIONS = 4
+CONNECTIONS = 16
 FILL = """
 for i = 1, tonumber(ARGV[1]) do
   local member = 'm' .. i
@@ -54,15 +54,19 @@ class Server:
     def __init__(self, system: Any, depth: int, stack: contextlib.ExitStack) -> None:
         stack.callback(system.close)
         self.system = system
-        self.leader = system.leader()
-        self.pid = system.pid(self.leader)
         self.depth = depth
-        self.connections = [stack.enter_context(Connection(system.port(self.leader)))
-                            for _ in range(CONNECTIONS)]
-        self.ask = self.connections[0].ask
+        self.stack = stack
+        self.connect()
         self.numbers = itertools.count(100_000)
         self.elements = 0
         self.values: dict[str, str] = {}
+
+    def connect(self) -> None:
+        self.leader = self.system.leader()
+        self.pid = self.system.pid(self.leader)
+        self.connections = [self.stack.enter_context(Connection(self.system.port(self.leader)))
+                            for _ in range(CONNECTIONS)]
+        self.ask = self.connections[0].ask
 
     def fill(self, elements: int, length: int) -> None:
         self.ask("FLUSHDB")
@@ -114,22 +118,23 @@ class Server:
         return spent / len(replies)
 
     def cost(self, name: str, case: Case, seconds: float) -> float:
-        """The mean of at least one batch, after one that warms up."""
+        """The median of at least three batches, after one that warms up."""
         keys = {word for word in case.arguments.split() if word.endswith("#")}
         try:
             for key in keys:
                 self.exchange(self.packets(f"copy {key[:-1]} {key}"))
             self.batch(name, case)
             end = time.monotonic() + seconds
-            costs = [self.batch(name, case)]
-            while time.monotonic() < end:
+            costs: list[float] = []
+            while len(costs) < 3 or time.monotonic() < end:
                 costs.append(self.batch(name, case))
         finally:
             for key in keys:
                 self.exchange(self.packets(f"del {key}"))
         if self.system.leader() != self.leader:
-            sys.exit("the leader has changed; repeat the run on a quieter machine")
-        return statistics.mean(costs)
+            self.connect()
+            raise BadReply("the leader has changed")
+        return statistics.median(costs)
 
 
 def uncovered(table: list[Any]) -> set[str]:
