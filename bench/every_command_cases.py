@@ -111,6 +111,7 @@ CASES = (
     Case("lpush rpush lpushx rpushx", "list# new", "lpop list#"),
     Case("lpop rpop", "list#", PUSH),
     Case("blpop brpop", "list# 1", PUSH),
+    Case("blpop", "queue 1", "rpush queue new"),
     Case("lmpop", "1 list# LEFT", PUSH),
     Case("blmpop", "1 1 list# LEFT", PUSH),
     Case("llen", "list"),
