@@ -24,13 +24,13 @@
 #include <vector>
 
 #include "store/log_index.h"
-#include "store/read_ahead.h"
 #include "store/rocks_batch.h"
 #include "store/rocks_free_space.h"
 #include "store/rocks_full_disk.h"
 #include "store/rocks_ingest.h"
 #include "store/rocks_keys.h"
 #include "store/rocks_paced_files.h"
+#include "store/rocks_read_ahead.h"
 #include "store/rocks_reclaimer.h"
 #include "store/rocks_table_verifier.h"
 #include "store/rocks_wal_files.h"

@@ -229,6 +229,24 @@ std::unique_ptr<LoadReporter> report_loading(const ServerFlags& flags, const Clu
   return std::make_unique<LoadReporter>(*load_progress(), std::move(ports));
 }
 
+void log_start(const ServerFlags& flags, const ClusterConfig& config, const NodeConfig& self,
+               const node::Options& options) {
+  spdlog::info(
+      "node {} of cluster {:016x}: listening on {}, clients on port {}, peers on port {}, start "
+      "number {}",
+      self.id.value(), config.cluster.value(), flags.bind, self.resp_port, self.peer_port,
+      options.boot);
+  if (options.memory_budget > 0) {
+    spdlog::info("memory budget {} bytes: above it, values are kept only on disk",
+                 options.memory_budget);
+  }
+  if (config.io_threads > 0) {
+    spdlog::info("I/O threads: {}", *config.io_threads);
+  }
+  log_fronts(self);
+  log_reachability(self, flags.bind, flags.bind_peers, flags.announced);
+}
+
 // Serves until a signal; the error is what kept it from serving. `shared` is what nodes that join
 // get of the configuration.
 Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeConfig& self,
@@ -288,20 +306,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   if (auto listening = (*server)->listen(); !listening) {
     return tl::unexpected(std::move(listening.error()));
   }
-  spdlog::info(
-      "node {} of cluster {:016x}: listening on {}, clients on port {}, peers on port {}, start "
-      "number {}",
-      self.id.value(), config.cluster.value(), flags.bind, self.resp_port, self.peer_port,
-      identity->boot);
-  if (options.memory_budget > 0) {
-    spdlog::info("memory budget {} bytes: above it, values are kept only on disk",
-                 options.memory_budget);
-  }
-  if (config.io_threads > 0) {
-    spdlog::info("I/O threads: {}", *config.io_threads);
-  }
-  log_fronts(self);
-  log_reachability(self, flags.bind, flags.bind_peers, flags.announced);
+  log_start(flags, config, self, options);
   node::Disk disk(**store, [] { return net::Loop::now().mono; });
   return (*server)->run(**node, disk);
 }

@@ -1,4 +1,4 @@
-#include "store/read_ahead.h"
+#include "store/rocks_read_ahead.h"
 
 #include <gtest/gtest.h>
 
