@@ -5,7 +5,7 @@
 #include "base/ascii.h"
 #include "base/short_bytes.h"
 #include "kv/commands/call.h"
-#include "kv/commands/rocks_read_ahead.h"
+#include "kv/commands/read_ahead.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::calls {

@@ -4,7 +4,7 @@
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
-#include "kv/commands/rocks_read_ahead.h"
+#include "kv/commands/read_ahead.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::calls {

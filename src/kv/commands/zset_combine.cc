@@ -6,7 +6,7 @@
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
-#include "kv/commands/rocks_read_ahead.h"
+#include "kv/commands/read_ahead.h"
 #include "kv/legacy/rules.h"
 #include "kv/number.h"
 
