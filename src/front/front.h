@@ -82,6 +82,8 @@ class Front {
   virtual std::size_t needed_bytes() const { return 0; }
   // Those bytes are charged, so a long value may get its whole buffer at once.
   virtual void expect_needed() {}
+  // After keep(): where to receive the next bytes so that feed() need not copy them. May be empty.
+  virtual std::span<char> room() { return {}; }
   // After needed_bytes() returned more than 0: drops the request, which gets this error from
   // next(). Returns false if the request must not be refused.
   virtual bool refuse_incomplete(const Error&) { return false; }

@@ -47,6 +47,7 @@ class RespFront final : public Front {
   Memory memory() const override { return {parser_.memory_bytes(), 0}; }
   std::size_t needed_bytes() const override { return parser_.needed_bytes(); }
   void expect_needed() override { parser_.expect_needed(); }
+  std::span<char> room() override { return parser_.room(); }
   // The error says that nothing was done, which may be untrue of a repeated KV.ONCE. And an EXEC
   // that is pipelined behind a refused WATCH would run unguarded.
   bool refuse_incomplete(const Error& error) override {

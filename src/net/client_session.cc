@@ -284,10 +284,19 @@ void ClientSession::read() {
   }
 }
 
+std::span<char> ClientSession::input_buffer() {
+  if (memory_.reserved_bytes > 0 && hungry_ && !ignores_input() && !transport_->reads_ahead()) {
+    if (const auto room = front_->room(); !room.empty()) {
+      return room;
+    }
+  }
+  return port_.read_buffer();
+}
+
 void ClientSession::read_socket() {
   using Kind = Received::Kind;
   transport_->set_narrow(!admit_wide_input());
-  const auto received = transport_->receive(port_.read_buffer());
+  const auto received = transport_->receive(input_buffer());
   readable_ = received.more;
   switch (received.kind) {
     case Kind::kData:

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 
 #include "front/front.h"
 #include "net/client_backlog.h"
@@ -96,6 +97,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   static constexpr std::uint64_t kFirstOpen = 4;
 
   void read();
+  std::span<char> input_buffer();
   void read_socket();
   bool wants_input();
   bool is_output_full();

@@ -86,17 +86,20 @@ void PeerSession::refuse(const std::string& why) {
 }
 
 void PeerSession::read() {
-  channel_.async_read_some(asio::buffer(buffer_),
-                           [self = shared_from_this()](const ErrorOf& failed, std::size_t count) {
-                             if (self->channel_.is_open()) {
-                               failed ? self->close() : self->on_read(count);
-                             }
-                           });
+  const auto room = parser_.room();
+  const auto into = room.empty() ? std::span<char>(buffer_) : room;
+  channel_.async_read_some(
+      asio::buffer(into.data(), into.size()),
+      [self = shared_from_this(), at = into.data()](const ErrorOf& failed, std::size_t count) {
+        if (self->channel_.is_open()) {
+          failed ? self->close() : self->on_read({at, count});
+        }
+      });
 }
 
-void PeerSession::on_read(std::size_t count) {
+void PeerSession::on_read(ByteView bytes) {
   bool begins = parser_.buffered() == 0 && !parser_.has_parts();
-  parser_.feed({buffer_.data(), count});
+  parser_.feed(bytes);
   while (true) {
     const auto before = parser_.buffered() + parser_.part_bytes();
     auto frame = parser_.next();

@@ -40,7 +40,7 @@ class PeerSession : public std::enable_shared_from_this<PeerSession> {
   void greet(const Tls* tls);
   bool speaks_tls();
   void read();
-  void on_read(std::size_t count);
+  void on_read(ByteView bytes);
   // False: the connection was closed.
   bool on_frame(wire::Frame& frame, std::size_t bytes);
   void deliver(wire::Frame frame);

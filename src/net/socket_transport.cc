@@ -2,6 +2,7 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "net/out_buffer.h"
@@ -27,7 +28,7 @@ Received SocketTransport::receive(std::span<char> buffer) {
     }
   }
   if (is_narrow() && !discards_input_) {
-    buffer = buffer.first(kNarrowBytes);
+    buffer = buffer.first(std::min(buffer.size(), kNarrowBytes));
   }
   return tls_ == nullptr || discards_input_ ? receive_plain(buffer) : receive_tls(buffer);
 }

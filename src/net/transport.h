@@ -12,7 +12,7 @@
 
 namespace kvorum::net {
 
-// The most that one receive() returns.
+// The usual size of the buffer for receive(). A transport that reads ahead needs all of it.
 inline constexpr std::size_t kReadBytes = std::size_t{256} << 10;
 // What a narrow transport receives at once, and buffers in each direction.
 inline constexpr std::size_t kNarrowBytes = std::size_t{16} << 10;

@@ -17,7 +17,8 @@ kvorum_library(wire
           resp.cc resp_scanner.cc resp_writer.cc ${generated}/peer.pb.cc
   DEPS base model raft dynamo
   LIBS protobuf-lite
-  TESTS resp_test.cc resp_scanner_test.cc reply_test.cc peer_test.cc peer_dynamo_test.cc
+  TESTS resp_test.cc
+        stream_buffer_test.cc resp_scanner_test.cc reply_test.cc peer_test.cc peer_dynamo_test.cc
         peer_query_test.cc heartbeats_test.cc
   TEST_LIBS rapidcheck)
 target_include_directories(kvorum_wire SYSTEM PRIVATE ${generated})

@@ -79,6 +79,8 @@ class FrameParser {
   // Appends bytes, borrowed until keep().
   void feed(ByteView bytes) { buffer_.feed(bytes); }
   void keep() { buffer_.keep(); }
+  // See StreamBuffer::room().
+  std::span<char> room() { return buffer_.room(); }
 
   // The next frame; empty: feed more. After an error (kProtocol, or kFormat for another version)
   // the stream is of no further use, and every call gives the same error.

@@ -103,7 +103,7 @@ std::size_t RequestParser::needed_bytes() const {
 }
 
 void RequestParser::expect_needed() {
-  if (!refused_ && bulk_size_ >= static_cast<std::int64_t>(StreamBuffer::kTrustedBytes)) {
+  if (!refused_ && bulk_size_ >= static_cast<std::int64_t>(StreamBuffer::kLongBytes)) {
     buffer_.expect(at_ + static_cast<std::size_t>(bulk_size_));
   }
 }

@@ -83,6 +83,8 @@ class RequestParser {
   std::size_t needed_bytes() const;
   // After kNeedMore: if that argument is long, the next feed() allocates room for all of it.
   void expect_needed();
+  // See StreamBuffer::room().
+  std::span<char> room() { return buffer_.room(); }
 
  private:
   enum class Step : std::uint8_t { kNeedMore, kGoOn, kDone, kFatal };
