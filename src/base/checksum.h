@@ -13,6 +13,8 @@ inline constexpr std::uint16_t kSlotCount = 16384;
 
 // 64-bit XXH3 of the bytes.
 std::uint64_t checksum(ByteView bytes);
+// The same for the concatenation of two strings.
+std::uint64_t joined_checksum(ByteView first, ByteView second);
 
 // CRC16 (polynomial 0x1021, initial value 0: the XMODEM variant, as in the Redis Cluster
 // specification).

@@ -5,8 +5,7 @@
 namespace kvorum {
 
 void Entry::cache_checksum() {
-  constexpr std::size_t kMaxCachedBytes = std::size_t{512} << 10;
-  payload_sum = payload->size() <= kMaxCachedBytes ? checksum(*payload) : 0;
+  payload_sum = payload->size() <= kMaxShortPayloadBytes ? checksum(*payload) : 0;
 }
 
 void encode_head(const Entry& entry, Bytes& out) {

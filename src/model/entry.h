@@ -21,6 +21,9 @@ enum class EntryType : std::uint8_t {
   kPart = 4,      // of a payload of commands that spans several entries: node/ordered/series.h
 };
 
+// A longer payload is sent to peers in parts (wire/peer.h).
+inline constexpr std::size_t kMaxShortPayloadBytes = std::size_t{64} << 10;
+
 // One turn's batch of a partition. `payload` is encoded once, where the commands came in; log,
 // peers and disk share it.
 struct Entry {

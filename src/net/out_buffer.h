@@ -3,6 +3,8 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
@@ -15,16 +17,34 @@
 
 namespace kvorum::net {
 
+inline std::optional<std::size_t> sent_count(ssize_t result) {
+  if (result < 0 && errno != EAGAIN && errno != EINTR) {
+    return std::nullopt;
+  }
+  return result > 0 ? static_cast<std::size_t>(result) : 0;
+}
+
 // Returns how many bytes the socket takes at once, or nothing if the connection is lost. `tls`: on
 // that socket; null: none.
 inline std::optional<std::size_t> send_some(int socket, TlsStream* tls, ByteView bytes) {
   const auto count = tls != nullptr
                          ? tls->send(bytes.data(), bytes.size())
                          : ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-  if (count < 0 && errno != EAGAIN && errno != EINTR) {
-    return std::nullopt;
+  return sent_count(count);
+}
+
+inline std::optional<std::size_t> send_some(int socket, TlsStream* tls, const Pieces& pieces) {
+  if (tls != nullptr) {
+    return send_each(pieces, [&](ByteView piece) { return send_some(socket, tls, piece); });
   }
-  return count > 0 ? static_cast<std::size_t>(count) : 0;
+  std::array<iovec, std::tuple_size_v<Pieces>> vectors{};
+  std::ranges::transform(pieces, vectors.begin(), [](ByteView piece) {
+    return iovec{const_cast<char*>(piece.data()), piece.size()};
+  });
+  msghdr message{};
+  message.msg_iov = vectors.data();
+  message.msg_iovlen = vectors.size();
+  return sent_count(::sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT));
 }
 
 class OutBuffer {
@@ -37,6 +57,13 @@ class OutBuffer {
   Bytes& bytes() { return bytes_; }  // append only
   std::size_t unsent() const { return bytes_.size() - sent_; }
   std::size_t capacity() const { return bytes_.capacity(); }
+  ByteView rest() const { return ByteView(bytes_).substr(sent_); }
+  // The caller has sent so many bytes, beginning with rest(). Returns how many lay behind it.
+  std::size_t consume(std::size_t count) {
+    const auto own = std::min(count, unsent());
+    advance(own);
+    return count - own;
+  }
   // Removes and returns what is unsent.
   Bytes take() {
     bytes_.erase(0, std::exchange(sent_, 0));
@@ -45,11 +72,9 @@ class OutBuffer {
 
   // Sends what the socket takes at once. `tls`: on that socket; null: none.
   Sent send(int socket, TlsStream* tls) {
-    return advance(unsent() == 0 ? 0 : send_some(socket, tls, ByteView(bytes_).substr(sent_)));
+    return advance(unsent() == 0 ? 0 : send_some(socket, tls, rest()));
   }
-  Sent send(Transport& transport) {
-    return advance(unsent() == 0 ? 0 : transport.send(ByteView(bytes_).substr(sent_)));
-  }
+  Sent send(Transport& transport) { return advance(unsent() == 0 ? 0 : transport.send(rest())); }
 
   void clear() {
     sent_ = 0;

@@ -243,7 +243,7 @@ bool PeerLink::may_queue() {
 
 // Injected faults act on whole frames.
 bool PeerLink::sends_in_parts(const Bytes& payload) const {
-  return payload.size() > 2 * wire::kPartBytes && is_up() && reads_parts_ && !faults_.active();
+  return payload.size() > kMaxShortPayloadBytes && is_up() && reads_parts_ && !faults_.active();
 }
 
 // What stands behind `start` is the new message: it goes on if no fault keeps it.

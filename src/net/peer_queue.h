@@ -2,6 +2,7 @@
 // those that nothing was sent of yet.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <deque>
 #include <utility>
@@ -29,7 +30,7 @@ class PeerQueue {
     return later_.back().frames;
   }
 
-  // Queues a payload that is sent in parts, without a copy of the whole. Returns where to append
+  // Queues a payload that is sent in parts, without a copy. Returns where to append
   // the frame that owns it.
   Bytes& place_after(SharedBytes payload) {
     add_chunk();
@@ -51,26 +52,16 @@ class PeerQueue {
   // Without one very long payload, such as a large transaction, which alone could fill the queue.
   std::size_t backlog() const { return unsent() - exempt_bytes_; }
 
-  // Sends what the socket takes at once, but not much more than a chunk: the rest of the node waits
-  // meanwhile. kSome: go on when the socket takes more.
+  // Sends what the socket takes at once, but not much more than kTurnBytes: the rest of the node
+  // waits meanwhile. kSome: go on when the socket takes more.
   OutBuffer::Sent send(int socket, TlsStream* tls) {
-    const auto waited = now_.unsent();
-    const auto sent = now_.send(socket, tls);
-    sent_bytes_ += waited - now_.unsent();
-    if (sent != OutBuffer::Sent::kAll) {
-      return sent;
+    for (const auto until = sent_bytes_ + kTurnBytes; sent_bytes_ < until;) {
+      const auto sent = part_bytes_ > 0 ? send_part(socket, tls) : send_frames(socket, tls);
+      if (sent != OutBuffer::Sent::kAll || !take_next()) {
+        return sent;
+      }
     }
-    if (!later_.empty() && later_.front().payload != nullptr) {
-      take_part();
-      return OutBuffer::Sent::kSome;
-    }
-    ++chunk_;
-    if (!urgent_.empty()) {
-      now_.bytes() = std::exchange(urgent_, {});
-    } else if (!later_.empty()) {
-      now_.bytes() = take_frames();
-    }
-    return now_.unsent() > 0 ? OutBuffer::Sent::kSome : OutBuffer::Sent::kAll;
+    return OutBuffer::Sent::kSome;
   }
   // Another one for each chunk: some short frames, or one long one.
   std::size_t chunk() const { return chunk_; }
@@ -80,11 +71,12 @@ class PeerQueue {
     now_.clear();
     urgent_.clear();
     later_.clear();
-    full_bytes_ = exempt_bytes_ = 0;
+    full_bytes_ = exempt_bytes_ = part_bytes_ = 0;
   }
 
  private:
   static constexpr std::size_t kChunkBytes = std::size_t{64} << 10;
+  static constexpr std::size_t kTurnBytes = 2 * wire::kPartBytes;
   static constexpr std::size_t kKept = std::size_t{4} << 20;
 
   struct Chunk {
@@ -106,21 +98,62 @@ class PeerQueue {
     return frames;
   }
 
-  void take_part() {
-    auto& first = later_.front();
-    chunk_ += first.rest.size() == first.payload->size() ? 1 : 0;
-    const auto part = first.rest.substr(0, wire::kPartBytes);
-    now_.bytes().append(std::exchange(urgent_, {}));
-    wire::encode_part(part, first.payload->size(), now_.bytes());
-    first.rest.remove_prefix(part.size());
-    full_bytes_ -= part.size();
-    exempt_bytes_ -= first.is_exempt ? part.size() : 0;
-    if (first.rest.empty()) {
-      now_.bytes().append(take_frames());
+  // Refills now_, which is empty. Returns false if nothing waits.
+  bool take_next() {
+    if (!later_.empty() && later_.front().payload != nullptr) {
+      begin_part();
+      return true;
     }
+    ++chunk_;
+    if (!urgent_.empty()) {
+      now_.bytes() = std::exchange(urgent_, {});
+    } else if (!later_.empty()) {
+      now_.bytes() = take_frames();
+    }
+    return now_.unsent() > 0;
+  }
+
+  void begin_part() {
+    const auto& first = later_.front();
+    chunk_ += first.rest.size() == first.payload->size() ? 1 : 0;
+    // A short remainder is not worth a system call of its own.
+    part_bytes_ =
+        first.rest.size() < wire::kPartBytes + kChunkBytes ? first.rest.size() : wire::kPartBytes;
+    now_.bytes().append(std::exchange(urgent_, {}));
+    wire::encode_part_head(first.rest.substr(0, part_bytes_), first.payload->size(), now_.bytes());
+  }
+
+  OutBuffer::Sent send_frames(int socket, TlsStream* tls) {
+    const auto waited = now_.unsent();
+    const auto sent = now_.send(socket, tls);
+    sent_bytes_ += waited - now_.unsent();
+    return sent;
+  }
+
+  // The chunk's frames follow its last part directly.
+  OutBuffer::Sent send_part(int socket, TlsStream* tls) {
+    auto& first = later_.front();
+    const auto frames = part_bytes_ == first.rest.size() ? ByteView(first.frames) : ByteView();
+    const auto count =
+        send_some(socket, tls, Pieces{now_.rest(), first.rest.substr(0, part_bytes_), frames});
+    if (!count) {
+      return OutBuffer::Sent::kBroken;
+    }
+    sent_bytes_ += *count;
+    const auto behind_head = now_.consume(*count);
+    const auto of_part = std::min(behind_head, part_bytes_);
+    first.rest.remove_prefix(of_part);
+    part_bytes_ -= of_part;
+    full_bytes_ -= of_part;
+    exempt_bytes_ -= first.is_exempt ? of_part : 0;
+    if (first.rest.empty()) {
+      now_.bytes().append(take_frames(), behind_head - of_part);
+    }
+    return part_bytes_ + now_.unsent() > 0 ? OutBuffer::Sent::kSome : OutBuffer::Sent::kAll;
   }
 
   OutBuffer now_{kKept};
+  std::size_t part_bytes_ = 0;  // of the first chunk's payload, which follow now_
   Bytes urgent_;
   std::deque<Chunk> later_;     // chunks; frames are added to the last one until it is full
   std::size_t full_bytes_ = 0;  // of the others, and of all payloads

@@ -7,10 +7,16 @@
 
 #include <array>
 
+#include "base/prng.h"
 #include "net/shared_payloads.h"
 
 namespace kvorum::net {
 namespace {
+
+void append_part(ByteView part, std::size_t payload_bytes, Bytes& out) {
+  wire::encode_part_head(part, payload_bytes, out);
+  out += part;
+}
 
 // Sends until nothing waits; what came out at the other end.
 Bytes send_all(PeerQueue& queue, const std::array<int, 2>& ends) {
@@ -97,8 +103,8 @@ TEST(PeerQueue, LeaderlessRowsArriveInParts) {
     dynamo::Message message;
     message.rows = in_frame;
     Bytes stream;
-    wire::encode_part(payload.substr(0, 3), payload.size(), stream);
-    wire::encode_part(payload.substr(3), payload.size(), stream);
+    append_part(payload.substr(0, 3), payload.size(), stream);
+    append_part(payload.substr(3), payload.size(), stream);
     wire::encode_dynamo(message, stream);
     wire::FrameParser parser;
     parser.feed(stream);
@@ -124,8 +130,8 @@ TEST(SharedPayloads, EqualOnesShareTheirMemoryWhileInUse) {
 TEST(PeerQueue, PartsThatDoNotFitEndTheStream) {
   const auto fails = [](std::size_t first_total, std::size_t second_total) {
     Bytes stream;
-    wire::encode_part("abc", first_total, stream);
-    wire::encode_part("def", second_total, stream);
+    append_part("abc", first_total, stream);
+    append_part("def", second_total, stream);
     wire::encode_hello({}, stream);
     wire::FrameParser parser(1000);
     parser.feed(stream);
@@ -136,6 +142,34 @@ TEST(PeerQueue, PartsThatDoNotFitEndTheStream) {
   EXPECT_TRUE(fails(7, 8));
   EXPECT_TRUE(fails(1001, 1001));
   EXPECT_TRUE(fails(6, 6)) << "a handshake cannot own a payload";
+}
+
+TEST(PeerQueue, PayloadsSurviveShortWrites) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
+  const int buffer_bytes = 5000;
+  ASSERT_EQ(::setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof buffer_bytes), 0);
+  PeerQueue queue;
+  Prng prng(1);
+  std::vector<Bytes> payloads(20);
+  bool in_parts = false;
+  for (auto& payload : payloads) {
+    in_parts = !in_parts;
+    payload.resize(1 + prng.below(in_parts ? 2 * wire::kPartBytes : 20'000));
+    std::ranges::generate(payload, [&] { return static_cast<char>(prng.next()); });
+    wire::encode_forward({PartitionId(1), NodeId(1), NodeId(2), share(in_parts ? "" : payload)},
+                         in_parts ? queue.place_after(share(payload)) : queue.place(false));
+    queue.send(ends[0], nullptr);
+  }
+  const auto stream = send_all(queue, ends);
+  EXPECT_EQ(queue.unsent(), 0U);
+  wire::FrameParser parser;
+  parser.feed(stream);
+  for (const auto& payload : payloads) {
+    EXPECT_TRUE(*std::get<Forward>(parser.next().value().value()).runs == payload);
+  }
+  ::close(ends[0]);
+  ::close(ends[1]);
 }
 
 }  // namespace

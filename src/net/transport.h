@@ -2,6 +2,7 @@
 // (io_channel.h). Both behave like a non-blocking socket with edge-triggered events.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -16,6 +17,26 @@ namespace kvorum::net {
 inline constexpr std::size_t kReadBytes = std::size_t{256} << 10;
 // What a narrow transport receives at once, and buffers in each direction.
 inline constexpr std::size_t kNarrowBytes = std::size_t{16} << 10;
+
+// A long value that is sent from where it is, between the bytes before and behind it.
+using Pieces = std::array<ByteView, 3>;
+
+// Calls `send` for each piece until it takes less than all. Results are as of Transport::send().
+template <class Send>
+std::optional<std::size_t> send_each(const Pieces& pieces, Send send) {
+  std::size_t total = 0;
+  for (const auto piece : pieces) {
+    const auto count = piece.empty() ? std::optional<std::size_t>(0) : send(piece);
+    if (!count) {
+      return std::nullopt;
+    }
+    total += *count;
+    if (*count < piece.size()) {
+      break;
+    }
+  }
+  return total;
+}
 
 struct Received {
   enum class Kind : std::uint8_t {

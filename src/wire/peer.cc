@@ -28,11 +28,12 @@ bool begin_frame(const pb::Head& head, std::size_t body, Bytes& out) {
   return true;
 }
 
-void seal(std::size_t start, Bytes& out) {
+void seal(std::size_t start, Bytes& out, ByteView rest) {
   std::uint32_t size = 0;
   std::memcpy(&size, out.data() + start, sizeof size);
-  CHECK_EQ(out.size() - start, kFramePrefixBytes + size);
-  const auto sum = checksum(ByteView(out).substr(start + kFramePrefixBytes));
+  CHECK_EQ(out.size() - start + rest.size(), kFramePrefixBytes + size);
+  const auto here = ByteView(out).substr(start + kFramePrefixBytes);
+  const auto sum = rest.empty() ? checksum(here) : joined_checksum(here, rest);
   std::memcpy(out.data() + start + sizeof size, &sum, sizeof sum);
 }
 
@@ -335,14 +336,13 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   seal(start, out);
 }
 
-void encode_part(ByteView part, std::size_t payload_bytes, Bytes& out) {
+void encode_part_head(ByteView part, std::size_t payload_bytes, Bytes& out) {
   pb::Head head;
   head.set_kind(pb::KIND_PART);
   head.set_payload_bytes(payload_bytes);
   const auto start = out.size();
   CHECK(begin_frame(head, part.size(), out));
-  out.append(part);
-  seal(start, out);
+  seal(start, out, part);
 }
 
 Result<void> FrameParser::add_part(ByteView part, std::size_t payload_bytes) {

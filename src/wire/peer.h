@@ -44,14 +44,15 @@ bool encode_query(const Query& query, Bytes& out);
 bool encode_answer(const Answer& answer, Bytes& out);
 void encode_hello(const PeerHello& hello, Bytes& out);
 
-// A long payload travels in parts, so that heartbeats can pass between them. The frame directly
-// after the last part owns it: a Forward with empty runs, a message whose last entry is empty, or
-// a leaderless message without rows.
+// A long payload travels in parts, so that it is not copied and heartbeats can pass between them.
+// The frame directly after the last part owns it: a Forward with empty runs, a message whose last
+// entry is empty, or a leaderless message without rows.
 inline constexpr std::size_t kPartBytes = std::size_t{256} << 10;
 inline constexpr std::size_t kMaxPayloadBytes = UINT32_MAX;
 inline constexpr std::uint32_t kPartsSince = 6;  // compared with PeerHello::program
 inline constexpr std::uint32_t kRowPartsSince = 17;
-void encode_part(ByteView part, std::size_t payload_bytes, Bytes& out);
+// Appends the frame without `part` itself, which has to follow it.
+void encode_part_head(ByteView part, std::size_t payload_bytes, Bytes& out);
 
 struct PeerMessage {
   PartitionId partition;

@@ -17,8 +17,8 @@ inline constexpr std::size_t kFixedBytes = 5;  // behind the prefix: version u8,
 // Appends prefix, version and head. The caller appends the `body` bytes and calls seal(). False:
 // the frame would be too long, and nothing was appended.
 bool begin_frame(const pb::Head& head, std::size_t body, Bytes& out);
-// The frame that began at `start` is whole.
-void seal(std::size_t start, Bytes& out);
+// The frame that began at `start` is whole, with `rest` behind what is in `out`.
+void seal(std::size_t start, Bytes& out, ByteView rest = {});
 
 Result<Frame> get_dynamo(const pb::Head& head, ByteView body);
 Result<Frame> get_query(const pb::Head& head, ByteView body);
