@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "model/reply.h"
+#include "wire/long_output.h"
 
 namespace kvorum::wire {
 struct ScannedRequests;
@@ -55,6 +56,7 @@ class Front {
   virtual bool push(std::size_t /*elements*/) { return false; }
   // The version of RESP in which such messages are encoded; 0 for other protocols.
   virtual int resp_version() const { return 0; }
+  virtual void set_long_output(const wire::LongOutput&) {}
   // Discards so many of the next replies.
   virtual void mute(std::uint64_t /*replies*/) {}
 

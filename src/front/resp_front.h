@@ -38,6 +38,7 @@ class RespFront final : public Front {
     return true;
   }
   int resp_version() const override { return writer_.protocol(); }
+  void set_long_output(const wire::LongOutput& output) override { writer_.set_long_output(output); }
   void mute(std::uint64_t replies) override { writer_.mute(replies); }
   void set_protocol(int version) override { writer_.set_protocol(version); }
   bool within_request() const override { return parser_.buffered() > 0; }

@@ -1,5 +1,6 @@
 #include "net/client_output.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace kvorum::net {
@@ -27,6 +28,20 @@ void ClientOutput::clear() {
   consume(queued_bytes_);
   tail_.clear();
   tail_.bytes().shrink_to_fit();
+}
+
+std::size_t ClientOutput::send_with(Transport& transport, ByteView value, ByteView end) {
+  const auto sent =
+      segments_.empty() ? transport.send_pieces({tail_.rest(), value, end}).value_or(0) : 0;
+  const auto behind_tail = tail_.consume(sent);
+  const auto of_value = std::min(behind_tail, value.size());
+  value.remove_prefix(of_value);
+  if (value.size() > tail_.capacity()) {  // else what follows would move it again
+    constexpr std::size_t kSparePart = 16;
+    bytes().reserve(bytes().size() + value.size() + value.size() / kSparePart);
+  }
+  bytes().append(value).append(end.substr(behind_tail - of_value));
+  return sent;
 }
 
 OutBuffer::Sent ClientOutput::send_segments(Transport& transport) {

@@ -35,6 +35,9 @@ class ClientOutput {
   OutBuffer::Sent send(Transport& transport) {
     return segments_.empty() ? tail_.send(transport) : send_segments(transport);
   }
+  // Appends both, but copies only what the transport does not take at once. Returns how many bytes
+  // it took. A lost connection is left for send() to report.
+  std::size_t send_with(Transport& transport, ByteView value, ByteView end);
   // Drops what is unsent, and frees the buffer.
   void clear();
 

@@ -77,5 +77,32 @@ TEST(ClientOutput, AMessageIsStoredOncePerProtocolVersion) {
   EXPECT_EQ(memory.used(), 0U);
 }
 
+TEST(ClientOutput, KeepsOnlyTheUnsentRestOfAValue) {
+  const ByteView all = "head value end";
+  for (std::size_t room = 0; room <= all.size(); ++room) {
+    ClientOutput output;
+    Sink sink;
+    sink.room = room;
+    output.bytes() += "head ";
+    EXPECT_EQ(output.send_with(sink, "value", " end"), room);
+    EXPECT_EQ(output.unsent(), all.size() - room);
+    sink.room = SIZE_MAX;
+    output.send(sink);
+    EXPECT_EQ(sink.received, all);
+  }
+}
+
+TEST(ClientOutput, AValueDoesNotOvertakeASharedMessage) {
+  node::ClientMemory memory;
+  ClientOutput output;
+  Sink sink;
+  sink.room = SIZE_MAX;
+  const Bytes message(2000, 'm');
+  Broadcast(memory, message, 2).append_to(output, false);
+  output.send_with(sink, "value", " end");
+  output.send(sink);
+  EXPECT_EQ(sink.received, message + "value end");
+}
+
 }  // namespace
 }  // namespace kvorum::net::client_output_test

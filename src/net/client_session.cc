@@ -46,6 +46,7 @@ ClientSession::ClientSession(ClientPort& port, int socket, std::unique_ptr<Trans
               {*account_, node::MemoryKind::kOutput}},
       quiet_since_(Loop::now().mono) {
   front_->writer().count_errors(port_.figures().errors);
+  front_->set_long_output([this](ByteView value, ByteView end) { return send_early(value, end); });
 }
 
 ReplyWriter* ClientSession::writer() {
@@ -101,7 +102,7 @@ bool ClientSession::is_output_full() {
   if (unsent > kThrottledOutputBytes && !throttled_) {
     throttled_ = is_restricted();
   }
-  return unsent > port_.options().output_pause_bytes ||
+  return unsent + early_bytes_ > port_.options().output_pause_bytes ||
          (throttled_ && unsent > kThrottledOutputBytes);
 }
 
@@ -358,14 +359,34 @@ void ClientSession::send() {
   const auto unsent = out_.unsent();
   transport_->set_narrow(!admit_wide_output());
   const auto sent = out_.send(*transport_);
-  port_.figures().bytes_out += unsent - out_.unsent();
-  memory_.transferred_bytes += unsent - out_.unsent();
-  if (out_.unsent() < unsent) {
-    deadlocked_since_ = Instant::max();
-  }
+  count_sent(unsent - out_.unsent());
   writing_ = sent == OutBuffer::Sent::kSome;
   if (sent == OutBuffer::Sent::kBroken) {
     lose_output();
+  }
+}
+
+// Runs within the node, so it must not call back with a result: flush() does that.
+bool ClientSession::send_early(ByteView value, ByteView end) {
+  if (out_.unsent() + value.size() < kMinEarlyBytes ||
+      early_bytes_ > port_.options().output_pause_bytes || congested_ || writing_ || output_lost_ ||
+      is_ending() || port_.node().has_failed()) {
+    return false;
+  }
+  transport_->set_narrow(!admit_wide_output());
+  const auto sent = out_.send_with(*transport_, value, end);
+  count_sent(sent);
+  early_bytes_ += sent;
+  congested_ = out_.unsent() > 0;
+  port_.mark_dirty(*this);
+  return true;
+}
+
+void ClientSession::count_sent(std::size_t bytes) {
+  port_.figures().bytes_out += bytes;
+  memory_.transferred_bytes += bytes;
+  if (bytes > 0) {
+    deadlocked_since_ = Instant::max();
   }
 }
 
@@ -377,6 +398,8 @@ void ClientSession::flush() {
     return close();
   }
   adapt_window();
+  early_bytes_ = 0;
+  congested_ = false;
   if (!writing_ && !output_lost_) {
     send();
   }
@@ -453,7 +476,8 @@ void ClientSession::adapt_window() {
   if (replies == 0) {
     return;
   }
-  const auto mean = std::max<std::size_t>((out_.unsent() - flushed_unsent_) / replies, 1);
+  const auto mean =
+      std::max<std::size_t>((out_.unsent() + early_bytes_ - flushed_unsent_) / replies, 1);
   const auto fit = port_.options().output_limit_bytes / 4 / mean;
   window_ = std::clamp<std::uint64_t>(std::min<std::uint64_t>(fit, 2 * window_), 1, kMaxOpen);
   flushed_replies_ = front_->replies();

@@ -1,5 +1,5 @@
 // One client's connection: its requests go to the node as they are parsed, its replies leave once
-// per turn.
+// per turn, or sooner if they are long.
 #pragma once
 
 #include <cstddef>
@@ -88,6 +88,8 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
  private:
   // Replaces output_pause_bytes before authentication, and while client memory is short.
   static constexpr std::size_t kThrottledOutputBytes = std::size_t{8} << 10;
+  // Less output is cheaper to copy than to send with a system call of its own.
+  static constexpr std::size_t kMinEarlyBytes = std::size_t{64} << 10;
   static constexpr int kReadsPerTurn = 4;
   static constexpr Duration kGreetingPatience = 10s;       // of TLS
   static constexpr std::uint64_t kRequestsPerTurn = 1024;  // so that no client starves the others
@@ -114,6 +116,8 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void watch();
   void cut_off();
   void send();
+  bool send_early(ByteView value, ByteView end);
+  void count_sent(std::size_t bytes);
   void note_hang_up();
   void lose_output();
   bool close_if_abandoned();
@@ -164,6 +168,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   std::uint64_t requests_ = 0;              // given to the node, except those with an omitted reply
   std::uint64_t flushed_replies_ = 0;       // at the last flush
   std::size_t flushed_unsent_ = 0;          // bytes left over by the last flush
+  std::size_t early_bytes_ = 0;             // sent since the last flush
   std::size_t watched_unsent_ = 0;          // when check_slow() was last due, or asked for
   std::optional<std::size_t> overflow_at_;  // unsent bytes; set while above output_limit_bytes
   std::uint64_t window_ = kFirstOpen;       // how many requests may be open
@@ -175,6 +180,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   bool readable_ = false;        // the socket may have more
   bool hung_up_ = false;         // and behind that its end
   bool writing_ = false;         // waiting until the socket takes more
+  bool congested_ = false;       // send_early() has left a rest since the last flush
   bool output_lost_ = false;     // the socket takes nothing any more
   bool eof_ = false;             // the client will send no more
   bool fatal_ = false;           // what it sent made no sense; the rest is ignored

@@ -482,7 +482,7 @@ TEST_P(Shutdown, AFatalErrorAcknowledgesNothingMore) {
   auto server = std::make_unique<TestServer>(server_options());
   server->start();
   TestClient client(server->client_port());
-  client.send(command({"ECHO", "unsure"}) + command({"FATAL"}));
+  client.send(command({"ECHO", "unsure"}) + command({"FATAL"}) + command({"BIG", "100000"}));
   EXPECT_EQ(server->join(), 1);
   EXPECT_NE(log.wait_for("the disk broke"), "");
   server.reset();

@@ -82,6 +82,11 @@ std::optional<std::size_t> SocketTransport::send(ByteView bytes) {
   return sent;
 }
 
+// With TLS, each short piece would cost a record and a system call.
+std::optional<std::size_t> SocketTransport::send_pieces(const Pieces& pieces) {
+  return tls_ != nullptr ? 0 : send_some(socket_.get(), nullptr, pieces);
+}
+
 void SocketTransport::end() {
   discards_input_ = true;
   if (tls_ != nullptr) {

@@ -27,6 +27,7 @@ class SocketTransport final : public Transport {
 
   Received receive(std::span<char> buffer) override;
   std::optional<std::size_t> send(ByteView bytes) override;
+  std::optional<std::size_t> send_pieces(const Pieces& pieces) override;
   void end() override;
   void close() override { socket_.close(); }
   bool in_handshake() const override {

@@ -212,6 +212,7 @@ void TestNode::answer(const Waiting& waiting, node::Output& out, Now now) {
     logged_out_ = true;
   } else if (name == "FATAL") {
     out.fatal = "the disk broke";
+    has_failed_ = true;
   } else if (name == "SEND" || name == "FORWARD" || name == "LONG" || name == "ASK") {
     send(waiting, out);
   } else {

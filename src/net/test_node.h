@@ -65,6 +65,7 @@ class TestNode final : public node::Node {
   const raft::Raft* group(PartitionId) const override { return nullptr; }
   const kv::Machine* machine(PartitionId) const override { return nullptr; }
   bool writes(PartitionId) const override { return false; }
+  bool has_failed() const override { return has_failed_; }
   bool idle() const override { return waiting_.empty(); }
   void add_peer_bytes(std::size_t sent) override { peer_bytes_ += sent; }
   void set_backlog(NodeId, bool has_backlog) override { backlogs_ += has_backlog ? '+' : '-'; }
@@ -100,6 +101,7 @@ class TestNode final : public node::Node {
   std::size_t requests_ = 0;
   std::size_t most_ = 0;
   bool held_ = false;
+  bool has_failed_ = false;
   bool logged_out_ = false;
   bool paused_ = false;
 };

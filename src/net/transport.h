@@ -62,6 +62,10 @@ class Transport {
   // Returns how many bytes it took, or nothing if the connection is lost; receive() then returns
   // what had arrived, and the end. If it took fewer than all, a writable event follows.
   virtual std::optional<std::size_t> send(ByteView bytes) = 0;
+  // The same, but it may also take nothing because it prefers one buffer; no event follows then.
+  virtual std::optional<std::size_t> send_pieces(const Pieces& pieces) {
+    return send_each(pieces, [this](ByteView piece) { return send(piece); });
+  }
   // Whether the kernel has all that send() took. If not, a writable event follows.
   virtual bool is_flushed() { return true; }
   // Bytes that send() took, and for which the kernel has no room.

@@ -98,6 +98,8 @@ class Node {
   virtual void step(DiskDone done, Now now) = 0;
   virtual void tick(Now now) = 0;  // at or after Output::wake_at
   virtual void drain(Output& out, Now now) = 0;
+  // Whether drain() will set Output::fatal, so that no reply may be sent any more.
+  virtual bool has_failed() const { return false; }
 
   // SIGTERM: hands every leadership over. Done when idle() or the caller's patience ends.
   virtual void begin_shutdown(Now now) = 0;

@@ -95,6 +95,7 @@ class Replica final : public Node {
   void begin_shutdown(Now now) override;
   Duration shutdown_delay() const override { return failover_.shutdown_delay(); }
   bool idle() const override;
+  bool has_failed() const override { return runtime_.has_failed(); }
 
   const raft::Raft* group(PartitionId id) const override;
   const kv::Machine* machine(PartitionId id) const override;

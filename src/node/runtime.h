@@ -40,6 +40,7 @@ class Runtime {
   std::vector<LogLine>& log_lines() { return log_; }
   // Stops the process at the end of this iteration; nothing more is acknowledged.
   void stop(std::string reason) { fatal_ = std::move(reason); }
+  bool has_failed() const { return !fatal_.empty(); }
 
   // The connection's first request may have become ready.
   void wake(ConnId conn) { woken_.push_back(conn); }

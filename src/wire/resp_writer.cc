@@ -64,6 +64,10 @@ void RespWriter::bulk(ByteView bytes) {
     return count(0);
   }
   number('$', static_cast<std::int64_t>(bytes.size()));
+  if (bytes.size() >= kLongOutputBytes && out_ == &client_ && long_output_ &&
+      long_output_(bytes, "\r\n")) {
+    return count(0);
+  }
   if (bytes.size() > out_->capacity()) {  // else what follows a long value would move it again
     constexpr std::size_t kSparePart = 16;
     out_->reserve(out_->size() + bytes.size() + bytes.size() / kSparePart);

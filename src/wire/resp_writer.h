@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "model/reply.h"
+#include "wire/long_output.h"
 
 namespace kvorum::wire {
 
@@ -13,6 +15,7 @@ class RespWriter final : public ReplyWriter {
 
   RespWriter(const RespWriter&) = delete;
 
+  void set_long_output(LongOutput output) { long_output_ = std::move(output); }
   void set_protocol(int version) { resp3_ = version >= 3; }
   int protocol() const { return resp3_ ? 3 : 2; }
 
@@ -68,6 +71,7 @@ class RespWriter final : public ReplyWriter {
   std::uint64_t replies_ = 0;
   std::uint64_t pending_ = 0;  // values that the open reply still lacks
   bool resp3_ = false;
+  LongOutput long_output_;
 };
 
 }  // namespace kvorum::wire
