@@ -13,7 +13,12 @@ namespace kvorum::node {
 namespace {
 
 constexpr int kMaxLeaderChanges = 2;
-constexpr std::size_t kMaxExpectedBytes = std::size_t{256} << 10;
+// Many long commands are divided into buffers of about this size. Each becomes a run.
+constexpr std::size_t kRunBufferBytes = std::size_t{1} << 20;
+constexpr std::size_t kMaxSpareBytes = std::size_t{256} << 10;
+// Of an encoded command: the usual size of its fields, and of the length of an argument.
+constexpr std::size_t kCommandFieldBytes = 8;
+constexpr std::size_t kArgumentLengthBytes = 2;
 
 Command refusal_of(const Command& command) {
   // An earlier attempt of a KV.ONCE command may have taken effect.
@@ -45,21 +50,29 @@ void withdraw_from(Outbox::Run& run) {
 }  // namespace
 
 void Outbox::push(const Command& command, ConnId owner) {
-  if (open_bytes_.empty()) {
-    open_bytes_.reserve(expected_bytes_);
-    open_bytes_.resize(
-        kRunHeadBytes);  // room for the head: a run that is sent whole is never copied
-  }
-  std::size_t bytes = 0;
+  auto bytes = kCommandFieldBytes;
   for (const auto arg : command.args) {
-    bytes += arg.size();
+    bytes += kArgumentLengthBytes + arg.size();
   }
-  if (bytes > kMaxExpectedBytes && open_bytes_.size() + bytes > open_bytes_.capacity()) {
-    // With room to spare, or the next command would move a long value again.
-    open_bytes_.reserve(open_bytes_.size() + bytes + std::min(bytes / 8, kMaxExpectedBytes));
+  if (open_bytes_.empty() || open_bytes_.size() + bytes > open_bytes_.capacity()) {
+    make_room(bytes);
   }
   encode(command, open_bytes_);
   open_.push_back(open_of(command, open_bytes_.size(), owner));
+}
+
+void Outbox::make_room(std::size_t bytes) {
+  if (open_bytes_.size() > kRunBufferBytes / 2) {
+    filled_bytes_ += open_bytes_.size();
+    filled_.push_back({std::exchange(open_bytes_, {}), open_.size()});
+    expected_bytes_ = kRunBufferBytes;
+  }
+  // With room for the head: a run that is sent whole is never copied.
+  const auto used = std::max(open_bytes_.size(), kRunHeadBytes);
+  // For a whole number of such commands, and some short ones behind them.
+  const auto commands = std::max<std::size_t>((expected_bytes_ + bytes / 2) / bytes, 1);
+  open_bytes_.reserve(used + commands * bytes + std::min(bytes / 8, kMaxSpareBytes));
+  open_bytes_.resize(used);
 }
 
 void Outbox::adopt(Bytes encoded, ConnId owner) {
@@ -83,57 +96,71 @@ Outbox::Open Outbox::open_of(const Command& command, std::size_t end, ConnId own
 
 std::size_t Outbox::seal(std::uint32_t cluster_version) {
   const auto before = runs_.size();
-  const auto bound = kMaxEntryBytes / 2;
-  std::size_t from = 0, start = kRunHeadBytes;
-  for (std::size_t i = 0; i < open_.size(); ++i) {
-    const bool last = i + 1 == open_.size() || open_[i].alone || open_[i + 1].alone;
-    if (last || i + 1 - from == kMaxEntryCommands || open_[i].end - start > bound) {
-      close_piece(from, i + 1, cluster_version);
-      from = i + 1;
-      start = open_[i].end;
-    }
+  if (has_open()) {
+    expected_bytes_ = std::min(open_bytes() + open_bytes() / 8, kRunBufferBytes);
   }
+  std::size_t first = 0;
+  for (auto& [buffer, end] : filled_) {
+    close_buffer(buffer, std::span(open_).subspan(first, end - first), cluster_version);
+    first = end;
+  }
+  close_buffer(open_bytes_, std::span(open_).subspan(first), cluster_version);
+  filled_.clear();
+  filled_bytes_ = 0;
   open_.clear();
   open_bytes_.clear();
   ++seals_;
   return runs_.size() - before;
 }
 
-void Outbox::close_piece(std::size_t from, std::size_t to, std::uint32_t cluster_version) {
+void Outbox::close_buffer(Bytes& buffer, std::span<Open> commands, std::uint32_t cluster_version) {
+  const auto bound = kMaxEntryBytes / 2;
+  std::size_t from = 0, start = kRunHeadBytes;
+  for (std::size_t i = 0; i < commands.size(); ++i) {
+    const bool last = i + 1 == commands.size() || commands[i].alone || commands[i + 1].alone;
+    if (last || i + 1 - from == kMaxEntryCommands || commands[i].end - start > bound) {
+      close_piece(buffer, commands, from, i + 1, cluster_version);
+      from = i + 1;
+      start = commands[i].end;
+    }
+  }
+}
+
+void Outbox::close_piece(Bytes& buffer, std::span<Open> commands, std::size_t from, std::size_t to,
+                         std::uint32_t cluster_version) {
   Run run;
   run.first_seq = next_seq_;
   run.owners.reserve(to - from);
   // A first piece that fills most of the buffer takes it over, and the rest is copied instead.
-  const auto end = open_[to - 1].end;
-  bool in_place = from == 0 && end > open_bytes_.size() / 2;
+  const auto end = commands[to - 1].end;
+  bool in_place = from == 0 && end > buffer.size() / 2;
   for (std::size_t i = from; i < to; ++i) {
-    in_place = in_place && !open_[i].cancelled;
-    run.needs_evaluation = run.needs_evaluation || open_[i].needs_evaluation;
+    in_place = in_place && !commands[i].cancelled;
+    run.needs_evaluation = run.needs_evaluation || commands[i].needs_evaluation;
   }
   Bytes bytes;
   if (in_place) {
-    bytes = std::move(open_bytes_);
-    open_bytes_ = bytes.substr(end);
+    bytes = std::move(buffer);
+    buffer = bytes.substr(end);
     bytes.resize(end);
-    for (auto i = to - 1; i < open_.size(); ++i) {
-      open_[i].end -= end;
+    for (auto i = to - 1; i < commands.size(); ++i) {
+      commands[i].end -= end;
     }
     // The log counts only the size. The spare pages of a long run were never touched.
     if (bytes.capacity() > 2 * bytes.size() && bytes.size() <= kMaxEntryBytes / 2) {
       bytes.shrink_to_fit();
     }
-    expected_bytes_ = std::min(bytes.size() + bytes.size() / 8, kMaxExpectedBytes);
     for (std::size_t i = 0; i < to; ++i) {
-      run.owners.push_back(open_[i].owner);
+      run.owners.push_back(commands[i].owner);
     }
   } else {
-    bytes.reserve(end - (from == 0 ? kRunHeadBytes : open_[from - 1].end) + kRunHeadBytes);
+    bytes.reserve(end - (from == 0 ? kRunHeadBytes : commands[from - 1].end) + kRunHeadBytes);
     bytes.resize(kRunHeadBytes);
     for (std::size_t i = from; i < to; ++i) {
-      const auto begin = i == 0 ? kRunHeadBytes : open_[i - 1].end;
-      if (!open_[i].cancelled) {
-        bytes.append(open_bytes_, begin, open_[i].end - begin);
-        run.owners.push_back(open_[i].owner);
+      const auto begin = i == 0 ? kRunHeadBytes : commands[i - 1].end;
+      if (!commands[i].cancelled) {
+        bytes.append(buffer, begin, commands[i].end - begin);
+        run.owners.push_back(commands[i].owner);
       }
     }
   }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
@@ -39,7 +40,7 @@ class Outbox {
   void adopt(Bytes encoded, ConnId owner);
   bool empty() const { return runs_.empty() && open_.empty(); }
   bool has_open() const { return !open_.empty(); }
-  std::size_t open_bytes() const { return open_bytes_.size(); }
+  std::size_t open_bytes() const { return filled_bytes_ + open_bytes_.size(); }
   std::size_t open_commands() const { return open_.size(); }
   std::uint64_t done() const { return done_; }  // applied through this number
 
@@ -49,7 +50,7 @@ class Outbox {
   std::uint64_t seals() const { return seals_; }  // so far: what was handed in since is not sent
 
   const std::deque<Run>& runs() const { return runs_; }  // closed and not wholly applied, in order
-  std::size_t bytes() const { return closed_bytes_ + open_bytes_.size(); }
+  std::size_t bytes() const { return closed_bytes_ + open_bytes(); }
   ClientId client() const { return client_; }
 
   // Who waits for command `seq`; 0 if nobody.
@@ -77,14 +78,22 @@ class Outbox {
 
  private:
   struct Open {
-    std::size_t end;  // of the command in open_bytes_
+    std::size_t end;  // of the command in its buffer
     ConnId owner;
     bool needs_evaluation = false;
     bool alone = false;  // in its run: a script that every node runs, and that cannot yield
     bool cancelled = false;
   };
+  // An earlier buffer of the open run, which was too long to be moved when more commands came.
+  struct Filled {
+    Bytes bytes;
+    std::size_t end;  // of its commands in open_
+  };
+  void make_room(std::size_t bytes);
   static Open open_of(const Command& command, std::size_t end, ConnId owner);
-  void close_piece(std::size_t from, std::size_t to, std::uint32_t cluster_version);
+  void close_buffer(Bytes& buffer, std::span<Open> commands, std::uint32_t cluster_version);
+  void close_piece(Bytes& buffer, std::span<Open> commands, std::size_t from, std::size_t to,
+                   std::uint32_t cluster_version);
 
   ClientId client_;
   std::uint64_t next_seq_ = 1;
@@ -94,6 +103,8 @@ class Outbox {
   std::size_t closed_bytes_ = 0;
   bool may_withdraw_ = false;
   std::vector<Open> open_;
+  std::vector<Filled> filled_;
+  std::size_t filled_bytes_ = 0;
   Bytes open_bytes_;
   std::size_t expected_bytes_ = 0;  // of the next run, judging by the last one
 };

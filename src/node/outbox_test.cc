@@ -66,5 +66,30 @@ TEST(OutboxSeal, AnAdoptedBufferBecomesTheRun) {
   }
 }
 
+TEST(OutboxSeal, ManyLongValuesFillSeveralRunsInOrder) {
+  constexpr std::size_t kValueBytes = 200'000;
+  Outbox outbox(ClientId(7));
+  std::vector<std::size_t> expected;
+  for (std::size_t i = 1; i <= 20; ++i) {
+    const Bytes value(expected.emplace_back(kValueBytes + i), 'v');
+    outbox.push({.op = Op::kSet, .args = {"key", value}}, ConnId(i));
+  }
+  EXPECT_EQ(outbox.bytes() / kValueBytes, 20U);
+  EXPECT_TRUE(outbox.abandon(ConnId(7)));
+  std::erase(expected, kValueBytes + 7);
+  EXPECT_GE(outbox.seal(kFirstNamedVersion), 3U);
+  EXPECT_EQ(outbox.bytes() / kValueBytes, 19U);
+  std::vector<std::size_t> sizes;
+  for (const auto& run : outbox.runs()) {
+    std::ranges::copy(value_sizes(run), std::back_inserter(sizes));
+  }
+  EXPECT_EQ(sizes, expected);
+  EXPECT_EQ(outbox.owner(19), ConnId(20));
+
+  outbox.push({.op = Op::kSet, .args = {"key", "v"}}, ConnId(1));
+  ASSERT_EQ(outbox.seal(kFirstNamedVersion), 1U);
+  EXPECT_LT(outbox.runs().back().bytes->capacity(), 200U);
+}
+
 }  // namespace
 }  // namespace kvorum::node::outbox_test
