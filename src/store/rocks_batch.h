@@ -28,6 +28,8 @@ enum Family { kDefault, kLog, kMeta, kData, kFamilies };
 
 // A larger batch's memory is given back, not kept for the next: few are.
 inline constexpr std::size_t kKeptBytes = std::size_t{1} << 20;
+// A longer batch is built in a buffer of its own.
+inline constexpr std::size_t kLongBatchBytes = std::size_t{64} << 10;
 
 // Turns operations into one write batch, and says what the logs will be. What it does to logs goes
 // into the write-ahead log only.
@@ -65,12 +67,12 @@ class BatchBuilder {
     };
     std::size_t bytes = 0;
     each([&bytes](const auto& op) { bytes += size_of(op); });
-    if (bytes > kKeptBytes) {  // growing would copy it several times
-      long_batch_.reserve(bytes + kKeptBytes);
+    if (bytes > kLongBatchBytes) {  // growing would copy it several times
+      long_batch_.reserve(bytes + std::min(bytes, kKeptBytes));
       long_batch_.append(batch_.Data());
     }
     each([this](const auto& op) { to_logs(op); });
-    if (bytes > kKeptBytes) {
+    if (bytes > kLongBatchBytes) {
       batch_ = rocksdb::WriteBatch(std::exchange(long_batch_, {}));
     }
     each([this](const auto& op) { to_rows(op); });
