@@ -25,7 +25,7 @@ TEST(Crc32c, IsTheLibrarysOwn) {
   EXPECT_EQ(ours(0, "123456789", 9), 0xe3069283u);
   Prng prng(1);
   for (int round = 0; round < 1000; ++round) {
-    std::string bytes(prng.below(200), '\0');
+    std::string bytes(prng.below(round % 20 == 0 ? 40'000 : 200), '\0');
     for (auto& byte : bytes) {
       byte = static_cast<char>(prng.next());
     }
