@@ -64,5 +64,19 @@ TEST_F(CommitNotice, EndsASecondAfterTheLastLocalRead) {
   EXPECT_EQ(heartbeats, 0);
 }
 
+TEST(LogWindow, ALeaderKeepsLongEntriesOnlyWhileAFollowerLacksThem) {
+  constexpr std::size_t kEntryBytes = std::size_t{3} << 20;
+  test::Cluster cluster(test::ClusterSetup{});
+  cluster.elect(1);
+  cluster.node(3).disk_paused = true;
+  ASSERT_TRUE(cluster.propose(1, std::string(kEntryBytes, 'x')));
+  cluster.drain(1);
+  cluster.run_for(100ms);
+  EXPECT_GT(cluster.raft(1).trim_window(SIZE_MAX), kEntryBytes);
+  cluster.node(3).disk_paused = false;
+  cluster.run_for(100ms);
+  EXPECT_LT(cluster.raft(1).trim_window(SIZE_MAX), kEntryBytes);
+}
+
 }  // namespace
 }  // namespace kvorum::raft::commit_test

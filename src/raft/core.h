@@ -104,6 +104,7 @@ class Raft::Core {
   Message make(MessageType type, NodeId to) const;
   void send(Message message) { send_now_.push_back(std::move(message)); }
   void send_persisted(Message message) { send_persisted_.push_back(std::move(message)); }
+  void trim_log();
   void drain_persist(Output& out);
   void drain_apply(Output& out);
   Instant wake_at() const;

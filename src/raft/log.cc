@@ -123,8 +123,8 @@ void Log::compacted_to(Index first) {
   disk_first_ = std::max(disk_first_, first);
 }
 
-void Log::trim(std::size_t max_bytes) {
-  const Index through = std::min(applied_, persisted_);
+void Log::trim(std::size_t max_bytes, Index last) {
+  const Index through = std::min({applied_, persisted_, last});
   while (bytes_ > max_bytes && base_.index < through) {
     base_ = {entries_.front().index, entries_.front().term};
     bytes_ -= entries_.front().byte_size();

@@ -65,7 +65,8 @@ class Log {
   Index disk_first() const { return disk_first_; }
   void compacted_to(Index first);
   // Forgets the oldest entries that are applied and on disk while more than max_bytes are held.
-  void trim(std::size_t max_bytes);
+  // Those behind `last` stay.
+  void trim(std::size_t max_bytes, Index last = Index(UINT64_MAX));
   std::size_t bytes() const { return bytes_; }
 
  private:

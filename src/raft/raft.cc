@@ -353,11 +353,24 @@ void Raft::Core::drain(Output& out, Now now) {
   out.loads.swap(loads_);
   out.snapshot_reads.swap(snapshot_reads_);
   drain_apply(out);
-  log_.trim(options_.window_bytes);
+  trim_log();
   const auto shown = std::tuple(role_, leader_, term_);
   out.role_changed = std::exchange(shown_, shown) != shown;
   out.wake_at = wake_at();
   out.trace.swap(trace_);
+}
+
+// A leader frees early what all followers have, so that new entries reuse memory that is mapped.
+void Raft::Core::trim_log() {
+  constexpr std::size_t kReplicatedBytes = std::size_t{2} << 20;
+  log_.trim(options_.window_bytes);
+  if (role_ == Role::kLeader && log_.bytes() > kReplicatedBytes) {
+    auto replicated = log_.last();
+    for (const auto& [node, peer] : peers_) {
+      replicated = std::min(replicated, peer.match);
+    }
+    log_.trim(kReplicatedBytes, replicated);
+  }
 }
 
 // One batch for the disk. A commit index alone never asks for one: it rides along.
