@@ -71,6 +71,19 @@ class Pipeline(unittest.TestCase):
             sock = context.wrap_socket(sock, server_hostname="127.0.0.1")
         return sock
 
+    def test_long_values_arrive_unchanged(self) -> None:
+        self.start("")
+        sizes = [16_384] * 5 + [10, 32_768, 70_000, 262_144, 262_144, 3, 5_000_000, 100_000]
+        for tls in (False, True):
+            values = [os.urandom(size) for size in sizes]
+            expected = b"+OK\r\n" * len(values) + b"".join(
+                b"$%d\r\n%s\r\n" % (len(value), value) for value in values)
+            with self.connect(0, tls) as sock, sock.makefile("rb") as replies:
+                sock.sendall(b"".join(encode("SET", i, value) for i, value in enumerate(values)))
+                sock.sendall(encode("CLIENT", "REPLY", "SKIP") + encode("GET", 8))
+                sock.sendall(b"".join(encode("GET", i) for i in range(len(values))))
+                self.assertTrue(replies.read(len(expected)) == expected)
+
     def exchange(self, case: tuple[Protocol, bool]) -> tuple[int, bytes]:
         """Returns the number of replies, and the last bytes received."""
         protocol, tls = case
