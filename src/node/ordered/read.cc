@@ -100,6 +100,8 @@ void OrderedRead::prepare(Session& session, const Command& command) {
     if (SavedKey::can_hold(command)) {
       key_.set(key);
     }
+  } else if (is_script(command)) {
+    target_.expect_read(kv::KeyRef(kv::likely_key(command)));
   }
   if (!key_.is_inline() && saved_command.empty()) {
     encode(command, saved_command);
