@@ -246,6 +246,8 @@ class Interpreter {
     for (const auto* name : {"KEYS", "ARGV"}) {
       lua_pushnil(lua_);
       lua_setfield(lua_, -2, name);
+      lua_pushnil(lua_);
+      lua_setfield(lua_, LUA_REGISTRYINDEX, name);  // a function's arguments
     }
     lua_pushnil(lua_);
     lua_setfield(lua_, LUA_REGISTRYINDEX, kLoaded);

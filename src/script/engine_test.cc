@@ -383,6 +383,18 @@ TEST(Engine, EachCallFindsItsLibraryAsLoaded) {
   EXPECT_THAT(eval(kCounter, "peek"), HasSubstr("nonexistent global variable 'KEYS'"));
 }
 
+TEST(Engine, AFunctionSeesNoChangeToEarlierArguments) {
+  for (const Bytes change :
+       {"k[1] = 1", "k[2] = 1", "k.x = 1", "a[1] = 1", "setmetatable(k, {__index = type})"}) {
+    const auto library =
+        "#!lua name=l\nredis.register_function('f', function(k, a) "
+        "local seen = {k[1], #k, #a, k.x} " +
+        change + " return seen end)";
+    EXPECT_EQ(eval(library, "f"), "key 1 0");
+    EXPECT_EQ(eval(library, "f"), "key 1 0") << change;
+  }
+}
+
 TEST(Engine, RefusesBadLibrariesButRunsThoseThatVersion5Stored) {
   const Bytes bad_flags =
       "redis.register_function{function_name = 'f', flags = 'no-writes', callback = function() "

@@ -16,24 +16,24 @@ bool is_plain_array(lua_State* lua, std::size_t size) {
          table.node_count() == 1 && table.nodes->key.type == LUA_TNIL;
 }
 
-// Sets a variable in the global table, which is at the top. The previous run's array is used again
-// if overwriting its elements leaves no trace of that run.
-void set_global_list(lua_State* lua, int name, std::span<const ByteView> items) {
-  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 2});
+// Pushes an array, which is also a field of the table at this absolute index. The previous run's
+// array is used again if overwriting its elements leaves no trace of that run.
+void push_kept_list(lua_State* lua, int table, int name, std::span<const ByteView> items) {
+  const StackGuard guard(lua, {.pushes = 1, .slots = 3});
   internals::real_rawgeti(lua, LUA_REGISTRYINDEX, name);
-  lua_rawget(lua, -2);
+  lua_rawget(lua, table);
   if (is_plain_array(lua, items.size())) {
     for (std::size_t i = 0; i < items.size(); ++i) {
       push(lua, items[i]);
       lua_rawseti(lua, -2, static_cast<int>(i + 1));
     }
-    lua_pop(lua, 1);
     return;
   }
   lua_pop(lua, 1);
-  internals::real_rawgeti(lua, LUA_REGISTRYINDEX, name);
   push_list(lua, items);
-  lua_rawset(lua, -3);
+  internals::real_rawgeti(lua, LUA_REGISTRYINDEX, name);
+  lua_pushvalue(lua, -2);
+  lua_rawset(lua, table);
 }
 
 // The stack holds the error handler, the function and its arguments.
@@ -65,13 +65,14 @@ void Launcher::open(lua_State* lua) {
 
 Bytes Launcher::call(lua_State* lua, int function, const Script& script, ReplyWriter& reply) const {
   lua_settop(lua, 0);
-  const StackGuard guard(lua, {.slots = 3});
+  const StackGuard guard(lua, {.slots = 5});
   internals::real_rawgeti(lua, LUA_REGISTRYINDEX, error_handler_);
   internals::real_rawgeti(lua, LUA_REGISTRYINDEX, function);
   internals::real_rawgeti(lua, LUA_REGISTRYINDEX, globals_);
-  set_global_list(lua, keys_name_, script.keys);
-  set_global_list(lua, args_name_, script.args);
-  lua_pop(lua, 1);
+  const int globals = lua_gettop(lua);
+  push_kept_list(lua, globals, keys_name_, script.keys);
+  push_kept_list(lua, globals, args_name_, script.args);
+  lua_pop(lua, 3);
   return call_and_reply(lua, 0, script, reply);
 }
 
@@ -87,8 +88,8 @@ Bytes Launcher::call_function(lua_State* lua, const Script& script, ReplyWriter&
   const StackGuard guard(lua, {.slots = 4});
   internals::real_rawgeti(lua, LUA_REGISTRYINDEX, error_handler_);
   internals::real_rawgeti(lua, LUA_REGISTRYINDEX, kCalledFunction);
-  push_list(lua, script.keys);
-  push_list(lua, script.args);
+  push_kept_list(lua, LUA_REGISTRYINDEX, keys_name_, script.keys);
+  push_kept_list(lua, LUA_REGISTRYINDEX, args_name_, script.args);
   return call_and_reply(lua, 2, script, reply);
 }
 

@@ -44,7 +44,7 @@ void free_block(void* block, std::size_t size) {
 
 void* resize_block(void* block, std::size_t old_size, std::size_t size) {
   if (old_size < kHugeBlockBytes) {
-    return std::realloc(block, size);
+    return block == nullptr ? std::malloc(size) : std::realloc(block, size);
   }
   void* const moved = std::malloc(size);
   if (moved != nullptr) {
