@@ -368,8 +368,13 @@ void ClientSession::send() {
 
 // Runs within the node, so it must not call back with a result: flush() does that.
 bool ClientSession::send_early(ByteView value, ByteView end) {
-  if (out_.unsent() + value.size() < kMinEarlyBytes ||
-      early_bytes_ > port_.options().output_pause_bytes || congested_ || writing_ || output_lost_ ||
+  if (out_.unsent() + value.size() < kMinEarlyBytes) {
+    if (open() > 1 && has_authenticated() && !account_->memory().is_half_full()) {
+      out_.bytes().reserve(kMinEarlyBytes);  // the next replies would move this one
+    }
+    return false;
+  }
+  if (early_bytes_ > port_.options().output_pause_bytes || congested_ || writing_ || output_lost_ ||
       is_ending() || port_.node().has_failed()) {
     return false;
   }

@@ -11,7 +11,7 @@ namespace kvorum::wire {
 inline constexpr std::size_t kLongOutputBytes = std::size_t{16} << 10;
 
 // Gets a value of at least that size, and the bytes that end it. Either it sends or appends both,
-// behind what is in the output, or it does nothing and returns false.
+// behind what is in the output, or it writes nothing and returns false.
 using LongOutput = std::function<bool(ByteView value, ByteView end)>;
 
 }  // namespace kvorum::wire
