@@ -19,7 +19,7 @@ constexpr std::uint64_t kMostBits = std::uint64_t{Row::kMaxBytes} * 8;
 
 // The string at a key, empty if there is none. Nothing: it is no string, and that was answered.
 std::optional<StringValue> string_at(const CallStep& step, ByteView key) {
-  const auto* row = step.table.look(step.ref_of(key)).row;
+  const auto* row = step.table.find(key);
   if (!is_string(row)) {
     refuse(step, ErrorCode::kWrongType);
     return std::nullopt;
@@ -466,7 +466,7 @@ void bitfield(const CallStep& step) {
     return;
   }
   step.reply.array(fields->size());
-  const auto spot = step.table.look(step.ref_of(step.arg(0)));
+  const auto spot = step.table.look(step.arg(0));
   // A write clears the memcached flags, which requires replacing the value. A sparse string is too
   // long for that, and keeps them.
   const bool has_flags = spot.row != nullptr && spot.row->tag() != 0;

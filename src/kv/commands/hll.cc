@@ -452,21 +452,21 @@ void pfadd(const CallStep& step) {
 }
 
 void pfcount(const CallStep& step) {
-  const auto key = step.ref_of(step.arg(0));
-  const auto* const row = step.table.look(key).row;
+  const auto spot = step.table.look(step.arg(0));
+  const auto* const row = spot.row;
   if (step.count() == 1 && row == nullptr) {
     return step.reply.integer(0);
   }
   // Not a paged string, because a trial reads zeros in place of its cold pages.
   const bool is_cacheable = step.count() == 1 && row->is_flat_string();
   auto& counts = step.table.sketch_counts();
-  if (const auto known = is_cacheable ? counts.find(key, *row) : std::nullopt) {
+  if (const auto known = is_cacheable ? counts.find(spot.ref, *row) : std::nullopt) {
     return step.reply.integer(*known);
   }
   if (const auto united = unite_keys(step, step.count())) {
     const auto count = estimate(*united);
     if (is_cacheable) {
-      counts.remember(key, *row, count);
+      counts.remember(spot.ref, *row, count);
     }
     step.reply.integer(count);
   }
