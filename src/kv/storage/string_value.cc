@@ -47,16 +47,21 @@ void write_pages(Large& pages, std::size_t page_bytes, std::size_t offset, ByteV
   const auto old_size = paged_size(pages, page_bytes);
   const auto end = offset + bytes.size();
   const auto size = std::max(old_size, end);
-  Bytes page;
+  Bytes buffer;
   for (auto index = std::min(offset, old_size) / page_bytes; index * page_bytes < end; ++index) {
     const auto start = index * page_bytes;
     const bool exists = index < pages.size();
     const auto old = exists ? *Elements(pages).from(index) : Element();
-    page = old.name;
-    page.resize(std::min(page_bytes, size - start));
-    if (const auto from = std::max(offset, start); from < start + page.size()) {
-      bytes.copy(&page[from - start], start + page.size() - from, from - offset);
+    const auto length = std::min(page_bytes, size - start);
+    const bool is_covered = offset <= start && start + length <= end;
+    if (!is_covered) {
+      buffer = old.name;
+      buffer.resize(length);
+      if (const auto from = std::max(offset, start); from < start + length) {
+        bytes.copy(&buffer[from - start], start + length - from, from - offset);
+      }
     }
+    const auto page = is_covered ? bytes.substr(start - offset, length) : ByteView(buffer);
     exists ? pages.set_name(old, page) : pages.add({page, {}});
   }
 }
