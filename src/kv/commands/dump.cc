@@ -19,7 +19,9 @@ namespace {
 Bytes rdb_payload(const Table& table, const Row& row) {
   const auto& descriptor = descriptor_of(row.type());
   const auto value = table.elements(row);
+  constexpr std::size_t kFramingBytes = 32;
   Bytes payload;
+  payload.reserve(row.value_size() + kFramingBytes);
   put_fixed(payload, descriptor.rdb_encoding(value));
   descriptor.write_rdb(payload, value);
   rdb::seal_payload(payload);
