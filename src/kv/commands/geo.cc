@@ -194,7 +194,9 @@ std::vector<Span> candidate_ranks(const GeoQuery& query, const Elements& places)
 // Nothing: it needs too much memory, and that was answered.
 std::optional<std::vector<Found>> find_in_shape(const CallStep& step, const GeoQuery& query,
                                                 const Elements& places) {
+  constexpr std::size_t kFewPlaces = 16;
   std::vector<Found> found;
+  found.reserve(kFewPlaces);
   for (const auto ranks : candidate_ranks(query, places)) {
     if (!reserve_range(step.table, places, ranks, RangeUse::kScan)) {
       return std::nullopt;

@@ -16,7 +16,7 @@ struct SquareAxis {
   double center;
   int bits;
 
-  double side() const { return std::ldexp(2 * limit, -bits); }
+  double side() const { return 2 * limit / (1 << bits); }
   std::uint64_t square(int offset) const {
     const auto own = static_cast<std::int64_t>((center + limit) / side());
     return static_cast<std::uint64_t>(own + offset) & ((std::uint64_t{1} << bits) - 1);
