@@ -458,7 +458,7 @@ void pfcount(const CallStep& step) {
     return step.reply.integer(0);
   }
   // Not a paged string, because a trial reads zeros in place of its cold pages.
-  const bool is_cacheable = step.count() == 1 && row->is_flat_string();
+  const bool is_cacheable = step.count() == 1 && row->is_flat_string() && !row->cold();
   auto& counts = step.table.sketch_counts();
   if (const auto known = is_cacheable ? counts.find(spot.ref, *row) : std::nullopt) {
     return step.reply.integer(*known);
