@@ -41,7 +41,7 @@ bool check_type(const CallStep& step, const Row* row, Type type) {
 }  // namespace
 
 std::optional<Elements> elements_of(const CallStep& step, ByteView key, Type type) {
-  const auto* const row = step.table.look(step.ref_of(key)).row;
+  const auto* const row = step.table.find(key);
   return !check_type(step, row, type) ? std::nullopt
          : row == nullptr             ? std::optional(Elements(type, {}))
                                       : std::optional(step.table.elements(*row));

@@ -13,7 +13,7 @@ namespace {
 
 Spot find_or_create(const CallStep& step, ByteView key) {
   auto& table = *step.target;
-  const auto spot = table.look(step.ref_of(key));
+  const auto spot = table.look(key);
   if (spot.row != nullptr) {
     return spot;
   }
@@ -83,7 +83,7 @@ Result<std::size_t> parse_count(ByteView text) {
 }
 
 Result<std::optional<Stream>> find_stream(const CallStep& step, ByteView key) {
-  const auto* row = step.table.look(step.ref_of(key)).row;
+  const auto* row = step.table.find(key);
   if (row != nullptr && row->type() != Type::kStream) {
     return fail(ErrorCode::kWrongType);
   }
