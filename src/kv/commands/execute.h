@@ -36,6 +36,10 @@ enum class Reach : std::uint8_t { kAnswer, kWork };
 std::size_t value_bytes(const Command& command, const Table& table, Reach reach = Reach::kAnswer);
 // The same of a large collection and a call.
 std::size_t reached_bytes(const Command& command, const Large& large, Reach reach);
+// Whether it is an XINFO or XPENDING about so few groups, consumers and pending entries that it is
+// short, and that its reply has at most kMaxShortGroupReplyBytes.
+bool is_short_group_read(const Command& command, const Table& table);
+inline constexpr std::size_t kMaxShortGroupReplyBytes = std::size_t{256} << 10;
 // Whether a call with kKnownReplySize would now take so little time and memory that it needs no
 // fiber. False for all other commands.
 bool is_short_read(const Command& command, const Table& table);

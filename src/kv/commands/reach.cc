@@ -5,6 +5,7 @@
 #include "base/parse.h"
 #include "kv/commands/execute.h"
 #include "kv/number.h"
+#include "kv/storage/stream.h"
 #include "model/calls.h"
 #include "model/keys.h"
 
@@ -58,12 +59,44 @@ bool may_exceed_reach(const Command& command, const cmd::Behavior& behavior) {
          (behavior.reach == cmd::Reach::kEitherRange && same_word(command.args.back(), "BYSCORE"));
 }
 
+// The key of an XINFO or XPENDING that reads no entry, and few pending ones.
+std::optional<ByteView> key_of_group_read(const Command& command) {
+  constexpr std::int64_t kMaxPending = 100;
+  const auto& args = command.args;
+  const auto is_long = [](ByteView arg) { return arg.size() > kFewBytes; };  // errors quote names
+  if (command.op != Op::kAsk || args.size() < 2 || std::ranges::any_of(args, is_long)) {
+    return std::nullopt;
+  }
+  const auto which = static_cast<Call>(command.number);
+  if (which == Call::xinfo && (same_word(args[0], "GROUPS") || same_word(args[0], "CONSUMERS"))) {
+    return args[1];
+  }
+  const bool is_bounded = which == Call::xpending &&
+                          (args.size() < 5 || (!same_word(args[2], "IDLE") &&
+                                               parse_integer(args[4]).value_or(0) <= kMaxPending));
+  return is_bounded ? std::optional(args[0]) : std::nullopt;
+}
+
 }  // namespace
+
+bool is_short_group_read(const Command& command, const Table& table) {
+  constexpr std::size_t kMaxRecordBytes = 2048;
+  const auto key = key_of_group_read(command);
+  const auto* const row = key ? table.find(*key) : nullptr;
+  if (row == nullptr || row->type() != Type::kStream) {
+    return key.has_value();
+  }
+  const Stream stream(*table.large(*row));
+  return stream.group_bytes() <= kMaxRecordBytes || stream.resident_bytes() <= kMaxRecordBytes;
+}
 
 bool is_short_read(const Command& command, const Table& table) {
   constexpr std::size_t kMaxArguments = 16;
   constexpr std::size_t kMaxBytes = std::size_t{32} << 10;
   const auto& spec = cmd::spec_of(command);
+  if (spec.behavior.memory == cmd::Memory::kMeasured) {
+    return is_short_group_read(command, table);
+  }
   if (!spec.has(cmd::kKnownReplySize) || command.args.size() > kMaxArguments ||
       has_costly_option(command, spec.behavior.reach)) {
     return false;

@@ -469,8 +469,11 @@ bool needs_measuring(const Command& command, const Table& table) {
             !is_string(table.find(command.args[0])));
   }
   const auto memory = cmd::spec_of_call(command.number).behavior.memory;
-  return memory == cmd::Memory::kMeasured ||
-         (memory == cmd::Memory::kNamedMeasured && command.args.size() > kFewArguments);
+  if (memory == cmd::Memory::kMeasured) {
+    return !table.memory_scope()->ignores({.output = kMaxShortGroupReplyBytes}) ||
+           !is_short_group_read(command, table);
+  }
+  return memory == cmd::Memory::kNamedMeasured && command.args.size() > kFewArguments;
 }
 
 // Runs the read without storing its reply. False: the command has been answered.

@@ -80,6 +80,26 @@ TEST_F(DirectReads, ARepeatedLookupSeesEveryChange) {
   expect_after("FLUSHDB", std::nullopt);
 }
 
+TEST_F(DirectReads, ReportsOnFewConsumersAreShortHoweverManyEntriesArePending) {
+  for (int i = 0; i < 300; ++i) {
+    write("XADD x * f v");
+  }
+  write("XGROUP CREATE x g 0");
+  write("XREADGROUP GROUP g c STREAMS x >");
+  const auto reports = {"XINFO GROUPS x", "XINFO CONSUMERS x g", "XPENDING x g",
+                        "XPENDING x g - + 100"};
+  for (const auto* line : reports) {
+    EXPECT_TRUE(is_short(line)) << line;
+  }
+  for (const auto* line : {"XINFO STREAM x", "XPENDING x g - + 101", "XPENDING x g IDLE 1 1 + 1"}) {
+    EXPECT_FALSE(is_short(line)) << line;
+  }
+  write("XGROUP CREATECONSUMER x g " + Bytes(3000, 'd'));
+  for (const auto* line : reports) {
+    EXPECT_FALSE(is_short(line)) << line;
+  }
+}
+
 TEST_F(DirectReads, OnlyBoundedWorkIsShort) {
   write("SADD few a b");
   write("SADD many" + numbered(" {:050}", 1000));

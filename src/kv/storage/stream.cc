@@ -136,6 +136,11 @@ bool is_resident_stream_chunk(ByteView first_name) {
   return kind >= StreamRecord::kGroup && kind < StreamRecord::kPending;
 }
 
+std::size_t Stream::resident_bytes() const {
+  const auto& records = large_->names_;
+  return records.offset_of(sorted_chunks::rank(records, record_name(StreamRecord::kMessageLimits)));
+}
+
 StreamId Stream::first_id() const {
   return size() == 0 ? kMinStreamId : decode_stream_entry({large_->order_.first_name(), {}}).id;
 }

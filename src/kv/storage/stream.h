@@ -85,7 +85,8 @@ class Stream {
     return large_->offset_of(positions.end) - large_->offset_of(positions.first);
   }
   std::size_t group_bytes() const { return large_->names_.sums().bytes; }
-  StreamId first_id() const;  // 0-0 if there are no entries; needs no cold data
+  std::size_t resident_bytes() const;  // of groups and consumers, without their pending entries
+  StreamId first_id() const;           // 0-0 if there are no entries; needs no cold data
 
   Span entries(IdRange range) const;
   Span entries_after(StreamId id) const;
