@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/short_bytes.h"
 #include "base/work_containers.h"
 
 namespace kvorum::kv {
@@ -108,6 +109,13 @@ bool replay_all_in_steps(ByteView recorded, ReplyWriter& reply) {
 
 void ReplyRecorder::tagged(char tag, ByteView bytes) {
   work::make_room(out_, bytes.size() + kRecordMarginBytes);
+  if (bytes.size() < 0x80) {  // its length takes one byte
+    char* const to = extend_by(out_, 2 + bytes.size());
+    to[0] = tag;
+    to[1] = static_cast<char>(bytes.size());
+    copy_short(bytes, to + 2);
+    return;
+  }
   out_.push_back(tag);
   put_varint(out_, bytes.size());
   work::append(out_, bytes);
