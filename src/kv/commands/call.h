@@ -154,6 +154,22 @@ bool reserve_reply(const CallStep& step, const std::vector<Element>& elements, b
 bool reserve_pop(const CallStep& step, const Elements& elements, bool front, std::size_t count);
 
 std::vector<Element> elements_at(const Elements& elements, Span places);
+// Calls visit(element) for them. Elements can only be read forwards, so `reversed` collects them.
+template <class Visit>
+void each_at(const Elements& elements, Span places, bool reversed, const Visit& visit) {
+  if (reversed && places.size() > 1) {
+    const auto all = elements_at(elements, places);
+    for (auto element = all.rbegin(); element != all.rend(); ++element) {
+      work::charge_element(element->name.size());
+      visit(*element);
+    }
+    return;
+  }
+  auto element = elements.from(places.first);
+  for (auto left = places.size(); left > 0; --left, ++element) {
+    visit(*element);
+  }
+}
 // `count` different ones in their order, or -count that may repeat.
 std::vector<Element> draw(const Elements& elements, std::int64_t count, Prng prng);
 // HRANDFIELD, SRANDMEMBER, ZRANDMEMBER: key [count [word]]; with the word, values or scores too.

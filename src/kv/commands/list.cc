@@ -67,14 +67,8 @@ void take(const CallStep& step, Collection& list, End end, std::size_t count) {
   const auto size = list.size();
   const auto taken = std::min(count, size);
   const auto span = end == End::kLeft ? Span{0, taken} : Span{size - taken, size};
-  auto out = elements_at(list.elements(), span);
-  if (end == End::kRight) {
-    work::reverse(out);
-  }
-  for (const auto& element : out) {
-    work::charge_element(element.name.size());
-    step.reply.bulk(element.name);
-  }
+  each_at(list.elements(), span, end == End::kRight,
+          [&step](const Element& element) { step.reply.bulk(element.name); });
   if (taken > 0) {
     list.erase(span);
     keep(step, list);

@@ -164,16 +164,11 @@ void take(const CallStep& step, Collection& set, bool lowest, std::size_t count,
   const auto size = set.size();
   const auto taken = std::min(count, size);
   const auto span = lowest ? Span{0, taken} : Span{size - taken, size};
-  auto out = elements_at(set.elements(), span);
-  if (!lowest) {
-    work::reverse(out);
-  }
-  for (const auto& element : out) {
-    work::charge_element(element.name.size());
+  each_at(set.elements(), span, !lowest, [&](const Element& element) {
     nested ? step.reply.array(2) : step.reply.pair();
     step.reply.bulk(element.name);
     step.reply.real(format_score(step, element.score));
-  }
+  });
   if (taken > 0) {
     set.erase(span);
     keep(step, set);

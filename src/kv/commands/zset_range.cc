@@ -165,9 +165,14 @@ Span cut(Span span, const Query& query) {
   return {first, first + static_cast<std::size_t>(left)};
 }
 
+struct SelectedRange {
+  Elements set;
+  Span places;
+};
+
 // What the arguments from `key` on ask for. Nothing: that was answered.
-std::optional<std::vector<Element>> select(const CallStep& step, std::size_t key, bool may_score,
-                                           Query& query) {
+std::optional<SelectedRange> select(const CallStep& step, std::size_t key, bool may_score,
+                                    Query& query) {
   if (!read_options(step, key + 3, may_score, query)) {
     return std::nullopt;
   }
@@ -193,11 +198,7 @@ std::optional<std::vector<Element>> select(const CallStep& step, std::size_t key
   if (!reserve_range(step.table, *set, span, RangeUse::kCollect)) {
     return std::nullopt;
   }
-  auto found = elements_at(*set, span);
-  if (query.reversed) {
-    work::reverse(found);
-  }
-  return found;
+  return SelectedRange{*set, span};
 }
 
 void reply_range(const CallStep& step, Query query) {
@@ -205,9 +206,9 @@ void reply_range(const CallStep& step, Query query) {
   if (!found) {
     return;
   }
-  query.with_scores ? step.reply.pairs(found->size()) : step.reply.array(found->size());
-  for (const auto& element : *found) {
-    work::charge_element(element.name.size());
+  const auto count = found->places.size();
+  query.with_scores ? step.reply.pairs(count) : step.reply.array(count);
+  each_at(found->set, found->places, query.reversed, [&](const Element& element) {
     if (query.with_scores) {
       step.reply.pair();
     }
@@ -215,7 +216,7 @@ void reply_range(const CallStep& step, Query query) {
     if (query.with_scores) {
       step.reply.real(format_score(step, element.score));
     }
-  }
+  });
 }
 
 void count_range(const CallStep& step, By by) {
@@ -266,10 +267,10 @@ void zrangestore(const CallStep& step) {
     return;
   }
   std::vector<Scored> members;
-  members.reserve(found->size());
-  for (const auto& element : *found) {
-    work::push_back(members, {element.score, element.name});
-  }
+  members.reserve(found->places.size());
+  each_at(found->set, found->places, false, [&members](const Element& element) {
+    members.emplace_back(element.score, element.name);
+  });
   const auto set = sorted(Elements(Type::kZset, {}), std::move(members));
   if (replace(step, step.arg(0), set)) {
     step.reply.integer(static_cast<std::int64_t>(set.size()));
