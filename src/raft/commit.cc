@@ -109,7 +109,7 @@ void Raft::Core::on_heartbeat_reply(const Message& message) {
     on_lost_data(*peer, message);
   } else {
     peer->wants_commits = message.wants_commits;
-    peer->read_round = std::max(peer->read_round, std::min(message.round, reads_.last_round()));
+    on_round_answered(*peer, std::min(message.round, reads_.last_round()));
     peer->promised_at = std::max(peer->promised_at, Lease::start_of_promise(message, now_.mono));
   }
 }

@@ -17,6 +17,7 @@
 #include "raft/log.h"
 #include "raft/progress.h"
 #include "raft/raft.h"
+#include "raft/read_fanout.h"
 #include "raft/read_queue.h"
 
 namespace kvorum::raft {
@@ -185,6 +186,9 @@ class Raft::Core {
   void on_read_index(const Message& message);
   void on_read_index_reply(const Message& message);
   bool open_read_round();
+  bool is_asked_to_confirm(const Peer& peer) const;
+  void on_round_answered(Peer& peer, std::uint64_t round);
+  std::uint64_t confirmed_round() const;
   void confirm_reads();
   void add_read(const ReadQueue::Read& read);
   void answer_read(const ReadQueue::Read& read, Index index, bool by_lease);
@@ -258,6 +262,7 @@ class Raft::Core {
       chunk_reads_;  // asked of the host and not answered, earlier leaderships included
 
   ReadQueue reads_{options_, now_};
+  ReadFanout fanout_;
   Lease lease_{options_, now_.mono};
 
   // Follower.

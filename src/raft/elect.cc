@@ -83,6 +83,7 @@ void Raft::Core::become_follower(Term term, NodeId leader) {
   if (led) {
     trace("steps down");
     reads_.on_step_down();
+    fanout_ = {};
     peers_.clear();
     transfer_.reset();
     notify_.clear();

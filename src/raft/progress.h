@@ -97,6 +97,7 @@ struct Peer {
   Duration retry_wait{};                 // doubles from try to try; zero: at its beginning
 
   std::uint64_t read_round = 0;  // highest heartbeat round it answered
+  bool confirms_first = true;    // that round still lacked a majority when the answer arrived
   Index commit_told;             // the commit index it knows of once all that was sent arrives
   Index notify;                  // it waits for this one's commit: tell it at once
   bool wants_commits = false;    // as of its last reply

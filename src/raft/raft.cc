@@ -321,14 +321,15 @@ void Raft::Core::tick(Now now) {
 void Raft::Core::drain(Output& out, Now now) {
   now_ = now;
   if (role_ == Role::kLeader) {
-    const bool round = open_read_round();
+    const bool opened = open_read_round();
     confirm_reads();
+    const bool round = fanout_.expire(now.mono) || opened;
     for (auto& [id, peer] : peers_) {
       replicate(peer);
       if (peer.notify > std::max(peer.commit_told, peer.match)) {
         notify_before_ack(peer);
       }
-      const bool asked = round && is_voter(id);
+      const bool asked = round && is_asked_to_confirm(peer);
       if (asked || awaits_commit(peer) || now.mono >= heartbeat_at_) {
         send_heartbeat(peer);
       }
@@ -415,7 +416,8 @@ Instant Raft::Core::wake_at() const {
   if (role_ != Role::kLeader) {
     return std::min(at, election_at_);
   }
-  at = std::min({at, peers_.empty() ? Instant::max() : heartbeat_at_, quorum_lost_at()});
+  at = std::min(
+      {at, peers_.empty() ? Instant::max() : heartbeat_at_, quorum_lost_at(), fanout_.deadline()});
   if (transfer_) {
     at = std::min(at, transfer_->deadline);
   }

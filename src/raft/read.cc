@@ -47,22 +47,41 @@ bool Raft::Core::open_read_round() {
     return false;
   }
   reads_.open_round(log_.commit());
+  fanout_.on_opened(now_.mono);
   trace("opens read round {} at {}", reads_.last_round(), log_.commit().value());
   return true;
 }
 
-void Raft::Core::confirm_reads() {
-  if (!reads_.has_rounds()) {
-    return;
+// Callers also start a round to announce a commit, so no voter that lacks one is left out.
+bool Raft::Core::is_asked_to_confirm(const Peer& peer) const {
+  return is_voter(peer.node) && (fanout_.asks_all() || peer.confirms_first ||
+                                 peer.commit_told < std::min(peer.match, log_.commit()));
+}
+
+void Raft::Core::on_round_answered(Peer& peer, std::uint64_t round) {
+  if (round > peer.read_round) {
+    peer.confirms_first = round > confirmed_round();
+    peer.read_round = round;
   }
-  const auto confirmed = quorum::reached(voters(), [this](NodeId id) -> std::uint64_t {
+}
+
+std::uint64_t Raft::Core::confirmed_round() const {
+  return quorum::reached(voters(), [this](NodeId id) -> std::uint64_t {
     if (!counts(id)) {
       return 0;
     }
     const auto peer = peers_.find(id);
     return peer == peers_.end() ? reads_.last_round() : peer->second.read_round;
   });
+}
+
+void Raft::Core::confirm_reads() {
+  if (!reads_.has_rounds()) {
+    return;
+  }
+  const auto confirmed = confirmed_round();
   while (const auto round = reads_.take_round(confirmed)) {
+    fanout_.on_confirmed(reads_.has_rounds(), now_.mono);
     trace("read round {} is confirmed at {}", round->number, round->index.value());
     for (const auto& read : round->reads) {
       answer_read(read, round->index, false);
