@@ -171,7 +171,10 @@ void ClientPort::mark_dirty(ClientSession& session) {
   if (!session.dirty) {
     session.dirty = true;
     dirty_.push_back(session.shared_from_this());
-    loop_.schedule_turn();
+    // Hosted lanes may be waiting for the memory that the flush frees.
+    if (!flush_follows_ || guard_.memory().is_half_full()) {
+      loop_.schedule_turn();
+    }
   }
 }
 
@@ -190,6 +193,7 @@ void ClientPort::serve_next_turn(ClientSession& session) {
 
 void ClientPort::begin_turn() {
   ++turn_;
+  flush_follows_ = true;
   batch_.swap(waiting_);
   for (const auto& session : batch_) {
     session->waiting = false;
@@ -199,6 +203,7 @@ void ClientPort::begin_turn() {
 }
 
 void ClientPort::flush() {
+  flush_follows_ = false;
   batch_.swap(dirty_);
   for (const auto& session : batch_) {
     session->dirty = false;

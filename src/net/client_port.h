@@ -136,6 +136,7 @@ class ClientPort {
   std::vector<std::shared_ptr<ClientSession>> dirty_;    // have replies to send
   std::vector<std::shared_ptr<ClientSession>> waiting_;  // go on next turn
   std::vector<std::shared_ptr<ClientSession>> batch_;    // of either, while it is worked off
+  bool flush_follows_ = false;                           // in this turn, so a reply needs no other
   bool paused_ = false;
   bool resumed_ = false;  // pause(false) came in this turn
   bool shutting_down_ = false;
