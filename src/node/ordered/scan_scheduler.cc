@@ -8,13 +8,16 @@ namespace kvorum::node {
 
 void ScanScheduler::begin_round() {
   auto earliest = Instant::max();
+  std::size_t data_bytes = 0;
   for (const auto& [id, partition] : partitions_) {
+    data_bytes += partition->logical_bytes();
     if (const auto due_at = partition->integrity().scan().due_at(); due_at < earliest) {
       earliest = due_at;
       scanned_ = id;
     }
   }
-  remaining_ = earliest <= runtime_.now().mono ? kRoundBytes : 0;
+  const auto round_bytes = std::clamp(data_bytes / kRoundsPerPass, kMinRoundBytes, kMaxRoundBytes);
+  remaining_ = earliest <= runtime_.now().mono ? round_bytes : 0;
   step();
 }
 

@@ -13,12 +13,14 @@ class ScanScheduler {
   ScanScheduler(Runtime& runtime, Partitions& partitions)
       : runtime_(runtime), partitions_(partitions) {}
 
-  // Every 100 ms: lets the scan that has been due for longest check kRoundBytes. A busy node
-  // spreads them over many short steps.
+  // Every 100 ms: lets the scan that has been due for longest check a fixed part of the node's
+  // data, within limits. A busy node spreads that over many short steps.
   void begin_round();
 
  private:
-  static constexpr std::size_t kRoundBytes = std::size_t{512} << 10;
+  static constexpr std::size_t kRoundsPerPass = 256;
+  static constexpr std::size_t kMinRoundBytes = std::size_t{128} << 10;
+  static constexpr std::size_t kMaxRoundBytes = std::size_t{512} << 10;
   static constexpr std::size_t kShortStepBytes = std::size_t{16} << 10;
   static constexpr Duration kStepInterval = 2ms;
 
