@@ -116,7 +116,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--keys", type=int, default=360_000)
     parser.add_argument("--value-bytes", type=int, default=256)
-    parser.add_argument("--writes", type=int, default=36_000, help="per round")
+    parser.add_argument("--writes", type=int, default=150_000,
+                        help="per round, which should last 15 s, so that it includes one "
+                        "checkpoint of every replica")
     parser.add_argument("--rate", type=int, default=10_000, help="SETs per second in the cluster")
     parser.add_argument("--rounds", type=int, default=3)
     flags = parser.parse_args()
