@@ -36,6 +36,20 @@ TEST_P(Client, PipelinedRequestsAreAnsweredInOrder) {
   EXPECT_EQ(client.receive().text, "");
 }
 
+TEST(EventLoop, AReplyCausesNoFurtherIteration) {
+  TestServer server(test_options());
+  server.start();
+  TestClient client(server.client_port());
+  const auto turns = [&client] {
+    client.send(command({"TURNS"}));
+    return number(client.receive().text);
+  };
+  const auto first = turns();
+  for (std::size_t i = 1; i <= 20; ++i) {
+    ASSERT_EQ(turns(), first + i);
+  }
+}
+
 TEST_P(Client, PushMessagesAndOmittedRepliesDoNotStallAPipeline) {
   constexpr int kRequests = 3000;  // more than may be open at a time
   TestServer server(server_options());

@@ -154,6 +154,7 @@ void TestNode::tick(Now now) {
 void TestNode::begin_shutdown(Now) {}
 
 void TestNode::drain(node::Output& out, Now now) {
+  ++turns_;
   this_turn_.clear();
   while (!waiting_.empty() && !held_) {
     const auto waiting = std::move(waiting_.front());
@@ -249,8 +250,8 @@ void TestNode::answer_count(const Waiting& waiting, ReplyWriter& reply) {
     }
     return reply.bulk(all);
   }
-  if (name == "SENT") {
-    return reply.bulk(std::to_string(peer_bytes_));
+  if (name == "SENT" || name == "TURNS") {
+    return reply.bulk(std::to_string(name == "SENT" ? peer_bytes_ : turns_));
   }
   if (name == "REQUESTS" || name == "MOST" || name == "CONNECTIONS") {
     const auto count = name == "REQUESTS" ? requests_

@@ -32,7 +32,7 @@ namespace kvorum::net {
 //   LAST | PEERS
 //   FAULT words | FAULTS (this node's rules) | CALL node words (a fault command for that node)
 //   ("node:incarnation ...") REQUESTS (so far) | MOST (of one connection in one turn) | CONNECTIONS
-//   | SENT (bytes to other nodes) | LOGOUT (from now on, no client is authenticated)
+//   | SENT (bytes to other nodes) | LOGOUT (from now on, no client is authenticated) | TURNS
 class TestNode final : public node::Node {
  public:
   TestNode(node::Connections& connections, NodeId self);
@@ -99,6 +99,7 @@ class TestNode final : public node::Node {
   std::size_t peer_bytes_ = 0;
   Bytes backlogs_;  // + for each beginning, and - for each end
   std::size_t requests_ = 0;
+  std::size_t turns_ = 0;
   std::size_t most_ = 0;
   bool held_ = false;
   bool has_failed_ = false;
