@@ -339,7 +339,7 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     case Op::kAsk: {
       std::size_t sum = 0;
       const bool may_skip = command.op == Op::kCall && reach == Reach::kAnswer;
-      if (may_skip && cmd::spec_of_call(command.number).has(cmd::kIntegerReply)) {
+      if (may_skip && cmd::spec_of_call(command.number).has(cmd::kShortReply)) {
         return 0;
       }
       each_key(command, [&](ByteView key) {

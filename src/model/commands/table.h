@@ -92,7 +92,7 @@ enum Flag : std::uint32_t {
   kStrictSubcommands = 1 << 24,
   kNoTouch = 1 << 25,  // a read that eviction does not count as a use of the key
   // Optional shortcuts for common commands.
-  kIntegerReply = 1 << 26,    // a write whose reply is always short
+  kShortReply = 1 << 26,      // a write whose reply is always short
   kKnownReplySize = 1 << 27,  // a read without kFast that needs no fiber if its reach is small
 };
 
