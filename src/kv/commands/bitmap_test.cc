@@ -135,6 +135,21 @@ TEST_F(BitmapTest, ACachedCountFollowsEveryChangeOfItsSketch) {
   EXPECT_EQ(machine_.table().sketch_counts().find(spot.ref, *spot.row), 3);
 }
 
+TEST_F(BitmapTest, ADenseSketchGetsTheSameBytesFromSingleElementsAsFromMany) {
+  const auto dense = "HYLL" + Bytes(12300, '\0');
+  run({Op::kMSet, {"single", dense, "many", dense}});
+  std::string all = "PFADD many";
+  for (int i = 0; i < 20; ++i) {
+    const auto element = " " + std::to_string(i);
+    EXPECT_EQ(run("PFADD single" + element), ":1");
+    EXPECT_EQ(run("PFADD single" + element), ":0");
+    EXPECT_EQ(run("PFCOUNT single"), ":" + std::to_string(i + 1));
+    all += element;
+  }
+  EXPECT_EQ(run(all), ":1");
+  EXPECT_TRUE(run("GET single") == run("GET many"));
+}
+
 TEST_F(BitmapTest, SortStoresNoElementAboveTheValueSizeLimit) {
   run("SETBIT long 160000000 1");
   run("SETBIT short 800000 1");

@@ -124,11 +124,15 @@ void merge_dense(char* target, const char* source) {
   }
 }
 
+std::uint64_t raised_group(std::uint64_t registers, std::size_t index, std::uint64_t rank) {
+  return max_registers(registers, rank << index % kGroupRegisters * 6, kGroupTopBits);
+}
+
 // Returns whether the register was lower.
 bool raise_register(Bytes& dense, std::size_t index, std::uint64_t rank) {
   const auto group = index / kGroupRegisters;
   const auto before = group_at(dense.data(), group);
-  const auto after = max_registers(before, rank << index % kGroupRegisters * 6, kGroupTopBits);
+  const auto after = raised_group(before, index, rank);
   set_group(dense.data(), group, after);
   return after != before;
 }
@@ -351,18 +355,32 @@ std::int64_t estimate(ByteView dense) {
   return std::llround(kAlpha * kCount * kCount / sum);
 }
 
-// Whether the row is a dense sketch that the elements of PFADD would not change.
-bool has_all_elements(const CallStep& step, const Row* row) {
-  if (row == nullptr || !row->is_flat_string() || !is_dense(row->value())) {
+// PFADD on a dense sketch, without a copy. Returns false, and does nothing, if more than one
+// register would change, or the header, or the memcached flags.
+bool add_in_place(const CallStep& step, const Spot& spot) {
+  if (spot.row == nullptr || !spot.row->is_flat_string() || !is_dense(spot.row->value())) {
     return false;
   }
+  const auto sketch = spot.row->value();
+  std::size_t offset = 0;
+  std::array<char, kGroupBytes> changed{};
   for (std::size_t i = 1; i < step.count(); ++i) {
     const auto [index, rank] = register_of(step.arg(i));
-    const auto group = group_at(row->value().data(), index / kGroupRegisters);
-    if (rank > (group >> index % kGroupRegisters * 6 & 63)) {
-      return false;
+    const auto group = index / kGroupRegisters;
+    const auto before = group_at(sketch.data(), group);
+    if (const auto after = raised_group(before, index, rank); after != before) {
+      if (offset != 0 || spot.row->tag() != 0 || !sketch.starts_with(dense_header())) {
+        return false;
+      }
+      offset = kSketchHead + group * kGroupBytes;
+      std::memcpy(changed.data(), &after, changed.size());
     }
   }
+  if (offset != 0) {
+    step.target->splice(spot, offset, {changed.data(), changed.size()}, step.version);
+    work::charge_bytes(kSketchBytes);
+  }
+  step.reply.integer(offset != 0 ? 1 : 0);
   return true;
 }
 
@@ -429,12 +447,13 @@ Bytes unite_sketches(ByteView first, std::span<const ByteView> others) {
 namespace calls {
 
 void pfadd(const CallStep& step) {
-  const auto* const row = step.table.look(step.ref_of(step.arg(0))).row;
+  const auto spot = step.table.look(step.ref_of(step.arg(0)));
+  const auto* const row = spot.row;
   if (may_stay_sparse(step, row)) {
     return add_to_sparse(step, row);
   }
-  if (has_all_elements(step, row)) {
-    return step.reply.integer(0);
+  if (add_in_place(step, spot)) {
+    return;
   }
   bool changes = row == nullptr;
   auto sketch = unite_keys(step, 1);
