@@ -29,7 +29,7 @@ class Input {
   // Borrows both.
   Input(ByteView bytes, const ReadOptions& options) : rest_(bytes), options_(options) {}
 
-  ByteView take(std::uint64_t count) {
+  [[gnu::always_inline]] ByteView take(std::uint64_t count) {
     if (count > rest_.size() || unreported_ >= kProgressBytes) [[unlikely]] {
       check_and_report(count);
     }
