@@ -59,8 +59,10 @@ store::RowChanges& CheckpointEncoder::piece_for(std::size_t bytes) {
   spent_ns_ += cost;
   work::charge(cost);
   const auto needed = bytes + kMaxChangeHead;
-  if (pieces_.empty() || pieces_.back().bytes() + needed > kCheckpointPieceBytes) {
-    const auto usual = pieces_.empty() ? first_piece_bytes_ : kCheckpointPieceBytes;
+  if (pieces_.empty() || pieces_.back().bytes() + needed > piece_limit_) {
+    // For a whole number of such records: with huge pages, the unused end costs memory and time.
+    piece_limit_ = std::max<std::size_t>((kCheckpointPieceBytes - 1) / needed, 1) * needed;
+    const auto usual = pieces_.empty() ? std::min(first_piece_bytes_, piece_limit_) : piece_limit_;
     pieces_.emplace_back().reserve(std::max(usual, needed));
   }
   return pieces_.back();

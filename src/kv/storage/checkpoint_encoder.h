@@ -51,6 +51,7 @@ class CheckpointEncoder {
   Table::ChunkLists deleted_;
   std::vector<store::RowChanges> pieces_;
   std::size_t first_piece_bytes_;
+  std::size_t piece_limit_ = 0;  // of the last piece
   std::int64_t spent_ns_ = 0;
 };
 
