@@ -15,7 +15,8 @@ namespace kvorum::kv {
 
 SharedBytes Scripts::find(ByteView id) const {
   auto found = texts_.find(id);
-  if (found == texts_.end() && !texts_.empty()) {
+  if (found == texts_.end() && !texts_.empty() &&
+      std::ranges::any_of(id, [](char c) { return c != lower(c); })) {
     found = texts_.find(lower(id));
   }
   return found == texts_.end() ? nullptr : found->second.text;
