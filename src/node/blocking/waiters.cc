@@ -435,7 +435,9 @@ void Waiters::enter(Waiter& waiter, Waiter::Phase phase, Instant timer) {
   CHECK(waiter.phase < Waiter::Phase::kDone || phase >= Waiter::Phase::kDone,
         "a finished waiter waits again");
   confirming_.erase({waiter.partition, waiter.barrier, waiter.id});
-  timers_.erase({waiter.timer, waiter.id});
+  if (waiter.timer != Instant::max()) {
+    timers_.erase({waiter.timer, waiter.id});
+  }
   waiter.phase = phase;
   waiter.timer = timer;
   if (phase == Waiter::Phase::kDone) {
