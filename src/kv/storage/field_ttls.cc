@@ -84,10 +84,11 @@ void FieldTtls::set(Large& hash, ByteView field, std::optional<WallMs> deadline)
   if (before == bytes) {
     return;
   }
-  if (before) {
+  if (before && deadline) {
+    sorted_chunks::replace_name(map, by_deadline(*before, field), by_deadline(bytes, field));
+  } else if (before) {
     sorted_chunks::erase(map, by_deadline(*before, field));
-  }
-  if (deadline) {
+  } else if (deadline) {
     sorted_chunks::put(map, by_deadline(bytes, field), {});
   }
 }

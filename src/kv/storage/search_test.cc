@@ -36,6 +36,12 @@ TEST(SortedChunks, RankAndFindNamesWithCommonPrefixes) {
       if (prng.chance(1, 3)) {
         sorted_chunks::erase(map, name);
         model.erase(name);
+      } else if (prng.chance(1, 3)) {
+        const auto other = prng.chance(1, 2) ? name + '\0' : similar_name(prng);
+        sorted_chunks::replace_name(map, name, other);
+        model.erase(name);
+        model[other].clear();
+        ASSERT_EQ(sorted_chunks::find(map, other), ByteView());
       } else {
         const auto& value = model[name] = Bytes(prng.below(4) + (step % 20 == 0 ? 126U : 0U), 'v');
         sorted_chunks::put(map, name, value);

@@ -87,6 +87,23 @@ std::optional<Bytes> erase(Chunks& map, ByteView name) {
   return previous;
 }
 
+void replace_name(Chunks& map, ByteView from, ByteView to) {
+  const auto source = locate(map, from);
+  const auto target = locate(map, to);
+  if (!source.value || target.value || target.cold) {
+    erase(map, from);
+    put(map, to, {});
+    return;
+  }
+  const PackedElement packed(kSortedMapChunk, {to, {}});
+  const auto position = target.position - (target.position > source.position ? 1 : 0);
+  if (position == source.position) {
+    return map.replace(position, packed.bytes());
+  }
+  map.erase(source.position, 1);
+  map.insert(position, packed.bytes());
+}
+
 void insert(Chunks& map, ByteView elements) {
   if (const auto location = locate(map, read_element(kSortedMapChunk, elements, 0).name);
       !location.cold) {

@@ -26,6 +26,8 @@ Element at(const Chunks& map, std::size_t position);
 // Both return the previous value.
 std::optional<Bytes> put(Chunks& map, ByteView name, ByteView value);
 std::optional<Bytes> erase(Chunks& map, ByteView name);
+// Erases `from`, and puts `to` with an empty value. That takes one change if no name is between.
+void replace_name(Chunks& map, ByteView from, ByteView to);
 // Adds packed elements in ascending order. The map has no name from their first to their last.
 void insert(Chunks& map, ByteView elements);
 // Reads only the chunks at both ends.
