@@ -36,14 +36,16 @@ static_assert(factor_power(~std::uint64_t{0}) * kFactor == 1);
 
 // Only the count, the digest and the power.
 Chunks::Sums sums_of(Type type, ByteView elements) {
+  work::charge_bytes(elements.size());
   Chunks::Sums sums;
   for (std::size_t at = 0; at < elements.size();) {
-    const auto end = read_element(type, elements, at).end;
+    const auto end = decode_element(type, elements, at).end;
     sums.digest += sums.power * checksum({elements.data() + at, end - at});
     sums.power *= kFactor;
     ++sums.elements;
     at = end;
   }
+  work::charge(kElementDecodeNs * static_cast<std::int64_t>(sums.elements));
   return sums;
 }
 
