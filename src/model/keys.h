@@ -29,10 +29,20 @@ void each_key_by_spec(const Command& command, Visit visit) {
   }
 }
 
+// Whether its first argument is its only key.
+[[gnu::always_inline]] inline bool has_single_key(const Command& command) {
+  if (!cmd::is_call(command.op)) {
+    return cmd::kSingleKeyOps[static_cast<std::uint8_t>(command.op)];
+  }
+  const auto& keys = cmd::spec_of_call(command.number).keys;
+  return keys[0].kind == cmd::KeySpec::Kind::kOne && keys[0].position == 1 &&
+         keys[1].kind == cmd::KeySpec::Kind::kNone && !command.has(kOfUser);
+}
+
 // Calls visit(key) for each key that a data command or a transaction names.
 template <class Visit>
 inline void each_key(const Command& command, Visit visit) {
-  if (!cmd::kSingleKeyOps[static_cast<std::uint8_t>(command.op)]) {
+  if (!has_single_key(command)) {
     each_key_by_spec(command, visit);
   } else if (!command.args.empty()) {
     visit(command.args[0]);

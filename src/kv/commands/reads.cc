@@ -508,6 +508,16 @@ RowRead read(const Command& command, const ReadStep& step) {
 RowRead read_and_count(const Command& command, const ReadStep& step, Lookups* lookups) {
   const auto keys = command.args.size();
   const auto limit = std::size_t{command.memory_limit_kb} << 10;
+  if (lookups != nullptr && command.op == Op::kAsk && has_single_key(command) &&
+      cmd::spec_of(command).has(cmd::kFast)) {
+    const auto* const row = step.table.find(command.args[0]);
+    lookups->count(row != nullptr);
+    // Such a read needs at most the whole value and a short reply for each argument.
+    constexpr std::size_t kMarginBytes = 1024;
+    const auto bytes = kMarginBytes + (row != nullptr ? step.table.value_bytes(*row) : 0);
+    return command.args.size() * bytes <= limit / 2 ? read_admitted(command, step)
+                                                    : read(command, step);
+  }
   const bool needs_one_pass =
       command.op == Op::kExists || (command.op == Op::kMGet && step.table.strings_fit(keys, limit));
   if (!needs_one_pass || lookups == nullptr) {

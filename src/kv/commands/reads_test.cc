@@ -67,6 +67,15 @@ TEST_F(DirectReads, MgetObeysTheMemoryLimitAfterAStringHasGrown) {
   }
 }
 
+TEST_F(DirectReads, AFastReadObeysTheMemoryLimitAndCountsOnce) {
+  write("HSET h f " + std::string(20'000, 'x'));
+  EXPECT_THAT(read("HMGET h f"), HasSubstr("xxx"));
+  EXPECT_THAT(read("HMGET h f f f f f f"), HasSubstr("needs more than"));
+  read("HGET absent f");
+  EXPECT_EQ(lookups_.hits, 2U);
+  EXPECT_EQ(lookups_.misses, 1U);
+}
+
 TEST_F(DirectReads, ARepeatedLookupSeesEveryChange) {
   const auto expect_after = [this](const std::string& line, const std::optional<Bytes>& value) {
     write(line);
