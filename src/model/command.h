@@ -84,7 +84,7 @@ enum class Op : std::uint8_t {
   kWatch = 83,         // args key ...: no machine's business
   kSay = 84,           // args text; answers it, with kIfPresent as a status
   kRefuse = 85,        // args text; number = an ErrorCode: answers that error
-  kAsk = 86,           // as kCall, of one that reads; number2 = a draw by the node
+  kAsk = 86,           // as kCall, of one that reads; number2 = a draw by the node, unless kFast
   kKnowsScripts = 87,  // args name ...; answers an array of 1 and 0
   kLibraries = 88,   // args [pattern]; flag kIfPresent: with their texts; number = a LibraryReport
   kKillScript = 91,  // no args; the nodes handle it

@@ -128,7 +128,7 @@ void CommandBuilder::complete(Session& session, Command& command, Request* route
     if (is_script(command)) {
       scripts_.prepare(session, *keyspace, command, routed);
     }
-  } else if (command.op == Op::kAsk) {
+  } else if (command.op == Op::kAsk && !cmd::spec_of(command).has(cmd::kFast)) {
     command.number2 = static_cast<std::int64_t>(runtime_.random().next());
   } else if (may_trim_stream(command)) {
     command.number2 = runtime_.options().kv.trim_batch_entries;
