@@ -177,7 +177,7 @@ class Row {
   void set_value_size(std::size_t size) {
     value_bits_ = (value_bits_ & kUsed) | static_cast<std::uint32_t>(size);
   }
-  const char* key_data() const {
+  [[gnu::always_inline]] const char* key_data() const {
     return reinterpret_cast<const char*>(this) + sizeof(Row) + room().bytes();
   }
   void set_bit(std::uint32_t bit, bool on) { key_bits_ = on ? key_bits_ | bit : key_bits_ & ~bit; }

@@ -1,5 +1,6 @@
 #include "node/commands/commands.h"
 
+#include <array>
 #include <cmath>
 #include <limits>
 #include <optional>
@@ -161,7 +162,7 @@ Result<void> decode_set(const CommandSpec& spec, Args args, Command& command) {
 }
 
 Result<void> decode_get_ex(const CommandSpec& spec, Args args, Command& command) {
-  command.args = {args[1]};
+  command.args.push_back(args[1]);
   if (args.size() == 2) {
     command.op = Op::kGet;  // nothing to change: a plain read, without the log
     return {};
@@ -170,7 +171,7 @@ Result<void> decode_get_ex(const CommandSpec& spec, Args args, Command& command)
 }
 
 Result<void> decode_expire(const CommandSpec& spec, Args args, Command& command) {
-  command.args = {args[1]};
+  command.args.push_back(args[1]);
   for (const auto option : args.subspan(3)) {
     if (same_word(option, "NX")) {
       command.flags |= kIfAbsent;
@@ -207,7 +208,7 @@ Result<void> decode_set_range(Args args, Command& command) {
   if (!args[3].empty() && end > kMaxValueBytes) {
     return fail(ErrorCode::kTooLong);
   }
-  command.args = {args[1], args[3]};
+  add_arguments(std::array{args[1], args[3]}, command);
   command.number = *offset;
   return {};
 }
@@ -218,7 +219,7 @@ Result<void> decode_get_range(Args args, Command& command) {
   if (!start || !end) {
     return fail(ErrorCode::kNotInteger);
   }
-  command.args = {args[1]};
+  command.args.push_back(args[1]);
   command.number = *start;
   command.number2 = *end;
   return {};
@@ -232,7 +233,7 @@ Result<void> decode_delta(const CommandSpec& spec, Args args, Command& command) 
   if (spec.preset_number < 0 && *delta == kMinInt) {
     return fail(ErrorCode::kGeneric, "decrement would overflow");
   }
-  command.args = {args[1]};
+  command.args.push_back(args[1]);
   command.number = spec.preset_number < 0 ? -*delta : *delta;
   return {};
 }
@@ -317,7 +318,7 @@ Result<void> decode_search(const CommandSpec& spec, Args args, Command& command)
   if (args.size() == 3 && !same_word(args[2], "VECTORS")) {
     return fail(ErrorCode::kSyntax);
   }
-  command.args = {args[1]};
+  command.args.push_back(args[1]);
   command.number = args.size() == 3 ? 1 : 0;
   return {};
 }
@@ -344,7 +345,7 @@ Result<void> decode(const CommandSpec& spec, Args args, Command& command) {
     case Decode::kSet:
       return decode_set(spec, args, command);
     case Decode::kSetEx:
-      command.args = {args[1], args[3]};
+      add_arguments(std::array{args[1], args[3]}, command);
       return set_deadline(spec, args[2], spec.preset_number, true, command);
     case Decode::kGetEx:
       return decode_get_ex(spec, args, command);
