@@ -3,7 +3,10 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <new>
+
+#include "base/prefetch.h"
 
 #if __has_include(<sanitizer/asan_interface.h>)
 #include <sanitizer/asan_interface.h>
@@ -31,6 +34,14 @@ class BlockPool {
     }
   }
 
+  // Brings as much as a typical request takes into the processor's cache. `block` may be null.
+  static void prefetch(const void* block) {
+    const auto address = reinterpret_cast<std::uintptr_t>(block);
+    for (std::size_t at = 0; block != nullptr && at < 5 * kSizeStep; at += kSizeStep) {
+      bring_near(reinterpret_cast<const void*>(address + at));
+    }
+  }
+
   void* allocate(std::size_t bytes) {
     const auto size = round_up(bytes);
     if (size > kMaxBlockBytes || list_of(size).first == nullptr) {
@@ -41,6 +52,7 @@ class BlockPool {
     ASAN_UNPOISON_MEMORY_REGION(block, size);
     list.first = block->next;
     list.bytes -= size;
+    prefetch(list.first);  // for the next request of a pipeline
     return block;
   }
 

@@ -92,6 +92,9 @@ void Pipeline::reply_first(Session& session) {
 
 void Pipeline::pop(Session& session) {
   const auto& first = session.queue.front();
+  if (session.started > 1) {
+    BlockPool::prefetch(std::next(session.queue.begin())->request.get());
+  }
   finish(session, first);
   session.started -= first.started ? 1 : 0;
   session.up_to_write -= session.up_to_write > 0 ? 1 : 0;
