@@ -52,6 +52,11 @@ bool has_costly_option(const Command& command, cmd::Reach reach) {
   return reach == cmd::Reach::kCount && args.size() > 1 && args[1].starts_with('-');
 }
 
+bool combines_sets(cmd::Memory memory) {
+  return memory == cmd::Memory::kUnion || memory == cmd::Memory::kIntersection ||
+         memory == cmd::Memory::kDifference;
+}
+
 // Whether the read can go through more of a collection than reached_bytes() says.
 bool may_exceed_reach(const Command& command, const cmd::Behavior& behavior) {
   return behavior.memory == cmd::Memory::kIntersection ||
@@ -110,7 +115,8 @@ bool is_short_read(const Command& command, const Table& table) {
                    : reached_bytes(command, *large, Reach::kAnswer);
     }
   });
-  return bytes <= kMaxBytes;
+  // Combining sets takes much longer for each byte than copying one.
+  return bytes <= (combines_sets(spec.behavior.memory) ? kMaxBytes / 4 : kMaxBytes);
 }
 
 std::size_t reached_bytes(const Command& command, const Large& large, Reach reach) {
