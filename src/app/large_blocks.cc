@@ -38,26 +38,7 @@ void* allocate_extent(extent_hooks_t*, void* at, std::size_t size, std::size_t a
   return extent;
 }
 
-// An arena's extents grow with it, so one of this size comes after about 200 MB of smaller ones.
-constexpr std::size_t kLargeHeapExtentBytes = std::size_t{48} << 20;
-
-void* allocate_heap_extent(extent_hooks_t*, void* at, std::size_t size, std::size_t alignment,
-                           bool* zero, bool* commit, unsigned arena) {
-  auto* const allocate = size >= kLargeHeapExtentBytes ? allocate_extent : plain_hooks->alloc;
-  return allocate(plain_hooks, at, size, alignment, zero, commit, arena);
-}
-
 }  // namespace
-
-void prepare_large_heap() {
-  if (plain_hooks == nullptr) {
-    return;
-  }
-  static extent_hooks_t heap_hooks = *plain_hooks;
-  heap_hooks.alloc = allocate_heap_extent;
-  auto* hooks = &heap_hooks;
-  mallctl("arena.0.extent_hooks", nullptr, nullptr, &hooks, sizeof hooks);
-}
 
 void prepare_large_blocks() {
   if (mallctl == nullptr) {

@@ -9,10 +9,6 @@ namespace kvorum::app {
 // take 15 to 20 % more memory. Nothing is done where the allocator is another one.
 void prepare_large_blocks();
 
-// Afterwards: the main thread's small blocks get huge pages too, beyond the first 200 MB. With
-// millions of keys, nearly every access to one would otherwise miss the TLB.
-void prepare_large_heap();
-
 // Trades that speed for memory, or back: freed large blocks are returned at once, and new ones get
 // no huge pages, which reach beyond a block's ends. For one thread at a time.
 void economize_large_blocks(bool on);

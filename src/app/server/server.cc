@@ -25,7 +25,6 @@
 #include "app/discovery_ports.h"
 #include "app/draw.h"
 #include "app/endpoint.h"
-#include "app/large_blocks.h"
 #include "app/server/announce.h"
 #include "app/server/cpu_share.h"
 #include "app/server/data_directory.h"
@@ -420,11 +419,6 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   flags.announced = *announced;
   if (flags.announced.redis_cluster_port == 0) {
     self.redis_cluster_port = 0;  // its slot map could not name this node
-  }
-  // Partly used huge pages take memory that a small node cannot spare.
-  if (constexpr std::uint64_t kAmple = std::uint64_t{2} << 30;
-      config->memory_budget_bytes >= kAmple) {
-    prepare_large_heap();
   }
   const MemoryTrimmer trimmer(config->memory_share);
   const auto ended = serve(flags, *config, self, shared, joiner);
