@@ -307,10 +307,8 @@ class Rows {
   const SlotTable& table(Slot slot) const { return table_at(slot.value()); }
   SlotTable& table(Slot slot);
   static const Row* prefetched(const Row* row) {
-    // An integer, as there may be nothing behind the row. Not null: no TLB has that page, so each
-    // prefetch would walk the page tables.
-    const auto address = row != nullptr ? reinterpret_cast<std::uintptr_t>(row)
-                                        : reinterpret_cast<std::uintptr_t>(&kEmptySlot);
+    // An integer, as there may be no row, and nothing behind it.
+    const auto address = reinterpret_cast<std::uintptr_t>(row);
     bring_near(reinterpret_cast<const void*>(address));
     bring_near(reinterpret_cast<const void*>(address + 64));
     return row;
