@@ -10,7 +10,7 @@ import pathlib
 import statistics
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from every_command_cases import CASES, LIBRARY, NOT_MEASURED, SCRIPT, Case
@@ -117,24 +117,33 @@ class Server:
             raise BadReply(f"{self.system.name} found no data")
         return spent / len(replies)
 
-    def cost(self, name: str, case: Case, seconds: float) -> float:
-        """The median of at least three batches, after one that warms up."""
+    @contextlib.contextmanager
+    def prepared(self, name: str, case: Case) -> Iterator[None]:
+        """With the case's own keys, after a batch that warms up."""
         keys = {word for word in case.arguments.split() if word.endswith("#")}
         try:
             for key in keys:
                 self.exchange(self.packets(f"copy {key[:-1]} {key}"))
             self.batch(name, case)
-            end = time.monotonic() + seconds
-            costs: list[float] = []
-            while len(costs) < 3 or time.monotonic() < end:
-                costs.append(self.batch(name, case))
+            yield
         finally:
             for key in keys:
                 self.exchange(self.packets(f"del {key}"))
         if self.system.leader() != self.leader:
             self.connect()
             raise BadReply("the leader has changed")
-        return statistics.median(costs)
+
+
+def median_costs(servers: Sequence[Server], name: str, case: Case, seconds: float) -> list[float]:
+    """Of at least three batches. The servers take turns, since a machine's speed varies."""
+    rounds: list[list[float]] = []
+    with contextlib.ExitStack() as stack:
+        for server in servers:
+            stack.enter_context(server.prepared(name, case))
+        end = time.monotonic() + seconds * len(servers)
+        while len(rounds) < 3 or time.monotonic() < end:
+            rounds.append([server.batch(name, case) for server in servers])
+    return [statistics.median(costs) for costs in zip(*rounds, strict=True)]
 
 
 def uncovered(table: list[Any]) -> set[str]:
@@ -155,7 +164,7 @@ def compare(servers: Sequence[Server], cases: list[tuple[str, Case]], seconds: f
         for name, case in cases:
             request = f"{name.upper()} {case.arguments}".strip()
             try:
-                ours, theirs = (server.cost(name, case, seconds) for server in servers)
+                ours, theirs = median_costs(servers, name, case, seconds)
                 rows.append((ours / theirs, ours, theirs, size, request))
             except BadReply as error:
                 print(f"FAILED: {request} on {size} keys: {error}", file=sys.stderr)
