@@ -38,6 +38,7 @@ class BlockPool {
   static void prefetch(const void* block) {
     const auto address = reinterpret_cast<std::uintptr_t>(block);
     for (std::size_t at = 0; block != nullptr && at < 5 * kSizeStep; at += kSizeStep) {
+      // NOLINTNEXTLINE(performance-no-int-to-ptr): the address may be past a small block
       bring_near(reinterpret_cast<const void*>(address + at));
     }
   }
