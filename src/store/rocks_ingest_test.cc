@@ -1,5 +1,6 @@
 // What ingested checkpoints do to the files of a database.
 #include <gmock/gmock.h>
+#include <rocksdb/db.h>
 
 #include <algorithm>
 #include <chrono>
@@ -106,12 +107,35 @@ class Compactions : public RocksTest {
       return file.path().extension() == ".sst";
     });
   }
-  bool shrinks_below(std::ptrdiff_t count) {
+  // From the manifest, because replaced files stay on disk until all older compactions have ended.
+  std::size_t live_tables(const std::string& family) const {
+    rocksdb::DB* opened = nullptr;
+    std::vector<rocksdb::ColumnFamilyHandle*> handles;
+    for (int attempt = 0; opened == nullptr; ++attempt) {  // the store may just delete a file
+      const auto status = rocksdb::DB::OpenForReadOnly({}, path_, {{"default", {}}, {family, {}}},
+                                                       &handles, &opened);
+      if (!status.ok() && attempt == 100) {
+        ADD_FAILURE() << status.ToString();
+        return 0;
+      }
+    }
+    const std::unique_ptr<rocksdb::DB> db(opened);
+    rocksdb::ColumnFamilyMetaData files;
+    db->GetColumnFamilyMetaData(handles.back(), &files);
+    for (auto* const handle : handles) {
+      EXPECT_TRUE(db->DestroyColumnFamilyHandle(handle).ok());
+    }
+    return files.file_count;
+  }
+  bool shrinks_below(std::size_t count, const std::string& family = "data") {
     const auto end = std::chrono::steady_clock::now() + 60s;
-    while (tables() >= count && std::chrono::steady_clock::now() < end) {
+    while (std::chrono::steady_clock::now() < end) {
+      if (live_tables(family) < count) {
+        return true;
+      }
       measure();
     }
-    return tables() < count;
+    return false;
   }
   void defer() {
     add_tables(1, kMuchData);
@@ -146,8 +170,8 @@ TEST_F(Compactions, OfMetadataDoNotWaitForThoseOfData) {
     ASSERT_TRUE(write(*store_, {PutRecord{"name", Bytes(options_.rotate_bytes, 'v')}}, true));
     rotations += newest_log(path_) != log ? 1 : 0;
   }
-  EXPECT_TRUE(shrinks_below(kTables + 12));
-  EXPECT_GT(tables(), kTables);
+  EXPECT_TRUE(shrinks_below(12, "meta"));
+  EXPECT_GE(live_tables("data"), std::size_t{kTables});
 }
 
 TEST_F(Ingest, RunsBesideWritesAndNeverOverwritesOneThatFollowsItsWithdrawal) {
