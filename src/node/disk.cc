@@ -139,12 +139,27 @@ void Disk::fetch(FetchJob job, std::vector<DiskDone>& done) {
 }
 
 void Disk::ingest(IngestJob job, std::vector<DiskDone>& done) {
-  const auto ingested = store_.ingest(*job.checkpoint);
+  const auto ingested =
+      job.through_log ? write_if_it_fits(*job.checkpoint, done) : store_.ingest(*job.checkpoint);
   if (!ingested) {
     done.push_back(DiskFailed{ingested.error()});
     return;
   }
   done.push_back(IngestDone{job.partition, std::move(job.checkpoint), *ingested});
+}
+
+Result<bool> Disk::write_if_it_fits(const store::Checkpoint& checkpoint,
+                                    std::vector<DiskDone>& done) {
+  write_pending(done);
+  if (!pending_.empty() || checkpoint.withdrawn) {
+    return false;
+  }
+  const auto written = store_.write({&checkpoint.batch});
+  if (!written && written.error().code != ErrorCode::kDiskFull) {
+    return tl::unexpected(written.error());
+  }
+  tell_space(store_.space(), done);
+  return written.has_value();
 }
 
 void Disk::open_cursor(CursorJob job, std::vector<DiskDone>& done) {

@@ -62,6 +62,8 @@ struct CursorJob {
 struct IngestJob {  // on a Disk of its own, so that it delays no other job
   PartitionId partition;
   std::shared_ptr<const store::Checkpoint> checkpoint;
+  // Instead, an unsynced write on the Disk of the WriteJobs. Unlike them, it never waits for space.
+  bool through_log = false;
 };
 struct RetryJob {};  // while space is low: look again, and try the waiting writes again
 using DiskJob =
@@ -122,6 +124,7 @@ class Disk {
   void load(const LoadJob& job, std::vector<DiskDone>& done);
   void fetch(FetchJob job, std::vector<DiskDone>& done);
   void ingest(IngestJob job, std::vector<DiskDone>& done);
+  Result<bool> write_if_it_fits(const store::Checkpoint& checkpoint, std::vector<DiskDone>& done);
   void open_cursor(CursorJob job, std::vector<DiskDone>& done);
   void read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done);
 

@@ -164,7 +164,7 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
     const auto done = sync ? sync_log() : Result<void>();
     return done && wants_rotation() ? make_room_in_memory(sync) : done;
   }
-  if (auto room = free_space_.admit(bytes_of(builder_.batch())); !room) {
+  if (auto room = free_space_.admit(bytes_of(builder_.batch()), sync); !room) {
     return room;
   }
   if (builder_.removes_rows()) {

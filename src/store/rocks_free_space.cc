@@ -154,7 +154,18 @@ void FreeSpace::set_pace(int tables, const Backlog& backlog) {
   pacer_.set_sleep(TablePacer::Work::kFlush, low_ || flush_is_late ? 0 : TablePacer::kUsualSleep);
 }
 
-Result<void> FreeSpace::admit(std::size_t bytes) {
+// The part of so much space that is not kept for votes.
+std::uint64_t FreeSpace::room_in(std::uint64_t bytes) const {
+  return bytes - std::min(bytes, options_.held_bytes / 2 + written_bytes_ + kLeastRoom);
+}
+
+// Reserves the part of a write that the preallocated space does not cover.
+bool FreeSpace::take_beyond_held(std::uint64_t bytes) {
+  const auto covered = room_in(disk_.held());
+  return bytes <= covered || disk_.take(bytes - covered);
+}
+
+Result<void> FreeSpace::admit(std::size_t bytes, bool is_synced) {
   const auto fits = [this, bytes] {
     return free_ + disk_.held() >= written_bytes_ + bytes + kLeastRoom;
   };
@@ -162,7 +173,7 @@ Result<void> FreeSpace::admit(std::size_t bytes) {
     measure();
   }
   const bool large = bytes > kUnmeasuredBytes && is_scarce(bytes);
-  if (!fits() || (large && !disk_.take(bytes))) {
+  if (!fits() || (large && !disk_.take(bytes) && !(is_synced && take_beyond_held(bytes)))) {
     return fail(ErrorCode::kDiskFull, "{}: {} bytes are free", options_.path, free_);
   }
   --writes_left_;
@@ -186,9 +197,7 @@ Space FreeSpace::check() {
   const auto unflushed = backlog_().unflushed_bytes;
   const bool is_idle = std::exchange(unflushed_at_check_, unflushed) == unflushed;
   idle_checks_ = is_idle ? idle_checks_ + 1 : 0;
-  const auto all = free_ + disk_.held();
-  const auto kept = options_.held_bytes / 2 + written_bytes_ + kLeastRoom;
-  return {true, all > kept ? all - kept : 0};
+  return {true, room_in(free_ + disk_.held())};
 }
 
 std::size_t FreeSpace::level0_tables() const {

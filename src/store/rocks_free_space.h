@@ -57,8 +57,9 @@ class FreeSpace {
   bool is_low() const { return low_; }  // at the last check
   bool is_scarce(std::uint64_t wanted) const { return free_ < 2 * (needed_ + wanted); }
 
-  // Counts a write, or returns kDiskFull if it does not fit.
-  Result<void> admit(std::size_t bytes);
+  // Counts a write, or returns kDiskFull if it does not fit. A large one may use preallocated space
+  // only if it is synced, because votes and deletions may then be a part of it.
+  Result<void> admit(std::size_t bytes, bool is_synced = false);
   // Counts a write that may use the reserve.
   void on_written(std::size_t bytes) { written_bytes_ += bytes; }
   void on_rows_removed() { has_removed_rows_ = true; }
@@ -69,6 +70,8 @@ class FreeSpace {
   bool reclaim(bool has_obsolete_logs);
 
  private:
+  std::uint64_t room_in(std::uint64_t bytes) const;
+  bool take_beyond_held(std::uint64_t bytes);
   std::uint64_t next_compaction_bytes() const;
   std::size_t level0_tables() const;
   void steer_compactions(std::uint64_t next_bytes, const Backlog& backlog);

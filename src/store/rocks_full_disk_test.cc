@@ -119,6 +119,24 @@ TEST_F(FullDisk, ACheckpointThatDoesNotFitIsNotIngestedAndLeavesTheReserve) {
   EXPECT_EQ(store_->partition_record(kOne).value(), "new");
 }
 
+TEST_F(FullDisk, OnlyASyncedLargeWriteMayUseThePreallocatedSpace) {
+  store_ = nullptr;
+  options_.held_bytes = 16'000'000;
+  options_.rotate_bytes = 16'000'000;
+  open();
+  disk_->set_free_bytes(0);
+  const Bytes value(2'000'000, 'v');
+  const auto refused =
+      write(*store_, {ChangeRows{kOne, kFirst, RowChanges().put("k", value)}}, false);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, ErrorCode::kDiskFull);
+  EXPECT_TRUE(write(*store_, {AppendLog{kOne, {entry(1, 1, value)}}}, true));
+  EXPECT_FALSE(write(*store_, {AppendLog{kOne, {entry(2, 1, Bytes(8'000'000, 'v'))}}}, true))
+      << "half of it is kept for votes";
+  expect_votes(2);
+  EXPECT_EQ(rows(*store_, kOne, kFirst), "");
+}
+
 TEST_F(FullDisk, RowsThatAreWrittenOverNeverFillIt) {
   put_with_patience(6'000, 300);  // 60 MB, of 3 MB at a time
 }

@@ -1,6 +1,7 @@
 """Three nodes on one small disk that fills: by what they write, and by another program."""
 
 import os
+import shutil
 import subprocess
 import unittest
 
@@ -11,6 +12,15 @@ BYTES = 8_192
 LIVE = 2_500  # rows: 20 MB on each node, and as much in logs
 PIECE = 250  # requests in flight
 NODES = (1, 2, 3)
+
+
+def leave_one_megabyte(file):
+    """In one step, which fails if a node writes more than that meanwhile."""
+    try:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(file.name).free - (1 << 20))
+    except OSError:
+        return False
+    return True
 
 
 class FullDisk(unittest.TestCase):
@@ -47,6 +57,32 @@ class FullDisk(unittest.TestCase):
         wait_for(lambda: [self.cluster.ask(node, "SET", "again", "yes") for node in NODES],
                  "writes")
 
+    def refuses_writes(self, node):
+        try:
+            self.cluster.ask(node, "SET", "new", "x" * BYTES)
+        except RespError as error:
+            return str(error).startswith("DISKFULL")
+        return False
+
+    def test_a_checkpoint_that_does_not_fit_holds_up_nothing(self):
+        rows = 600  # 5 MB, which a node expects to fit because of its preallocated space
+        self.assertEqual(set(self.write(0, range(rows))), {"OK"})
+        other = os.path.join(self.cluster.dir, "other")
+        with open(other, "wb") as file:
+            wait_for(lambda: leave_one_megabyte(file), "the disk to be full")
+        wait_for(lambda: all(map(self.refuses_writes, NODES)), "writes to be refused")
+        deleted = 150  # one by one, which outlasts the encoding of the checkpoints
+        for i in range(deleted):
+            self.assertEqual(self.cluster.ask(NODES[i % len(NODES)], "DEL", f"row:{i}"), 1)
+        for node in NODES:
+            self.cluster.kill(node)
+        os.remove(other)
+        for node in NODES:
+            self.cluster.restart(node)
+        self.writes_go_on()
+        for node in NODES:
+            self.assertEqual(len(self.cluster.ask(node, "KEYS", "row:*")), rows - deleted)
+
     def test_overwritten_rows_and_rows_that_fill_it(self):
         refused = 0
         for turn in range(25):  # 500 MB on each node
@@ -71,14 +107,7 @@ class FullDisk(unittest.TestCase):
             while True:
                 file.write(bytes(1 << 20))
         self.assertEqual(os.statvfs(self.cluster.dir).f_bavail, 0)
-
-        def refused():
-            try:
-                self.cluster.ask(1, "SET", "new", "x" * BYTES)
-            except RespError as error:
-                return str(error).startswith("DISKFULL")
-            return False
-        wait_for(refused, "writes to be refused")
+        wait_for(lambda: self.refuses_writes(1), "writes to be refused")
         self.assertEqual(self.cluster.ask(2, "DEL", "row:1"), 1)
         self.expect_alive()
         leader = self.cluster.leader()

@@ -131,28 +131,34 @@ std::size_t CheckpointWriter::bytes() const {
 
 CheckpointWriter::Added CheckpointWriter::drain(store::Batch& batch, Output& out, bool may_ingest) {
   if (step_ == Step::kSynced) {
-    out.checkpoints.emplace_back(IngestJob{state_.id, checkpoint_});
+    auto& jobs = through_log_ ? out.disk : out.checkpoints;
+    jobs.emplace_back(IngestJob{state_.id, checkpoint_, through_log_});
     step_ = Step::kIngesting;
   }
   return step_ == Step::kEncoded || is_stuck(runtime_.now().mono) ? write(batch, may_ingest)
                                                                   : Added::kNothing;
 }
 
-// A write that finds no space holds up all later ones, so the space is reserved first.
+// A batch that finds no space holds up all later ones, and the budget may be out of date. So a
+// large checkpoint stays out of the batch. It waits for it, because it must not precede its
+// entries.
 CheckpointWriter::Added CheckpointWriter::write(store::Batch& batch, bool may_ingest) {
   const auto size = bytes();
-  if (may_ingest && !disk_.is_low() && state_.id != kMetaPartition &&
-      size >= runtime_.options().ingest_bytes) {
-    batch.operations.emplace_back(store::PrepareIngest{state_.id});
-    batch.sync = true;
-    step_ = Step::kSyncing;
-    return Added::kSync;
-  }
   if (!disk_.reserve(size)) {
     retry_later();
     return Added::kNothing;
   }
-  return flush(batch);
+  if (state_.id == kMetaPartition || size < runtime_.options().ingest_bytes) {
+    return flush(batch);
+  }
+  through_log_ = !may_ingest || disk_.is_low();
+  if (!through_log_) {
+    batch.operations.emplace_back(store::PrepareIngest{state_.id});
+    batch.sync = true;
+  }
+  timer_.cancel();
+  step_ = Step::kSyncing;
+  return Added::kSync;
 }
 
 void CheckpointWriter::retry_later() {

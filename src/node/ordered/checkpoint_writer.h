@@ -1,6 +1,6 @@
 // Takes one checkpoint from the state machine to the disk. It is encoded in slices while entries
 // are applied. A small one then goes into the log's next write. A large one is ingested on the
-// checkpoint thread, once the log is synced.
+// checkpoint thread, once the log is synced, or else gets a write of its own that may be refused.
 #pragma once
 
 #include <cstdint>
@@ -74,6 +74,7 @@ class CheckpointWriter {
   AppliedState& state_;
   DiskBudget& disk_;
   bool urgent_ = false;
+  bool through_log_ = false;  // in the current attempt; see IngestJob
   Index index_;
   Step step_ = Step::kEncoding;
   std::shared_ptr<store::Checkpoint> checkpoint_ = std::make_shared<store::Checkpoint>();

@@ -71,6 +71,9 @@ TEST_F(Checkpoints, OneThatIsLateDoesNotOverwriteASnapshot) {
   std::vector<DiskDone> done;
   node.fetcher->run({node.ingests.front()}, done);
   EXPECT_FALSE(std::get<IngestDone>(done.at(0)).ingested);
+  node.disk->run({IngestJob{kData, std::get<IngestJob>(node.ingests.front()).checkpoint, true}},
+                 done);
+  EXPECT_FALSE(std::get<IngestDone>(done.at(1)).ingested);
   EXPECT_EQ(stored_index(follower_), installed);
 }
 
@@ -122,6 +125,36 @@ TEST_F(Checkpoints, OneThatFindsNoSpaceIsReplacedByANewerOneThatFits) {
     node.node->step(DiskDone(DiskSpace{}), cluster_.now());
     node.ingests_held = false;
   }
+}
+
+TEST_F(Checkpoints, WhileSpaceIsLowOneCanBeRefusedAndIsRetried) {
+  auto& node = cluster_.node(follower_);
+  node.node->step(DiskDone(DiskSpace{{true, 1'000'000}}), cluster_.now());
+  const auto stored = stored_index(follower_);
+  node.disk_held = true;
+  write("MSET a 1 b 2");
+  bool refused = false;
+  ASSERT_TRUE(cluster_.run_until([&] {
+    std::vector<DiskDone> done;
+    for (auto& job : std::exchange(node.jobs, {})) {
+      if (const auto* const own = std::get_if<IngestJob>(&job)) {
+        refused = own->through_log;
+        done.emplace_back(IngestDone{own->partition, own->checkpoint, false});
+      } else {
+        node.disk->run({std::move(job)}, done);
+      }
+    }
+    for (auto& each : done) {
+      node.node->step(std::move(each), cluster_.now());
+    }
+    return refused;
+  }));
+  EXPECT_EQ(stored_index(follower_), stored);
+  EXPECT_LE(node.store->log(kData)->base, stored);
+  node.disk_held = false;
+  EXPECT_EQ(cluster_.ask(follower_, "DEL a"), "1");
+  cluster_.run_for(2s);
+  EXPECT_EQ(kv::reload(*node.store, {}).digest(), machine(leader_).digest());
 }
 
 TEST_F(Checkpoints, WritesSlowDownGraduallyWhileTheyFallBehind) {
