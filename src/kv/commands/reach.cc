@@ -110,7 +110,8 @@ bool is_short_read(const Command& command, const Table& table) {
   each_key(command, [&](ByteView key) {
     if (const auto* const row = table.find(key)) {
       const auto* const large = row->is_paged() ? nullptr : table.large(*row);
-      bytes += large == nullptr || may_exceed_reach(command, spec.behavior)
+      bytes += large == nullptr || large->may_have_huge_element() ||
+                       may_exceed_reach(command, spec.behavior)
                    ? table.value_bytes(*row)
                    : reached_bytes(command, *large, Reach::kAnswer);
     }

@@ -124,5 +124,19 @@ TEST_F(DirectReads, OnlyBoundedWorkIsShort) {
   }
 }
 
+TEST_F(DirectReads, OneHugeElementAmongSmallOnesIsNotShort) {
+  write("RPUSH l" + numbered(" {:050}", 1000));
+  write("HSET h" + numbered(" {:050} v", 1000));
+  const auto reads = {"LINDEX l 5", "LRANGE l 5 5", "HRANDFIELD h 1 WITHVALUES"};
+  for (const auto* line : reads) {
+    EXPECT_TRUE(is_short(line)) << line;
+  }
+  write("LSET l 5 " + Bytes(50'000, 'x'));
+  write("HSET h huge " + Bytes(50'000, 'x'));
+  for (const auto* line : reads) {
+    EXPECT_FALSE(is_short(line)) << line;
+  }
+}
+
 }  // namespace
 }  // namespace kvorum::kv::reads_test

@@ -278,6 +278,11 @@ void Chunks::replace(std::uint64_t place, ByteView element) {
 void Chunks::edit(Edit& change) {
   work::charge(work::kKeyChangeNs);
   change.whole = change.place;
+  for (std::size_t at = 0; at + kHugeBytes < change.bytes.size();) {
+    const auto end = read_element(type_, change.bytes, at).end;
+    may_have_huge_element_ |= end - at > kHugeBytes;
+    at = end;
+  }
   if (top_.node == nullptr) {
     top_.node = new Node;
     top_.dirty = true;

@@ -98,6 +98,8 @@ class Chunks {
 
   const Sums& sums() const { return top_.sums; }
   std::uint64_t size() const { return top_.sums.elements; }
+  // Whether it has had an element above kHugeBytes since it was created or loaded.
+  bool may_have_huge_element() const { return may_have_huge_element_; }
   static std::uint64_t memory_of(const Sums& sums);
 
   // Of the element at this place, which is there.
@@ -178,6 +180,8 @@ class Chunks {
 
  private:
   friend class Scrubber;
+  static constexpr std::size_t kHugeBytes = std::size_t{32} << 10;
+
   // What happens to one chunk.
   struct Edit {
     std::uint64_t place = 0;
@@ -231,6 +235,7 @@ class Chunks {
   Type type_;
   std::uint64_t collection_;
   std::uint32_t last_;
+  bool may_have_huge_element_ = false;
   Branch top_;
   unsigned height_ = 0;  // of the tree above its chunks
   // Rows that the disk may have, and no chunk has. Copied on write; null if there are none.

@@ -51,6 +51,7 @@ void Chunks::load(std::vector<Branch> chunks) {
   CHECK_EQ(size(), 0U);
   for (const auto& chunk : chunks) {
     last_ = std::max(last_, chunk.number);
+    may_have_huge_element_ |= chunk.sums.bytes > kHugeBytes;
   }
   while (chunks.size() > 1) {
     Branch fork;

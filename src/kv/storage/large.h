@@ -36,6 +36,7 @@ class Large {
   std::uint8_t marks() const { return marks_; }
   std::size_t size() const { return order_.size(); }
   std::size_t value_bytes() const { return order_.sums().bytes; }
+  bool may_have_huge_element() const { return order_.may_have_huge_element(); }
   std::uint64_t digest() const;
   std::size_t memory_bytes() const;
   std::size_t dirty_bytes() const { return order_.sums().dirty + names_.sums().dirty; }
