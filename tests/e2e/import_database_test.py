@@ -117,6 +117,16 @@ class Backups(DatabaseTest):
         self.expect(1, "1 key with siblings", self.back_up(), "--only-db=carts", "--map-db=carts=2")
         self.assertEqual(self.keys(2), ["cart"])
 
+    def test_streams_that_lose_their_idempotency_are_counted(self):
+        send_all(self.create("events"), [("XADD", "ids", "IDMP", "p", "m", "*", "f", "v"),
+                                         ("XADD", "limits", "*", "f", "v"),
+                                         ("XCFGSET", "limits", "IDMP-MAXSIZE", 6),
+                                         ("XADD", "plain", "*", "f", "v"),
+                                         ("XGROUP", "CREATE", "plain", "g", 0)])
+        self.expect(1, "2 streams with XADD IDMP", self.back_up(), "--only-db=events",
+                    "--map-db=events=2")
+        self.assertEqual(self.keys(2), ["ids", "limits", "plain"])
+
     def test_a_keyspace_that_took_the_number_is_not_overwritten(self):
         self.kvorum.ask("KV.KEYSPACE", "CREATE", "old", "id=40")
         self.database("old").ask("SET", "old", 1)

@@ -4,6 +4,7 @@
 
 #include "base/shown_text.h"
 #include "kv/storage/stored_row.h"
+#include "kv/storage/stream.h"
 #include "kv/types/descriptor.h"
 #include "rdb/writer.h"
 
@@ -47,7 +48,7 @@ Result<LoadedChunks> read_chunks(store::RowCursor& cursor, std::uint64_t id, Byt
 }
 
 Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::uint64_t id,
-                          std::size_t max_bytes, Bytes& out) {
+                          std::size_t max_bytes, Bytes& out, std::size_t* partial_streams) {
   const Bytes position(cursor.key());
   const Bytes record(row.value);
   const auto key = ByteView(position).substr(kRowKeyHead);
@@ -61,11 +62,18 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
     return malformed_key(key);
   }
   put_rdb_record(out, key, row.type == kPagedString ? Type::kString : row.type, Elements(*large));
+  if (partial_streams != nullptr && row.type == Type::kStream) {
+    const Stream stream(*large);
+    if (stream.has_messages() || stream.idempotency_limits() != IdempotencyLimits()) {
+      ++*partial_streams;
+    }
+  }
   cursor.seek(position);
   return {};
 }
 
-Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out) {
+Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
+                        std::size_t* partial_streams) {
   const auto key = cursor.key().substr(std::min(kRowKeyHead, cursor.key().size()));
   const auto row = decode_row(cursor.value());
   if (!row) {
@@ -76,7 +84,7 @@ Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, By
     put_fixed(out, row->deadline->value());
   }
   if (const auto id = Large::id_of(row->type, row->value)) {
-    return export_large(cursor, *row, *id, limits.memory_bytes / 2, out);
+    return export_large(cursor, *row, *id, limits.memory_bytes / 2, out, partial_streams);
   }
   if (row->type == kPagedString || has_stream_layout(row->type)) {
     return malformed_key(key);
@@ -87,7 +95,8 @@ Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, By
 
 }  // namespace
 
-Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out) {
+Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
+                         std::size_t* partial_streams) {
   const ByteView prefix(&kRowType, 1);
   if (cursor.valid() && cursor.key() < prefix) {
     cursor.seek(prefix);
@@ -96,7 +105,7 @@ Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, B
     if (!cursor.key().starts_with(prefix)) {
       continue;
     }
-    if (auto exported = export_key(cursor, limits, out); !exported) {
+    if (auto exported = export_key(cursor, limits, out, partial_streams); !exported) {
       return exported;
     }
   }

@@ -15,7 +15,9 @@ struct ExportLimits {
 };
 
 // Appends keys until `out` has the size of a piece. After the last key the cursor is invalid.
-// Errors of the store are left in the cursor.
-Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out);
+// Errors of the store are left in the cursor. `partial_streams` counts the streams that have
+// message IDs of XADD IDMP or limits of XCFGSET, which their records lack.
+Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
+                         std::size_t* partial_streams = nullptr);
 
 }  // namespace kvorum::kv

@@ -267,6 +267,11 @@ IdempotencyLimits Stream::idempotency_limits() const {
                : IdempotencyLimits();
 }
 
+bool Stream::has_messages() const {
+  const auto& records = large_->names_;
+  return sorted_chunks::rank(records, record_name(StreamRecord::kMessage)) < records.size();
+}
+
 std::optional<StreamId> Stream::find_message(MessageKey message) const {
   const auto value = sorted_chunks::find(large_->names_, message_record(message));
   return value ? std::optional(decode_stream_entry({*value, {}}).id) : std::nullopt;

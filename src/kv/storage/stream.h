@@ -112,6 +112,7 @@ class Stream {
                     const std::function<void(const PendingEntry&)>& visit) const;
 
   IdempotencyLimits idempotency_limits() const;
+  bool has_messages() const;
   // The entry that was added for the message. It may have been deleted since.
   std::optional<StreamId> find_message(MessageKey message) const;
 
