@@ -18,6 +18,9 @@ WORKLOADS = {
     "linearizable GET, P=16": "`GET`, linearizable, in pipelines of 16",
     "eventual SET, P=1": "`SET`, eventual",
 }
+DISTANT_REQUESTS = (
+    "`SET` at `linearizable`", "`GET` at `linearizable`", "`GET` at `lease`",
+    "`GET` at `bounded:1s`", "Leaderless `SET` at `quorum`", "Leaderless `SET` at `eventual`")
 
 
 def table_rows(page: str, begin: str, end: str) -> dict[str, list[str]]:
@@ -55,6 +58,15 @@ def etcd_paragraph() -> str:
         f"{failover[0]} against {failover[1].removeprefix('etcd: ')}.", 120)
 
 
+def regions_table() -> str:
+    rows = table_rows("benchmarks.md", "<!-- regions -->", "<!-- /regions -->")
+    lines = [f"| Request | {' | '.join(rows['Request'][::2])} |", "|---|---:|---:|---:|"]
+    for request in DISTANT_REQUESTS:
+        medians = [f"{cell.split(' / ')[0]} ms" for cell in rows[request][::2]]
+        lines.append(f"| {request} | {' | '.join(medians)} |")
+    return "\n".join(lines)
+
+
 def lost_jobs() -> str:
     rows = table_rows("feature-benchmarks.md", "## Jobs lost under faults", "\n## ")
     jobs, lost = rows["Redis with Sentinel"][:2]
@@ -65,6 +77,7 @@ def lost_jobs() -> str:
 def updated_readme() -> str:
     readme = (ROOT / "README.md").read_text()
     for marker, text in (("<!-- lost-jobs -->", lost_jobs()),
+                         ("<!-- regions -->", f"\n\n{regions_table()}\n\n"),
                          ("<!-- figures -->", f"\n\n{speed_table()}\n\n{etcd_paragraph()}\n\n")):
         head, rest = readme.split(marker)
         readme = head + marker + text + rest[rest.index(END):]

@@ -17,7 +17,8 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
-from systems import NODES, ROOT, VALUE, Etcd, Ours  # first: it puts tests/e2e on the path
+import readme_figures
+from systems import NODES, ROOT, VALUE, Etcd, Ours  # it puts tests/e2e on the path
 from distant_etcd import DistantEtcd
 from harness import Cluster, RespError, wait_for
 from page_tables import markdown, write_section
@@ -27,6 +28,7 @@ ZONES = {1: "eu", 2: "us", 3: "ap"}
 ROUND_TRIPS_MS = {(1, 2): 70, (1, 3): 150, (2, 3): 150}
 PAUSE_SECONDS = (0.01, 0.05)  # random, so that clients do not fall into step with the batches
 WARM_UP_SECONDS = 0.5
+SETTLE_SECONDS = 3  # until the nodes have measured the new distances
 
 
 def round_trip_ms(a: int, b: int) -> int:
@@ -114,6 +116,7 @@ def distant_kvorum(leader: int) -> Iterator[System]:
                  "complete replicas")
         for (a, b), trip in ROUND_TRIPS_MS.items():
             cluster.ask(1, "KV.FAULT", "delay", ZONES[a], ZONES[b], f"{trip * 500}us")
+        time.sleep(SETTLE_SECONDS)
         yield System(functools.partial(kvorum_client, cluster), cluster.leader)
     finally:
         cluster.destroy()
@@ -195,6 +198,7 @@ def main() -> None:
     print("", *lines, sep="\n")
     if flags.write:
         write_section(PAGE, "regions", lines)
+        readme_figures.write()
 
 
 if __name__ == "__main__":
