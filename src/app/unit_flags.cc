@@ -56,7 +56,7 @@ void add_memory_budget(CLI::App* command, std::optional<std::uint64_t>& bytes) {
       [&bytes](std::uint64_t value) { bytes = value; },
       "Memory for keys and values on each node, such as 512MB. Above it, the least used values "
       "stay only on disk; keys stay in memory. 0: no limit. Default: a share of the machine's "
-      "or cgroup's memory, once the node starts with much data");
+      "or cgroup's memory");
 }
 
 CLI::Option* add_delay_unit(CLI::App* command, std::optional<Duration>& unit) {

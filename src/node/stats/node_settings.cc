@@ -67,7 +67,9 @@ void define_node_settings(Settings& settings, const NodeSettings& node) {
   constant("slaveof", "");
   constant("timeout", "0");
   reported("databases", [&metadata = node.metadata] {
-    return std::to_string(std::max(metadata.keyspaces().next_id.value(), KeyspaceId::rep{1}));
+    const auto& table = metadata.keyspaces();
+    const auto highest = table.keyspaces.empty() ? KeyspaceId() : table.keyspaces.back().id;
+    return std::to_string(std::max(table.next_id, highest.next()).value());
   });
   reported("maxclients", [&sessions = node.sessions] {
     return std::to_string(sessions.connections().figures().limit);

@@ -59,6 +59,14 @@ TEST(ClientFilters, SelectConnectionsInListAndKill) {
   EXPECT_EQ(self.ask("CLIENT KILL NAME old MAXAGE 2"), "1");
 }
 
+TEST(ConfigGet, DatabasesIncludesAChosenNumber) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  TestClient client(cluster, 1);
+  ASSERT_EQ(client.ask("KV.KEYSPACE CREATE shop id=30"), "OK");
+  EXPECT_EQ(client.ask("CONFIG GET databases"), R"(["databases" "31"])");
+}
+
 TEST(ConfigSet, ChangesAllOrNothing) {
   TestCluster cluster(3);
   cluster.wait_leader();
