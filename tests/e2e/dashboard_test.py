@@ -79,6 +79,7 @@ class Dashboard(ClusterTest):
         wait_for(self.select_all_values, "a scrape of every node")
         self.assertEqual(self.variables["job"], JOB)
         self.assertRegex(self.variables["cluster"], r"^[0-9a-f]{16}$")
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "cache", "maxmemory=10mb")
         run("backup", "-p", self.cluster.port(2), "--out", self.cluster.dir + "/backup")
         panels = {panel["title"]: [target["expr"] for target in panel["targets"]]
                   for panel in self.dashboard["panels"] if panel["type"] != "row"}
