@@ -279,7 +279,7 @@ void Chunks::edit(Edit& change) {
   work::charge(work::kKeyChangeNs);
   change.whole = change.place;
   for (std::size_t at = 0; at + kHugeBytes < change.bytes.size();) {
-    const auto end = read_element(type_, change.bytes, at).end;
+    const auto end = decode_element(type_, change.bytes, at).end;
     may_have_huge_element_ |= end - at > kHugeBytes;
     at = end;
   }
