@@ -5,6 +5,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <ctime>
 #include <fstream>
 #include <memory>
 #include <sstream>
@@ -31,10 +32,12 @@ int place_in_context() {
   return kPlace;
 }
 
+// OpenSSL rejects a session after about five minutes, so each handshake gets a newly dated copy.
 SSL_SESSION* session_of(const SSL* ssl) {
-  auto* const session =
-      static_cast<SSL_SESSION*>(SSL_CTX_get_ex_data(SSL_get_SSL_CTX(ssl), place_in_context()));
-  SSL_SESSION_up_ref(session);
+  auto* const session = SSL_SESSION_dup(
+      static_cast<SSL_SESSION*>(SSL_CTX_get_ex_data(SSL_get_SSL_CTX(ssl), place_in_context())));
+  CHECK(session != nullptr);
+  SSL_SESSION_set_time(session, std::time(nullptr));
   return session;
 }
 

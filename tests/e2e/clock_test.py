@@ -2,6 +2,7 @@
 
 import glob
 import os
+import pathlib
 import time
 import unittest
 
@@ -65,31 +66,50 @@ class Clocks(ClusterTest):
                         wait_for(lambda: client.ask("KV.AT", "all", "SET", key, "w") == "OK",
                                  "all replicas")
 
-    def test_a_process_whose_clock_steps(self):
-        """As a wrong time server does it: under faketime, which reads the step from a file."""
+    def turn_clock(self, seconds):
+        step = os.path.join(self.cluster.dir, "step")
+        with open(step + ".new", "w", encoding="ascii") as file:
+            file.write(f"{seconds:+}\n")
+        os.replace(step + ".new", step)
+
+    def restart_under_faketime(self, node):
+        """The node's wall clock then follows turn_clock()."""
         program = os.path.dirname(os.path.abspath(BINARY))
         allocator = os.path.normpath(f"{program}/../../tests/libglibc_malloc.so")
         faketime, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
-        step = os.path.join(self.cluster.dir, "step")
+        self.cluster.kill(node)
+        run("cluster", "restart", node, "--data", self.cluster.data,
+            env=dict(os.environ, LD_PRELOAD=f"{allocator}:{faketime}", FAKETIME_NO_CACHE="1",
+                     FAKETIME_DONT_FAKE_MONOTONIC="1",
+                     FAKETIME_TIMESTAMP_FILE=os.path.join(self.cluster.dir, "step")))
 
-        def turn_clock(seconds):
-            with open(step + ".new", "w", encoding="ascii") as file:
-                file.write(f"{seconds:+}\n")
-            os.replace(step + ".new", step)
+    def test_the_peer_secret_does_not_expire(self):
+        self.cluster.stop()
+        config = pathlib.Path(self.cluster.data, "cluster.toml")
+        config.with_name("peers.key").write_text("s" * 32)
+        config.write_text('peer_secret = "peers.key"\n' + config.read_text())
+        self.cluster.start()
+        self.turn_clock(0)
+        self.restart_under_faketime(1)
+        self.turn_clock(400 * 24 * 3600)
+        self.wait_off(1, True)
+        self.cluster.kill(2)
+        self.cluster.restart(2)
+        self.cluster.kill(3)
+        wait_for(lambda: self.cluster.ask(2, "SET", "k", "v") == "OK", "new links with node 1")
 
-        turn_clock(600)
+    def test_a_process_whose_clock_steps(self):
+        """As with a wrong time server."""
+        self.turn_clock(600)
         victim = self.cluster.leader()
         self.cluster.ask(victim, "SET", "k", "v", "EX", 300)
-        self.cluster.kill(victim)
-        run("cluster", "restart", victim, "--data", self.cluster.data,
-            env=dict(os.environ, LD_PRELOAD=f"{allocator}:{faketime}", FAKETIME_NO_CACHE="1",
-                     FAKETIME_DONT_FAKE_MONOTONIC="1", FAKETIME_TIMESTAMP_FILE=step))
+        self.restart_under_faketime(victim)
         self.wait_off(victim, True)
         wait_for(lambda: self.cluster.ask(victim, "KV.LEAD") == "OK"
                  and self.cluster.leader([victim]) == victim, "it to lead")
         self.expect_lives(victim, "k")
         self.expect_lock_for_a_second(victim)
-        turn_clock(0)
+        self.turn_clock(0)
         self.wait_off(victim, False)
         self.expect_lives(victim, "k")
         self.expect_lock_for_a_second(victim)
