@@ -184,6 +184,20 @@ class Snapshots(ImportTest):
         self.file.write_bytes(rdb_file(b"".join(b"\0\5%05d\1v" % key for key in range(9000))))
         self.expect(1, "the target evicted them", self.file)
 
+    def test_only_evictions_from_the_imported_databases_count(self):
+        self.addCleanup(self.cluster.ask, 1, "KV.KEYSPACE", "ALTER", "db2", "maxmemory=shared")
+        self.kvorum.ask("KV.KEYSPACE", "ALTER", "db2", "maxmemory=100kb",
+                        "maxmemory-policy=allkeys-lru")
+        self.kvorum.ask("SELECT", 2)
+        self.file.write_bytes(rdb_file(b"".join(b"\0\5%05d\1v" % key for key in range(9000))))
+        for flags in (), ("--only-db", 0, "--replace"):
+            with subprocess.Popen(self.command(self.file, *flags), stdout=subprocess.DEVNULL,
+                                  stderr=subprocess.PIPE) as process:
+                while process.poll() is None:
+                    self.kvorum.ask("SET", os.urandom(8).hex(), "v" * 40_000)
+                self.assertEqual(process.returncode, 0, process.stderr.read())
+        self.expect(1, "the target evicted them", self.file, "--map-db", "0=2", "--replace")
+
     def test_evictions_are_counted_however_full_they_leave_the_target(self):
         def write_file(keys):
             value = b"\x80" + (900_000).to_bytes(4, "big") + bytes(900_000)

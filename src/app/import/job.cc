@@ -81,7 +81,9 @@ int Job::run() {
                         .and_then([this] { return plan_users(); })
                         .and_then([this] { return options_.follow ? copy_and_follow() : copy(); })
                         .and_then([this] { return copy_users(); });
-  if (const auto evicted = done && !options_.verify_only ? count_evictions(*target_, info_) : 0) {
+  const auto& written = options_.follow ? info_.databases : loaded_.databases;
+  if (const auto evicted =
+          done && !options_.verify_only ? count_evictions(*target_, info_, written) : 0) {
     console_.omit(counted(evicted, "key"), "the target evicted them at its maxmemory limit");
   }
   console_.clear();
@@ -280,6 +282,7 @@ Result<void> Job::load(const Dataset& dataset) {
   if (!prepared) {
     return prepared;
   }
+  loaded_ = summary.scope;
   Loader loader(*target_, info_, console_,
                 options_.follow || summary.commands > 0 ? &postponed_ : nullptr);
   auto loaded = loader.load(dataset);

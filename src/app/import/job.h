@@ -58,6 +58,7 @@ class Job {
   Console console_;
   std::optional<Target> target_;
   TargetInfo info_;
+  Scope loaded_;
   std::optional<SourceCluster> source_;
   std::vector<Part> files_;  // with --only-db, they are opened before the target is inspected
   std::optional<Keyspace> backup_keyspace_;

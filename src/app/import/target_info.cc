@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "model/keyspace.h"
 #include "model/status/decode.h"
+#include "model/status/field_decoder.h"
 #include "node/commands/commands.h"
 #include "node/leaderless/merge_interpreter.h"
 #include "node/version.h"
@@ -34,13 +35,30 @@ Result<std::uint32_t> read_cluster_version(Target& target) {
   return version;
 }
 
-std::uint64_t evicted_keys(Target& target, const TargetInfo& info) {
+struct EvictionRecord {
+  std::string keyspace;
+  std::uint64_t evicted_keys = 0;
+
+  static void each_field(auto& self, const auto& field) {
+    field("keyspace", self.keyspace);
+    field("evicted_keys", self.evicted_keys);
+  }
+};
+
+EvictedKeys evicted_keys(Target& target, const TargetInfo& info) {
   constexpr Duration kReportDelay = 1200ms;  // of the leaders of remote partitions
   if (!info.placed.empty()) {
     std::this_thread::sleep_for(kReportDelay);
   }
-  const auto stats = target.call({"INFO", "stats"});
-  return stats ? status::decode_info(stats->text).evicted_keys.value_or(0) : 0;
+  EvictedKeys evicted;
+  if (const auto reply = target.call({"INFO", "stats", "limits"})) {
+    evicted.total = status::decode_info(reply->text).evicted_keys.value_or(0);
+    for (const auto& record :
+         status::decode_records<EvictionRecord>(reply->text, status::kLimitRecord)) {
+      evicted.by_keyspace[record.keyspace] = record.evicted_keys;
+    }
+  }
+  return evicted;
 }
 
 using Destinations = std::map<std::uint64_t, std::string>;
@@ -235,8 +253,19 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
   return {};
 }
 
-std::uint64_t count_evictions(Target& target, const TargetInfo& info) {
-  return std::max(evicted_keys(target, info), info.evicted_keys) - info.evicted_keys;
+std::uint64_t count_evictions(Target& target, const TargetInfo& info,
+                              const std::set<std::uint64_t>& databases) {
+  const auto in_databases = [&](const EvictedKeys& evicted) {
+    std::uint64_t sum = 0;
+    for (const auto& [number, name] : info.keyspaces) {
+      if (databases.contains(number) && evicted.by_keyspace.contains(name)) {
+        sum += evicted.by_keyspace.at(name);
+      }
+    }
+    return evicted.by_keyspace.empty() ? evicted.total : sum;
+  };
+  const auto before = in_databases(info.evicted_keys);
+  return std::max(in_databases(evicted_keys(target, info)), before) - before;
 }
 
 Result<TargetInfo> inspect_target(Target& target, const Destinations& destinations,

@@ -21,6 +21,11 @@ struct Scope {
   bool functions = false;
 };
 
+struct EvictedKeys {
+  std::uint64_t total = 0;
+  std::map<std::string, std::uint64_t> by_keyspace;  // empty before release 0.7.0
+};
+
 struct TargetInfo {
   // The numbered or mapped ones that the import can write to.
   std::set<std::uint64_t> databases;
@@ -31,7 +36,7 @@ struct TargetInfo {
   DatabaseMap mapping;
   std::uint64_t max_value_bytes = 0;
   std::uint64_t max_string_bytes = 0;  // that SETRANGE can reach
-  std::uint64_t evicted_keys = 0;      // before the import
+  EvictedKeys evicted_keys;            // before the import
   bool has_xnack = false;
   bool forwards = false;  // otherwise only the Cluster port serves placed databases
 
@@ -53,8 +58,9 @@ Result<TargetInfo> inspect_target(Target& target,
 Result<void> create_databases(Target& target, TargetInfo& info,
                               const std::set<std::uint64_t>& numbers, Console& console);
 
-// The keys that the target has evicted since inspect_target(); 0 if that cannot be read.
-std::uint64_t count_evictions(Target& target, const TargetInfo& info);
+// The keys evicted from these databases since inspect_target(); 0 if that cannot be read.
+std::uint64_t count_evictions(Target& target, const TargetInfo& info,
+                              const std::set<std::uint64_t>& databases);
 
 Result<void> check_empty(Target& target, const Scope& scope);
 // Keeps the keys of other slots.
