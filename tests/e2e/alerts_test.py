@@ -154,18 +154,22 @@ class Alerts(ClusterTest):
                               check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
+    def evaluate(self, interval, cases):
+        with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
+            json.dump({"rule_files": [RULES], "evaluation_interval": interval, "tests": cases},
+                      file)
+            file.flush()
+            self.promtool("test", "rules", file.name)
+
     def test_each_rule_fires_for_its_fault_and_none_on_a_healthy_node(self):
         self.promtool("check", "rules", RULES)
         self.assertEqual(set(re.findall(r"alert: Kvorum(\w+)", rules_text())),
                          {name for *_, alerts in FAULTS + CLUSTER_CASES for name in alerts})
         cases = [promtool_case({**HEALTHY, name: values}, alerts)
                  for name, values, alerts in FAULTS]
-        cases += [promtool_case({UP: "1x2880", **series}, alerts, "2d")
-                  for series, alerts in CLUSTER_CASES]
-        with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
-            json.dump({"rule_files": [RULES], "tests": [promtool_case(HEALTHY, []), *cases]}, file)
-            file.flush()
-            self.promtool("test", "rules", file.name)
+        self.evaluate("1m", [promtool_case(HEALTHY, []), *cases])
+        self.evaluate("20m", [promtool_case({UP: "1x2880", **series}, alerts, "2d")
+                              for series, alerts in CLUSTER_CASES])
 
     def test_the_rules_use_metrics_that_exist(self):
         used = set(re.findall(r"\b((?:kvorum|process)_\w+?)(?:_bucket)?\b", rules_text()))

@@ -3,11 +3,11 @@
 import contextlib
 import unittest
 
-from pymemcache.client.base import Client
-
 from audit_harness import ALL_KEYS, Audit
 from harness import ClusterTest
 from http_test import ask
+
+from pymemcache.client.base import Client  # the harness has put Debian's packages on the path
 
 MEMCACHED = 3000  # above the port of Redis clients
 

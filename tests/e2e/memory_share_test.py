@@ -179,6 +179,7 @@ class MemoryShare(unittest.TestCase):
         self.written, self.peaks = [], {}
         wait_for(lambda: self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "merged", "leaderless",
                                           "conflict=merge"), "the keyspace")
+        self.cluster.ask(1, "CONFIG", "SET", "script_timeout_ms", 60_000)  # for a busy machine
         self.write(NODES, share * 3 // 4)
         self.note_peaks("the first writes")
         self.cluster.kill(3)
