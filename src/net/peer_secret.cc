@@ -5,7 +5,6 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <ctime>
 #include <fstream>
 #include <memory>
 #include <sstream>
@@ -22,6 +21,8 @@ namespace {
 constexpr ByteView kIdentity = "kvorum peer";
 constexpr const char* kSuite = "TLS_AES_128_GCM_SHA256";  // the key is for SHA-256 alone
 constexpr std::array<unsigned char, 2> kSuiteNumber = {0x13, 0x01};
+// By default, OpenSSL rejects a session after about five minutes.
+constexpr long kSessionLifetimeSeconds = 200L * 365 * 24 * 3600;
 
 void free_session(void*, void* session, CRYPTO_EX_DATA*, int, long, void*) {
   SSL_SESSION_free(static_cast<SSL_SESSION*>(session));
@@ -32,12 +33,11 @@ int place_in_context() {
   return kPlace;
 }
 
-// OpenSSL rejects a session after about five minutes, so each handshake gets a newly dated copy.
+// A copy, because a connection modifies its session.
 SSL_SESSION* session_of(const SSL* ssl) {
   auto* const session = SSL_SESSION_dup(
       static_cast<SSL_SESSION*>(SSL_CTX_get_ex_data(SSL_get_SSL_CTX(ssl), place_in_context())));
   CHECK(session != nullptr);
-  SSL_SESSION_set_time(session, std::time(nullptr));
   return session;
 }
 
@@ -96,6 +96,7 @@ Result<void> use_secret(SSL_CTX* context, const std::string& file, const std::st
   CHECK_EQ(SSL_SESSION_set1_master_key(session, key.data(), key.size()), 1);
   CHECK_EQ(SSL_SESSION_set_cipher(session, SSL_CIPHER_find(ssl.get(), kSuiteNumber.data())), 1);
   CHECK_EQ(SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION), 1);
+  CHECK_EQ(SSL_SESSION_set_timeout(session, kSessionLifetimeSeconds), 1);
   CHECK_EQ(SSL_SESSION_set1_id_context(session, identity(), kIdentity.size()), 1);
   CHECK_EQ(SSL_CTX_set_session_id_context(context, identity(), kIdentity.size()), 1);
   CHECK_EQ(SSL_CTX_set_ex_data(context, place_in_context(), session), 1);
