@@ -532,14 +532,15 @@ void Chunks::renew(Branch& branch, unsigned height, std::uint64_t first) {
 }
 
 void Chunks::write(const Put& put, const Gone& gone, std::vector<std::uint32_t>& all) {
-  if (const auto numbers = std::exchange(gone_, {})) {
-    for (const auto number : *numbers) {
+  if (gone_ != nullptr) {
+    for (const auto number : *gone_) {
       KVORUM_MUTANT(kKeepGoneChunk) ? all.push_back(number) : gone(number);
     }
   }
   if (size() > 0) {
     write(top_, height_, put, all);
   }
+  gone_.reset();  // only now, so that no checkpoint both deletes and writes a row
 }
 
 void Chunks::write(Branch& branch, unsigned height, const Put& put,
@@ -557,7 +558,7 @@ void Chunks::write(Branch& branch, unsigned height, const Put& put,
   }
   if (branch.dirty) {
     const bool is_new = branch.number == 0;
-    branch.number = is_new ? last_ += 2 : branch.number;
+    branch.number = is_new ? next_number() : branch.number;
     if (is_new || !KVORUM_MUTANT(kMissChunk)) {
       put(branch.number, branch.node);
     }

@@ -226,6 +226,7 @@ class Chunks {
   // Calls visit(chunk) for the one that has `place`.
   void reach(Branch& branch, unsigned height, std::uint64_t place, const Visit& visit);
   void write(Branch& branch, unsigned height, const Put& put, std::vector<std::uint32_t>& all);
+  std::uint32_t next_number();
   void renew(Branch& branch, unsigned height, std::uint64_t first);
   Element first_of(const Branch& branch, unsigned height) const;
   const Branch* find(const Branch& branch, unsigned height, std::uint32_t number,
@@ -238,6 +239,8 @@ class Chunks {
   bool may_have_huge_element_ = false;
   Branch top_;
   unsigned height_ = 0;  // of the tree above its chunks
+  // The numbers between last_ and this one are unused.
+  std::uint32_t unused_end_ = UINT32_MAX;
   // Rows that the disk may have, and no chunk has. Copied on write; null if there are none.
   std::shared_ptr<std::vector<std::uint32_t>> gone_;
 };

@@ -1,4 +1,5 @@
 // How chunks come from the disk, become cold, and are freed.
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -79,6 +80,24 @@ std::uint64_t Chunks::evict(std::uint64_t place, bool& any) {
     }
   });
   return place + passed;
+}
+
+// A busy stream or queue runs out of numbers within months. It then continues in the widest gap
+// between those that it still uses.
+std::uint32_t Chunks::next_number() {
+  if (unused_end_ - last_ <= 2) {
+    std::vector<std::uint32_t> used = {last_ % 2, UINT32_MAX};
+    add_rows(used);
+    std::ranges::sort(used);
+    for (std::size_t i = 1; i < used.size(); ++i) {
+      if (used[i] - used[i - 1] > unused_end_ - last_) {
+        last_ = used[i - 1];
+        unused_end_ = used[i];
+      }
+    }
+    CHECK(unused_end_ - last_ > 2);
+  }
+  return last_ += 2;
 }
 
 const Chunks::Branch* Chunks::find(const Branch& branch, unsigned height, std::uint32_t number,

@@ -2,6 +2,8 @@
 // each collection in one buffer.
 #include <gmock/gmock.h>
 
+#include <set>
+
 #include "base/prng.h"
 #include "kv/storage/chunks.h"
 #include "kv/test_log.h"
@@ -82,6 +84,34 @@ TEST(ChunksTest, AreLikeAVector) {
         ASSERT_EQ(all(copy), was) << "a copy changes with its original";
       }
     }
+  }
+}
+
+TEST(ChunksTest, NumbersThatWrapAroundAvoidThoseInUse) {
+  ChunkRoom room;
+  room.most = 64;
+  const auto element = packed({Bytes(60, 'x')});
+  for (const std::uint32_t odd : {0U, 1U}) {
+    std::set<std::uint32_t> on_disk = {2 + odd, 6 + odd, UINT32_MAX - 5 + odd};
+    std::vector<Chunks::Branch> loaded;
+    for (const auto number : on_disk) {
+      loaded.push_back(Chunks::load(Type::kList, number, element, false));
+    }
+    Chunks chunks(room, Type::kList, 1, 2 - odd);
+    chunks.load(std::move(loaded));
+    for (int round = 0; round < 10; ++round) {
+      chunks.push_back(element);
+      chunks.push_back(element);
+      chunks.erase(2, 1);
+      std::vector<std::uint32_t> listed;
+      chunks.write([&](std::uint32_t number, const auto&) { on_disk.insert(number); },
+                   [&](std::uint32_t number) { on_disk.erase(number); }, listed);
+      ASSERT_THAT(listed, ::testing::UnorderedElementsAreArray(on_disk));
+      for (const auto number : listed) {
+        ASSERT_TRUE(number != 0 && number % 2 == odd) << number;
+      }
+    }
+    EXPECT_GT(on_disk.size(), 6U);
   }
 }
 
