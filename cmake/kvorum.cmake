@@ -74,14 +74,14 @@ function(kvorum_register_tests folder long_tests)
   set(long_run ENVIRONMENT KVORUM_LONG_TESTS=1)
   if(KVORUM_SANITIZE)
     # The longest simulated runs take some minutes then.
-    gtest_discover_tests(${common} TEST_PREFIX ${folder}/ PROPERTIES TIMEOUT 1200 ${long_run})
+    gtest_discover_tests(${common} TEST_PREFIX ${folder}/ PROPERTIES TIMEOUT 1800 ${long_run})
     return()
   endif()
   gtest_discover_tests(${common} TEST_PREFIX ${folder}/ PROPERTIES TIMEOUT 300)
   if(long_tests)
     list(JOIN long_tests : filter)
     gtest_discover_tests(${common} TEST_PREFIX ${folder}/long/ TEST_FILTER ${filter}
-                         PROPERTIES TIMEOUT 600 LABELS more ${long_run})
+                         PROPERTIES TIMEOUT 1800 LABELS more ${long_run})
   endif()
 endfunction()
 

@@ -6,6 +6,7 @@ import unittest
 from queue_harness import ApplicationTest
 
 BACKLOG = int(os.environ.get("KVORUM_BACKLOG", 20_000))
+SLOW_BACKLOG = BACKLOG // 4  # the workers of Celery and RQ take several times as long for a job
 
 
 class Applications(ApplicationTest):
@@ -24,10 +25,10 @@ class Applications(ApplicationTest):
         self.run_queue("sidekiq_app.rb", self.backlog)
 
     def test_celery(self):
-        self.run_queue("celery_app.py", self.backlog)
+        self.run_queue("celery_app.py", min(self.backlog, SLOW_BACKLOG))
 
     def test_rq(self):
-        self.run_queue("rq_app.py", self.backlog)
+        self.run_queue("rq_app.py", min(self.backlog, SLOW_BACKLOG))
 
     def test_channels(self):
         self.run_to_end("channels_app.py", *self.ports)
