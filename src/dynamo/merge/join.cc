@@ -118,6 +118,10 @@ class MergeRecord::Join {
     const Context before = record_.context_;
     record_.context_.merge(gained);
     if (!retired_.empty()) {
+      // Purging an expired key removes the marker too, but leaves its replicas in the context.
+      retired_.leave_out([&](const Context::Seen& seen) {
+        return before.of(seen.replica) != 0 && gained.of(seen.replica) != 0;
+      });
       record_.forget(retired_);
     }
     merged_.changed = !changes_.empty() || record_.context_ != before || stamp > record_.stamp_;

@@ -82,13 +82,22 @@ bool acts_locally_like_redis(const Timeline& timeline, const Shown&, int) {
   });
 }
 
-// Empty if the promise holds, and garbage collection has made no difference.
-std::string violation_in(const Steps& steps, Timeline::Options options, const Promise& promise) {
+// Empty if the promise holds, and garbage collection has made no difference up to the first
+// sensitive step.
+std::string violation_in(const Steps& steps, const Timeline::Options& options,
+                         const Promise& promise) {
   const Timeline timeline(options, steps);
-  options.collects = false;
-  const auto uncollected = std::ranges::count(steps, "gc") > 0
-                               ? std::optional<Timeline>(std::in_place, options, steps)
-                               : std::nullopt;
+  const auto sensitive = timeline.first_sensitive_step();
+  if (sensitive) {
+    const Steps prefix(steps.begin(), steps.begin() + (*sensitive - 1));
+    if (std::string found = violation_in(prefix, options, promise); !found.empty()) {
+      return found;
+    }
+  }
+  const auto uncollected =
+      !sensitive && std::ranges::count(steps, "gc") > 0
+          ? std::optional<Timeline>(std::in_place, options, timeline.uncollected_steps())
+          : std::nullopt;
   std::string why = timeline.failure();
   for (int later = 0; later <= 4 && why.empty(); later += 2) {
     const Shown shown = timeline.healed(later);
@@ -171,11 +180,26 @@ TEST(LifetimesModel, NoKeyLosesItsTtl) {
   EXPECT_EQ(search("incr, hit 3, count 5, expire 2, setex 6, keepttl, del", keeps_a_ttl), "");
 }
 
+constexpr const char* kStringCommands =
+    "set, setex 3, setnx 5, keepttl, del, expire 2, expire 6, persist, incr, hit 4";
+
+TEST(LifetimesModel, EachWriteActsLocallyLikeRedis) {
+  EXPECT_EQ(search(kStringCommands, acts_locally_like_redis), "");
+}
+
 TEST(LifetimesModel, EachWriteActsLocallyLikeRedisWhateverTheClocksSay) {
-  const std::string commands =
-      "set, setex 3, setnx 5, keepttl, del, expire 2, expire 6, persist, incr, hit 4";
-  EXPECT_EQ(search(commands, acts_locally_like_redis), "");
-  EXPECT_EQ(search(commands, acts_locally_like_redis, kLargeSkew), "");
+  EXPECT_EQ(search(kStringCommands, acts_locally_like_redis, kLargeSkew), "");
+}
+
+// Like any write, a collection passes on a fast clock's timestamp.
+TEST(LifetimesModel, ACollectionCanReorderWritesWithinTheClockSkew) {
+  const auto healed = [](const char* step) {
+    const Steps steps = {"c del", step, "a > c", "c set", "-", "b del"};
+    return test::to_text(Timeline(kLargeSkew, steps).healed());
+  };
+  EXPECT_EQ(healed("sync"), "-");
+  EXPECT_EQ(healed("gc"), "400");
+  EXPECT_EQ(healed("tick"), "400");
 }
 
 TEST(LifetimesModel, StringsMixWithSketchesAndCollections) {

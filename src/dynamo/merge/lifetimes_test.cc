@@ -104,6 +104,18 @@ TEST(MergeLifetimes, AKeyOfAnEarlierReleaseKeepsItsRulesUntilItIsReplaced) {
 }
 
 // docs/known-issues.md
+TEST(MergeLifetimes, ByTheEarlierRulesANewCounterCanInheritAnUncollectedTtl) {
+  expect_corrected("a setex 3, -, -, sync, a del, b incr", "1", "1 until 9");
+  EXPECT_EQ(healed("a setex 3, -, -, gc, a del, b incr", false), "1");
+}
+
+TEST(MergeLifetimes, AReplicaThatLacksTheVersionWritesLifetimesOnlyWhileTheRecordHasAny) {
+  EXPECT_EQ(healed("b upgrade, b del, sync, a incr, b setex 3", false), "501 until 8");
+  EXPECT_EQ(healed("b upgrade, b del, gc, a incr, b setex 3", false), "501");
+  EXPECT_EQ(healed("b upgrade, -, -, a incr, b setex 3", false), "501");
+}
+
+// docs/known-issues.md
 TEST(MergeLifetimes, ACollectionHasOneDeadline) {
   EXPECT_EQ(healed("b sadd, b expire 2, -, a sadd, a expire 5"), "2 until 10");
 }
@@ -124,6 +136,13 @@ TEST(MergeLifetimes, GarbageCollectionLeavesNothingOfADeletedKey) {
   const std::string history = "b setex 30, c incr, a setex 30, a del, sync, b del";
   EXPECT_TRUE(record_after(history + ", sync").has_leftovers());
   EXPECT_EQ(record_after(history + ", gc").bytes(), 0U);
+}
+
+TEST(MergeLifetimes, APurgeDuringARetirementLeavesEqualRecords) {
+  const Timeline timeline({}, test::steps_of("b del, b crash, c setex 2, gc, gc, a > b"));
+  EXPECT_EQ(timeline.failure(), "");
+  EXPECT_EQ(timeline.record(0).bytes(), 0U);
+  EXPECT_EQ(test::row_bytes(timeline.record(1)), test::row_bytes(timeline.record(0)));
 }
 
 TEST(MergeLifetimes, FoldingKeepsLifetimesApart) {

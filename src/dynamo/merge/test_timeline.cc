@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "base/check.h"
+#include "dynamo/limits.h"
 #include "dynamo/merge/draft.h"
+#include "dynamo/merge/element_key.h"
 #include "dynamo/merge/test_commands.h"
 
 namespace kvorum::dynamo::test {
@@ -49,6 +51,29 @@ MergeRecord copy_of(const MergeRecord& record) {
   return copy;
 }
 
+struct ExpiryForms {
+  bool has_key_expiry = false;
+  bool has_lifetimes = false;
+
+  friend bool operator==(const ExpiryForms&, const ExpiryForms&) = default;
+};
+
+ExpiryForms expiry_forms_of(const MergeRecord& record) {
+  ExpiryForms forms;
+  const auto examine = [&forms](ByteView key, ByteView bytes) {
+    Entries entries;
+    CHECK(decode(bytes, entries));
+    forms.has_key_expiry = forms.has_key_expiry || key == kExpiryKey;
+    for (const Entry& entry : entries) {
+      forms.has_lifetimes = forms.has_lifetimes || key == kRenewalsKey || entry.lifetime.id != 0;
+    }
+  };
+  Row row;
+  record.to_row(row);
+  CHECK(row.siblings.empty() || ElementMap::each_pair(row.siblings.front().value, examine));
+  return forms;
+}
+
 }  // namespace
 
 Timeline::Timeline(const Options& options, const Steps& steps) : options_(options) {
@@ -59,7 +84,10 @@ Timeline::Timeline(const Options& options, const Steps& steps) : options_(option
   }
   for (const std::string& step : steps) {
     ++step_;
+    const Dot before = replicas_.front().last;
     run(step);
+    const char* const instead_of_gc = replicas_.front().last == before ? "sync" : "tick";
+    uncollected_steps_.push_back(step == "gc" ? instead_of_gc : step);
   }
   const Bytes all = row_bytes(merged({0, 1, 2}));
   check(row_bytes(merged({2, 1, 0})) == all && row_bytes(merged({1, 2, 0})) == all,
@@ -82,11 +110,14 @@ void Timeline::run(const std::string& step) {
   std::string command;
   std::string argument;
   words >> name >> command >> argument;
-  if (name == "sync" || name == "gc") {
+  if (name == "sync" || name == "gc" || name == "tick") {
     synchronize();
   }
-  if (name == "gc" && options_.collects) {
+  if (name == "gc") {
     collect();
+  } else if (name == "tick") {
+    Replica& first = replicas_.front();
+    first.record.write(std::span<const Edit>(), next_writer(first), clock_of(first), nullptr);
   }
   if (command.empty()) {
     return;
@@ -168,6 +199,10 @@ Writer Timeline::next_writer(Replica& replica) const {
 }
 
 void Timeline::write(Replica& replica, const Edit& edit) {
+  if (has_collected_expiry_ && !first_sensitive_step_ && !replica.has_lifetimes &&
+      !expiry_forms_of(replica.record).has_lifetimes) {
+    first_sensitive_step_ = step_;
+  }
   const WallMs now = clock_of(replica);
   const Bytes before = row_bytes(replica.record);
   std::optional<Shown> drafted;
@@ -236,6 +271,7 @@ void Timeline::collect() {
   const Stability stability{
       stable_, [this](const Context::Seen& seen) { return stable_.of(seen.replica) == kClosed; },
       true};
+  const ExpiryForms before = expiry_forms_of(record);
   if (record.deadline() &&
       *record.deadline() <= time_of_step(step_) + std::ranges::min(options_.skew_ms)) {
     const Writer writer = next_writer(collector);
@@ -244,6 +280,7 @@ void Timeline::collect() {
   } else if (record.find_garbage(stability) == MergeRecord::Garbage::kNow) {
     record.collect(stability, next_writer(collector), &collector.delta);
   }
+  has_collected_expiry_ = has_collected_expiry_ || expiry_forms_of(record) != before;
   check_stored_form(collector);
 }
 

@@ -9,6 +9,7 @@
 //   a upgrade        a learns the cluster version that has lifetimes
 //   sync             all replicas exchange their records
 //   gc               the same, and then a collects garbage
+//   tick             like gc, but a's write only takes a dot and a timestamp
 //   -                nothing
 //
 // The commands are set, setex, setnx, keepttl, del, incr, expire, persist, pfadd, sadd, and those
@@ -36,7 +37,6 @@ class Timeline {
     bool has_lifetimes = true;  // from the start
     // A step takes 1,000 ms. By default the skew is too small to reorder steps and deadlines.
     std::array<std::int64_t, 3> skew_ms = {100, -100, 0};
-    bool collects = true;  // otherwise gc is sync
   };
   // What a reader sees. A set has its size as its value.
   struct Shown {
@@ -62,6 +62,11 @@ class Timeline {
   const MergeRecord& record(std::size_t at) const { return replicas_[at].record; }
   // Empty unless merges, deltas, drafts or the stored form have disagreed about a record.
   const std::string& failure() const { return failure_; }
+  // The same history with the same timestamps, but without garbage collection.
+  const Steps& uncollected_steps() const { return uncollected_steps_; }
+  // The first step that wrote by the earlier rules after garbage collection had removed the key's
+  // expiry time or its last lifetime. Only from then on may collection make a difference.
+  std::optional<int> first_sensitive_step() const { return first_sensitive_step_; }
 
  private:
   struct Replica {
@@ -91,6 +96,9 @@ class Timeline {
   std::vector<ReplicaId> crashed_;
   Context stable_;
   int step_ = 0;
+  Steps uncollected_steps_;
+  bool has_collected_expiry_ = false;
+  std::optional<int> first_sensitive_step_;
   std::vector<Effect> effects_;
   std::string failure_;
 };
