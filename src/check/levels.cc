@@ -9,6 +9,7 @@
 #include "check/judge.h"
 #include "check/quorum.h"
 #include "check/shrink.h"
+#include "model/keyspace.h"
 #include "model/level.h"
 #include "model/level_table.h"
 
@@ -76,6 +77,7 @@ class Levels {
       if (shows_ordered_key(op, found->second)) {
         ordered_.insert(op.key);
       }
+      note_sibling_delete(op);
     }
     for (std::size_t i = 0; i < levels_.size(); ++i) {
       const auto& op = history.operations[i];
@@ -102,7 +104,7 @@ class Levels {
     std::stable_partition(levels.begin(), levels.end(),
                           [](const Level& level) { return level.kind == LevelKind::kLease; });
     for (const auto& level : levels) {
-      for (const auto& model : models_of(level)) {
+      for (const auto& model : models_for(level)) {
         if (std::find(done.begin(), done.end(), model) != done.end() || !can_check(level, model)) {
           continue;
         }
@@ -129,7 +131,7 @@ class Levels {
   // Also true without valid levels, for which judge() has a more specific message.
   bool cover_a_result() const {
     for (const auto& level : named_) {
-      for (const auto& model : models_of(level)) {
+      for (const auto& model : models_for(level)) {
         for (std::uint32_t i = 0; i < levels_.size(); ++i) {
           const auto& op = history_.operations[i];
           if (op.has_result() && concerns(i, level, model) &&
@@ -149,6 +151,31 @@ class Levels {
     }
   }
 
+  void note_sibling_delete(const Operation& op) {
+    if (op.op == HistoryOp::kDelete && op.may_write() &&
+        op.quorum.conflict == Conflict::kSiblings) {
+      auto& first = first_sibling_delete_.try_emplace(op.key, op.start_ns).first->second;
+      first = std::min(first, op.start_ns);
+    }
+  }
+
+  // A get shows a sibling, but not the deletes that are concurrent with it. So the value need not
+  // be the last write that the get has seen, in any one order of the writes.
+  bool may_hide_delete(const Operation& op) const {
+    const auto first = first_sibling_delete_.find(op.key);
+    return !op.is_write() && op.value != kAbsent && first != first_sibling_delete_.end() &&
+           first->second <= op.end_ns;
+  }
+
+  // cc needs no order of concurrent writes, so it also covers the gets that may hide a delete.
+  std::vector<Model> models_for(const Level& level) const {
+    auto models = models_of(level);
+    if (level.kind == LevelKind::kCausal && !first_sibling_delete_.empty()) {
+      models.push_back({ModelKind::kCc, 0});
+    }
+    return models;
+  }
+
   // Convergence needs final gets. Without them it is left out, unless it is the main guarantee of
   // the only level.
   bool can_check(const Level& level, const Model& model) const {
@@ -162,6 +189,10 @@ class Levels {
     const auto& op = history_.operations[i];
     if (model.kind == ModelKind::kQuorum) {
       return !ordered_.contains(op.key) && (op.is_write() || op.final || levels_[i]);
+    }
+    if ((model.kind == ModelKind::kCausal || level.kind == LevelKind::kSession) &&
+        may_hide_delete(op)) {
+      return false;
     }
     return op.is_write() || model.kind == ModelKind::kConvergence ||
            (levels_[i] && promises(*levels_[i], level));
@@ -207,7 +238,8 @@ class Levels {
   ModelCheck check_;
   std::vector<std::optional<Level>> levels_;  // per operation
   std::vector<Level> named_;
-  std::set<Text> ordered_;  // keys
+  std::set<Text> ordered_;                             // keys
+  std::map<Text, std::int64_t> first_sibling_delete_;  // its start, by key
   std::string strange_;
 };
 

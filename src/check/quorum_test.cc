@@ -106,6 +106,26 @@ TEST(Quorum, OtherConflictRulesKeepOtherValues) {
   EXPECT_EQ(answer(both, kQuorum), Answer::kOk);
 }
 
+TEST(SiblingLevels, AValueSurvivesAConcurrentDelete) {
+  for (const auto* level : {"causal", "session"}) {
+    const auto crossed = fmt::format(
+        "0 put x 1 0-1; 1 put x 2 0-1; 0 get x 2 4-5 level={0}; 1 get x 1 4-5 level={0}", level);
+    const auto deleted = crossed + "; 2 delete x 2-3; 3 delete x 2-3";
+    EXPECT_EQ(answer(with_rule(deleted.c_str(), Conflict::kSiblings), kLevels), Answer::kOk);
+    EXPECT_EQ(answer(with_rule(deleted.c_str(), Conflict::kLww), kLevels), Answer::kViolation);
+    for (const auto* other : {"", "; 2 delete x 6-7", "; 2 delete y 2-3", "; 2 delete x 2-3 err"}) {
+      EXPECT_EQ(answer(with_rule((crossed + other).c_str(), Conflict::kSiblings), kLevels),
+                Answer::kViolation)
+          << level << other;
+    }
+  }
+}
+
+TEST(SiblingLevels, ACausalReadMustNotReturnWhatItsSessionDeleted) {
+  const char* text = "0 put x 1 0-1; 0 delete x 2-3; 0 get x 1 4-5 level=causal";
+  EXPECT_EQ(answer(with_rule(text, Conflict::kSiblings), kLevels), Answer::kViolation);
+}
+
 TEST(Quorum, TheRecordedCountsSurviveTheFile) {
   auto records = small_records("0 put x 1 0-1 level=w=2; 1 get x - 2-3 level=r=2");
   records[0].quorum = {.n = 5, .replicas = 2, .conflict = Conflict::kLexical, .lost_ns = 8};

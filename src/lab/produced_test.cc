@@ -63,7 +63,8 @@ TEST(Produced, CausalIsWeakerThanSequential) {
     ASSERT_EQ(run.failure, sim::Failure::kNone) << run.why;
     const auto history = of(run, "talk");
     ASSERT_GT(history.operations.size(), 1'000U);
-    EXPECT_NE(judged(history, check::ModelKind::kCausal), check::Answer::kViolation) << seed;
+    // This is ccv, except for reads of siblings after a delete, which satisfy only cc.
+    EXPECT_NE(judged(history, check::ModelKind::kLevels), check::Answer::kViolation) << seed;
     violations += judged(history, check::ModelKind::kSequential) == check::Answer::kViolation;
   }
   EXPECT_GT(violations, 0);
