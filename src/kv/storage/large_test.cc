@@ -94,6 +94,7 @@ TEST(ChunksTest, NumbersThatWrapAroundAvoidThoseInUse) {
   for (const std::uint32_t odd : {0U, 1U}) {
     std::set<std::uint32_t> on_disk = {2 + odd, 6 + odd, UINT32_MAX - 5 + odd};
     std::vector<Chunks::Branch> loaded;
+    loaded.reserve(on_disk.size());
     for (const auto number : on_disk) {
       loaded.push_back(Chunks::load(Type::kList, number, element, false));
     }
