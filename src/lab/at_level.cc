@@ -74,7 +74,11 @@ check::Model promised_model(const Scenario& scenario) {
   const auto& level = scenario.level;
   const bool may_intersect = (level.kind == LevelKind::kQuorum || level.kind == LevelKind::kAll) &&
                              !level.sloppy && (level.w != 1 || level.r != 1);
-  if (scenario.conflict == "siblings" && level.kind != LevelKind::kCausal) {
+  if (scenario.conflict == "siblings") {
+    if (level.kind == LevelKind::kCausal) {
+      // Unlike ccv, this accepts a value that survives a concurrent delete.
+      return {check::ModelKind::kLevels, 0};
+    }
     // No other model can check siblings.
     return {may_intersect ? check::ModelKind::kQuorum : check::ModelKind::kConvergence, 0};
   }

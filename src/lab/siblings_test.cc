@@ -56,5 +56,23 @@ TEST(Siblings, ModelsOfSingleValuesAreUndecided) {
   EXPECT_THAT(record.expected.at(0).why, testing::HasSubstr("siblings"));
 }
 
+// Each client reads the other's value, which its own delete has not seen.
+TEST(Siblings, MaySurviveAConcurrentDeleteAtCausal) {
+  const std::string text = R"({"level": "causal", "conflict": "siblings",
+    "nodes": 2, "delays": [{"ms": 200}], "clients": [
+      {"node": 1, "requests": [{"type": "put", "key": "x", "value": 1},
+        {"type": "sleep", "ms": 120}, {"type": "delete", "key": "x"},
+        {"type": "sleep", "ms": 140}, {"type": "get", "key": "x"}]},
+      {"node": 2, "requests": [{"type": "put", "key": "x", "value": 2},
+        {"type": "sleep", "ms": 120}, {"type": "delete", "key": "x"},
+        {"type": "sleep", "ms": 140}, {"type": "get", "key": "x"}]}]})";
+  const auto scenario = parse_scenario(text, "crossed");
+  auto record = play_simulated(scenario.value(), PlayOptions()).value();
+  ASSERT_TRUE(was_seen(record, {{0, "x", "2"}, {1, "x", "1"}}));
+  judge(history_of(record), 10s, record);
+  ASSERT_EQ(record.expected.size(), 1U);
+  EXPECT_TRUE(record.expected[0].met) << record.expected[0].why;
+}
+
 }  // namespace
 }  // namespace kvorum::lab::siblings_test
