@@ -1,5 +1,6 @@
 """Certificates of another CA: intermediates, reloads that must be refused, and expiry."""
 
+import os
 import re
 import signal
 import ssl
@@ -159,6 +160,14 @@ class Certificates(ServersTest):
         run(*init, "--days", 90, "--add")
         self.assertEqual([days("nodes.pem"), days("127.0.0.1/nodes.pem")], [825, 90])
         self.assertEqual([days("authority.pem"), days("client.pem")], [3650, 3650])
+
+    def test_init_names_an_invalid_host(self):
+        for args in (["a", "b:7001"], ["http://a"], ["--add", "[::1]:7001"], ["--add", ".."]):
+            done = run("init", "--data", self.path("made"), *args, check=False)
+            self.assertEqual(done.returncode, 2)
+            self.assertEqual(done.stderr, f"kvorum: '{args[-1]}' is not a host: give a name or "
+                                          "an address without a port, such as 10.0.0.5\n")
+            self.assertFalse(os.path.exists(self.path("made")))
 
     def test_the_certificates_of_init_pass_strict_verification(self):
         run("init", "--folder", self.path("made"), "127.0.0.1")

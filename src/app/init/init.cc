@@ -8,6 +8,7 @@
 
 #include "app/config.h"
 #include "app/draw.h"
+#include "app/endpoint.h"
 #include "app/files.h"
 #include "app/init/certificates.h"
 #include "app/init/password.h"
@@ -47,7 +48,7 @@ std::vector<NodeConfig> nodes_of(const std::vector<std::string>& hosts) {
   return nodes;
 }
 
-int run_init(const InitFlags& flags) {
+int init_cluster(const InitFlags& flags) {
   const std::filesystem::path folder(flags.folder);
   const auto config_path = folder / "cluster.toml";
   std::error_code ignored;
@@ -94,12 +95,6 @@ int run_init(const InitFlags& flags) {
 
 int add_hosts(const InitFlags& flags) {
   const std::filesystem::path folder(flags.folder);
-  ClusterConfig names;
-  names.cluster = ClusterId(1);
-  names.nodes = nodes_of(flags.hosts);
-  if (!parse_config(format_config(names), "") || flags.hosts.front().starts_with('.')) {
-    return complain(kBadInput, "a host must be only a name or an address, such as 10.0.0.5");
-  }
   const auto pem = read_file(folder / "authority.pem").and_then([&](const std::string& authority) {
     return read_file(folder / "authority.key").and_then([&](const std::string& key) {
       return make_node_certificate(authority, key, flags.hosts, flags.days);
@@ -114,6 +109,20 @@ int add_hosts(const InitFlags& flags) {
       "Install {} on the new machine, beside a copy of cluster.toml, and start it with --join.\n",
       path.string());
   return kOk;
+}
+
+int run_init(const InitFlags& flags) {
+  for (const auto& host : flags.hosts) {
+    // With --add, the first host also names a directory.
+    if (!is_host(host) || (flags.add && host == flags.hosts.front() && host.starts_with('.'))) {
+      return complain(
+          kBadInput,
+          fmt::format(
+              "'{}' is not a host: give a name or an address without a port, such as 10.0.0.5",
+              host));
+    }
+  }
+  return flags.add ? add_hosts(flags) : init_cluster(flags);
 }
 
 }  // namespace
@@ -136,8 +145,7 @@ void add_init_verb(CLI::App& app, int& exit_code) {
       ->check(CLI::Range(2U, kCertificateDays))
       ->capture_default_str();
   flags->folder = "./kvorum-data";
-  init->callback(
-      [flags, &exit_code] { exit_code = flags->add ? add_hosts(*flags) : run_init(*flags); });
+  init->callback([flags, &exit_code] { exit_code = run_init(*flags); });
 }
 
 }  // namespace kvorum::app
