@@ -90,7 +90,8 @@ AccessTable::Access AccessTable::find(std::uint64_t hash, Instant now) const {
       }
     }
   }
-  return access_of({}, now);
+  // Unlike ticks(), this does not wrap, which would make the coldest keys seem just used.
+  return {std::max(now - started_, Duration()) / kResolution * kResolution, 0};
 }
 
 }  // namespace kvorum::node

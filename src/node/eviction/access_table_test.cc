@@ -27,6 +27,15 @@ TEST(AccessTableTest, KeepsIdleTimesWhileItGrows) {
   EXPECT_EQ(table.find(hash_of(-1), start + kKeys * 1s).idle, kKeys * 1s);
 }
 
+TEST(AccessTableTest, IdleTimesSurviveTheWrapOfTicks) {
+  const Instant start;
+  const Duration day = std::chrono::hours(24);
+  AccessTable table(false, 1, start);
+  table.touch(hash_of(0), start + 496 * day);
+  EXPECT_EQ(table.find(hash_of(0), start + 498 * day).idle, 2 * day);
+  EXPECT_EQ(table.find(hash_of(1), start + 498 * day).idle, 498 * day);
+}
+
 TEST(AccessTableTest, FrequentKeysOutlastAScanAndDecay) {
   const Instant now;
   AccessTable table(true, 1, now);
