@@ -174,8 +174,11 @@ void Reads::wait_for_values(Partition& partition, std::uint64_t id, const Read& 
 
 void Reads::answer_alone(Partition& partition, Read& read) {
   KeyPrint print;
-  const Row* row = partition.table.find(read.request.key, print);
-  read.ours = row != nullptr ? *row : Row();
+  if (const Row* row = partition.table.find(read.request.key, print)) {
+    read.ours = *row;  // a conditional expression would copy it twice
+  } else {
+    read.ours = Row();
+  }
   read.print = print.fingerprint;
   print_to_others(partition, read.request.key, print, {&self_.id.node, 1});
   read.answers.push_back({self_.id.node, partition.shared_cut(), partition.is_refilling(),

@@ -436,7 +436,7 @@ bool Table::each_droppable(std::uint64_t& next, Slice slice, bool all,
     if (!all && slot.head().tombstone == 0 && expiring_.rows() == 0) {
       return 0;
     }
-    unpack(slot, row);
+    all ? unpack(slot, row) : unpack_versions(slot, row);
     visit(slot.key(), row);
     return slot.key().size() + (all ? item_of(slot).bytes : slot.row().size());
   });

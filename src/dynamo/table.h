@@ -136,6 +136,7 @@ class Table {
   bool take_unput(std::uint64_t& next, Slice slice,
                   const std::function<void(const Item& item)>& take);
   // Passes at least the tombstones and the records whose values all have deadlines, or `all`.
+  // Only `all` includes long values.
   bool each_droppable(std::uint64_t& next, Slice slice, bool all,
                       const std::function<void(ByteView key, const Row& row)>& visit);
   // Frees about `count` records of a table that has no further use. True: none is left.
