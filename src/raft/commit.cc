@@ -24,7 +24,8 @@ void Raft::Core::advance_commit() {
   if (at <= log_.commit() || !own_term) {
     return;
   }
-  busy_until_ = now_.mono + 2 * grace();  // first this node applies it, then the others
+  // First this node applies it, then the others.
+  busy_until_ = now_.mono + 2 * grace_for(log_.uncommitted_bytes());
   log_.commit_to(at);
   committing_until_ = now_.mono + options_.heartbeat / 2;
   trace("commits {}", at.value());

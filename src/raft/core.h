@@ -53,6 +53,7 @@ class Raft::Core {
   void skip(Term term, Now now);
   void take_over(const Config& config, Term term, Now now);
   void moving(NodeId node, Instant since, Now now);
+  void expect_large_write(std::size_t bytes, Now now);
 
   std::size_t trim_window(std::size_t max_bytes) {
     log_.trim(max_bytes);
@@ -121,6 +122,8 @@ class Raft::Core {
   bool may_help(const Message& ask) const;
   bool leader_is_alive() const;
   bool has_promised() const { return now_.mono < lease_.promised_until(); }
+  Duration grace_for(std::size_t bytes) const;
+  Duration large_write_grace() const;
   Duration grace() const;
   void arm_election_timer();
   Instant next_startup_election() const;
@@ -244,6 +247,8 @@ class Raft::Core {
   Instant heard_at_ = Instant::min();    // from the leader
   Instant busy_until_ = Instant::min();  // as leader: until then others may be silent
   Instant moved_at_ = Instant::min();    // a long message of it, or to it
+  std::size_t large_write_bytes_ = 0;
+  Instant large_write_until_ = Instant::min();
   Instant election_at_ = Instant::max();
   std::optional<Instant> opened_at_;  // until this node votes, or hears a leader
   std::map<NodeId, bool> votes_;

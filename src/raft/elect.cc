@@ -24,12 +24,35 @@ bool Raft::Core::may_help(const Message& ask) const {
   return (can_stand() || counted) && (is_voter(ask.from) || ask.disk);
 }
 
-// How long it may take to apply all that is not yet committed here. Who applies is silent.
-Duration Raft::Core::grace() const {
+// How long a node may be silent while it applies that many bytes.
+Duration Raft::Core::grace_for(std::size_t bytes) const {
   constexpr Duration kOfKilobyte{100'000};
   constexpr int kMost = 3;  // election time-outs
-  const auto kilobytes = static_cast<Duration::rep>(log_.uncommitted_bytes() >> 10);
+  const auto kilobytes = static_cast<Duration::rep>(bytes >> 10);
   return std::min<Duration>(kilobytes * kOfKilobyte, kMost * options_.election_timeout);
+}
+
+Duration Raft::Core::large_write_grace() const {
+  return now_.mono < large_write_until_ ? grace_for(large_write_bytes_) : Duration();
+}
+
+Duration Raft::Core::grace() const {
+  return std::max(grace_for(log_.uncommitted_bytes()), large_write_grace());
+}
+
+// This does not restart the election timer, so that large writes cannot keep a dead leader.
+void Raft::Core::expect_large_write(std::size_t bytes, Now now) {
+  constexpr Duration kCopying = 5s;  // a checkpoint copies the value again after the reply
+  now_ = now;
+  if (grace_for(bytes) < large_write_grace()) {
+    return;
+  }
+  const auto before = grace();
+  large_write_bytes_ = bytes;
+  large_write_until_ = now.mono + kCopying;
+  if (leader_ && election_at_ != Instant::max()) {
+    election_at_ += grace() - before;
+  }
 }
 
 // Thesis, 4.2.3: within the least election time-out of hearing from a leader nobody helps to
@@ -294,15 +317,15 @@ void Raft::Core::check_quorum() {
 }
 
 Instant Raft::Core::quorum_lost_at() const {
-  const auto heard = quorum::reached(voters(), [this](NodeId id) {
+  const auto timeout = options_.election_timeout + large_write_grace();
+  const auto heard = quorum::reached(voters(), [this, timeout](NodeId id) {
     if (!counts(id)) {
       return led_since_;
     }
     const auto peer = peers_.find(id);
-    return peer == peers_.end() ? Instant::max() - options_.election_timeout
-                                : peer->second.alive_at();
+    return peer == peers_.end() ? Instant::max() - timeout : peer->second.alive_at();
   });
-  return std::max(heard + options_.election_timeout, busy_until_);
+  return std::max(heard + timeout, busy_until_);
 }
 
 void Raft::Core::stand(Now now) {

@@ -54,6 +54,7 @@ void Raft::step(SnapshotChunk chunk, Now now) { core_->step(std::move(chunk), no
 void Raft::step(const Compacted& compacted) { core_->step(compacted); }
 void Raft::step(const Trust& trust) { core_->step(trust); }
 void Raft::moving(NodeId node, Instant since, Now now) { core_->moving(node, since, now); }
+void Raft::expect_large_write(std::size_t bytes, Now now) { core_->expect_large_write(bytes, now); }
 void Raft::tick(Now now) { core_->tick(now); }
 void Raft::announce_commit(NodeId follower) { core_->announce_commit(follower); }
 void Raft::note_local_read() { core_->note_local_read(); }

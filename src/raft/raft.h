@@ -196,6 +196,9 @@ class Raft {
   // Bytes of a long message from, or to, this node move, and have since `since`: it lives, though
   // what else is said waits behind them.
   void moving(NodeId node, Instant since, Now now);
+  // The nodes will copy a value of this size, perhaps for another group, and are silent while they
+  // do. For some seconds, timeouts are as long as if it were an uncommitted entry.
+  void expect_large_write(std::size_t bytes, Now now);
   void tick(Now now);  // call at or after Output::wake_at; harmless at any time
 
   // Leader: appends an entry of this type in this turn. False, and nothing happened, when not the

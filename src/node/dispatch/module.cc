@@ -38,7 +38,7 @@ DispatchModule::DispatchModule(const Deps& deps)
       busy(deps.partitions, deps.scripts.running, deps.cluster.keyspaces),
       feed(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),
       batch(deps.runtime, deps.cluster.version, deps.cluster.value_limit),
-      permits({deps.runtime, deps.sessions, deps.cluster, deps.disk, deps.memory,
+      permits({deps.runtime, deps.sessions, deps.partitions, deps.cluster, deps.disk, deps.memory,
                deps.leaderless.coordinator}),
       dispatcher({deps.sessions,
                   deps.pipeline,

@@ -262,10 +262,22 @@ bool WritePermits::on_query(const Query& query) {
   return true;
 }
 
+// A node sends no heartbeats for any of its groups while it copies a value.
+void WritePermits::extend_timeouts(std::size_t bytes) const {
+  constexpr std::size_t kSlowCopyBytes = std::size_t{1} << 20;
+  if (bytes < kSlowCopyBytes) {
+    return;
+  }
+  for (const auto& [id, partition] : deps_.partitions) {
+    partition->expect_large_write(bytes, deps_.runtime.now());
+  }
+}
+
 void WritePermits::receive(NodeId from, std::int64_t number, std::int64_t content) {
   if (content == kPermitReleased) {
     window_.release({from, number});
   } else if (content != kPermitGranted) {
+    extend_timeouts(static_cast<std::size_t>(content));
     if (window_.request({from, number}, static_cast<std::size_t>(content),
                         deps_.runtime.now().mono)) {
       send(from, number, kPermitGranted);  // the first one may have been lost

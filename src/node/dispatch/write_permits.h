@@ -1,7 +1,7 @@
 // Flow control for large writes (docs/internals/large-writes.md). Before such a write starts, its
 // origin gets a permit from the WriteWindow of each nearby replica. It asks them in the order of
-// their ids, so that writes cannot deadlock. Permits only limit memory: no guarantee depends on
-// them.
+// their ids, so that writes cannot deadlock. Permits only limit memory and extend election
+// timeouts: no guarantee depends on them.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 
 #include "node/cluster/module.h"
 #include "node/leaderless/coordinator.h"
+#include "node/ordered/partitions.h"
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/resources/write_window.h"
@@ -26,6 +27,7 @@ class WritePermits {
   struct Deps {
     Runtime& runtime;
     Sessions& sessions;
+    Partitions& partitions;
     ClusterModule& cluster;
     const DiskBudget& disk;
     MemoryBudget& memory;
@@ -86,6 +88,7 @@ class WritePermits {
   bool advance(std::int64_t number, Write& write);
   void send(NodeId to, std::int64_t number, std::int64_t content);
   void receive(NodeId from, std::int64_t number, std::int64_t content);
+  void extend_timeouts(std::size_t bytes) const;
 
   Deps deps_;
   WriteWindow window_;

@@ -160,6 +160,9 @@ class Partition {
   void fetched(FetchDone done);
   void ingested(const IngestDone& done);
   void moving(NodeId peer, Instant since, Now now);
+  void expect_large_write(std::size_t bytes, Now now) {
+    group_.raft().expect_large_write(bytes, group_.log_now(now));
+  }
   void persisted(std::uint64_t ticket, Now now);
   // The follower hears of a new commit index in the next drain(), without waiting for a heartbeat.
   void announce_commit(NodeId follower) { group_.raft().announce_commit(follower); }

@@ -118,6 +118,35 @@ TEST_F(WritePermitsTest, ADistantNodeNeitherGivesNorTakesPermits) {
   EXPECT_EQ(cluster_.ask(follower_, large_), "OK");
 }
 
+TEST_F(WritePermitsTest, ALargeWriteExtendsTheTimeoutsOfOtherKeyspacesForAWhile) {
+  const auto term = [this] { return status_word(cluster_.ask(leader_, "KV.STATUS"), "term"); };
+  const auto keeps_leader_during_pause = [&](const std::vector<std::uint32_t>& nodes) {
+    const auto before = term();
+    for (const bool is_paused : {true, false}) {
+      for (const auto id : nodes) {
+        cluster_.node(id).stalled = is_paused;
+      }
+      cluster_.run_for(900ms);
+    }
+    return cluster_.leader() == leader_ && term() == before;
+  };
+  ASSERT_EQ(TestClient(cluster_, follower_).ask("SET k " + std::string(8 << 20, 'v')), "OK");
+  EXPECT_TRUE(keeps_leader_during_pause({leader_}));
+  EXPECT_TRUE(keeps_leader_during_pause({follower_, 6 - leader_ - follower_}));
+  cluster_.run_for(3s);
+  EXPECT_FALSE(keeps_leader_during_pause({leader_}));
+}
+
+TEST_F(WritePermitsTest, LargeWritesDoNotKeepADeadLeader) {
+  TestClient client(cluster_, follower_);
+  cluster_.crash(leader_);
+  for (int i = 0; i < 10; ++i) {
+    ASSERT_EQ(client.ask("SET k " + std::string(1 << 20, 'v')), "OK");
+    cluster_.run_for(200ms);
+  }
+  EXPECT_THAT(cluster_.leader(), testing::AnyOf(follower_, 6 - leader_ - follower_));
+}
+
 TEST_F(WritePermitsTest, ADeadOriginLosesItsPermits) {
   TestClient client(cluster_, follower_, "0");
   cluster_.intercept = [this](const Query& query) {
