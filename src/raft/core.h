@@ -250,6 +250,7 @@ class Raft::Core {
   std::size_t large_write_bytes_ = 0;
   Instant large_write_until_ = Instant::min();
   Instant election_at_ = Instant::max();
+  Duration election_grace_{};         // which election_at_ includes
   std::optional<Instant> opened_at_;  // until this node votes, or hears a leader
   std::map<NodeId, bool> votes_;
   std::set<NodeId> untrusted_;

@@ -28,7 +28,7 @@ bool Raft::Core::may_help(const Message& ask) const {
 Duration Raft::Core::grace_for(std::size_t bytes) const {
   constexpr Duration kOfKilobyte{100'000};
   constexpr int kMost = 3;  // election time-outs
-  const auto kilobytes = static_cast<Duration::rep>(bytes >> 10);
+  const auto kilobytes = static_cast<Duration::rep>(std::min<std::size_t>(bytes, UINT32_MAX) >> 10);
   return std::min<Duration>(kilobytes * kOfKilobyte, kMost * options_.election_timeout);
 }
 
@@ -44,14 +44,14 @@ Duration Raft::Core::grace() const {
 void Raft::Core::expect_large_write(std::size_t bytes, Now now) {
   constexpr Duration kCopying = 5s;  // a checkpoint copies the value again after the reply
   now_ = now;
-  if (grace_for(bytes) < large_write_grace()) {
-    return;
+  if (grace_for(bytes) < large_write_grace() && now.mono + kCopying / 2 <= large_write_until_) {
+    return;  // a larger write covers this one
   }
-  const auto before = grace();
   large_write_bytes_ = bytes;
   large_write_until_ = now.mono + kCopying;
-  if (leader_ && election_at_ != Instant::max()) {
-    election_at_ += grace() - before;
+  if (leader_ && election_at_ != Instant::max() && grace() > election_grace_) {
+    election_at_ += grace() - election_grace_;
+    election_grace_ = grace();
   }
 }
 
@@ -67,8 +67,9 @@ bool Raft::Core::leader_is_alive() const {
 // promise to a leader.
 void Raft::Core::arm_election_timer() {
   const auto spread = static_cast<std::uint64_t>(options_.election_timeout.count());
+  election_grace_ = grace();
   election_at_ =
-      std::max(now_.mono + grace() + options_.election_timeout, lease_.promised_until()) +
+      std::max(now_.mono + election_grace_ + options_.election_timeout, lease_.promised_until()) +
       Duration(static_cast<Duration::rep>(prng_.below(spread)));
   election_at_ = std::min(election_at_, next_startup_election());
 }

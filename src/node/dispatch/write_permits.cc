@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "model/peer_command.h"
+#include "node/ordered/partition.h"
 #include "node/session/immediate.h"
 #include "node/session/session.h"
 #include "node/version.h"

@@ -141,7 +141,7 @@ TEST_F(WritePermitsTest, LargeWritesDoNotKeepADeadLeader) {
   TestClient client(cluster_, follower_);
   cluster_.crash(leader_);
   for (int i = 0; i < 10; ++i) {
-    ASSERT_EQ(client.ask("SET k " + std::string(1 << 20, 'v')), "OK");
+    ASSERT_EQ(client.ask("SET k " + std::string(3 << 20, 'v')), "OK");
     cluster_.run_for(200ms);
   }
   EXPECT_THAT(cluster_.leader(), testing::AnyOf(follower_, 6 - leader_ - follower_));
