@@ -108,6 +108,8 @@ class Comparison(BesideRedis):
         args = args[3:] if args[0] == "EVAL" else args
         if args[0] == "BITCOUNT" and len(args) == 3 and "syntax error" in str(right):
             return True  # only Valkey takes a start without an end
+        if args[0] == "TTL" and all(isinstance(ttl, int) and ttl > 0 for ttl in (mine, right)):
+            return abs(mine - right) <= 2  # the servers answer one after the other
         if commands.is_drawn(args) and isinstance(right, list):
             return isinstance(mine, list) and (mine[0], len(mine)) == (right[0], len(right))
         if commands.is_drawn(args):
