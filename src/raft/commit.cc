@@ -25,7 +25,7 @@ void Raft::Core::advance_commit() {
     return;
   }
   // First this node applies it, then the others.
-  busy_until_ = now_.mono + 2 * grace_for(log_.uncommitted_bytes());
+  busy_until_ = now_.mono + 2 * grace_.for_bytes(log_.uncommitted_bytes());
   log_.commit_to(at);
   committing_until_ = now_.mono + options_.heartbeat / 2;
   trace("commits {}", at.value());

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "quorum/quorum.h"
+#include "raft/grace.h"
 #include "raft/lease.h"
 #include "raft/log.h"
 #include "raft/progress.h"
@@ -122,8 +123,6 @@ class Raft::Core {
   bool may_help(const Message& ask) const;
   bool leader_is_alive() const;
   bool has_promised() const { return now_.mono < lease_.promised_until(); }
-  Duration grace_for(std::size_t bytes) const;
-  Duration large_write_grace() const;
   Duration grace() const;
   void arm_election_timer();
   Instant next_startup_election() const;
@@ -247,10 +246,8 @@ class Raft::Core {
   Instant heard_at_ = Instant::min();    // from the leader
   Instant busy_until_ = Instant::min();  // as leader: until then others may be silent
   Instant moved_at_ = Instant::min();    // a long message of it, or to it
-  std::size_t large_write_bytes_ = 0;
-  Instant large_write_until_ = Instant::min();
+  Grace grace_{options_.election_timeout};
   Instant election_at_ = Instant::max();
-  Duration election_grace_{};         // which election_at_ includes
   std::optional<Instant> opened_at_;  // until this node votes, or hears a leader
   std::map<NodeId, bool> votes_;
   std::set<NodeId> untrusted_;

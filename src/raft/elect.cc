@@ -24,34 +24,16 @@ bool Raft::Core::may_help(const Message& ask) const {
   return (can_stand() || counted) && (is_voter(ask.from) || ask.disk);
 }
 
-// How long a node may be silent while it applies that many bytes.
-Duration Raft::Core::grace_for(std::size_t bytes) const {
-  constexpr Duration kOfKilobyte{100'000};
-  constexpr int kMost = 3;  // election time-outs
-  const auto kilobytes = static_cast<Duration::rep>(std::min<std::size_t>(bytes, UINT32_MAX) >> 10);
-  return std::min<Duration>(kilobytes * kOfKilobyte, kMost * options_.election_timeout);
-}
-
-Duration Raft::Core::large_write_grace() const {
-  return now_.mono < large_write_until_ ? grace_for(large_write_bytes_) : Duration();
-}
-
 Duration Raft::Core::grace() const {
-  return std::max(grace_for(log_.uncommitted_bytes()), large_write_grace());
+  return std::max(grace_.for_bytes(log_.uncommitted_bytes()), grace_.for_large_writes(now_.mono));
 }
 
 // This does not restart the election timer, so that large writes cannot keep a dead leader.
 void Raft::Core::expect_large_write(std::size_t bytes, Now now) {
-  constexpr Duration kCopying = 5s;  // a checkpoint copies the value again after the reply
   now_ = now;
-  if (grace_for(bytes) < large_write_grace() && now.mono + kCopying / 2 <= large_write_until_) {
-    return;  // a larger write covers this one
-  }
-  large_write_bytes_ = bytes;
-  large_write_until_ = now.mono + kCopying;
-  if (leader_ && election_at_ != Instant::max() && grace() > election_grace_) {
-    election_at_ += grace() - election_grace_;
-    election_grace_ = grace();
+  grace_.announce(bytes, now.mono);
+  if (leader_ && election_at_ != Instant::max()) {
+    election_at_ += grace_.extend_timer(grace());
   }
 }
 
@@ -67,9 +49,10 @@ bool Raft::Core::leader_is_alive() const {
 // promise to a leader.
 void Raft::Core::arm_election_timer() {
   const auto spread = static_cast<std::uint64_t>(options_.election_timeout.count());
-  election_grace_ = grace();
+  const auto extension = grace();
+  grace_.start_timer(extension);
   election_at_ =
-      std::max(now_.mono + election_grace_ + options_.election_timeout, lease_.promised_until()) +
+      std::max(now_.mono + extension + options_.election_timeout, lease_.promised_until()) +
       Duration(static_cast<Duration::rep>(prng_.below(spread)));
   election_at_ = std::min(election_at_, next_startup_election());
 }
@@ -318,7 +301,7 @@ void Raft::Core::check_quorum() {
 }
 
 Instant Raft::Core::quorum_lost_at() const {
-  const auto timeout = options_.election_timeout + large_write_grace();
+  const auto timeout = options_.election_timeout + grace_.for_large_writes(now_.mono);
   const auto heard = quorum::reached(voters(), [this, timeout](NodeId id) {
     if (!counts(id)) {
       return led_since_;
