@@ -72,10 +72,9 @@ CliSender::~CliSender() {
 }
 
 Result<void> CliSender::discover_members() {
-  using Clock = std::chrono::steady_clock;
   const auto connection = client_.connections();
   if (in_transaction() || client_.stays() || streaming_connection_ == connection ||
-      (members_connection_ == connection && Clock::now() < members_due_)) {
+      (members_connection_ == connection && std::chrono::steady_clock::now() < members_due_)) {
     return {};
   }
   auto listing =
@@ -91,7 +90,8 @@ Result<void> CliSender::discover_members() {
     // Asking again would fill the ACL log.
     const bool is_denied =
         client::has_error_code(reply, ErrorCode::kNoPerm) || client::is_unknown_command(reply);
-    members_due_ = is_denied ? Clock::time_point::max() : Clock::now() + kMemberRefreshInterval;
+    members_due_ = is_denied ? std::chrono::steady_clock::time_point::max()
+                             : std::chrono::steady_clock::now() + kMemberRefreshInterval;
   });
 }
 
