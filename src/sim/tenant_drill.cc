@@ -45,7 +45,7 @@ class TenantDrill {
   // A hash tag stands for its partition of the cache.
   std::vector<NodeId> limited_replicas(const std::string& tag) const;
   std::vector<NodeId> full_replicas(const std::string& tag);
-  Caller::Args set_long_key(const std::string& tag);
+  void set_long_key(const std::string& tag);
   void fill_node(const std::string& tag);
   void check_refusals(const std::string& tag);
   void check_key_eviction(const std::string& tag);
@@ -168,14 +168,15 @@ std::vector<NodeId> TenantDrill::full_replicas(const std::string& tag) {
   return nodes;
 }
 
-Caller::Args TenantDrill::set_long_key(const std::string& tag) {
-  return {"SET", fmt::format("{}{:_<{}}", tag, random_.next(), key_limit_ / kDrillKeysPerNode), ""};
+void TenantDrill::set_long_key(const std::string& tag) {
+  const auto key = fmt::format("{}{:_<{}}", tag, random_.next(), key_limit_ / kDrillKeysPerNode);
+  expect(any(kCacheTenant), {"SET", key, ""});
 }
 
 void TenantDrill::fill_node(const std::string& tag) {
   invariant_ = "keys are accepted below the limit";
   for (std::int64_t i = 0; i < kDrillKeysPerNode && full_replicas(tag).empty(); ++i) {
-    expect(any(kCacheTenant), set_long_key(tag));
+    set_long_key(tag);
     caller_.run_until(1s, [this] { return cluster_.unrest().empty(); });
   }
   caller_.run_for(kLimitReportTime);
@@ -212,7 +213,7 @@ void TenantDrill::check_key_eviction(const std::string& tag) {
   }
   set_shared_limit(std::int64_t{1} << 30, "allkeys-random");
   for (std::int64_t i = 0; i < kDrillKeysPerNode / 2; ++i) {
-    expect(any(kCacheTenant), set_long_key(tag));
+    set_long_key(tag);
     caller_.run_for(kKeyReportTime);
   }
   if (!caller_.run_until(5s, [&] { return full_replicas(tag).empty(); })) {
