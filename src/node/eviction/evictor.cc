@@ -56,6 +56,9 @@ std::vector<Partition*> Evictor::sources(const MemoryPool& pool) const {
     return found;
   }
   for (const auto& [id, usage] : pool.by_partition()) {
+    if (KVORUM_MUTANT(kOwnLimitCountsAsShared) && deps_.limit.pool_of(id).id() != pool.id()) {
+      continue;  // it only counts here, and its own pool may not track accesses
+    }
     auto* const replica = deps_.partitions.find(id);
     if (pool.is_distributed() ? is_leading_replica(replica) : replica != nullptr) {
       found.push_back(replica);
