@@ -73,8 +73,8 @@ function(kvorum_register_tests folder long_tests)
   set(common ${folder}_test DISCOVERY_TIMEOUT 60 WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set(long_run ENVIRONMENT KVORUM_LONG_TESTS=1)
   if(KVORUM_SANITIZE)
-    # Some simulated runs take 90 s in a release build, and up to twenty times as long here.
-    gtest_discover_tests(${common} TEST_PREFIX ${folder}/ PROPERTIES TIMEOUT 3600 ${long_run})
+    # The longest simulated runs take some minutes then.
+    gtest_discover_tests(${common} TEST_PREFIX ${folder}/ PROPERTIES TIMEOUT 1800 ${long_run})
     return()
   endif()
   gtest_discover_tests(${common} TEST_PREFIX ${folder}/ PROPERTIES TIMEOUT 300)
