@@ -15,7 +15,7 @@ usage: peers.py [--valkey] [--tail] [--memory] [--others] [--keys N ...] [--roun
   --write   update the sections and plots of docs/reference/benchmarks.md, and the README
 
 A peer that is not installed is left out, and it is said how to install it. KVORUM_BIN is the
-program, and VALKEY_SERVER is valkey-server if that is not on the PATH.
+program, and VALKEY_SERVER is valkey-server if that is neither in build/servers/ nor on the PATH.
 """
 
 import argparse
@@ -336,7 +336,9 @@ def output(*command):
 def circumstances(run):
     with open("/proc/cpuinfo", encoding="utf-8") as file:
         model = first(r"model name\s*: (.*)", file.read())
-    changed = output("git", "status", "--porcelain", "--untracked-files=no")
+    # An earlier run with --write has changed the pages, but not the program.
+    changed = output("git", "status", "--porcelain", "--untracked-files=no", "--",
+                     ":!docs", ":!*.md")
     return {
         "date": time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime()),
         "commit": output("git", "rev-parse", "--short", "HEAD") + (" (changed)" if changed else ""),

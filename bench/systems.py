@@ -19,10 +19,12 @@ from typing import Any, Sequence
 ROOT = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
 os.environ.setdefault("KVORUM_BIN", os.path.join(ROOT, "build", "release", "src", "app", "kvorum"))
-from harness import BINARY, Cluster, Connection, free_base_port, wait_for  # noqa: E402
+from harness import (  # noqa: E402
+    BINARY, Cluster, Connection, free_base_port, newer_server, wait_for)
 
 # All systems' disks are the one that the checkout is on: /tmp may be in memory.
 tempfile.tempdir = os.path.join(ROOT, "build")
+os.makedirs(tempfile.tempdir, exist_ok=True)
 
 NODES = (1, 2, 3)
 VALUE = "x" * 64
@@ -225,7 +227,7 @@ class Redis(Processes):
 class Valkey(Redis):
     name = "Valkey"
     packages = "valkey-server redis-tools, or set VALKEY_SERVER to the program"
-    program = os.environ.get("VALKEY_SERVER", "valkey-server")
+    program = newer_server("valkey-server", "VALKEY_SERVER")
 
 
 class Etcd(Processes):

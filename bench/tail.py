@@ -10,7 +10,7 @@ The load is half GETs and half SETs, sent to the leader or primary. The two syst
   snapshot    while a paused follower catches up from a snapshot
 
 The last three cases measure only while their event lasts, and also run `steady` for comparison.
-KVORUM_BIN is the program, and VALKEY_SERVER is valkey-server if that is not on the PATH.
+KVORUM_BIN and VALKEY_SERVER are the programs.
 """
 
 import argparse

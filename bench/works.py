@@ -183,6 +183,8 @@ def read_wrk(text):
         number, unit = re.search(percent + r"%\s+([\d.]+)(us|ms|s)", text).groups()
         return float(number) * {"us": 0.001, "ms": 1, "s": 1000}[unit]
 
+    if refused := re.search(r"Non-2xx.*", text):
+        raise SystemExit(f"peers.py: requests failed: {refused[0]}")
     return Figures(float(re.search(r"Requests/sec:\s+([\d.]+)", text)[1]), latency("50"),
                    latency("99"))
 
