@@ -59,8 +59,13 @@ class Ours:
     def __init__(self, nodes: int = 3) -> None:
         self.cluster = Cluster(nodes)
         self.pid = self.cluster.pid
-        self.leader = self.cluster.leader
         self.port = self.cluster.port
+        self.last_leader = 1
+
+    def leader(self) -> int:
+        """Asks the last one first, because a paused follower would not answer."""
+        self.last_leader = self.cluster.leader(among=(self.last_leader, *self.nodes()))
+        return self.last_leader
 
     @staticmethod
     def version() -> str:
@@ -117,7 +122,7 @@ class Ours:
 
         wait_for(lambda: all(whole(node) for node in self.nodes()), "all keys everywhere")
 
-    def nodes(self):
+    def nodes(self) -> tuple[int, ...]:
         return NODES[:self.cluster.nodes]
 
     def save(self):
