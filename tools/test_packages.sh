@@ -5,6 +5,7 @@
 newer_servers=(redis-server=8.8 valkey-server=9.1)
 
 install_test_packages() {
+  cmd_setup test
   install_npm_packages tests/clients
   install_newer_servers
 }
