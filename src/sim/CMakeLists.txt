@@ -23,7 +23,7 @@ kvorum_library(sim
   LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*
              Sim.TakingOneKind* FeaturesTest.Healing*
   TESTS cluster_load_test.cc features_test.cc merge_test.cc policy_test.cc sim_test.cc
-        liveness_test.cc
+        liveness_test.cc nemesis_test.cc
   TEST_DEPS check kv raft)
 
 # For ./dev test, which compares what two builds print.

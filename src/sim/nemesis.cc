@@ -187,9 +187,10 @@ void Nemesis::count(const char* name, NodeId node) {
   trace_.event(events_.now(), name, node.value());
 }
 
+// end() undoes all earlier faults. Undoing one again could end a later fault of the same node.
 void Nemesis::undo_later(Duration after, EventQueue::Run undo) {
-  events_.after(after, [this, undo = std::move(undo)] {
-    if (over_ || outage_.faults.empty()) {
+  events_.after(after, [this, began_after_end = over_, undo = std::move(undo)] {
+    if (over_ ? began_after_end : outage_.faults.empty()) {
       undo();
     }
   });
