@@ -752,7 +752,9 @@ class Disasters(PodsTest):
             return container.run(["sh", "/scripts/pod.sh", "restore"], input=data).returncode
         self.helm("install", restore=True)
         for node in self.nodes[:3]:
-            self.wait(lambda: "waiting for a backup" in node.log(), f"{node.name} to wait")
+            # A container can write its log before the kubelet lists it.
+            self.wait(lambda: "waiting for a backup" in node.log() and node.pod.containers,
+                      f"{node.name} to wait")
             self.assertEqual([restore(node, data) for data in (backup[:-9], backup, backup)],
                              [1, 0, 1])
         self.wait_for_cluster(3)
