@@ -157,6 +157,10 @@ void add_healing(const std::vector<std::string>& notes, std::vector<Problem>& pr
   for (std::size_t i = 0; i < std::min(notes.size(), kMaxHealingNotes); ++i) {
     effect.append(i == 0 ? "" : " ").append(sentence(notes[i]));
   }
+  if (notes.size() > kMaxHealingNotes) {
+    effect += fmt::format(" `kvorum members` lists {}.",
+                          counted(notes.size() - kMaxHealingNotes, "more note"));
+  }
   problems.push_back({"healing", kNotice, "Healing has noticed an absent node.", effect,
                       "Follow its progress with `kvorum members`."});
 }

@@ -243,6 +243,15 @@ TEST_F(Assessment, AMoveIsStuckOnlyWithAnObstacle) {
   EXPECT_EQ(kinds(), "node-down move-stuck healing");
 }
 
+TEST_F(Assessment, TheHealingNoticeCountsTheNotesThatItOmits) {
+  facts_.healing = {"one", "two", "three"};
+  EXPECT_EQ(worst().effect, "One. Two. Three.");
+  facts_.healing.emplace_back("four");
+  EXPECT_EQ(worst().effect, "One. Two. Three. `kvorum members` lists 1 more note.");
+  facts_.healing.emplace_back("five");
+  EXPECT_EQ(worst().effect, "One. Two. Three. `kvorum members` lists 2 more notes.");
+}
+
 TEST_F(Assessment, ARemovedNodeNeedNotBeStarted) {
   kill(3);
   node(3).membership = "lost";
