@@ -33,6 +33,7 @@ class Timed {
  public:
   explicit Timed(const History& whole) : frame(whole), history(whole) {
     const auto linearizable = whole.texts.find("linearizable");
+    const auto lease = whole.texts.find("lease");
     nodes.assign(whole.operations.size(), kNoNode);
     keys.resize(frame.keys.size());
     weak.assign(whole.operations.size(), false);
@@ -41,7 +42,8 @@ class Timed {
       nodes[i] = node;
       keys[frame.nodes[node].key].push_back(i);
       auto& op = history.operations[i];
-      if (op.op == HistoryOp::kGet && (op.level == kAbsent || op.level != linearizable)) {
+      const bool is_latest = op.level != kAbsent && (op.level == linearizable || op.level == lease);
+      if (op.op == HistoryOp::kGet && !is_latest) {
         op.start_ns = kEver;
         weak[i] = true;
       }

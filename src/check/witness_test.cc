@@ -23,6 +23,15 @@ TEST(Witness, StaleButInOrderIsAccepted) {
   EXPECT_FALSE(has_witness("0 put x 1 0-1; 1 get x - 2-3 level=linearizable"));
 }
 
+// Their real intervals keep the search small. A stale one is left to the general search.
+TEST(Witness, LeaseReadsKeepTheirIntervals) {
+  EXPECT_TRUE(has_witness("0 put x 1 0-1; 1 get x 1 2-3 level=lease"));
+  const char* stale = "0 put x 1 0-1; 1 get x - 2-3 level=lease";
+  EXPECT_FALSE(has_witness(stale));
+  EXPECT_EQ(judge_sequential(small_history(stale), {}).answer, Answer::kOk);
+  EXPECT_EQ(judge(small_history(stale), {ModelKind::kPrefix, 0}, {}).answer, Answer::kOk);
+}
+
 TEST(Witness, OfTwoWritesAtOnceTheReadersSayWhichCameFirst) {
   EXPECT_TRUE(has_witness("0 put x 1 0-9; 1 put x 2 0-9; 2 get x 2 10-11; 2 get x 1 12-13"));
   EXPECT_TRUE(has_witness("0 put x 1 0-9; 1 put x 2 0-9; 2 get x 1 10-11; 2 get x 2 12-13"));
