@@ -28,7 +28,8 @@ check_phases() {
     phase "linter packages" "./dev setup lint" install_npm_packages tools
     everyday_phases
     if ! has_failed build || program_is_built; then
-      phase seeds "./dev test simulations $check_seeds" simulate $check_seeds
+      phase seeds "./dev test simulations $check_seeds" \
+        with_record "seeds $check_seeds" simulate $check_seeds
     fi
     lint_phases
   fi
