@@ -85,6 +85,18 @@ function(kvorum_register_tests folder long_tests)
   endif()
 endfunction()
 
+# The linker keeps the first copy of each inline function and template instance. If the libraries
+# came after a test program's own objects, they would call its unoptimised copies. Only mold takes
+# members from an archive that precedes their use.
+function(kvorum_link_first program)
+  if(MOLD)
+    foreach(library ${ARGN})
+      set(is_archive $<STREQUAL:$<TARGET_PROPERTY:${library},TYPE>,STATIC_LIBRARY>)
+      target_link_options(${program} PRIVATE $<${is_archive}:$<TARGET_FILE:${library}>>)
+    endforeach()
+  endif()
+endfunction()
+
 # kvorum_library(FOLDER SOURCES ... [DEPS folders...] [LIBS external...] [BATCHES a+b...]
 #                [TESTS ... [LONG_TESTS filters...] [TEST_DEPS folders...] [TEST_LIBS external...]])
 #
@@ -115,6 +127,7 @@ function(kvorum_library folder)
     kvorum_precompile(${folder}_test test_headers)
     # Optimising the tests takes longer than running them; what they test is optimised.
     target_compile_options(${folder}_test PRIVATE -O0)
+    kvorum_link_first(${folder}_test ${target} ${ARG_DEPS})
     kvorum_register_tests(${folder} "${ARG_LONG_TESTS}")
     add_dependencies(unit_tests ${folder}_test)
   endif()
