@@ -34,10 +34,9 @@ std::string away_note(NodeId node, const MemberHealth& health) {
 
 // What becomes of the silent nodes among the `wanted` ones.
 std::string healing_outlook(const std::vector<NodeId>& wanted, const Replacement& next,
-                            const MemberList& list, const ClusterView& view) {
-  const auto staying =
-      nodes_except(wanted, nodes_except(wanted, list.in_state(MemberState::kActive)));
-  const auto silent = silent_among(staying, view);
+                            const std::string& later_obstacle, const MemberList& list,
+                            const ClusterView& view) {
+  const auto silent = silent_members(wanted, list, view);
   if (!next.obstacle.empty()) {
     return "Nothing moves: " + next.obstacle;
   }
@@ -50,9 +49,12 @@ std::string healing_outlook(const std::vector<NodeId>& wanted, const Replacement
   if (view.health.too_many_silent) {
     return "Nothing moves: over a third of the members are silent";
   }
-  return fmt::format("Healing begins once {} {} been silent for {}", name_nodes(silent),
-                     silent.size() == 1 ? "has" : "have",
-                     format_healing_limit(view.health.replace_after));
+  const auto when = fmt::format("once {} {} been silent for {}", name_nodes(silent),
+                                silent.size() == 1 ? "has" : "have",
+                                format_healing_limit(view.health.replace_after));
+  return later_obstacle.empty()
+             ? "Healing begins " + when
+             : fmt::format("Healing would begin {}, but {}", when, later_obstacle);
 }
 
 // Describes the partition with the fewest live replicas.
@@ -79,8 +81,9 @@ std::string placed_keyspace_note(const KeyspaceTable& table, const Keyspace& key
       keyspace.name, endangered.size(), keyspace.partitions, id.value(), live, placement.wanted_n,
       has_working_majority(id, view)
           ? healing_outlook(placement.replicas[keyspace.ordinal(id)],
-                            find_replica_replacement(table, keyspace, id, {}, view), table.members,
-                            view)
+                            find_replica_replacement(table, keyspace, id, {}, view),
+                            predict_replica_obstacle(table.members, keyspace, id, view),
+                            table.members, view)
           : "Nothing moves: it has no leader with a majority");
 }
 
@@ -106,7 +109,8 @@ std::string voters_note(const KeyspaceTable& table, const ClusterView& view) {
       "the metadata and the ordered keyspaces without replicas= have {} of {} live voters. {}",
       voters.size() - silent.size(), voters.size(),
       2 * silent.size() < voters.size()
-          ? healing_outlook(voters, find_voter_replacement(table, view), list, view)
+          ? healing_outlook(voters, find_voter_replacement(table, view),
+                            predict_voter_obstacle(list, view), list, view)
           : "Nothing moves without a majority");
 }
 

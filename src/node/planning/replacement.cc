@@ -25,6 +25,19 @@ struct HealedGroup {
   std::vector<NodeId> leaders;
 };
 
+HealedGroup partition_group(const Keyspace& keyspace, PartitionId id, const ClusterView& view) {
+  HealedGroup group{keyspace.placement.replicas[keyspace.ordinal(id)], {}, {}};
+  if (const auto report = view.groups.find(id); report != view.groups.end()) {
+    group.configurations.push_back(report->second.config.voters);
+    group.leaders.push_back(report->second.leader);
+  }
+  return group;
+}
+
+HealedGroup voters_group(const MemberList& list, const ClusterView& view) {
+  return {list.voters(), view.configurations, view.common_leaders};
+}
+
 // 0 if no link between the node and a leader is among the `broken` ones.
 NodeId unlinked_leader(const HealedGroup& group, NodeId node, const NodeLinks& broken) {
   const auto found = std::ranges::find_if(
@@ -91,6 +104,12 @@ class ReplacementSearch {
                     per_domain_, group_.wanted.size());
     return {.obstacle = obstacles.empty() ? "no spare node fits, because " + rule
                                           : "no spare node that fits can take over: " + obstacles};
+  }
+
+  // Whether a node can take over does not depend on the ranks, which are expensive.
+  std::string predict_obstacle(const ObstacleOf& other_obstacle) const {
+    const auto silent = silent_members(group_.wanted, list_, view_);
+    return silent.empty() ? std::string() : run(silent, std::identity(), other_obstacle).obstacle;
   }
 
  private:
@@ -162,6 +181,13 @@ bool restores_home(const Keyspace& keyspace, const MemberList& list,
   return lacks_home(survivors, home) && has_node(home, node);
 }
 
+std::string voting_obstacle(NodeId node, const ClusterView& view) {
+  const auto report = view.placement_reports.find(node);
+  return report != view.placement_reports.end() && report->second.disk_room == 0
+             ? fmt::format("node {} has too little disk space", node.value())
+             : std::string();
+}
+
 }  // namespace
 
 std::vector<NodeId> away_members(const MemberList& list) {
@@ -180,6 +206,15 @@ std::vector<NodeId> absent_members(const MemberList& list, const ClusterView& vi
   return nodes;
 }
 
+std::vector<NodeId> silent_members(std::vector<NodeId> nodes, const MemberList& list,
+                                   const ClusterView& view) {
+  const auto active = list.in_state(MemberState::kActive);
+  std::erase_if(nodes, [&](NodeId node) {
+    return !has_node(active, node) || !has_node(view.health.silent, node);
+  });
+  return nodes;
+}
+
 bool has_working_majority(PartitionId id, const ClusterView& view) {
   const auto works = [&view](NodeId node) { return !has_node(view.health.silent, node); };
   const auto group = view.groups.find(id);
@@ -191,11 +226,7 @@ Replacement find_replica_replacement(const KeyspaceTable& table, const Keyspace&
                                      PartitionId id, const std::set<NodeId>& busy,
                                      const ClusterView& view) {
   const auto& list = table.members;
-  HealedGroup group{keyspace.placement.replicas[keyspace.ordinal(id)], {}, {}};
-  if (const auto report = view.groups.find(id); report != view.groups.end()) {
-    group.configurations.push_back(report->second.config.voters);
-    group.leaders.push_back(report->second.leader);
-  }
+  const auto group = partition_group(keyspace, id, view);
   const auto failed = nodes_to_replace(group, list, view);
   if (failed.empty() || (!has_working_majority(id, view) && !KVORUM_MUTANT(kHealWithoutMajority))) {
     return {};
@@ -217,7 +248,7 @@ Replacement find_replica_replacement(const KeyspaceTable& table, const Keyspace&
 
 Replacement find_voter_replacement(const KeyspaceTable& table, const ClusterView& view) {
   const auto& list = table.members;
-  const HealedGroup group{list.voters(), view.configurations, view.common_leaders};
+  const auto group = voters_group(list, view);
   const auto failed = nodes_to_replace(group, list, view);
   if (failed.empty()) {
     return {};
@@ -229,10 +260,7 @@ Replacement find_voter_replacement(const KeyspaceTable& table, const ClusterView
     });
   };
   return ReplacementSearch(group, list, view, zones_of(list)).run(failed, rank, [&](NodeId node) {
-    const auto report = view.placement_reports.find(node);
-    return report != view.placement_reports.end() && report->second.disk_room == 0
-               ? fmt::format("node {} has too little disk space", node.value())
-               : std::string();
+    return voting_obstacle(node, view);
   });
 }
 
@@ -241,6 +269,21 @@ void replace_absent_voter(KeyspaceTable& table, const ClusterView& view) {
     table.members.find(replacement.from)->voter = false;
     table.members.find(replacement.to)->voter = true;
   }
+}
+
+std::string predict_replica_obstacle(const MemberList& list, const Keyspace& keyspace,
+                                     PartitionId id, const ClusterView& view) {
+  const auto group = partition_group(keyspace, id, view);
+  const auto holders = keyspace.placement.holders(keyspace.ordinal(id));
+  const ReplacementSearch search(group, list, view, failure_domains(list));
+  return search.predict_obstacle(
+      [&](NodeId node) { return receiving_obstacle(node, id, has_node(holders, node), view); });
+}
+
+std::string predict_voter_obstacle(const MemberList& list, const ClusterView& view) {
+  const auto group = voters_group(list, view);
+  const ReplacementSearch search(group, list, view, zones_of(list));
+  return search.predict_obstacle([&](NodeId node) { return voting_obstacle(node, view); });
 }
 
 }  // namespace kvorum::node

@@ -21,6 +21,9 @@ struct Replacement {
 std::vector<NodeId> away_members(const MemberList& list);
 // Those of them that are still silent.
 std::vector<NodeId> absent_members(const MemberList& list, const ClusterView& view);
+// The active members among `nodes` that are silent, whether or not they are marked.
+std::vector<NodeId> silent_members(std::vector<NodeId> nodes, const MemberList& list,
+                                   const ClusterView& view);
 // Whether a placed partition has a leader, and most of its voters are well.
 bool has_working_majority(PartitionId id, const ClusterView& view);
 
@@ -32,5 +35,10 @@ Replacement find_replica_replacement(const KeyspaceTable& table, const Keyspace&
 Replacement find_voter_replacement(const KeyspaceTable& table, const ClusterView& view);
 // Stores that choice, if there is one.
 void replace_absent_voter(KeyspaceTable& table, const ClusterView& view);
+
+// Why no node could take over if the silent members were marked as away now; empty if one could.
+std::string predict_replica_obstacle(const MemberList& list, const Keyspace& keyspace,
+                                     PartitionId id, const ClusterView& view);
+std::string predict_voter_obstacle(const MemberList& list, const ClusterView& view);
 
 }  // namespace kvorum::node
