@@ -54,7 +54,7 @@ std::string healing_outlook(const std::vector<NodeId>& wanted, const Replacement
                                 format_healing_limit(view.health.replace_after));
   return later_obstacle.empty()
              ? "Healing begins " + when
-             : fmt::format("Healing would begin {}, but {}", when, later_obstacle);
+             : fmt::format("Healing would begin {}, but at present {}", when, later_obstacle);
 }
 
 // Describes the partition with the fewest live replicas.

@@ -152,7 +152,7 @@ TEST_F(ReplacementTest, StatusNamesTheZoneRule) {
 TEST_F(ReplacementTest, StatusAnnouncesNoHealingWithoutASpareNode) {
   start(3, 0, {"1,2,3"});
   silence(1);
-  expect_no_move("would begin once node 1 has been silent for 10m, but there is no spare node");
+  expect_no_move("has been silent for 10m, but at present there is no spare node");
 }
 
 TEST_F(ReplacementTest, StatusPredictsTheZoneRule) {
@@ -160,8 +160,8 @@ TEST_F(ReplacementTest, StatusPredictsTheZoneRule) {
   silence(2);
   for (const std::string kind : {"replicas", "voters"}) {
     expect_no_move(kind +
-                   ". Healing would begin once node 2 has been silent for 10m, but no spare node "
-                   "fits, because a zone may hold only 1 of 3");
+                   ". Healing would begin once node 2 has been silent for 10m, but at present "
+                   "no spare node fits, because a zone may hold only 1 of 3");
   }
 }
 
@@ -170,7 +170,7 @@ TEST_F(ReplacementTest, StatusPredictsThatALostZoneDoesNotHeal) {
   silence(1);
   expect_no_move("live replicas. Healing begins once node 1");
   silence(4);
-  expect_no_move("but no spare node that fits can take over: node 4 is silent");
+  expect_no_move("but at present no spare node that fits can take over: node 4 is silent");
 }
 
 TEST_F(ReplacementTest, AnyZoneThatFitsTakesOver) {
