@@ -124,6 +124,14 @@ TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
   }
 }
 
+// Two of three nodes are removed before the rolling upgrade begins.
+TEST(FeaturesTest, TheLastMemberAcceptsLimitsBeforeTheUpgrade) {
+  auto outcome = run(draw_tenant_run(91021));
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_GT(outcome.counts["limits before the upgrade"], 0U);
+  EXPECT_GE(outcome.counts["members removed"], 2U);
+}
+
 TEST(FeaturesTest, ClusterClientsScanFlushAndSubscribeWithOutdatedMaps) {
   auto counts = run_seeds(2, "clients=0 scan_clients=3 partitions=2 pause_ms=1000");
   for (const auto* name : {"flushed keys checked", "scans at replicas", "outdated scans served",

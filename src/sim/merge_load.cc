@@ -235,7 +235,7 @@ void MergeLoad::send_extremes(Client& client) {
     }
     ++counts_["merge transactions"];
     const auto violation = client.extremes.check(reply);
-    if (violation && has_guarantees_ && is_tracked_()) {
+    if (violation && has_guarantees_ && is_tracked_() && !replicas_.has_skipped_replica()) {
       cluster_.fail(Failure::kSafety, violation->invariant, violation->why);
     }
     save_session(client);

@@ -28,6 +28,8 @@ class MergeReplicas {
   // When the cluster is at rest.
   void check_equal(std::size_t key);
 
+  // Whether a move has left a lost or fenced replica behind, with the writes that only it had.
+  bool has_skipped_replica() const { return has_skipped_replica_; }
   std::map<std::string, std::uint64_t> counts() const;
 
  private:
@@ -66,6 +68,7 @@ class MergeReplicas {
   std::map<NodeId, Process> processes_;
   std::set<NodeId> given_up_;  // fenced, or skipped by a move
   bool lost_copy_ = false;     // other than by a crash
+  bool has_skipped_replica_ = false;
   std::size_t fewest_replicas_ = SIZE_MAX;
   std::set<std::size_t> folded_keys_;
   std::map<std::string, std::uint64_t> counts_;

@@ -141,6 +141,14 @@ TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
   EXPECT_GT(counts["merge records with expired entries"], 0U);
 }
 
+// A session writes to a node that is cut off, and continues after that node's forced removal.
+TEST(MergeLoadTest, ASessionMayLoseTheWritesOfARemovedNode) {
+  auto outcome = run(draw_merge_run(92149));
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_GT(outcome.counts["merge writes lost"], 0U);
+  EXPECT_GT(outcome.counts["members removed"], 0U);
+}
+
 TEST(ExpiryLoadTest, ReachesExpiriesBehindSlowLinksAndBeforeRestarts) {
   EXPECT_GE(run_seeds(2, "corner=distant-expiry")["expiries checked"], 20U);
   EXPECT_EQ(run_seeds(2, "corner=restarted-expiry")["expiries checked"], 6U);

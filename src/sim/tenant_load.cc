@@ -112,8 +112,9 @@ void TenantLoad::alter_limit() {
   const auto& tenant = tenants_[random_.below(tenants_.size())];
   const auto args = with_limit({"KV.KEYSPACE", "ALTER", tenant.name}, tenant);
   caller_.call({caller_.any_node(random_)}, args, [this, args](const wire::Reply& reply) {
+    // A simulated node is an older release only to its peers, so a sole member upgrades at once.
     const bool is_early = cluster_.now() < Instant(1ms * options_.upgrade_ms) &&
-                          founders_of(options_) > 1 && args.back() != "maxmemory=shared";
+                          !cluster_.has_had_sole_member() && args.back() != "maxmemory=shared";
     if (reply.is_error() ? !is_unavailable(reply) : is_early) {
       cluster_.fail(Failure::kSafety, "limits can be set once all nodes support them",
                     fmt::format("{} was answered {}", fmt::join(args, " "), reply.text));
