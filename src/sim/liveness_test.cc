@@ -46,6 +46,19 @@ TEST(LivenessTest, LateRepliesThatNoKnownFaultExplainsFailTheRun) {
   EXPECT_THAT(outcome.why, HasSubstr("limit 25"));
 }
 
+// Only the leader serves reads meanwhile, so its pages are shorter than the other replicas'.
+TEST(LivenessTest, OneBusyReplicaDoesNotMultiplyTheTrafficOfALeaderlessBackup) {
+  for (std::uint64_t seed = 4; seed <= 6; ++seed) {
+    auto options = draw(seed);
+    for (const char* setting : {"corner=distant-pages", "distance_ms=0", "bandwidth_kb=4096"}) {
+      ASSERT_TRUE(set(options, setting));
+    }
+    auto outcome = run(options);
+    EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+    EXPECT_EQ(outcome.counts["timed backup"], 1U);
+  }
+}
+
 TEST(LivenessTest, ATimedSnapshotIsNotReplacedByTheLog) {
   auto options = three_nodes();
   options.transfer = static_cast<std::int64_t>(Transfer::kSnapshot);

@@ -85,9 +85,9 @@ bool LeaderlessCopy::ask_next() {
     window = std::max(window, windows.bytes(node));
     peers += node != deps_.runtime.self() ? 1 : 0;
   }
-  const bool reads_ahead = window > 0 && !plan_.front().is_large &&
-                           deps_.cluster.version.allows(kTransferWindowsSince) &&
-                           !KVORUM_MUTANT(kOnePageInFlight);
+  const bool may_divide =
+      !plan_.front().is_large && deps_.cluster.version.allows(kTransferWindowsSince);
+  const bool reads_ahead = may_divide && window > 0 && !KVORUM_MUTANT(kOnePageInFlight);
   const auto now = deps_.runtime.now().mono;
   if (!asked_.empty()) {
     if (!reads_ahead || asked_.size() >= kMaxAskedRanges ||
@@ -107,7 +107,8 @@ bool LeaderlessCopy::ask_next() {
             Pacer::kPause * static_cast<std::int64_t>(paced_bytes) /
                 static_cast<std::int64_t>(Pacer::kSmallChunkBytes);
   share_.set(share_.bytes() + peers * bytes);
-  asked_.push_back({plan_.take(reads_ahead), peers * bytes});
+  asked_.push_back(
+      {plan_.take(reads_ahead || (may_divide && partition == uneven_)), peers * bytes});
   ask_replicas(*keyspace, asked_.back(), asked_.size() > 1);
   return true;
 }
@@ -191,6 +192,9 @@ Result<LeaderlessCopy::Page> LeaderlessCopy::merge(const Keyspace& keyspace,
   }
   return merge_pages(pages, keyspace.conflict, deps_.cluster.clock.now().wall)
       .map([&](MergedPage merged) {
+        if (merged.records.size() < longest / 2) {
+          uneven_ = range.partition;
+        }
         plan_.on_page(range, merged.next_hash, longest);
         return Page{range.partition, std::move(merged)};
       });

@@ -66,6 +66,9 @@ class LeaderlessCopy {
   // The connection may run other commands between two pieces, so the queries have their own owner.
   ConnId owner_{~conn_.value()};
   PagePlan plan_;
+  // The last partition in which most of a page was discarded. A busy replica sends short pages, and
+  // the others would send the rest of theirs again and again unless their ranges are divided.
+  std::optional<PartitionId> uneven_;
   std::deque<AskedRange> asked_;  // oldest first
   raft::TransferWindows::Share share_{&deps_.runtime.windows()};
   Instant ask_at_ = Instant::min();
