@@ -228,14 +228,19 @@ void MergeLoad::send_extremes(Client& client) {
   for (const auto& command : commands) {
     caller_.send(client.conn, command, timeout(), [](const wire::Reply&) {});
   }
-  const auto on_executed = [this, &client](const wire::Reply& reply) {
+  const auto on_executed = [this, &client, sent_at = cluster_.now()](const wire::Reply& reply) {
     if (reply.is_error()) {
       end_session(client);
       return pause(client);
     }
     ++counts_["merge transactions"];
+    if (replicas_.may_have_skipped(client.extremes_sent_to, client.extremes_sent_at)) {
+      client.extremes.forget();
+    }
+    client.extremes_sent_to = client.node;
+    client.extremes_sent_at = sent_at;
     const auto violation = client.extremes.check(reply);
-    if (violation && has_guarantees_ && is_tracked_() && !replicas_.has_skipped_replica()) {
+    if (violation && has_guarantees_ && is_tracked_()) {
       cluster_.fail(Failure::kSafety, violation->invariant, violation->why);
     }
     save_session(client);

@@ -28,8 +28,10 @@ class MergeReplicas {
   // When the cluster is at rest.
   void check_equal(std::size_t key);
 
-  // Whether a move has left a lost or fenced replica behind, with the writes that only it had.
-  bool has_skipped_replica() const { return has_skipped_replica_; }
+  // Whether a move may have left a write behind on a lost or fenced replica.
+  bool may_have_skipped(NodeId sent_to, Instant sent_at) const {
+    return last_skip_ && (sent_at <= *last_skip_ || given_up_.contains(sent_to));
+  }
   std::map<std::string, std::uint64_t> counts() const;
 
  private:
@@ -68,7 +70,7 @@ class MergeReplicas {
   std::map<NodeId, Process> processes_;
   std::set<NodeId> given_up_;  // fenced, or skipped by a move
   bool lost_copy_ = false;     // other than by a crash
-  bool has_skipped_replica_ = false;
+  std::optional<Instant> last_skip_;
   std::size_t fewest_replicas_ = SIZE_MAX;
   std::set<std::size_t> folded_keys_;
   std::map<std::string, std::uint64_t> counts_;

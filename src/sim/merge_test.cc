@@ -141,7 +141,7 @@ TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
   EXPECT_GT(counts["merge records with expired entries"], 0U);
 }
 
-// A session writes to a node that is cut off, and continues after that node's forced removal.
+// A session writes to a node during a network partition, and that node is then removed by force.
 TEST(MergeLoadTest, ASessionMayLoseTheWritesOfARemovedNode) {
   auto outcome = run(draw_merge_run(92149));
   EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
