@@ -39,8 +39,8 @@ void Corruption::start() {
   }
 }
 
-// With a lost disk as well, no digest may have a majority. Then the operator has to choose a
-// replica. Otherwise, the command is refused.
+// With a lost disk as well, or with two replicas after a recovery, no digest may have a majority.
+// Then the operator has to choose a replica. Otherwise, the command is refused.
 void Corruption::on_faults_end() {
   stop();
   if (!victim_) {
@@ -59,7 +59,8 @@ void Corruption::on_faults_end() {
 void Corruption::keep_replica(NodeId node) {
   const Caller::Args args{"KV.REPAIR", "KEEP", fmt::to_string(partition_.value())};
   caller_.call({node}, args, [this, node](const wire::Reply& reply) {
-    if (!reply.is_error() && !lost_second_replica()) {
+    const bool is_tied = cluster_.watch().config(partition_).voters.size() == 2;
+    if (!reply.is_error() && !is_tied && !lost_second_replica()) {
       cluster_.fail(Failure::kLiveness, "a majority repairs a replica by itself",
                     fmt::format("node {} accepts KV.REPAIR KEEP {}, although only the replica of "
                                 "node {} was damaged",

@@ -124,6 +124,13 @@ TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
   }
 }
 
+// A recovery leaves two replicas, and one of them is then corrupted.
+TEST(FeaturesTest, TheOperatorChoosesBetweenTwoReplicasThatDiffer) {
+  auto outcome = run(draw_forwarded_run(96095));
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_EQ(outcome.counts["replicas corrupted"], 1U);
+}
+
 // Two of three nodes are removed before the rolling upgrade begins.
 TEST(FeaturesTest, TheLastMemberAcceptsLimitsBeforeTheUpgrade) {
   auto outcome = run(draw_tenant_run(91021));
