@@ -66,6 +66,14 @@ bool lacks_home(const std::vector<NodeId>& nodes, const std::vector<NodeId>& hom
   return !home.empty() && std::ranges::find_first_of(nodes, home) == nodes.end();
 }
 
+void request_home_replicas(Keyspace& keyspace, const MemberList& list) {
+  const auto home = home_nodes(keyspace, list);
+  if (std::ranges::any_of(keyspace.placement.replicas,
+                          [&](const auto& nodes) { return lacks_home(nodes, home); })) {
+    keyspace.placement.nodes.clear();
+  }
+}
+
 std::size_t count_leaders_away(const Keyspace& keyspace, const MemberList& list,
                                const LeaderLookup& leader_of) {
   if (keyspace.leader_zones.empty()) {

@@ -22,6 +22,8 @@ Result<void> check_leader_zones(const Keyspace& keyspace, const MemberList& list
 std::vector<NodeId> home_nodes(const Keyspace& keyspace, const MemberList& list);
 // Whether there are home nodes, and `nodes` has none of them.
 bool lacks_home(const std::vector<NodeId>& nodes, const std::vector<NodeId>& home);
+// Has a placed keyspace planned again if one of its partitions has no replica in its home zone.
+void request_home_replicas(Keyspace& keyspace, const MemberList& list);
 
 // The partitions that have no leader in the first preferred zone; 0 without a preference.
 std::size_t count_leaders_away(const Keyspace& keyspace, const MemberList& list,

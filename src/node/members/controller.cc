@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "model/meta.h"
 #include "node/members/member_plan.h"
 #include "node/planning/home_voters.h"
@@ -78,11 +77,8 @@ bool MemberController::needs_healing(const MemberList& list) const {
 }
 
 void MemberController::update_marks(KeyspaceTable& table) const {
-  for (auto& member : table.members.members) {
-    const bool was_away = std::exchange(member.away, deps_.observer.clocks().is_away(member));
-    if (KVORUM_MUTANT(kHealMovesBack) && was_away && !member.away) {
-      std::ranges::for_each(placed_in(table), [](Keyspace* one) { one->placement.nodes.clear(); });
-    }
+  for (const auto& member : table.members.members) {
+    set_away(table, member.id, deps_.observer.clocks().is_away(member));
   }
 }
 

@@ -26,8 +26,8 @@ std::string away_note(NodeId node, const MemberHealth& health) {
         node.value());
   }
   return fmt::format(
-      "node {} is back, and counts as away until it has been well for {}. Nothing moves back: it "
-      "then receives replicas at the next failure or the next replicas=",
+      "node {} is back, and counts as away until it has been well for {}. It then receives "
+      "replicas only at the next failure, at the next replicas=, or if leaders= needs its zone",
       node.value(),
       health.replace_after == Duration() ? "a minute" : format_healing_limit(health.replace_after));
 }

@@ -105,7 +105,7 @@ TEST_F(ReplacementTest, NothingMovesBackUntilReplicasIsRepeated) {
   table.members.find(NodeId(1))->away = true;
   ASSERT_TRUE(set_replicas(table, KeyspaceId(), 3, view));
   expect_no_move("node 1 is back");
-  table.members.find(NodeId(1))->away = false;
+  set_away(table, NodeId(1), false);
   EXPECT_EQ(settle(), "2,3,4 2,3,4");
   ASSERT_TRUE(set_replicas(table, KeyspaceId(), 3, view));
   EXPECT_THAT(settle(), HasSubstr("1"));
@@ -184,6 +184,28 @@ TEST_F(ReplacementTest, HomeZoneKeepsItsReplica) {
   table.keyspaces.front().leader_zones = {"z1"};
   lose(1);
   EXPECT_EQ(step(), "2,3,5");
+}
+
+TEST_F(ReplacementTest, HomeZoneRegainsAReplicaWhenItsMarkIsCleared) {
+  start(4, 4, {"1,2,3"});
+  table.keyspaces.front().leader_zones = {"z1"};
+  lose(1);
+  EXPECT_EQ(settle(), "2,3,4");
+  revive(1);
+  set_away(table, NodeId(1), true);
+  EXPECT_EQ(settle(), "2,3,4");
+  set_away(table, NodeId(1), false);
+  EXPECT_THAT(settle(), HasSubstr("1"));
+}
+
+TEST_F(ReplacementTest, NothingMovesBackToAHomeZoneThatKeptItsReplicas) {
+  start(5, 4, {"1,2,3", "1,2,3"});
+  table.keyspaces.front().leader_zones = {"z1"};
+  lose(1);
+  EXPECT_EQ(settle(), "2,3,5 2,3,5");
+  revive(1);
+  set_away(table, NodeId(1), false);
+  EXPECT_EQ(settle(), "2,3,5 2,3,5");
 }
 
 TEST_F(ReplacementTest, DeadReceiverIsReplacedToo) {

@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "model/partitions.h"
 #include "node/cluster/forming.h"
+#include "node/cluster/leader_zones.h"
 #include "node/cluster/metadata.h"
 #include "node/planning/placement_plan.h"
 #include "node/planning/replacement.h"
@@ -290,6 +291,20 @@ void advance_replica_moves(KeyspaceTable& table, const ClusterView& view) {
       placement.phase = MovePhase::kStable;
       placement.others.clear();
       placement.complete = placement.number;
+    }
+  }
+}
+
+void set_away(KeyspaceTable& table, NodeId node, bool is_away) {
+  const bool was_away = std::exchange(table.members.find(node)->away, is_away);
+  if (is_away || !was_away) {
+    return;
+  }
+  for (auto* const keyspace : placed_in(table)) {
+    if (KVORUM_MUTANT(kHealMovesBack)) {
+      keyspace->placement.nodes.clear();
+    } else if (has_node(home_nodes(*keyspace, table.members), node)) {
+      request_home_replicas(*keyspace, table.members);
     }
   }
 }

@@ -20,6 +20,8 @@ Result<void> set_replicas(KeyspaceTable& table, KeyspaceId id, std::size_t repli
 // Ends the moves that are complete, and begins those that the nodes are ready for. That includes
 // the replacement of members that are away.
 void advance_replica_moves(KeyspaceTable& table, const ClusterView& view);
+// Sets or clears a member's mark. Replicas move back only if their keyspace's home zone lacks one.
+void set_away(KeyspaceTable& table, NodeId node, bool is_away);
 // The keyspace's level, or that of one of its prefixes, if its counts need more than `nodes`.
 std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes);
 

@@ -53,15 +53,6 @@ Result<void> check_remaining_nodes(const Keyspace& keyspace, const MemberList& l
   return {};
 }
 
-// Has a placed keyspace planned again if one of its partitions has no replica in its home zone.
-void request_home_replicas(Keyspace& keyspace, const MemberList& list) {
-  const auto home = home_nodes(keyspace, list);
-  if (std::ranges::any_of(keyspace.placement.replicas,
-                          [&](const auto& nodes) { return lacks_home(nodes, home); })) {
-    keyspace.placement.nodes.clear();
-  }
-}
-
 }  // namespace
 
 Result<void> PolicyChange::start(Session& session, const Command&) {
