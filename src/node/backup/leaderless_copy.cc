@@ -85,9 +85,9 @@ bool LeaderlessCopy::ask_next() {
     window = std::max(window, windows.bytes(node));
     peers += node != deps_.runtime.self() ? 1 : 0;
   }
-  const bool may_divide =
-      !plan_.front().is_large && deps_.cluster.version.allows(kTransferWindowsSince);
-  const bool reads_ahead = may_divide && window > 0 && !KVORUM_MUTANT(kOnePageInFlight);
+  const bool has_ranges = deps_.cluster.version.allows(kTransferWindowsSince);
+  const bool reads_ahead =
+      window > 0 && !plan_.front().is_large && has_ranges && !KVORUM_MUTANT(kOnePageInFlight);
   const auto now = deps_.runtime.now().mono;
   if (!asked_.empty()) {
     if (!reads_ahead || asked_.size() >= kMaxAskedRanges ||
@@ -107,8 +107,9 @@ bool LeaderlessCopy::ask_next() {
             Pacer::kPause * static_cast<std::int64_t>(paced_bytes) /
                 static_cast<std::int64_t>(Pacer::kSmallChunkBytes);
   share_.set(share_.bytes() + peers * bytes);
-  asked_.push_back(
-      {plan_.take(reads_ahead || (may_divide && partition == uneven_)), peers * bytes});
+  const auto range = plan_.take(reads_ahead);
+  const auto last_hash = window == 0 && has_ranges ? plan_.page_limit(range) : range.last_hash;
+  asked_.push_back({range, last_hash, peers * bytes});
   ask_replicas(*keyspace, asked_.back(), asked_.size() > 1);
   return true;
 }
@@ -117,7 +118,7 @@ void LeaderlessCopy::ask_replicas(const Keyspace& keyspace, AskedRange& asked, b
   const auto& membership = deps_.cluster.membership;
   const auto self = deps_.runtime.self();
   const auto& range = asked.range;
-  const PageRequest request{range.partition, range.first_hash, range.last_hash, is_ahead};
+  const PageRequest request{range.partition, range.first_hash, asked.last_hash, is_ahead};
   for (const auto node : keyspace.replicas(range.partition, membership.founders())) {
     if (node == self) {
       asked.reads_own = true;
@@ -144,7 +145,7 @@ bool LeaderlessCopy::read_own_replica(const Keyspace& keyspace) {
     return true;
   }
   const auto& range = asked.range;
-  auto page = deps_.pages.read({range.partition, range.first_hash, range.last_hash}, conn_,
+  auto page = deps_.pages.read({range.partition, range.first_hash, asked.last_hash}, conn_,
                                std::exchange(has_waited_, true));
   asked.reads_own = page && !*page;
   if (!page) {
@@ -192,9 +193,6 @@ Result<LeaderlessCopy::Page> LeaderlessCopy::merge(const Keyspace& keyspace,
   }
   return merge_pages(pages, keyspace.conflict, deps_.cluster.clock.now().wall)
       .map([&](MergedPage merged) {
-        if (merged.records.size() < longest / 2) {
-          uneven_ = range.partition;
-        }
         plan_.on_page(range, merged.next_hash, longest);
         return Page{range.partition, std::move(merged)};
       });

@@ -43,6 +43,7 @@ class LeaderlessCopy {
  private:
   struct AskedRange {
     PagePlan::Range range;
+    std::uint64_t last_hash = 0;     // where its pages end at the latest
     std::size_t expected_bytes = 0;  // from all other replicas
     bool reads_own = false;
     std::vector<std::pair<NodeId, std::uint64_t>> queries = {};
@@ -66,9 +67,6 @@ class LeaderlessCopy {
   // The connection may run other commands between two pieces, so the queries have their own owner.
   ConnId owner_{~conn_.value()};
   PagePlan plan_;
-  // The last partition in which most of a page was discarded. A busy replica sends short pages, and
-  // the others would send the rest of theirs again and again unless their ranges are divided.
-  std::optional<PartitionId> uneven_;
   std::deque<AskedRange> asked_;  // oldest first
   raft::TransferWindows::Share share_{&deps_.runtime.windows()};
   Instant ask_at_ = Instant::min();

@@ -19,6 +19,13 @@ PagePlan::Range PagePlan::take(bool divides) {
   return range;
 }
 
+std::uint64_t PagePlan::page_limit(const Range& range) const {
+  const auto found = estimates_.find(range.partition);
+  return found != estimates_.end() && found->second.width < (range.last_hash - range.first_hash) / 2
+             ? range.first_hash + 2 * found->second.width
+             : range.last_hash;
+}
+
 void PagePlan::on_page(const Range& range, std::optional<std::uint64_t> next_hash,
                        std::size_t bytes) {
   if (next_hash && *next_hash <= range.last_hash) {

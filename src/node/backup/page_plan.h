@@ -27,6 +27,9 @@ class PagePlan {
   void add(const Range& range) { unread_.push_back(range); }
   // `divides`: takes only as much of front() as is likely to fit into a page.
   Range take(bool divides);
+  // The last hash to ask for in an undivided range: somewhat beyond the width of recent pages. A
+  // busy replica sends short pages, and whatever the others send beyond them is discarded.
+  std::uint64_t page_limit(const Range& range) const;
   // The pages for this range ended before `next_hash`, and the longest had so many bytes.
   void on_page(const Range& range, std::optional<std::uint64_t> next_hash, std::size_t bytes);
   // Of a page of the partition, if one has been full.
