@@ -3,7 +3,8 @@
 
 usage: run_seeds.py REPORT PROGRAM A..B [LOAD]
 
-A seed whose history the checker could not decide is repeated with a larger budget.
+A seed whose history the checker could not decide is repeated with a larger budget. If the range
+misses a path, the next range of the same length must reach it.
 """
 
 import pathlib
@@ -73,6 +74,7 @@ class Sweep:
         self.command = [program, "sim", *([] if load == "default" else ["--set", f"load={load}"])]
         first, last = map(int, seeds.split(".."))
         self.count = last - first + 1
+        self.next_seeds = f"{last + 1}..{last + self.count}"
         self.has_failed = False
 
     def fail(self, why: str, output: str, options: list[str]) -> None:
@@ -90,6 +92,10 @@ class Sweep:
                       COUNT.sub("", done.stdout) + "".join(FINDING.findall(done.stdout)),
                       list(options))
         return done.returncode, done.stdout
+
+    def missed_marks(self, output: str) -> list[str]:
+        reached = {name for name, count in COUNT.findall(output) if int(count) > 0}
+        return [mark for mark in MARKS[self.load] if mark not in reached]
 
     def run(self) -> int:
         options = ["--seeds", self.seeds]
@@ -109,11 +115,12 @@ class Sweep:
                       [*options, "--budget", LARGER_BUDGET])
         elif undecided:
             self.report.add_note(f"undecided seeds of the {self.load} load: {' '.join(undecided)}")
-        reached = {name for name, count in COUNT.findall(output) if int(count) > 0}
-        missed = [mark for mark in MARKS[self.load] if mark not in reached]
-        if missed and self.count >= MIN_SEEDS_FOR_MARKS:
-            self.fail("a path was never reached", f"these counts are 0: {', '.join(missed)}\n",
-                      options)
+        if self.count >= MIN_SEEDS_FOR_MARKS and self.missed_marks(output):
+            # Only one seed in about 17 draws the rarest paths, so a range can miss one by chance.
+            output += self.simulate("--seeds", self.next_seeds)[1]
+            if missed := self.missed_marks(output):
+                self.fail("a path was never reached", f"these counts are 0: {', '.join(missed)}\n",
+                          options)
         print(f"{self.count} seeds of the {self.load} load: {len(repeated)} repeated with a larger "
               f"budget, {len(undecided)} undecided")
         return 1 if self.has_failed else 0

@@ -14,7 +14,7 @@ MARKS = subprocess.check_output(
 
 
 class Sweeps(unittest.TestCase):
-    def sweep(self, undecided=(), repeat_code=0, counts=None, code=None):
+    def sweep(self, undecided=(), repeat_code=0, counts=None, code=None, next_range=":"):
         """Returns the exit code and the report."""
         directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         counts = dict.fromkeys(MARKS, 1) | (counts or {})
@@ -23,6 +23,7 @@ class Sweeps(unittest.TestCase):
             + [f"  {name:<20} {count:>12}\n" for name, count in counts.items()]))
         program = directory / "kvorum"
         program.write_text(f'#!/bin/sh\ncase "$*" in *--budget*) exit {repeat_code};; esac\n'
+                           f'case "$*" in *51..100*) {next_range};; esac\n'
                            f"cat summary; exit {code or (3 if undecided else 0)}\n")
         program.chmod(0o755)
         done = subprocess.run([sys.executable, "-B", TOOLS / "run_seeds.py", "report", program,
@@ -55,6 +56,12 @@ class Sweeps(unittest.TestCase):
         code, report = self.sweep(counts={"calls at the owner": 0})
         self.assertEqual(code, 1)
         self.assertIn("these counts are 0: calls at the owner", report)
+
+    def test_the_next_range_may_reach_a_missed_path_but_must_pass(self):
+        for code in (0, 1):
+            result = self.sweep(counts={"restores": 0},
+                                next_range=f"echo '  restores 1'; exit {code}")
+            self.assertEqual(result[0], code)
 
 
 if __name__ == "__main__":
