@@ -1,6 +1,25 @@
 #include "sim/slot_drill.h"
 
+#include <algorithm>
+
+#include "raft/raft.h"
+
 namespace kvorum::sim {
+namespace {
+
+// A node may find its disk damaged long after the faults have ended, and then loses its votes.
+bool are_voters_sound(Cluster& cluster) {
+  return std::ranges::all_of(cluster.nodes_in_service(), [&](NodeId node) {
+    const auto& server = *cluster.servers().at(node);
+    return server.running() && !server.damaged() &&
+           std::ranges::all_of(cluster.partitions(), [&](PartitionId id) {
+             const auto* group = server.node().group(id);
+             return !cluster.votes(node, id) || (group != nullptr && group->votes());
+           });
+  });
+}
+
+}  // namespace
 
 void run_slot_drill(Caller& caller, ScanLoad& scans, ShardSubscribers& subscribers) {
   auto& cluster = caller.cluster();
@@ -23,7 +42,7 @@ void run_slot_drill(Caller& caller, ScanLoad& scans, ShardSubscribers& subscribe
     cluster.freeze(node, false);
     await_clients();
   }
-  if (const auto node = master()) {
+  if (const auto node = master(); node && are_voters_sound(cluster)) {
     cluster.kill(node);
     await_clients();
     cluster.start(node);
