@@ -59,6 +59,7 @@ if(KVORUM_MUTANTS)
   add_compile_definitions(KVORUM_MUTANTS)
 endif()
 
+include(cmake/sources.cmake)
 include(cmake/batches.cmake)
 include(cmake/precompiled.cmake)
 
@@ -97,33 +98,33 @@ function(kvorum_link_first program)
   endif()
 endfunction()
 
-# kvorum_library(FOLDER SOURCES ... [DEPS folders...] [LIBS external...] [BATCHES a+b...]
-#                [TESTS ... [LONG_TESTS filters...] [TEST_DEPS folders...] [TEST_LIBS external...]])
+# kvorum_library(FOLDER [DEPS folders...] [LIBS external...] [BATCHES a+b...] [EXCLUDE files...]
+#                [EXTRA_SOURCES files...] [EXTRA_TESTS files...] [LONG_TESTS filters...]
+#                [TEST_DEPS folders...] [TEST_LIBS external...])
 #
-# The library kvorum_FOLDER from SOURCES, and one test program FOLDER_test from TESTS. DEPS are the
-# folders that it may include, TEST_DEPS those that only its tests may; tools/tidy.py reads them
-# here and compares them with #include lines. BATCHES divides a large library by its subdirectories
-# (cmake/batches.cmake).
+# The library kvorum_FOLDER, the test program FOLDER_test and the fuzz targets, from the files of
+# the current directory (cmake/sources.cmake). DEPS are the folders that it may include, TEST_DEPS
+# those that only its tests may; tools/tidy.py reads them here and compares them with #include
+# lines. BATCHES divides a large library by its subdirectories (cmake/batches.cmake).
 function(kvorum_library folder)
-  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS;BATCHES;TESTS;LONG_TESTS;TEST_DEPS;TEST_LIBS"
-                        ${ARGN})
+  cmake_parse_arguments(
+    ARG "" "" "DEPS;LIBS;BATCHES;EXCLUDE;EXTRA_SOURCES;EXTRA_TESTS;LONG_TESTS;TEST_DEPS;TEST_LIBS"
+    ${ARGN})
   set(target kvorum_${folder})
   list(TRANSFORM ARG_DEPS PREPEND kvorum_)
   list(TRANSFORM ARG_TEST_DEPS PREPEND kvorum_)
-  if(ARG_SOURCES)
-    add_library(${target} STATIC ${ARG_SOURCES})
-    target_link_libraries(${target} PUBLIC kvorum_flags ${ARG_DEPS} ${ARG_LIBS})
-    kvorum_batches(${target} "${ARG_BATCHES}" ${ARG_SOURCES})
-    kvorum_precompile(${target} source_headers)
-  else()
-    add_library(${target} INTERFACE)
-    target_link_libraries(${target} INTERFACE kvorum_flags ${ARG_DEPS} ${ARG_LIBS})
-  endif()
-  if(ARG_TESTS AND GTest_FOUND)
-    add_executable(${folder}_test ${ARG_TESTS})
+  kvorum_find_sources(${ARG_EXCLUDE})
+  list(APPEND sources ${ARG_EXTRA_SOURCES})
+  list(APPEND tests ${ARG_EXTRA_TESTS})
+  add_library(${target} STATIC ${sources})
+  target_link_libraries(${target} PUBLIC kvorum_flags ${ARG_DEPS} ${ARG_LIBS})
+  kvorum_batches(${target} "${ARG_BATCHES}" ${sources})
+  kvorum_precompile(${target} source_headers)
+  if(tests AND GTest_FOUND)
+    add_executable(${folder}_test ${tests})
     target_link_libraries(${folder}_test PRIVATE ${target} ${ARG_TEST_DEPS} ${ARG_TEST_LIBS}
                           GTest::gmock GTest::gtest GTest::gtest_main)
-    kvorum_batches(${folder}_test "${ARG_BATCHES}" ${ARG_TESTS})
+    kvorum_batches(${folder}_test "${ARG_BATCHES}" ${tests})
     kvorum_precompile(${folder}_test test_headers)
     # Optimising the tests takes longer than running them; what they test is optimised.
     target_compile_options(${folder}_test PRIVATE -O0)
@@ -131,6 +132,9 @@ function(kvorum_library folder)
     kvorum_register_tests(${folder} "${ARG_LONG_TESTS}")
     add_dependencies(unit_tests ${folder}_test)
   endif()
+  foreach(source ${fuzzers})
+    kvorum_fuzz(${source} ${target})
+  endforeach()
 endfunction()
 
 # kvorum_cold(TARGET)
@@ -162,19 +166,18 @@ function(kvorum_page folder source constant)
   target_include_directories(kvorum_${folder} PRIVATE ${generated})
 endfunction()
 
-# kvorum_fuzz(NAME SOURCE [folders...])
+# kvorum_fuzz(NAME.cc LIBRARY)
 #
-# The fuzz target NAME from SOURCE, linked with the folders' libraries. Its seeds live in
+# The fuzz target NAME, linked with the library of its folder. Its seeds live in
 # tests/corpus/NAME/. With KVORUM_FUZZ it is a libFuzzer program. A build that includes tests/ makes
 # it the test fuzz/NAME instead, which runs each seed once.
-function(kvorum_fuzz name source)
+function(kvorum_fuzz source library)
   if(NOT KVORUM_FUZZ AND (KVORUM_UNIT_ONLY OR NOT GTest_FOUND))
     return()
   endif()
-  set(deps ${ARGN})
-  list(TRANSFORM deps PREPEND kvorum_)
+  get_filename_component(name ${source} NAME_WE)
   add_executable(${name} ${source})
-  target_link_libraries(${name} PRIVATE kvorum_flags ${deps})
+  target_link_libraries(${name} PRIVATE ${library})
   if(KVORUM_FUZZ)
     target_link_options(${name} PRIVATE -fsanitize=fuzzer)
   else()

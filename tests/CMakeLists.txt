@@ -1,45 +1,20 @@
 # Tests that cross folders: real processes, real clients. They run on the release build only.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-# `./dev test` runs the first list; the tests labelled `more` belong to `./dev test processes`.
-set(everyday cluster cut clients check leaderless http shell saved session text forming manual redis
-    blocking pubsub scripts
-    users tls rights database_rules upgrade)
-set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
-    client_memory memory_limit console console_large console_overview
-    released disk pipeline repair)
-list(APPEND everyday sentinel import import_files export newer_servers)
-list(APPEND more sentinel_clients import_cluster import_complete import_database)
-list(APPEND everyday policies tools conformance)
-list(APPEND everyday contexts http_levels)
-list(APPEND more members peers hosts links names cluster_start)
-list(APPEND everyday certificates resources)
-list(APPEND more alerts dashboard)
-list(APPEND everyday io_threads environment)
-list(APPEND more mounted_secret)
-list(APPEND everyday advise addresses)
-list(APPEND more diagram lessons)
-list(APPEND more large_writes memory_share shared_cluster)
-list(APPEND everyday command_line help_examples)
-list(APPEND everyday merge_clients merge_data local_conditions)
-list(APPEND more backup restore_partitions merge merge_expiry merge_faults merge_lifetimes)
-list(APPEND more merge_sessions)
-list(APPEND everyday redis_cluster)
-list(APPEND everyday readme audit)
-list(APPEND more audit_faults audit_protocols)
-list(APPEND more redis_cluster_clients redis_cluster_restart placement zones cluster_zones healing)
-list(APPEND more forwarding forwarding_faults scaling placed_tools status)
-list(APPEND everyday expected_failures)
-
-foreach(name build passed phases run_seeds run_tests)
-  add_test(NAME tools/${name}
-           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/${name}_test.py -v)
+kvorum_glob(files tools/*_test.py)
+foreach(file ${files})
+  string(REGEX REPLACE "_test[.]py$" "" name ${file})
+  add_test(NAME ${name} COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/${file} -v)
 endforeach()
 
-add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
-add_library(disk_quota MODULE e2e/disk_quota.cc)  # for e2e/resources
-add_library(disk_stall MODULE e2e/disk_stall.cc)  # for e2e/status
-add_custom_target(e2e_libraries DEPENDS glibc_malloc disk_quota disk_stall)
+# End-to-end tests load these into a node, with LD_PRELOAD.
+add_custom_target(e2e_libraries)
+kvorum_glob(files e2e/*.cc)
+foreach(file ${files})
+  get_filename_component(name ${file} NAME_WE)
+  add_library(${name} MODULE ${file})
+  add_dependencies(e2e_libraries ${name})
+endforeach()
 add_dependencies(unit_tests e2e_libraries)
 
 add_library(fuzz_replay STATIC fuzz_replay.cc)  # for kvorum_fuzz
@@ -55,9 +30,20 @@ function(e2e_test name file)
                ENVIRONMENT TEST_OUTPUT_DIR=${CMAKE_BINARY_DIR}/test-output/e2e/${name})
 endfunction()
 
-foreach(name ${everyday} ${more})
-  e2e_test(${name} ${name})
-  if(name IN_LIST more)
+# Each file names its group in a comment (docs/internals/testing.md).
+kvorum_glob(files e2e/*_test.py)
+foreach(file ${files})
+  string(REGEX REPLACE "^e2e/(.*)_test[.]py$" "\\1" name ${file})
+  file(STRINGS ${file} line REGEX "^# Test group: ")
+  if(NOT line MATCHES "^# Test group: (everyday|processes|none)$")
+    message(FATAL_ERROR "tests/${file} needs one line `# Test group: NAME`, where NAME is "
+                        "everyday, processes or none")
+  endif()
+  set(group ${CMAKE_MATCH_1})
+  if(NOT group STREQUAL none)
+    e2e_test(${name} ${name})
+  endif()
+  if(group STREQUAL processes)
     set_tests_properties(e2e/${name} PROPERTIES LABELS more)
   endif()
 endforeach()

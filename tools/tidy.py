@@ -174,18 +174,17 @@ def cmake_words(text):
 
 def declared_folders(tree):
     """{folder: {"line", "DEPS", "TEST_DEPS"}} out of every kvorum_library(...) call."""
-    keys = {"SOURCES", "DEPS", "LIBS", "BATCHES", "TESTS", "LONG_TESTS", "TEST_DEPS", "TEST_LIBS"}
     declared = {}
     for file in tree.files:
         if not re.fullmatch(r"src/\w+/CMakeLists\.txt", file.path):
             continue
         words = cmake_words(file.text)
         for at in (i for i, word in enumerate(words) if word == "kvorum_library"):
-            lists, key = {k: [] for k in keys}, None
+            lists, key = {"DEPS": [], "TEST_DEPS": []}, None
             for word in words[at + 3: words.index(")", at)]:
-                if word in keys:
+                if re.fullmatch("[A-Z_]+", word):
                     key = word
-                elif key:
+                elif key in lists:
                     lists[key].append(word)
             line = line_of(file.text, file.text.index("kvorum_library"))
             declared[words[at + 2]] = {"path": file.path, "line": line, **lists}
@@ -378,18 +377,6 @@ def rule_function_length(tree):
 
 
 # --- build ----------------------------------------------------------------------------------------
-
-
-def rule_unbuilt(tree):
-    """Each source file is named in a CMakeLists.txt at or above it."""
-    named = set()
-    for file in tree.files:
-        if file.path.endswith("CMakeLists.txt"):
-            folder = file.path[: -len("CMakeLists.txt")]
-            named |= {folder + word.strip('"') for word in cmake_words(file.text)}
-    for file in tree.files:
-        if re.match(r"(src|bench|tests)/.*\.(cc|proto)$", file.path) and file.path not in named:
-            yield file.path, 1, "no CMakeLists.txt builds this file"
 
 
 def rule_pragma_once(tree):

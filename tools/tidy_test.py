@@ -13,13 +13,12 @@ import tidy  # noqa: E402  (found through the line above)
 
 CLEAN = {
     ".clang-format": "BasedOnStyle: Google\nColumnLimit: 100\n",
-    "src/base/CMakeLists.txt": "kvorum_library(base\n  SOURCES bytes.cc)\n",
+    "src/base/CMakeLists.txt": "kvorum_library(base)\n",
     "src/base/bytes.h": "// Bytes.\n#pragma once\n\nint size();\n",
     "src/base/bytes.cc": '#include "base/bytes.h"\n\nint size() { return 1; }\n',
-    "src/model/CMakeLists.txt": "kvorum_library(model SOURCES entry.cc DEPS base)\n",
+    "src/model/CMakeLists.txt": "kvorum_library(model DEPS base)\n",
     "src/model/entry.cc": '#include "base/bytes.h"\n',
-    "src/raft/CMakeLists.txt": "kvorum_library(raft\n  SOURCES elect.cc\n  DEPS model\n"
-                               "  TESTS elect_test.cc)\n",
+    "src/raft/CMakeLists.txt": "kvorum_library(raft\n  DEPS model)\n",
     "src/raft/elect.cc": '#include "base/bytes.h"  // reached through model\n',
     "src/raft/elect_test.cc": "",
     "src/raft/message.h": "#pragma once\n",
@@ -87,7 +86,7 @@ class Includes(TidyTest):
 
     def test_a_declared_dependency_outside_the_table(self):
         cmake = "src/model/CMakeLists.txt"
-        text = "kvorum_library(model SOURCES entry.cc DEPS base raft)\n"
+        text = "kvorum_library(model DEPS base raft)\n"
         self.expect({cmake: text}, (cmake, 1, "include"))
 
     def test_a_folder_that_the_table_does_not_know(self):
@@ -95,13 +94,13 @@ class Includes(TidyTest):
         self.expect({cmake: "kvorum_library(magic)\n"}, (cmake, 1, "include"))
 
     def test_one_header_of_a_folder_and_no_other(self):
-        files = {"src/wire/CMakeLists.txt": "kvorum_library(wire SOURCES peer.cc DEPS raft)\n"}
+        files = {"src/wire/CMakeLists.txt": "kvorum_library(wire DEPS raft)\n"}
         self.expect({**files, "src/wire/peer.cc": '#include "raft/message.h"\n'})
         self.expect({"src/wire/peer.cc": '#include "raft/raft.h"\n'},
                     ("src/wire/peer.cc", 1, "include"))
 
     def test_tests_may_reach_for_real_parts_that_they_declare(self):
-        cmake = "kvorum_library(raft SOURCES elect.cc DEPS model TESTS elect_test.cc"
+        cmake = "kvorum_library(raft DEPS model"
         include = {"src/raft/elect_test.cc": '#include "store/mem.h"\n'}
         self.expect({**include, "src/raft/CMakeLists.txt": f"{cmake} TEST_DEPS store)\n"})
         self.expect({**include, "src/raft/CMakeLists.txt": f"{cmake})\n"},
@@ -115,7 +114,7 @@ class Includes(TidyTest):
                          {"base": [], "wire": ["base", "raft/message.h"]})
 
     def test_the_program_may_include_anything(self):
-        self.expect({"src/app/CMakeLists.txt": "kvorum_library(app SOURCES main.cc)\n",
+        self.expect({"src/app/CMakeLists.txt": "kvorum_library(app)\n",
                      "src/app/main.cc": '#include "raft/raft.h"\n'})
 
     def test_third_party_headers_stay_behind_their_door(self):
@@ -172,18 +171,6 @@ class Sizes(TidyTest):
 
 
 class Build(TidyTest):
-    def test_a_source_that_nothing_builds(self):
-        self.expect({"src/raft/lost.cc": ""}, ("src/raft/lost.cc", 1, "unbuilt"))
-
-    def test_a_source_that_only_a_comment_names(self):
-        cmake = CLEAN["src/raft/CMakeLists.txt"] + "# lost.cc\n"
-        self.expect({"src/raft/lost.cc": "", "src/raft/CMakeLists.txt": cmake},
-                    ("src/raft/lost.cc", 1, "unbuilt"))
-
-    def test_a_source_named_from_the_folder_above(self):
-        self.expect({"tests/CMakeLists.txt": "add_executable(a real/a.cc)\n",
-                     "tests/real/a.cc": ""})
-
     def test_a_header_without_its_guard(self):
         self.expect({"src/raft/a.h": "// A.\nint a();\n"}, ("src/raft/a.h", 1, "pragma-once"))
 
@@ -215,7 +202,7 @@ class Calls(TidyTest):
     def test_other_folders_and_tests_may(self):
         line = "std::thread t;\n"
         self.expect({"src/raft/elect_test.cc": line, "src/net/loop.cc": line,
-                     "src/net/CMakeLists.txt": "kvorum_library(net SOURCES loop.cc)\n"})
+                     "src/net/CMakeLists.txt": "kvorum_library(net)\n"})
 
     def test_a_sleep_in_a_test(self):
         self.expect_lines("test-sleep", "src/raft/elect_test.cc",

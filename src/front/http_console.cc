@@ -3,63 +3,17 @@
 #include <algorithm>
 
 #include "base/address.h"
-#include "front/advice_view_html.h"
-#include "front/api_html.h"
-#include "front/browser_view_html.h"
-#include "front/bytes_html.h"
-#include "front/cluster_view_html.h"
-#include "front/dom_html.h"
-#include "front/event_view_html.h"
-#include "front/graph_html.h"
-#include "front/health_view_html.h"
-#include "front/key_view_html.h"
-#include "front/key_write_html.h"
-#include "front/keyspace_field_html.h"
-#include "front/link_map_html.h"
-#include "front/main_html.h"
-#include "front/page_html.h"
-#include "front/policy_view_html.h"
-#include "front/rate_view_html.h"
-#include "front/resource_view_html.h"
-#include "front/staleness_view_html.h"
-#include "front/style_html.h"
-#include "front/tabs_html.h"
-#include "front/vector_view_html.h"
+#include "front/console_files.h"
 
 namespace kvorum::front {
 namespace {
 
-struct ConsoleFile {
-  ByteView path;
-  const char* type;
-  ByteView content;
-};
-
-constexpr const char* kScriptType = "text/javascript; charset=utf-8";
-constexpr ConsoleFile kConsoleFiles[] = {
-    {"/console", "text/html; charset=utf-8", kConsolePage},
-    {"/console/style.css", "text/css; charset=utf-8", kConsoleStyle},
-    {"/console/advice_view.js", kScriptType, kConsoleAdviceView},
-    {"/console/api.js", kScriptType, kConsoleApi},
-    {"/console/browser_view.js", kScriptType, kConsoleBrowserView},
-    {"/console/bytes.js", kScriptType, kConsoleBytes},
-    {"/console/cluster_view.js", kScriptType, kConsoleClusterView},
-    {"/console/dom.js", kScriptType, kConsoleDom},
-    {"/console/event_view.js", kScriptType, kConsoleEventView},
-    {"/console/graph.js", kScriptType, kConsoleGraph},
-    {"/console/health_view.js", kScriptType, kConsoleHealthView},
-    {"/console/key_view.js", kScriptType, kConsoleKeyView},
-    {"/console/key_write.js", kScriptType, kConsoleKeyWrite},
-    {"/console/keyspace_field.js", kScriptType, kConsoleKeyspaceField},
-    {"/console/link_map.js", kScriptType, kConsoleLinkMap},
-    {"/console/main.js", kScriptType, kConsoleMain},
-    {"/console/policy_view.js", kScriptType, kConsolePolicyView},
-    {"/console/rate_view.js", kScriptType, kConsoleRateView},
-    {"/console/resource_view.js", kScriptType, kConsoleResourceView},
-    {"/console/staleness_view.js", kScriptType, kConsoleStalenessView},
-    {"/console/tabs.js", kScriptType, kConsoleTabs},
-    {"/console/vector_view.js", kScriptType, kConsoleVectorView},
-};
+const char* console_content_type(ByteView path) {
+  if (path.ends_with(".js")) {
+    return "text/javascript; charset=utf-8";
+  }
+  return path.ends_with(".css") ? "text/css; charset=utf-8" : "text/html; charset=utf-8";
+}
 
 // The page runs only this node's scripts, cannot turn text into markup, and cannot be framed.
 std::string console_policy(const HttpOptions& options) {
@@ -86,7 +40,7 @@ HttpResponse console_file(ByteView path, const HttpOptions& options) {
   if (file == std::end(kConsoleFiles)) {
     return error_response(404, "NOTFOUND", "the console has no such file");
   }
-  HttpResponse response{200, file->type, Bytes(file->content), {}};
+  HttpResponse response{200, console_content_type(path), Bytes(file->content), {}};
   response.add_field("Content-Security-Policy", console_policy(options));
   response.add_field("X-Frame-Options", "DENY");
   response.add_field("Cross-Origin-Opener-Policy", "same-origin");

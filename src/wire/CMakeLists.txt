@@ -13,17 +13,9 @@ add_custom_target(peer_header DEPENDS ${generated}/peer.pb.h)
 set_source_files_properties(${generated}/peer.pb.cc PROPERTIES COMPILE_OPTIONS "-w")
 
 kvorum_library(wire
-  SOURCES heartbeats.cc inline_args.cc peer.cc peer_dynamo.cc peer_query.cc reply_parser.cc
-          resp.cc resp_scanner.cc resp_writer.cc ${generated}/peer.pb.cc
+  EXTRA_SOURCES ${generated}/peer.pb.cc
   DEPS base model raft dynamo
   LIBS protobuf-lite
-  TESTS resp_test.cc
-        stream_buffer_test.cc resp_scanner_test.cc reply_test.cc peer_test.cc peer_dynamo_test.cc
-        peer_query_test.cc heartbeats_test.cc
   TEST_LIBS rapidcheck)
 target_include_directories(kvorum_wire SYSTEM PRIVATE ${generated})
 add_dependencies(kvorum_wire peer_header)
-
-kvorum_fuzz(request_fuzz request_fuzz.cc wire)
-kvorum_fuzz(reply_fuzz reply_fuzz.cc wire)
-kvorum_fuzz(peer_fuzz peer_fuzz.cc wire)

@@ -1,4 +1,5 @@
 """Announced addresses, IPv6, the node that a backup uses, and the causes in error messages."""
+# Test group: everyday
 
 import json
 import os

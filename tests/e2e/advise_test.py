@@ -1,4 +1,5 @@
 """`kvorum advise` and GET /v1/advice on real nodes."""
+# Test group: everyday
 
 import json
 import os

@@ -1,4 +1,5 @@
 """The Prometheus alert rules: valid, about metrics that exist, and firing only when they should."""
+# Test group: processes
 
 import json
 import os

@@ -1,4 +1,5 @@
 """Unchanged job queues and messaging libraries. KVORUM_BACKLOG sets the number of jobs."""
+# Test group: none
 
 import os
 import unittest

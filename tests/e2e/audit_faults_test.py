@@ -1,4 +1,5 @@
 """`kvorum audit` under crashes, membership changes, distance and overload."""
+# Test group: processes
 
 import json
 import random

@@ -1,4 +1,5 @@
 """The audit records the requests of HTTP and memcached clients too."""
+# Test group: processes
 
 import contextlib
 import unittest

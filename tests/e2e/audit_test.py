@@ -1,4 +1,5 @@
 """`kvorum audit` on real nodes. audit_faults_test.py has the long tests."""
+# Test group: everyday
 
 import json
 import os

@@ -1,4 +1,5 @@
 """kvorum backup and kvorum restore, with real processes and files."""
+# Test group: processes
 
 import fcntl
 import gzip

@@ -1,4 +1,5 @@
 """kvorum bench on real clusters: counts, levels, keyspaces, a node that dies, bad flags."""
+# Test group: processes
 
 import json
 import os

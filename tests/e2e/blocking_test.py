@@ -1,4 +1,5 @@
 """Blocking commands over real connections."""
+# Test group: everyday
 
 import signal
 import unittest

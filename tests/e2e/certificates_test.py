@@ -1,4 +1,5 @@
 """Certificates of another CA: intermediates, reloads that must be refused, and expiry."""
+# Test group: everyday
 
 import os
 import re

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A real API server accepts the Helm chart. `./dev test containers` runs this."""
+# Test group: none
 
 import json
 import re

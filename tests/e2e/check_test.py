@@ -1,4 +1,5 @@
 """kvorum check from the command line: lines, exit codes, bad input, every form of file."""
+# Test group: everyday
 
 import bz2
 import gzip

@@ -1,4 +1,5 @@
 """A node with 1 GB of address space survives ten times its client memory, of each kind."""
+# Test group: processes
 
 import contextlib
 import re

@@ -1,4 +1,5 @@
 """Stock clients (redis-cli, redis-benchmark, redis-py, ioredis, node-redis) on a real cluster."""
+# Test group: everyday
 
 import os
 import subprocess

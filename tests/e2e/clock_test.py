@@ -1,4 +1,5 @@
 """Wall clocks that are wrong, on real processes: no deadline moves."""
+# Test group: processes
 
 import glob
 import os

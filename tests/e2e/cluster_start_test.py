@@ -1,4 +1,5 @@
 """`kvorum cluster start`: quorum flags at an ordered level, its banner, and files with secrets."""
+# Test group: processes
 
 import http.client
 import json

@@ -1,4 +1,5 @@
 """Real processes, real disks: what a cluster promises when nodes are killed, stopped or wiped."""
+# Test group: everyday
 
 import os
 import re

@@ -1,4 +1,5 @@
 """`kvorum cluster --zones`, and zones in KV.FAULT."""
+# Test group: processes
 
 import os
 import tempfile

@@ -1,4 +1,5 @@
 """The command line: help, usage errors, completion, naming a cluster, and machine-readable runs."""
+# Test group: everyday
 
 import json
 import os

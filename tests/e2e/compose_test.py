@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The compose file and the image's entry point, run in namespaces. `./dev test containers` runs
 this."""
+# Test group: none
 
 import contextlib
 import functools

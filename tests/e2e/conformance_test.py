@@ -3,6 +3,7 @@
 
 KVORUM_REDIS_SERVER names another server than Debian's, KVORUM_SEED another random sequence.
 """
+# Test group: everyday
 
 import os
 import random

@@ -1,5 +1,6 @@
 """The programs of docs/developing/connect.md and examples/count/, as they stand there, while the
 node that they talk to dies."""
+# Test group: processes
 
 import os
 import re

@@ -1,4 +1,5 @@
 """The web console on nine nodes in three zones, with placed keyspaces."""
+# Test group: processes
 
 import unittest
 

@@ -1,4 +1,5 @@
 """The console's opening page shows what the server reports about the cluster's health."""
+# Test group: processes
 
 import re
 import unittest

@@ -1,4 +1,5 @@
 """The web console in Chromium, on real clusters."""
+# Test group: processes
 
 import http.server
 import json

@@ -1,4 +1,5 @@
 """With conflict=siblings, no reply has a context that discards a value its client never saw."""
+# Test group: everyday
 
 import unittest
 

@@ -1,4 +1,5 @@
 """A follower cut off at its peer links, which run through relays that the test can cut."""
+# Test group: everyday
 
 import os
 import shutil

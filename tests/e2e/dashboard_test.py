@@ -1,4 +1,5 @@
 """Every query of the Grafana dashboard returns data from a Prometheus that scrapes a cluster."""
+# Test group: processes
 
 import json
 import math

@@ -1,4 +1,5 @@
 """A user that is limited to one database learns nothing of another, through any protocol."""
+# Test group: everyday
 
 import base64
 import http.client

@@ -1,4 +1,5 @@
 """The message diagram of `kvorum run`: its events, and the page in Chromium."""
+# Test group: processes
 
 import json
 import os

@@ -1,4 +1,5 @@
 """Three nodes on one small disk that fills: by what they write, and by another program."""
+# Test group: processes
 
 import os
 import shutil

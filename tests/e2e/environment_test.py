@@ -1,4 +1,5 @@
 """Settings from environment variables, the probe port and `kvorum ready`."""
+# Test group: everyday
 
 import base64
 import http.client

@@ -1,4 +1,5 @@
 """The list of expected failures agrees with the known issues, and hides no other failure."""
+# Test group: everyday
 
 import pathlib
 import re

@@ -1,4 +1,5 @@
 """The way back to Redis: DUMP, RESTORE, redis-cli --rdb and kvorum export."""
+# Test group: everyday
 
 import os
 import pathlib

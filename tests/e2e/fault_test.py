@@ -1,4 +1,5 @@
 """KV.FAULT on real clusters: what clients see of cut, held, delayed and lossy peer links."""
+# Test group: processes
 
 import os
 import re

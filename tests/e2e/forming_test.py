@@ -1,4 +1,5 @@
 """Nodes that are started by hand: a cluster is formed once, and no two of them ever mix."""
+# Test group: everyday
 
 import os
 import re

@@ -1,4 +1,5 @@
 """Clients of nodes without a replica, while replicas fail, restart and move."""
+# Test group: processes
 
 import unittest
 

@@ -1,4 +1,5 @@
 """What the tools show at a node without a replica. topologies_test.py runs other tests there."""
+# Test group: processes
 
 import unittest
 

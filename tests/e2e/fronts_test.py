@@ -1,5 +1,6 @@
 """The protocols beside Redis' on real processes: memcached's text protocol, the one of three
 bytes."""
+# Test group: processes
 
 import os
 import re

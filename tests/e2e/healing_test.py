@@ -1,4 +1,5 @@
 """Nine nodes in three zones rebuild the replicas of dead nodes, with nobody acting."""
+# Test group: processes
 
 import itertools
 import unittest

@@ -1,4 +1,5 @@
 """Runs every example of `kvorum --help` in bash. Only the ports are replaced, by free ones."""
+# Test group: everyday
 
 import os
 import pathlib

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Membership changes between machines, each in a network namespace."""
+# Test group: processes
 
 import os
 import re

@@ -1,4 +1,5 @@
 """Every HTTP route honours its consistency level or refuses it."""
+# Test group: everyday
 
 import json
 import signal

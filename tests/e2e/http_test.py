@@ -1,4 +1,5 @@
 """HTTP on real nodes: what curl does, what docs/openapi.json says, bad and slow clients, faults."""
+# Test group: everyday
 
 import http.client
 import json

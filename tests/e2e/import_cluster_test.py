@@ -1,4 +1,5 @@
 """kvorum import, from all shards of a Redis Cluster."""
+# Test group: processes
 
 import contextlib
 import random

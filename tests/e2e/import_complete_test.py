@@ -1,4 +1,5 @@
 """kvorum import copies everything, or says what it has not copied."""
+# Test group: processes
 
 import gzip
 import os

@@ -1,4 +1,5 @@
 """kvorum import --only-db: one database of a backup or of any other source."""
+# Test group: processes
 
 import gzip
 import os

@@ -1,4 +1,5 @@
 """kvorum import, from append-only files and compressed files."""
+# Test group: everyday
 
 import gzip
 import lzma

@@ -1,4 +1,5 @@
 """kvorum import, from files and from a running Redis."""
+# Test group: everyday
 
 import os
 import pathlib

@@ -1,4 +1,5 @@
 """How the number of I/O threads is chosen, and that they serve every kind of client."""
+# Test group: everyday
 
 import os
 import signal

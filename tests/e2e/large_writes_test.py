@@ -1,4 +1,5 @@
 """Scripts and transactions whose writes and replies span many log entries."""
+# Test group: processes
 
 import unittest
 

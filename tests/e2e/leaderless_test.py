@@ -1,4 +1,5 @@
 """Leaderless keyspaces on real processes: counts, conflicts, repair after faults, what is kept."""
+# Test group: everyday
 
 import os
 import re

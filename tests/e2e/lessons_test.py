@@ -3,6 +3,7 @@
 A mechanism is taken out by a setting in the scenario, or by a mutant (src/base/mutants.def). The
 mutants need the program of the `mutants` build; `./dev mutants` runs this file with it.
 """
+# Test group: processes
 
 import glob
 import json

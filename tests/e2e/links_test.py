@@ -1,4 +1,5 @@
 """`kvorum cluster start --links`: the topology files of `kvorum run` on a running cluster."""
+# Test group: processes
 
 import json
 import os

@@ -1,4 +1,5 @@
 """Keyspaces with conditions=local: unchanged applications, functions, and the replies of Redis."""
+# Test group: everyday
 
 import json
 import random

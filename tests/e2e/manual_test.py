@@ -1,4 +1,5 @@
 """The generated pages of docs/reference/ agree with the program."""
+# Test group: everyday
 
 import os
 import sys

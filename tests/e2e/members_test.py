@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`kvorum cluster add` and `remove`, `kvorum members` and `kvorum recover` on one machine."""
+# Test group: processes
 
 import contextlib
 import http.client

@@ -1,4 +1,5 @@
 """Commands that would exceed the memory limit, and the memory of a node with a budget."""
+# Test group: processes
 
 import http.client
 import os

@@ -3,6 +3,7 @@
 KVORUM_SEED selects the mix. The limit is a control group if this process may create one, and
 otherwise a replaced /proc/meminfo, which only the nodes believe.
 """
+# Test group: processes
 
 import contextlib
 import os

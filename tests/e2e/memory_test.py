@@ -1,4 +1,5 @@
 """A memory budget far below the data: real processes, RocksDB, kill -9."""
+# Test group: processes
 
 import re
 import unittest

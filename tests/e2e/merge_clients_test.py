@@ -1,4 +1,5 @@
 """Keyspaces with conflict=merge together with the other features of a connection."""
+# Test group: everyday
 
 import itertools
 import unittest

@@ -1,4 +1,5 @@
 """Keyspaces with conflict=merge: backup, restore, import and export."""
+# Test group: everyday
 
 import pathlib
 import unittest

@@ -1,4 +1,5 @@
 """Keys with a TTL in keyspaces with conflict=merge, as limiters and session stores use them."""
+# Test group: processes
 
 import random
 import time

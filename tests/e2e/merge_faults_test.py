@@ -1,4 +1,5 @@
 """Keyspaces with conflict=merge under partitions, crashes, membership changes and cold data."""
+# Test group: processes
 
 import collections
 import os

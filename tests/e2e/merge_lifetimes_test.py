@@ -1,4 +1,5 @@
 """Strings and counters with conflict=merge: logouts hold, and what has expired stays expired."""
+# Test group: processes
 
 import pathlib
 import unittest

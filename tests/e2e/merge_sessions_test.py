@@ -1,4 +1,5 @@
 """Unchanged session stores and a rate limiter in a network partition that outlasts their TTL."""
+# Test group: processes
 
 import json
 import subprocess

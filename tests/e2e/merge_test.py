@@ -1,4 +1,5 @@
 """Keyspaces with conflict=merge: replies, concurrent writes, refusals, limits, ACLs and HTTP."""
+# Test group: processes
 
 import json
 import random

@@ -1,4 +1,5 @@
 """TLS from tls.crt, tls.key and ca.crt, as cert-manager writes and Kubernetes mounts them."""
+# Test group: processes
 
 import base64
 import http.client

@@ -1,4 +1,5 @@
 """Host names with several addresses, and slow name servers. It runs in namespaces of its own."""
+# Test group: processes
 
 import os
 import socket

@@ -1,5 +1,6 @@
 """One database takes all the memory and time that it can get, on nodes with 256 MB. A light load
 in another database must see no error and lose no key. KVORUM_SEED selects the mix."""
+# Test group: none
 
 import concurrent.futures
 import contextlib

@@ -1,4 +1,5 @@
 """The manual lists every setting, status field and metric."""
+# Test group: processes
 
 import calendar
 import os

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`kvorum server --peers`: one command line bootstraps, joins, replaces a disk and restarts."""
+# Test group: processes
 
 import os
 import re

@@ -1,5 +1,6 @@
 """Clients that write a whole pipeline before they read or close, on every protocol, with and
 without TLS."""
+# Test group: processes
 
 import os
 import shutil

@@ -1,4 +1,5 @@
 """The shell, `kvorum members` and the key list on six nodes that share two partitions."""
+# Test group: processes
 
 import json
 import re

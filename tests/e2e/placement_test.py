@@ -1,4 +1,5 @@
 """A keyspace with replicas=3 on real processes: member changes, recovery, backup and export."""
+# Test group: processes
 
 import os
 import re

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The Helm chart's pods under a real control plane, each in its own namespaces, and under numbered
 writes. `./dev test containers` runs this."""
+# Test group: none
 
 import base64
 import functools

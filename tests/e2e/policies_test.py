@@ -1,4 +1,5 @@
 """Policies on real processes: other protocols, restarts and backups."""
+# Test group: everyday
 
 import os
 import socket

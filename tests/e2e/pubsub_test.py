@@ -1,4 +1,5 @@
 """Pub/sub, keyspace notifications and client-side caching, across nodes and beside Redis."""
+# Test group: everyday
 
 import random
 import unittest

@@ -2,6 +2,7 @@
 
 Screenshots go to the folder that KVORUM_SCREENSHOTS names, else to build/quiz-screenshots.
 """
+# Test group: processes
 
 import concurrent.futures
 import http.client

@@ -1,4 +1,5 @@
 """The README and the pages that it sends a new user to: their commands, in reading order."""
+# Test group: everyday
 
 import os
 import tempfile

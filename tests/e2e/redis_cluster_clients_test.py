@@ -1,4 +1,5 @@
 """Stock clients in cluster mode continue when a leader fails, and lose no acknowledged write."""
+# Test group: processes
 
 import os
 import subprocess

@@ -2,6 +2,7 @@
 or report an error. New clients must succeed.
 
 Keys are written through the data port, so no redirect refreshes a slot map before the scan."""
+# Test group: processes
 
 import collections
 import contextlib

@@ -1,4 +1,5 @@
 """The Cluster port: redirects, commands that go to every master, and its configuration."""
+# Test group: everyday
 
 import contextlib
 import os

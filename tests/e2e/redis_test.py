@@ -2,6 +2,7 @@
 
 KVORUM_COMMANDS is how many (default 4,000), KVORUM_SEED where they begin.
 """
+# Test group: everyday
 
 import os
 import random

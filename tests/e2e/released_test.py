@@ -6,6 +6,7 @@ The data of 0.2.0 also has collections, a user, a script and a function. The log
 in scripts that failed, and in an EXEC that ran although a watched key was created and deleted.
 Replay must give the same results.
 """
+# Test group: processes
 
 import hashlib
 import json

@@ -1,4 +1,5 @@
 """A damaged replica is detected and repaired under load, with real processes."""
+# Test group: processes
 
 import threading
 import unittest

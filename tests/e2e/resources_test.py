@@ -1,4 +1,5 @@
 """A node and its host: signals, its log, permissions, open files, a full disk and a disk quota."""
+# Test group: everyday
 
 import os
 import shutil

@@ -1,4 +1,5 @@
 """kvorum restore --partitions, with real processes and files."""
+# Test group: processes
 
 import os
 import pathlib

@@ -1,4 +1,5 @@
 """kvorum run: the scenarios of the repository, files of older systems, bad input, interruptions."""
+# Test group: processes
 
 import concurrent.futures
 import glob

@@ -1,4 +1,5 @@
 """Scripts, settings and links from files, however people's programs saved them."""
+# Test group: everyday
 
 import json
 import os

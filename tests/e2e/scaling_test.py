@@ -1,4 +1,5 @@
 """Ordinary clients on six nodes: placed databases, a partitioned cache, and Sentinel."""
+# Test group: processes
 
 import subprocess
 import unittest

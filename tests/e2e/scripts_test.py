@@ -1,4 +1,5 @@
 """Scripts as applications run them: their sizes, names and reply types."""
+# Test group: everyday
 
 import resource
 import unittest

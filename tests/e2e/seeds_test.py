@@ -1,4 +1,5 @@
 """Runs the compatibility checks (tests/seeds/README.md)."""
+# Test group: processes
 
 import os
 import subprocess

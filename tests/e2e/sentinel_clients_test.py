@@ -1,4 +1,5 @@
 """Stock clients, configured as docs/developing/connect.md says, continue when their node fails."""
+# Test group: processes
 
 import signal
 import unittest

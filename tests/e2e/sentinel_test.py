@@ -1,4 +1,5 @@
 """The Sentinel port of real nodes: replies, failover, TLS and users, a port that is taken."""
+# Test group: everyday
 
 import pathlib
 import socket

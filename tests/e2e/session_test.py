@@ -1,4 +1,5 @@
 """Sessions of leaderless keyspaces on real processes: what a client has seen goes with it."""
+# Test group: everyday
 
 import http.client
 import unittest

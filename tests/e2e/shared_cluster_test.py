@@ -1,4 +1,5 @@
 """A cache (db1), a BullMQ queue (db2) and a session store (main) share nodes with 256 MB."""
+# Test group: processes
 
 import pathlib
 import re

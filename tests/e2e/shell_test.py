@@ -1,4 +1,5 @@
 """The shell's own words with real processes: ordered and leaderless, scripts, dying nodes."""
+# Test group: everyday
 
 import json
 import os

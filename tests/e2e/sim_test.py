@@ -1,4 +1,5 @@
 """kvorum sim from the command line: what a failing run, or a range with failures, leaves behind."""
+# Test group: processes
 
 import os
 import shutil

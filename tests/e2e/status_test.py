@@ -1,4 +1,5 @@
 """`kvorum status` names the cause of each kind of trouble, and its remedy works."""
+# Test group: processes
 
 import fcntl
 import json

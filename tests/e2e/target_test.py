@@ -1,4 +1,5 @@
 """kvorum run --target: scenarios on a real Redis with two replicas, beside a cluster of our own."""
+# Test group: processes
 
 import json
 import os

@@ -1,4 +1,5 @@
 """A cluster that `kvorum init` closed: TLS for clients, HTTP and peers, and who is refused."""
+# Test group: everyday
 
 import contextlib
 import os

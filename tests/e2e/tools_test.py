@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """What the tools of Redis rely on: MONITOR, CLIENT, INFO, functions, ACL rules, a Unix socket."""
+# Test group: everyday
 
 import contextlib
 import os

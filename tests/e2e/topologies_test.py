@@ -2,6 +2,7 @@
 
 usage: topologies_test.py TOPOLOGY/FILE [unittest options], such as forwarded/blocking -k vanish
 """
+# Test group: none
 
 import importlib
 import sys

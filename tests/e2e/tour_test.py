@@ -1,5 +1,6 @@
 """The tutorial, the guides, the course formats and the sample of a comparison: the pages'
 commands, and the outcomes that they state."""
+# Test group: processes
 
 import os
 import pathlib

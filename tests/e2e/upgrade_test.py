@@ -2,6 +2,7 @@
 
 KVORUM_RELEASED lists the older programs, separated by colons. Without it there is nothing to test.
 """
+# Test group: everyday
 
 import os
 import shutil

@@ -2,6 +2,7 @@
 
 What each command needs is compared with Debian's redis-server.
 """
+# Test group: everyday
 
 import http.client
 import os

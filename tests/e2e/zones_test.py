@@ -1,4 +1,5 @@
 """A placed keyspace on machines in three zones, each machine in a network namespace."""
+# Test group: processes
 
 import itertools
 import pathlib
