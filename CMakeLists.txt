@@ -11,8 +11,8 @@ include(cmake/kvorum.cmake)
 enable_testing()
 
 # One folder, one target; the order is the order of the floors (docs/internals/architecture.md).
-foreach(folder base model quorum raft dynamo wire front store script rdb kv access node net client
-        trace sim twin check lab load app)
+foreach(folder base model text quorum raft dynamo wire front store script rdb kv access node net
+        client trace sim twin check lab load app)
   add_subdirectory(src/${folder})
 endforeach()
 if(GTest_FOUND AND NOT KVORUM_UNIT_ONLY)

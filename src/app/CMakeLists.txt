@@ -5,7 +5,8 @@ configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 
 kvorum_library(app
   EXCLUDE main.cc
-  DEPS base model access wire front rdb dynamo kv node store net client trace sim check lab load
+  DEPS base model text access wire front rdb dynamo kv node store net client trace sim check lab
+       load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB)
 kvorum_cold(kvorum_app)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)

@@ -11,7 +11,7 @@
 #include "lab/comparison_html.h"
 #include "lab/json_reader.h"
 #include "lab/latency.h"
-#include "lab/text_table.h"
+#include "text/table.h"
 
 namespace kvorum::lab {
 namespace {

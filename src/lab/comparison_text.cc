@@ -9,7 +9,7 @@
 #include "lab/client_sessions.h"
 #include "lab/comparison.h"
 #include "lab/latency.h"
-#include "lab/text_table.h"
+#include "text/table.h"
 
 namespace kvorum::lab {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/shown_text.h"
-#include "lab/json_writer.h"
+#include "text/json_writer.h"
 
 namespace kvorum::lab {
 namespace {

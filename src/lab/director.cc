@@ -10,10 +10,10 @@
 #include "lab/expect.h"
 #include "lab/fault_log.h"
 #include "lab/form.h"
-#include "lab/nearest.h"
 #include "lab/quiet.h"
 #include "lab/quorums.h"
 #include "lab/requests.h"
+#include "lab/scenario_words.h"
 
 namespace kvorum::lab {
 namespace {

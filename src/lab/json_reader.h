@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "base/error.h"
-#include "lab/nearest.h"
 #include "lab/scenario.h"
+#include "text/nearest.h"
 
 namespace kvorum::lab {
 

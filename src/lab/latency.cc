@@ -9,7 +9,7 @@
 #include <numeric>
 
 #include "lab/availability.h"
-#include "lab/text_table.h"
+#include "text/table.h"
 
 namespace kvorum::lab {
 namespace {

@@ -9,10 +9,10 @@
 #include "lab/applications/invariant.h"
 #include "lab/client_sessions.h"
 #include "lab/diagram_data.h"
-#include "lab/json_writer.h"
 #include "lab/latency.h"
 #include "lab/read_age.h"
 #include "lab/run_page_html.h"
+#include "text/json_writer.h"
 
 namespace kvorum::lab {
 namespace {

@@ -1,6 +1,8 @@
 #include "lab/scenario_words.h"
 
 #include <algorithm>
+#include <iterator>
+#include <sstream>
 #include <utility>
 
 #include "base/check.h"
@@ -183,5 +185,14 @@ std::optional<FaultVerb> find_verb(std::string_view word) {
 }
 
 const char* scenario_schema() { return kScenarioSchema; }
+
+std::vector<std::string> split_words(const std::string& text) {
+  std::istringstream stream(text);
+  std::vector<std::string> words;
+  for (std::string word; stream >> word;) {
+    words.push_back(word);
+  }
+  return words;
+}
 
 }  // namespace kvorum::lab

@@ -7,8 +7,8 @@
 #include <span>
 #include <string_view>
 
-#include "lab/nearest.h"
 #include "lab/scenario.h"
+#include "text/nearest.h"
 
 namespace kvorum::lab {
 
@@ -35,5 +35,8 @@ Words words_of(std::string_view list);
 
 // Of the first word of what a fault does; empty: there is no such fault.
 std::optional<FaultVerb> find_verb(std::string_view word);
+
+// At its blanks and line breaks.
+std::vector<std::string> split_words(const std::string& text);
 
 }  // namespace kvorum::lab

@@ -9,7 +9,7 @@
 #include "lab/expect.h"
 #include "lab/latency.h"
 #include "lab/tally.h"
-#include "lab/text_table.h"
+#include "text/table.h"
 
 namespace kvorum::lab {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "lab/nearest.h"
+#include "lab/scenario_words.h"
 #include "model/status/decode.h"
 
 namespace kvorum::lab {

@@ -12,7 +12,7 @@
 #include "client/client.h"
 #include "client/error_reply.h"
 #include "front/advice_json.h"
-#include "lab/text_table.h"
+#include "text/table.h"
 
 namespace kvorum::app {
 namespace {
@@ -58,14 +58,14 @@ std::vector<std::string> advice_cells(const wire::Reply& row) {
 }
 
 void print_advice_table(const std::vector<wire::Reply>& rows) {
-  lab::TextRows lines;
+  TextRows lines;
   lines.reserve(rows.size() + 1);
   lines.push_back({"keyspace", "prefix", "level", "reads", "local", "writes", "samples",
                    "stale if local", "by mean / max", "saved per read", "conflicts"});
   for (const auto& row : rows) {
     lines.push_back(advice_cells(row));
   }
-  fmt::print("{}", lab::text_table(lines));
+  fmt::print("{}", text_table(lines));
 }
 
 void print_advice_entry(const wire::Reply& row) {

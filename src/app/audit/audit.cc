@@ -9,12 +9,12 @@
 #include "app/audit/auditor.h"
 #include "app/backup/output_file.h"
 #include "app/cluster/cluster_run.h"
-#include "app/progress_line.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "check/positions/file.h"
 #include "check/positions/report.h"
+#include "text/progress_line.h"
 
 namespace kvorum::app {
 namespace {

@@ -12,8 +12,8 @@
 #include "app/audit/sampler.h"
 #include "app/cluster/cluster_run.h"
 #include "app/draw.h"
-#include "app/progress_line.h"
 #include "app/units.h"
+#include "text/progress_line.h"
 
 namespace kvorum::app {
 namespace {

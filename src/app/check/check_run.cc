@@ -11,7 +11,6 @@
 #include "app/check/check.h"
 #include "app/check/run_logs.h"
 #include "app/cli/shell_line.h"
-#include "app/progress_line.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
 #include "base/units.h"
@@ -21,7 +20,8 @@
 #include "check/positions/report.h"
 #include "check/report/report.h"
 #include "check/stats.h"
-#include "lab/json_writer.h"
+#include "text/json_writer.h"
+#include "text/progress_line.h"
 
 namespace kvorum::app {
 namespace {
@@ -73,7 +73,7 @@ bool write_page(const std::string& path, const std::string& bytes) {
 
 std::string strongest_json(const std::string& model) {
   std::string out;
-  lab::JsonWriter(out).begin_object().member("strongest", model).end_object();
+  JsonWriter(out).begin_object().member("strongest", model).end_object();
   return out + '\n';
 }
 

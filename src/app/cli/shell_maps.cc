@@ -7,8 +7,8 @@
 
 #include "base/ascii.h"
 #include "base/shown_text.h"
-#include "lab/text_table.h"
 #include "node/commands/command_table.h"
+#include "text/table.h"
 
 namespace kvorum::app {
 namespace {
@@ -95,7 +95,7 @@ std::string map_cell(const wire::Reply& reply) {
 // The fields that all maps begin with are columns. The others follow as name=value.
 std::string table_of_maps(const std::vector<wire::Reply>& maps, const std::string& indent) {
   const auto& first = maps.front().elements;
-  lab::TextRows rows(1);
+  TextRows rows(1);
   std::size_t shared = 0;
   const auto continues = [&](const wire::Reply& map) {
     return shared < map.elements.size() && map.elements[shared].text == first[shared].text;
@@ -118,12 +118,12 @@ std::string table_of_maps(const std::vector<wire::Reply>& maps, const std::strin
   for (auto& row : rows) {
     row[0].insert(0, indent);
   }
-  return lab::text_table(rows, {});
+  return text_table(rows, {});
 }
 
 // A field that is a list of maps becomes a table below the others.
 std::string table_of_fields(const wire::Reply& map) {
-  lab::TextRows rows;
+  TextRows rows;
   std::string nested;
   for (std::size_t i = 0; i < map.elements.size(); i += 2) {
     const auto name = map_cell(map.elements[i]);
@@ -133,7 +133,7 @@ std::string table_of_fields(const wire::Reply& map) {
       rows.push_back({name, map_cell(value)});
     }
   }
-  return lab::text_table(rows, {{.max_width = kMaxFieldNameWidth}}) + nested;
+  return text_table(rows, {{.max_width = kMaxFieldNameWidth}}) + nested;
 }
 
 }  // namespace

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/shown_text.h"
-#include "lab/text_table.h"
+#include "text/table.h"
 
 namespace kvorum::app {
 namespace {
@@ -46,8 +46,8 @@ class RecordTable {
 
   std::string text() const {
     constexpr std::size_t kMaxWidth = 48;  // a longer cell shifts only its own line
-    const lab::TableColumn column{.max_width = kMaxWidth};
-    auto out = lab::text_table(lines_, {column, column, column});
+    const TableColumn column{.max_width = kMaxWidth};
+    auto out = text_table(lines_, {column, column, column});
     out.pop_back();
     return out;
   }
@@ -87,7 +87,7 @@ class RecordTable {
     return fmt::format("[{}]", fmt::join(items, ", "));
   }
 
-  lab::TextRows lines_;
+  TextRows lines_;
 };
 
 }  // namespace

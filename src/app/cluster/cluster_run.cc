@@ -10,12 +10,12 @@
 #include <memory>
 #include <utility>
 
-#include "app/progress_line.h"
 #include "app/server/load_reporter.h"
 #include "app/verbs.h"
 #include "client/client.h"
 #include "client/error_reply.h"
 #include "model/status/decode.h"
+#include "text/progress_line.h"
 
 namespace kvorum::app {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/ascii.h"
-#include "lab/nearest.h"
+#include "text/nearest.h"
 
 namespace kvorum::app {
 namespace {
@@ -17,11 +17,11 @@ namespace {
 constexpr std::size_t kShortestAbbreviation = 3;
 
 // What the nearest candidate stands for, or else the first one that `typed` abbreviates.
-std::optional<std::string_view> suggest(std::string_view typed, lab::Words candidates) {
-  if (const auto nearest = lab::nearest(typed, candidates)) {
-    return lab::meaning(*nearest, candidates);
+std::optional<std::string_view> suggest(std::string_view typed, kvorum::Words candidates) {
+  if (const auto nearest = kvorum::nearest(typed, candidates)) {
+    return meaning(*nearest, candidates);
   }
-  const auto found = std::ranges::find_if(candidates, [typed](const lab::Word& one) {
+  const auto found = std::ranges::find_if(candidates, [typed](const kvorum::Word& one) {
     return typed.size() >= kShortestAbbreviation && one.word.starts_with(typed);
   });
   return found == candidates.end() ? std::nullopt : std::optional(found->means);
@@ -36,7 +36,7 @@ std::string_view without_dashes(std::string_view flag) {
 }
 
 std::string unknown_option(const CommandInfo& command, const std::string& flag) {
-  std::vector<lab::Word> candidates;
+  std::vector<kvorum::Word> candidates;
   for (const auto& argument : command.arguments) {
     for (const auto& name : argument.flags) {
       if (name == flag) {
@@ -51,7 +51,7 @@ std::string unknown_option(const CommandInfo& command, const std::string& flag) 
 
 // `kvorum start` suggests `cluster start`.
 std::string unknown_subcommand(const CommandInfo& command, const std::string& name) {
-  std::vector<lab::Word> candidates;
+  std::vector<kvorum::Word> candidates;
   for (const auto& subcommand : command.subcommands) {
     candidates.push_back({subcommand.name, subcommand.name});
   }
@@ -86,9 +86,9 @@ std::optional<std::pair<std::string_view, std::string_view>> split_message(
 std::string reword_value_error(const Argument& argument, std::string_view name,
                                std::string_view detail) {
   if (const auto parts = split_message(detail, " not in {")) {
-    std::vector<lab::Word> candidates(argument.choices.size());
+    std::vector<kvorum::Word> candidates(argument.choices.size());
     std::ranges::transform(argument.choices, candidates.begin(), [](const std::string& choice) {
-      return lab::Word{choice, choice};
+      return kvorum::Word{choice, choice};
     });
     return fmt::format("{}: '{}' is not one of {}{}", name, parts->first,
                        fmt::join(argument.choices, ", "),

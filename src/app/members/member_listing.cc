@@ -6,8 +6,8 @@
 #include "app/status/health_screen.h"
 #include "app/verbs.h"
 #include "front/health_json.h"
-#include "lab/text_table.h"
 #include "model/status/phrases.h"
+#include "text/table.h"
 
 namespace kvorum::app {
 namespace {
@@ -41,7 +41,7 @@ void warn_of_isolation(const MemberTable& table) {
 }  // namespace
 
 void print_members(const Admin& admin, const MemberTable& table) {
-  lab::TextRows rows = {{"node", "address", "state", "role", "link"}};
+  TextRows rows = {{"node", "address", "state", "role", "link"}};
   const bool has_zones = table.has_zones();
   if (has_zones) {
     rows.back().emplace_back("zone");
@@ -54,7 +54,7 @@ void print_members(const Admin& admin, const MemberTable& table) {
       rows.back().push_back(member.zone.empty() ? "-" : printable(member.zone));
     }
   }
-  fmt::print("{}", lab::text_table(rows, {{}, {}, {.min_width = 8}, {.min_width = 7}}));
+  fmt::print("{}", text_table(rows, {{}, {}, {.min_width = 8}, {.min_width = 7}}));
   const auto health = query_health({admin.endpoint()});
   if (health) {
     print_placed_votes(table, *health);

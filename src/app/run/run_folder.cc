@@ -17,10 +17,10 @@
 #include "check/report/report.h"
 #include "lab/applications/invariant.h"
 #include "lab/expect.h"
-#include "lab/json_writer.h"
 #include "lab/run_logs.h"
 #include "lab/run_page.h"
 #include "model/history.h"
+#include "text/json_writer.h"
 
 namespace kvorum::app {
 namespace {
@@ -33,7 +33,7 @@ std::string initial_line(const lab::Scenario& scenario) {
     return {};
   }
   std::string line;
-  lab::JsonWriter json(line);
+  JsonWriter json(line);
   json.begin_object().key("initial").begin_object();
   for (const auto& [key, value] : scenario.initial) {
     json.member(key, value);

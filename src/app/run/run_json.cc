@@ -1,8 +1,8 @@
 #include "app/run/run_json.h"
 
 #include "lab/client_sessions.h"
-#include "lab/json_writer.h"
 #include "lab/latency.h"
+#include "text/json_writer.h"
 
 namespace kvorum::app {
 namespace {
@@ -14,12 +14,12 @@ const char* result_name(lab::PlayResult result) {
 }
 
 void write_scenario_members(const lab::Scenario& scenario, std::uint64_t seed, bool simulated,
-                            const std::filesystem::path& folder, lab::JsonWriter& json) {
+                            const std::filesystem::path& folder, JsonWriter& json) {
   json.member("scenario", scenario.name).member("nodes", scenario.nodes);
   json.member("simulated", simulated).member("seed", seed).member("directory", folder.string());
 }
 
-void write_side_members(const lab::Side& side, lab::JsonWriter& json) {
+void write_side_members(const lab::Side& side, JsonWriter& json) {
   const auto& tally = side.tally;
   json.member("runs", tally.plays).member("runs_as_expected", side.as_expected);
   json.member("writes", tally.writes).member("lost_writes", tally.lost);
@@ -41,12 +41,12 @@ void write_side_members(const lab::Side& side, lab::JsonWriter& json) {
   json.end_object();
 }
 
-void write_invariant_member(const lab::InvariantResult& invariant, lab::JsonWriter& json) {
+void write_invariant_member(const lab::InvariantResult& invariant, JsonWriter& json) {
   json.key("invariant").begin_object().member("state", to_string(invariant.state()));
   json.member("detail", invariant.describe()).end_object();
 }
 
-void write_compared_level(const lab::LevelResult& result, lab::JsonWriter& json) {
+void write_compared_level(const lab::LevelResult& result, JsonWriter& json) {
   const auto cost = lab::cost_of(result);
   const auto known = [](double value) { return value < 0 ? std::nullopt : std::optional(value); };
   json.begin_object().member("level", result.name()).member("result", result.verdict());
@@ -61,7 +61,7 @@ void write_compared_level(const lab::LevelResult& result, lab::JsonWriter& json)
 }
 
 void write_strings_member(const char* name, const std::vector<std::string>& strings,
-                          lab::JsonWriter& json) {
+                          JsonWriter& json) {
   json.key(name).begin_array();
   for (const auto& one : strings) {
     json.value(one);
@@ -74,7 +74,7 @@ void write_strings_member(const char* name, const std::vector<std::string>& stri
 std::string run_json(const RunReport& report, const std::filesystem::path& folder) {
   const auto& kept = report.kept;
   std::string out;
-  lab::JsonWriter json(out);
+  JsonWriter json(out);
   write_scenario_members(kept.scenario, kept.seed, kept.simulated, folder, json.begin_object());
   if (kept.system.empty()) {
     json.member("level", to_string(kept.scenario.level));
@@ -99,7 +99,7 @@ std::string run_json(const RunReport& report, const std::filesystem::path& folde
 std::string comparison_json(const lab::Comparison& comparison, std::uint64_t seed, bool simulated,
                             const std::filesystem::path& folder) {
   std::string out;
-  lab::JsonWriter json(out);
+  JsonWriter json(out);
   write_scenario_members(comparison.scenario, seed, simulated, folder, json.begin_object());
   json.key("levels").begin_array();
   for (const auto& result : comparison.results) {

@@ -18,7 +18,6 @@
 #include "app/cli/shell_line.h"
 #include "app/files.h"
 #include "app/help/help_text.h"
-#include "app/progress_line.h"
 #include "app/sim/sim_report.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
@@ -26,6 +25,7 @@
 #include "base/shown_text.h"
 #include "lab/seed_run.h"
 #include "sim/corners.h"
+#include "text/progress_line.h"
 
 namespace kvorum::app {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "app/units.h"
 #include "base/shown_text.h"
-#include "lab/text_table.h"
 #include "model/members.h"
 #include "model/status/phrases.h"
+#include "text/table.h"
 
 namespace kvorum::app {
 namespace {
@@ -56,8 +56,8 @@ std::string rough_duration(std::uint64_t seconds) {
 std::string size_cell(std::optional<std::uint64_t> bytes) { return bytes ? size_text(*bytes) : ""; }
 
 // Leaves out the columns that have only a heading.
-std::string compact_table(const lab::TextRows& rows) {
-  lab::TextRows kept(rows.size());
+std::string compact_table(const TextRows& rows) {
+  TextRows kept(rows.size());
   for (std::size_t column = 0; column < rows.front().size(); ++column) {
     const auto is_empty = [column](const auto& row) { return row[column].empty(); };
     if (std::all_of(rows.begin() + 1, rows.end(), is_empty)) {
@@ -67,13 +67,13 @@ std::string compact_table(const lab::TextRows& rows) {
       kept[i].push_back(is_empty(rows[i]) ? "-" : printable(rows[i][column]));
     }
   }
-  return rows.size() > 1 ? '\n' + lab::text_table(kept) : "";
+  return rows.size() > 1 ? '\n' + text_table(kept) : "";
 }
 
 std::string node_table(std::vector<status::NodeHealth> nodes) {
   std::ranges::stable_sort(nodes, {}, &status::NodeHealth::zone);
-  lab::TextRows rows = {{"node", "zone", "address", "state", "version", "uptime", "cpu", "memory",
-                         "disk free", "replicas", "leads"}};
+  TextRows rows = {{"node", "zone", "address", "state", "version", "uptime", "cpu", "memory",
+                    "disk free", "replicas", "leads"}};
   for (const auto& node : nodes) {
     auto state = node.alarms.empty() ? node.state : node.alarms.front();
     state += node.membership == "active" ? "" : ", " + node.membership;
@@ -104,8 +104,7 @@ std::string keyspace_table(std::vector<status::KeyspaceHealth> keyspaces, bool a
     rest = fmt::format("and {} more, which --all lists\n", keyspaces.size() - kListedKeyspaces);
     keyspaces.resize(kListedKeyspaces);
   }
-  lab::TextRows rows = {
-      {"keyspace", "partitions", "keys", "size", "limit", "placement", "leaders"}};
+  TextRows rows = {{"keyspace", "partitions", "keys", "size", "limit", "placement", "leaders"}};
   for (const auto& one : keyspaces) {
     rows.push_back({one.name, partitions_cell(one), one.keys ? with_commas(*one.keys) : "",
                     size_cell(one.bytes),

@@ -7,7 +7,7 @@
 #include <set>
 
 #include "lab/applications/application.h"
-#include "lab/nearest.h"
+#include "lab/scenario_words.h"
 
 namespace kvorum::lab {
 namespace {

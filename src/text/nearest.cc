@@ -1,11 +1,11 @@
-#include "lab/nearest.h"
+#include "text/nearest.h"
 
 #include <algorithm>
-#include <sstream>
+#include <vector>
 
 #include "base/ascii.h"
 
-namespace kvorum::lab {
+namespace kvorum {
 namespace {
 
 constexpr std::size_t kLongest = 64;
@@ -65,13 +65,4 @@ std::string listed(Words words) {
   return out;
 }
 
-std::vector<std::string> split_words(const std::string& text) {
-  std::istringstream stream(text);
-  std::vector<std::string> words;
-  for (std::string word; stream >> word;) {
-    words.push_back(word);
-  }
-  return words;
-}
-
-}  // namespace kvorum::lab
+}  // namespace kvorum

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace kvorum::lab {
+namespace kvorum {
 
 using TextRows = std::vector<std::vector<std::string>>;
 
@@ -22,4 +22,4 @@ constexpr TableColumn number_column(std::size_t width) { return {width, width, t
 // Each line ends with a newline, and has no trailing spaces. `columns` describes the first ones.
 std::string text_table(const TextRows& rows, std::vector<TableColumn> columns = {});
 
-}  // namespace kvorum::lab
+}  // namespace kvorum

@@ -1,10 +1,10 @@
-#include "lab/text_table.h"
+#include "text/table.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace kvorum::lab {
+namespace kvorum {
 
 std::string text_table(const TextRows& rows, std::vector<TableColumn> columns) {
   for (const auto& row : rows) {
@@ -25,4 +25,4 @@ std::string text_table(const TextRows& rows, std::vector<TableColumn> columns) {
   return out;
 }
 
-}  // namespace kvorum::lab
+}  // namespace kvorum

@@ -7,7 +7,7 @@
 #include <string>
 #include <thread>
 
-namespace kvorum::app {
+namespace kvorum {
 
 // While it exists, a thread redraws "TEXT: 3 s" on standard error if that is a terminal. A short
 // computation shows nothing. The destructor erases the line, and only print() may print before.
@@ -32,4 +32,4 @@ class ProgressLine {
   std::thread thread_;
 };
 
-}  // namespace kvorum::app
+}  // namespace kvorum

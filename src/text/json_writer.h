@@ -11,7 +11,7 @@
 
 #include "model/history.h"
 
-namespace kvorum::lab {
+namespace kvorum {
 
 // It inserts the commas. The caller balances the brackets.
 class JsonWriter {
@@ -89,4 +89,4 @@ class JsonWriter {
   bool needs_comma_ = false;
 };
 
-}  // namespace kvorum::lab
+}  // namespace kvorum

@@ -1,9 +1,9 @@
 #include <gtest/gtest.h>
 
-#include "lab/json_writer.h"
-#include "lab/text_table.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
-namespace kvorum::lab {
+namespace kvorum {
 namespace {
 
 TEST(JsonWriter, SeparatesNestedValuesAndEscapesText) {
@@ -26,4 +26,4 @@ TEST(TextTable, ACellAboveTheLimitShiftsOnlyItsLine) {
 }
 
 }  // namespace
-}  // namespace kvorum::lab
+}  // namespace kvorum

@@ -1,4 +1,4 @@
-#include "app/progress_line.h"
+#include "text/progress_line.h"
 
 #include <fmt/format.h>
 #include <sys/ioctl.h>
@@ -9,7 +9,7 @@
 
 #include "base/shown_text.h"
 
-namespace kvorum::app {
+namespace kvorum {
 namespace {
 
 constexpr std::chrono::milliseconds kRedrawInterval{500};
@@ -74,4 +74,4 @@ void ProgressLine::redraw_until_done() {
   }
 }
 
-}  // namespace kvorum::app
+}  // namespace kvorum
