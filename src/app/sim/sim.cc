@@ -99,7 +99,7 @@ std::string replay(const sim::Options& options, const SimFlags& flags) {
   return command;
 }
 
-void report(const sim::Options& options, const lab::SeedRun& run, const SimFlags& flags) {
+void report_run(const sim::Options& options, const lab::SeedRun& run, const SimFlags& flags) {
   const std::filesystem::path scenario(flags.scenario);
   FailureReport failure;
   failure.folder =
@@ -134,7 +134,7 @@ int run_one(const sim::Options& options, const SimFlags& flags) {
   fmt::print("{}{}{}\n", lab::to_string(run.finding), run.why.empty() ? "" : ": ", run.why);
   if (failed(run)) {
     fmt::print("see it again: {}\n", replay(options, flags));
-    report(options, run, flags);
+    report_run(options, run, flags);
   }
   return exit_code_of(run.finding);
 }
@@ -244,7 +244,7 @@ int Sweep::run() {
   }
   for (const auto& [kind, kept] : kept_) {
     fmt::print("seed {} is the first with: {}\n", kept.first.seed, kind);
-    report(kept.first, kept.second, flags_);
+    report_run(kept.first, kept.second, flags_);
   }
   return conclude();
 }
