@@ -11,7 +11,7 @@
 
 #include "check/isolation/models.h"
 #include "check/isolation/transaction.h"
-#include "check/quorum.h"
+#include "check/quorum/quorum.h"
 #include "check/workload/workload.h"
 
 namespace kvorum::check {

@@ -7,7 +7,7 @@
 #include <set>
 
 #include "check/judge.h"
-#include "check/quorum.h"
+#include "check/quorum/quorum.h"
 #include "check/shrink.h"
 #include "model/keyspace.h"
 #include "model/level.h"

@@ -91,8 +91,8 @@ std::string to_string(const Model& model) {
 }
 
 const char* to_string(DependencyKind kind) {
-  constexpr std::array kNames = {"ww", "wr", "rw", "realtime", "session"};
-  return kNames[static_cast<std::size_t>(kind)];
+  constexpr std::array kKindNames = {"ww", "wr", "rw", "realtime", "session"};
+  return kKindNames[static_cast<std::size_t>(kind)];
 }
 
 std::string transaction_name(std::uint32_t index) { return fmt::format("T{}", index + 1); }

@@ -11,5 +11,5 @@ kvorum_library(lab
              SimPlay.TheScenarios*)
 kvorum_cold(kvorum_lab)
 target_include_directories(kvorum_lab PRIVATE ${generated})
-kvorum_page(lab run_page.html kRunPage)
-kvorum_page(lab comparison.html kComparisonPage)
+kvorum_page(lab report/run_page.html kRunPage)
+kvorum_page(lab comparison/comparison.html kComparisonPage)

@@ -237,7 +237,7 @@ constexpr Corner kCommonCorners[] = {
     // A leader crashes twice, loses a link, and then is far away.
     {"leader-probes",
      "zones=3 partitions=3 clients=1 operations=10 heartbeat_ms=100 leader_probes=1"},
-    // Scripted failures with healing (sim/healing_histories.h).
+    // Scripted failures with healing (sim/loads/healing/healing_histories.h).
     {"healing-rules", "heal_history=1 faults_end_ms=0 heartbeat_ms=100"},
     {"healing-returns", "heal_history=2 faults_end_ms=0 checkpoint_ms=500 log_keep_kb=1"},
     {"healing-moves", "heal_history=3 faults_end_ms=0 checkpoint_ms=500 log_keep_kb=1"},

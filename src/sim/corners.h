@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sim/options.h"
+#include "sim/engine/options.h"
 
 namespace kvorum::sim {
 

@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/chance.h"
-#include "sim/healing_histories.h"
-#include "sim/probe.h"
-#include "sim/request.h"
-#include "sim/restored_cluster.h"
-#include "sim/timed_transfer.h"
+#include "sim/drills/timed_transfer.h"
+#include "sim/engine/chance.h"
+#include "sim/invariants/probe.h"
+#include "sim/loads/backup/restored_cluster.h"
+#include "sim/loads/healing/healing_histories.h"
+#include "sim/loads/ordered/request.h"
 
 namespace kvorum::sim {
 namespace {

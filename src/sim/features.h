@@ -8,14 +8,14 @@
 #include <string>
 #include <vector>
 
-#include "sim/backups.h"
-#include "sim/cache_load.h"
-#include "sim/caller.h"
-#include "sim/catalog_load.h"
-#include "sim/disaster.h"
-#include "sim/disk_replacement.h"
-#include "sim/ledger.h"
-#include "sim/policy_load.h"
+#include "sim/drills/disaster.h"
+#include "sim/drills/disk_replacement.h"
+#include "sim/engine/caller.h"
+#include "sim/loads/backup/backups.h"
+#include "sim/loads/backup/ledger.h"
+#include "sim/loads/cache/cache_load.h"
+#include "sim/loads/catalog/catalog_load.h"
+#include "sim/loads/policy/policy_load.h"
 
 namespace kvorum::sim {
 

@@ -9,7 +9,7 @@
 
 #include "base/test_size.h"
 #include "base/words.h"
-#include "sim/regular.h"
+#include "sim/invariants/regular.h"
 #include "sim/sim.h"
 
 namespace kvorum::sim::features_test {

@@ -12,8 +12,8 @@
 #include "base/bytes.h"
 #include "base/time.h"
 #include "model/history.h"
-#include "sim/failure.h"
-#include "sim/options.h"
+#include "sim/engine/failure.h"
+#include "sim/engine/options.h"
 
 namespace kvorum::sim {
 

@@ -15,14 +15,14 @@
 #include "kv/machine.h"
 #include "model/fault.h"
 #include "raft/raft.h"
-#include "sim/clock.h"
 #include "sim/corners.h"
-#include "sim/disk.h"
-#include "sim/events.h"
-#include "sim/network.h"
-#include "sim/request.h"
-#include "sim/server.h"
-#include "sim/watch.h"
+#include "sim/engine/clock.h"
+#include "sim/engine/disk.h"
+#include "sim/engine/events.h"
+#include "sim/engine/network.h"
+#include "sim/engine/server.h"
+#include "sim/invariants/watch.h"
+#include "sim/loads/ordered/request.h"
 
 namespace kvorum::sim {
 namespace {

@@ -3,11 +3,11 @@
 #include <array>
 
 #include "base/prng.h"
-#include "sim/chance.h"
 #include "sim/corners.h"
-#include "sim/draw.h"
-#include "sim/options.h"
-#include "sim/timed_transfer.h"
+#include "sim/drills/timed_transfer.h"
+#include "sim/engine/chance.h"
+#include "sim/engine/draw.h"
+#include "sim/engine/options.h"
 
 namespace kvorum::sim {
 namespace {

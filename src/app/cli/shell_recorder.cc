@@ -14,8 +14,8 @@
 #include "app/verbs.h"
 #include "base/ascii.h"
 #include "base/parse.h"
-#include "lab/requests.h"
-#include "lab/run_logs.h"
+#include "lab/report/run_logs.h"
+#include "lab/runner/requests.h"
 
 namespace kvorum::app {
 namespace {

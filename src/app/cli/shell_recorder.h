@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
-#include "sim/request.h"
+#include "sim/loads/ordered/request.h"
 #include "wire/reply_parser.h"
 
 namespace kvorum::app {

@@ -11,7 +11,7 @@
 
 #include "app/cluster/cluster_run.h"
 #include "app/files.h"
-#include "lab/form.h"
+#include "lab/scenario/form.h"
 
 namespace kvorum::app {
 namespace {

@@ -15,7 +15,7 @@
 #include "app/files.h"
 #include "app/init/certificates.h"
 #include "client/login.h"
-#include "lab/form.h"
+#include "lab/scenario/form.h"
 
 namespace kvorum::app {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "app/cluster/cluster_run.h"
-#include "lab/stage.h"
+#include "lab/runner/stage.h"
 
 namespace kvorum::app {
 

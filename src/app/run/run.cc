@@ -17,8 +17,8 @@
 #include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
-#include "lab/side_by_side.h"
-#include "lab/variant.h"
+#include "lab/comparison/side_by_side.h"
+#include "lab/scenario/variant.h"
 
 namespace kvorum::app {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "lab/scenario.h"
+#include "lab/scenario/scenario.h"
 
 namespace kvorum::app {
 

@@ -15,10 +15,10 @@
 #include "app/files.h"
 #include "base/shown_text.h"
 #include "check/report/report.h"
+#include "lab/analysis/expect.h"
 #include "lab/applications/invariant.h"
-#include "lab/expect.h"
-#include "lab/run_logs.h"
-#include "lab/run_page.h"
+#include "lab/report/run_logs.h"
+#include "lab/report/run_page.h"
 #include "model/history.h"
 #include "text/json_writer.h"
 

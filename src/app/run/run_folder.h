@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/error.h"
-#include "lab/run_record.h"
+#include "lab/runner/run_record.h"
 
 namespace kvorum::app {
 

@@ -1,7 +1,7 @@
 #include "app/run/run_json.h"
 
-#include "lab/client_sessions.h"
-#include "lab/latency.h"
+#include "lab/analysis/latency.h"
+#include "lab/runner/client_sessions.h"
 #include "text/json_writer.h"
 
 namespace kvorum::app {

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "lab/analysis/expect.h"
 #include "lab/applications/invariant.h"
-#include "lab/comparison.h"
-#include "lab/expect.h"
-#include "lab/side_by_side.h"
+#include "lab/comparison/comparison.h"
+#include "lab/comparison/side_by_side.h"
 
 namespace kvorum::app {
 

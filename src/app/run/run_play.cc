@@ -17,10 +17,10 @@
 #include "app/server/udp_feed.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
-#include "lab/client_sessions.h"
-#include "lab/play.h"
-#include "lab/run_logs.h"
-#include "lab/sim_play.h"
+#include "lab/report/run_logs.h"
+#include "lab/runner/client_sessions.h"
+#include "lab/runner/play.h"
+#include "lab/runner/sim_play.h"
 
 namespace kvorum::app {
 namespace {

@@ -11,11 +11,11 @@
 #include "app/run/run_folder.h"
 #include "app/run/target_stage.h"
 #include "base/time.h"
+#include "lab/analysis/expect.h"
 #include "lab/applications/invariant.h"
-#include "lab/expect.h"
-#include "lab/run_record.h"
-#include "lab/side_by_side.h"
-#include "lab/stage.h"
+#include "lab/comparison/side_by_side.h"
+#include "lab/runner/run_record.h"
+#include "lab/runner/stage.h"
 
 namespace kvorum::app {
 

@@ -11,7 +11,7 @@
 #include "app/cluster/cluster_run.h"
 #include "app/endpoint.h"
 #include "lab/applications/application.h"
-#include "lab/play.h"
+#include "lab/runner/play.h"
 #include "model/status/decode.h"
 
 namespace kvorum::app {

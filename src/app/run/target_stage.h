@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/client.h"
-#include "lab/stage.h"
+#include "lab/runner/stage.h"
 
 namespace kvorum::app {
 

@@ -26,7 +26,7 @@ Result<std::unique_ptr<TraceFile>> TraceFile::open(const std::string& path, Node
 
 TraceFile::~TraceFile() { ::close(file_); }
 
-// The clock of the clients in lab/play.cc.
+// The clock of the clients in lab/runner/play.cc.
 std::int64_t TraceFile::now_ns() {
   return Duration(std::chrono::steady_clock::now().time_since_epoch()).count();
 }

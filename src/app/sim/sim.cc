@@ -23,7 +23,7 @@
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
-#include "lab/seed_run.h"
+#include "lab/seeds/seed_run.h"
 #include "sim/corners.h"
 #include "text/progress_line.h"
 

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <filesystem>
 
-#include "lab/seed_run.h"
+#include "lab/seeds/seed_run.h"
 
 namespace kvorum::app {
 

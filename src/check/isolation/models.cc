@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "check/isolation/dependencies.h"
-#include "check/linearizable.h"
+#include "check/linearizability/linearizable.h"
+#include "check/linearizability/transactions.h"
 #include "check/shrink.h"
-#include "check/transactions.h"
 
 namespace kvorum::check {
 namespace {

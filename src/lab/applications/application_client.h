@@ -10,7 +10,7 @@
 #include <string>
 
 #include "base/prng.h"
-#include "lab/scenario.h"
+#include "lab/scenario/scenario.h"
 #include "model/keyspace.h"
 
 namespace kvorum::lab {

@@ -8,11 +8,11 @@
 #include <iterator>
 
 #include "check/test_history.h"
-#include "lab/requests.h"
-#include "lab/scenario_words.h"
-#include "lab/sim_play.h"
-#include "lab/step_source.h"
-#include "lab/variant.h"
+#include "lab/runner/requests.h"
+#include "lab/runner/sim_play.h"
+#include "lab/runner/step_source.h"
+#include "lab/scenario/scenario_words.h"
+#include "lab/scenario/variant.h"
 
 namespace kvorum::lab::application_test {
 namespace {

@@ -7,7 +7,7 @@
 #include <set>
 
 #include "lab/applications/application.h"
-#include "lab/scenario_words.h"
+#include "lab/scenario/scenario_words.h"
 
 namespace kvorum::lab {
 namespace {

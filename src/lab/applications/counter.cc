@@ -6,7 +6,7 @@
 
 #include "base/parse.h"
 #include "lab/applications/application.h"
-#include "lab/scenario_words.h"
+#include "lab/scenario/scenario_words.h"
 
 namespace kvorum::lab {
 namespace {

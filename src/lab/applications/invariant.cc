@@ -6,10 +6,10 @@
 #include <set>
 
 #include "base/shown_text.h"
+#include "lab/analysis/siblings.h"
+#include "lab/analysis/tally.h"
 #include "lab/applications/application.h"
-#include "lab/requests.h"
-#include "lab/siblings.h"
-#include "lab/tally.h"
+#include "lab/runner/requests.h"
 
 namespace kvorum::lab {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lab/run_record.h"
+#include "lab/runner/run_record.h"
 
 namespace kvorum::lab {
 

@@ -3,12 +3,12 @@
 #include <gtest/gtest.h>
 
 #include "check/test_history.h"
+#include "lab/analysis/expect.h"
+#include "lab/analysis/read_age.h"
+#include "lab/analysis/tally.h"
 #include "lab/applications/application.h"
-#include "lab/expect.h"
-#include "lab/read_age.h"
-#include "lab/sim_play.h"
-#include "lab/tally.h"
-#include "lab/variant.h"
+#include "lab/runner/sim_play.h"
+#include "lab/scenario/variant.h"
 
 namespace kvorum::lab::merging_test {
 namespace {

@@ -1,4 +1,4 @@
-// What a cluster does while a disk completes no writes. sim/disk_drill.cc adds load.
+// What a cluster does while a disk completes no writes. sim/drills/disk_drill.cc adds load.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -1,0 +1,18 @@
+// The last checks of a run with forwarding. They need a cluster at rest.
+#pragma once
+
+#include "sim/engine/caller.h"
+
+namespace kvorum::sim {
+
+// Through every node, keyspace-wide commands cover all partitions, and a script has its user's
+// permissions. A blocked pop ends with its connection. Flushes the placed keyspaces. A run
+// with consumers and no maxmemory then gets the checks of pop_check.h.
+void check_forwarding(Caller& caller);
+
+// Closes all connections. No node may then hold memory for clients.
+void check_client_memory(Caller& caller);
+// In any run, the queue for work memory must become empty.
+void check_work_memory(Caller& caller);
+
+}  // namespace kvorum::sim

@@ -1,0 +1,27 @@
+// Until `upgrade_ms`, the nodes' handshakes offer only the previous cluster version. This then
+// restarts the nodes in turn, after which all of them must reach the newest version.
+#pragma once
+
+#include <string>
+
+#include "sim/engine/cluster.h"
+#include "sim/engine/load.h"
+
+namespace kvorum::sim {
+
+class RollingUpgrade final : public Load {
+ public:
+  explicit RollingUpgrade(Cluster& cluster) : cluster_(cluster) {}
+
+  void start() override;
+  bool idle() const override { return !is_pending_; }
+  std::string unfinished() const override;
+
+ private:
+  void restart(NodeId node);
+
+  Cluster& cluster_;
+  bool is_pending_ = false;
+};
+
+}  // namespace kvorum::sim

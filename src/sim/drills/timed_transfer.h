@@ -1,0 +1,19 @@
+// Limits the time of a snapshot, a replica move or a backup by its size.
+#pragma once
+
+#include <cstdint>
+
+#include "sim/engine/caller.h"
+#include "sim/loads/liveness/progress_check.h"
+
+namespace kvorum::sim {
+
+// The values of the option `transfer`.
+enum class Transfer : std::uint8_t { kNone, kSnapshot, kMove, kBackup, kValue, kLeaderlessBackup };
+
+// Fills the keyspace, which is ordered, not placed and has one partition, and transfers it while
+// its leader serves reads. The cluster must be healthy and the network calm, as they are
+// afterwards. Runs the simulation.
+void time_transfer(Caller& caller, ProgressCheck& check, const std::string& keyspace);
+
+}  // namespace kvorum::sim

@@ -1,0 +1,112 @@
+// The network between nodes: packets of whole frames, each with its own delay and fate, over
+// directed connections that come up with a handshake and break like TCP's.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "base/prng.h"
+#include "sim/engine/events.h"
+#include "sim/engine/link_faults.h"
+#include "sim/engine/options.h"
+
+namespace kvorum::sim {
+
+// The nodes, as the network sees them.
+class Hosts {
+ public:
+  virtual ~Hosts() = default;
+  virtual bool running(NodeId node) const = 0;
+  virtual bool may_talk(NodeId a, NodeId b) = 0;  // as their handshakes tell them
+  virtual Bytes hello(NodeId node) const = 0;     // its handshake frame
+  virtual void connected(NodeId node, NodeId peer, Bytes hello) = 0;
+  virtual void disconnected(NodeId node, NodeId peer) = 0;
+  // The node's socket to the peer has filled up, or has room again.
+  virtual void backlog(NodeId /*node*/, NodeId /*peer*/, bool /*has_backlog*/) {}
+  virtual void packet(NodeId from, NodeId to, Bytes frames) = 0;
+};
+
+class Network {
+ public:
+  Network(EventQueue& events, Hosts& hosts, const Options& options);
+
+  void send(NodeId from, NodeId to, Bytes frames);
+  // One direction. What is on its way when it is cut is lost.
+  void cut(NodeId from, NodeId to);
+  void heal(NodeId from, NodeId to);
+  bool is_cut(NodeId from, NodeId to) const {
+    return cuts_.contains({from, to}) || faults_.is_cut(from, to);
+  }
+  // Packets on this link take this much longer.
+  void clog(NodeId from, NodeId to, Duration extra);
+  // KV.FAULT. Both ends of a link that it cuts know at once.
+  void fault(const FaultCommand& command);
+  // The node came up: its connections are made.
+  void started(NodeId node);
+  // The node is gone. A process that ends closes its connections, and its peers hear of it at once.
+  // Without power nobody is told: peers send into silence until their patience ends, or until the
+  // machine is up again and knows nothing of the connection.
+  void crashed(NodeId node, bool power);
+  // The receiver found garbage: the connection is closed and made anew.
+  void reset(NodeId from, NodeId to);
+  // From now on, links have the distances and the bandwidth of the options.
+  void apply_distances();
+  // Ends every fault of the network and suspends the distances, until resume().
+  void calm();
+  void resume() { calm_ = false; }
+
+  // The most bytes that a packet has had to wait for since the last call.
+  std::int64_t take_longest_queue() { return std::exchange(longest_queue_bytes_, 0); }
+  std::uint64_t packets() const { return packets_; }
+  std::uint64_t lost() const { return lost_; }
+
+ private:
+  struct Link {
+    Link(std::uint64_t seed, NodeId from, NodeId to);
+
+    bool up = false;
+    std::uint64_t epoch = 0;  // of the connection; packets of an older one are lost
+    bool trying = false;
+    bool silent = false;  // the machine at its other end lost power since it came up
+    Instant last_arrival{};
+    Duration clogged{};
+    Duration distance{};                // one way
+    std::int64_t bytes_per_second = 0;  // 0: no limit
+    Instant busy_until{};               // with the packets that it has accepted
+    bool has_backlog = false;
+    Prng delays, losses, duplicates, disorder, damages, dials, notices;
+  };
+
+  void update_backlog(NodeId from, NodeId to);
+  void try_link(NodeId from, NodeId to);
+  void break_link(NodeId from, NodeId to, bool tell);
+  void notice_later(NodeId from, NodeId to);
+  void refuse(NodeId from, NodeId to);
+  void transmit(NodeId from, NodeId to, Bytes frames);
+  void deliver(NodeId from, NodeId to, Duration takes, Bytes frames);
+  void arrive(NodeId from, NodeId to, std::uint64_t epoch, Bytes frames);
+  bool chance(Prng& prng, std::int64_t ppm) const {
+    return !calm_ && ppm > 0 && prng.chance(static_cast<std::uint64_t>(ppm), 1'000'000);
+  }
+  Duration delay(Prng& prng) const;
+  Duration travel_time(Link& link, std::size_t bytes);
+
+  EventQueue& events_;
+  Hosts& hosts_;
+  const Options& options_;
+  std::map<std::pair<NodeId, NodeId>, Link> links_;
+  std::set<std::pair<NodeId, NodeId>> cuts_;
+  LinkFaults faults_;
+  bool calm_ = false;
+  std::int64_t longest_queue_bytes_ = 0;
+  std::uint64_t packets_ = 0;
+  std::uint64_t lost_ = 0;
+};
+
+}  // namespace kvorum::sim

@@ -1,0 +1,152 @@
+#include "sim/invariants/leases.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "raft/raft.h"
+#include "sim/engine/chance.h"
+
+namespace kvorum::sim {
+namespace {
+
+FaultCommand one_way_rule(FaultKind kind, NodeId from, NodeId to) {
+  FaultCommand rule;
+  rule.verb = FaultCommand::Verb::kRule;
+  rule.kind = kind;
+  rule.a = from;
+  rule.b = to;
+  rule.oneway = true;
+  rule.lasts = 1s;
+  return rule;
+}
+
+// Null unless the server leads the partition of the cluster.
+const raft::Raft* group_led_by(const Server& server, PartitionId id) {
+  const auto* group = server.running() && !server.lists_alone() ? server.node().group(id) : nullptr;
+  return group != nullptr && group->role() == raft::Role::kLeader ? group : nullptr;
+}
+
+}  // namespace
+
+Leases::Leases(Caller& caller)
+    : caller_(caller),
+      cluster_(caller.cluster()),
+      random_(chance_of(cluster_.options().seed, "lease faults")) {}
+
+void Leases::on_iteration(const Server& server) {
+  if (cluster_.options().lease_percent == 0) {
+    return;
+  }
+  for (const auto id : cluster_.partitions()) {
+    const auto* group = group_led_by(server, id);
+    if (group == nullptr) {
+      continue;
+    }
+    for (const auto& [node, other] : cluster_.servers()) {
+      const auto* old = group_led_by(*other, id);
+      if (old != nullptr && old->term() < group->term() &&
+          old->has_lease(other->clock().now(cluster_.now()).mono)) {
+        cluster_.fail(Failure::kSafety, "a lease excludes other leaders",
+                      fmt::format("partition {}: node {} leads term {} while node {} has a lease "
+                                  "from term {}",
+                                  id.value(), server.id().value(), group->term().value(),
+                                  node.value(), old->term().value()));
+      }
+    }
+  }
+}
+
+void Leases::start() {
+  if (cluster_.options().lease_fault_ms > 0) {
+    schedule_fault();
+  }
+}
+
+void Leases::schedule_fault() {
+  const auto wait = draw_exponential(random_, cluster_.options().lease_fault_ms * 1ms);
+  cluster_.events().after(wait, [this] {
+    if (!stopping_) {
+      inject_fault();
+      schedule_fault();
+    }
+  });
+}
+
+void Leases::inject_fault() {
+  const auto& partitions = cluster_.partitions();
+  if (partitions.empty()) {
+    return;
+  }
+  const auto id = partitions[random_.below(partitions.size())];
+  const auto leader = cluster_.leader(id);
+  if (!leader) {
+    return;
+  }
+  auto followers = cluster_.servers().at(*leader)->node().group(id)->config().voters;
+  std::erase(followers, *leader);
+  if (followers.empty()) {
+    return;
+  }
+  std::swap(followers.front(), followers[random_.below(followers.size())]);
+  const auto kind = random_.below(4);
+  if (kind == 0) {
+    delay_replies(*leader);
+  } else if (kind == 1) {
+    transfer(*leader, followers.front());
+  } else {
+    restart_voters(*leader, followers);
+  }
+}
+
+// The last replies reach the leader shortly before its followers elect another.
+void Leases::delay_replies(NodeId leader) {
+  ++counts_["lease: late replies"];
+  const auto& options = cluster_.options();
+  delay_messages(leader, (options.election_ms - options.heartbeat_ms) * 1ms * 9 / 10);
+  cluster_.events().after(options.election_ms * 1ms,
+                          [this, leader] { drop_messages(leader, NodeId()); });
+}
+
+// A minority stops hearing the leader. When it is about to ask for votes, the voters that have kept
+// the lease alive restart, and forget their promises.
+void Leases::restart_voters(NodeId leader, const std::vector<NodeId>& followers) {
+  ++counts_["lease: restarts"];
+  const auto timeout_ms = static_cast<std::uint64_t>(cluster_.options().election_ms);
+  const auto wait = static_cast<std::int64_t>(timeout_ms + random_.below(timeout_ms / 2)) * 1ms;
+  for (std::size_t i = 0; i < followers.size(); ++i) {
+    const auto node = followers[i];
+    if (i < followers.size() / 2) {
+      drop_messages(leader, node);
+      continue;
+    }
+    cluster_.events().after(wait, [this, leader, node] {
+      if (!stopping_ && cluster_.running(node)) {
+        drop_messages(leader, node);
+        cluster_.kill(node);
+        cluster_.start(node);
+      }
+    });
+  }
+}
+
+// The delay is short enough to keep the lease, and longer than the target's election.
+void Leases::transfer(NodeId leader, NodeId target) {
+  ++counts_["lease: transfers"];
+  delay_messages(leader, 50ms);
+  caller_.call({target}, {"KV.LEAD"}, [](const wire::Reply&) {});
+}
+
+void Leases::drop_messages(NodeId from, NodeId to) {
+  cluster_.trace().event(cluster_.now(), "drop messages", from.value(), to.value());
+  cluster_.fault(one_way_rule(FaultKind::kMute, from, to));
+}
+
+void Leases::delay_messages(NodeId to, Duration delay) {
+  cluster_.trace().event(cluster_.now(), "delay messages", to.value());
+  auto rule = one_way_rule(FaultKind::kDelay, NodeId(), to);
+  rule.delay = delay;
+  cluster_.fault(rule);
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,35 @@
+#include "sim/invariants/loss.h"
+
+#include <algorithm>
+
+#include "model/members.h"
+
+namespace kvorum::sim {
+
+bool Loss::affects_placed(const Keyspace& keyspace) const {
+  return std::ranges::any_of(placed_since,
+                             [&](const auto& lost) { return keyspace.has(lost.first); });
+}
+
+std::vector<HistoryRecord> Loss::weaken(std::vector<HistoryRecord> history,
+                                        const Locate& locate) const {
+  const auto in_doubt = [&](const HistoryRecord& record) {
+    if (locate && placed_since.contains(locate(record))) {
+      return Instant(Duration(record.end_ns)) >= placed_since.at(locate(record)) &&
+             Instant(Duration(record.start_ns)) < recovered_at;
+    }
+    return has_node(nodes, NodeId(record.node)) && Instant(Duration(record.end_ns)) >= since;
+  };
+  std::erase_if(history, [&](const HistoryRecord& record) {
+    return in_doubt(record) && (record.op == HistoryOp::kGet || record.ended == Ended::kFailed);
+  });
+  for (auto& record : history) {
+    if (in_doubt(record)) {
+      record.ended = Ended::kUnknown;
+      record.value = record.op == HistoryOp::kIncr ? std::nullopt : record.value;
+    }
+  }
+  return history;
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,96 @@
+#include "sim/loads/audit/auditor.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/engine/chance.h"
+#include "sim/engine/draw.h"
+#include "sim/engine/errors.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kAuditPollInterval = 10ms;
+
+}  // namespace
+
+Options draw_audit_run(std::uint64_t seed) {
+  auto options = seed % 4 == 0 ? draw_placed_run(seed) : draw_forwarded_run(seed);
+  Draw draw(chance_of(seed, "audit run"));
+  options.audit = 1;
+  options.faults_end_ms = 5'000;
+  options.weak_percent = options.pipeline == 1 ? draw.of({30, 80}) : 0;
+  options.lease_percent = draw.of({0, 50});
+  options.operations = std::min<std::int64_t>(options.operations, 1'000);
+  options.think_us = 1'000 * options.faults_end_ms * options.clients / options.operations;
+  // Leaderless requests are not checked while their partitions move.
+  options.member_ms *= draw.of({1, 10, 10});
+  options.free_clients = 8;
+  options.free_keys = draw.of({1, 2});
+  options.free_think_us = 40'000;
+  options.talk_percent = draw.maybe(30, {30});
+  options.session_deletes = draw.maybe(30, {1});
+  options.sloppy_percent = draw.maybe(40, {20});
+  options.sweepers = draw.maybe(15, {2});
+  options.sync_ms = draw.of({100, 500});
+  return options;
+}
+
+void Auditor::start() {
+  if (cluster_.options().audit == 0) {
+    return;
+  }
+  for (const auto& [node, server] : cluster_.servers()) {
+    connect(node);
+  }
+}
+
+// There are no timeouts, because the first requests after a pause are the most likely to be stale.
+void Auditor::connect(NodeId node) {
+  if (stopping_) {
+    return;
+  }
+  const auto conn = caller_.open(node);
+  caller_.send(conn, {"KV.AUDIT", "START", fmt::to_string(cluster_.options().seed), "1"},
+               Caller::kNoTimeout, [this, node, conn, sent = elapsed()](const wire::Reply& reply) {
+                 const Link link{node, conn, recordings_.size()};
+                 if (reply.is_error()) {
+                   return reconnect(link, reply);
+                 }
+                 recordings_.push_back({sent, {}});
+                 poll(link);
+               });
+}
+
+void Auditor::poll(const Link& link) {
+  caller_.send(link.conn, {"KV.AUDIT", "READ"}, Caller::kNoTimeout,
+               [this, link, sent = elapsed()](const wire::Reply& reply) {
+                 if (reply.is_error()) {
+                   return reconnect(link, reply);
+                 }
+                 recordings_[link.recording].polls.push_back({sent, elapsed(), reply.text});
+                 if (stopping_) {
+                   return caller_.close(link.conn);
+                 }
+                 cluster_.events().after(kAuditPollInterval, [this, link] { poll(link); });
+               });
+}
+
+void Auditor::reconnect(const Link& link, const wire::Reply& error) {
+  const bool is_disconnected =
+      has_code(error, ErrorCode::kIo) || has_code(error, ErrorCode::kUnknown);
+  if (!is_disconnected && !has_code(error, ErrorCode::kLoading)) {
+    cluster_.fail(Failure::kSafety, "every loaded node can be audited",
+                  fmt::format("node {} answers KV.AUDIT with -{}", link.node.value(), error.text));
+  }
+  caller_.close(link.conn);
+  cluster_.events().after(kBackOff, [this, node = link.node] { connect(node); });
+}
+
+std::string Auditor::unfinished() const { return caller_.idle() ? "" : "KV.AUDIT is not answered"; }
+
+void Auditor::report(Outcome& outcome) { outcome.audit = std::move(recordings_); }
+
+}  // namespace kvorum::sim

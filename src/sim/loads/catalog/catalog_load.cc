@@ -1,0 +1,179 @@
+#include "sim/loads/catalog/catalog_load.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/sha1.h"
+#include "sim/engine/chance.h"
+#include "sim/engine/errors.h"
+#include "sim/invariants/regular.h"
+
+namespace kvorum::sim {
+namespace {
+
+// The first items are libraries, and the others scripts.
+constexpr std::size_t kLibraries = 2;
+constexpr std::size_t kCatalogItems = 5;
+constexpr Duration kChangePause = 150ms;
+constexpr Duration kCallPause = 100ms;
+// SCRIPT LOAD stops waiting for other keyspaces after 1 s, on a clock that may run fast.
+constexpr Duration kCompleteLoad = 700ms;
+constexpr std::uint64_t kChangesPerKeyspace = 15;
+constexpr std::uint64_t kMaxLateKeyspaces = 2;
+
+std::string item_name(std::size_t item) {
+  return fmt::format("{}{}", item < kLibraries ? "library" : "script", item);
+}
+
+std::string script_text(std::size_t item) { return fmt::format("return '{}'", item_name(item)); }
+
+// Library 0 may write, so only the leader runs it.
+std::string library_text(std::size_t item, const std::string& version) {
+  return fmt::format(
+      "#!lua name={0}\nredis.register_function{{function_name='{0}', flags={{{1}}}, "
+      "callback=function() return '{2}' end}}",
+      item_name(item), item == 0 ? "" : "'no-writes'", version);
+}
+
+Caller::Args call_command(std::size_t item, Prng& random) {
+  const char* suffix = item != 0 && random.chance(1, 2) ? "_RO" : "";
+  const bool is_library = item < kLibraries;
+  return {fmt::format("{}{}", is_library ? "FCALL" : "EVALSHA", suffix),
+          is_library ? item_name(item) : sha1_hex(script_text(item)), "1",
+          fmt::format("key{}", random.below(8))};
+}
+
+}  // namespace
+
+CatalogLoad::CatalogLoad(Caller& caller, const Loss& loss)
+    : caller_(caller),
+      loss_(loss),
+      random_(chance_of(caller.cluster().options().seed, "catalog")) {}
+
+void CatalogLoad::start() {
+  change();
+  for (std::int64_t i = 0; i < caller_.cluster().options().catalog_clients; ++i) {
+    keep_calling();
+  }
+}
+
+Target CatalogLoad::any_target() {
+  const auto late = std::min(changes_ / kChangesPerKeyspace, kMaxLateKeyspaces);
+  const auto which = random_.below(2 + late);
+  return {caller_.any_node(random_), which == 0   ? "main"
+                                     : which == 1 ? kExtraKeyspace
+                                                  : fmt::format("late{}", which - 1)};
+}
+
+void CatalogLoad::change() {
+  if (stopping_) {
+    return;
+  }
+  auto& events = caller_.cluster().events();
+  if (paused_) {
+    return events.after(kChangePause, [this] { change(); });
+  }
+  auto first = random_.below(kCatalogItems);
+  auto end = first + 1;
+  const auto kind = random_.below(8);
+  std::optional<std::string> value;
+  Caller::Args args;
+  if (first >= kLibraries && kind < 6) {
+    value = item_name(first);
+    args = {"SCRIPT", "LOAD", script_text(first)};
+  } else if (first >= kLibraries) {
+    first = kLibraries;
+    end = kCatalogItems;
+    args = {"SCRIPT", "FLUSH"};
+  } else if (kind < 6) {
+    value = fmt::format("v{}", next_version_++);
+    args = {"FUNCTION", "LOAD", "REPLACE", library_text(first, *value)};
+  } else if (kind == 6) {
+    args = {"FUNCTION", "DELETE", item_name(first)};
+  } else {
+    first = 0;
+    end = kLibraries;
+    args = {"FUNCTION", "FLUSH"};
+  }
+  caller_.record(any_target(), args, [=, this](HistoryRecord record, const wire::Reply& reply) {
+    record.value = value;
+    on_changed(std::move(record), reply, first, end);
+  });
+}
+
+void CatalogLoad::on_changed(HistoryRecord record, const wire::Reply& reply, std::size_t first,
+                             std::size_t end) {
+  auto& cluster = caller_.cluster();
+  if (reply.is_error() && !is_unavailable(reply) && reply.text != "ERR Library not found") {
+    cluster.fail(Failure::kSafety, "replies", "a catalog change was answered -" + reply.text);
+  }
+  record.op = record.value ? HistoryOp::kPut : HistoryOp::kDelete;
+  if (record.ended == Ended::kOk && first >= kLibraries && record.value &&
+      Duration(record.end_ns - record.start_ns) > kCompleteLoad) {
+    record.ended = Ended::kUnknown;
+  }
+  for (auto item = first; item < end; ++item) {
+    record.key = item_name(item);
+    history_.push_back(record);
+  }
+  if (record.ended == Ended::kOk) {
+    ++changes_;
+    // Other nodes are most likely to lag right now.
+    cluster.events().after(Duration(1), [this, first] {
+      call(first, [] {});
+      call(first, [] {});
+    });
+  }
+  cluster.events().after(draw_exponential(random_, kChangePause), [this] { change(); });
+}
+
+void CatalogLoad::keep_calling() {
+  if (!stopping_) {
+    call(random_.below(kCatalogItems), [this] {
+      caller_.cluster().events().after(draw_exponential(random_, kCallPause),
+                                       [this] { keep_calling(); });
+    });
+  }
+}
+
+void CatalogLoad::call(std::size_t item, const std::function<void()>& then) {
+  const auto target = any_target();
+  caller_.record(target, call_command(item, random_),
+                 [=, this](HistoryRecord record, const wire::Reply& reply) {
+                   on_called(item, std::move(record), reply);
+                   then();
+                 });
+}
+
+void CatalogLoad::on_called(std::size_t item, HistoryRecord record, const wire::Reply& reply) {
+  if (is_unavailable(reply)) {
+    return;
+  }
+  if (!reply.is_error()) {
+    record.value = reply.text;
+    ++hits_;
+  } else if (!has_code(reply, ErrorCode::kNoScript) && reply.text != "ERR Function not found") {
+    caller_.cluster().fail(Failure::kSafety, "replies",
+                           fmt::format("{} was answered -{}", item_name(item), reply.text));
+  }
+  record.ended = Ended::kOk;
+  record.key = item_name(item);
+  history_.push_back(std::move(record));
+}
+
+void CatalogLoad::read_restored(Caller& restored, const HistoryRecord& read) {
+  for (std::size_t item = 0; item < kCatalogItems; ++item) {
+    const auto node = restored.any_node(random_);
+    on_called(item, read, restored.insist({node}, call_command(item, random_)));
+  }
+}
+
+void CatalogLoad::check() {
+  for (const auto& read : irregular_reads(loss_.weaken(history_))) {
+    caller_.cluster().fail(Failure::kSafety, "calls run the current code", describe_read(read));
+  }
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,101 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+#include <iterator>
+#include <map>
+#include <string>
+
+#include "sim/drills/timed_transfer.h"
+#include "sim/loads/liveness/expected_failures.h"
+#include "sim/sim.h"
+
+namespace kvorum::sim::liveness_test {
+namespace {
+
+using ::testing::HasSubstr;
+
+constexpr std::uint64_t kSearchedSeeds = 200;
+
+Options three_nodes() {
+  Options options;
+  options.nodes = 3;
+  options.clients = options.operations = options.faults_end_ms = 0;
+  options.liveness = 1;
+  options.expect_failures = 0;
+  return options;
+}
+
+TEST(LivenessTest, TheCoreOfALocalClusterServesEverythingWithoutADeadNode) {
+  auto options = three_nodes();
+  options.dead_nodes = 2;
+  auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_EQ(outcome.counts["dead node"], 1U) << "the core keeps a majority";
+  for (const char* name : {"timed read", "timed write", "timed message", "timed job"}) {
+    EXPECT_GT(outcome.counts[name], 0U) << name;
+  }
+}
+
+TEST(LivenessTest, LateRepliesThatNoKnownFaultExplainsFailTheRun) {
+  auto options = three_nodes();
+  options.expect_failures = 1;
+  options.disk_min_us = 30'000;
+  const auto outcome = run(options);
+  EXPECT_EQ(outcome.kind, "the core makes progress");
+  EXPECT_THAT(outcome.why, HasSubstr("limit 25"));
+}
+
+// Only the leader serves reads meanwhile, so its pages are shorter than the other replicas'.
+TEST(LivenessTest, OneBusyReplicaDoesNotMultiplyTheTrafficOfALeaderlessBackup) {
+  for (std::uint64_t seed = 4; seed <= 6; ++seed) {
+    auto options = draw(seed);
+    for (const char* setting : {"corner=distant-pages", "distance_ms=0", "bandwidth_kb=4096"}) {
+      ASSERT_TRUE(set(options, setting));
+    }
+    auto outcome = run(options);
+    EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+    EXPECT_EQ(outcome.counts["timed backup"], 1U);
+  }
+}
+
+TEST(LivenessTest, ATimedSnapshotIsNotReplacedByTheLog) {
+  auto options = three_nodes();
+  options.transfer = static_cast<std::int64_t>(Transfer::kSnapshot);
+  options.log_keep_kb = 256;
+  auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_EQ(outcome.counts["timed snapshot"], 1U);
+  EXPECT_GT(outcome.counts["snapshots"], 0U);
+}
+
+TEST(LivenessTest, EveryExpectedFailureIsAKnownIssue) {
+  std::ifstream file("docs/known-issues.md");
+  const std::string text(std::istreambuf_iterator<char>(file), {});
+  for (const auto& failure : expected_failures()) {
+    EXPECT_NE(text.find("- **" + std::string(failure.known_issue)), std::string::npos)
+        << failure.name;
+  }
+}
+
+// Any change to the server's timing changes the runs, so other seeds may stand in for a witness.
+TEST(LivenessTest, EveryExpectedFailureStillOccurs) {
+  std::map<std::uint64_t, Outcome> outcomes;
+  for (const auto& failure : expected_failures()) {
+    const auto shows = [&](std::uint64_t seed) {
+      if (!outcomes.contains(seed)) {
+        outcomes[seed] = run(draw_liveness_run(seed));
+      }
+      return outcomes[seed].counts.contains(count_name(failure));
+    };
+    bool is_shown = shows(failure.witness);
+    for (std::uint64_t seed = 1; seed <= kSearchedSeeds && !is_shown; ++seed) {
+      is_shown = shows(seed);
+    }
+    EXPECT_TRUE(is_shown) << "'" << failure.name << "' no longer occurs. Delete its row in "
+                          << "expected_failures.cc, and its entry in docs/known-issues.md";
+  }
+}
+
+}  // namespace
+}  // namespace kvorum::sim::liveness_test

@@ -1,0 +1,379 @@
+#include "sim/loads/merge/merge_load.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/check.h"
+#include "base/checksum.h"
+#include "sim/engine/chance.h"
+#include "sim/engine/errors.h"
+#include "sim/loads/leaderless/free_load.h"
+#include "sim/loads/merge/merge_commands.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr const char* kSyncedMerges = "merged-fsync";
+constexpr const char* kCausalMerges = "merged-causal";
+constexpr std::array<const char*, 3> kMergeKeyspaces = {"merged", kSyncedMerges, kCausalMerges};
+constexpr const char* kMergeUser = "merger";
+constexpr std::uint64_t kKeysInUse = 3;  // of each keyspace
+constexpr std::uint64_t kLongestBurst = 5;
+
+// Creates the keyspace or the user that the command needs.
+Caller::Args create_command_for(const Caller::Args& command) {
+  const auto& name = command[1];
+  if (command.front() == "AUTH") {
+    return {"ACL", "SETUSER", name, "on", "nopass", "%R~*", "~*[02468]", "+@all"};
+  }
+  Caller::Args args{"KV.KEYSPACE",    "CREATE",           name,          "leaderless",
+                    "conflict=merge", "conditions=local", "partitions=2"};
+  if (name == kSyncedMerges) {
+    args.emplace_back("durability=fsync");
+  } else if (name == kCausalMerges) {
+    args.emplace_back("level=causal");
+  }
+  return args;
+}
+
+}  // namespace
+
+MergeLoad::MergeLoad(Caller& caller, std::function<bool()> is_tracked)
+    : caller_(caller),
+      cluster_(caller.cluster()),
+      options_(cluster_.options()),
+      is_tracked_(std::move(is_tracked)) {}
+
+// Most clients share one keyspace, so that their writes conflict.
+void MergeLoad::start() {
+  auto random = chance_of(options_.seed, "merge keyspaces");
+  const auto first = random.below(kMergeKeyspaces.size());
+  for (std::uint64_t i = 0; i < bound_of(options_.merge_clients); ++i) {
+    clients_.push_back({chance_of(options_.seed, "merge client", i)});
+    auto& client = clients_.back();
+    client.keyspace = kMergeKeyspaces[(first + (i % 4 == 3 ? 1 : 0)) % kMergeKeyspaces.size()];
+    client.session_level = client.keyspace == kCausalMerges ? "causal"
+                           : random.chance(1, 3)            ? "session"
+                                                            : "";
+    client.is_restricted = random.chance(1, 10);
+    ++running_;
+    pause(client);
+  }
+}
+
+// All clients wake at the same times, so that writes are concurrent also without faults.
+void MergeLoad::pause(Client& client) {
+  const Duration period = std::chrono::milliseconds(options_.merge_round_ms);
+  cluster_.events().after(period - cluster_.now().time_since_epoch() % period, [this, &client] {
+    client.burst = 1 + client.random.below(kLongestBurst);
+    if (client.random.chance(1, 5)) {
+      disconnect(client);
+    }
+    next(client);
+  });
+}
+
+void MergeLoad::next(Client& client) {
+  if (stopping_ || !is_tracked_() || issued_ >= options_.merge_operations) {
+    disconnect(client);
+    --running_;
+    return;
+  }
+  if (client.burst == 0) {
+    return pause(client);
+  }
+  if (client.conn == 0) {
+    return connect(client);
+  }
+  --client.burst;
+  const auto* keyspace = cluster_.table().find(ByteView(client.keyspace));
+  CHECK(keyspace != nullptr, "a client has selected an unknown keyspace");
+  if (!client.session_level.empty() && client.random.chance(1, 4)) {
+    return send_extremes(client);
+  }
+  send(client, slot_for(client, *keyspace));
+}
+
+void MergeLoad::connect(Client& client) {
+  client.node = caller_.any_node(client.random);
+  client.conn = caller_.open(client.node);
+  std::deque<Caller::Args> commands;
+  if (client.is_restricted) {
+    commands.push_back({"AUTH", kMergeUser, "any"});
+  }
+  commands.push_back({"SELECT", client.keyspace});
+  if (!client.token.empty()) {
+    commands.push_back({"KV.SESSION", client.token});
+  }
+  prepare(client, std::move(commands));
+}
+
+void MergeLoad::prepare(Client& client, std::deque<Caller::Args> commands) {
+  if (commands.empty()) {
+    return next(client);
+  }
+  const auto command = std::move(commands.front());
+  commands.pop_front();
+  const auto done = [this, &client, command, commands](const wire::Reply& reply) {
+    if (!reply.is_error()) {
+      return prepare(client, commands);
+    }
+    const bool is_lost = has_code(reply, ErrorCode::kUnknown) || has_code(reply, ErrorCode::kIo);
+    if (!is_lost && command.front() == "KV.SESSION") {
+      end_session(client);
+    } else if (!is_lost && !stopping_) {
+      caller_.call({client.node}, create_command_for(command), [](const wire::Reply&) {});
+    }
+    disconnect(client);
+    pause(client);
+  };
+  caller_.send(client.conn, command, timeout(), done);
+}
+
+void MergeLoad::disconnect(Client& client) { caller_.close(std::exchange(client.conn, 0)); }
+
+void MergeLoad::end_session(Client& client) {
+  disconnect(client);
+  client.token.clear();
+  client.known.clear();
+  client.extremes = {};
+}
+
+// A key is replaced when its history is full. The last slot is rarely used, so its key lives long.
+const MergeLoad::Slot& MergeLoad::slot_for(Client& client, const Keyspace& keyspace) {
+  auto& random = client.random;
+  if (random.chance(1, 2)) {
+    const auto first = random.below(kKeysInUse);
+    client.slot = std::min(first, random.below(kKeysInUse));
+  }
+  const auto [at, is_new] = slots_.try_emplace({client.keyspace, client.slot});
+  if (is_new || keys_[at->second.key].is_full()) {
+    at->second.key = keys_.size();
+    auto& key = keys_.emplace_back();
+    key.keyspace = client.keyspace;
+    key.name = fmt::format("k{}", at->second.key);
+    key.partition = keyspace.partition_of(slot_of(key.name));
+    key.fsync = keyspace.flush_ms == 0;
+    at->second.may_expire = draw_key_kind(random, key);
+    if (options_.merge_ttls != 0) {
+      key.type = dynamo::ValueType::kString;
+      at->second.may_expire = true;
+    }
+  }
+  return at->second;
+}
+
+std::size_t MergeLoad::most_replicas() const {
+  return std::min<std::size_t>(Keyspace().n, bound_of(options_.nodes));
+}
+
+void MergeLoad::draw_level(Client& client, bool writes, Request& request) const {
+  if (!client.session_level.empty()) {
+    request.level = client.session_level;
+    return;
+  }
+  const auto n = most_replicas();
+  const auto choice = client.random.below(10);
+  if (choice < 4) {
+    request.level = "one";
+  } else if (choice < 8) {
+    request.share = choice < 7 ? Share::kMajority : Share::kAll;
+    request.level = choice < 7 ? "quorum" : "all";
+    request.count = quorum_of(0, request.share, n);
+  } else {
+    request.count = 1 + client.random.below(n);
+    const bool is_sloppy = writes && request.count > 1 && choice == 9;
+    request.level =
+        fmt::format("{}={}{}", writes ? 'w' : 'r', request.count, is_sloppy ? ",sloppy" : "");
+  }
+}
+
+void MergeLoad::send(Client& client, const Slot& slot) {
+  ++issued_;
+  auto& key = keys_[slot.key];
+  Request request;
+  request.key = slot.key;
+  const bool writes = client.random.chance(2, 3);
+  draw_level(client, writes, request);
+  if (!client.session_level.empty()) {
+    request.required = client.known[slot.key];
+  } else if (!writes || request.share != Share::kCount) {  // `w=` alone does not read first
+    request.required = key.in_quorum(request.count, most_replicas());
+  }
+  Caller::Args args;
+  if (writes) {
+    request.write = key.writes.size();
+    args = draw_merge_write(client.random, key, slot.may_expire);
+    key.writes.back().sent = cluster_.now();
+    if (client.keyspace == kCausalMerges) {
+      causes_[{slot.key, *request.write}] = client.known;
+    }
+  } else {
+    request.type = draw_type(client.random, key);
+    args = read_command(key, request.type);
+  }
+  args.insert(args.begin(), {"KV.RECEIPT", "KV.AT", request.level});
+  caller_.send(client.conn, args, timeout(), [this, &client, request](const auto& reply) {
+    on_reply(client, request, reply);
+    save_session(client);
+  });
+}
+
+void MergeLoad::send_extremes(Client& client) {
+  ++issued_;
+  const auto commands = client.extremes.transaction(client.random, cluster_.now());
+  for (const auto& command : commands) {
+    caller_.send(client.conn, command, timeout(), [](const wire::Reply&) {});
+  }
+  const auto on_executed = [this, &client, sent_at = cluster_.now()](const wire::Reply& reply) {
+    if (reply.is_error()) {
+      end_session(client);
+      return pause(client);
+    }
+    ++counts_["merge transactions"];
+    if (replicas_.may_have_skipped(client.extremes_sent_to, client.extremes_sent_at)) {
+      client.extremes.forget();
+    }
+    client.extremes_sent_to = client.node;
+    client.extremes_sent_at = sent_at;
+    const auto violation = client.extremes.check(reply);
+    if (violation && has_guarantees_ && is_tracked_()) {
+      cluster_.fail(Failure::kSafety, violation->invariant, violation->why);
+    }
+    save_session(client);
+  };
+  caller_.send(client.conn, {"KV.AT", client.session_level, "EXEC"}, timeout(), on_executed);
+}
+
+void MergeLoad::save_session(Client& client) {
+  if (client.session_level.empty() || client.conn == 0) {
+    return next(client);
+  }
+  caller_.send(client.conn, {"KV.SESSION"}, timeout(), [this, &client](const wire::Reply& token) {
+    client.token = token.text;
+    token.is_error() ? end_session(client) : void();
+    next(client);
+  });
+}
+
+void MergeLoad::on_reply(Client& client, const Request& request, const wire::Reply& reply) {
+  if (!is_tracked_()) {
+    return;
+  }
+  if (reply.is_error()) {
+    return on_error(client, request, reply);
+  }
+  if (reply.elements.size() != 2) {
+    return cluster_.fail(Failure::kSafety, "replies", "KV.RECEIPT returned no receipt");
+  }
+  const auto& answer = reply.elements[0];
+  const auto& receipt = reply.elements[1];
+  if (answer.is_error()) {
+    on_error(client, request, answer);
+  } else if (request.write) {
+    on_written(client, request, answer, receipt);
+  } else {
+    on_read(client, request, answer, wire::field_of(receipt, "refilling").text == "yes");
+  }
+}
+
+void MergeLoad::on_error(Client& client, const Request& request, const wire::Reply& error) {
+  auto& key = keys_[request.key];
+  const auto is = [&error](ErrorCode code) { return has_code(error, code); };
+  if (request.write && !is(ErrorCode::kUnknown)) {
+    key.writes[*request.write].ended = Ended::kFailed;
+  }
+  if (error.text.find(kPlannedScriptError) != std::string::npos) {
+    ++counts_["merge scripts undone"];
+    return;
+  }
+  if (is(ErrorCode::kWrongType) && key.type == dynamo::ValueType::kNone) {
+    ++counts_["merge type errors"];
+    return;
+  }
+  if (is(ErrorCode::kNoPerm) && client.is_restricted && request.key % 2 == 1) {
+    ++counts_["merge requests denied"];
+    return;
+  }
+  const bool is_expected =
+      (is_unavailable(error) && (!is(ErrorCode::kRefused) || !has_guarantees_)) ||
+      is(ErrorCode::kStale) || is(ErrorCode::kLost) || is(ErrorCode::kLevel);
+  if (!is_expected) {
+    cluster_.fail(Failure::kSafety, "replies",
+                  fmt::format("{} of {} at {} was answered -{}",
+                              request.write ? key.writes[*request.write].command : "a read",
+                              key.title(), request.level, error.text));
+  }
+  client.burst = 0;
+  if (is(ErrorCode::kLost) || (is(ErrorCode::kStale) && client.random.chance(1, 4))) {
+    end_session(client);
+  }
+  disconnect(client);
+}
+
+void MergeLoad::on_written(Client& client, const Request& request, const wire::Reply& answer,
+                           const wire::Reply& receipt) {
+  auto& key = keys_[request.key];
+  const auto index = request.write.value_or(0);
+  auto& write = key.writes[index];
+  const auto dot = parse_dot(wire::field_of(receipt, "version").text);
+  const auto seen = dynamo::parse_context(wire::field_of(receipt, "context").text);
+  if (!dot || !seen || !seen->covers(*dot)) {
+    return cluster_.fail(Failure::kSafety, "a receipt names its write",
+                         fmt::format("not so for {} of {}", write.command, key.title()));
+  }
+  if (client.is_restricted && request.key % 2 == 1) {
+    cluster_.fail(Failure::kSafety, "replies",
+                  fmt::format("a user without permission ran {}", write.command));
+  }
+  ++counts_["merge writes acknowledged"];
+  write.ended = Ended::kOk;
+  write.acknowledged = cluster_.now();
+  write.changed_nothing = has_changed_nothing(write, answer);
+  write.dot = *dot;
+  write.seen = *seen;
+  write.forgotten = key.forgotten;
+  write.replicas = wire::field_of(receipt, "stand-ins").text == "yes" ? 0 : request.count;
+  write.must_see = has_guarantees_ ? request.required : WriteSet();
+  client.known[request.key].set(index);
+  replicas_.on_acknowledged(request.key, index, request.share);
+}
+
+void MergeLoad::on_read(Client& client, const Request& request, const wire::Reply& reply,
+                        bool is_refilling) {
+  auto* observation =
+      observe(keys_[request.key],
+              fmt::format("a read at {} through node {}", request.level, client.node.value()),
+              values_in(reply, request.type));
+  if (observation == nullptr) {
+    return;
+  }
+  const bool in_session = !client.session_level.empty();
+  observation->guarantee = in_session ? "a session sees its past" : "R + W > N";
+  if (has_guarantees_ && (in_session || !is_refilling) && request.required.any()) {
+    observation->required = request.required;
+    ++counts_[in_session ? "merge session reads" : "merge quorum reads"];
+  }
+  client.known[request.key] |= observation->shown;
+  for (std::size_t write = 0; write < kMaxKeyWrites; ++write) {
+    const auto causes =
+        observation->shown[write] ? causes_.find({request.key, write}) : causes_.end();
+    if (causes != causes_.end()) {
+      for (const auto& [key, writes] : causes->second) {
+        client.known[key] |= writes;
+      }
+    }
+  }
+}
+
+std::map<std::string, std::uint64_t> MergeLoad::counts() const {
+  auto counts = counts_;
+  counts.merge(replicas_.counts());
+  std::erase_if(counts, [](const auto& count) { return count.second == 0; });
+  return counts;
+}
+
+}  // namespace kvorum::sim

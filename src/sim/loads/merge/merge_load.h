@@ -1,0 +1,113 @@
+// Clients of keyspaces with conflict=merge, and the checks of their replies
+// (docs/internals/simulating-merges.md).
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sim/engine/caller.h"
+#include "sim/engine/load.h"
+#include "sim/loads/backup/backups.h"
+#include "sim/loads/merge/merge_extremes.h"
+#include "sim/loads/merge/merge_history.h"
+#include "sim/loads/merge/merge_replicas.h"
+
+namespace kvorum::sim {
+
+class MergeLoad final : public Load {
+ public:
+  // `is_tracked` turns false if a recovery loses a change of the keyspace table.
+  MergeLoad(Caller& caller, std::function<bool()> is_tracked);
+
+  void start() override;
+  bool idle() const override { return running_ == 0; }
+  void on_faults_end() override { stop(); }
+  // The clients go on, but a quorum or a session may now miss writes.
+  void on_disaster() { has_guarantees_ = false; }
+  MergeReplicas& replicas() { return replicas_; }
+
+  // These run the simulation (merge_check.cc).
+  void await_collection();
+  void check() override;
+  void check_restored(Caller& caller, const BackupFile& file);
+
+  void report(Outcome& outcome) override { outcome.counts.merge(counts()); }
+
+ private:
+  using Knowledge = std::map<std::size_t, WriteSet>;  // by key
+
+  struct Client {
+    Prng random;
+    std::string keyspace = {};
+    std::string session_level = {};  // empty: it uses quorum levels
+    bool is_restricted = false;      // its user may write only the even keys
+    std::uint64_t conn = 0;
+    NodeId node = {};
+    std::uint64_t burst = 0;  // requests until its next pause
+    std::size_t slot = 0;
+    std::string token = {};
+    Knowledge known = {};  // by its session
+    MergeExtremes extremes = {};
+    NodeId extremes_sent_to = {};  // its last transaction that was executed
+    Instant extremes_sent_at = {};
+  };
+  struct Slot {
+    std::size_t key = 0;
+    bool may_expire = false;
+  };
+  struct Request {
+    std::size_t key = 0;
+    std::optional<std::size_t> write;
+    dynamo::ValueType type = dynamo::ValueType::kNone;  // of a read
+    std::string level;
+    std::size_t count = 1;  // W or R
+    Share share = Share::kCount;
+    WriteSet required;
+  };
+
+  void pause(Client& client);
+  void next(Client& client);
+  void connect(Client& client);
+  void prepare(Client& client, std::deque<Caller::Args> commands);
+  void disconnect(Client& client);
+  void end_session(Client& client);
+  const Slot& slot_for(Client& client, const Keyspace& keyspace);
+  void draw_level(Client& client, bool writes, Request& request) const;
+  void send(Client& client, const Slot& slot);
+  void send_extremes(Client& client);
+  void save_session(Client& client);
+  Duration timeout() const { return std::chrono::milliseconds(options_.give_up_ms); }
+  void on_reply(Client& client, const Request& request, const wire::Reply& reply);
+  void on_error(Client& client, const Request& request, const wire::Reply& error);
+  void on_written(Client& client, const Request& request, const wire::Reply& answer,
+                  const wire::Reply& receipt);
+  void on_read(Client& client, const Request& request, const wire::Reply& reply, bool is_refilling);
+  // Null if the reply has failed the run.
+  Observation* observe(MergeHistory& key, const std::string& who, const ElementValues& values);
+  // Reads the key, whatever its type is.
+  Observation* read_at_rest(Caller& caller, NodeId node, MergeHistory& key);
+  std::map<std::string, std::uint64_t> counts() const;
+  void check_histories();
+  std::size_t most_replicas() const;
+
+  Caller& caller_;
+  Cluster& cluster_;
+  const Options& options_;
+  std::function<bool()> is_tracked_;
+  std::deque<Client> clients_;
+  std::deque<MergeHistory> keys_;
+  MergeReplicas replicas_{cluster_, keys_};
+  std::map<std::pair<std::string, std::size_t>, Slot> slots_;        // the keys in use, by keyspace
+  std::map<std::pair<std::size_t, std::size_t>, Knowledge> causes_;  // by key and write
+  std::int64_t issued_ = 0;
+  std::size_t running_ = 0;
+  bool has_guarantees_ = true;
+  std::map<std::string, std::uint64_t> counts_;
+};
+
+}  // namespace kvorum::sim

@@ -1,0 +1,166 @@
+#include "sim/loads/queue/queue_load.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "sim/engine/chance.h"
+#include "sim/loads/cluster/slot_map.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr std::uint32_t kJobQueues = 2;
+constexpr Duration kProducerPause = 250ms;  // mean, between bursts
+constexpr Duration kConsumerPause = 100ms;  // mean
+constexpr std::array<std::uint64_t, 5> kBlockTimeoutsMs = {0, 0, 1, 50, 1000};
+constexpr std::array<ByteView, 12> kQueueErrors = {
+    "UNKNOWN", "NOLEADER", "TIMEOUT", "LOADING",   "REFUSED", "DISKFULL",
+    "BUSY",    "OOM",      "NOGROUP", "BUSYGROUP", "MOVED",   "CLUSTERDOWN"};
+
+}  // namespace
+
+void QueueLoad::start() {
+  const auto first_kind = chance_of(options_.seed, "queue kinds").below(JobQueue::kKinds);
+  const auto count = options_.consumers == 0 ? 0 : kJobQueues + bound_of(options_.consumers);
+  for (std::uint32_t i = 0; i < count; ++i) {
+    const auto queue = i % kJobQueues;
+    const auto kind = static_cast<JobQueue::Kind>((first_kind + queue) % JobQueue::kKinds);
+    clients_.push_back({i,
+                        {kind, fmt::format("{{queue{}}}", queue)},
+                        i < kJobQueues ? Task::kProduce : Task::kConsume,
+                        chance_of(options_.seed, "queue client", i)});
+    pause(clients_.back(), kConsumerPause);
+  }
+}
+
+std::string QueueLoad::unfinished() const {
+  const auto client = std::find_if(clients_.rbegin(), clients_.rend(),
+                                   [](const Client& one) { return one.task != Task::kDone; });
+  return client == clients_.rend()
+             ? std::string()
+             : fmt::format("a client of node {} still waits for {}", client->node.value(),
+                           fmt::join(client->request, " "));
+}
+
+void QueueLoad::report(Outcome& outcome) {
+  outcome.queue_history = std::move(history_);
+  outcome.counts["jobs delivered"] = delivered_;
+}
+
+void QueueLoad::pause(Client& client, Duration mean) {
+  cluster_.events().after(Duration(1) + draw_exponential(client.random, mean),
+                          [this, &client] { send_next(client); });
+}
+
+void QueueLoad::send_next(Client& client) {
+  const auto consumes = [&](const Client& other) {
+    return other.task == Task::kConsume && other.queue.key == client.queue.key;
+  };
+  if (stopping_ && client.task == Task::kConsume) {
+    client.task = Task::kDone;
+  } else if (stopping_ && client.task == Task::kProduce &&
+             std::none_of(clients_.begin(), clients_.end(), consumes)) {
+    client.task = Task::kDrain;
+  }
+  if (client.task == Task::kDone) {
+    return;
+  }
+  if (!caller_.is_open(client.conn) && !connect(client)) {
+    return pause(client, kBackOff);
+  }
+  client.record = {};
+  client.record.client = client.number;
+  client.record.op = client.task == Task::kProduce ? HistoryOp::kEnqueue : HistoryOp::kDequeue;
+  client.record.key = client.queue.key;
+  client.record.node = client.node.value();
+  client.record.start_ns = cluster_.now().time_since_epoch().count();
+  client.request = next_request(client);
+  const bool impatient = !stopping_ && client.random.chance(1, 20);
+  caller_.send(client.conn, client.request,
+               impatient ? draw_exponential(client.random, 2ms) : Caller::kNoTimeout,
+               [this, &client](const wire::Reply& reply) { finish(client, reply); });
+}
+
+bool QueueLoad::connect(Client& client) {
+  client.node =
+      NodeId(1 + static_cast<std::uint32_t>(client.random.below(bound_of(options_.nodes))));
+  client.conn = caller_.open(client.node);
+  return client.conn != 0;
+}
+
+JobQueue::Args QueueLoad::next_request(Client& client) {
+  if (client.creates_group) {
+    return client.queue.create_group();
+  }
+  switch (client.task) {
+    case Task::kProduce:
+      client.record.value = job_name(next_job_);
+      return client.queue.enqueue(next_job_++);
+    case Task::kConsume:
+      return client.queue.dequeue(
+          client.random, kBlockTimeoutsMs.at(client.random.below(kBlockTimeoutsMs.size())));
+    case Task::kDrain:
+      return client.queue.dequeue(client.random, 1);
+    default:
+      return client.queue.read_kept();
+  }
+}
+
+void QueueLoad::finish(Client& client, const wire::Reply& reply) {
+  const bool ok = !reply.is_error();
+  const auto error = ok ? "" : reply.text;
+  const auto code = error.substr(0, error.find(' '));
+  const auto jobs = ok ? jobs_in(reply) : std::vector<std::string>();
+  const bool dequeues =
+      !client.creates_group && (client.task == Task::kConsume || client.task == Task::kDrain);
+  if (ok ? dequeues && jobs.size() != (reply.is_nil() ? 0 : 1)
+         : std::find(kQueueErrors.begin(), kQueueErrors.end(), code) == kQueueErrors.end()) {
+    return cluster_.fail(
+        Failure::kSafety, "replies",
+        fmt::format("unexpected reply to {} {}", fmt::join(client.request, " "), error));
+  }
+  client.record.ended = ok ? Ended::kOk : code == "UNKNOWN" ? Ended::kUnknown : Ended::kFailed;
+  client.record.err = code;
+  client.record.end_ns = cluster_.now().time_since_epoch().count();
+  if (!std::exchange(client.creates_group, code == "NOGROUP")) {
+    record(client, jobs);
+  }
+  if (const auto owner = redirect_target(error, options_.nodes)) {
+    caller_.close(client.conn);
+    client.node = *owner;
+    client.conn = caller_.open(*owner);
+  }
+  const bool produces = client.task == Task::kProduce;
+  const bool at_once = ok && ((stopping_ && !produces) || client.random.chance(2, 3));
+  pause(client, at_once ? Duration() : produces ? kProducerPause : kConsumerPause);
+}
+
+void QueueLoad::record(Client& client, const std::vector<std::string>& jobs) {
+  auto& entry = client.record;
+  const bool ok = entry.ended == Ended::kOk;
+  if (client.task != Task::kReadKept) {
+    if (!jobs.empty()) {
+      entry.value = jobs.front();
+      ++delivered_;
+    }
+    history_.push_back(entry);
+  }
+  entry.key = client.queue.kept_key();
+  if (client.task == Task::kProduce && client.queue.keeps_jobs()) {
+    history_.push_back(entry);
+  } else if (client.task == Task::kDrain && ok && jobs.empty()) {
+    client.task = client.queue.keeps_jobs() ? Task::kReadKept : Task::kDone;
+  } else if (client.task == Task::kReadKept && ok) {
+    for (std::size_t i = 0; i <= jobs.size(); ++i) {  // one dequeue after another, until empty
+      entry.start_ns = ++entry.end_ns;
+      entry.value = i < jobs.size() ? std::optional(jobs[i]) : std::nullopt;
+      history_.push_back(entry);
+    }
+    client.task = Task::kDone;
+  }
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,92 @@
+#include "sim/loads/scope/script_text_load.h"
+
+#include <fmt/format.h>
+
+#include "base/sha1.h"
+#include "sim/engine/chance.h"
+#include "sim/engine/errors.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kScriptCallPause = 30ms;  // mean
+constexpr int kCallsPerScript = 8;
+constexpr std::int64_t kMaxSentScripts = 500;  // so that no cache evicts one
+
+std::string numbered_script(std::int64_t number) { return fmt::format("return {}", number); }
+
+}  // namespace
+
+ScriptTextLoad::ScriptTextLoad(Caller& caller)
+    : caller_(caller), random_(chance_of(caller.cluster().options().seed, "script texts")) {}
+
+void ScriptTextLoad::start() {
+  const auto& options = caller_.cluster().options();
+  if (options.catalog_clients > 0 || options.lose_majority_ms > 0) {
+    return;  // SCRIPT FLUSH and recoveries remove scripts
+  }
+  for (std::int64_t i = 0; i < options.scope_clients; ++i) {
+    pause(clients_.emplace_back());
+  }
+}
+
+void ScriptTextLoad::report(Outcome& outcome) {
+  if (!clients_.empty()) {
+    outcome.counts["calls by SHA-1"] += calls_;
+    outcome.counts["calls by SHA-1 after a lost one"] += calls_after_loss_;
+  }
+}
+
+std::string ScriptTextLoad::any_key() { return fmt::format("key{}", random_.below(16)); }
+
+void ScriptTextLoad::pause(Client& client) {
+  const auto delay = 1ms + draw_exponential(random_, kScriptCallPause);
+  caller_.cluster().events().after(delay, [this, &client] {
+    if (stopping_ || scripts_ >= kMaxSentScripts) {
+      return caller_.close(client.conn);
+    }
+    caller_.is_open(client.conn) && client.calls_left > 0 ? call(client) : send_text(client);
+  });
+}
+
+// ScopeLoad creates the keyspace.
+void ScriptTextLoad::send_text(Client& client) {
+  caller_.close(client.conn);
+  client = {.node = caller_.any_node(random_)};
+  client.conn = caller_.open(client.node);
+  caller_.send(client.conn, {"SELECT", kScopedKeyspace}, 1s,
+               [this, &client](const wire::Reply& selected) {
+                 if (selected.is_error()) {
+                   return pause(client);
+                 }
+                 client.script = ++scripts_;
+                 caller_.send(client.conn, {"EVAL", numbered_script(client.script), "1", any_key()},
+                              1s, [this, &client](const wire::Reply& reply) {
+                                client.calls_left = reply.is_error() ? 0 : kCallsPerScript;
+                                pause(client);
+                              });
+               });
+}
+
+void ScriptTextLoad::call(Client& client) {
+  --client.calls_left;
+  const Caller::Args args{random_.chance(1, 5) ? "EVALSHA_RO" : "EVALSHA",
+                          sha1_hex(numbered_script(client.script)), "1", any_key()};
+  caller_.send(client.conn, args, Caller::kNoTimeout, [this, &client](const wire::Reply& reply) {
+    if (is_unavailable(reply) || is_script_timeout(reply.text)) {
+      client.has_lost_call = true;
+    } else if (reply.is_error() || reply.integer != client.script) {
+      return caller_.cluster().fail(
+          Failure::kSafety, "EVALSHA finds the script of an earlier EVAL",
+          fmt::format("node {} answered a call of script {} with {}", client.node.value(),
+                      client.script,
+                      reply.is_error() ? reply.text : std::to_string(reply.integer)));
+    } else {
+      ++calls_;
+      calls_after_loss_ += client.has_lost_call ? 1 : 0;
+    }
+    pause(client);
+  });
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,250 @@
+#include "sim/loads/slots/scan_load.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <utility>
+
+#include "sim/engine/chance.h"
+#include "sim/engine/errors.h"
+#include "sim/invariants/census.h"
+#include "sim/loads/cluster/cluster_request.h"
+#include "sim/loads/cluster/slot_map.h"
+#include "sim/loads/ordered/request.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kScanPause = 200ms;  // mean
+constexpr Duration kScanWriteTimeout = 200ms;
+constexpr Duration kScanProgressTimeout = 30s;
+
+}  // namespace
+
+void ScanLoad::start() {
+  const auto& options = cluster_.options();
+  tags_ = cluster_list_keys(ordered_partitions(options));
+  flushes_ = options.clients == 0 && may_flush(options);
+  for (const auto& [id, server] : cluster_.servers()) {
+    for (std::int64_t i = 0; i < options.scan_clients; ++i) {
+      clients_.push_back({id, chance_of(options.seed, "scan client", clients_.size())});
+      next(clients_.back());
+    }
+  }
+}
+
+void ScanLoad::resume() {
+  stopping_ = false;
+  flushes_ = true;
+  for (auto& client : clients_) {
+    next(client);
+  }
+}
+
+bool ScanLoad::idle() const {
+  return clients_.empty() || cluster_.now() >= Instant(1ms * cluster_.options().faults_end_ms);
+}
+
+std::string ScanLoad::unfinished() const {
+  const auto client = std::ranges::find_if(clients_, &Client::is_running);
+  return client == clients_.end()
+             ? ""
+             : fmt::format("node {} does not answer {}", client->node.value(), client->command);
+}
+
+NodeId ScanLoad::leader_of(const std::string& key) const {
+  return cluster_.leader(partition_in_main(cluster_.options(), key)).value_or(NodeId(1));
+}
+
+void ScanLoad::next(Client& client) {
+  client.is_running = !stopping_;
+  if (stopping_) {
+    return caller_.close(client.conn);
+  }
+  if (caller_.is_open(client.conn) && client.error.empty() && !client.random.chance(1, 20)) {
+    return write_keys(client);
+  }
+  client.command = "CLUSTER SLOTS";
+  if (!caller_.is_open(client.conn) || client.random.chance(1, 3)) {
+    return connect(client);
+  }
+  caller_.send(client.conn, {"CLUSTER", "SLOTS"}, Caller::kNoTimeout,
+               [this, &client](const wire::Reply& reply) { on_map(client, reply); });
+}
+
+// Like many libraries, it loads the map on another connection.
+void ScanLoad::connect(Client& client) {
+  caller_.close(client.conn);
+  client.conn = caller_.open(client.node);
+  caller_.send(client.conn, {client.random.chance(1, 2) ? "READONLY" : "PING"}, Caller::kNoTimeout,
+               [this, &client](const wire::Reply&) {
+                 caller_.call({client.node}, {"CLUSTER", "SLOTS"},
+                              [this, &client](const wire::Reply& map) { on_map(client, map); });
+               });
+}
+
+void ScanLoad::on_map(Client& client, const wire::Reply& reply) {
+  const auto map = SlotMap::parse(reply, cluster_.options().nodes);
+  if (!map) {
+    return end_command(client, reply.is_error() ? reply.text : map.error().detail);
+  }
+  client.master = map->master_of(client.node);
+  client.tags = tags_;
+  std::erase_if(client.tags,
+                [&](const std::string& tag) { return map->owner(slot_of(tag)) != client.master; });
+  end_command(client, client.tags.empty() ? "the node is not in its own map" : "");
+}
+
+void ScanLoad::write_keys(Client& client) {
+  client.uncovered.clear();
+  client.open_calls = client.tags.size();
+  for (const auto& tag : client.tags) {
+    const auto key = fmt::format("{}scanned{}", tag, next_key_++);
+    const auto on_written = [this, &client, key](const wire::Reply& reply) {
+      if (!reply.is_error()) {
+        client.uncovered.insert(key);
+      }
+      if (--client.open_calls == 0) {
+        send_command(client);
+      }
+    };
+    caller_.call({leader_of(key)}, {"SET", key, "1"}, on_written, kScanWriteTimeout);
+  }
+}
+
+void ScanLoad::send_command(Client& client) {
+  constexpr std::array kNames = {"SCAN", "SCAN", "KEYS", "DBSIZE", "FLUSHDB", "FLUSHALL"};
+  const bool flushes = flushes_ && client.master == client.node;
+  client.command = kNames.at(client.random.below(kNames.size() - (flushes ? 0 : 2)));
+  client.is_outdated = std::ranges::any_of(
+      client.uncovered, [&](const std::string& key) { return leader_of(key) != client.master; });
+  send(client, client.command == "SCAN"   ? Caller::Args{"SCAN", "0", "COUNT", "1"}
+               : client.command == "KEYS" ? Caller::Args{"KEYS", "*"}
+                                          : Caller::Args{client.command});
+}
+
+void ScanLoad::send(Client& client, const Caller::Args& args) {
+  caller_.send(client.conn, args, Caller::kNoTimeout,
+               [this, &client](const wire::Reply& reply) { on_reply(client, reply); });
+}
+
+void ScanLoad::on_reply(Client& client, const wire::Reply& reply) {
+  const bool is_scan = client.command == "SCAN";
+  const bool is_count = client.command == "DBSIZE";
+  const auto* kind = client.command.starts_with("FLUSH") ? "flushes"
+                     : is_count                          ? "counts"
+                                                         : "scans";
+  if (std::exchange(client.is_outdated, false) && !is_unavailable(reply)) {
+    ++counts_[fmt::format("outdated {} {}", kind, reply.is_error() ? "refused" : "served")];
+  }
+  if (reply.is_error()) {
+    return end_command(client, reply.text);
+  }
+  for (const auto& key : (is_scan ? reply.elements.at(1) : reply).elements) {
+    client.uncovered.erase(key.text);
+  }
+  if (is_scan && reply.elements[0].text != "0") {
+    return cluster_.events().after(draw_exponential(client.random, kBackOff),
+                                   [this, &client, cursor = reply.elements[0].text] {
+                                     send(client, {"SCAN", cursor, "COUNT", "50"});
+                                   });
+  }
+  ++counts_[fmt::format("{} at {}", kind, client.master == client.node ? "masters" : "replicas")];
+  served_.insert(&client);
+  require_at_most(client, is_count ? reply.integer : 0);
+  end_command(client, "");
+}
+
+// Fails the run if more of the uncovered keys exist. Another client may have flushed them.
+void ScanLoad::require_at_most(const Client& client, std::int64_t existing) {
+  if (std::cmp_less_equal(client.uncovered.size(), existing)) {
+    return;
+  }
+  const auto allowed = std::make_shared<std::int64_t>(existing);
+  for (const auto& key : client.uncovered) {
+    const auto why = fmt::format("{} at node {} missed {}, which its map gave to node {}",
+                                 client.command, client.node.value(), key, client.master.value());
+    caller_.call({leader_of(key)}, {"EXISTS", key}, [this, allowed, why](const wire::Reply& reply) {
+      counts_["flushed keys checked"] += reply.is_error() ? 0 : 1;
+      *allowed -= reply.integer;
+      if (*allowed < 0) {
+        cluster_.fail(Failure::kSafety, "a node covers its slots, or says so", why);
+      }
+    });
+  }
+}
+
+void ScanLoad::end_command(Client& client, const std::string& error) {
+  client.error = error;
+  cluster_.events().after(draw_exponential(client.random, kScanPause),
+                          [this, &client] { next(client); });
+}
+
+void ScanLoad::await_progress() {
+  served_.clear();
+  for (const auto& client : clients_) {
+    if (cluster_.running(client.node) &&
+        !caller_.run_until(kScanProgressTimeout, [&] { return served_.contains(&client); })) {
+      cluster_.fail(Failure::kLiveness, "not converged",
+                    fmt::format("without faults, {} fails at node {}: {}", client.command,
+                                client.node.value(), client.error));
+    }
+  }
+}
+
+void ScanLoad::check() {
+  if (!clients_.empty()) {
+    require_at_rest(caller_, "replicas answer for their masters",
+                    [this] { return compare_replicas(); });
+    require_at_rest(caller_, "a scan for a hash tag covers the same slots",
+                    [this] { return compare_tagged_scans(); });
+  }
+}
+
+std::string ScanLoad::compare_tagged_scans() {
+  const auto& tag = tags_.back();
+  caller_.await({leader_of(tag)}, {"SET", tag + "tagged", "1"});
+  for (const auto node : cluster_.nodes_in_service()) {
+    bool is_found = false;
+    std::string cursor = "0";
+    do {
+      const auto page = caller_.await({node}, {"SCAN", cursor, "MATCH", tag + "tag*"});
+      if (page.is_error()) {
+        return page.text;
+      }
+      cursor = page.elements.at(0).text;
+      is_found |= !page.elements.at(1).elements.empty();
+    } while (cursor != "0");
+    if (is_found == caller_.await({node}, {"KEYS", "*tagged"}).elements.empty()) {
+      return fmt::format("at node {}, only {} finds the key", node.value(),
+                         is_found ? "SCAN" : "KEYS");
+    }
+  }
+  return {};
+}
+
+// Clients take the map from any node, so all maps must agree.
+std::string ScanLoad::compare_replicas() {
+  std::map<NodeId, KeyCensus> keys;
+  for (const auto node : cluster_.nodes_in_service()) {
+    keys[node].add(caller_, {node});
+  }
+  for (const auto node : cluster_.nodes_in_service()) {
+    const auto map =
+        SlotMap::parse(caller_.await({node}, {"CLUSTER", "SLOTS"}), cluster_.options().nodes);
+    if (!map) {
+      return map.error().detail;
+    }
+    for (const auto& [replica, master] : map->replicas) {
+      if (keys[replica] != keys[master]) {
+        return fmt::format("node {} reports {}, and its master {} reports {}", replica.value(),
+                           keys[replica].text(), master.value(), keys[master].text());
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace kvorum::sim

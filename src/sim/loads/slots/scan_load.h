@@ -1,0 +1,77 @@
+// Clients of the Cluster port that scan, count and flush with outdated slot maps. Each stays with
+// one node, be it a master or a replica, and seldom reloads its map unless it gets an error.
+//
+// A command that succeeds covers all slots that the map gave to the node's shard. Keys are written
+// only once, so one that exists after a command and was acknowledged before it existed throughout.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "sim/engine/caller.h"
+#include "sim/engine/load.h"
+
+namespace kvorum::sim {
+
+class ScanLoad final : public Load {
+ public:
+  explicit ScanLoad(Cluster& cluster) : cluster_(cluster) {}
+
+  void start() override;
+  bool idle() const override;
+  std::string unfinished() const override;
+  void check() override;
+  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
+
+  // Continues after stop(). The clients now flush even if other loads have keys in `main`.
+  void resume();
+  // Runs the simulation until a further command of each client has succeeded.
+  void await_progress();
+
+ private:
+  struct Client {
+    NodeId node;
+    Prng random;
+    std::uint64_t conn = 0;
+    bool is_running = false;
+    std::string error = {};  // of the last command
+
+    // By its slot map.
+    NodeId master = {};
+    std::vector<std::string> tags = {};
+
+    // The current command.
+    std::string command = {};
+    bool is_outdated = false;
+    std::set<std::string> uncovered = {};  // acknowledged before it, and not in its replies
+    std::size_t open_calls = 0;
+  };
+
+  NodeId leader_of(const std::string& key) const;
+  void next(Client& client);
+  void connect(Client& client);
+  void on_map(Client& client, const wire::Reply& reply);
+  void write_keys(Client& client);
+  void send_command(Client& client);
+  void send(Client& client, const Caller::Args& args);
+  void on_reply(Client& client, const wire::Reply& reply);
+  void require_at_most(const Client& client, std::int64_t existing);
+  void end_command(Client& client, const std::string& error);
+  std::string compare_replicas();
+  std::string compare_tagged_scans();
+
+  Cluster& cluster_;
+  Caller caller_{cluster_, kFirstScanConn, node::Door::kCluster};
+  std::vector<std::string> tags_;  // a hash tag for each partition
+  std::deque<Client> clients_;
+  std::set<const Client*> served_;
+  bool flushes_ = false;
+  std::uint64_t next_key_ = 0;
+  std::map<std::string, std::uint64_t> counts_;
+};
+
+}  // namespace kvorum::sim
