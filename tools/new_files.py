@@ -36,11 +36,10 @@ def tracked() -> list[str]:
 
 
 def new_files(paths: list[str]) -> list[str]:
-    """Those that the list does not name; one that has moved since keeps its name."""
+    """Those that the list does not name."""
     lines = (ROOT / "tools" / "older_files.txt").read_text().splitlines()
     older = {line for line in lines if line and not line.startswith("#")}
-    moved = {os.path.basename(path) for path in older - set(paths)}
-    return [path for path in paths if path not in older and os.path.basename(path) not in moved]
+    return [path for path in paths if path not in older]
 
 
 def with_includes(path: str, seen: dict[str, bytes]) -> dict[str, bytes]:
