@@ -6,14 +6,6 @@
 
 namespace kvorum::app {
 
-std::string with_commas(std::uint64_t number) {
-  auto text = std::to_string(number);
-  for (auto at = text.size(); at > 3; at -= 3) {
-    text.insert(at - 3, ",");
-  }
-  return text;
-}
-
 std::string size_text(std::uint64_t bytes) {
   const auto kilobytes = static_cast<double>(bytes) / 1024;
   if (kilobytes >= 1024 * 1024) {

@@ -1,4 +1,4 @@
-// Numbers and sizes, formatted for messages.
+// Sizes, formatted for messages.
 #pragma once
 
 #include <cstdint>
@@ -6,8 +6,6 @@
 
 namespace kvorum::app {
 
-// "1,234,567"
-std::string with_commas(std::uint64_t number);
 // "1.5 KB", "20.0 MB"
 std::string size_text(std::uint64_t bytes);
 

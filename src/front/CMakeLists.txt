@@ -1,7 +1,7 @@
 find_package(nlohmann_json REQUIRED)
 find_package(prometheus-cpp REQUIRED)
 kvorum_library(front
-  DEPS base model wire access
+  DEPS base text model wire access
   LIBS nlohmann_json::nlohmann_json prometheus-cpp::core fmt)
 
 # The console's files become the rows of a table in a header.

@@ -1,2 +1,2 @@
 kvorum_library(model
-  DEPS base)
+  DEPS base text)

@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <iterator>
 
-#include "base/utf8.h"
 #include "model/keyspace.h"
+#include "text/json_writer.h"
 
 namespace kvorum {
 namespace {
@@ -49,21 +49,6 @@ std::optional<HistoryOp> parse_history_op(ByteView word) {
     }
   }
   return std::nullopt;
-}
-
-void append_json_string(ByteView text, std::string& out) {
-  out += '"';
-  for (const char c : to_utf8(text)) {
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (static_cast<unsigned char>(c) < 0x20) {
-      fmt::format_to(std::back_inserter(out), "\\u{:04x}", static_cast<unsigned char>(c));
-    } else {
-      out += c;
-    }
-  }
-  out += '"';
 }
 
 void append_json(const HistoryRecord& record, std::string& out) {

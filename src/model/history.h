@@ -66,7 +66,5 @@ struct HistoryRecord {
 
 // Appends the record's line, with its newline.
 void append_json(const HistoryRecord& record, std::string& out);
-// Appends a JSON string, of to_utf8().
-void append_json_string(ByteView text, std::string& out);
 
 }  // namespace kvorum

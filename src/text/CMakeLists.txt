@@ -1,4 +1,4 @@
 kvorum_library(text
-  DEPS base model
+  DEPS base
   LIBS Threads::Threads)
 kvorum_cold(kvorum_text)

@@ -1,59 +1,54 @@
 // Writes compact JSON as a stream, without building a tree first.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <concepts>
-#include <iterator>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "model/history.h"
-
 namespace kvorum {
+
+// Appends a JSON string. Bytes that are not UTF-8 are encoded reversibly, by to_utf8().
+void append_json_string(std::string_view text, std::string& out);
 
 // It inserts the commas. The caller balances the brackets.
 class JsonWriter {
  public:
-  // `out` is empty, or ends where a value or a member may begin.
-  explicit JsonWriter(std::string& out) : out_(out) {}
+  using AppendString = void (*)(std::string_view text, std::string& out);
+
+  // `out` is empty, or ends where a value or a member may begin. `append_string` writes the names
+  // and strings that are not plain ASCII or need escapes.
+  explicit JsonWriter(std::string& out, AppendString append_string = append_json_string)
+      : out_(out), append_string_(append_string) {}
 
   JsonWriter& begin_object() { return begin('{'); }
   JsonWriter& end_object() { return end('}'); }
   JsonWriter& begin_array() { return begin('['); }
   JsonWriter& end_array() { return end(']'); }
 
-  JsonWriter& key(std::string_view name) {
-    value(name);
-    out_ += ':';
-    needs_comma_ = false;
-    return *this;
-  }
+  JsonWriter& key(std::string_view name);
 
-  // Bytes that are not UTF-8 are written as in histories.
-  JsonWriter& value(std::string_view text) {
-    append_json_string(text, next());
-    return *this;
-  }
-  template <std::integral Integer>  // or bool
+  JsonWriter& value(std::string_view text);
+  template <std::integral Integer>
   JsonWriter& value(Integer number) {
-    fmt::format_to(std::back_inserter(next()), "{}", number);
-    return *this;
+    if constexpr (std::same_as<Integer, bool>) {
+      return raw(number ? "true" : "false");
+    } else if constexpr (std::signed_integral<Integer>) {
+      return signed_value(number);
+    } else {
+      return unsigned_value(number);
+    }
   }
-  // With six decimals. It must be finite.
-  JsonWriter& value(double number) {
-    fmt::format_to(std::back_inserter(next()), "{:.6f}", number);
-    return *this;
-  }
+  // The number must be finite.
+  JsonWriter& value(double number, int decimals = 6);
   template <class Value>
   JsonWriter& value(const std::optional<Value>& maybe) {
     return maybe ? value(*maybe) : null();
   }
-  JsonWriter& null() {
-    next() += "null";
-    return *this;
-  }
+  JsonWriter& null() { return raw("null"); }
+  // A value or members that are already JSON.
+  JsonWriter& raw(std::string_view json);
 
   template <class Value>
   JsonWriter& member(std::string_view name, const Value& content) {
@@ -65,27 +60,26 @@ class JsonWriter {
     (value(values), ...);
     return end_array();
   }
+  template <class Range>
+  JsonWriter& array_of(const Range& values) {
+    begin_array();
+    for (const auto& element : values) {
+      value(element);
+    }
+    return end_array();
+  }
 
   // The output, for another function that appends the next value or members.
-  std::string& next() {
-    out_ += needs_comma_ ? "," : "";
-    needs_comma_ = true;
-    return out_;
-  }
+  std::string& next();
 
  private:
-  JsonWriter& begin(char bracket) {
-    next() += bracket;
-    needs_comma_ = false;
-    return *this;
-  }
-  JsonWriter& end(char bracket) {
-    out_ += bracket;
-    needs_comma_ = true;
-    return *this;
-  }
+  JsonWriter& begin(char bracket);
+  JsonWriter& end(char bracket);
+  JsonWriter& signed_value(std::int64_t number);
+  JsonWriter& unsigned_value(std::uint64_t number);
 
   std::string& out_;
+  AppendString append_string_;
   bool needs_comma_ = false;
 };
 

@@ -12,7 +12,7 @@
 #include "app/audit/sampler.h"
 #include "app/cluster/cluster_run.h"
 #include "app/draw.h"
-#include "app/units.h"
+#include "text/counts.h"
 #include "text/progress_line.h"
 
 namespace kvorum::app {

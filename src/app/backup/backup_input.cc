@@ -12,6 +12,7 @@
 
 #include "app/units.h"
 #include "app/verbs.h"
+#include "text/counts.h"
 
 namespace kvorum::app {
 namespace {
@@ -107,8 +108,8 @@ void BackupInput::draw_bar(std::uint64_t done, std::uint64_t total, const std::s
 }
 
 std::string BackupInput::summary() const {
-  return fmt::format("{} key{} in {} keyspaces ({}), taken from cluster {:016x} at {:%F %T} UTC",
-                     with_commas(keys_), keys_ == 1 ? "" : "s", header_.keyspaces.keyspaces.size(),
+  return fmt::format("{} in {} keyspaces ({}), taken from cluster {:016x} at {:%F %T} UTC",
+                     counted(keys_, "key", Digits::kWithCommas), header_.keyspaces.keyspaces.size(),
                      size_text(bytes_), header_.cluster.value(),
                      fmt::gmtime(static_cast<std::time_t>(header_.time.value() / 1000)));
 }

@@ -40,10 +40,6 @@ std::string key_text(std::uint64_t database, ByteView key) {
   return fmt::format("database {}, key {}", database, shown(key));
 }
 
-std::string counted(std::uint64_t count, ByteView noun) {
-  return fmt::format("{} {}{}", with_commas(count), noun, count == 1 ? "" : "s");
-}
-
 // Without SA_RESTART, so that a read from a pipe returns.
 Console::Console() : is_terminal_(::isatty(STDERR_FILENO) == 1) {
   std::signal(SIGXFSZ, SIG_IGN);  // the write fails instead

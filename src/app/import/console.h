@@ -9,13 +9,16 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "text/counts.h"
 
 namespace kvorum::app::importer {
 
 // `database 3, key "a b"`
 std::string key_text(std::uint64_t database, ByteView key);
 // "1 key", "1,000 keys"
-std::string counted(std::uint64_t count, ByteView noun);
+inline std::string counted(std::uint64_t count, ByteView noun) {
+  return kvorum::counted(count, noun, Digits::kWithCommas);
+}
 
 class Console {
  public:

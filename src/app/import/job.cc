@@ -15,10 +15,10 @@
 #include "app/import/source_files.h"
 #include "app/import/verifier.h"
 #include "app/import/write_filter.h"
-#include "app/units.h"
 #include "app/verbs.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
+#include "text/counts.h"
 
 namespace kvorum::app::importer {
 namespace {

@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "app/import/replica_link.h"
-#include "app/units.h"
 #include "base/parse.h"
+#include "text/counts.h"
 
 namespace kvorum::app::importer {
 namespace {

@@ -6,7 +6,7 @@
 #include "app/status/health_screen.h"
 #include "app/verbs.h"
 #include "front/health_json.h"
-#include "model/status/phrases.h"
+#include "text/counts.h"
 #include "text/table.h"
 
 namespace kvorum::app {
@@ -21,7 +21,7 @@ void print_placed_votes(const MemberTable& table, const status::Health& health) 
     const auto* row = table.find(node.id);
     if (row != nullptr && row->role != "voter" && node.placed_votes > 0) {
       fmt::print("node {} is a learner only for unplaced data: it is a voter of {} of {}\n",
-                 node.id.value(), node.placed_votes, status::counted(placed, "placed partition"));
+                 node.id.value(), node.placed_votes, counted(placed, "placed partition"));
     }
   }
 }

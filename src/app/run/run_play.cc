@@ -21,6 +21,7 @@
 #include "lab/runner/client_sessions.h"
 #include "lab/runner/play.h"
 #include "lab/runner/sim_play.h"
+#include "text/counts.h"
 
 namespace kvorum::app {
 namespace {
@@ -61,8 +62,7 @@ void Runner::introduce(const std::string& where) const {
   if (flags_.json) {
     return;
   }
-  fmt::print("{}: {} node{}, {}\n", printable(scenario_.name), scenario_.nodes,
-             scenario_.nodes == 1 ? "" : "s", where);
+  fmt::print("{}: {}, {}\n", printable(scenario_.name), counted(scenario_.nodes, "node"), where);
   if (!scenario_.teaches.empty()) {
     fmt::print("{}\n", printable(scenario_.teaches, "\n"));
   }

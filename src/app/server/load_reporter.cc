@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "app/units.h"
+#include "text/counts.h"
 
 namespace kvorum::app {
 

@@ -8,7 +8,7 @@
 #include "app/units.h"
 #include "base/shown_text.h"
 #include "model/members.h"
-#include "model/status/phrases.h"
+#include "text/counts.h"
 #include "text/table.h"
 
 namespace kvorum::app {
@@ -142,7 +142,7 @@ std::string health_verdict(const status::Health& health) {
     warnings += problem.severity == status::kWarning ? 1 : 0;
   }
   if (warnings > 0) {
-    text += fmt::format("`kvorum status` shows {}.\n", status::counted(warnings, "warning"));
+    text += fmt::format("`kvorum status` shows {}.\n", counted(warnings, "warning"));
   }
   return text;
 }

@@ -10,6 +10,7 @@
 #include "base/shown_text.h"
 #include "check/positions/json.h"
 #include "check/report/parts.h"
+#include "text/counts.h"
 
 namespace kvorum::check::positions {
 namespace {
@@ -36,10 +37,6 @@ RuleText rule_text(Rule rule) {
 double in_seconds(Duration time) { return std::chrono::duration<double>(time).count(); }
 double in_ms(Duration time) { return std::chrono::duration<double, std::milli>(time).count(); }
 const char* op_name(const Group& group) { return group.is_write ? "write" : "read"; }
-
-std::string counted(std::uint64_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
 
 std::string prefix_text(const Group& group) {
   return group.prefix.empty() ? "(other keys)" : kvorum::shown(group.prefix);

@@ -8,6 +8,7 @@
 #include "check/report/parts.h"
 #include "check/report/report.h"
 #include "check/report_html.h"
+#include "text/json_writer.h"
 
 namespace kvorum::check {
 namespace {

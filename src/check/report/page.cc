@@ -8,6 +8,7 @@
 #include <numeric>
 
 #include "check/report/parts.h"
+#include "text/json_writer.h"
 
 namespace kvorum::check {
 namespace {

@@ -9,6 +9,7 @@
 #include "check/report/anomaly.h"
 #include "check/report/parts.h"
 #include "check/report/timeline.h"
+#include "text/json_writer.h"
 
 namespace kvorum::check {
 namespace {

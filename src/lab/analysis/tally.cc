@@ -11,6 +11,7 @@
 #include "check/judge.h"
 #include "lab/analysis/expect.h"
 #include "lab/analysis/siblings.h"
+#include "text/counts.h"
 
 namespace kvorum::lab {
 namespace {
@@ -125,10 +126,6 @@ void find_gap(const RunRecord& record, Tally& tally) {
   }
 }
 
-std::string in_words(std::size_t count, const char* one) {
-  return fmt::format("{} {}{}", count, one, count == 1 ? "" : "s");
-}
-
 }  // namespace
 
 bool is_served(const HistoryRecord& operation) {
@@ -205,12 +202,12 @@ std::string tally_text(const Tally& tally) {
   const auto line = [&out](const char* name, const std::string& text) {
     out += fmt::format("{:<12}  {}\n", name, text);
   };
-  line("acknowledged", in_words(tally.writes, "write") + ", " + in_words(tally.reads, "read") +
+  line("acknowledged", counted(tally.writes, "write") + ", " + counted(tally.reads, "read") +
                            (tally.stale == 0 ? "" : fmt::format("; {} stale", tally.stale)));
-  line("lost", tally.lost ? in_words(*tally.lost, "acknowledged write")
+  line("lost", tally.lost ? counted(*tally.lost, "acknowledged write")
                           : "not known: the replicas did not converge, or the check timed out");
-  line("refused", in_words(tally.refused, "request"));
-  line("unknown", in_words(tally.unknown, "request") +
+  line("refused", counted(tally.refused, "request"));
+  line("unknown", counted(tally.unknown, "request") +
                       (tally.unknown == 0 ? "" : " that may have taken effect, or still may"));
   line("longest gap",
        fmt::format("{} without an answer{}", ms(tally.gap_ns),

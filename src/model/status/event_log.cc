@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "model/status/phrases.h"
+#include "text/counts.h"
 
 namespace kvorum::status {
 

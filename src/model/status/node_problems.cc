@@ -6,6 +6,7 @@
 #include "model/members.h"
 #include "model/status/phrases.h"
 #include "model/status/problems.h"
+#include "text/counts.h"
 
 namespace kvorum::status {
 namespace {

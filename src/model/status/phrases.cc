@@ -43,10 +43,6 @@ std::string name_all(ByteView noun, const std::vector<std::string>& names) {
   return enumeration(noun, items);
 }
 
-std::string counted(std::uint64_t count, ByteView noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
-
 std::string sentence(std::string text) {
   if (!text.empty()) {
     text.replace(0, 1, upper(text.substr(0, 1))).append(text.ends_with('.') ? "" : ".");

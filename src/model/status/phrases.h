@@ -1,7 +1,6 @@
 // Parts of the sentences in which a status is reported.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -16,8 +15,6 @@ std::string name_nodes(const std::vector<NodeId>& nodes);
 std::string nodes_with_verb(const std::vector<NodeId>& nodes, ByteView singular, ByteView plural);
 // "keyspace 'a'", "keyspaces 'a', 'b', 'c' and 13 more"
 std::string name_all(ByteView noun, const std::vector<std::string>& names);
-// "1 partition", "2 partitions"
-std::string counted(std::uint64_t count, ByteView noun);
 // With a capital letter and a period.
 std::string sentence(std::string text);
 
