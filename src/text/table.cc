@@ -5,12 +5,22 @@
 #include <algorithm>
 
 namespace kvorum {
+namespace {
+
+// In terminal columns, as fmt counts them when it pads. No text has more columns than bytes.
+std::size_t display_width(const std::string& text) {
+  const auto padding = fmt::formatted_size("{:<{}}", text, text.size()) - text.size();
+  return text.size() - padding;
+}
+
+}  // namespace
 
 std::string text_table(const TextRows& rows, std::vector<TableColumn> columns) {
   for (const auto& row : rows) {
     columns.resize(std::max(columns.size(), row.size()));
     for (std::size_t i = 0; i < row.size(); ++i) {
-      columns[i].min_width = std::clamp(row[i].size(), columns[i].min_width, columns[i].max_width);
+      columns[i].min_width =
+          std::clamp(display_width(row[i]), columns[i].min_width, columns[i].max_width);
     }
   }
   std::string out;

@@ -2,59 +2,53 @@
 
 #include <fmt/format.h>
 
-#include "model/history.h"
-
 namespace kvorum::check::positions {
-
-std::string json_string(std::string_view text) {
-  std::string out;
-  append_json_string(text, out);
-  return out;
-}
 
 std::string position_text(const Request& request) {
   return request.tiebreak == 0 ? fmt::to_string(request.position)
                                : fmt::format("{}:{}", request.position, request.tiebreak);
 }
 
-std::string json_members(const Coverage& coverage) {
-  const auto unchecked = joined(coverage.unchecked, [](const auto& entry) {
-    return fmt::format("{}:{}", json_string(entry.first), entry.second);
-  });
-  const auto gaps = joined(coverage.gaps, [](const Gap& gap) {
-    return fmt::format(R"({{"node":{},"start_ns":{},"end_ns":{},"reason":{}}})", gap.node.value(),
-                       gap.start.count(), gap.end.count(), json_string(gap.reason));
-  });
-  return fmt::format(R"("duration_ns":{},"sample":{},"prefix":{},"seen":{},"dropped":{},)"
-                     R"("dropped_changes":{},"unchecked":{{{}}},"gaps":[{}],"notes":[{}])",
-                     coverage.duration.count(), coverage.sample, json_string(coverage.prefix),
-                     coverage.seen, coverage.dropped, coverage.dropped_changes, unchecked, gaps,
-                     joined(coverage.notes, json_string));
-}
-
-std::string json_members(const Group& group) {
-  auto out = fmt::format(R"("op":"{}","level":"{}","keyspace":{},"prefix":{})",
-                         group.is_write ? "write" : "read", to_string(group.level),
-                         json_string(group.keyspace), json_string(group.prefix));
-  if (group.is_leaderless()) {
-    out += fmt::format(R"(,"quorum":{},"replicas":{})", group.quorum, group.replicas);
+void write_members(const Coverage& coverage, JsonWriter& json) {
+  json.member("duration_ns", coverage.duration.count()).member("sample", coverage.sample);
+  json.member("prefix", coverage.prefix).member("seen", coverage.seen);
+  json.member("dropped", coverage.dropped).member("dropped_changes", coverage.dropped_changes);
+  json.key("unchecked").begin_object();
+  for (const auto& [reason, count] : coverage.unchecked) {
+    json.member(reason, count);
   }
-  return out;
+  json.end_object().key("gaps").begin_array();
+  for (const auto& gap : coverage.gaps) {
+    json.begin_object().member("node", gap.node.value());
+    json.member("start_ns", gap.start.count()).member("end_ns", gap.end.count());
+    json.member("reason", gap.reason).end_object();
+  }
+  json.end_array().key("notes").array_of(coverage.notes);
 }
 
-std::string json_members(const Partition& partition) {
-  return fmt::format(R"("epoch":"{:x}","partition":{})", partition.epoch, partition.id.value());
+void write_members(const Group& group, JsonWriter& json) {
+  json.member("op", group.is_write ? "write" : "read").member("level", to_string(group.level));
+  json.member("keyspace", group.keyspace).member("prefix", group.prefix);
+  if (group.is_leaderless()) {
+    json.member("quorum", group.quorum).member("replicas", group.replicas);
+  }
 }
 
-std::string json_members(const History& history, const Request& request) {
+void write_members(const Partition& partition, JsonWriter& json) {
+  json.member("epoch", fmt::format("{:x}", partition.epoch));
+  json.member("partition", partition.id.value());
+}
+
+void write_members(const History& history, const Request& request, JsonWriter& json) {
   const auto& recording = history.recordings[request.recording];
-  return fmt::format(R"({},"key":"{:x}",{},"position":"{}","node":{},"recording":{},"session":{},)"
-                     R"("time_ns":[{},{}],"events":[{},{}],"slack_us":[{},{}])",
-                     json_members(history.groups[request.group]), request.key,
-                     json_members(history.partitions[request.partition]), position_text(request),
-                     recording.node.value(), recording.number, request.session,
-                     request.start.count(), request.end.count(), request.start_event,
-                     request.end_event, request.start_slack_us, request.end_slack_us);
+  write_members(history.groups[request.group], json);
+  json.member("key", fmt::format("{:x}", request.key));
+  write_members(history.partitions[request.partition], json);
+  json.member("position", position_text(request)).member("node", recording.node.value());
+  json.member("recording", recording.number).member("session", request.session);
+  json.key("time_ns").array(request.start.count(), request.end.count());
+  json.key("events").array(request.start_event, request.end_event);
+  json.key("slack_us").array(request.start_slack_us, request.end_slack_us);
 }
 
 }  // namespace kvorum::check::positions

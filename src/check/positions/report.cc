@@ -9,8 +9,8 @@
 
 #include "base/shown_text.h"
 #include "check/positions/json.h"
-#include "check/report/parts.h"
 #include "text/counts.h"
+#include "text/table.h"
 
 namespace kvorum::check::positions {
 namespace {
@@ -98,9 +98,7 @@ std::string summary(const Findings& findings) {
                            requests);
 }
 
-using TableRow = std::array<std::string, 9>;
-
-TableRow table_row(const Group& group, const Tally& tally) {
+std::vector<std::string> table_row(const Group& group, const Tally& tally) {
   std::string stale = group.is_write ? "-" : "0";
   std::string age = "-";
   if (tally.stale > 0) {
@@ -121,25 +119,14 @@ TableRow table_row(const Group& group, const Tally& tally) {
 
 std::string table_text(const History& history, const Findings& findings) {
   constexpr std::size_t kLeftAligned = 4;
-  std::vector<TableRow> rows{{"keyspace", "prefix", "op", "level", "checked", "compared",
-                              "violations", "stale", "max age"}};
+  TextRows rows{{"keyspace", "prefix", "op", "level", "checked", "compared", "violations", "stale",
+                 "max age"}};
   for (const auto group : listed_groups(history, findings, kMaxRows)) {
     rows.push_back(table_row(history.groups[group], findings.groups[group]));
   }
-  std::array<std::size_t, std::tuple_size_v<TableRow>> widths{};
-  for (const auto& row : rows) {
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      widths[i] = std::max(widths[i], columns(row[i]));
-    }
-  }
-  std::string out;
-  for (const auto& row : rows) {
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      const std::string padding(widths[i] - columns(row[i]), ' ');
-      out += i < kLeftAligned ? row[i] + padding : padding + row[i];
-      out += i + 1 < row.size() ? "  " : "\n";
-    }
-  }
+  std::vector<TableColumn> layout(kLeftAligned);
+  layout.resize(rows.front().size(), {.right_aligned = true});
+  auto out = text_table(rows, layout);
   if (history.groups.size() > kMaxRows) {
     out += fmt::format("and {}; --json has all\n",
                        counted(history.groups.size() - kMaxRows, "more row"));
@@ -190,10 +177,19 @@ std::string coverage_text(const Coverage& coverage) {
   return out;
 }
 
-std::string tally_members(const Tally& tally) {
-  return fmt::format(R"("checked":{},"compared":{},"violations":{},"stale":{},"max_age_ms":{:.3f})",
-                     tally.checked, tally.compared, tally.violations, tally.stale,
-                     in_ms(tally.max_age));
+void write_tally(const Tally& tally, JsonWriter& json) {
+  json.member("checked", tally.checked).member("compared", tally.compared);
+  json.member("violations", tally.violations).member("stale", tally.stale);
+  json.key("max_age_ms").value(in_ms(tally.max_age), 3);
+}
+
+void write_example(const History& history, const Violation& example, JsonWriter& json) {
+  json.begin_object().member("rule", rule_text(example.rule).name);
+  json.member("sentence", describe(history, example)).key("earlier").begin_object();
+  write_members(history, history.requests[example.earlier], json);
+  json.end_object().key("later").begin_object();
+  write_members(history, history.requests[example.later], json);
+  json.end_object().end_object();
 }
 
 }  // namespace
@@ -224,26 +220,33 @@ std::string report_text(const History& history, const Findings& findings) {
 }
 
 std::string report_json(const History& history, const Findings& findings, std::string_view file) {
-  const auto groups = listed_groups(history, findings, history.groups.size());
-  const auto rows = joined(groups, [&](std::uint32_t number) {
+  std::string out;
+  JsonWriter json(out);
+  json.begin_object();
+  if (!file.empty()) {
+    json.member("file", file);
+  }
+  json.member("model", "positions").member("answer", to_string(findings.answer));
+  if (findings.answer == Answer::kUnknown) {
+    json.member("reason", "unsupported");
+  }
+  json.member("detail", summary(findings)).member("ops", history.requests.size());
+  write_tally(findings.total, json);
+  write_members(coverage_of(history, findings), json);
+  json.key("rows").begin_array();
+  for (const auto number : listed_groups(history, findings, history.groups.size())) {
     const auto& group = history.groups[number];
-    return fmt::format(R"({{{},"leaderless":{},{}}})", json_members(group), group.is_leaderless(),
-                       tally_members(findings.groups[number]));
-  });
-  const auto examples = joined(examples_of(history, findings), [&](const Violation& example) {
-    return fmt::format(R"({{"rule":"{}","sentence":{},"earlier":{{{}}},"later":{{{}}}}})",
-                       rule_text(example.rule).name, json_string(describe(history, example)),
-                       json_members(history, history.requests[example.earlier]),
-                       json_members(history, history.requests[example.later]));
-  });
-  return fmt::format(R"({{{}"model":"positions","answer":"{}",{}"detail":{},"ops":{},{},{},)"
-                     R"("rows":[{}],"examples":[{}]}})",
-                     file.empty() ? "" : fmt::format(R"("file":{},)", json_string(file)),
-                     to_string(findings.answer),
-                     findings.answer == Answer::kUnknown ? R"("reason":"unsupported",)" : "",
-                     json_string(summary(findings)), history.requests.size(),
-                     tally_members(findings.total), json_members(coverage_of(history, findings)),
-                     rows, examples);
+    write_members(group, json.begin_object());
+    json.member("leaderless", group.is_leaderless());
+    write_tally(findings.groups[number], json);
+    json.end_object();
+  }
+  json.end_array().key("examples").begin_array();
+  for (const auto& example : examples_of(history, findings)) {
+    write_example(history, example, json);
+  }
+  json.end_array().end_object();
+  return out;
 }
 
 }  // namespace kvorum::check::positions

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 
 #include "check/report/page.h"
+#include "text/json_writer.h"
 
 namespace kvorum::check {
 
@@ -55,41 +55,33 @@ std::string cycle_outline(const std::vector<Dependency>& cycle) {
 
 namespace {
 
-void append_dependency_json(const History& history, const Dependency& dependency,
-                            std::string& out) {
-  out += '{';
-  append_member("from", transaction_name(dependency.from), out);
-  append_member("to", transaction_name(dependency.to), out);
-  append_member("type", to_string(dependency.kind), out);
+void write_dependency(const History& history, const Dependency& dependency, JsonWriter& json) {
+  json.begin_object().member("from", transaction_name(dependency.from));
+  json.member("to", transaction_name(dependency.to)).member("type", to_string(dependency.kind));
   if (dependency.key != kAbsent) {
-    append_member("key", history.texts[dependency.key], out);
+    json.member("key", history.texts[dependency.key]);
   }
-  append_member("why", dependency.why, out);
-  fmt::format_to(std::back_inserter(out), R"("assumed":{}}})", dependency.assumed);
+  json.member("why", dependency.why).member("assumed", dependency.assumed).end_object();
 }
 
 }  // namespace
 
 void append_anomaly_json(const History& history, const Anomaly& anomaly, std::string& out) {
-  out += '{';
-  append_member("type", anomaly.type, out);
-  out += R"("transactions":[)";
+  JsonWriter json(out);
+  json.begin_object().member("type", anomaly.type).key("transactions").begin_array();
   for (std::uint32_t i = 0; i < anomaly.transactions.size(); ++i) {
-    out += i == 0 ? "{" : ",{";
-    append_member("name", transaction_name(i), out);
-    fmt::format_to(std::back_inserter(out), R"("operations":[{}]}})",
-                   fmt::join(anomaly.transactions[i], ","));
+    json.begin_object().member("name", transaction_name(i));
+    json.key("operations").array_of(anomaly.transactions[i]).end_object();
   }
-  out += fmt::format(R"(],"marked":[{}],"cycles":[)", fmt::join(anomaly.marked, ","));
+  json.end_array().key("marked").array_of(anomaly.marked).key("cycles").begin_array();
   for (const auto& cycle : anomaly.cycles) {
-    out += &cycle == anomaly.cycles.data() ? "[" : ",[";
+    json.begin_array();
     for (const auto& dependency : cycle) {
-      out += &dependency == cycle.data() ? "" : ",";
-      append_dependency_json(history, dependency, out);
+      write_dependency(history, dependency, json);
     }
-    out += ']';
+    json.end_array();
   }
-  out += "]}";
+  json.end_array().end_object();
 }
 
 }  // namespace kvorum::check

@@ -12,6 +12,7 @@
 #include "lab/analysis/expect.h"
 #include "lab/analysis/siblings.h"
 #include "text/counts.h"
+#include "text/table.h"
 
 namespace kvorum::lab {
 namespace {
@@ -198,21 +199,20 @@ std::string tally_text(const Tally& tally) {
   const auto ms = [](std::int64_t ns) {
     return fmt::format("{:.{}f} ms", static_cast<double>(ns) / 1e6, ns < 10'000'000 ? 1 : 0);
   };
-  std::string out;
-  const auto line = [&out](const char* name, const std::string& text) {
-    out += fmt::format("{:<12}  {}\n", name, text);
-  };
-  line("acknowledged", counted(tally.writes, "write") + ", " + counted(tally.reads, "read") +
-                           (tally.stale == 0 ? "" : fmt::format("; {} stale", tally.stale)));
-  line("lost", tally.lost ? counted(*tally.lost, "acknowledged write")
-                          : "not known: the replicas did not converge, or the check timed out");
-  line("refused", counted(tally.refused, "request"));
-  line("unknown", counted(tally.unknown, "request") +
-                      (tally.unknown == 0 ? "" : " that may have taken effect, or still may"));
-  line("longest gap",
-       fmt::format("{} without an answer{}", ms(tally.gap_ns),
-                   tally.plays == 1 ? fmt::format(", from {} on", ms(tally.gap_from_ns)) : ""));
-  return out;
+  const auto served = counted(tally.writes, "write") + ", " + counted(tally.reads, "read") +
+                      (tally.stale == 0 ? "" : fmt::format("; {} stale", tally.stale));
+  const auto lost = tally.lost ? counted(*tally.lost, "acknowledged write")
+                               : "not known: the replicas did not converge, or the check timed out";
+  const auto unknown = counted(tally.unknown, "request") +
+                       (tally.unknown == 0 ? "" : " that may have taken effect, or still may");
+  const auto gap =
+      fmt::format("{} without an answer{}", ms(tally.gap_ns),
+                  tally.plays == 1 ? fmt::format(", from {} on", ms(tally.gap_from_ns)) : "");
+  return text_table({{"acknowledged", served},
+                     {"lost", lost},
+                     {"refused", counted(tally.refused, "request")},
+                     {"unknown", unknown},
+                     {"longest gap", gap}});
 }
 
 }  // namespace kvorum::lab
