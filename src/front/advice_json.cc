@@ -1,41 +1,45 @@
 #include "front/advice_json.h"
 
-#include "front/http_response.h"
+#include "front/api_json.h"
 
 namespace kvorum::front {
 namespace {
 
-std::string advice_object(const wire::Reply& map);
+void write_advice_object(const wire::Reply& map, JsonWriter& json);
 
 // RESP2 has no maps. In this reply, exactly the aggregates inside a list are maps.
-std::string advice_value(const wire::Reply& value) {
+void write_advice_value(const wire::Reply& value, JsonWriter& json) {
   if (value.type == wire::Reply::Type::kInteger) {
-    return std::to_string(value.integer);
+    json.value(value.integer);
+  } else if (value.type == wire::Reply::Type::kArray) {
+    json.begin_array();
+    for (const auto& element : value.elements) {
+      element.elements.empty() ? write_advice_value(element, json)
+                               : write_advice_object(element, json);
+    }
+    json.end_array();
+  } else if (value.is_nil()) {
+    json.null();
+  } else {
+    json.value(value.text);
   }
-  if (value.type != wire::Reply::Type::kArray) {
-    return value.is_nil() ? "null" : json_text(value.text);
-  }
-  std::string json;
-  for (const auto& element : value.elements) {
-    json += json.empty() ? "" : ",";
-    json += element.elements.empty() ? advice_value(element) : advice_object(element);
-  }
-  return '[' + json + ']';
 }
 
-std::string advice_object(const wire::Reply& map) {
-  std::string json;
+void write_advice_object(const wire::Reply& map, JsonWriter& json) {
+  json.begin_object();
   for (std::size_t i = 0; i + 1 < map.elements.size(); i += 2) {
-    json += json.empty() ? "" : ",";
-    json += json_text(map.elements[i].text);
-    json += ':';
-    json += advice_value(map.elements[i + 1]);
+    write_advice_value(map.elements[i + 1], json.key(map.elements[i].text));
   }
-  return '{' + json + '}';
+  json.end_object();
 }
 
 }  // namespace
 
-std::string advice_json(const wire::Reply& advice) { return advice_object(advice) + '\n'; }
+std::string advice_json(const wire::Reply& advice) {
+  std::string out;
+  auto json = api_json(out);
+  write_advice_object(advice, json);
+  return out + '\n';
+}
 
 }  // namespace kvorum::front

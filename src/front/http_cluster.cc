@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "base/address.h"
+#include "front/api_json.h"
 #include "front/http_console.h"
 #include "front/status_exchange.h"
 #include "front/status_json.h"
@@ -24,25 +25,25 @@ class ClusterExchange final : public StatusExchange {
 
  private:
   HttpResponse respond() const override {
-    std::vector<std::string> consoles;
-    for (const auto& node : announced_machines(options_)) {
-      consoles.push_back(fmt::format(R"({{"node":{},"host":{},"port":{}}})", node.id.value(),
-                                     json_text(bracketed(node.host)), node.http_port));
-    }
-    return json_response(
-        200,
-        fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
-                    R"("links":{},"faults":{},"keyspaces":{},"staleness":{},"memory":{},)"
-                    R"("shared_limit":{},"limits":{},"placement":{},"status":{}}})"
-                    "\n",
-                    options_.cluster.value(), options_.faults, fmt::join(consoles, ","),
-                    records_json(info(), status::kNodeRecord),
-                    records_json(info(), status::kLinkRecord),
-                    records_json(info(), status::kFaultRecord),
-                    records_json(info(), status::kKeyspaceRecord),
-                    records_json(info(), status::kStalenessRecord), section_json(info(), "Memory"),
-                    section_json(info(), "Limits"), records_json(info(), status::kLimitRecord),
-                    records_json(info(), status::kPlacementRecord), status_json(node_status())));
+    return object_response(200, [this](JsonWriter& json) {
+      json.member("cluster", fmt::format("{:016x}", options_.cluster.value()));
+      json.member("fault_injection", options_.faults).key("consoles").begin_array();
+      for (const auto& node : announced_machines(options_)) {
+        json.begin_object().member("node", node.id.value()).member("host", bracketed(node.host));
+        json.member("port", node.http_port).end_object();
+      }
+      json.end_array();
+      write_records(info(), status::kNodeRecord, json.key("nodes"));
+      write_records(info(), status::kLinkRecord, json.key("links"));
+      write_records(info(), status::kFaultRecord, json.key("faults"));
+      write_records(info(), status::kKeyspaceRecord, json.key("keyspaces"));
+      write_records(info(), status::kStalenessRecord, json.key("staleness"));
+      write_section(info(), "Memory", json.key("memory"));
+      write_section(info(), "Limits", json.key("shared_limit"));
+      write_records(info(), status::kLimitRecord, json.key("limits"));
+      write_records(info(), status::kPlacementRecord, json.key("placement"));
+      json.key("status").raw(status_json(node_status()));
+    });
   }
 
   const HttpOptions& options_;
@@ -54,8 +55,9 @@ class HistoryExchange final : public StatusExchange {
 
  private:
   HttpResponse respond() const override {
-    return json_response(
-        200, fmt::format("{{\"samples\":{}}}\n", records_json(info(), status::kSampleRecord)));
+    return object_response(200, [this](JsonWriter& json) {
+      write_records(info(), status::kSampleRecord, json.key("samples"));
+    });
   }
 };
 

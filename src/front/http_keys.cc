@@ -1,6 +1,5 @@
 // GET /v1/keys: a page of the keys that match a pattern and that the user may read, each with its
 // type, TTL and size.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
@@ -8,6 +7,7 @@
 #include "base/checksum.h"
 #include "base/parse.h"
 #include "base/words.h"
+#include "front/api_json.h"
 #include "front/http_console.h"
 #include "model/partitions.h"
 
@@ -189,17 +189,23 @@ class KeysExchange final : public Exchange {
   }
 
   HttpResponse respond() const {
-    std::vector<std::string> items;
-    items.reserve(keys_.size());
-    for (const auto& key : keys_) {
-      items.push_back(fmt::format("{{{}{}{}{}}}", json_field("key", key.name),
-                                  key.type.empty() ? "" : ",\"type\":" + json_text(key.type),
-                                  key.ttl_ms ? fmt::format(",\"ttl_ms\":{}", *key.ttl_ms) : "",
-                                  key.size ? fmt::format(",\"size\":{}", *key.size) : ""));
-    }
-    return json_response(200,
-                         fmt::format("{{\"keys\":[{}],\"cursor\":{}}}\n", fmt::join(items, ","),
-                                     cursor_ == "0" ? "null" : json_text(cursor_)));
+    return object_response(200, [this](JsonWriter& json) {
+      json.key("keys").begin_array();
+      for (const auto& key : keys_) {
+        json.begin_object().raw(json_field("key", key.name));
+        if (!key.type.empty()) {
+          json.member("type", key.type);
+        }
+        if (key.ttl_ms) {
+          json.member("ttl_ms", *key.ttl_ms);
+        }
+        if (key.size) {
+          json.member("size", *key.size);
+        }
+        json.end_object();
+      }
+      json.end_array().member("cursor", cursor_ == "0" ? std::nullopt : std::optional(cursor_));
+    });
   }
 
   Bytes pattern_;

@@ -6,43 +6,44 @@
 #include <initializer_list>
 #include <utility>
 
+#include "front/api_json.h"
 #include "front/http_console.h"
 
 namespace kvorum::front {
 namespace {
 
-HttpResponse policy_list(ByteView name, const std::vector<std::string>& objects) {
-  return json_response(200, fmt::format("{{\"{}\":[{}]}}\n", name, fmt::join(objects, ",")));
-}
-
 // From KV.POLICY LIST: [[keyspace, prefix, level], ...].
 HttpResponse prefix_policies(const wire::Reply& reply) {
-  std::vector<std::string> objects;
-  for (const auto& policy : reply.elements) {
-    if (const auto& parts = policy.elements; parts.size() >= 3) {
-      objects.push_back(fmt::format(R"({{"keyspace":{},{},"level":{}}})", json_text(parts[0].text),
-                                    json_field("prefix", parts[1].text), json_text(parts[2].text)));
+  return object_response(200, [&](JsonWriter& json) {
+    json.key("prefixes").begin_array();
+    for (const auto& policy : reply.elements) {
+      if (const auto& parts = policy.elements; parts.size() >= 3) {
+        json.begin_object().member("keyspace", parts[0].text);
+        json.raw(json_field("prefix", parts[1].text)).member("level", parts[2].text).end_object();
+      }
     }
-  }
-  return policy_list("prefixes", objects);
+    json.end_array();
+  });
 }
 
 // From the lines of ACL LIST: "user <name> <rule> ...". Other rules, like password hashes, are
 // left out. Names and patterns contain no spaces.
 HttpResponse user_policies(const wire::Reply& reply) {
-  std::vector<std::string> objects;
-  for (const auto& user : reply.elements) {
-    ByteView line = user.text;
-    line.remove_prefix(std::min(line.size(), ByteView("user ").size()));
-    auto members = json_field("name", line.substr(0, line.find(' ')));
-    constexpr ByteView kRule = " level=";
-    if (const auto at = line.find(kRule); at != ByteView::npos) {
-      line.remove_prefix(at + kRule.size());
-      members += ",\"level\":" + json_text(line.substr(0, line.find(' ')));
+  return object_response(200, [&](JsonWriter& json) {
+    json.key("users").begin_array();
+    for (const auto& user : reply.elements) {
+      ByteView line = user.text;
+      line.remove_prefix(std::min(line.size(), ByteView("user ").size()));
+      json.begin_object().raw(json_field("name", line.substr(0, line.find(' '))));
+      constexpr ByteView kRule = " level=";
+      if (const auto at = line.find(kRule); at != ByteView::npos) {
+        line.remove_prefix(at + kRule.size());
+        json.member("level", line.substr(0, line.find(' ')));
+      }
+      json.end_object();
     }
-    objects.push_back('{' + members + '}');
-  }
-  return policy_list("users", objects);
+    json.end_array();
+  });
 }
 
 HttpResponse policy_changed(const wire::Reply&) { return {204, "", {}, {}}; }
@@ -93,26 +94,32 @@ class KeyspaceListExchange final : public Exchange {
 
  private:
   static HttpResponse respond(const std::vector<ReplyTree::Taken>& descriptions) {
-    std::vector<std::string> objects;
     for (const auto& [description, error] : descriptions) {
-      if (!error) {
-        objects.push_back(json_object(description.elements));
-      } else if (error->code != ErrorCode::kNoKeyspace) {  // else it was dropped meanwhile
+      if (error && error->code != ErrorCode::kNoKeyspace) {  // else it was dropped meanwhile
         return error_response(*error);
       }
     }
-    return policy_list("keyspaces", objects);
+    return object_response(200, [&](JsonWriter& json) {
+      json.key("keyspaces").begin_array();
+      for (const auto& [description, error] : descriptions) {
+        if (!error) {
+          write_description(description.elements, json);
+        }
+      }
+      json.end_array();
+    });
   }
 
-  static std::string json_object(const std::vector<wire::Reply>& pairs) {
-    std::vector<std::string> members;
+  static void write_description(const std::vector<wire::Reply>& pairs, JsonWriter& json) {
+    json.begin_object();
     for (std::size_t i = 0; i + 1 < pairs.size(); i += 2) {
-      const auto& value = pairs[i + 1];
-      members.push_back(json_text(pairs[i].text) + ':' +
-                        (value.type == wire::Reply::Type::kInteger ? std::to_string(value.integer)
-                                                                   : json_text(value.text)));
+      if (const auto& value = pairs[i + 1]; value.type == wire::Reply::Type::kInteger) {
+        json.member(pairs[i].text, value.integer);
+      } else {
+        json.member(pairs[i].text, value.text);
+      }
     }
-    return fmt::format("{{{}}}", fmt::join(members, ","));
+    json.end_object();
   }
 
   bool has_names_ = false;

@@ -1,10 +1,12 @@
 // GET /v1/replicas/{key}: what each replica stores for a key, and the writes that lost a conflict.
-#include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
+#include <span>
 
 #include "base/percent.h"
 #include "base/shown_text.h"
+#include "front/api_json.h"
 #include "front/http_console.h"
 
 namespace kvorum::front {
@@ -40,8 +42,8 @@ struct KnownType {
   Bytes name;
 };
 
-// The JSON members that describe a value.
-std::string shown_value(const wire::Reply& value, ByteView collection_type = "collection") {
+// Adds the members that describe a value.
+void write_shown_value(const wire::Reply& value, ByteView collection_type, JsonWriter& json) {
   const bool is_string = value.type == wire::Reply::Type::kBulk;
   Bytes elements;
   if (!is_string) {
@@ -53,33 +55,26 @@ std::string shown_value(const wire::Reply& value, ByteView collection_type = "co
   for (int i = 0; i < 3 && size < whole.size() && (whole[size] & 0xc0) == 0x80; ++i) {
     --size;
   }
-  const auto count = value.elements.size() / (value.type == wire::Reply::Type::kMap ? 2 : 1);
-  return fmt::format(R"("type":"{}",{},"bytes":{},"truncated":{}{})",
-                     is_string ? "string" : collection_type,
-                     json_field("value", whole.substr(0, size)), ReplyTree::bytes(value),
-                     size < whole.size(), is_string ? "" : fmt::format(R"(,"elements":{})", count));
-}
-
-template <class Convert>
-std::string json_list(const wire::Reply& array, std::size_t limit, const Convert& convert) {
-  std::vector<std::string> items;
-  for (std::size_t i = 0; i < std::min(array.elements.size(), limit); ++i) {
-    items.push_back(convert(array.elements[i]));
+  json.member("type", is_string ? "string" : collection_type);
+  json.raw(json_field("value", whole.substr(0, size)));
+  json.member("bytes", ReplyTree::bytes(value)).member("truncated", size < whole.size());
+  if (!is_string) {
+    const bool is_map = value.type == wire::Reply::Type::kMap;
+    json.member("elements", value.elements.size() / (is_map ? 2 : 1));
   }
-  return fmt::format("[{}]", fmt::join(items, ","));
 }
 
 // [type, element, version, kind, value]
-std::string json_merge_entry(const wire::Reply& entry) {
-  return fmt::format(
-      R"({{"type":{},{},"version":{},"kind":{},{}}})", json_text(element_at(entry, 0).text),
-      json_field("element", element_at(entry, 1).text), json_text(element_at(entry, 2).text),
-      json_text(element_at(entry, 3).text), json_field("value", element_at(entry, 4).text));
+void write_merge_entry(const wire::Reply& entry, JsonWriter& json) {
+  json.begin_object().member("type", element_at(entry, 0).text);
+  json.raw(json_field("element", element_at(entry, 1).text));
+  json.member("version", element_at(entry, 2).text).member("kind", element_at(entry, 3).text);
+  json.raw(json_field("value", element_at(entry, 4).text)).end_object();
 }
 
 // [value, version, deadline or -1]. A leaderless keyspace adds "live" or "deleted" and the version
 // vector, and one with conflict=merge then the type and the entries.
-std::string json_version(const wire::Reply& record, const KnownType& known) {
+void write_version(const wire::Reply& record, const KnownType& known, JsonWriter& json) {
   const auto& version = element_at(record, 1);
   const auto deadline = element_at(record, 2).integer;
   const auto& entries = element_at(record, 6);
@@ -87,38 +82,51 @@ std::string json_version(const wire::Reply& record, const KnownType& known) {
   const auto type = !entries.is_nil() ? element_at(record, 5).text
                     : is_known        ? known.name
                                       : "collection";
-  return fmt::format(
-      R"({{"version":{},{}{}{}}})",
-      json_text(version.type == wire::Reply::Type::kInteger ? std::to_string(version.integer)
-                                                            : version.text),
-      element_at(record, 3).text == "deleted" ? R"("deleted":true)"
-                                              : shown_value(element_at(record, 0), type),
-      deadline < 0 ? "" : fmt::format(R"(,"deadline_ms":{})", deadline),
-      entries.is_nil() ? "" : R"(,"entries":)" + json_list(entries, SIZE_MAX, json_merge_entry));
+  const bool is_number = version.type == wire::Reply::Type::kInteger;
+  json.begin_object().member("version", is_number ? std::to_string(version.integer) : version.text);
+  if (element_at(record, 3).text == "deleted") {
+    json.member("deleted", true);
+  } else {
+    write_shown_value(element_at(record, 0), type, json);
+  }
+  if (deadline >= 0) {
+    json.member("deadline_ms", deadline);
+  }
+  if (!entries.is_nil()) {
+    json.key("entries").begin_array();
+    for (const auto& entry : entries.elements) {
+      write_merge_entry(entry, json);
+    }
+    json.end_array();
+  }
+  json.end_object();
 }
 
 // [node, record, ...], or [node, why it did not answer].
-std::string json_replica(const wire::Reply& replica, const KnownType& known) {
-  const auto node = element_at(replica, 0).integer;
+void write_replica(const wire::Reply& replica, const KnownType& known, JsonWriter& json) {
+  json.begin_object().member("node", element_at(replica, 0).integer);
   if (const auto& why = element_at(replica, 1); why.type == wire::Reply::Type::kBulk) {
-    return fmt::format(R"({{"node":{},"error":{}}})", node, json_text(why.text));
+    json.member("error", why.text).end_object();
+    return;
   }
-  std::vector<std::string> versions;
+  json.key("versions").begin_array();
   for (std::size_t i = 1; i < replica.elements.size(); ++i) {
-    versions.push_back(json_version(replica.elements[i], known));
+    write_version(replica.elements[i], known, json);
   }
+  json.end_array();
   // Leaderless records end with the version vector, unless the node runs an earlier release.
-  std::vector<std::string> vector;
-  for (const auto& seen : element_at(element_at(replica, 1), 4).elements) {
-    vector.push_back(json_text(seen.text));
+  if (const auto& vector = element_at(element_at(replica, 1), 4).elements; !vector.empty()) {
+    json.key("vector").begin_array();
+    for (const auto& seen : vector) {
+      json.value(seen.text);
+    }
+    json.end_array();
   }
-  return fmt::format(
-      R"({{"node":{},"versions":[{}]{}}})", node, fmt::join(versions, ","),
-      vector.empty() ? "" : fmt::format(R"(,"vector":[{}])", fmt::join(vector, ",")));
+  json.end_object();
 }
 
 // One map of KV.CONFLICTS.
-std::string json_conflict(const wire::Reply& loss) {
+void write_conflict(const wire::Reply& loss, JsonWriter& json) {
   const auto field = [&loss](ByteView name) -> const wire::Reply& {
     std::size_t i = 0;
     while (i < loss.elements.size() && loss.elements[i].text != name) {
@@ -126,13 +134,17 @@ std::string json_conflict(const wire::Reply& loss) {
     }
     return element_at(loss, i + 1);
   };
-  return fmt::format(
-      R"({{"version":{},"winner":{},"written_ms":{},{}{}}})", json_text(field("version").text),
-      json_text(field("winner").text), field("written-ms").integer,
-      field("lost").is_nil() ? R"("deleted":true)" : shown_value(field("lost")),
-      field("element").is_nil()
-          ? ""
-          : ',' + json_field("element", ByteView(field("element").text).substr(0, kMaxShownBytes)));
+  json.begin_object().member("version", field("version").text);
+  json.member("winner", field("winner").text).member("written_ms", field("written-ms").integer);
+  if (field("lost").is_nil()) {
+    json.member("deleted", true);
+  } else {
+    write_shown_value(field("lost"), "collection", json);
+  }
+  if (!field("element").is_nil()) {
+    json.raw(json_field("element", ByteView(field("element").text).substr(0, kMaxShownBytes)));
+  }
+  json.end_object();
 }
 
 bool has_leaderless_record(const wire::Reply& replica) {
@@ -169,10 +181,10 @@ class ReplicasExchange final : public Exchange {
     auto& [reply, error] = replies.front();
     if (replicas_ && known_.version != 0) {
       known_.name = error || reply.text == "none" || reply.text == "string" ? "" : reply.text;
-      return respond("[]");
+      return respond(Conflicts());
     }
     if (replicas_) {
-      return respond(error ? "null" : json_list(reply, kMaxShownConflicts, json_conflict));
+      return error ? respond(std::nullopt) : respond(Conflicts(reply.elements));
     }
     if (error) {
       return error_response(*error);
@@ -185,16 +197,30 @@ class ReplicasExchange final : public Exchange {
     if (known_.version != 0) {
       return std::vector<Words>{{"KV.AT", "prefix", "TYPE", key_}};
     }
-    return respond("[]");
+    return respond(Conflicts());
   }
 
  private:
-  HttpResponse respond(ByteView conflicts) const {
-    const auto replicas = json_list(*replicas_, SIZE_MAX, [this](const wire::Reply& replica) {
-      return json_replica(replica, known_);
+  using Conflicts = std::span<const wire::Reply>;
+
+  // `conflicts` has no value if they could not be read.
+  HttpResponse respond(std::optional<Conflicts> conflicts) const {
+    return object_response(200, [&](JsonWriter& json) {
+      json.key("replicas").begin_array();
+      for (const auto& replica : replicas_->elements) {
+        write_replica(replica, known_, json);
+      }
+      json.end_array().key("conflicts");
+      if (!conflicts) {
+        json.null();
+        return;
+      }
+      json.begin_array();
+      for (const auto& loss : conflicts->first(std::min(conflicts->size(), kMaxShownConflicts))) {
+        write_conflict(loss, json);
+      }
+      json.end_array();
     });
-    return json_response(
-        200, fmt::format("{{\"replicas\":{},\"conflicts\":{}}}\n", replicas, conflicts));
   }
 
   std::optional<wire::Reply> replicas_;  // after the first step

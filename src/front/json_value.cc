@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/utf8.h"
-#include "front/http_response.h"
+#include "front/api_json.h"
 #include "front/http_target.h"
 
 namespace kvorum::front {
@@ -11,70 +11,76 @@ namespace {
 
 using wire::Reply;
 
-Bytes siblings(const Reply& values) {
-  Bytes out = "\"siblings\":[";
-  for (const auto& value : values.elements) {
-    out += &value == values.elements.data() ? "{" : ",{";
-    out += json_field("value", value.text) + "}";
-  }
-  return out + "]";
-}
-
 bool is_all_utf8(const Reply& reply) {
   return is_utf8(reply.text) &&
          std::all_of(reply.elements.begin(), reply.elements.end(), is_all_utf8);
 }
 
+void write_element(const Reply& element, bool encoded, JsonWriter& json) {
+  encoded ? json.value(base64(element.text)) : json.value(element.text);
+}
+
 // [id, [field, value, ...]]: not an object, because a field can occur twice.
-template <class Text>
-Bytes json_stream_entry(const Reply& entry, const Text& text) {
-  Bytes out = "[" + json_text(entry.elements.at(0).text) + ",[";
+void write_stream_entry(const Reply& entry, bool encoded, JsonWriter& json) {
+  json.begin_array().value(entry.elements.at(0).text).begin_array();
   for (const auto& part : entry.elements.at(1).elements) {
-    out += (out.back() == '[' ? "" : ",") + text(part);
+    write_element(part, encoded, json);
   }
-  return out + "]]";
+  json.end_array().end_array();
+}
+
+// KV.GET returns a collection as a map from its type to its elements.
+void write_collection(const Reply& collection, bool encoded, JsonWriter& json) {
+  const auto& type = collection.elements.at(0).text;
+  const auto& elements = collection.elements.at(1).elements;
+  const bool hash = type == "hash";
+  const bool zset = type == "zset";
+  hash ? json.begin_object() : json.begin_array();
+  for (std::size_t i = 0; i < elements.size(); i += hash || zset ? 2 : 1) {
+    if (hash) {
+      json.key(encoded ? base64(elements[i].text) : elements[i].text);
+      write_element(elements[i + 1], encoded, json);
+    } else if (zset) {
+      write_element(elements[i], encoded, json.begin_array());
+      const auto& score = elements[i + 1].text;
+      score.ends_with("inf") ? json.value(score) : json.raw(score);  // JSON has no infinity
+      json.end_array();
+    } else if (type == "stream") {
+      write_stream_entry(elements[i], encoded, json);
+    } else {
+      write_element(elements[i], encoded, json);
+    }
+  }
+  hash ? json.end_object() : json.end_array();
 }
 
 }  // namespace
 
-// As KV.GET tells one: a map from its type to its elements.
 Bytes json_elements(const Reply& collection, bool encoded) {
-  const auto& type = collection.elements.at(0).text;
-  const auto& elements = collection.elements.at(1).elements;
-  const auto text = [encoded](const Reply& of) {
-    return encoded ? '"' + base64(of.text) + '"' : json_text(of.text);
-  };
-  const bool hash = type == "hash";
-  const bool zset = type == "zset";
-  Bytes out = hash ? "{" : "[";
-  for (std::size_t i = 0; i < elements.size(); ++i) {
-    out += i == 0 ? "" : ",";
-    if (hash) {
-      out += text(elements[i]) + ":" + text(elements[i + 1]);
-    } else if (zset) {
-      const auto& score = elements[i + 1].text;  // JSON has no infinity
-      out +=
-          "[" + text(elements[i]) + "," + (score.ends_with("inf") ? json_text(score) : score) + "]";
-    } else if (type == "stream") {
-      out += json_stream_entry(elements[i], text);
-    } else {
-      out += text(elements[i]);
-    }
-    i += hash || zset ? 1 : 0;
-  }
-  return out + (hash ? "}" : "]");
+  Bytes out;
+  auto json = api_json(out);
+  write_collection(collection, encoded, json);
+  return out;
 }
 
 Bytes json_value(const Reply& value) {
-  if (value.type == Reply::Type::kArray) {
-    return siblings(value);
-  }
-  if (value.type != Reply::Type::kMap) {
+  if (value.type != Reply::Type::kArray && value.type != Reply::Type::kMap) {
     return json_field("value", value.text);
   }
-  const bool encoded = !is_all_utf8(value);
-  return '"' + value.elements.at(0).text + (encoded ? "_base64\":" : "\":") +
-         json_elements(value, encoded);
+  Bytes out;
+  auto json = api_json(out);
+  if (value.type == Reply::Type::kArray) {
+    json.key("siblings").begin_array();
+    for (const auto& sibling : value.elements) {
+      json.begin_object().raw(json_field("value", sibling.text)).end_object();
+    }
+    json.end_array();
+  } else {
+    const bool encoded = !is_all_utf8(value);
+    json.key(value.elements.at(0).text + (encoded ? "_base64" : ""));
+    write_collection(value, encoded, json);
+  }
+  return out;
 }
 
 }  // namespace kvorum::front

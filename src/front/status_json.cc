@@ -1,69 +1,66 @@
 #include "front/status_json.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
-#include <vector>
 
-#include "front/http_response.h"
+#include "front/api_json.h"
 #include "model/status/text.h"
 
 namespace kvorum::front {
 namespace {
 
-std::string value_json(const status::Value& value) {
-  const auto text = status::to_text(value);
-  const bool is_string = std::holds_alternative<std::string>(value) ||
-                         std::holds_alternative<status::Histogram>(value);
-  return is_string ? json_text(text) : text;
-}
-
-std::string fields_json(const status::Fields& fields) {
-  std::string members;
+void write_fields(const status::Fields& fields, JsonWriter& json) {
+  json.begin_object();
   for (const auto& field : fields) {
-    members += fmt::format(R"({}"{}":{})", members.empty() ? "" : ",", field.name,
-                           value_json(field.value));
+    const auto text = status::to_text(field.value);
+    if (std::holds_alternative<std::string>(field.value) ||
+        std::holds_alternative<status::Histogram>(field.value)) {
+      json.member(field.name, text);
+    } else {
+      json.key(field.name).raw(text);
+    }
   }
-  return '{' + members + '}';
+  json.end_object();
 }
 
-std::string line_json(const std::string& note) { return json_text(note); }
-std::string line_json(const auto& object) { return fields_json(status::fields_of(object)); }
-
-std::string lines_json(const auto& lines) {
-  std::string elements;
+void write_status_lines(const auto& lines, JsonWriter& json) {
+  json.begin_array();
   for (const auto& line : lines) {
-    elements.append(elements.empty() ? "" : ",").append(line_json(line));
+    write_fields(status::fields_of(line), json);
   }
-  return '[' + elements + ']';
+  json.end_array();
 }
 
 }  // namespace
 
 std::string status_json(const status::NodeStatus& node) {
-  return fmt::format(R"({{"node":{},"partitions":{},"leaderless":{},"peers":{},"notes":{}}})"
-                     "\n",
-                     line_json(node.node), lines_json(node.partitions), line_json(node.leaderless),
-                     lines_json(node.peers), lines_json(node.notes));
+  std::string out;
+  auto json = api_json(out);
+  json.begin_object();
+  write_fields(status::fields_of(node.node), json.key("node"));
+  write_status_lines(node.partitions, json.key("partitions"));
+  write_fields(status::fields_of(node.leaderless), json.key("leaderless"));
+  write_status_lines(node.peers, json.key("peers"));
+  json.key("notes").array_of(node.notes).end_object();
+  return out + '\n';
 }
 
-std::string section_json(const status::Info& info, ByteView title) {
+void write_section(const status::Info& info, ByteView title, JsonWriter& json) {
   const auto section = std::ranges::find(info.sections, title, &status::Section::title);
-  return section == info.sections.end() ? "{}" : fields_json(section->fields);
+  write_fields(section == info.sections.end() ? status::Fields() : section->fields, json);
 }
 
-std::string records_json(const status::Info& info, ByteView kind) {
-  std::vector<std::string> objects;
+void write_records(const status::Info& info, ByteView kind, JsonWriter& json) {
+  json.begin_array();
   for (const auto& section : info.sections) {
     for (const auto& record : section.records) {
       if (record.kind == kind) {
         auto fields = record.fields;
         std::ranges::sort(fields, {}, &status::Field::name);
-        objects.push_back(fields_json(fields));
+        write_fields(fields, json);
       }
     }
   }
-  return fmt::format("[{}]", fmt::join(objects, ","));
+  json.end_array();
 }
 
 }  // namespace kvorum::front

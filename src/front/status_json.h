@@ -5,14 +5,15 @@
 
 #include "model/status/info.h"
 #include "model/status/node_status.h"
+#include "text/json_writer.h"
 
 namespace kvorum::front {
 
 // The body of /v1/status.
 std::string status_json(const status::NodeStatus& node);
 // An array with an object for each record of that kind. Its members are sorted by name.
-std::string records_json(const status::Info& info, ByteView kind);
+void write_records(const status::Info& info, ByteView kind, JsonWriter& json);
 // The fields of one section, as an object.
-std::string section_json(const status::Info& info, ByteView title);
+void write_section(const status::Info& info, ByteView title, JsonWriter& json);
 
 }  // namespace kvorum::front

@@ -12,6 +12,7 @@
 #include "app/server/date_field.h"
 #include "app/version.h"
 #include "base/ascii.h"
+#include "front/api_json.h"
 #include "front/http_parser.h"
 #include "front/http_response.h"
 #include "net/channel.h"
@@ -32,13 +33,13 @@ constexpr ByteView kEmptyNodeMarker = "this node has no data yet: ";
 front::HttpResponse answer_probe(ByteView target, const std::string& reason, bool is_empty) {
   const auto path = target.substr(0, target.find('?'));
   if (path == "/healthz") {
-    return front::json_response(
-        200, fmt::format("{{\"status\":\"ok\",\"version\":{}}}\n", front::json_text(kVersion)));
+    return front::object_response(
+        200, [](JsonWriter& json) { json.member("status", "ok").member("version", kVersion); });
   }
   if (path == "/readyz" || path == "/readyz/reads" || path == "/readyz/writes") {
-    return front::json_response(
-        503, fmt::format("{{\"reads\":\"loading\",\"writes\":\"loading\",\"reason\":{}}}\n",
-                         front::json_text(reason)));
+    return front::object_response(503, [&](JsonWriter& json) {
+      json.member("reads", "loading").member("writes", "loading").member("reason", reason);
+    });
   }
   return front::error_response(
       {ErrorCode::kLoading, Bytes(is_empty ? kEmptyNodeMarker : "") + reason});
