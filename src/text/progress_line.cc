@@ -1,77 +1,65 @@
 #include "text/progress_line.h"
 
 #include <fmt/format.h>
-#include <sys/ioctl.h>
-#include <unistd.h>
 
+#include <chrono>
+#include <condition_variable>
 #include <cstdio>
+#include <mutex>
+#include <thread>
 #include <utility>
 
-#include "base/shown_text.h"
+#include "text/status_line.h"
 
 namespace kvorum {
-namespace {
 
-constexpr std::chrono::milliseconds kRedrawInterval{500};
+struct ProgressLine::State {
+  static constexpr std::chrono::milliseconds kRedrawInterval{500};
 
-// A line that wraps could not be erased.
-std::string fit_to_terminal(std::string line) {
-  winsize size{};
-  if (::ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 &&
-      line.size() >= size.ws_col) {
-    auto cut = line.size() - size.ws_col + 1;
-    while ((line[cut] & 0xc0) == 0x80) {  // within a UTF-8 sequence
-      ++cut;
+  void redraw_until_done() {
+    const auto start = std::chrono::steady_clock::now();
+    std::unique_lock lock(mutex);
+    while (!done_changed.wait_for(lock, kRedrawInterval, [this] { return done; })) {
+      const auto elapsed = std::chrono::steady_clock::now() - start;
+      line.draw(fmt::format("{}: {} s", text, elapsed / std::chrono::seconds(1)));
     }
-    line.erase(0, cut);
   }
-  return line;
-}
 
-}  // namespace
+  std::mutex mutex;  // for `line`, `text` and `done`
+  std::condition_variable done_changed;
+  StatusLine line;
+  std::string text;
+  bool done = false;
+  std::thread thread;
+};
 
-ProgressLine::ProgressLine(std::string text) : text_(std::move(text)) {
-  if (::isatty(STDERR_FILENO) == 1) {
+ProgressLine::ProgressLine(std::string text) : state_(std::make_unique<State>()) {
+  state_->text = std::move(text);
+  if (state_->line.is_terminal()) {
     std::fflush(stdout);
-    thread_ = std::thread([this] { redraw_until_done(); });
+    state_->thread = std::thread([this] { state_->redraw_until_done(); });
   }
 }
 
 ProgressLine::~ProgressLine() {
-  if (thread_.joinable()) {
+  if (state_->thread.joinable()) {
     {
-      const std::lock_guard lock(mutex_);
-      done_ = true;
+      const std::lock_guard lock(state_->mutex);
+      state_->done = true;
     }
-    done_changed_.notify_one();
-    thread_.join();
+    state_->done_changed.notify_one();
+    state_->thread.join();
   }
 }
 
 void ProgressLine::set_text(std::string text) {
-  const std::lock_guard lock(mutex_);
-  text_ = std::move(text);
+  const std::lock_guard lock(state_->mutex);
+  state_->text = std::move(text);
 }
 
 void ProgressLine::print(const std::string& line) {
-  const std::lock_guard lock(mutex_);
-  std::fprintf(stderr, "%s%s\n", thread_.joinable() ? "\r\x1b[K" : "", printable(line).c_str());
-}
-
-void ProgressLine::redraw_until_done() {
-  const auto start = std::chrono::steady_clock::now();
-  bool drawn = false;
-  std::unique_lock lock(mutex_);
-  while (!done_changed_.wait_for(lock, kRedrawInterval, [this] { return done_; })) {
-    const auto elapsed =
-        std::chrono::duration_cast<std::chrono::seconds>(std::chrono::steady_clock::now() - start);
-    const auto line = fmt::format("{}: {} s", printable(text_), elapsed.count());
-    std::fprintf(stderr, "\r\x1b[K%s", fit_to_terminal(line).c_str());
-    drawn = true;
-  }
-  if (drawn) {
-    std::fputs("\r\x1b[K", stderr);
-  }
+  const std::lock_guard lock(state_->mutex);
+  state_->line.print(line);
 }
 
 }  // namespace kvorum

@@ -1,11 +1,8 @@
 // Shows on a terminal that a long computation is running.
 #pragma once
 
-#include <chrono>
-#include <condition_variable>
-#include <mutex>
+#include <memory>
 #include <string>
-#include <thread>
 
 namespace kvorum {
 
@@ -23,13 +20,8 @@ class ProgressLine {
   void print(const std::string& line);
 
  private:
-  void redraw_until_done();
-
-  std::mutex mutex_;
-  std::condition_variable done_changed_;
-  std::string text_;
-  bool done_ = false;
-  std::thread thread_;
+  struct State;
+  std::unique_ptr<State> state_;
 };
 
 }  // namespace kvorum

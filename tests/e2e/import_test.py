@@ -232,7 +232,7 @@ class Snapshots(ImportTest):
                     peak_kb = max(peak_kb, int((status + "VmHWM: 0").split("VmHWM:")[1].split()[0]))
             except OSError:  # the program has ended
                 pass
-        self.assertRegex(shown, rb"\rImporting \[#+ *\] +\d+% of 76.3 MB")
+        self.assertRegex(shown, rb"\r\x1b\[KImporting \[#+ *\] +\d+% of 76.3 MB")
         self.assertEqual(self.kvorum.ask("LLEN", "huge"), count)
         self.assertTrue(0 < peak_kb < 50_000, peak_kb)
 

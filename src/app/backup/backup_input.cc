@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -18,8 +17,6 @@ namespace kvorum::app {
 namespace {
 
 constexpr std::size_t kBackupReadBytes = std::size_t{1} << 20;
-constexpr auto kProgressInterval = 100ms;
-constexpr std::size_t kProgressColumns = 30;
 
 volatile std::sig_atomic_t backup_interrupted = 0;
 
@@ -48,9 +45,7 @@ Result<void> BackupInput::read(const Source& source, const Consumer& consumer) {
     });
     draw_progress();
   }
-  if (has_drawn_) {
-    fmt::print(stderr, "\r\033[K");
-  }
+  progress_.clear();
   return backup_interrupted != 0 ? fail(ErrorCode::kIo, "interrupted") : result;
 }
 
@@ -80,31 +75,18 @@ void BackupInput::note(const node::BackupFrame& frame) {
 }
 
 Result<void> BackupInput::report_division(std::uint64_t copied, std::uint64_t total) {
-  if (is_redraw_due()) {
-    draw_bar(copied, total, "distributing large values, " + size_text(copied));
+  if (progress_.is_due()) {
+    progress_.draw(fmt::format("{}  distributing large values, {}", progress_bar(copied, total),
+                               size_text(copied)));
   }
   return backup_interrupted != 0 ? fail(ErrorCode::kIo, "interrupted") : Result<void>();
 }
 
 void BackupInput::draw_progress() {
-  if (is_redraw_due()) {
-    draw_bar(keys_, header_.estimated_keys,
-             fmt::format("{} keys, {}", with_commas(keys_), size_text(bytes_)));
+  if (progress_.is_due()) {
+    progress_.draw(fmt::format("{}  {} keys, {}", progress_bar(keys_, header_.estimated_keys),
+                               with_commas(keys_), size_text(bytes_)));
   }
-}
-
-bool BackupInput::is_redraw_due() const {
-  static const bool is_terminal = ::isatty(STDERR_FILENO) == 1;
-  return is_terminal && Clock::now() - drawn_at_ >= kProgressInterval;
-}
-
-void BackupInput::draw_bar(std::uint64_t done, std::uint64_t total, const std::string& text) {
-  drawn_at_ = Clock::now();
-  has_drawn_ = true;
-  total = std::max({total, done, std::uint64_t{1}});
-  const auto filled = static_cast<std::size_t>(kProgressColumns * done / total);
-  fmt::print(stderr, "\r[{:<{}}] {:3}%  {}\033[K", std::string(filled, '#'), kProgressColumns,
-             100 * done / total, text);
 }
 
 std::string BackupInput::summary() const {

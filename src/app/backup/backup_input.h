@@ -1,13 +1,13 @@
 // Reads a backup from a file or a node, and reports progress and contents on standard error.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "node/backup/format.h"
+#include "text/status_line.h"
 
 namespace kvorum::app {
 
@@ -28,21 +28,16 @@ class BackupInput {
   void print_warnings() const;
 
  private:
-  using Clock = std::chrono::steady_clock;
-
   Result<void> add(ByteView bytes, const Consumer& consumer);
   void note(const node::BackupFrame& frame);
   void draw_progress();
-  bool is_redraw_due() const;
-  void draw_bar(std::uint64_t done, std::uint64_t total, const std::string& text);
 
   node::BackupDecoder decoder_;
   node::BackupHeader header_;
   std::uint64_t keys_ = 0;
   std::uint64_t bytes_ = 0;
   std::vector<std::string> warnings_;
-  Clock::time_point drawn_at_ = Clock::now();
-  bool has_drawn_ = false;
+  StatusLine progress_;
 };
 
 // "-" is standard input.

@@ -1,12 +1,9 @@
 #include "app/import/console.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
-#include <algorithm>
 #include <atomic>
 #include <csignal>
-#include <cstdio>
 
 #include "app/units.h"
 #include "base/checksum.h"
@@ -16,9 +13,7 @@
 namespace kvorum::app::importer {
 namespace {
 
-constexpr auto kRedrawInterval = 100ms;
 constexpr auto kLogInterval = 5s;
-constexpr std::size_t kBarColumns = 30;
 
 std::atomic<int> stop_signals = 0;
 std::atomic<bool> hung_up = false;
@@ -31,9 +26,6 @@ void on_stop_signal(int number) {
   }
 }
 
-// Unlike fmt::print, this does not throw when the terminal is gone.
-void write_to_stderr(const std::string& text) { std::fputs(text.c_str(), stderr); }
-
 }  // namespace
 
 std::string key_text(std::uint64_t database, ByteView key) {
@@ -41,7 +33,7 @@ std::string key_text(std::uint64_t database, ByteView key) {
 }
 
 // Without SA_RESTART, so that a read from a pipe returns.
-Console::Console() : is_terminal_(::isatty(STDERR_FILENO) == 1) {
+Console::Console() {
   std::signal(SIGXFSZ, SIG_IGN);  // the write fails instead
   std::signal(SIGPIPE, SIG_IGN);
   struct sigaction action {};
@@ -54,48 +46,22 @@ Console::Console() : is_terminal_(::isatty(STDERR_FILENO) == 1) {
   }
 }
 
-bool Console::is_due(Clock::duration interval) {
-  const auto now = Clock::now();
-  if (now - drawn_at_ < interval) {
-    return false;
-  }
-  drawn_at_ = now;
-  return true;
-}
-
-void Console::draw(const std::string& text) {
-  has_drawn_ = true;
-  write_to_stderr("\r" + text + "\033[K");
-}
-
-void Console::clear() {
-  if (has_drawn_) {
-    draw("");
-    has_drawn_ = false;
-  }
-}
-
 void Console::progress(ByteView phase, std::uint64_t done_bytes, std::uint64_t total_bytes) {
-  if (!is_terminal_ || !is_due(kRedrawInterval)) {
-    return;
+  if (line_.is_due()) {
+    line_.draw(total_bytes == 0
+                   ? fmt::format("{} {}", phase, size_text(done_bytes))
+                   : fmt::format("{} {} of {}", phase, progress_bar(done_bytes, total_bytes),
+                                 size_text(total_bytes)));
   }
-  if (total_bytes == 0) {
-    return draw(fmt::format("{} {}", phase, size_text(done_bytes)));
-  }
-  draw(fmt::format("{} [{:<{}}] {:3}% of {}", phase,
-                   std::string(kBarColumns * done_bytes / total_bytes, '#'), kBarColumns,
-                   100 * done_bytes / total_bytes, size_text(total_bytes)));
 }
 
 void Console::status(const std::string& text) {
-  if (is_terminal_ ? is_due(kRedrawInterval) : is_due(kLogInterval)) {
-    is_terminal_ ? draw(text) : print(text);
+  if (line_.is_due()) {
+    line_.draw(text);
+  } else if (!line_.is_terminal() && Clock::now() - logged_at_ >= kLogInterval) {
+    logged_at_ = Clock::now();
+    print(text);
   }
-}
-
-void Console::print(const std::string& line) {
-  clear();
-  write_to_stderr(printable(line) + "\n");
 }
 
 void Console::omit(const std::string& what, const std::string& reason) {

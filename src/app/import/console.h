@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "text/counts.h"
+#include "text/status_line.h"
 
 namespace kvorum::app::importer {
 
@@ -23,15 +24,14 @@ inline std::string counted(std::uint64_t count, ByteView noun) {
 class Console {
  public:
   Console();  // catches SIGINT, SIGTERM and SIGHUP
-  ~Console() { clear(); }
   Console(const Console&) = delete;
 
   // Redraws a progress bar on a terminal. A total of 0 is unknown.
   void progress(ByteView phase, std::uint64_t done_bytes, std::uint64_t total_bytes);
   // Redraws a status line on a terminal. Elsewhere it prints one now and then.
   void status(const std::string& text);
-  void print(const std::string& line);
-  void clear();
+  void print(const std::string& line) { line_.print(line); }
+  void clear() { line_.clear(); }
 
   // Lists something that is missing from the target, unless it has listed it before.
   void omit(const std::string& what, const std::string& reason);
@@ -48,12 +48,8 @@ class Console {
  private:
   using Clock = std::chrono::steady_clock;
 
-  bool is_due(Clock::duration interval);
-  void draw(const std::string& text);
-
-  bool is_terminal_;
-  bool has_drawn_ = false;
-  Clock::time_point drawn_at_;
+  StatusLine line_;
+  Clock::time_point logged_at_;
   std::unordered_set<std::uint64_t> omissions_;  // the checksums of their lines
   std::atomic<int> expected_signals_ = 0;
 };
