@@ -15,6 +15,7 @@ import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 import links
@@ -73,6 +74,7 @@ CODE_IN_COMMENT = re.compile(
     r"|^(if|for|while|switch) \(.*[;{]$|->\w+.*;$|\w::\w+.*;$"
     r"|^\s*(return|break|continue|delete|using|else|do|struct|class|enum|namespace)\b.{0,40}[;{]$"
 )
+JSON_MEMBER = re.compile(r'"\w+\\?":')  # in an ordinary or a raw string literal
 SKIPPED_FOLDERS = {".git", "build", "node_modules", "__pycache__", "kvorum-data"}
 
 
@@ -445,6 +447,17 @@ def rule_commented_code(tree):
             match = re.match(r"\s*//+\s?(.*)", line)
             if match and CODE_IN_COMMENT.search(match.group(1).rstrip()):
                 yield file.path, number, "looks like commented-out code"
+
+
+def rule_handwritten_json(tree: Tree) -> Iterator[tuple[str, int, str]]:
+    """New code writes JSON with JsonWriter, which cannot forget a comma or an escape."""
+    older = {line for f in tree.files if f.path == "tools/older_files.txt" for line in f.lines}
+    for file in tree.cpp():
+        if file.is_test or file.path in older:
+            continue
+        for token in TOKEN.finditer(file.text):
+            if not token[0].startswith("/") and JSON_MEMBER.search(token[0]):
+                yield file.path, line_of(file.text, token.start()), "use text/json_writer.h"
 
 
 def rule_machine_path(tree):

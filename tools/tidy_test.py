@@ -239,6 +239,16 @@ class Text(TidyTest):
                            "// index = 3 means that the first two are gone;  so",
                            "  int a;  // of the log;"])
 
+    def test_handwritten_json(self) -> None:
+        self.expect_lines("handwritten-json", SRC,
+                          [r'f("{{\"name\":{}}}", a);', 'f(R"(,"end_ns":{})", a);'],
+                          ['json.member("name", a ? "b": "c");', '// {"name":1}',
+                           r'f("key \"{}\": not found", a);'])
+
+    def test_tests_and_older_files_may_write_json_by_hand(self) -> None:
+        line = 'f(R"({"name":1})");\n'
+        self.expect({"src/raft/elect_test.cc": line, SRC: line, "tools/older_files.txt": SRC})
+
     def test_a_line_that_says_why(self):
         self.expect({SRC: "// tidy: allow pure, because this is a test\nstd::thread t;\n"})
         self.expect({SRC: "std::thread t;  // tidy: allow columns, because\n"}, (SRC, 1, "pure"))

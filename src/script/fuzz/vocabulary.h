@@ -83,6 +83,7 @@ inline constexpr ByteView kPatternParts[] = {
 };
 inline constexpr ByteView kReplacementParts[] = {"x", "%0", "%1", "%2", "%9", "%%", "%"};
 inline constexpr ByteView kJsonParts[] = {
+    // tidy: allow handwritten-json, because these are inputs for a parser
     "1", "[", "]", "{", "}", "{\"a\":", "[1,", ",", ":", "\"", "\"a\"", "\\", "\\n", "\\u", "00e9",
     "\\ud83d", "\\ude00", "true", "false", "null", "-", "0", "1e999", ".5", "0x1", "nan", "inf",
     " ",
