@@ -9,6 +9,7 @@
 #include "model/partitions.h"
 #include "node/cluster/forming.h"
 #include "node/members/member_plan.h"
+#include "text/table.h"
 
 namespace kvorum::app {
 namespace {
@@ -23,15 +24,16 @@ std::string nodes_with_addresses(const std::vector<NodeId>& nodes, const MemberL
   return text.empty() ? "none" : text;
 }
 
-std::string log_row(ByteView name, PartitionRange partitions,
-                    const std::vector<node::Survey>& surveys, const node::RecoveryPlan& plan) {
-  auto text = fmt::format("  {:<16}", name);
+std::vector<std::string> log_row(ByteView name, PartitionRange partitions,
+                                 const std::vector<node::Survey>& surveys,
+                                 const node::RecoveryPlan& plan) {
+  std::vector<std::string> row{"", std::string(name)};
   for (const auto& survey : surveys) {
     std::uint64_t entries = 0;
     for (const auto id : partitions) {
       entries += survey.groups.contains(id) ? survey.groups.at(id).last_index.value() : 0;
     }
-    text += fmt::format(" {:>12}", entries);
+    row.push_back(std::to_string(entries));
   }
   std::vector<NodeId> heirs;
   for (const auto& [id, heir] : plan.heirs) {
@@ -40,7 +42,27 @@ std::string log_row(ByteView name, PartitionRange partitions,
     }
   }
   std::ranges::sort(heirs);
-  return text + "   " + (heirs.empty() ? "its majority" : node::name_nodes(heirs)) + '\n';
+  row.push_back(heirs.empty() ? "its majority" : node::name_nodes(heirs));
+  return row;
+}
+
+// The length of each survivor's logs, and whose logs the recovery keeps.
+std::string log_table(const std::vector<Keyspace>& keyspaces,
+                      const std::vector<node::Survey>& surveys, const node::RecoveryPlan& plan) {
+  TextRows rows{{"", "log entries of"}};
+  std::vector<TableColumn> columns{{}, {.min_width = 16}};
+  for (const auto& survey : surveys) {
+    rows.front().push_back(fmt::format("node {}", survey.node.value()));
+    columns.push_back(number_column(11));
+  }
+  rows.front().emplace_back("continues from");
+  rows.push_back(log_row("(metadata)", {kMetaPartition, 1}, surveys, plan));
+  for (const auto& keyspace : keyspaces) {
+    if (!keyspace.leaderless()) {
+      rows.push_back(log_row(keyspace.name, partitions_of(keyspace), surveys, plan));
+    }
+  }
+  return text_table(rows, columns);
 }
 
 // The nodes that run with an empty data directory, and have received nothing since.
@@ -202,13 +224,9 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
   const auto data = counting_as_lost(plan, empty);
   auto holders = surveys;
   std::erase_if(holders, [&](const node::Survey& one) { return has_node(empty, one.node); });
-  auto text = fmt::format("Surviving: {}\nLost:      {}\n\n  {:<16}",
-                          nodes_with_addresses(data.survivors, table.members),
-                          nodes_with_addresses(data.lost, table.members), "log entries of");
-  for (const auto& survey : holders) {
-    text += fmt::format(" {:>12}", fmt::format("node {}", survey.node.value()));
-  }
-  text += "   continues from\n" + log_row("(metadata)", {kMetaPartition, 1}, holders, plan);
+  const auto text = fmt::format(
+      "Surviving: {}\nLost:      {}\n\n{}", nodes_with_addresses(data.survivors, table.members),
+      nodes_with_addresses(data.lost, table.members), log_table(table.keyspaces, holders, plan));
   std::string losses;
   auto notes = cancelled_removals(table.members, plan) + describe_choice(surveys, choice);
   if (!empty.empty()) {
@@ -229,7 +247,6 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
                       keyspace.name, to_string(*level));
     }
     if (!keyspace.leaderless()) {
-      text += log_row(keyspace.name, partitions_of(keyspace), holders, plan);
       losses += placed_losses(keyspace, plan);
       continue;
     }
