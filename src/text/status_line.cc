@@ -12,7 +12,7 @@
 namespace kvorum {
 namespace {
 
-constexpr std::size_t kBarColumns = 30;
+constexpr std::size_t kBarColumns = 20;  // leaves room for a sentence in 80 columns
 constexpr std::int64_t kMinRedrawMs = 100;
 constexpr const char* kEraseLine = "\r\x1b[K";
 

@@ -8,7 +8,7 @@
 
 namespace kvorum {
 
-// "[######                        ]  20%". It is full if `done` exceeds `total`.
+// "[####                ]  20%". It is full if `done` exceeds `total`.
 std::string progress_bar(std::uint64_t done, std::uint64_t total);
 
 // It draws nothing unless `out` is a terminal, and ignores write errors. It starts no thread, so

@@ -92,9 +92,9 @@ TEST_F(StatusLineTest, APipeGetsOnlyPrintedLines) {
 }
 
 TEST(ProgressBar, StaysBetweenEmptyAndFull) {
-  EXPECT_EQ(progress_bar(0, 0), "[                              ]   0%");
-  EXPECT_EQ(progress_bar(1, 5), "[######                        ]  20%");
-  EXPECT_EQ(progress_bar(7, 5), "[##############################] 100%");
+  EXPECT_EQ(progress_bar(0, 0), "[                    ]   0%");
+  EXPECT_EQ(progress_bar(1, 5), "[####                ]  20%");
+  EXPECT_EQ(progress_bar(7, 5), "[####################] 100%");
 }
 
 }  // namespace

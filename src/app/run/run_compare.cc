@@ -1,7 +1,6 @@
 #include "app/run/run_compare.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <map>
@@ -24,6 +23,7 @@
 #include "lab/scenario/form.h"
 #include "lab/scenario/variant.h"
 #include "model/status/decode.h"
+#include "text/status_line.h"
 
 namespace kvorum::app {
 namespace {
@@ -217,13 +217,6 @@ Result<void> measure(const ComparisonPlan::Entry& entry, const CompareOptions& o
   });
 }
 
-// Replaces the last line on a terminal.
-void show_status(const std::string& status) {
-  if (::isatty(STDERR_FILENO) == 1) {
-    fmt::print(stderr, "\r{:<72}\r", status);
-  }
-}
-
 // The session guarantees concern only reads.
 bool guarantees_nothing_here(const lab::LevelResult& result) {
   const auto& tally = result.side.tally;
@@ -280,12 +273,13 @@ int run_comparison(const ComparisonPlan& plan, const CompareOptions& options) {
   comparison.conditions = conditions_of(comparison.scenario, options);
   comparison.skipped = plan.skipped;
   int exit_code = kOk;
+  StatusLine progress;
   for (const auto& entry : plan.entries) {
     auto& result = comparison.results.emplace_back();
-    show_status(fmt::format("running {} ({} of {})", entry.name, comparison.results.size(),
-                            plan.entries.size()));
+    progress.draw(fmt::format("running {} ({} of {})", entry.name, comparison.results.size(),
+                              plan.entries.size()));
     const auto measured = measure(entry, options, result);
-    show_status("");
+    progress.clear();
     if (!measured) {
       return complain(measured.error().code == ErrorCode::kConfig ? kBadInput : kFailed,
                       fmt::format("{}: {}", entry.name, measured.error().detail));

@@ -22,6 +22,7 @@
 #include "lab/runner/play.h"
 #include "lab/runner/sim_play.h"
 #include "text/counts.h"
+#include "text/status_line.h"
 
 namespace kvorum::app {
 namespace {
@@ -107,14 +108,8 @@ void Runner::take(lab::RunRecord record) {
   }
 }
 
-void Runner::show_progress(std::uint32_t played) const {
-  if (scenario_.repeat > 1 && ::isatty(STDERR_FILENO) == 1) {
-    fmt::print(stderr, "\r{} of {} runs done, {} as expected{}", played, scenario_.repeat, met_,
-               played == scenario_.repeat ? "\n" : "");
-  }
-}
-
 Result<void> Runner::play_all(lab::Stage* stage) {
+  StatusLine progress;
   for (std::uint32_t i = 0; i < scenario_.repeat; ++i) {
     if (i > 0 && stage != nullptr) {
       if (auto cleared = stage->clear(); !cleared) {
@@ -132,7 +127,11 @@ Result<void> Runner::play_all(lab::Stage* stage) {
       lab::add_play(*record, flags_.budget, side_.tally);
     }
     take(std::move(*record));
-    show_progress(i + 1);
+    if (scenario_.repeat > 1 && progress.is_terminal()) {
+      const auto text =
+          fmt::format("{} of {} runs done, {} as expected", i + 1, scenario_.repeat, met_);
+      i + 1 < scenario_.repeat ? progress.draw(text) : progress.print(text);
+    }
   }
   return {};
 }

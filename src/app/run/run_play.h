@@ -62,7 +62,6 @@ class Runner {
   Result<lab::RunRecord> play_once(lab::Stage* stage, std::uint64_t seed);
   Result<void> play_all(lab::Stage* stage);
   void take(lab::RunRecord record);
-  void show_progress(std::uint32_t played) const;
   Result<void> leave_orders(const ProcessStage& stage);
   Result<void> write_results();
   Result<void> prepare_folder(const char* result_file);
