@@ -1,6 +1,5 @@
 // kvorum bench: puts a load on a cluster, or on a Redis, and tells what it cost.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <cstdio>
@@ -20,6 +19,7 @@
 #include "load/report.h"
 #include "load/runner.h"
 #include "net/socket.h"
+#include "text/status_line.h"
 
 namespace kvorum::app {
 namespace {
@@ -98,12 +98,6 @@ Result<void> check(const load::Options& options) {
   return {};
 }
 
-void show(const load::Progress& progress) {
-  fmt::print(stderr, "\r\x1b[K{}: {:.0f} s, {} requests, {:.0f} per second", progress.phase,
-             progress.seconds, progress.answered, progress.rate);
-  std::fflush(stderr);
-}
-
 int run_bench(const BenchFlags& flags) {
   auto options = flags.options;
   options.plan.reads = flags.reads_percent / 100;
@@ -117,12 +111,15 @@ int run_bench(const BenchFlags& flags) {
   if (!ready) {
     return complain(kBadInput, ready.error().detail);
   }
-  const bool shows = !flags.quiet && ::isatty(STDERR_FILENO) == 1;
+  StatusLine line;
+  const auto show = [&line](const load::Progress& progress) {
+    line.draw(fmt::format("{}: {:.0f} s, {} requests, {:.0f} per second", progress.phase,
+                          progress.seconds, progress.answered, progress.rate));
+  };
+  const bool shows = !flags.quiet && line.is_terminal();
   const auto measured =
       load::run(options, shows ? show : std::function<void(const load::Progress&)>());
-  if (shows) {
-    fmt::print(stderr, "\r\x1b[K");
-  }
+  line.clear();
   if (!measured) {
     return complain(measured.error().code == ErrorCode::kConfig ? kBadInput : kFailed,
                     measured.error().detail);

@@ -1,7 +1,6 @@
 // kvorum sim: runs simulated clusters over many seeds, judges what their clients saw, and makes
 // what fails small.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <atomic>
@@ -26,6 +25,7 @@
 #include "lab/seeds/seed_run.h"
 #include "sim/corners.h"
 #include "text/progress_line.h"
+#include "text/status_line.h"
 
 namespace kvorum::app {
 namespace {
@@ -143,7 +143,7 @@ int run_one(const sim::Options& options, const SimFlags& flags) {
 class Sweep {
  public:
   Sweep(const SeedRange& range, const SimFlags& flags)
-      : range_(range), flags_(flags), next_(range.first), shows_(isatty(STDERR_FILENO) != 0) {}
+      : range_(range), flags_(flags), next_(range.first) {}
 
   int run();
 
@@ -152,15 +152,15 @@ class Sweep {
   void work();
   void tell(const sim::Options& options, const lab::SeedRun& run);
   void keep(const sim::Options& options, lab::SeedRun run);
-  void show() const;
+  void show();
   int conclude();
 
   SeedRange range_;
   const SimFlags& flags_;
   std::atomic<std::uint64_t> next_;
   std::atomic<bool> stop_ = false;
-  bool shows_;
   std::mutex mutex_;  // guards what follows
+  StatusLine progress_;
   Counts counts_;
   std::map<lab::Finding, std::uint64_t> findings_;
   std::map<std::string, std::pair<sim::Options, lab::SeedRun>> kept_;  // by kind of failure
@@ -198,14 +198,13 @@ void Sweep::tell(const sim::Options& options, const lab::SeedRun& run) {
     counts_[name] += count;
   }
   if (exit_code_of(run.finding) != kOk) {
-    fmt::print("{}seed {}: {}: {}\n  see it again: {}\n", shows_ ? "\r\x1b[K" : "", options.seed,
-               lab::to_string(run.finding), run.why, replay(options, flags_));
+    progress_.clear();
+    fmt::print("seed {}: {}: {}\n  see it again: {}\n", options.seed, lab::to_string(run.finding),
+               run.why, replay(options, flags_));
     std::fflush(stdout);
     stop_ = stop_ || (flags_.first && failed(run));
   }
-  if (shows_) {
-    show();
-  }
+  show();
 }
 
 // Of each kind of failure, the lowest seed's run.
@@ -217,18 +216,15 @@ void Sweep::keep(const sim::Options& options, lab::SeedRun run) {
   }
 }
 
-void Sweep::show() const {
-  constexpr std::uint64_t kWidth = 40;
+void Sweep::show() {
   const auto all = range_.last - range_.first + 1;
-  const auto filled = kWidth * done_ / all;
   const auto count = [this](lab::Finding finding) {
     const auto found = findings_.find(finding);
     return found == findings_.end() ? 0 : found->second;
   };
-  fmt::print(stderr, "\r\x1b[K[{:<{}}] {}/{} seeds, {} violations, {} not converged",
-             std::string(filled, '#'), kWidth, done_, all, count(lab::Finding::kUnsafe),
-             count(lab::Finding::kNotConverged));
-  std::fflush(stderr);
+  progress_.draw(fmt::format("{} {}/{} seeds, {} violations, {} not converged",
+                             progress_bar(done_, all), done_, all, count(lab::Finding::kUnsafe),
+                             count(lab::Finding::kNotConverged)));
 }
 
 int Sweep::run() {
@@ -239,9 +235,7 @@ int Sweep::run() {
   for (auto& thread : threads) {
     thread.join();
   }
-  if (shows_) {
-    fmt::print(stderr, "\r\x1b[K");
-  }
+  progress_.clear();
   for (const auto& [kind, kept] : kept_) {
     fmt::print("seed {} is the first with: {}\n", kept.first.seed, kind);
     report_run(kept.first, kept.second, flags_);
