@@ -31,12 +31,30 @@ constexpr std::uint64_t kLeastDeferredRotations = 8;
 // Other programs change the free space, too.
 constexpr std::chrono::milliseconds kSpaceLifetime(500);
 
+// Before RocksDB 9, the default is to release all holds, also the one that RocksDB takes itself
+// after a failed write of the manifest. Later versions have no such parameter.
+template <class Database>
+rocksdb::Status release_one_deletion_hold(Database& db) {
+  if constexpr (requires { db.EnableFileDeletions(false); }) {
+    return db.EnableFileDeletions(false);
+  } else {
+    return db.EnableFileDeletions();
+  }
+}
+
 }  // namespace
 
 void delete_obsolete_tables(rocksdb::DB& db) {
   if (db.DisableFileDeletions().ok()) {
-    db.EnableFileDeletions().PermitUncheckedError();  // scans the directory
+    release_one_deletion_hold(db).PermitUncheckedError();  // scans the directory
   }
+}
+
+rocksdb::ColumnFamilyOptions change_options(
+    rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,
+    const std::unordered_map<std::string, std::string>& changes) {
+  db.SetOptions(family, changes).PermitUncheckedError();
+  return db.GetOptions(family);
 }
 
 void FreeSpace::preallocate() {
@@ -111,13 +129,12 @@ void FreeSpace::steer_compactions(std::uint64_t next_bytes, const Backlog& backl
                        : next_bytes > 0 && is_scarce(0) ? kTriggerWhenScarce
                                                         : backlog.usual_tables;
   if (trigger != compaction_trigger_) {
-    const auto status =
-        db_->SetOptions(data_, {{"level0_file_num_compaction_trigger", std::to_string(trigger)},
-                                {"level0_slowdown_writes_trigger",
-                                 std::to_string(slowdown_tables(backlog.usual_tables))}});
-    if (status.ok()) {
-      compaction_trigger_ = trigger;
-    }
+    const auto slowdown = slowdown_tables(backlog.usual_tables);
+    const auto applied =
+        change_options(*db_, data_,
+                       {{"level0_file_num_compaction_trigger", std::to_string(trigger)},
+                        {"level0_slowdown_writes_trigger", std::to_string(slowdown)}});
+    compaction_trigger_ = applied.level0_file_num_compaction_trigger;
   }
 }
 
@@ -136,9 +153,9 @@ void FreeSpace::defer_compactions(int tables, std::uint64_t data_bytes) {
                       (defers_ || (property(Properties::kCompactionPending) == 0 &&
                                    property(Properties::kNumRunningCompactions) == 0));
   deferred_tables_ = defers_ ? tables : std::min(deferred_tables_, tables);
-  if (defers != defers_ &&
-      db_->SetOptions(data_, {{"disable_auto_compactions", defers ? "true" : "false"}}).ok()) {
-    defers_ = defers;
+  if (defers != defers_) {
+    defers_ = change_options(*db_, data_, {{"disable_auto_compactions", defers ? "true" : "false"}})
+                  .disable_auto_compactions;
   }
 }
 

@@ -11,6 +11,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
+#include <unordered_map>
 #include <utility>
 
 #include "store/rocks_full_disk.h"
@@ -25,6 +27,12 @@ inline constexpr int kExcessFiles = 48;
 // RocksDB deletes the inputs of a compaction when it ends. If another thread refers to them at that
 // moment, they stay until the next flush or compaction, which an idle or full disk may never have.
 void delete_obsolete_tables(rocksdb::DB& db);
+
+// Returns the options that are in effect afterwards. The status of SetOptions() does not show that:
+// RocksDB 9 applies a change, and then fails if it cannot write its OPTIONS file.
+rocksdb::ColumnFamilyOptions change_options(
+    rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,
+    const std::unordered_map<std::string, std::string>& changes);
 
 class FreeSpace {
  public:

@@ -111,24 +111,24 @@ bool Reclaimer::reclaim() {
   return is_complete || ranges.empty();
 }
 
-// Takes a few seeks per partition: the first stored key of each generation is compared with the
-// first one that no range tombstone covers.
+// Takes a few seeks per partition, and returns the gaps between the generations that have live
+// rows. Whatever the tables hold in a gap has been dropped.
 Reclaimer::Ranges Reclaimer::find_dropped() const {
   rocksdb::ReadOptions read;
   read.fill_cache = false;
   const std::unique_ptr<rocksdb::Iterator> live(db_.NewIterator(read, data_));
-  read.ignore_range_deletions = true;
-  const std::unique_ptr<rocksdb::Iterator> stored(db_.NewIterator(read, data_));
-  const Bytes first(1, rocks_keys::kRowPrefix);
+  const auto last = rocks_keys::after(Bytes(1, rocks_keys::kRowPrefix));
   Ranges ranges;
-  for (stored->Seek(first); stored->Valid();) {
-    live->Seek(stored->key());
-    Range range{stored->key().ToString(),
-                live->Valid() ? live->key().ToString() : rocks_keys::after(first)};
-    stored->Seek(after_generation_of(range.end));
-    if (range.begin != range.end && live->status().ok()) {
-      ranges.push_back(std::move(range));
+  for (Bytes begin(1, rocks_keys::kRowPrefix); begin < last;) {
+    live->Seek(begin);
+    if (!live->status().ok()) {
+      break;
     }
+    const auto end = live->Valid() ? live->key().ToString() : last;
+    if (begin != end) {
+      ranges.push_back({begin, end});
+    }
+    begin = after_generation_of(end);
   }
   return ranges;
 }
