@@ -90,6 +90,30 @@ std::string explain(const SSL* ssl) {
          cause;
 }
 
+// The context begins with the system's policy. This only raises its minimum version, and moves the
+// TLS 1.2 ciphers with forward secrecy to the front of its list.
+void tighten_system_policy(SSL_CTX* context) {
+  if (SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION) {
+    SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+  }
+  std::string ephemeral;
+  std::string others;
+  const auto* const ciphers = SSL_CTX_get_ciphers(context);
+  for (int i = 0; i < sk_SSL_CIPHER_num(ciphers); ++i) {
+    const auto* const cipher = sk_SSL_CIPHER_value(ciphers, i);
+    const int exchange = SSL_CIPHER_get_kx_nid(cipher);
+    if (exchange != NID_kx_any) {  // TLS 1.3 has a list of its own
+      auto& list = exchange == NID_kx_ecdhe || exchange == NID_kx_dhe ? ephemeral : others;
+      list.append(SSL_CIPHER_get_name(cipher)).append(":");
+    }
+  }
+  if (!ephemeral.empty()) {
+    SSL_CTX_set_cipher_list(context, (ephemeral + others).c_str());
+  }
+  // A client that lists ChaCha20 first usually lacks AES instructions.
+  SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+}
+
 }  // namespace
 
 TlsStream::TlsStream(SSL* ssl, int socket) : socket_(socket), ssl_(ssl) {
@@ -253,7 +277,7 @@ Tls::Context Tls::make_context() {
   Context context(SSL_CTX_new(TLS_method()));
   CHECK(context != nullptr);
   auto* const raw = context.get();
-  SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
+  tighten_system_policy(raw);
   SSL_CTX_set_options(
       raw, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_IGNORE_UNEXPECTED_EOF);
   SSL_CTX_set_mode(raw, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
