@@ -95,6 +95,21 @@ test "$(systemctl is-enabled kvorum-backup.timer)" = disabled
 systemctl start kvorum-backup.service
 kvorum backup --verify /var/lib/kvorum-backup/*day.backup
 
+: a node with damaged data fails instead of restarting forever
+systemctl stop kvorum
+cp -p /var/lib/kvorum/CURRENT /tmp/CURRENT
+printf damaged >/var/lib/kvorum/CURRENT
+systemctl start kvorum
+for _ in $(seq 60); do
+  if systemctl is-failed kvorum; then break; fi
+  sleep 1
+done
+test "$(systemctl show --value -p ExecMainStatus kvorum)" = 65
+systemctl is-failed kvorum
+cp -p /tmp/CURRENT /var/lib/kvorum/CURRENT
+systemctl start kvorum
+until_says hello 7001 get greeting
+
 : removed, it leaves its data, and has them when it is installed again
 dpkg --remove kvorum
 test ! -e /usr/bin/kvorum

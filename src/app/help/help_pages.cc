@@ -22,7 +22,7 @@ constexpr HelpPage kHelpPages[] = {
     {"kvorum server",
      "kvorum server --data ./node1 --node 1 --config cluster.toml --init\n"
      "kvorum server --data ./node4 --join 127.0.0.1:7001 --port 7004",
-     "0 shut down cleanly, 1 failed, 2 bad input"},
+     "0 shut down cleanly, 1 failed, 2 bad input, 65 damaged data (only under systemd)"},
     {"kvorum cluster",
      "kvorum cluster start --detach\n"
      "kvorum cluster status\n"

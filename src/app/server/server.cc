@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <spdlog/sinks/stdout_color_sinks.h>
 #include <spdlog/spdlog.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -13,6 +14,7 @@
 #include <cerrno>
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -378,6 +380,14 @@ void choose_ports(ServerFlags& flags, NodeConfig& self) {
   flags.bind_http = flags.bind_http.empty() ? flags.bind : flags.bind_http;
 }
 
+// Another start would find the same damage, so the package's unit does not restart after
+// EX_DATAERR. All other callers get the usual exit code.
+int exit_code_of_failed_start(const Error& error) {
+  const char* const service = std::getenv("SYSTEMD_EXEC_PID");
+  const bool is_service = service != nullptr && service == std::to_string(::getpid());
+  return is_service && error.code == ErrorCode::kCorrupt ? EX_DATAERR : kFailed;
+}
+
 int run_server(ServerFlags flags, Joiner* joiner) {
   auto config = flags.peer_start    ? flags.peer_start->config
                 : joiner != nullptr ? joiner->load_settings(flags.config)
@@ -425,7 +435,8 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   if (!ended) {
     spdlog::shutdown();
     const auto& error = ended.error();
-    return complain(kFailed, error.detail.empty() ? default_text(error.code) : error.detail);
+    return complain(exit_code_of_failed_start(error),
+                    error.detail.empty() ? default_text(error.code) : error.detail);
   }
   spdlog::info("node {} has stopped", self.id.value());
   return *ended == 0 ? kOk : kFailed;
