@@ -201,7 +201,7 @@ class Snapshots(ImportTest):
 
     def test_evictions_are_counted_however_full_they_leave_the_target(self):
         def write_file(keys):
-            value = b"\x80" + (900_000).to_bytes(4, "big") + bytes(900_000)
+            value = b"\x80" + (900_000).to_bytes(4, "big") + b"v" * 900_000
             self.file.write_bytes(
                 rdb_file(b"".join(b"\0\5%05d" % key + value for key in range(keys))))
 
@@ -218,7 +218,7 @@ class Snapshots(ImportTest):
         with self.file.open("wb") as file:
             file.write(b"REDIS0010\1\4huge\x80" + count.to_bytes(4, "big"))
             for _ in range(count):
-                file.write(b"\x80" + (100_000).to_bytes(4, "big") + bytes(100_000))
+                file.write(b"\x80" + (100_000).to_bytes(4, "big") + b"v" * 100_000)
             file.write(b"\xff" + bytes(8))
         terminal, device = pty.openpty()
         self.addCleanup(os.close, terminal)

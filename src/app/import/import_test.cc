@@ -117,7 +117,17 @@ TEST(ImportLongString, PiecesSkipZerosAndReachTheEnd) {
   write_in_pieces("k", value, 2000, [&pieces](Arguments request) {
     pieces += fmt::format("{}+{} ", request[2], request[3].size());
   });
-  EXPECT_EQ(pieces, "5000+2000 7000+1011 50000+1 99999+1 ");
+  EXPECT_EQ(pieces, "99999+1 5000+2000 7000+1011 50000+1 ");
+}
+
+TEST(ImportLongString, PiecesAreSmallerOnlyIfTheyOmitAPage) {
+  Bytes value(10 * kSparsePageBytes, 'x');
+  value.replace(1, kSparsePageBytes, kSparsePageBytes, '\0');
+  EXPECT_FALSE(is_smaller_in_pieces(value));
+  value[0] = '\0';
+  EXPECT_TRUE(is_smaller_in_pieces(value));
+  EXPECT_FALSE(is_smaller_in_pieces(Bytes(kLongestDenseGap + 1, '\0')));
+  EXPECT_TRUE(is_smaller_in_pieces(Bytes(kLongestDenseGap + 2, '\0')));
 }
 
 TEST(ImportSplitting, EachPartHasTheOptionsAndWholeElements) {

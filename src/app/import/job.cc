@@ -12,6 +12,7 @@
 #include "app/import/determinism.h"
 #include "app/import/loader.h"
 #include "app/import/repair.h"
+#include "app/import/restore_plan.h"
 #include "app/import/source_files.h"
 #include "app/import/verifier.h"
 #include "app/import/write_filter.h"
@@ -24,6 +25,19 @@ namespace kvorum::app::importer {
 namespace {
 
 constexpr ByteView kStartOver = "Run the import again with --replace.";
+
+// A repetition alone would stop at the same limit.
+ByteView advice_after(const Error& error) {
+  const auto is_reply = [&error](ByteView code) {
+    return error.detail.find(fmt::format("replied: {} ", code)) != std::string::npos;
+  };
+  if (is_reply("OOM") || is_reply("DISKFULL") || is_reply("EXECABORT")) {
+    return "Make room, and then run the import again with --replace.";
+  }
+  return is_reply("BUSY") || is_reply("NOPERM") ? "Check the user's permissions and quotas, and "
+                                                  "then run the import again with --replace."
+                                                : kStartOver;
+}
 
 bool has_commands(const Part& part) {
   return part.commands_offset && *part.commands_offset < part.file.bytes().size();
@@ -268,8 +282,19 @@ Result<void> Job::load(const Dataset& dataset) {
       return checked;
     }
   }
+  std::optional<RestorePlan> plan;
+  if (options_.only) {
+    auto made = RestorePlan::make(dataset, destination(),
+                                  {options_.target, backup_keyspace_, options_.replace,
+                                   options_.follow || dataset.summary().commands > 0});
+    if (!made) {
+      return tl::unexpected(made.error());
+    }
+    plan.emplace(std::move(*made));
+  }
   if (options_.replace) {
-    state_ = "Nothing was imported, but existing data may have been deleted.";
+    state_ = fmt::format("Nothing was imported, but existing data may have been deleted. {}",
+                         kStartOver);
   }
   const auto& summary = dataset.summary();
   auto existing = scope_of(dataset);
@@ -285,11 +310,12 @@ Result<void> Job::load(const Dataset& dataset) {
   loaded_ = summary.scope;
   Loader loader(*target_, info_, console_,
                 options_.follow || summary.commands > 0 ? &postponed_ : nullptr);
-  auto loaded = loader.load(dataset);
+  auto loaded = plan ? plan->load(dataset, loader) : loader.load(dataset);
   const auto& counts = loader.counts();
   if (!loaded) {
     state_ = fmt::format("The target has an incomplete copy, with about {} of {}. {}",
-                         with_commas(counts.keys), counted(summary.keys, "key"), kStartOver);
+                         with_commas(counts.keys), counted(summary.keys, "key"),
+                         advice_after(loaded.error()));
     return loaded;
   }
   if (!dataset.parts()[0].has_snapshot && summary.commands > 0) {

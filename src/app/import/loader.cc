@@ -70,36 +70,42 @@ Result<void> Loader::load_key(const rdb::Key& key, ByteView tag) {
                   key.info.unsupported + "; the key is imported without them");
   }
   ++current_;
-  target_.select(key.database);
   const auto deadline = !key.deadline_ms ? ""
                         : postponed_ != nullptr
                             ? std::to_string(postponed_->postpone(key.database, *key.deadline_ms))
                             : std::to_string(*key.deadline_ms);
-  const bool is_one_command =
-      kind == rdb::Kind::kString && key.info.longest <= info_.max_value_bytes;
-  auto written = is_one_command               ? write_string(key, deadline, tag)
-                 : kind == rdb::Kind::kString ? write_long_string(key, tag)
+  auto written = kind == rdb::Kind::kString   ? write_string(key, deadline, tag)
                  : kind == rdb::Kind::kStream ? write_stream(key)
                                               : write_collection(key);
-  if (!is_one_command && !deadline.empty()) {
+  if (kind != rdb::Kind::kString && !deadline.empty()) {
     send(key, {"PEXPIREAT", key.name, deadline});
   }
   return written.and_then([this] { return target_.status(); });
 }
 
 void Loader::send(const rdb::Key& key, Arguments request) {
-  target_.send(request, [this, number = current_, database = key.database,
-                         name = Bytes(key.name)](const wire::Reply& reply) {
+  Target::OnReply on_reply = [this, number = current_, database = key.database,
+                              name = Bytes(key.name)](const wire::Reply& reply) {
     counts_.keys += std::exchange(last_answered_, number) != number ? 1 : 0;
     if (reply.is_error() && std::exchange(last_refused_, number) != number) {
       --counts_.keys;
       console_.omit(key_text(database, name), "it is missing or incomplete: " + reply.text);
     }
-  });
+  };
+  if (sink_) {
+    return sink_(key, request, std::move(on_reply));
+  }
+  target_.select(key.database);
+  target_.send(request, std::move(on_reply));
 }
 
 Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteView tag) {
+  const bool may_be_sparse = info_.has_sparse_strings && !info_.merging.contains(key.database);
   const auto write = [&](const rdb::Item& item) {
+    if (item.name.size() > info_.max_value_bytes ||
+        (may_be_sparse && is_smaller_in_pieces(item.name))) {
+      return write_long_string(key, item.name, deadline, tag);
+    }
     request_.assign({"SET", key.name, item.name});
     if (!tag.empty()) {
       request_.insert(request_.end(), {"TAG", tag});
@@ -112,15 +118,16 @@ Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteVi
   return rdb::read_value(key.value, options_, {.on_item = write}).map([](const auto&) {});
 }
 
-Result<void> Loader::write_long_string(const rdb::Key& key, ByteView tag) {
+void Loader::write_long_string(const rdb::Key& key, ByteView value, ByteView deadline,
+                               ByteView tag) {
   if (!tag.empty()) {
     send(key, {"SET", key.name, "", "TAG", tag});
   }
-  const auto write = [&](const rdb::Item& item) {
-    write_in_pieces(key.name, item.name, info_.max_value_bytes,
-                    [&](Arguments request) { send(key, request); });
-  };
-  return rdb::read_value(key.value, options_, {.on_item = write}).map([](const auto&) {});
+  write_in_pieces(key.name, value, info_.max_value_bytes,
+                  [&](Arguments request) { send(key, request); });
+  if (!deadline.empty()) {
+    send(key, {"PEXPIREAT", key.name, deadline});
+  }
 }
 
 Result<void> Loader::write_collection(const rdb::Key& key) {

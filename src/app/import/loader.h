@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <utility>
 #include <vector>
 
 #include "app/import/batch.h"
@@ -20,6 +21,8 @@ class Loader {
     std::uint64_t libraries = 0;
   };
 
+  using Sink = std::function<void(const rdb::Key&, Arguments request, Target::OnReply)>;
+
   // `postponed` is null unless commands are replayed afterwards.
   Loader(Target& target, const TargetInfo& info, Console& console, PostponedDeadlines* postponed)
       : target_(target), info_(info), console_(console), postponed_(postponed) {}
@@ -29,12 +32,14 @@ class Loader {
                     const std::function<bool(const rdb::Key&)>& is_wanted = nullptr);
   // Writes one key that does not exist. Its value must have been checked.
   Result<void> load_key(const rdb::Key& key, ByteView tag = {});
+  // The sink gets the commands for keys instead of the target. Null restores the default.
+  void redirect(Sink sink) { sink_ = std::move(sink); }
   const Counts& counts() const { return counts_; }
 
  private:
   void load_library(ByteView code);
   Result<void> write_string(const rdb::Key& key, ByteView deadline, ByteView tag);
-  Result<void> write_long_string(const rdb::Key& key, ByteView tag);
+  void write_long_string(const rdb::Key& key, ByteView value, ByteView deadline, ByteView tag);
   Result<void> write_collection(const rdb::Key& key);
   void write_field_with_ttl(const rdb::Key& key, const rdb::Item& field);
   Result<void> write_stream(const rdb::Key& key);
@@ -49,6 +54,7 @@ class Loader {
   const TargetInfo& info_;
   Console& console_;
   PostponedDeadlines* postponed_;
+  Sink sink_;
   rdb::ReadOptions options_{.accepts_obsolete = true};
   Batch batch_;
   std::vector<ByteView> request_;

@@ -5,6 +5,18 @@
 
 namespace kvorum::app::importer {
 
+bool is_smaller_in_pieces(ByteView value) {
+  static const Bytes kZeros(kSparsePageBytes, '\0');
+  if (value.size() <= kLongestDenseGap + 1) {
+    return false;
+  }
+  std::size_t stored = 0;
+  for (std::size_t offset = 0; offset < value.size(); offset += kSparsePageBytes) {
+    stored += kZeros.starts_with(value.substr(offset, kSparsePageBytes)) ? 0 : kStoredPageBytes;
+  }
+  return stored < value.size();
+}
+
 void write_in_pieces(ByteView key, ByteView value, std::size_t max_value_bytes,
                      const std::function<void(Arguments)>& emit) {
   constexpr std::size_t kZeroRunBytes = 1024;
@@ -14,6 +26,10 @@ void write_in_pieces(ByteView key, ByteView value, std::size_t max_value_bytes,
     const ByteView request[] = {"SETRANGE", key, offset, value.substr(begin, end - begin)};
     emit(request);
   };
+  if (!value.empty()) {
+    write(value.size() - 1, value.size());
+    value.remove_suffix(1);
+  }
   for (auto begin = value.find_first_not_of('\0'); begin != ByteView::npos;) {
     const auto limit = std::min(value.size(), begin + piece_bytes);
     auto end = begin;
@@ -27,9 +43,6 @@ void write_in_pieces(ByteView key, ByteView value, std::size_t max_value_bytes,
     }
     write(begin, end);
     begin = value.find_first_not_of('\0', end);
-  }
-  if (value.ends_with('\0')) {
-    write(value.size() - 1, value.size());
   }
 }
 

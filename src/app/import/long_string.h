@@ -1,5 +1,5 @@
 // A string above the target's maximum value size, such as a Bloom filter, is written and read in
-// pieces.
+// pieces. A sparse string is written in pieces too.
 #pragma once
 
 #include <functional>
@@ -10,8 +10,17 @@ namespace kvorum::app::importer {
 
 inline constexpr std::size_t kStringPieceBytes = std::size_t{256} << 10;
 
-// Emits the SETRANGE commands that turn an empty string into `value`. They skip pages of zeros,
-// which then take no space in the target.
+// The layout of a sparse string in the target (kv/storage/sparse_string.h).
+inline constexpr std::size_t kSparsePageBytes = 4096;
+inline constexpr std::size_t kStoredPageBytes = kSparsePageBytes + 8;  // with its number
+// A write that leaves a longer gap makes a string sparse.
+inline constexpr std::size_t kLongestDenseGap = 4 * kSparsePageBytes;
+
+// Whether the value takes less space after write_in_pieces() than after SET.
+bool is_smaller_in_pieces(ByteView value);
+
+// Emits the SETRANGE commands that turn an empty string into `value`. The first writes the last
+// byte, which makes the string sparse. The others skip zeros, whose pages then take no space.
 void write_in_pieces(ByteView key, ByteView value, std::size_t max_value_bytes,
                      const std::function<void(Arguments)>& emit);
 

@@ -46,7 +46,6 @@ struct EvictionRecord {
 };
 
 EvictedKeys evicted_keys(Target& target, const TargetInfo& info) {
-  constexpr Duration kReportDelay = 1200ms;  // of the leaders of remote partitions
   if (!info.placed.empty()) {
     std::this_thread::sleep_for(kReportDelay);
   }
@@ -281,6 +280,7 @@ Result<TargetInfo> inspect_target(Target& target, const Destinations& destinatio
           info.max_string_bytes = std::max(info.max_value_bytes,
                                            *version >= kLongStringsSince ? kLongestRedisString : 0);
           info.evicted_keys = evicted_keys(target, info);
+          info.has_sparse_strings = *version >= kLongStringsSince;
           info.has_xnack = *version >= kXnackSince;
           info.forwards = *version >= node::kForwardingSince;
           return std::move(info);
