@@ -6,6 +6,7 @@
 #include "base/units.h"
 #include "lab/scenario/json_reader.h"
 #include "lab/scenario/scenario.h"
+#include "lab/scenario/scenario_words.h"
 
 namespace kvorum::lab {
 namespace {

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "base/checksum.h"
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "node/leaderless/journal.h"

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "sim/invariants/versions.h"
 
