@@ -137,6 +137,13 @@ void Core::flush() {
   impl_->self.frontiers.unconfirmed().expose_all();
   impl_->self.flushing = impl_->self.flushed = true;
 }
+void Core::write_changes(PartitionId partition) {
+  if (Partition* found = impl_->partitions.find(partition);
+      found != nullptr && found->table.changed() > 0) {
+    found->write_changes = true;
+    impl_->self.disk.write_now();
+  }
+}
 void Core::drain(Output& out, Now now) { impl_->at(now).drain(out); }
 
 std::size_t Core::memory_bytes() const { return impl_->self.table_bytes; }

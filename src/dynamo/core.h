@@ -371,6 +371,8 @@ class Core {
   void tick(Now now);  // call at or after Output::wake_at; harmless at any time
   // Before an orderly stop: the next drain writes and syncs everything. Then no more requests.
   void flush();
+  // The next drain writes this partition's changes, without waiting for its interval.
+  void write_changes(PartitionId partition);
   void drain(Output& out, Now now);
 
   // Rows colder than memory (table.h).

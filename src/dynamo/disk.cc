@@ -69,7 +69,8 @@ void Disk::write_partitions(Partitions& partitions, Output& out, Batch& batch, b
       next_due_ = partition.config.id;
     }
     const auto changed = partition.table.changed();
-    if (is_due || changed >= kChangedRows || partition.config.fsync || partition.write_cut) {
+    if (std::exchange(partition.write_changes, false) || is_due || changed >= kChangedRows ||
+        partition.config.fsync || partition.write_cut) {
       rows += changed;
       write(partition, out, batch);
     }

@@ -230,6 +230,7 @@ struct Partition {
   std::vector<Actor> actors;              // ascending
   std::vector<GoneActor> counted_actors;  // as of the last Partitions::note_closed()
   bool write_cut = false;                 // set by store_cut()
+  bool write_changes = false;             // set by Core::write_changes()
   std::vector<RowsBatch> batches;         // what is queued: one for each receiver
   std::vector<AskBatch> asks;
   std::vector<PrintBatch> prints;

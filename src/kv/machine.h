@@ -216,9 +216,12 @@ class Machine {
   // calls of continue_checkpoint(). That returns true once it has appended all of it to the batch.
   std::size_t dirty_bytes() const;
   std::size_t dirty_chunk_bytes() const;  // of them: chunks of large collections
-  void begin_checkpoint(ByteView config);
+  // `with_digest`: the partition record gets state_digest(), which needs cluster version 18.
+  void begin_checkpoint(ByteView config, bool with_digest = false);
   bool continue_checkpoint(std::int64_t budget_ns, store::Batch& batch);
-  void take_dirty(ByteView config, store::Batch& batch);  // a whole checkpoint at once
+  // A whole checkpoint at once.
+  void take_dirty(ByteView config, store::Batch& batch, bool with_digest = false);
+  bool has_stored_digest() const;  // in the last checkpoint that it began or loaded
 
   // Partition record: what a snapshot or a restart must know besides the rows.
   struct Record {
@@ -229,6 +232,7 @@ class Machine {
     Bytes config;
     // The newest one that an applied entry needed. 0: one before kFirstNamedVersion.
     std::uint32_t cluster_version = 0;
+    std::optional<std::uint64_t> digest = std::nullopt;  // state_digest() of the checkpoint
   };
   static Bytes encode(const Record& record);
   static std::optional<Record> decode(ByteView bytes);
@@ -238,6 +242,8 @@ class Machine {
   // if that is worth it.
   bool load_row(ByteView key, ByteView value, bool cold = false);
   bool load_record(const Record& record);
+  // After that: false if the record has a digest, and the loaded state has another.
+  bool has_digest_of(const Record& record) const;
   // Whether the store's key is that of a client's key, and not of a chunk or other state.
   static bool is_client_key(ByteView stored_key);
 

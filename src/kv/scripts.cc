@@ -338,6 +338,21 @@ bool Scripts::load(ByteView row_key, ByteView value) {
   return reader.ok();
 }
 
+bool Scripts::load_for_digest(ByteView row_key, ByteView value) {
+  const Bytes name(row_key.substr(1));
+  if (row_key.starts_with(kText)) {
+    Reader reader(value);
+    texts_[name].version = Version{reader.fixed<std::uint64_t>()};
+    return reader.ok();
+  }
+  if (row_key.starts_with(kLibrary) && !name.empty()) {
+    const auto checked = CheckedLibrary::decode(value);
+    libraries_[name].id = checked ? Bytes(checked->id) : sha1_hex(value);
+    return true;
+  }
+  return load(row_key, value);
+}
+
 void Scripts::all_dirty() {
   gone_.clear();
   catalog_dirty_ = catalog_.revision != 0;

@@ -97,6 +97,8 @@ class Scripts {
 
   static bool has(ByteView row_key);
   bool load(ByteView row_key, ByteView value);
+  // Keeps only what digest() covers, and runs no Lua. Nothing else may be called afterwards.
+  bool load_for_digest(ByteView row_key, ByteView value);
   // Calls gone(row key) and changed(row key, value). `with_metadata`: libraries are stored in the
   // format of version 6, which loads without Lua.
   template <class Gone, class Changed>

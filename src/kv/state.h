@@ -79,6 +79,7 @@ struct Machine::State {
   Scripts scripts;
   Scrubber scrubber;
   bool digest_mismatch = false;
+  bool has_stored_digest = false;
 };
 
 }  // namespace kvorum::kv

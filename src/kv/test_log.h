@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "kv/machine.h"
+#include "kv/storage/stored_digest.h"
 #include "model/calls.h"
 #include "model/command.h"
 #include "model/entry.h"
@@ -179,11 +180,14 @@ inline Machine reload(const store::Store& store, const Options& options) {
   const auto record = Machine::decode(*bytes);
   EXPECT_TRUE(record);
   auto rows = store.rows(kTestPartition, record->generation);
+  StoredDigest streamed;
   for (; rows->valid(); rows->next()) {
+    EXPECT_TRUE(streamed.add(rows->key(), rows->value()));
     EXPECT_TRUE(machine.load_row(rows->key(), rows->value()));
   }
   EXPECT_TRUE(rows->status());
   EXPECT_TRUE(machine.load_record(*record));
+  EXPECT_EQ(streamed.parts(record->log_time).combined(), machine.state_digest());
   return machine;
 }
 

@@ -1,5 +1,6 @@
 #include "node/disk.h"
 
+#include "base/check.h"
 #include "base/codec.h"
 #include "base/mutant.h"
 #include "kv/machine.h"
@@ -8,11 +9,13 @@ namespace kvorum::node {
 namespace {
 
 // Appends about `max_bytes` of keys and values. Returns how many were keys of clients.
-std::uint64_t read_chunk(store::RowCursor& rows, std::size_t max_bytes, Bytes& out) {
+std::uint64_t read_chunk(store::RowCursor& rows, ScanCheck& check, std::size_t max_bytes,
+                         Bytes& out) {
   std::uint64_t keys = 0;
   for (const auto end = out.size() + max_bytes; rows.valid() && out.size() < end; rows.next()) {
     put_bytes(out, rows.key());
     put_bytes(out, rows.value());
+    check.add_record(rows.key(), rows.value());
     keys += kv::Machine::is_client_key(rows.key()) ? 1 : 0;
   }
   return keys;
@@ -25,16 +28,28 @@ DiskFailed damaged_partition_record() {
 DiskDone read_cursor(CursorJob job) {
   CursorDone done{std::move(job)};
   auto& cursor = done.job.cursor;
+  auto& check = done.job.check;
+  CHECK(check != nullptr, "every scan is verified");
   if (done.job.as_rdb) {
-    done.exported = kv::export_keys(*cursor, *done.job.as_rdb, done.records);
+    done.exported = kv::export_keys(*cursor, *done.job.as_rdb, done.records, nullptr,
+                                    &check->exported_digest());
   } else {
-    done.keys = read_chunk(*cursor, done.job.max_bytes, done.records);
+    done.keys = read_chunk(*cursor, *check, done.job.max_bytes, done.records);
   }
   if (const auto status = cursor->status(); !status) {
     return DiskFailed{status.error()};
   }
+  if (!done.exported && done.exported.error().code == ErrorCode::kCorrupt) {
+    return DiskFailed{done.exported.error()};
+  }
   if (!cursor->valid()) {
+    const auto verified = done.job.as_rdb ? check->verify_export() : check->verify_records();
+    if (!verified &&
+        !(done.job.as_rdb ? KVORUM_MUTANT(kUncheckedExport) : KVORUM_MUTANT(kUncheckedBackup))) {
+      return DiskFailed{verified.error()};
+    }
     cursor.reset();
+    check.reset();
   }
   return done;
 }
@@ -193,11 +208,11 @@ void Disk::read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done) {
   if (job.request.chunk == SnapshotJob::kClose) {
     return;
   }
-  if (job.cursor != nullptr) {
-    if (const auto status = job.cursor->status(); !status) {
-      done.push_back(DiskFailed{status.error()});
-      return;
-    }
+  if (const auto status = job.cursor != nullptr ? job.cursor->status() : Result<void>(); !status) {
+    done.push_back(DiskFailed{status.error()});
+    return;
+  }
+  if (job.cursor != nullptr && job.check != nullptr) {
     const auto record = kv::Machine::decode(job.cursor->partition_record().value_or(Bytes()));
     Sending opened;
     if (!record || !raft::decode(record->config, opened.meta.config)) {
@@ -205,6 +220,7 @@ void Disk::read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done) {
       return;
     }
     opened.rows = job.cursor;
+    opened.check = job.check;
     opened.meta.index = record->applied;
     opened.meta.term = record->term;
     sending_.emplace(key, std::move(opened));
@@ -219,12 +235,19 @@ void Disk::read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done) {
   auto& rows = *sending.rows;
   out.chunk.meta = sending.meta;
   put_bytes(out.chunk.data, rows.partition_record().value_or(Bytes()));
-  read_chunk(rows, job.max_bytes, out.chunk.data);
-  if (const auto status = rows.status(); !status) {
+  read_chunk(rows, *sending.check, job.max_bytes, out.chunk.data);
+  out.chunk.last = !rows.valid();
+  auto status = rows.status();
+  // Without its last chunk, no receiver of any release installs the others.
+  if (status && out.chunk.last &&
+      !(job.for_repair ? KVORUM_MUTANT(kUncheckedRepairRead)
+                       : KVORUM_MUTANT(kUncheckedSnapshotRead))) {
+    status = sending.check->verify_records();
+  }
+  if (!status) {
     done.push_back(DiskFailed{status.error()});
     return;
   }
-  out.chunk.last = !rows.valid();
   ++sending.next_chunk;
   if (out.chunk.last) {
     sending_.erase(found);

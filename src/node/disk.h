@@ -16,6 +16,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "kv/rdb/export.h"
+#include "node/scan_check.h"
 #include "raft/disk_reads.h"
 #include "store/store.h"
 
@@ -40,6 +41,7 @@ struct SnapshotJob {
   bool for_repair = false;  // has a cursor separate from Raft's
   std::size_t max_bytes = kTransferChunkBytes;
   std::shared_ptr<store::RowCursor> cursor = nullptr;  // with chunk 0, if there is a checkpoint
+  std::shared_ptr<ScanCheck> check = nullptr;          // without it, the cursor is not read
 };
 struct FetchJob {  // in no order with the others, so that it waits for no sync: a Disk of its own
   PartitionId partition;
@@ -57,7 +59,8 @@ struct CursorJob {
   std::shared_ptr<store::RowCursor> cursor = nullptr;
   std::optional<kv::ExportLimits> as_rdb = std::nullopt;  // reads the keys as RDB records instead
   std::size_t max_bytes = kTransferChunkBytes;
-  NodeId peer = {};  // set if the cursor is for a snapshot
+  NodeId peer = {};                            // set if the cursor is for a snapshot
+  std::shared_ptr<ScanCheck> check = nullptr;  // needed to read
 };
 struct IngestJob {  // on a Disk of its own, so that it delays no other job
   PartitionId partition;
@@ -130,6 +133,7 @@ class Disk {
 
   struct Sending {
     std::shared_ptr<store::RowCursor> rows;
+    std::shared_ptr<ScanCheck> check;
     raft::SnapshotMeta meta;
     std::uint64_t next_chunk = 0;
   };

@@ -224,6 +224,10 @@ void Replica::step(DiskDone done, Now now) {
     backup_.on_fetched();
   } else if (auto* read = std::get_if<CursorDone>(&done)) {
     if (read->job.peer) {
+      if (const auto* source = partitions_.find(read->job.partition);
+          source != nullptr && read->job.cursor != nullptr) {
+        read->job.check = source->check_for(*read->job.cursor);
+      }
       transfers_.on_opened(std::move(read->job));
     } else {
       backup_.on_cursor(std::move(*read));

@@ -68,6 +68,7 @@ inline constexpr std::uint32_t kHealingSince = 16;
 inline constexpr std::uint32_t kKeyspaceLimitsSince = 17;  // maxmemory=, and ColdnessReport
 inline constexpr std::uint32_t kWritePermitsSince = 17;
 inline constexpr std::uint32_t kSplitValuesSince = 17;
+inline constexpr std::uint32_t kStoredDigestsSince = 18;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

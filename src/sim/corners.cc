@@ -116,6 +116,25 @@ constexpr Corner kCommonCorners[] = {
      "nodes=5 clients=16 operations=3000 keys=4 value_bytes=1000 read_percent=10 "
      "reader_percent=0 once_percent=0 think_us=10000 give_up_ms=8000 checkpoint_ms=50 "
      "log_keep_kb=1 delay_mean_us=5000 cut_ms=500 fault_for_ms=2000 faults_end_ms=6000"},
+    // Scans omit records at starts and in snapshots.
+    {"short-scans",
+     "nodes=5 clients=8 operations=1200 keys=16 value_bytes=1000 think_us=30000 other_percent=20 "
+     "read_percent=10 reader_percent=0 once_percent=0 give_up_ms=300 checkpoint_ms=50 "
+     "log_keep_kb=1 short_scan_percent=35 cut_ms=300 crash_ms=1500 fault_for_ms=500 "
+     "faults_end_ms=5000"},
+    // Scans omit records when leaderless replicas start, some of which evict values.
+    {"short-leaderless-scans",
+     "free_clients=4 free_operations=600 free_keys=16 free_think_us=30000 memory_budget=1 "
+     "log_keep_kb=1 short_scan_percent=50 crash_ms=300 fault_for_ms=100 faults_end_ms=4000"},
+    // Scans omit records in backups and exports.
+    {"short-backups",
+     "clients=8 operations=2000 keys=2 think_us=10000 list_percent=100 reader_percent=0 "
+     "once_percent=0 give_up_ms=300 backup_ms=100 short_scan_percent=20 fault_for_ms=100 "
+     "faults_end_ms=4000"},
+    // Scans omit records in repairs.
+    {"short-repairs",
+     "placed=2 nodes=4 member_ms=60000 partitions=1 corrupt_ms=300 short_scan_percent=50 "
+     "fault_for_ms=100 faults_end_ms=8000"},
     // A voter returns with an empty disk while another one is unreachable.
     {"lost-disks",
      "clients=8 operations=3000 keys=4 think_us=20000 give_up_ms=300 vote_again_ms=200 "

@@ -189,6 +189,15 @@ TEST(FeaturesTest, RecoveriesWithAndWithoutLossGiveAWorkingCluster) {
   EXPECT_GT(counts["recoveries interrupted"], 0U);
 }
 
+TEST(FeaturesTest, ShortScansAreDetected) {
+  auto ordered = run_seeds(2, "corner=short-scans");
+  EXPECT_GT(ordered["short scans at a start"], 0U);
+  EXPECT_GT(ordered["short scans of a running node"], 0U);
+  EXPECT_GT(ordered["shortened snapshot chunks"], 0U);
+  EXPECT_GT(run_seeds(1, "corner=short-leaderless-scans")["short scans at a start"], 0U);
+  EXPECT_GT(run_seeds(1, "corner=short-backups")["short scans of a running node"], 0U);
+}
+
 TEST(FeaturesTest, OrdinarySeedsCombineEachPairOfThem) {
   const std::vector fields{
       &Options::backup_ms,  &Options::eviction,         &Options::catalog_clients,

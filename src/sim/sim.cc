@@ -13,6 +13,7 @@
 #include "sim/drills/cut_off_checks.h"
 #include "sim/drills/forwarding_check.h"
 #include "sim/drills/rolling_upgrade.h"
+#include "sim/drills/short_scan_drill.h"
 #include "sim/drills/slot_drill.h"
 #include "sim/drills/tenant_drill.h"
 #include "sim/engine/chance.h"
@@ -139,13 +140,14 @@ class World final : private Audience {
   ScanLoad scans_{cluster_};
   ShardSubscribers shard_subscribers_{cluster_};
   Auditor auditor_{cluster_};
+  ShortScanDrill short_scans_{cluster_};
   FreeLoad free_load_;
   Versions versions_;
   const std::vector<Load*> loads_{
-      &workload_,          &queues_,       &pubsub_,  &free_load_,  &merges_,     &leases_,
-      &operator_,          &cluster_load_, &probes_,  &corruption_, &scope_load_, &script_texts_,
-      &expiry_load_,       &homes_,        &healing_, &tenants_,    &upgrade_,    &scans_,
-      &shard_subscribers_, &auditor_};
+      &workload_,          &queues_,       &pubsub_,     &free_load_,  &merges_,     &leases_,
+      &operator_,          &cluster_load_, &probes_,     &corruption_, &scope_load_, &script_texts_,
+      &expiry_load_,       &homes_,        &healing_,    &tenants_,    &upgrade_,    &scans_,
+      &shard_subscribers_, &auditor_,      &short_scans_};
 };
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {

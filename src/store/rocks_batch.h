@@ -232,8 +232,10 @@ class BatchBuilder {
   }
   void to_rows(const RaiseFormat& op) {
     enables_splitting_ = enables_splitting_ || op.splits_values || pieces_.is_enabled();
-    batch_.Put(family(kMeta), keys::kFormatKey,
-               std::to_string(enables_splitting_ ? keys::kSplitFormat : keys::kRaisedFormat));
+    const auto format = op.stores_digests    ? keys::kDigestFormat
+                        : enables_splitting_ ? keys::kSplitFormat
+                                             : keys::kRaisedFormat;
+    batch_.Put(family(kMeta), keys::kFormatKey, std::to_string(format));
   }
   void to_rows(const DropPartition& op) {
     ingestions_.erase(op.partition);

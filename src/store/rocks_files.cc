@@ -41,12 +41,12 @@ Result<void> RocksStore::check_mark() {
 }
 
 Result<void> RocksStore::check_version(std::uint32_t version) const {
-  return version <= keys::kSplitFormat
+  return version <= keys::kDigestFormat
              ? Result<void>()
              : fail(ErrorCode::kFormat,
                     "{} has format {}; this program knows {} at most. Nothing was changed: start "
                     "it with the version that wrote it",
-                    options_.path, version, keys::kSplitFormat);
+                    options_.path, version, keys::kDigestFormat);
 }
 
 // The last write to a manifest may be torn. Were it damaged instead, a table or a write-ahead log

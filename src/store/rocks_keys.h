@@ -24,6 +24,9 @@ inline constexpr std::uint32_t kRaisedFormat = 5;
 inline constexpr std::uint32_t kIngestFormat = 6;
 // Long values may be split. Only RaiseFormat sets it, and only in the format record.
 inline constexpr std::uint32_t kSplitFormat = 7;
+// Partitions store their digests, which a program that ignores them would leave outdated. Set like
+// kSplitFormat.
+inline constexpr std::uint32_t kDigestFormat = 8;
 // A file beside RocksDB's that names the format, too: read before anything else is, and written
 // before anything of that format.
 inline constexpr ByteView kFormatFile = "FORMAT";

@@ -104,13 +104,13 @@ TEST_F(RocksTest, AMissingDatabaseIsAnErrorUnlessItIsToBeMade) {
 TEST_F(RocksTest, AFormatFromTheFutureIsRefusedAndLeftAlone) {
   open(true).reset();
   use_bare(path_, kThese, rocksdb::Env::Default(), [](rocksdb::DB& db, const Handles& handles) {
-    EXPECT_TRUE(db.Put({}, handles[2], "f", "8").ok());
+    EXPECT_TRUE(db.Put({}, handles[2], "f", "9").ok());
   });
   const auto log = newest_log(path_);
   const auto before = read_file(log);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kFormat);
-  EXPECT_THAT(error.detail, HasSubstr("has format 8; this program knows 7"));
+  EXPECT_THAT(error.detail, HasSubstr("has format 9; this program knows 8"));
   EXPECT_EQ(read_file(log), before);
 }
 
@@ -124,19 +124,22 @@ TEST_F(RocksTest, OnlyAWriteRaisesTheFormatAndReopeningKeepsIt) {
     EXPECT_EQ(open()->log(kOne).value().last, Index(4));
   }
   EXPECT_EQ(format_of(path_), "5");
+  ASSERT_TRUE(write(*open(), {RaiseFormat{true, true}}, true));
+  EXPECT_EQ(open()->log(kOne).value().last, Index(4));
+  EXPECT_EQ(format_of(path_), "8");
 }
 
 // Its logs may look like damage to this program.
 TEST_F(RocksTest, AFormatFromTheFutureIsKnownByItsMarkWhateverItsFilesLookLike) {
   append(*open(true), 20);
   EXPECT_EQ(read_file(path_ + "/FORMAT"), "4\n");
-  write_file(path_ + "/FORMAT", "8\n");
+  write_file(path_ + "/FORMAT", "9\n");
   const auto log = newest_log(path_);
-  const auto later = read_file(log) + "records that only format 8 can read";
+  const auto later = read_file(log) + "records that only format 9 can read";
   write_file(log, later);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kFormat);
-  EXPECT_THAT(error.detail, HasSubstr("has format 8; this program knows 7"));
+  EXPECT_THAT(error.detail, HasSubstr("has format 9; this program knows 8"));
   EXPECT_EQ(read_file(log), later);
   write_file(path_ + "/FORMAT", "");
   EXPECT_EQ(refusal().code, ErrorCode::kCorrupt);

@@ -74,6 +74,8 @@ struct RaiseFormat {
   // Later writes store long values in pieces, which needs cluster version 17. The write must be
   // synced.
   bool splits_values = false;
+  // Partitions may store their digests, which needs cluster version 18. Only with the above.
+  bool stores_digests = false;
 };
 // Must be in a synced write before each Store::ingest(). No earlier release opens the store after
 // it.
@@ -117,7 +119,8 @@ struct LogExtent {
 
 // Rows of one generation in key order, as they stood when the cursor was opened, with the partition
 // record of that very moment; later writes don't show. May be used on one thread while the store is
-// used on another.
+// used on another. A scan can omit records although status() reports nothing, so whoever needs all
+// of them compares a digest.
 class RowCursor {
  public:
   virtual ~RowCursor() = default;

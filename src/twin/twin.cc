@@ -7,6 +7,7 @@
 #include "kv/evaluation/effects.h"
 #include "kv/kept_reply.h"
 #include "kv/storage/chunks.h"
+#include "kv/storage/stored_digest.h"
 #include "script/v5/script.h"
 #include "store/mem.h"
 #include "twin/supervisor.h"
@@ -277,11 +278,16 @@ kv::Machine Twin::load_checkpoint(bool cold) const {
   kv::Machine machine(kPartition, options_);
   const auto record =
       kv::Machine::decode(store_->partition_record(kPartition).value().value()).value();
+  kv::StoredDigest streamed;
   for (auto rows = store_->rows(kPartition, record.generation); rows->valid(); rows->next()) {
+    CHECK(streamed.add(rows->key(), rows->value()), "a scan rejects the record {:?}", rows->key());
     CHECK(machine.load_row(rows->key(), rows->value(), cold), "the record {:?} does not load",
           rows->key());
   }
   CHECK(machine.load_record(record), "the checkpoint does not load");
+  CHECK(streamed.is_complete() &&
+            streamed.parts(record.log_time).combined() == machine.state_digest(),
+        "a scan computes another digest than a load");
   return machine;
 }
 

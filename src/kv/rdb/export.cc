@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/shown_text.h"
+#include "kv/storage/stored_digest.h"
 #include "kv/storage/stored_row.h"
 #include "kv/storage/stream.h"
 #include "kv/types/descriptor.h"
@@ -69,7 +70,7 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
     }
   }
   cursor.seek(position);
-  return {};
+  return cursor.valid() && cursor.key() == position ? Result<void>() : malformed_key(key);
 }
 
 Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
@@ -96,7 +97,7 @@ Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, By
 }  // namespace
 
 Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
-                         std::size_t* partial_streams) {
+                         std::size_t* partial_streams, std::uint64_t* digest) {
   const ByteView prefix(&kRowType, 1);
   if (cursor.valid() && cursor.key() < prefix) {
     cursor.seek(prefix);
@@ -104,6 +105,9 @@ Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, B
   for (; cursor.valid() && out.size() < limits.piece_bytes; cursor.next()) {
     if (!cursor.key().starts_with(prefix)) {
       continue;
+    }
+    if (digest != nullptr) {
+      *digest += stored_fingerprint(cursor.key(), cursor.value()).value_or(0);
     }
     if (auto exported = export_key(cursor, limits, out, partial_streams); !exported) {
       return exported;

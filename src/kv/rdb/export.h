@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 #include "base/error.h"
 #include "store/store.h"
@@ -16,8 +17,9 @@ struct ExportLimits {
 
 // Appends keys until `out` has the size of a piece. After the last key the cursor is invalid.
 // Errors of the store are left in the cursor. `partial_streams` counts the streams that have
-// message IDs of XADD IDMP or limits of XCFGSET, which their records lack.
+// message IDs of XADD IDMP or limits of XCFGSET, which their records lack. `digest` grows by
+// what each key adds to Machine::digest().
 Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
-                         std::size_t* partial_streams = nullptr);
+                         std::size_t* partial_streams = nullptr, std::uint64_t* digest = nullptr);
 
 }  // namespace kvorum::kv

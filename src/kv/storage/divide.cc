@@ -30,6 +30,8 @@ Result<void> Divider::add(ByteView key, ByteView value) {
     chunk_bytes_ += value.size();
     return put(division_.parent, key, value);
   }
+  const bool is_accepted = shared_records_.add(key, value);
+  CHECK(is_accepted, "Machine::load_row() has accepted it");
   for (const auto child : division_.children) {
     if (auto added = put(child, key, value); !added) {
       return added;
@@ -50,7 +52,15 @@ Result<void> Divider::add_key(ByteView key, ByteView value) {
   if (const auto collection = Large::id_of(row->type, row->value)) {
     child_of_collection_[*collection] = child;
   }
+  key_digests_[child] += stored_fingerprint(key, value).value_or(0);
   return put(child, key, value);
+}
+
+std::uint64_t Divider::digest_of(PartitionId child, WallMs log_time) const {
+  auto parts = shared_records_.parts(log_time);
+  const auto keys = key_digests_.find(child);
+  parts.keys = keys != key_digests_.end() ? keys->second : 0;
+  return parts.combined();
 }
 
 Result<void> Divider::finish(const OnProgress& on_progress) {
@@ -81,7 +91,13 @@ Result<void> Divider::copy_chunks(const OnProgress& on_progress) {
       return result;
     }
   }
-  return chunks->status().and_then([this] { return flush(); });
+  return chunks->status().and_then([&] {
+    return copied == chunk_bytes_
+               ? flush()
+               : fail(ErrorCode::kCorrupt,
+                      "the disk returned only {} of the {} bytes of chunks in partition {}", copied,
+                      chunk_bytes_, division_.parent.value());
+  });
 }
 
 Result<void> Divider::put(PartitionId partition, ByteView key, ByteView value) {

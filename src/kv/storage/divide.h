@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "kv/storage/stored_digest.h"
 #include "model/partitions.h"
 #include "store/store.h"
 
@@ -41,6 +42,8 @@ class Divider {
   Result<void> finish(const OnProgress& on_progress);
 
   PartitionRange children() const { return division_.children; }
+  // Its Machine::state_digest(), after the last record.
+  std::uint64_t digest_of(PartitionId child, WallMs log_time) const;
 
  private:
   Result<void> add_key(ByteView key, ByteView value);
@@ -54,6 +57,8 @@ class Divider {
   Holds holds_;
   std::unordered_map<std::uint64_t, PartitionId> child_of_collection_;
   std::uint64_t chunk_bytes_ = 0;
+  StoredDigest shared_records_;
+  std::map<PartitionId, std::uint64_t> key_digests_;
   std::map<PartitionId, store::RowChanges> buffers_;
   std::size_t buffered_bytes_ = 0;
 };

@@ -36,6 +36,9 @@ class Divide : public testing::Test {
         return added;
       }
     }
+    for (const auto child : division.children) {
+      digests_[child] = divider.digest_of(child, record_.log_time);
+    }
     return divider.finish(on_progress);
   }
 
@@ -45,6 +48,7 @@ class Divide : public testing::Test {
       EXPECT_TRUE(child.load_row(rows->key(), rows->value()));
     }
     EXPECT_TRUE(child.load_record(record_));
+    EXPECT_EQ(child.state_digest(), digests_.at(id));
     return child;
   }
 
@@ -52,6 +56,7 @@ class Divide : public testing::Test {
   Machine parent_{kTestPartition, options_};
   TestLog log_{parent_};
   Machine::Record record_;
+  std::map<PartitionId, std::uint64_t> digests_;
   std::unique_ptr<store::Store> first_ = store::open_mem();
   std::unique_ptr<store::Store> second_ = store::open_mem();
 };

@@ -19,7 +19,8 @@
 //   hash(u64))... record                                       format(u8) generation applied
 //   term(u64)
 //                                                log time(i64) config; format 2 adds the
-//                                                cluster version(u32)
+//                                                cluster version(u32), and format 3 also the
+//                                                digest of the state(u64)
 #include <algorithm>
 #include <utility>
 
@@ -35,10 +36,9 @@
 namespace kvorum::kv {
 namespace {
 
-constexpr char kNodeType = 'c';
-constexpr char kOnceType = 'o';
 constexpr std::uint8_t kRecordFormat = 1;
 constexpr std::uint8_t kVersionedRecordFormat = 2;
+constexpr std::uint8_t kDigestRecordFormat = 3;
 constexpr unsigned kTagged = 128;  // in a row's kind
 
 template <class Int>
@@ -105,11 +105,13 @@ std::optional<StoredRow> decode_row(ByteView bytes) {
 std::size_t Machine::dirty_bytes() const { return state_->table.dirty_bytes(); }
 std::size_t Machine::dirty_chunk_bytes() const { return state_->table.dirty_chunk_bytes(); }
 
-void Machine::begin_checkpoint(ByteView config) {
+void Machine::begin_checkpoint(ByteView config, bool with_digest) {
   auto& s = *state_;
-  auto& checkpoint = s.checkpoint.emplace(
-      s.table, std::exchange(s.dropped, std::nullopt),
-      Record{s.generation, s.applied, s.term, s.log_time, Bytes(config), s.cluster_version});
+  s.has_stored_digest = with_digest;
+  const auto stored_digest = with_digest ? std::optional(state_digest()) : std::nullopt;
+  auto& checkpoint = s.checkpoint.emplace(s.table, std::exchange(s.dropped, std::nullopt),
+                                          Record{s.generation, s.applied, s.term, s.log_time,
+                                                 Bytes(config), s.cluster_version, stored_digest});
   const auto put = [&](ByteView key, ByteView value) {
     checkpoint.encoder.piece_for(key.size() + value.size()).put(key, value);
   };
@@ -119,8 +121,8 @@ void Machine::begin_checkpoint(ByteView config) {
         [&](ClientId id) { erase(typed_key(type, id.value())); },
         [&](ClientId id, const Bytes& bytes) { put(typed_key(type, id.value()), bytes); });
   };
-  take_clients(kNodeType, s.nodes);
-  take_clients(kOnceType, s.once_clients);
+  take_clients(kNodeClientType, s.nodes);
+  take_clients(kOnceClientType, s.once_clients);
   s.scripts.take_dirty(s.cluster_version >= kFirstNamedVersion, erase, put);
   if (const auto deletions = s.table.deletions().take_dirty()) {
     put(Deletions::kStoreKey, *deletions);
@@ -146,15 +148,19 @@ bool Machine::continue_checkpoint(std::int64_t budget_ns, store::Batch& batch) {
   return true;
 }
 
-void Machine::take_dirty(ByteView config, store::Batch& batch) {
-  begin_checkpoint(config);
+void Machine::take_dirty(ByteView config, store::Batch& batch, bool with_digest) {
+  begin_checkpoint(config, with_digest);
   continue_checkpoint(INT64_MAX, batch);
 }
 
+bool Machine::has_stored_digest() const { return state_->has_stored_digest; }
+
 Bytes Machine::encode(const Record& record) {
   Bytes bytes;
-  const bool versioned = record.cluster_version != 0;
-  put_fixed(bytes, versioned ? kVersionedRecordFormat : kRecordFormat);
+  const bool versioned = record.cluster_version != 0 || record.digest;
+  put_fixed(bytes, record.digest ? kDigestRecordFormat
+                   : versioned   ? kVersionedRecordFormat
+                                 : kRecordFormat);
   put_fixed(bytes, record.generation.value());
   put_fixed(bytes, record.applied.value());
   put_fixed(bytes, record.term.value());
@@ -162,6 +168,9 @@ Bytes Machine::encode(const Record& record) {
   put_bytes(bytes, record.config);
   if (versioned) {
     put_fixed(bytes, record.cluster_version);
+  }
+  if (record.digest) {
+    put_fixed(bytes, *record.digest);
   }
   return bytes;
 }
@@ -175,10 +184,13 @@ std::optional<Machine::Record> Machine::decode(ByteView bytes) {
   record.term = Term(reader.fixed<std::uint64_t>());
   record.log_time = WallMs(reader.fixed<std::int64_t>());
   record.config = reader.bytes();
-  if (format == kVersionedRecordFormat) {
+  if (format == kVersionedRecordFormat || format == kDigestRecordFormat) {
     record.cluster_version = reader.fixed<std::uint32_t>();
   } else if (format != kRecordFormat) {
     return std::nullopt;
+  }
+  if (format == kDigestRecordFormat) {
+    record.digest = reader.fixed<std::uint64_t>();
   }
   return reader.done() ? std::optional(std::move(record)) : std::nullopt;
 }
@@ -203,10 +215,10 @@ bool Machine::load_row(ByteView key, ByteView value, bool cold) {
     return false;
   }
   const ClientId id(big_endian<std::uint64_t>(key.substr(1)));
-  if (key.front() == kNodeType) {
+  if (key.front() == kNodeClientType) {
     return state_->nodes.load(id, value);
   }
-  return key.front() == kOnceType && state_->once_clients.load(id, value);
+  return key.front() == kOnceClientType && state_->once_clients.load(id, value);
 }
 
 bool Machine::is_client_key(ByteView stored_key) { return stored_key.starts_with(kRowType); }
@@ -346,7 +358,12 @@ bool Machine::load_record(const Record& record) {
   s.term = record.term;
   s.log_time = record.log_time;
   s.cluster_version = record.cluster_version;
+  s.has_stored_digest = record.digest.has_value();
   return s.table.is_loaded();
+}
+
+bool Machine::has_digest_of(const Record& record) const {
+  return !record.digest || *record.digest == state_digest();
 }
 
 }  // namespace kvorum::kv

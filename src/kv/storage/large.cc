@@ -323,21 +323,26 @@ Bytes Large::write(const Chunks::Put& put, const Chunks::Gone& gone) {
   return bytes;
 }
 
-std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stored,
-                                 LoadedChunks& chunks) {
-  const auto marks = Elements(type, stored).marks() & ~Packed::kLarge;
+std::pair<Large, std::uint64_t> Large::load_head(const ChunkRoom& room, Type type, Reader& record) {
+  const auto marks = Elements(type, record.rest()).marks() & ~Packed::kLarge;
   if (type == kPageChunk && marks == Packed::kSparsePages) {
     type = kSortedMapChunk;
   }
-  Reader reader(stored.substr(Elements::kHeadBytes));
-  const auto id = reader.fixed<std::uint64_t>();
-  const auto digest = reader.fixed<std::uint64_t>();
-  Large large(room, id, type, static_cast<std::uint8_t>(marks));
-  if (has_stream_layout(type)) {
+  record.take(Elements::kHeadBytes);
+  const auto id = record.fixed<std::uint64_t>();
+  const auto digest = record.fixed<std::uint64_t>();
+  return {Large(room, id, type, static_cast<std::uint8_t>(marks)), digest};
+}
+
+std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stored,
+                                 LoadedChunks& chunks) {
+  Reader reader(stored);
+  auto [large, digest] = load_head(room, type, reader);
+  if (has_stream_layout(large.type_)) {
     const bool intact = large.load_stream(reader, chunks) && large.digest() == digest;
     return intact ? std::optional(std::move(large)) : std::nullopt;
   }
-  auto found = chunks.extract(id);
+  auto found = chunks.extract(large.id_);
   if (found.empty()) {
     return std::nullopt;
   }
@@ -356,9 +361,9 @@ std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stor
   }
   auto& unlisted = found.mapped();
   std::erase_if(unlisted, [](const auto& one) { return one.second.node == nullptr; });
-  const bool whole = reader.done() &&
-                     (is_map(type) ? large.load_sorted(unlisted) : unlisted.empty()) &&
-                     large.digest() == digest;
+  const bool whole =
+      reader.done() && (is_map(type) ? large.load_sorted(unlisted) : unlisted.empty()) &&
+      (!has_scores(type) || large.names_.size() == large.order_.size()) && large.digest() == digest;
   return whole ? std::optional(std::move(large)) : std::nullopt;
 }
 

@@ -96,6 +96,7 @@ class Large {
   bool leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose);
 
  private:
+  friend class ChunkDigests;
   friend class FieldTtls;
   friend class MemberFinder;
   friend class Scrubber;
@@ -106,6 +107,10 @@ class Large {
   std::uint64_t place_of(double score, ByteView name) const;
   std::uint64_t stream_digest() const;
   void write_stream(const Chunks::Put& put, const Chunks::Gone& gone, Bytes& record);
+  // Begins to read what write() returned: a collection without chunks, and its expected digest.
+  static std::pair<Large, std::uint64_t> load_head(const ChunkRoom& room, Type type,
+                                                   Reader& record);
+  void load_stream_header(Reader& record);
   bool load_stream(Reader& record, LoadedChunks& chunks);
   // Loads the chunks of sorted maps, which the key's record does not list.
   bool load_sorted(LoadedChunks::mapped_type& chunks);

@@ -5,6 +5,7 @@
 #include "base/checksum.h"
 #include "base/sha1.h"
 #include "kv/state.h"
+#include "kv/storage/stored_digest.h"
 
 namespace kvorum::kv {
 namespace {
@@ -37,16 +38,11 @@ std::uint64_t Scripts::digest() const {
   return checksum(all);
 }
 
-// Replicas compare this value, so a change to it needs a new cluster version.
 std::uint64_t Machine::state_digest() const {
-  Bytes parts;
-  put_fixed(parts, state_->log_time.value());
-  put_fixed(parts, state_->table.digest());
-  put_fixed(parts, state_->table.deletions().digest());
-  put_fixed(parts, state_->nodes.digest());
-  put_fixed(parts, state_->once_clients.digest());
-  put_fixed(parts, state_->scripts.digest());
-  return checksum(parts);
+  const auto& s = *state_;
+  const DigestParts parts{s.log_time,       s.table.digest(),        s.table.deletions().digest(),
+                          s.nodes.digest(), s.once_clients.digest(), s.scripts.digest()};
+  return parts.combined();
 }
 
 ScrubStep Machine::scrub(std::size_t budget) { return state_->scrubber.step(*state_, budget); }

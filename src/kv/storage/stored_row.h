@@ -11,6 +11,9 @@ namespace kvorum::kv {
 // In the store, this byte and the slot precede the key.
 inline constexpr char kRowType = 'r';
 inline constexpr std::size_t kRowKeyHead = 3;
+// These bytes precede the ids of clients.
+inline constexpr char kNodeClientType = 'c';
+inline constexpr char kOnceClientType = 'o';
 
 // Borrows the bytes. Empty if they are malformed.
 // What precedes a client's key in its record's key, and its value in the record's value.

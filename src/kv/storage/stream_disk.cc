@@ -27,8 +27,12 @@ void Large::write_stream(const Chunks::Put& put, const Chunks::Gone& gone, Bytes
   put_fixed(record, stream_);
 }
 
-bool Large::load_stream(Reader& record, LoadedChunks& chunks) {
+void Large::load_stream_header(Reader& record) {
   stream_ = std::bit_cast<StreamHeader>(record.fixed<std::array<char, sizeof stream_>>());
+}
+
+bool Large::load_stream(Reader& record, LoadedChunks& chunks) {
+  load_stream_header(record);
   auto found = chunks.extract(id_);
   return (found.empty() || load_sorted(found.mapped())) && record.done();
 }

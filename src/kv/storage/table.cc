@@ -24,22 +24,37 @@ std::uint64_t mix(std::uint64_t z) {
   return z ^ (z >> 31);
 }
 
-}  // namespace
-
 // Summed, not XORed, so that equal differences don't cancel out (docs/internals/repair.md). Each
 // part goes through the mixer behind the one before, so exchanging two parts changes the result.
-std::uint64_t Table::fingerprint(std::uint64_t key_hash, const Row& row,
-                                 const Large* collection) const {
+[[gnu::always_inline]] inline std::uint64_t mix_fingerprint(std::uint64_t key_hash, Version version,
+                                                            std::optional<WallMs> deadline,
+                                                            std::uint32_t tag,
+                                                            std::uint64_t value_sum, Type type) {
   auto h = mix(key_hash + 0x9e3779b97f4a7c15);
-  h = mix(h + row.version().packed);
-  if (const auto deadline = deadlines_.of(row)) {
+  h = mix(h + version.packed);
+  if (deadline) {
     h = mix(h + 1 + static_cast<std::uint64_t>(deadline->value()));
   }
-  if (const auto tag = row.tag(); tag != 0) {
+  if (tag != 0) {
     h = mix(h + 1 + tag);
   }
-  h = mix(h + (collection != nullptr ? collection->digest() : row.value_sum()));
-  return row.type() == Type::kString ? h : mix(h + static_cast<std::uint64_t>(row.type()));
+  h = mix(h + value_sum);
+  return type == Type::kString ? h : mix(h + static_cast<std::uint64_t>(type));
+}
+
+}  // namespace
+
+std::uint64_t Table::fingerprint(std::uint64_t key_hash, const Row& row,
+                                 const Large* collection) const {
+  const auto value_sum = collection != nullptr ? collection->digest() : row.value_sum();
+  return mix_fingerprint(key_hash, row.version(), deadlines_.of(row), row.tag(), value_sum,
+                         row.type());
+}
+
+std::uint64_t Table::fingerprint(std::uint64_t key_hash, const StoredRow& row,
+                                 std::uint64_t value_sum) {
+  return mix_fingerprint(key_hash, row.version, row.deadline, row.tag, value_sum,
+                         row.type == kPagedString ? Type::kString : row.type);
 }
 
 [[gnu::always_inline]] inline Spot Table::spot_at(const KeyRef& key, Rows::Link link) const {

@@ -178,6 +178,9 @@ class Table {
   const Rows& rows() const { return rows_; }
   std::size_t size() const { return rows_.live(); }
   std::uint64_t digest() const { return digest_; }
+  // What a key adds to it. `value_sum` is the checksum of the value, or a collection's digest.
+  static std::uint64_t fingerprint(std::uint64_t key_hash, const StoredRow& row,
+                                   std::uint64_t value_sum);
   std::size_t memory_bytes() const;
   std::size_t key_bytes() const;  // an estimate of the part that cannot be evicted
   // What maxmemory counts: keys and values, in memory or cold, and a fixed amount for each key.

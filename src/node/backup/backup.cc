@@ -169,8 +169,13 @@ void Backup::read(PartitionId id, CapturedPartition& captured) {
   const bool as_rdb = format_ == Format::kRdb;
   if (!captured.source) {
     const kv::ExportLimits limits{piece_bytes(), deps_.runtime.options().kv.command_memory_bytes};
-    read_ = {cut_.id(), id, take_cursor(captured), as_rdb ? std::optional(limits) : std::nullopt,
-             piece_bytes()};
+    read_ = {cut_.id(),
+             id,
+             take_cursor(captured),
+             as_rdb ? std::optional(limits) : std::nullopt,
+             piece_bytes(),
+             NodeId(),
+             captured.check};
     reading_ = true;
     return;
   }

@@ -54,7 +54,9 @@ void Capture::advance(Partition& partition, Output& out) {
     if (partition.checkpointer().newest() == machine.applied()) {
       auto& captured = captured_[id];
       captured.record.applied = machine.applied();
-      captured.state_digest = machine.state_digest();
+      const auto& digests = partition.checkpointer().newest_digests();
+      captured.state_digest = digests.state;
+      captured.check = std::make_shared<ScanCheck>(id, digests);
       captured.keys = machine.size();
       gate_.release(marker_, id);
       pending_.erase(id);
@@ -82,6 +84,7 @@ Result<void> Capture::on_cursor(CursorDone done) {
   }
   captured.record = *record;
   captured.record.config.clear();
+  captured.record.digest.reset();  // a backup has it beside the record, at every cluster version
   captured.cursor = std::move(done.job.cursor);
   --missing_cursors_;
   return {};

@@ -19,8 +19,9 @@ struct CapturedPartition {
   std::uint64_t keys = 0;
   std::shared_ptr<store::RowCursor> cursor = nullptr;
   NodeId source = {};  // if another node has the cursor
+  std::shared_ptr<ScanCheck> check = nullptr;
 
-  // Without the last two.
+  // Without the last three.
   Bytes encode() const;
   static std::optional<CapturedPartition> decode(ByteView bytes);
 };

@@ -18,7 +18,6 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/version_marker.h"
 #include "node/leaderless/merge_values.h"
-#include "node/leaderless/stored_records.h"
 
 namespace kvorum::node {
 namespace {
@@ -237,6 +236,7 @@ Result<void> Restorer::write_leaderless(const Keyspace& keyspace, const BackupRe
   const ReplicaId origin{replicas.front(), Incarnation(header_.id)};
   store::RowChanges changes;
   Bytes encoded;
+  auto& digest = leaderless_digests_[records.partition];
   each_record(records.records, [&](ByteView key, ByteView value) {
     Reader reader(value);
     dynamo::Row row;
@@ -256,11 +256,18 @@ Result<void> Restorer::write_leaderless(const Keyspace& keyspace, const BackupRe
     encoded.clear();
     encode(row, encoded);
     changes.put(key, encoded);
+    if (!row.context.empty() || !row.siblings.empty()) {  // a table holds no empty record
+      digest.digest += dynamo::fingerprint(key, row);
+    }
     return true;
   });
   store::Batch batch;
   batch.operations.emplace_back(
       store::ChangeRows{records.partition, keyspace.generation, std::move(changes)});
+  if (stores_digests()) {
+    digest.generation = keyspace.generation;
+    batch.operations.push_back(put_table_digest(records.partition, digest));
+  }
   return write(batch, replicas);
 }
 
@@ -272,7 +279,7 @@ Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Mac
     rewrite_metadata(machine);
   }
   store::Batch batch;
-  machine.take_dirty(raft::encode(configuration_of(partition.id)), batch);
+  machine.take_dirty(raft::encode(configuration_of(partition.id)), batch, stores_digests());
   add_empty_log(partition.id, machine.applied(), machine.applied_term(), batch);
   return write(batch, holders_of(partition.id));
 }
@@ -282,6 +289,9 @@ Result<void> Restorer::write_children(kv::Divider& divider, kv::Machine::Record 
   auto written = divider.finish(on_progress_);
   for (const auto child : divider.children()) {
     record.config = raft::encode(configuration_of(child));
+    if (stores_digests()) {
+      record.digest = divider.digest_of(child, record.log_time);
+    }
     store::Batch batch;
     batch.operations.emplace_back(store::PutPartition{child, kv::Machine::encode(record)});
     add_empty_log(child, record.applied, record.term, batch);

@@ -14,6 +14,8 @@
 #include "node/backup/checker.h"
 #include "node/backup/format.h"
 #include "node/backup/partition_plan.h"
+#include "node/leaderless/stored_records.h"
+#include "node/version.h"
 #include "raft/message.h"
 #include "store/store.h"
 
@@ -37,6 +39,7 @@ class Restorer {
 
  private:
   Result<void> begin(const BackupHeader& header);
+  bool stores_digests() const { return header_.cluster_version >= kStoredDigestsSince; }
   void fit_replicas(Keyspace& keyspace);
   void fit_placement(Keyspace& keyspace);
   // Of an ordered partition in the new cluster.
@@ -61,6 +64,7 @@ class Restorer {
   std::optional<kv::Divider> divider_;  // if the plan divides that partition
   std::size_t placed_replicas_ = 0;
   std::uint64_t last_dot_ = 0;
+  std::map<PartitionId, TableDigest> leaderless_digests_;  // of the records so far
   std::vector<std::string> changes_;
 };
 

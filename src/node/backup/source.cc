@@ -99,8 +99,13 @@ bool BackupSource::start_read(PartitionId id, std::size_t max_bytes, bool as_rdb
   }
   const auto bytes = deps_.runtime.pacer().chunk_bytes(Pacer::kBackup, max_bytes);
   const kv::ExportLimits limits{bytes, deps_.runtime.options().kv.command_memory_bytes};
-  read_ = {marker_.id, id, std::move(captured->second.cursor),
-           as_rdb ? std::optional(limits) : std::nullopt, bytes};
+  read_ = {marker_.id,
+           id,
+           std::move(captured->second.cursor),
+           as_rdb ? std::optional(limits) : std::nullopt,
+           bytes,
+           NodeId(),
+           captured->second.check};
   return true;
 }
 

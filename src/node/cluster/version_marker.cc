@@ -101,7 +101,8 @@ std::uint32_t version_needed(const store::Batch& batch) {
     } else if (const auto* put = std::get_if<store::PutPartition>(&operation)) {
       const auto record = kv::Machine::decode(put->value);
       if (record) {
-        version = std::max({version, record->cluster_version, version_of_config(record->config)});
+        version = std::max({version, record->cluster_version, version_of_config(record->config),
+                            record->digest ? kStoredDigestsSince : 0});
       }
     }
   }
@@ -113,7 +114,8 @@ std::uint32_t version_needed(const store::Batch& batch) {
 void add_version_marker(std::uint32_t version, store::Batch& batch) {
   batch.operations.push_back(put_version(version));
   if (version >= kFirstNamedVersion) {
-    batch.operations.emplace_back(store::RaiseFormat{version >= kSplitValuesSince});
+    batch.operations.emplace_back(
+        store::RaiseFormat{version >= kSplitValuesSince, version >= kStoredDigestsSince});
   }
   batch.sync = true;
 }

@@ -60,6 +60,9 @@ void Coordinator::drain(Output& out, store::Batch& batch) {
   if (deps_.version.allows(kExpiryAgreementSince)) {
     deps_.leaderless.enable_expiry_agreement();
   }
+  if (deps_.version.allows(kStoredDigestsSince)) {
+    deps_.leaderless.enable_digests();
+  }
   deps_.leaderless.drain(out, batch, done_, now);
   for (auto& message : out.leaderless) {
     if (message.type == dynamo::MessageType::kReadDone && deps_.version.allows(kReachedTimeSince)) {

@@ -5,7 +5,10 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "dynamo/merge/patch.h"
+#include "node/leaderless/stored_records.h"
+#include "node/scan_check.h"
 
 namespace kvorum::node {
 namespace {
@@ -43,10 +46,9 @@ Result<void> visit_log(const store::Store& store, PartitionId partition,
   return {};
 }
 
-}  // namespace
-
-Result<void> visit_rows(const store::Store& store, PartitionId partition, Generation generation,
-                        const RowVisit& visit) {
+// Calls on_visited(0) after the records, and then on_visited(index) after each log entry.
+Result<void> visit_in_steps(const store::Store& store, PartitionId partition, Generation generation,
+                            const RowVisit& visit, const std::function<void(Index)>& on_visited) {
   const auto rows = store.all_rows(partition, generation);
   for (; rows->valid(); rows->next()) {
     if (!visit(rows->key(), rows->value(), true)) {
@@ -56,6 +58,7 @@ Result<void> visit_rows(const store::Store& store, PartitionId partition, Genera
   if (const auto status = rows->status(); !status) {
     return status;
   }
+  on_visited(Index());
   dynamo::RowList list;
   return visit_log(store, partition, [&](const Entry& entry) {
     if (!read_entry(entry, list)) {
@@ -66,15 +69,24 @@ Result<void> visit_rows(const store::Store& store, PartitionId partition, Genera
         return false;
       }
     }
+    on_visited(entry.index);
     return true;
   });
 }
 
+}  // namespace
+
+Result<void> visit_rows(const store::Store& store, PartitionId partition, Generation generation,
+                        const RowVisit& visit) {
+  return visit_in_steps(store, partition, generation, visit, [](Index) {});
+}
+
 Result<void> Journal::open(const store::Store& store, PartitionId partition, Generation generation,
-                           const RowVisit& visit) {
+                           const RowVisit& visit, const dynamo::Table* table) {
   const auto extent = store.log(partition);
-  if (!extent) {
-    return tl::unexpected(extent.error());
+  const auto stored = read_table_digest(store, partition);
+  if (!extent || !stored) {
+    return tl::unexpected(extent ? stored.error() : extent.error());
   }
   Log& log = logs_[partition];
   grown_.insert(partition);
@@ -97,9 +109,54 @@ Result<void> Journal::open(const store::Store& store, PartitionId partition, Gen
   log.patched_bytes = patched.empty() ? 0 : least_;
   // A patch needs the key's values, so they must not be left on the disk.
   const auto load = [&](ByteView key, ByteView row, bool on_disk) {
+    log.has_data = true;
     return visit(key, row, on_disk && !patched.contains(key));
   };
-  return noted ? visit_rows(store, partition, generation, load) : noted;
+  const auto& expected = *stored;
+  log.has_digest = expected.has_value();
+  stores_digests_ = stores_digests_ || log.has_digest;
+  const bool is_checked = expected && expected->generation == generation && table != nullptr;
+  bool matches = !is_checked || KVORUM_MUTANT(kUncheckedLeaderlessLoad);
+  const auto compare = [&](Index visited) {
+    if (is_checked && std::max(visited, extent->base) == expected->last) {
+      matches = matches || table->digest() == expected->digest;
+    }
+  };
+  const auto loaded = noted ? visit_in_steps(store, partition, generation, load, compare) : noted;
+  if (log.has_data && !is_checked) {
+    needs_digest_.insert(partition);
+  }
+  return loaded && !matches ? tl::unexpected(digest_mismatch(partition)) : loaded;
+}
+
+bool Journal::has_data(PartitionId partition) const {
+  const auto log = logs_.find(partition);
+  return log != logs_.end() && log->second.has_data;
+}
+
+void Journal::write_digests(const std::function<const dynamo::Table*(PartitionId)>& table_of,
+                            store::Batch& batch) {
+  if (!stores_digests_) {
+    return;
+  }
+  std::erase_if(needs_digest_, [&](PartitionId partition) {
+    const auto* const table = table_of(partition);
+    if (table == nullptr || table->changed() > 0) {
+      withdraw_digest(partition, batch);
+      return table == nullptr;
+    }
+    Log& log = logs_[partition];
+    log.has_digest = true;
+    batch.operations.push_back(
+        put_table_digest(partition, TableDigest{log.generation, log.last, table->digest()}));
+    return true;
+  });
+}
+
+void Journal::withdraw_digest(PartitionId partition, store::Batch& batch) {
+  if (std::exchange(logs_[partition].has_digest, false)) {
+    batch.operations.push_back(put_table_digest(partition, std::nullopt));
+  }
 }
 
 void Journal::note(Log& log, const dynamo::RowList& rows) {
@@ -125,6 +182,7 @@ void Journal::write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch&
   Log& log = logs_[write.partition];
   grown_.insert(write.partition);
   log.generation = write.generation;
+  log.has_data = true;
   note(log, write.rows);
   if (table != nullptr && table->has_large()) {
     note_patches(log, write.rows, *table);
@@ -180,6 +238,7 @@ void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table,
         put_.emplace_back(partition, dynamo::KeyPrint{item.hash, item.print});
       });
   batch.operations.push_back(store::ChangeRows{partition, log.generation, std::move(changes)});
+  needs_digest_.insert(partition);
   if (done) {
     CHECK_LE(log.covers, log.last);
     batch.operations.push_back(
@@ -211,6 +270,8 @@ void Journal::hurry(PartitionId partition, dynamo::Table& table, dynamo::Table::
 
 void Journal::drop_rows(PartitionId partition, Generation generation, store::Batch& batch) {
   batch.operations.push_back(store::DropGeneration{partition, generation});
+  withdraw_digest(partition, batch);
+  needs_digest_.erase(partition);
   Log& log = logs_[partition];
   const auto last = log.last;
   log = {};
@@ -222,6 +283,8 @@ void Journal::drop_rows(PartitionId partition, Generation generation, store::Bat
 
 void Journal::drop(PartitionId partition, store::Batch& batch) {
   batch.operations.push_back(store::DropPartition{partition});
+  withdraw_digest(partition, batch);
+  needs_digest_.erase(partition);
   logs_.erase(partition);
   grown_.erase(partition);
 }

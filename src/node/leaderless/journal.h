@@ -7,6 +7,9 @@
 // A checkpoint tells rows as they stand when it comes to them, which may be newer than the log's
 // cut. That does no harm: they are at least as new as what it cuts off, and what they are newer by
 // stands in the log behind the cut, and is read after them.
+//
+// Each batch with a step of a checkpoint also stores the table's digest and the log's last index.
+// Until the next step only the log grows, so a start must find that digest at that index.
 #pragma once
 
 #include <cstddef>
@@ -37,9 +40,18 @@ class Journal {
   explicit Journal(std::size_t least) : least_(least) {}
 
   // What the disk holds of it is visited, before the first write. A key with a patch in the log
-  // does not count as `on_disk`.
+  // does not count as `on_disk`. `table` is what `visit` fills, or null if the partition is not
+  // here. kCorrupt if it does not match the stored digest.
   Result<void> open(const store::Store& store, PartitionId partition, Generation generation,
-                    const RowVisit& visit);
+                    const RowVisit& visit, const dynamo::Table* table);
+  // Whether the disk may have records or log entries of the partition.
+  bool has_data(PartitionId partition) const;
+  void enable_digests() { stores_digests_ = true; }
+  bool stores_digests() const { return stores_digests_; }
+  // Must follow the calls of write() and hurry() for a batch. A table with changes that are not in
+  // the log has no digest until a later batch.
+  void write_digests(const std::function<const dynamo::Table*(PartitionId)>& table_of,
+                     store::Batch& batch);
   // `table`: the partition's, as it stands; null: not here.
   void write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch& batch);
   // Values can be evicted only after a checkpoint. Returns the partitions whose log is worth an
@@ -79,9 +91,12 @@ class Journal {
     Index covers;
     std::size_t to_erase = 0;
     std::uint64_t next = 0;
+    bool has_data = false;
+    bool has_digest = false;  // on disk
   };
 
   bool may_hurry(PartitionId partition) const;
+  void withdraw_digest(PartitionId partition, store::Batch& batch);
   static void note(Log& log, const dynamo::RowList& rows);
   static void note_patches(Log& log, const dynamo::RowList& rows, const dynamo::Table& table);
   static void begin_checkpoint(Log& log);
@@ -91,6 +106,8 @@ class Journal {
   std::size_t least_;
   std::size_t batched_bytes_ = 0;
   std::map<PartitionId, Log> logs_;
+  bool stores_digests_ = false;
+  std::set<PartitionId> needs_digest_;
   std::set<PartitionId> grown_;  // includes all for which may_hurry() is true
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> put_;
 };

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/prng.h"
+#include "node/leaderless/stored_records.h"
 
 namespace kvorum::node {
 namespace {
@@ -14,7 +15,10 @@ constexpr PartitionId kPartition(7);
 
 // A partition's table, and what the disk holds of it.
 struct World {
-  explicit World(std::size_t least_bytes) : least(least_bytes) { restart(); }
+  explicit World(std::size_t least_bytes, bool with_digests = true)
+      : least(least_bytes), stores_digests(with_digests) {
+    restart();
+  }
 
   void put(const std::string& key, const std::string& value) {
     dynamo::Row row;
@@ -35,8 +39,24 @@ struct World {
     if (!write.rows.empty()) {
       store::Batch batch;
       journal->write(std::move(write), &*table, batch);
-      apply(batch);
+      write_digest(batch);
     }
+  }
+  void hurry() {
+    store::Batch batch;
+    journal->hurry(kPartition, *table, {10}, batch);
+    write_digest(batch);
+  }
+  void write_digest(store::Batch& batch) {
+    journal->write_digests([this](PartitionId) { return &*table; }, batch);
+    apply(batch);
+  }
+  void lose_record(ByteView key) {
+    store::RowChanges changes;
+    changes.erase(key);
+    store::Batch batch;
+    batch.operations.emplace_back(store::ChangeRows{kPartition, generation, std::move(changes)});
+    apply(batch);
   }
   void flush() {  // FLUSHDB
     store::Batch batch;
@@ -51,17 +71,23 @@ struct World {
       ASSERT_TRUE(store->write({&batch}));
     }
   }
-  void restart() {
+  void restart() { ASSERT_TRUE(open()); }
+  Result<void> open() {
     journal.emplace(least);
+    if (stores_digests) {
+      journal->enable_digests();
+    }
     table.emplace();
-    ASSERT_TRUE(journal->open(
-        *store, kPartition, generation, [&](ByteView key, ByteView bytes, bool on_disk) {
+    return journal->open(
+        *store, kPartition, generation,
+        [&](ByteView key, ByteView bytes, bool on_disk) {
           Reader reader(bytes);
           dynamo::Row row;
           const bool whole = bytes.empty() || (decode(reader, row) && reader.done());
           table->load(key, row, on_disk, false);
           return whole;
-        }));
+        },
+        &*table);
   }
   std::map<std::string, std::string> held() const {
     std::map<std::string, std::string> all;
@@ -84,6 +110,7 @@ struct World {
   }
 
   std::size_t least;
+  bool stores_digests;
   std::unique_ptr<store::Store> store = store::open_mem();
   std::optional<Journal> journal;
   std::optional<dynamo::Table> table;
@@ -143,6 +170,39 @@ TEST(Journal, ACheckpointErasesDeletedKeysInSteps) {
   step(1000);
   EXPECT_EQ(world.in_table(), 1u);
   EXPECT_EQ(world.in_log(), 1u) << "the entry that was written during the checkpoint";
+  world.restart();
+  EXPECT_EQ(world.held(), world.rows);
+}
+
+TEST(Journal, AStartNoticesAMissingRecordAlsoInDataOfAnEarlierVersion) {
+  for (const bool is_upgraded : {false, true}) {
+    World world(1 << 20, !is_upgraded);
+    world.put("lost", "value");
+    world.write();
+    world.hurry();
+    ASSERT_EQ(world.in_log(), 0u);
+    EXPECT_EQ(read_table_digest(*world.store, kPartition)->has_value(), !is_upgraded);
+    world.stores_digests = true;
+    world.restart();
+    world.put("later", "value");
+    world.write();
+    world.restart();
+    world.lose_record("lost");
+    const auto opened = world.open();
+    ASSERT_FALSE(opened);
+    EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
+  }
+}
+
+TEST(Journal, ACheckpointAheadOfTheLogRaisesNoFalseAlarm) {
+  World world(1 << 20);
+  world.put("logged", "old");
+  world.write();
+  world.hurry();
+  world.put("logged", "new");
+  world.write();
+  world.put("unlogged", "value");
+  world.hurry();
   world.restart();
   EXPECT_EQ(world.held(), world.rows);
 }

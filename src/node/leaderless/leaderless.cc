@@ -92,11 +92,13 @@ Result<void> Leaderless::open(const store::Store& store, Now now) {
 Result<void> Leaderless::load_rows(const store::Store& store, const Keyspace& keyspace) {
   for (const auto id : partitions_of(keyspace)) {
     const auto loaded = journal_.open(
-        store, id, keyspace.generation, [&](ByteView key, ByteView row, bool on_disk) {
+        store, id, keyspace.generation,
+        [&](ByteView key, ByteView row, bool on_disk) {
           const bool full =
               options_.memory_budget > 0 && core_->memory_bytes() >= options_.memory_budget;
           return core_->load_row(id, key, row, on_disk, full);
-        });
+        },
+        core_->table(id));
     if (!loaded) {
       return loaded;
     }
@@ -145,6 +147,9 @@ void Leaderless::configure(const Keyspace& keyspace, Now now) {
     core_->configure(config, now);
     if (held && !core_->holds(id)) {
       dropped_.push_back({id, keyspace.generation, false, true});
+    } else if (!held && core_->holds(id) && core_->table(id)->rows() == 0 &&
+               journal_.has_data(id)) {
+      dropped_.push_back({id, keyspace.generation});  // the disk must be as empty as the new table
     }
   }
 }
@@ -213,6 +218,7 @@ void Leaderless::drain(Output& out, store::Batch& batch,
     }
   }
   turn_.clear();
+  prepare_hurry();
   core_->drain(turn_, now);
   requests_.collect(turn_.results, done);
   for (auto& line : turn_.log) {
@@ -262,6 +268,7 @@ void Leaderless::write(store::Batch& batch) {
     journal_.write(std::move(write), table, batch);
   }
   hurry(batch);
+  journal_.write_digests([this](PartitionId id) { return core_->table(id); }, batch);
   auto put = journal_.take_put();
   if (options_.memory_budget == 0) {
     put.clear();

@@ -112,6 +112,7 @@ class Leaderless final : public MemoryUser {
   void enable_lifetimes() { core_->enable_lifetimes(); }
   void enable_frontiers() { core_->enable_frontiers(); }
   void enable_version8() { core_->enable_version8(); }
+  void enable_digests() { journal_.enable_digests(); }
   void enable_expiry_agreement() { core_->enable_expiry_agreement(); }
   void step(dynamo::Message message, Now now);
   void tick(Now now) { core_->tick(now); }
@@ -160,6 +161,7 @@ class Leaderless final : public MemoryUser {
   Result<void> load_rows(const store::Store& store, const Keyspace& keyspace);
   void configure(const Keyspace& keyspace, Now now);
   void write(store::Batch& batch);
+  void prepare_hurry();
   void hurry(store::Batch& batch);
   bool writes_rows() const;
   // Whether values wait for a checkpoint before they can be evicted, and far too many do.

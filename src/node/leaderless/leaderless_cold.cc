@@ -21,6 +21,15 @@ bool Leaderless::is_overrun() const {
          core_->memory_bytes() > options_.memory_budget + plan_.writing_bytes && writes_rows();
 }
 
+// A checkpoint writes records as they are now. Its digest is known only if the log has them too.
+void Leaderless::prepare_hurry() {
+  if (!in_a_hurry_.empty() && journal_.stores_digests() && !writes_rows()) {
+    for (const auto id : in_a_hurry_) {
+      core_->write_changes(id);
+    }
+  }
+}
+
 void Leaderless::hurry(store::Batch& batch) {
   if (writes_rows()) {
     return;

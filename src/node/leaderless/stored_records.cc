@@ -13,6 +13,10 @@ constexpr ByteView kTableName = "keyspaces";
 
 Bytes cut_name(PartitionId partition) { return fmt::format("cut/{}", partition.value()); }
 
+Bytes table_digest_name(PartitionId partition) {
+  return fmt::format("digest/{}", partition.value());
+}
+
 Bytes frontier_name(std::uint64_t slot) { return fmt::format("frontier/{}", slot); }
 
 }  // namespace
@@ -73,6 +77,34 @@ store::Operation forget_cut(PartitionId partition) {
   dynamo::CutWrite none;
   none.partition = partition;
   return put_cut(none);
+}
+
+Result<std::optional<TableDigest>> read_table_digest(const store::Store& store,
+                                                     PartitionId partition) {
+  const auto record = store.record(table_digest_name(partition));
+  if (!record) {
+    return tl::unexpected(record.error());
+  }
+  if (!*record || (*record)->empty()) {
+    return std::nullopt;
+  }
+  Reader reader(**record);
+  const TableDigest stored{Generation(reader.fixed<std::uint64_t>()),
+                           Index(reader.fixed<std::uint64_t>()), reader.fixed<std::uint64_t>()};
+  if (!reader.done()) {
+    return fail(ErrorCode::kCorrupt, "the digest of partition {} is damaged", partition.value());
+  }
+  return stored;
+}
+
+store::Operation put_table_digest(PartitionId partition, const std::optional<TableDigest>& stored) {
+  Bytes out;
+  if (stored) {
+    put_fixed(out, stored->generation.value());
+    put_fixed(out, stored->last.value());
+    put_fixed(out, stored->digest);
+  }
+  return store::PutRecord{table_digest_name(partition), std::move(out)};
 }
 
 Result<std::vector<dynamo::StoredFrontier>> read_frontiers(const store::Store& store) {

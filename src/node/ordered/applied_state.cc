@@ -3,6 +3,9 @@
 #include <iterator>
 #include <utility>
 
+#include "base/mutant.h"
+#include "node/scan_check.h"
+
 namespace kvorum::node {
 namespace {
 
@@ -37,6 +40,9 @@ Result<void> load_checkpoint(const store::Store& store, const kv::Options& optio
     if (!state.machine->load_record(*record)) {
       return fail(ErrorCode::kCorrupt, "partition {} has a missing or surplus record",
                   state.id.value());
+    }
+    if (!state.machine->has_digest_of(*record) && !KVORUM_MUTANT(kUncheckedLoad)) {
+      return tl::unexpected(digest_mismatch(state.id));
     }
   } else {
     state.first_record = kv::Machine::encode(

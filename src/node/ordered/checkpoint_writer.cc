@@ -9,7 +9,6 @@
 #include "base/work_containers.h"
 #include "model/meta.h"
 #include "node/options.h"
-#include "raft/message.h"
 
 namespace kvorum::node {
 namespace {
@@ -84,7 +83,6 @@ CheckpointWriter::CheckpointWriter(Runtime& runtime, DiskBudget& disk, AppliedSt
       index_(state.machine->applied()),
       unwritten_(std::move(unwritten)),
       timer_(runtime.timers(), std::move(on_timer)) {
-  state.machine->begin_checkpoint(raft::encode(state.config));
   checkpoint_->urgent = disk.urgent_checkpoints();
   timer_.set(runtime.now().mono);
 }

@@ -24,6 +24,7 @@ class CheckpointWriter {
   // What the iteration's batch has received, and must be reported back once it is written.
   enum class Added : std::uint8_t { kNothing, kSync, kCheckpoint };
 
+  // The machine has just begun the checkpoint.
   // `unwritten` is the previous checkpoint if that was never written. This one then includes it.
   CheckpointWriter(Runtime& runtime, DiskBudget& disk, AppliedState& state,
                    Timer::Callback on_timer, store::Batch unwritten = {});

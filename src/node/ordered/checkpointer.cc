@@ -19,6 +19,9 @@ constexpr std::size_t kScarceLogBytes = std::size_t{1} << 20;  // the same while
 constexpr std::size_t kDirtyPart = 8;
 constexpr std::size_t kMinDirtyBytes = std::size_t{32} << 10;
 
+// A cursor is reported within one checkpoint of its opening, plus a snapshot or a repair.
+constexpr std::size_t kRememberedCheckpoints = 3;
+
 constexpr Duration kMaxEvictionPause = 200ms;
 constexpr Duration kPostponement = 10ms;  // while other checkpoints wait for the disk
 
@@ -40,9 +43,41 @@ Duration staggered(Duration interval, NodeId node, PartitionId partition) {
 
 Result<void> Checkpointer::open(const store::Store& store) {
   durable_applied_ = state_.machine->applied();
+  remember(current_digests());
   timer_.set(runtime_.now().mono +
              staggered(runtime_.options().checkpoint_interval, runtime_.self(), state_.id));
   return retention_.open(store);
+}
+
+CheckpointDigests Checkpointer::current_digests() const {
+  const auto& machine = *state_.machine;
+  return {machine.generation(), machine.applied(), machine.log_time(), machine.state_digest(),
+          machine.digest()};
+}
+
+void Checkpointer::remember(const CheckpointDigests& written) {
+  if (written_.size() == kRememberedCheckpoints) {
+    written_.erase(written_.begin());
+  }
+  written_.push_back(written);
+}
+
+std::optional<CheckpointDigests> Checkpointer::digests_of(const kv::Machine::Record& record) const {
+  const auto is_same = [&record](const CheckpointDigests& known) {
+    return known.generation == record.generation && known.applied == record.applied &&
+           known.state == record.digest.value_or(known.state);
+  };
+  const auto found = std::find_if(written_.rbegin(), written_.rend(), is_same);
+  if (found != written_.rend()) {
+    return *found;
+  }
+  return writer_ && is_same(begun_) ? std::optional(begun_) : std::nullopt;
+}
+
+bool Checkpointer::has_changes() const {
+  const auto& machine = *state_.machine;
+  return machine.applied() != durable_applied_ ||
+         (durable_applied_ && machine.has_stored_digest() != stores_digests_);
 }
 
 // Chunks count half: few changes make many bytes, which are copied faster than short records.
@@ -84,7 +119,7 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
   const auto step = next_checkpoint_step(
       {.is_requested = is_requested,
        .is_evicting = now.mono < evict_until_ && memory_.available_to(state_.id) == 0,
-       .has_changes = allowed && machine.applied() != durable_applied_,
+       .has_changes = allowed && has_changes(),
        .is_crowded = is_crowded && state_.id != kMetaPartition});
   // All replicas reach a size limit together, so their timers must move apart again.
   const auto usual = runtime_.options().checkpoint_interval;
@@ -102,6 +137,8 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
 
 void Checkpointer::begin(store::Batch unwritten, Now now) {
   replay_.set(0);
+  begun_ = current_digests();
+  state_.machine->begin_checkpoint(raft::encode(state_.config), stores_digests_);
   writer_.emplace(runtime_, disk_, state_, on_timer_, std::move(unwritten));
   began_at_ = now.mono;
   state_.first_record.reset();
@@ -111,7 +148,10 @@ void Checkpointer::begin(store::Batch unwritten, Now now) {
 Index Checkpointer::on_written() {
   CHECK(writer_.has_value());
   const auto index = writer_->index();
-  durable_applied_ = std::max(durable_applied_, index);
+  if (index >= durable_applied_) {
+    durable_applied_ = index;
+    remember(begun_);
+  }
   writer_.reset();
   const auto now = runtime_.now().mono;
   evict_until_ = now + std::min(now - began_at_, kMaxEvictionPause);
@@ -137,6 +177,7 @@ bool Checkpointer::is_overrun() const {
 
 void Checkpointer::on_state_replaced() {
   durable_applied_ = state_.machine->applied();
+  remember(current_digests());
   replay_.set(0);
   retention_.on_state_replaced();
 }

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "model/entry.h"
 #include "node/ordered/applied_state.h"
@@ -11,6 +12,7 @@
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
+#include "node/scan_check.h"
 #include "store/store.h"
 
 namespace kvorum::node {
@@ -54,6 +56,9 @@ class Checkpointer {
   void hurry(Instant now) { timer_.set(now); }
   // Keeps trying until everything applied so far is in a checkpoint.
   void require() { checkpoint_wanted_ = state_.machine->applied(); }
+  // Whether checkpoints have a digest from now on. If the last one differs in that, the next is
+  // written even without changes.
+  void store_digests(bool on) { stores_digests_ = on; }
   // Begins a checkpoint if one is due and `allowed`. The keys must not be locked.
   void begin_if_due(bool allowed, Now now);
   // Of the checkpoint in progress; null if there is none.
@@ -72,9 +77,16 @@ class Checkpointer {
   // The index of the newest checkpoint, even if that is still in progress.
   Index newest() const { return writer_ ? writer_->index() : durable_applied_; }
   Index durable_applied() const { return durable_applied_; }
+  // Of the checkpoint at newest().
+  const CheckpointDigests& newest_digests() const { return writer_ ? begun_ : written_.back(); }
+  // Empty unless that checkpoint is a recent one of this replica.
+  std::optional<CheckpointDigests> digests_of(const kv::Machine::Record& record) const;
 
  private:
   void begin(store::Batch unwritten, Now now);
+  CheckpointDigests current_digests() const;
+  void remember(const CheckpointDigests& written);
+  bool has_changes() const;
   std::size_t dirty_weight() const;
   bool has_much_to_write() const;
 
@@ -84,6 +96,9 @@ class Checkpointer {
   AppliedState& state_;
   Index durable_applied_;
   Index checkpoint_wanted_;
+  bool stores_digests_ = false;
+  CheckpointDigests begun_;                 // of the writer
+  std::vector<CheckpointDigests> written_;  // oldest first; not empty after open()
   Timer::Callback on_timer_;
   Timer timer_;
   std::optional<CheckpointWriter> writer_;

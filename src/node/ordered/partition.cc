@@ -132,6 +132,14 @@ void Partition::step(SnapshotDone done, Now now) {
   mutable_raft().step(std::move(done.chunk), group_.log_now(now));
 }
 
+std::shared_ptr<ScanCheck> Partition::check_for(const store::RowCursor& cursor) const {
+  const auto record = kv::Machine::decode(cursor.partition_record().value_or(Bytes()));
+  const auto digests = record ? checkpointer_.digests_of(*record) : std::nullopt;
+  return digests && integrity_.health() < ReplicaHealth::kDamaged
+             ? std::make_shared<ScanCheck>(id(), *digests)
+             : nullptr;
+}
+
 void Partition::fetched(FetchDone done) {
   wake();
   if (done.job.id == BackgroundScan::kFetchId) {
@@ -275,6 +283,12 @@ bool Partition::is_idle() const {
 
 void Partition::checkpoint(Output& out, store::Batch& batch, Now now) {
   if (!is_locked()) {
+    // After damage in memory, the digest may be what is wrong. It must not prevent the next start.
+    const bool is_damaged = integrity_.health() >= ReplicaHealth::kDamaged;
+    if (is_damaged && machine().has_stored_digest() && !checkpointer_.is_writing()) {
+      checkpointer_.hurry(now.mono);
+    }
+    checkpointer_.store_digests(!is_damaged && deps_.version.allows(kStoredDigestsSince));
     checkpointer_.begin_if_due(integrity_.may_checkpoint(machine().applied()), now);
   }
   auto* const writer = checkpointer_.writer();

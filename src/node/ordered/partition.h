@@ -101,6 +101,8 @@ class Partition {
   const Applier& applier() const { return applier_; }
   const Checkpointer& checkpointer() const { return checkpointer_; }
   const Integrity& integrity() const { return integrity_; }
+  // For a cursor that was just opened. Null if its checkpoint must not be sent.
+  std::shared_ptr<ScanCheck> check_for(const store::RowCursor& cursor) const;
   LogWriter& log() { return log_; }
   Progress& progress() { return progress_; }
   const Progress& progress() const { return progress_; }

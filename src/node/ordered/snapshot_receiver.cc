@@ -49,8 +49,8 @@ bool SnapshotReceiver::load(const raft::SnapshotWrite& write) {
     if (const auto now = runtime_.now().mono; now >= warn_at_) {
       warn_at_ = now + kSnapshotWarningInterval;
       runtime_.log(LogLevel::kWarn,
-                   fmt::format("partition {}: chunk {} of the leader's snapshot is malformed; "
-                               "restarting the transfer",
+                   fmt::format("partition {}: chunk {} of the leader's snapshot is malformed, or "
+                               "the snapshot does not match its digest; restarting the transfer",
                                state_.id.value(), write.chunk));
     }
     return false;
@@ -71,7 +71,8 @@ bool SnapshotReceiver::load_rows(const raft::SnapshotWrite& write) {
   }
   raft::Config config;
   return record->applied == write.meta.index && raft::decode(record->config, config) &&
-         incoming_->load_record(*record);
+         incoming_->load_record(*record) &&
+         (incoming_->has_digest_of(*record) || KVORUM_MUTANT(kUncheckedSnapshotInstall));
 }
 
 void SnapshotReceiver::on_chunk(const raft::SnapshotWrite& write, store::Batch& batch) {

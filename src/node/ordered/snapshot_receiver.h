@@ -21,8 +21,8 @@ class SnapshotReceiver {
   SnapshotReceiver(Runtime& runtime, const MemoryBudget& memory, AppliedState& state)
       : runtime_(runtime), memory_(memory), state_(state) {}
 
-  // Loads a chunk into memory, before Raft acknowledges it. A malformed one discards the transfer
-  // and returns false.
+  // Loads a chunk into memory, before Raft acknowledges it. A malformed one, or a last one that
+  // leaves another digest than the sender stored, discards the transfer and returns false.
   bool load(const raft::SnapshotWrite& write);
   // Adds a chunk that load() has accepted to the batch.
   void on_chunk(const raft::SnapshotWrite& write, store::Batch& batch);

@@ -58,7 +58,9 @@ void TransferQueue::on_opened(CursorJob opened) {
   auto& queue = queues_[opened.peer].jobs;
   const auto first = std::ranges::find_if(queue, &Waiting::opening);
   CHECK(first != queue.end(), "a cursor arrives that was not requested");
-  std::get<SnapshotJob>(first->job).cursor = std::move(opened.cursor);
+  auto& job = std::get<SnapshotJob>(first->job);
+  job.cursor = std::move(opened.cursor);
+  job.check = std::move(opened.check);
   first->opening = false;
 }
 

@@ -20,7 +20,7 @@ class TransferQueue {
 
   // Takes Output::transfers. Must precede the submission of the iteration's batch.
   void drain(const store::Batch& batch, Output& out);
-  // The cursor that was requested for a snapshot.
+  // The cursor that was requested for a snapshot. Without a check, it is only closed.
   void on_opened(CursorJob opened);
   // A read returns at least one entry or record, however large. The excess is paced afterwards.
   void on_read(const raft::Loaded& loaded);

@@ -33,6 +33,7 @@ inline constexpr std::uint64_t kFirstPubSubConn = std::uint64_t{1} << 29;
 inline constexpr std::uint64_t kFirstQueueConn = std::uint64_t{1} << 30;
 inline constexpr std::uint64_t kFirstClusterConn = std::uint64_t{1} << 31;
 inline constexpr std::uint64_t kFirstLeaderlessConn = std::uint64_t{1} << 32;
+inline constexpr std::uint64_t kFirstExportConn = std::uint64_t{1} << 56;
 inline constexpr std::uint64_t kFirstAuditConn = std::uint64_t{1} << 57;
 inline constexpr std::uint64_t kFirstScanConn = std::uint64_t{1} << 58;
 inline constexpr std::uint64_t kFirstShardConn = std::uint64_t{1} << 59;

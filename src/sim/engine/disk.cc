@@ -193,7 +193,15 @@ std::unique_ptr<store::RowCursor> SimStore::rows(PartitionId partition,
   if (!read(Damage::kRows)) {
     return std::make_unique<DamagedCursor>();
   }
-  return live_->rows(partition, generation);
+  return short_scans_ != nullptr ? short_scans_->rows(*live_, partition, generation)
+                                 : live_->rows(partition, generation);
+}
+
+std::unique_ptr<store::RowCursor> SimStore::all_rows(PartitionId partition,
+                                                     Generation generation) const {
+  return short_scans_ != nullptr && !damaged()
+             ? short_scans_->all_rows(*live_, partition, generation)
+             : rows(partition, generation);
 }
 
 Result<std::vector<std::optional<Bytes>>> SimStore::find_rows(

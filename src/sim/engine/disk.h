@@ -12,6 +12,7 @@
 #include "node/disk.h"
 #include "sim/engine/events.h"
 #include "sim/engine/options.h"
+#include "sim/engine/short_scans.h"
 #include "store/store.h"
 
 namespace kvorum::sim {
@@ -41,6 +42,8 @@ class SimStore final : public store::Store {
   Result<std::optional<Bytes>> partition_record(PartitionId partition) const override;
   std::unique_ptr<store::RowCursor> rows(PartitionId partition,
                                          Generation generation) const override;
+  std::unique_ptr<store::RowCursor> all_rows(PartitionId partition,
+                                             Generation generation) const override;
   Result<std::vector<std::optional<Bytes>>> find_rows(
       PartitionId partition, Generation generation, const std::vector<Bytes>& keys) const override;
 
@@ -57,6 +60,7 @@ class SimStore final : public store::Store {
   // A sector went bad: from now on reading that part back says so, and so does a write after
   // `writes` others, because compaction reads as well.
   void damage(Damage part, std::uint64_t writes);
+  void shorten_scans(ShortScans& scans) { short_scans_ = &scans; }
   bool damaged() const { return damage_ != Damage::kNone; }
   bool damage_read() const { return damage_read_; }  // somebody was told
   // Nobody was told of damage, or of a write that failed.
@@ -81,6 +85,7 @@ class SimStore final : public store::Store {
   std::optional<std::uint64_t> room_;
   bool refused_ = false;  // the last write, for lack of room: it comes first in the next one
   std::optional<Failed> failed_;
+  ShortScans* short_scans_ = nullptr;
   Damage damage_ = Damage::kNone;
   std::uint64_t writes_left_ = 0;  // until one meets the damage
   mutable bool damage_read_ = false;

@@ -183,6 +183,8 @@ constexpr OptionInfo kTable[] = {
      "Mean time between corrupted or emptied disks"},
     {"corrupt_ms", &Options::corrupt_ms, 0, kHour,
      "Mean time until a value of one placed replica is corrupted"},
+    {"short_scan_percent", &Options::short_scan_percent, 0, 100,
+     "Scans of a partition that omit records without an error"},
     {"clock_ms", &Options::clock_ms, 0, kHour, "Mean time between jumps of a wall clock"},
     {"lease_fault_ms", &Options::lease_fault_ms, 0, kHour,
      "Mean time between faults that target leases"},

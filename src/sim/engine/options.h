@@ -167,6 +167,7 @@ struct Options {
   std::int64_t write_window_kb = 0;
   std::int64_t disk_drill = 0;
   std::int64_t corrupt_ms = 0;
+  std::int64_t short_scan_percent = 0;
   std::int64_t clock_ms = 0;
   std::int64_t lease_fault_ms = 0;
   std::int64_t unmount_ms = 0;

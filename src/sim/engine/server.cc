@@ -146,7 +146,7 @@ void Server::start() {
   options.observer = observer_;
   options.init = options_.spares == 0 || (joined_.version == 0 && !wiped());
   clock_.set_rate(ScaledClock::kFullRate, events_.now());
-  auto opened = node::Node::open(options, *store_, *this, clock_.now(events_.now()));
+  auto opened = open_node(options);
   if (!opened && opened.error().code == ErrorCode::kIdentity) {
     retire();
     return host_.exited(id_, false);
@@ -154,6 +154,7 @@ void Server::start() {
   CHECK(opened.has_value(), "{}", to_string(opened.error()));
   node_ = std::move(*opened);
   const auto deliver = [this](std::vector<node::DiskDone> done) {
+    short_scans_.on_done(done);
     for (auto& one : done) {
       take(std::move(one));
     }
@@ -166,6 +167,19 @@ void Server::start() {
       std::make_unique<SimDisk>(events_, *store_, options_, Prng(chances_.ingests.next()), deliver);
   slow_disk(disk_factor_);
   schedule(events_.now() + kWakeUp);
+}
+
+// The cause of a short scan has passed when the node is started again.
+Result<std::unique_ptr<node::Node>> Server::open_node(const node::Options& options) {
+  store_->shorten_scans(short_scans_);
+  for (bool is_second_attempt = false;; is_second_attempt = true) {
+    short_scans_.begin_start(is_second_attempt);
+    auto opened = node::Node::open(options, *store_, *this, clock_.now(events_.now()));
+    if (!short_scans_.end_start(opened.has_value())) {
+      return opened;
+    }
+    trace_.text(events_.now(), "refuses", id_.value(), to_string(opened.error()));
+  }
 }
 
 void Server::crash(bool power) {

@@ -91,6 +91,7 @@ class Server final : private node::Connections {
   bool wiped() const { return lost_ != nullptr; }
   Incarnation incarnation() const { return incarnation_; }
   std::uint64_t exits() const { return epoch_; }  // of its process, for any reason
+  const ShortScans& short_scans() const { return short_scans_; }
   bool damaged() const { return store_->damaged(); }
   // Over all its starts, counted as INFO counts them.
   std::uint64_t messages_sent() const { return messages_sent_; }
@@ -176,6 +177,7 @@ class Server final : private node::Connections {
   bool has_room(ConnId conn) override;
   node::AccountPtr open_account(ConnId conn) override;
 
+  Result<std::unique_ptr<node::Node>> open_node(const node::Options& options);
   void take(Input input);
   void schedule(Instant when);
   void turn();
@@ -198,6 +200,7 @@ class Server final : private node::Connections {
   Trace& trace_;
   ServerHost& host_;
   Chances chances_;
+  ShortScans short_scans_{options_, events_, id_};
   Clock clock_;
   std::unique_ptr<SimStore> store_;
   std::unique_ptr<SimStore> lost_;

@@ -55,9 +55,13 @@ void Watch::started(const Server& server, Instant now) {
 
 void Watch::turn(const Server& server, const node::Output& out, Instant now) {
   now_ = now;
-  if (!out.fatal.empty() && server.store().healthy()) {
+  if (!out.fatal.empty() && server.store().healthy() && !server.short_scans().has_struck()) {
     fail_("a good disk holds what was written",
           fmt::format("node {} stops: {}", server.id().value(), out.fatal));
+  }
+  if (server.short_scans().was_trusted()) {
+    fail_("short scans are detected",
+          fmt::format("node {} takes a part of a partition for all of it", server.id().value()));
   }
   for (const auto& job : out.disk) {
     if (const auto* write = std::get_if<node::WriteJob>(&job)) {

@@ -1,0 +1,52 @@
+#include "sim/drills/short_scan_drill.h"
+
+#include "sim/engine/chance.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kExportTime = 100ms;  // until its client disconnects
+
+}  // namespace
+
+ShortScanDrill::ShortScanDrill(Cluster& cluster)
+    : cluster_(cluster), random_(chance_of(cluster.options().seed, "exports")) {}
+
+void ShortScanDrill::start() {
+  const auto& options = cluster_.options();
+  if (options.short_scan_percent > 0 && options.backup_ms > 0 && !stopping_) {
+    cluster_.events().after(draw_exponential(random_, options.backup_ms * 1ms), [this] {
+      request_export();
+      start();
+    });
+  }
+}
+
+void ShortScanDrill::request_export() {
+  const auto nodes = cluster_.nodes_in_service();
+  const auto conn = next_conn_++;
+  if (!nodes.empty() && cluster_.connect(nodes[random_.below(nodes.size())], conn,
+                                         {[](ByteView) {}, [this, conn] { open_.erase(conn); }})) {
+    open_.insert(conn);
+    cluster_.request(conn, "REPLCONF rdb-only 1\r\nSYNC\r\n");
+    cluster_.events().after(kExportTime, [this, conn] {
+      if (open_.erase(conn) > 0) {
+        cluster_.disconnect(conn);
+      }
+    });
+  }
+}
+
+void ShortScanDrill::report(Outcome& outcome) {
+  if (cluster_.options().short_scan_percent == 0) {
+    return;
+  }
+  for (const auto& [id, server] : cluster_.servers()) {
+    const auto& counts = server->short_scans().counts();
+    outcome.counts["short scans at a start"] += counts.refused_starts;
+    outcome.counts["short scans of a running node"] += counts.failed_reads;
+    outcome.counts["shortened snapshot chunks"] += counts.shortened_chunks;
+  }
+}
+
+}  // namespace kvorum::sim
