@@ -115,15 +115,20 @@ int take_backup(BackupFlags& flags) {
   OutputFile file;
   NodeSource node(flags.address.endpoint);
   BackupInput input;
+  node::BackupChecker checker(node::BackupChecker::Streaming{});
+  // A piece is written only after its check, so a pipe never gets the end of a backup that fails.
+  Bytes last_piece;
   const auto download = [&] {
-    return node.next().and_then(
-        [&](Bytes bytes) { return file.write(bytes).map([&] { return std::move(bytes); }); });
+    return file.write(last_piece).and_then([&] { return node.next(); }).map([&](Bytes bytes) {
+      last_piece = bytes;
+      return bytes;
+    });
   };
-  const auto on_frame = [&node](const node::BackupFrame& frame) {
+  const auto on_frame = [&](const node::BackupFrame& frame) {
     if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
       node.on_header(*header);
     }
-    return Result<void>();
+    return checker.add(frame);
   };
   const auto taken =
       file.open(flags.out).and_then([&] { return input.read(download, on_frame); }).and_then([&] {

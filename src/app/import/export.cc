@@ -8,6 +8,7 @@
 
 #include "app/address_flags.h"
 #include "app/backup/output_file.h"
+#include "app/import/key_counts.h"
 #include "app/import/replica_link.h"
 #include "app/verbs.h"
 #include "base/parse.h"
@@ -56,12 +57,15 @@ Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, Outpu
                                    importer::Console& console) {
   std::uint64_t keys = 0;
   bool has_field_ttls = false;
+  importer::KeyCounts counts;
   const auto note = [&](const rdb::Key& key) {
     ++keys;
+    counts.on_key(key.database);
     has_field_ttls = has_field_ttls || key.info.has_field_ttls;
     return Result<void>();
   };
-  const auto warn = [&console](ByteView name, ByteView text) {
+  const auto warn = [&](ByteView name, ByteView text) {
+    counts.on_property(name);
     if (name == rdb::kWarningProperty) {
       console.print("warning: " + Bytes(text));
     } else if (name.starts_with(rdb::kOmittedProperty)) {
@@ -74,7 +78,8 @@ Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, Outpu
   const auto options = importer::read_options({export_bytes}, console, "Writing");
   auto written =
       rdb::check_file(export_bytes, importer::read_options({export_bytes}, console, "Checking"),
-                      {.on_key = note, .on_property = warn});
+                      {.on_key = note, .on_property = warn})
+          .and_then([&counts] { return counts.check(); });
   if (written && for_valkey && has_field_ttls) {
     written = rdb::write_for_valkey(export_bytes, options, write);
   } else {

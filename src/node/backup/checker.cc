@@ -25,7 +25,11 @@ Result<void> BackupChecker::add(const BackupFrame& frame) {
                   partition->id.value());
     }
     partition_ = *partition;
-    machine_ = std::make_unique<kv::Machine>(partition->id, options_);
+    if (is_streaming_ && partition->id != kMetaPartition) {
+      digest_.emplace();
+    } else {
+      machine_ = std::make_unique<kv::Machine>(partition->id, options_);
+    }
   } else if (!awaited_.empty()) {
     return fail(ErrorCode::kCorrupt, "the backup lacks partition {}", awaited_.begin()->value());
   }
@@ -55,11 +59,12 @@ Result<void> BackupChecker::add_records(const BackupRecords& records) {
            (leaderless->second != Conflict::kMerge || dynamo::MergeRecord().load(row));
   };
   const auto load = [this](ByteView key, ByteView value) {
-    return machine_->load_row(key, value, partition_.id != kMetaPartition);
+    return digest_ ? digest_->add(key, value)
+                   : machine_->load_row(key, value, partition_.id != kMetaPartition);
   };
   const bool whole = leaderless != leaderless_.end()
                          ? each_record(records.records, is_leaderless_record)
-                         : machine_ != nullptr && records.partition == partition_.id &&
+                         : (digest_ || machine_ != nullptr) && records.partition == partition_.id &&
                                each_record(records.records, load);
   if (!whole) {
     return fail(ErrorCode::kCorrupt, "the backup has a malformed record in partition {}",
@@ -70,15 +75,23 @@ Result<void> BackupChecker::add_records(const BackupRecords& records) {
 
 Result<void> BackupChecker::end_partition() {
   const auto machine = std::move(machine_);
-  if (machine == nullptr) {
+  const auto digest = std::exchange(digest_, std::nullopt);
+  if (machine == nullptr && !digest) {
     return {};
   }
-  if (!machine->load_record(partition_.record) ||
-      machine->state_digest() != partition_.state_digest) {
+  const bool matches =
+      digest ? digest->is_complete() &&
+                   digest->parts(partition_.record.log_time).combined() == partition_.state_digest
+             : machine->load_record(partition_.record) &&
+                   machine->state_digest() == partition_.state_digest;
+  if (!matches) {
     return fail(ErrorCode::kCorrupt,
                 "the data of partition {} does not match its digest: the node that took the backup "
                 "had a damaged replica",
                 partition_.id.value());
+  }
+  if (machine == nullptr) {
+    return {};
   }
   if (partition_.id == kMetaPartition &&
       !ClusterPassword::decode(machine->get(kPasswordKey).value_or(Bytes()))) {

@@ -151,6 +151,11 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
   std::erase_if(layout.keyspaces_.keyspaces, [&layout](const Keyspace& keyspace) {
     return !layout.numbers_.contains(keyspace.name);
   });
+  for (const auto& [id, partition] : captured) {
+    if (const auto* keyspace = layout.keyspace_of(id); keyspace != nullptr && partition.keys > 0) {
+      layout.ordered_keys_[layout.numbers_.at(keyspace->name)] += partition.keys;
+    }
+  }
   return layout;
 }
 
@@ -158,6 +163,9 @@ Bytes RdbLayout::header(const kv::Scripts& catalog) const {
   Bytes out(rdb::kFileSignature);
   for (const auto& name : omitted_) {
     put_rdb_property(Bytes(rdb::kOmittedProperty).append(name), "", out);
+  }
+  for (const auto& [database, keys] : ordered_keys_) {
+    put_rdb_property(fmt::format("{}{}={}", rdb::kKeyCountProperty, database, keys), "", out);
   }
   for (const auto& [name, library] : catalog.resolve_libraries()) {
     put_fixed(out, rdb::Opcode::kLibrary);

@@ -31,7 +31,7 @@ class RdbLayout {
 
   // Those in the file.
   const KeyspaceTable& keyspaces() const { return keyspaces_; }
-  // The signature, the names of the omitted keyspaces, and the function libraries.
+  // The signature, the names of the omitted keyspaces, the key counts, and the function libraries.
   Bytes header(const kv::Scripts& catalog) const;
   // The record that precedes a partition's keys. Empty if the partition is not exported.
   std::optional<Bytes> partition_header(PartitionId partition) const;
@@ -47,6 +47,7 @@ class RdbLayout {
   KeyspaceTable keyspaces_;
   DatabaseNumbers numbers_;
   std::vector<std::string> omitted_;
+  std::map<std::uint32_t, std::uint64_t> ordered_keys_;      // by database, as counted in memory
   std::map<std::string, std::uint64_t> keys_with_siblings_;  // by keyspace
 };
 

@@ -6,5 +6,9 @@ cd "$2"
 # Left by jobs that were killed. A job that is still running keeps writing to its file.
 find . -maxdepth 1 -name 'kvorum-*.backup.partial-*' -mmin +60 -delete
 
-kvorum backup -h "$1" --out "kvorum-$(date -u +%Y%m%dT%H%M%SZ).backup"
-printf '%s\n' kvorum-*.backup | head -n "-$3" | xargs -r rm -v
+# This fails, and so ends the script, unless the new backup passes its check.
+new=kvorum-$(date -u +%Y%m%dT%H%M%SZ).backup
+kvorum backup -h "$1" --out "$new"
+
+# The new one stays even if a wrong clock has given others later names.
+printf '%s\n' kvorum-*.backup | grep -vxF "$new" | head -n "-$(($3 - 1))" | xargs -r rm -v
