@@ -177,7 +177,7 @@ class Upgrade(unittest.TestCase):
             capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)
         self.assertRegex(done.stderr,
-                         "has format [567]; this program knows|"
+                         "has format [5-8]; this program knows|"
                          f"the cluster version is {VERSION}, but this")
         self.cluster.restart(3)
         wait_for(lambda: self.cluster.ask(3, "HGET", "hash", "field") == "value", "the last write")
