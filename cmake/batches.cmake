@@ -45,18 +45,19 @@ function(kvorum_small_batches target limit)
   endforeach()
 endfunction()
 
-# For a quick first build: each element of `batches`, such as `auth+stats`, names the directories
-# of one batch. All other files form one more.
+# For a quick first build: each element of `batches`, such as `auth+stats` or `tests/[a-l]`, has
+# patterns for the beginning of the paths of one batch. The first match counts, and all other files
+# form one more batch.
 function(kvorum_large_batches target batches)
-  kvorum_split_by_directory(${ARGN})
-  foreach(directory ${directories})
+  foreach(file ${ARGN})
     set(batch rest)
     foreach(candidate ${batches})
-      if("+${candidate}+" MATCHES "[+]${directory}[+]")
+      string(REPLACE + | pattern ${candidate})
+      if(batch STREQUAL rest AND file MATCHES "^(${pattern})")
         string(REGEX MATCH "^[^+]+" batch ${candidate})
       endif()
     endforeach()
-    kvorum_set_batch(${target} ${batch} ${files_in_${directory}})
+    kvorum_set_batch(${target} ${batch} ${file})
   endforeach()
 endfunction()
 
@@ -65,5 +66,21 @@ function(kvorum_batches target batches)
     kvorum_small_batches(${target} ${KVORUM_BATCH_FILES} ${ARGN})
   else()
     kvorum_large_batches(${target} "${batches}" ${ARGN})
+  endif()
+endfunction()
+
+# These subdirectories of a library on the request path form a batch that is optimized less. Its
+# name sorts last, because the linker keeps the first copy of each template instance.
+function(kvorum_cold_batch target)
+  if(KVORUM_BATCH_FILES GREATER 0)
+    return()
+  endif()
+  list(JOIN ARGN | pattern)
+  get_target_property(files ${target} SOURCES)
+  list(FILTER files INCLUDE REGEX "^(${pattern})/")
+  kvorum_set_batch(${target} seldom ${files})
+  if(NOT KVORUM_PROFILE)  # a profile knows better what is cold
+    set(batch ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_seldom_cxx.cxx)
+    set_source_files_properties(${batch} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-O1>)
   endif()
 endfunction()

@@ -30,12 +30,14 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(kvorum_flags INTERFACE -Wshadow=local)
   # GCC 12 warns of what its own inlining made up, and under a sanitizer of fences, too.
   target_compile_options(kvorum_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict
-                         -Wno-stringop-overread -Wno-tsan)
+                         -Wno-stringop-overread -Wno-array-bounds -Wno-tsan)
   # In a unity build every source is an included file, whose unnamed namespace GCC takes for that of
   # a header.
   target_compile_options(kvorum_flags INTERFACE -Wno-subobject-linkage)
   # GCC collects its own garbage from 128 MB on, which takes a tenth of a large batch's time.
-  target_compile_options(kvorum_flags INTERFACE --param=ggc-min-heapsize=1200000)
+  # With these, it first does at 2 GB, and the largest batch stays below 3 GB.
+  target_compile_options(kvorum_flags INTERFACE --param=ggc-min-heapsize=1300000
+                         --param=ggc-min-expand=50)
   target_compile_options(kvorum_flags INTERFACE -fno-plt)  # saves a jump in each call of memcpy
   if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     # GCC would clear and copy small objects with `rep` instructions, which are slow to start.
@@ -58,6 +60,11 @@ endif()
 if(KVORUM_MUTANTS)
   add_compile_definitions(KVORUM_MUTANTS)
 endif()
+
+# Optimizing the tests takes longer than running them. GCC's -Og compiles no slower than -O0.
+set(test_optimization $<IF:$<CONFIG:Release>,-Og,-O0>)
+# The libraries that serve requests.
+set(request_path base model raft dynamo wire front store script kv node net)
 
 include(cmake/sources.cmake)
 include(cmake/batches.cmake)
@@ -100,16 +107,16 @@ endfunction()
 
 # kvorum_library(FOLDER [DEPS folders...] [LIBS external...] [BATCHES a+b...] [EXCLUDE files...]
 #                [EXTRA_SOURCES files...] [EXTRA_TESTS files...] [LONG_TESTS filters...]
-#                [TEST_DEPS folders...] [TEST_LIBS external...])
+#                [TEST_DEPS folders...] [TEST_LIBS external...] [TEST_BATCHES a+b...])
 #
 # The library kvorum_FOLDER, the test program FOLDER_test and the fuzz targets, from the files of
 # the current directory (cmake/sources.cmake). DEPS are the folders that it may include, TEST_DEPS
 # those that only its tests may; tools/tidy.py reads them here and compares them with #include
 # lines. BATCHES divides a large library by its subdirectories (cmake/batches.cmake).
 function(kvorum_library folder)
-  cmake_parse_arguments(
-    ARG "" "" "DEPS;LIBS;BATCHES;EXCLUDE;EXTRA_SOURCES;EXTRA_TESTS;LONG_TESTS;TEST_DEPS;TEST_LIBS"
-    ${ARGN})
+  set(keywords DEPS LIBS BATCHES EXCLUDE EXTRA_SOURCES EXTRA_TESTS LONG_TESTS TEST_DEPS TEST_LIBS
+      TEST_BATCHES)
+  cmake_parse_arguments(ARG "" "" "${keywords}" ${ARGN})
   set(target kvorum_${folder})
   list(TRANSFORM ARG_DEPS PREPEND kvorum_)
   list(TRANSFORM ARG_TEST_DEPS PREPEND kvorum_)
@@ -124,10 +131,9 @@ function(kvorum_library folder)
     add_executable(${folder}_test ${tests})
     target_link_libraries(${folder}_test PRIVATE ${target} ${ARG_TEST_DEPS} ${ARG_TEST_LIBS}
                           GTest::gmock GTest::gtest GTest::gtest_main)
-    kvorum_batches(${folder}_test "${ARG_BATCHES}" ${tests})
+    kvorum_batches(${folder}_test "${ARG_TEST_BATCHES}" ${tests})
     kvorum_precompile(${folder}_test test_headers)
-    # Optimising the tests takes longer than running them; what they test is optimised.
-    target_compile_options(${folder}_test PRIVATE -O0)
+    target_compile_options(${folder}_test PRIVATE ${test_optimization})
     kvorum_link_first(${folder}_test ${target} ${ARG_DEPS})
     kvorum_register_tests(${folder} "${ARG_LONG_TESTS}")
     add_dependencies(unit_tests ${folder}_test)
@@ -143,6 +149,18 @@ endfunction()
 # compiles faster.
 function(kvorum_cold target)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
+endfunction()
+
+# kvorum_wiring(TARGET)
+#
+# For flags, configuration and reports, which only connect the other libraries: GCC's -Og compiles
+# in a fifth less time than -O1. It needs mold, which links the optimized copy of a shared template.
+function(kvorum_wiring target)
+  if(MOLD AND NOT KVORUM_PROFILE)
+    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-Og>)
+  else()
+    kvorum_cold(${target})
+  endif()
 endfunction()
 
 # kvorum_page(FOLDER NAME.html CONSTANT)
@@ -182,10 +200,11 @@ function(kvorum_fuzz source library)
     target_link_options(${name} PRIVATE -fsanitize=fuzzer)
   else()
     target_link_libraries(${name} PRIVATE fuzz_replay)
-    target_compile_options(${name} PRIVATE -O0)
+    target_link_libraries(${name} PRIVATE GTest::gmock)  # for the precompiled header's definitions
+    target_compile_options(${name} PRIVATE ${test_optimization})
+    kvorum_precompile(${name} test_headers)
     add_test(NAME fuzz/${name} COMMAND ${name} ${CMAKE_SOURCE_DIR}/tests/corpus/${name})
-    set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 300)
-    add_dependencies(unit_tests ${name})
+    set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 300 LABELS check)
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzzers)
   add_dependencies(fuzzers ${name})

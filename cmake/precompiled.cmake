@@ -1,6 +1,5 @@
-# Precompiled headers, for the `dev` preset. They hold only third-party headers, so no edit of the
-# project rebuilds them.
-option(KVORUM_PRECOMPILE "precompile the common third-party headers (needs clang)" OFF)
+# Precompiled headers. They hold only third-party headers, so no edit of the project rebuilds them.
+option(KVORUM_PRECOMPILE "precompile the common third-party headers" OFF)
 
 function(kvorum_precompiled_library name)
   set(source ${CMAKE_BINARY_DIR}/${name}.cc)
@@ -11,17 +10,23 @@ function(kvorum_precompiled_library name)
 endfunction()
 
 if(KVORUM_PRECOMPILE)
-  # Without a timestamp in them, ccache recognizes the headers again.
-  add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    # Without a timestamp in them, ccache recognizes the headers again.
+    add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
+  endif()
+  # spdlog defines it for its users, and GCC needs the same definitions everywhere.
+  add_compile_definitions(FMT_SHARED)
   set(common_headers
       <algorithm> <array> <bit> <chrono> <cmath> <cstring> <deque> <functional> <map> <memory>
       <optional> <set> <span> <string> <unordered_map> <variant> <vector>
-      <boost/container/small_vector.hpp> <boost/unordered/unordered_flat_map.hpp>
+      <boost/container/flat_map.hpp> <boost/container/small_vector.hpp>
+      <boost/unordered/unordered_flat_map.hpp> <boost/unordered/unordered_map.hpp>
       <fmt/format.h> <tl/expected.hpp>)
   kvorum_precompiled_library(source_headers ${common_headers})
   if(GTest_FOUND)
     kvorum_precompiled_library(test_headers ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)
     target_link_libraries(test_headers PRIVATE GTest::gmock GTest::gtest)  # for their definitions
+    target_compile_options(test_headers PRIVATE ${test_optimization})
   endif()
 endif()
 

@@ -12,7 +12,7 @@ elseif(KVORUM_PROFILE STREQUAL "use")
   target_link_options(kvorum PRIVATE -flto=auto -w -fuse-ld=bfd)
 endif()
 if(profile_flags)
-  foreach(folder base model raft dynamo wire front store script kv node net)
+  foreach(folder ${request_path})
     # Warnings are left to the release build: more inlining makes GCC report false ones.
     target_compile_options(kvorum_${folder} PRIVATE ${profile_flags} -w)
   endforeach()

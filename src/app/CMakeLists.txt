@@ -1,20 +1,43 @@
-# The one program, and its parts as a library so that tests reach them.
+# The program, and its parts as libraries so that tests reach them. The partial program of
+# `./dev up` lacks the subcommands of these directories, apart from their *_flags.cc.
+kvorum_glob(instruments audit/*.cc bench/*.cc check/*.cc import/*.cc run/*.cc sim/*.cc)
+list(FILTER instruments EXCLUDE REGEX "_(flags|test)[.]cc$")
+kvorum_glob(partial partial/*.cc)
+
 find_package(spdlog REQUIRED)
 find_package(ZLIB REQUIRED)
 configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 
 kvorum_library(app
-  EXCLUDE main.cc
-  DEPS base model text access wire front rdb dynamo kv node store net client trace sim check lab
-       load
-  LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB)
-kvorum_cold(kvorum_app)
+  EXCLUDE main.cc ${instruments} ${partial}
+  DEPS base model text access wire front rdb dynamo kv node store net client trace
+  LIBS OpenSSL::SSL fmt spdlog::spdlog edit
+  TEST_LIBS kvorum_instruments)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
+kvorum_wiring(kvorum_app)
+
+add_library(kvorum_instruments OBJECT ${instruments})
+target_link_libraries(kvorum_instruments PUBLIC kvorum_app kvorum_sim kvorum_check kvorum_lab
+                      kvorum_load ZLIB::ZLIB)
+kvorum_batches(kvorum_instruments "" ${instruments})
+kvorum_precompile(kvorum_instruments source_headers)
+kvorum_cold(kvorum_instruments)
+
+# A program appears at its path atomically, so a link that is interrupted leaves the old one.
+string(REPLACE "-o <TARGET>" "-o <TARGET>.new" link "${CMAKE_CXX_LINK_EXECUTABLE}")
+set(CMAKE_CXX_LINK_EXECUTABLE "${link}" "mv -f <TARGET>.new <TARGET>")
 
 add_executable(kvorum main.cc)
-target_link_libraries(kvorum PRIVATE kvorum_app)
-kvorum_cold(kvorum)
-if(NOT KVORUM_SANITIZE)
-  find_library(JEMALLOC jemalloc REQUIRED)  # rows are very many small blocks
-  target_link_libraries(kvorum PRIVATE ${JEMALLOC})
-endif()
+target_link_libraries(kvorum PRIVATE kvorum_instruments)
+add_executable(kvorum_partial EXCLUDE_FROM_ALL main.cc ${partial})
+foreach(program kvorum kvorum_partial)
+  target_link_libraries(${program} PRIVATE kvorum_app)
+  kvorum_wiring(${program})
+  kvorum_precompile(${program} source_headers)
+  list(TRANSFORM request_path PREPEND kvorum_ OUTPUT_VARIABLE libraries)
+  kvorum_link_first(${program} ${libraries})
+  if(NOT KVORUM_SANITIZE)
+    find_library(JEMALLOC jemalloc REQUIRED)  # rows are very many small blocks
+    target_link_libraries(${program} PRIVATE ${JEMALLOC})
+  endif()
+endforeach()

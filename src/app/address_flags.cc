@@ -10,7 +10,7 @@
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/endpoint.h"
-#include "app/import/source_url.h"
+#include "app/sync/source_url.h"
 #include "app/trust.h"
 #include "base/address.h"
 #include "client/login.h"

@@ -2,9 +2,9 @@
 // aborts.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <string>
+
+#include "base/format.h"
 
 namespace kvorum {
 

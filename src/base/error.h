@@ -2,12 +2,12 @@
 // outcome.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <cstddef>
 #include <string>
 #include <tl/expected.hpp>
 #include <utility>
+
+#include "base/format.h"
 
 namespace kvorum {
 

@@ -5,6 +5,6 @@ kvorum_library(sim
              Sim.TakingOneKind* FeaturesTest.Healing*
   TEST_DEPS check kv raft)
 
-# For ./dev test, which compares what two builds print.
+# For ./dev test fuzzed, which compares what two builds print.
 add_executable(sim_trace sim_trace.cc)
 target_link_libraries(sim_trace PRIVATE kvorum_sim)

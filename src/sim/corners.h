@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
-#include <vector>
 
 #include "sim/engine/options.h"
 
@@ -15,6 +14,5 @@ namespace kvorum::sim {
 std::optional<Options> corner_of(std::uint64_t seed);
 // For `--set corner=NAME`.
 std::optional<Options> corner_named(std::string_view name, std::uint64_t seed);
-std::vector<std::string_view> corner_names();
 
 }  // namespace kvorum::sim

@@ -15,6 +15,7 @@
 #include "kv/machine.h"
 #include "model/fault.h"
 #include "raft/raft.h"
+#include "sim/corner_table.h"
 #include "sim/corners.h"
 #include "sim/engine/clock.h"
 #include "sim/engine/disk.h"
@@ -549,6 +550,7 @@ TEST(OptionsTest, EveryMutantNamesWhereItIsCaught) {
   const std::map<std::string_view, std::string_view> corners = {
 #define KVORUM_MUTANT_ROW(name, word, corner, text) {word, corner},
 #include "base/mutants.def"
+#include "sim/engine/option_table.h"
 #undef KVORUM_MUTANT_ROW
   };
   for (const auto& [mutant, corner] : corners) {

@@ -1,21 +1,15 @@
 // Records the requests of a running cluster, with one thread for each member.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "app/audit/audit_flags.h"
 #include "check/positions/history.h"
 #include "client/connection.h"
 
 namespace kvorum::app {
-
-struct AuditOptions {
-  Duration duration = 60s;
-  std::string prefix;
-  std::optional<std::uint64_t> sample;  // one of so many keys; empty: it follows the traffic
-};
 
 struct RecordedAudit {
   check::positions::History history;

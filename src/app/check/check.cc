@@ -3,10 +3,9 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <chrono>
-#include <memory>
 
+#include "app/check/check_flags.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
 #include "base/units.h"
@@ -16,47 +15,9 @@
 namespace kvorum::app {
 namespace {
 
-constexpr const char* kFooter = R"(Models, strongest first:
-  linearizable          one total order, consistent with real time
-  sequential            one total order, consistent with each client's order
-  strict-serializable   transactions have one order, consistent with real time (= linearizable)
-  serializable          transactions have one order
-  snapshot-isolation    transactions read snapshots, and concurrent ones write different keys
-  repeatable-read       Adya's: equal to serializable here. PostgreSQL's is snapshot-isolation
-  transactional-causal  transactions read their whole causal past (also called tcc)
-  read-committed        transactions read only committed writes
-  causal (ccv), cm, cc  causal convergence, causal memory, weak causal consistency
-  read-your-writes, monotonic-reads, monotonic-writes, writes-follow-reads; session: all four
-  prefix                reads see a prefix of each key's order of writes
-  bounded:200ms         reads are at most 200 ms old; bounded:5v: at most 5 versions behind
-  quorum                with R + W > N, reads see the writes acknowledged before them
-  convergence           the final reads agree on a fold of all writes (also called eventual)
-  durability            no acknowledged write is missing in the final reads
-  program-order         each client's lines are in its own order
-  levels                each operation satisfies the level that it names
-  queue                 no job is lost, invented, delivered twice or out of order
-  all                   all models, and the strongest one that holds
-
-For the files of `kvorum audit --out`:
-  positions             each request's log position satisfies its level
-
-Jepsen's workloads, one at a time:
-  bank, counter, set, set-full, long-fork, mutex
-
-Files: JSON Lines, Jepsen's EDN, JSON and logs, CSV; also gzipped. "-" is standard input.
-A line per file: `FILE: ok|violation|unknown ops=N time=SECONDS`, and below a violation why.)";
-
 std::string needs(std::string_view what, const std::string& word) {
   return fmt::format("'{}' is not {}", word, what);
 }
-
-struct CheckWords {
-  std::string models = "linearizable";
-  std::string budget = "60s";
-  std::string memory = "4G";
-  std::string clock_error = "0ms";
-  std::vector<std::string> initial;
-};
 
 // Empty, or what is wrong.
 std::string read_models(const std::string& words, CheckOptions& out) {
@@ -91,7 +52,7 @@ std::string read_models(const std::string& words, CheckOptions& out) {
   return out.all && !out.models.empty() ? "'all' cannot be combined with other models" : "";
 }
 
-std::string read_words(const CheckWords& words, CheckOptions& out) {
+std::string read_words(const CheckFlags& words, CheckOptions& out) {
   if (auto wrong = read_models(words.models, out); !wrong.empty()) {
     return wrong;
   }
@@ -124,9 +85,9 @@ std::string read_words(const CheckWords& words, CheckOptions& out) {
 }
 
 // The options that change the answer, and so belong into the command that repeats it.
-std::string repeated(const CheckWords& words, const CheckOptions& options) {
+std::string repeated(const CheckFlags& words, const CheckOptions& options) {
   std::string out;
-  const CheckWords usual;
+  const CheckFlags usual;
   for (const auto& [name, word, standard] :
        {std::tuple("--budget", words.budget, usual.budget),
         std::tuple("--memory", words.memory, usual.memory),
@@ -141,48 +102,24 @@ std::string repeated(const CheckWords& words, const CheckOptions& options) {
 
 }  // namespace
 
-void add_check_verb(CLI::App& app, int& exit_code) {
-  const auto words = std::make_shared<CheckWords>();
-  const auto options = std::make_shared<CheckOptions>();
-  auto* verb = app.add_subcommand("check", "Check recorded histories against consistency models");
-  verb->footer(kFooter);
-  verb->add_option("files", options->files, "Recorded histories")->required();
-  verb->add_option("-m,--model", words->models, "Models, separated by commas, or `all`")
-      ->capture_default_str();
-  verb->add_option("--budget", words->budget,
-                   "Time limit per file; after it the verdict is unknown")
-      ->capture_default_str();
-  verb->add_option("--memory", words->memory, "Memory limit of a search")->capture_default_str();
-  verb->add_flag("--json", options->json, "Print one JSON object per verdict");
-  verb->add_option("--html", options->html,
-                   "Write a page that shows the history and the violation");
-  verb->add_option("--initial", words->initial, "The initial value of a key. May be repeated")
-      ->allow_extra_args(false);
-  verb->add_option("--clock-error", words->clock_error,
-                   "Maximum skew between the recorders' clocks; widens every interval")
-      ->capture_default_str();
-  verb->add_flag("--together", options->together, "The files are parts of one history");
-  verb->add_flag("--stats", options->stats,
-                 "Print reads per key, the share of unknown outcomes, the concurrency");
-  verb->callback([verb, words, options, &exit_code] {
-    if (const auto wrong = read_words(*words, *options); !wrong.empty()) {
-      exit_code = complain(kBadInput, wrong);
-      return;
-    }
-    for (const auto* flag : {"--budget", "--memory", "--html", "--initial", "--clock-error",
-                             "--together", "--stats"}) {
-      if (options->positions && verb->count(flag) > 0) {
-        exit_code =
-            complain(kBadInput, fmt::format("{} does not apply to --model positions", flag));
-        return;
-      }
-    }
-    options->repeated = repeated(*words, *options);
-    for (auto& file : options->files) {
-      options->quoted_files.push_back(shell_word(file));
-    }
-    exit_code = run_check(*options);
-  });
+int check_files(const CheckFlags& flags) {
+  CheckOptions options;
+  options.files = flags.files;
+  options.together = flags.together;
+  options.json = flags.json;
+  options.stats = flags.stats;
+  options.html = flags.html;
+  if (const auto wrong = read_words(flags, options); !wrong.empty()) {
+    return complain(kBadInput, wrong);
+  }
+  if (options.positions && !flags.history_flag.empty()) {
+    return complain(kBadInput, flags.history_flag + " does not apply to --model positions");
+  }
+  options.repeated = repeated(flags, options);
+  for (auto& file : options.files) {
+    options.quoted_files.push_back(shell_word(file));
+  }
+  return run_check(options);
 }
 
 }  // namespace kvorum::app

@@ -128,8 +128,7 @@ int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
   options.terminal = ::isatty(STDOUT_FILENO) == 1;
   options.tables = options.terminal || flags.table;
   options.colour = !flags.json && options.terminal && std::getenv("NO_COLOR") == nullptr;
-  ShellRecorder recorder;
-  options.recorder = flags.record.empty() ? nullptr : &recorder;
+  std::unique_ptr<ShellRecorder> recorder;
   CliSession session(options, stdout, stderr);
   const auto& database = flags.database.empty() ? flags.address.database : flags.database;
   auto preset = database.empty() ? Result<void>() : session.preset("SELECT", database);
@@ -140,9 +139,12 @@ int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
                                 bound_hint(flags.level).value_or(session.level_suggestions())));
   }
   if (!flags.record.empty()) {
-    if (const auto opened = recorder.open(flags.record); !opened) {
+    auto opened = open_shell_recorder(flags.record);
+    if (!opened) {
       return complain(kBadInput, opened.error().detail);
     }
+    recorder = std::move(*opened);
+    session.set_recorder(*recorder);
   }
   if (preset && level) {
     preset = session.preset("KV.LEVEL", *level);
@@ -151,7 +153,7 @@ int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
     return report(preset.error());
   }
   const int exit_code = run_commands(session, flags, command);
-  return exit_code == kOk && recorder.failed() ? kFailed : exit_code;
+  return exit_code == kOk && recorder && recorder->failed() ? kFailed : exit_code;
 }
 
 }  // namespace

@@ -194,7 +194,7 @@ Result<wire::Reply> CliSession::send(const std::vector<Bytes>& words) {
 
 Result<wire::Reply> CliSession::send_recorded(std::span<const ByteView> args) {
   const auto send_now = [&] { return sender_.send(args); };
-  return options_.recorder == nullptr ? send_now() : options_.recorder->record(args, send_now);
+  return recorder_ == nullptr ? send_now() : recorder_->record(args, send_now);
 }
 
 Result<void> CliSession::preset(ByteView command, ByteView argument) {
@@ -206,8 +206,8 @@ Result<void> CliSession::preset(ByteView command, ByteView argument) {
                 "{} {}: {}", command, argument, client::explain_error(*reply));
   }
   sender_.preset(args);
-  if (options_.recorder != nullptr) {
-    options_.recorder->track_settings(args);
+  if (recorder_ != nullptr) {
+    recorder_->track_settings(args);
   }
   return {};
 }

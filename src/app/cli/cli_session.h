@@ -24,7 +24,6 @@ struct CliOptions {
   bool terminal = false;
   bool tables = false;  // for `search`, `dump` and maps
   bool discovers_members = false;
-  ShellRecorder* recorder = nullptr;
 };
 
 enum class LineResult : unsigned char {
@@ -42,6 +41,8 @@ class CliSession {
                 options.node_ids, [this](const std::string& text) { say(text); }),
         out_(out),
         err_(err) {}
+
+  void set_recorder(ShellRecorder& recorder) { recorder_ = &recorder; }
 
   // Applies SELECT or KV.LEVEL to this and every later connection. Fails if a node rejects it, with
   // kConfig if the argument is wrong. If no node answers, the first command reports that.
@@ -76,6 +77,7 @@ class CliSession {
   bool is_local(std::span<const ByteView> args, LineResult& result);
 
   CliOptions options_;
+  ShellRecorder* recorder_ = nullptr;
   CliSender sender_;
   std::FILE* out_;
   std::FILE* err_;

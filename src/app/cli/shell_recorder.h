@@ -1,16 +1,13 @@
 // Records the requests of `kvorum cli` as a history for `kvorum check`.
 #pragma once
 
-#include <cstdint>
-#include <fstream>
 #include <functional>
-#include <optional>
+#include <memory>
 #include <span>
 #include <string>
 
 #include "base/bytes.h"
 #include "base/error.h"
-#include "sim/loads/ordered/request.h"
 #include "wire/reply_parser.h"
 
 namespace kvorum::app {
@@ -21,26 +18,18 @@ class ShellRecorder {
  public:
   using Send = std::function<Result<wire::Reply>()>;
 
-  // A name that ends in .csv or .txt selects the CSV format, and any other JSON Lines.
-  Result<void> open(const std::string& path);
+  virtual ~ShellRecorder() = default;
 
   // Calls `send`, which sends `args`, and returns its result.
-  Result<wire::Reply> record(std::span<const ByteView> args, const Send& send);
+  virtual Result<wire::Reply> record(std::span<const ByteView> args, const Send& send) = 0;
   // Follows SELECT, KV.LEVEL and RESET. record() does so itself.
-  void track_settings(std::span<const ByteView> args);
+  virtual void track_settings(std::span<const ByteView> args) = 0;
 
   // Whether an operation could not be written to the file.
-  bool failed() const { return file_.fail(); }
-
- private:
-  std::optional<sim::Request> request_of(std::span<const ByteView> args) const;
-  void append(const HistoryRecord& record);
-
-  std::string path_;
-  std::ofstream file_;
-  std::string key_prefix_;  // "DB/" outside database 0
-  std::string read_level_;
-  std::string write_level_;
+  virtual bool failed() const = 0;
 };
+
+// A name that ends in .csv or .txt selects the CSV format, and any other JSON Lines.
+Result<std::unique_ptr<ShellRecorder>> open_shell_recorder(const std::string& path);
 
 }  // namespace kvorum::app

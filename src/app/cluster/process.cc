@@ -52,7 +52,8 @@ constexpr Duration kExitPatience = 10s;
   ::_exit(kExecFailed);
 }
 
-// Null-terminated, as exec takes them.
+}  // namespace
+
 std::vector<char*> c_strings(const std::vector<std::string>& strings) {
   std::vector<char*> pointers;
   for (const auto& string : strings) {
@@ -70,8 +71,6 @@ std::vector<std::string> command_line(pid_t pid) {
   }
   return words;
 }
-
-}  // namespace
 
 std::optional<Process> Process::find(pid_t pid, const std::vector<std::string>& arguments) {
   const int descriptor = pid > 0 ? ::pidfd_open(pid, 0) : -1;
@@ -143,7 +142,13 @@ bool Process::wait(Duration timeout) const {
   return true;
 }
 
-std::string own_path() { return std::filesystem::read_symlink("/proc/self/exe").string(); }
+std::string own_path() {
+  constexpr std::string_view kReplaced = " (deleted)";  // the kernel appends it
+  std::error_code error;
+  auto path = std::filesystem::read_symlink("/proc/self/exe", error).string();
+  path.resize(path.size() - (path.ends_with(kReplaced) ? kReplaced.size() : 0));
+  return path;
+}
 
 Result<std::uint16_t> free_port() {
   sockaddr_in address{};

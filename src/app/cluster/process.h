@@ -48,8 +48,12 @@ class Process {
   int descriptor_ = -1;
 };
 
-// This program's own file.
+// This program's own file, which a build or an upgrade may have replaced since it started.
 std::string own_path();
+// The arguments of a process, with its name first. Empty if it has exited.
+std::vector<std::string> command_line(pid_t pid);
+// Null-terminated, as exec takes them.
+std::vector<char*> c_strings(const std::vector<std::string>& strings);
 
 // True if nobody listens there. False and errno EADDRINUSE if somebody does; other failures leave
 // another errno.

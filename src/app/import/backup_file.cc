@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "app/import/backup_cursor.h"
-#include "app/import/temp_file.h"
+#include "app/sync/temp_file.h"
 #include "kv/rdb/export.h"
 #include "kv/storage/stored_row.h"
 #include "node/backup/checker.h"

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "app/import/slots.h"
-#include "app/import/snapshot.h"
 #include "app/import/target_info.h"
+#include "app/sync/snapshot.h"
 
 namespace kvorum::app::importer {
 

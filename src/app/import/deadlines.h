@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <set>
 
-#include "app/import/console.h"
 #include "app/import/target.h"
+#include "app/sync/console.h"
 
 namespace kvorum::app::importer {
 

@@ -1,10 +1,9 @@
 // kvorum import
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdlib>
-#include <memory>
 
 #include "app/address_flags.h"
+#include "app/import/import_flags.h"
 #include "app/import/job.h"
 #include "app/verbs.h"
 #include "base/parse.h"
@@ -12,14 +11,6 @@
 
 namespace kvorum::app {
 namespace {
-
-struct ImportFlags {
-  importer::JobOptions job;
-  std::vector<std::string> sources;
-  std::vector<std::string> mappings;
-  ClusterAddress address;
-  client::Trust source_tls{"", "", "--source-cacert", "--source-cert"};
-};
 
 Result<importer::JobOptions> import_options(const ImportFlags& flags) {
   auto options = flags.job;
@@ -63,57 +54,12 @@ Result<importer::JobOptions> import_options(const ImportFlags& flags) {
   return options;
 }
 
+}  // namespace
+
 int run_import(ImportFlags& flags) {
   auto options = resolve_address(flags.address).and_then([&] { return import_options(flags); });
   return options ? importer::Job(std::move(*options)).run()
                  : complain(kBadInput, options.error().detail);
-}
-
-}  // namespace
-
-void add_import_verb(CLI::App& app, int& exit_code) {
-  const auto flags = std::make_shared<ImportFlags>();
-  auto& job = flags->job;
-  auto* verb =
-      app.add_subcommand("import", "Copy data from Redis, Valkey or a backup into a cluster");
-  verb->add_option("SOURCE", flags->sources,
-                   "RDB files or their directory, an AOF file or appendonlydir, a kvorum backup, - "
-                   "for standard input, or redis[s]://[user:password@]host[:port]")
-      ->required();
-  flags->address.config_selects_node = false;
-  add_address_flags(verb, flags->address);
-  auto* follow =
-      verb->add_flag("--follow", job.follow, "Keep applying the source's writes until Ctrl-C");
-  auto* replace =
-      verb->add_flag("--replace", job.replace,
-                     "First empty the databases and functions that the import writes to");
-  auto* users = verb->add_flag("--users", job.users, "Also copy the server's users");
-  auto* acl_file =
-      verb->add_option("--acl-file", job.acl_file, "Also copy the users of this ACL file")
-          ->type_name("FILE")
-          ->excludes(users);
-  verb->add_flag("--verify", job.verify, "Compare source and target afterwards");
-  verb->add_flag("--verify-only", job.verify_only, "Compare them, and write nothing")
-      ->excludes(follow, replace, users, acl_file);
-  verb->add_option_function<std::string>(
-          "--only-db",
-          [&job](const std::string& database) {
-            job.only = {database, {}};
-          },
-          "Copy only this database, or this keyspace of a backup, and no functions")
-      ->type_name("DATABASE")
-      ->excludes(users, acl_file);
-  verb->add_option("--map-db", flags->mappings,
-                   "FROM=TO copies a database to another number or to a keyspace; can be repeated")
-      ->type_name("MAPPING")
-      ->allow_extra_args(false);
-  verb->add_option("--source-cacert", flags->source_tls.authority,
-                   "The CA of a rediss:// source, if the system does not trust it")
-      ->check(CLI::ExistingFile);
-  verb->add_option("--source-cert", flags->source_tls.certificate,
-                   "A PEM file with a client certificate and its key, for the source")
-      ->check(CLI::ExistingFile);
-  verb->callback([flags, &exit_code] { exit_code = run_import(*flags); });
 }
 
 }  // namespace kvorum::app

@@ -9,9 +9,9 @@
 #include "app/import/long_string.h"
 #include "app/import/source_cluster.h"
 #include "app/import/source_files.h"
-#include "app/import/source_url.h"
 #include "app/import/splitting.h"
 #include "app/import/translation.h"
+#include "app/sync/source_url.h"
 
 namespace kvorum::app::importer {
 namespace {

@@ -7,24 +7,11 @@
 #include <vector>
 
 #include "app/import/follower.h"
+#include "app/import/job_options.h"
 #include "app/import/selection.h"
 #include "app/import/user_import.h"
 
 namespace kvorum::app::importer {
-
-struct JobOptions {
-  std::vector<std::string> paths;  // of files or directories, if there is no server
-  std::optional<SourceServer> server;
-  client::Endpoint target;
-  std::map<std::uint64_t, std::string> destinations;  // --map-db, without --only-db
-  std::optional<SelectionFlags> only;
-  std::string acl_file;
-  bool users = false;  // those of the server
-  bool follow = false;
-  bool replace = false;
-  bool verify = false;
-  bool verify_only = false;
-};
 
 class Job {
  public:

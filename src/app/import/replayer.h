@@ -7,10 +7,10 @@
 #include <set>
 #include <vector>
 
-#include "app/import/console.h"
 #include "app/import/deadlines.h"
 #include "app/import/loader.h"
 #include "app/import/target_info.h"
+#include "app/sync/console.h"
 
 namespace kvorum::app::importer {
 

@@ -4,18 +4,13 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "app/import/dataset.h"
+#include "app/import/job_options.h"
 #include "model/keyspace.h"
 
 namespace kvorum::app::importer {
-
-struct SelectionFlags {
-  std::string database;                                       // a number or a keyspace's name
-  std::vector<std::pair<std::string, std::string>> mappings;  // --map-db
-};
 
 struct Selection {
   std::uint64_t database = 0;

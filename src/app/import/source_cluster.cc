@@ -8,7 +8,7 @@
 #include <sstream>
 #include <utility>
 
-#include "app/import/replica_link.h"
+#include "app/sync/replica_link.h"
 #include "base/parse.h"
 #include "text/counts.h"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "app/import/slots.h"
-#include "app/import/source_url.h"
+#include "app/sync/source_url.h"
 
 namespace kvorum::app::importer {
 

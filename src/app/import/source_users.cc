@@ -5,7 +5,7 @@
 #include <fstream>
 #include <set>
 
-#include "app/import/replica_link.h"
+#include "app/sync/replica_link.h"
 #include "base/shown_text.h"
 #include "base/words.h"
 

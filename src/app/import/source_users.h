@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "app/import/source_url.h"
+#include "app/sync/source_url.h"
 #include "base/bytes.h"
 #include "base/error.h"
 

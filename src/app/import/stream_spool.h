@@ -13,8 +13,8 @@
 #include <thread>
 #include <vector>
 
-#include "app/import/replica_link.h"
-#include "app/import/temp_file.h"
+#include "app/sync/replica_link.h"
+#include "app/sync/temp_file.h"
 
 namespace kvorum::app::importer {
 

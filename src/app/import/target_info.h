@@ -7,10 +7,10 @@
 #include <set>
 #include <string>
 
-#include "app/import/console.h"
 #include "app/import/database_map.h"
 #include "app/import/slots.h"
 #include "app/import/target.h"
+#include "app/sync/console.h"
 #include "rdb/file_reader.h"
 
 namespace kvorum::app::importer {

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "access/rules.h"
-#include "app/import/console.h"
 #include "app/import/source_users.h"
 #include "app/import/target_info.h"
+#include "app/sync/console.h"
 
 namespace kvorum::app::importer {
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "app/run/process_stage.h"
+#include "app/run/run_flags.h"
 #include "app/run/run_folder.h"
 #include "app/run/target_stage.h"
 #include "base/time.h"
@@ -20,29 +21,6 @@
 namespace kvorum::app {
 
 inline constexpr std::uint16_t kFeedPort = 1234;  // the older picture program's own
-
-struct RunFlags {
-  std::string scenario;
-  std::string out;
-  std::string links;  // an older system's file
-  std::optional<Duration> unit;
-  std::string level;  // empty: the scenario's own
-  std::optional<std::uint64_t> seed;
-  std::optional<std::uint32_t> repeat;
-  Duration budget = 10s;
-  std::string feed;
-  std::string mode = "remote-write";
-  bool quiet = false;
-  bool verbose = false;
-  bool json = false;
-  std::optional<std::string> target;
-  std::uint32_t wait = 0;
-  bool replica_reads = false;
-  bool beside = false;
-  bool sim = false;
-  std::string compare;  // "true" for the bare flag, "all", or a list; empty: no comparison
-  Duration delay{};
-};
 
 class Runner {
  public:

@@ -11,6 +11,7 @@
 #include "check/judge.h"
 #include "lab/analysis/expect.h"
 #include "lab/seeds/seed_audit.h"
+#include "sim/engine/option_table.h"
 
 namespace kvorum::lab {
 

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "lab/seeds/seed_run.h"
+#include "sim/engine/option_table.h"
 
 namespace kvorum::lab {
 namespace {

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -190,16 +189,6 @@ struct Options {
 // With this value of `audit`, a broken invariant does not end the run. It shows what the audit
 // finds.
 inline constexpr std::int64_t kAuditAlone = 2;
-
-// One number of Options: what --set and --shrink know of it.
-struct OptionInfo {
-  const char* name;
-  std::int64_t Options::*field;
-  std::int64_t min;
-  std::int64_t max;
-  const char* description;
-};
-std::span<const OptionInfo> option_table();
 
 // The nodes that the cluster begins with are the first so many.
 std::uint32_t founders_of(const Options& options);

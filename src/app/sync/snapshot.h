@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "app/import/console.h"
+#include "app/sync/console.h"
 #include "rdb/input.h"
 
 namespace kvorum::app::importer {

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "app/import/snapshot.h"
-#include "app/import/source_url.h"
-#include "app/import/temp_file.h"
+#include "app/sync/snapshot.h"
+#include "app/sync/source_url.h"
+#include "app/sync/temp_file.h"
 
 namespace kvorum::app::importer {
 

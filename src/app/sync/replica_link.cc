@@ -1,4 +1,4 @@
-#include "app/import/replica_link.h"
+#include "app/sync/replica_link.h"
 
 #include <algorithm>
 #include <utility>

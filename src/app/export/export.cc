@@ -8,8 +8,8 @@
 
 #include "app/address_flags.h"
 #include "app/backup/output_file.h"
-#include "app/import/key_counts.h"
-#include "app/import/replica_link.h"
+#include "app/sync/key_counts.h"
+#include "app/sync/replica_link.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"

@@ -1,4 +1,4 @@
-#include "app/import/source_url.h"
+#include "app/sync/source_url.h"
 
 #include "app/endpoint.h"
 #include "base/ascii.h"

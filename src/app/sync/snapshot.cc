@@ -1,4 +1,4 @@
-#include "app/import/snapshot.h"
+#include "app/sync/snapshot.h"
 
 #include <fcntl.h>
 #include <sys/mman.h>
@@ -11,7 +11,7 @@
 #include <functional>
 #include <memory>
 
-#include "app/import/temp_file.h"
+#include "app/sync/temp_file.h"
 
 namespace kvorum::app::importer {
 namespace {

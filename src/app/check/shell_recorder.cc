@@ -8,7 +8,9 @@
 #include <chrono>
 #include <csignal>
 #include <cstring>
+#include <fstream>
 #include <limits>
+#include <optional>
 
 #include "app/cli/cli_words.h"
 #include "app/verbs.h"
@@ -97,15 +99,27 @@ void conclude_typed(sim::Request& request, const Result<wire::Reply>& reply) {
   }
 }
 
-}  // namespace
+class FileRecorder final : public ShellRecorder {
+ public:
+  explicit FileRecorder(const std::string& path)
+      : path_(path), file_(path, std::ios::app | std::ios::binary) {}
 
-Result<void> ShellRecorder::open(const std::string& path) {
-  path_ = path;
-  file_.open(path, std::ios::app | std::ios::binary);
-  return file_ ? Result<void>() : fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
-}
+  Result<wire::Reply> record(std::span<const ByteView> args, const Send& send) override;
+  void track_settings(std::span<const ByteView> args) override;
+  bool failed() const override { return file_.fail(); }
 
-std::optional<sim::Request> ShellRecorder::request_of(std::span<const ByteView> args) const {
+ private:
+  std::optional<sim::Request> request_of(std::span<const ByteView> args) const;
+  void append(const HistoryRecord& record);
+
+  std::string path_;
+  std::ofstream file_;
+  std::string key_prefix_;  // "DB/" outside database 0
+  std::string read_level_;
+  std::string write_level_;
+};
+
+std::optional<sim::Request> FileRecorder::request_of(std::span<const ByteView> args) const {
   const bool has_level = args.size() > 2 && same_word(args[0], "KV.AT");
   auto command = args.subspan(has_level ? 2 : 0);
   if (command.size() > 2 && same_word(command[0], "KV.CONTEXT")) {
@@ -125,7 +139,7 @@ std::optional<sim::Request> ShellRecorder::request_of(std::span<const ByteView> 
   return request;
 }
 
-Result<wire::Reply> ShellRecorder::record(std::span<const ByteView> args, const Send& send) {
+Result<wire::Reply> FileRecorder::record(std::span<const ByteView> args, const Send& send) {
   auto request = request_of(args);
   std::optional<DeferredSignals> deferred;
   if (request && request->record.op != HistoryOp::kGet) {
@@ -154,7 +168,7 @@ Result<wire::Reply> ShellRecorder::record(std::span<const ByteView> args, const 
   return reply;
 }
 
-void ShellRecorder::track_settings(std::span<const ByteView> args) {
+void FileRecorder::track_settings(std::span<const ByteView> args) {
   if (same_word(args[0], "RESET")) {
     key_prefix_ = read_level_ = write_level_ = "";
   } else if (same_word(args[0], "SELECT") && args.size() == 2) {
@@ -168,7 +182,7 @@ void ShellRecorder::track_settings(std::span<const ByteView> args) {
   }
 }
 
-void ShellRecorder::append(const HistoryRecord& record) {
+void FileRecorder::append(const HistoryRecord& record) {
   std::string lines;
   if (!path_.ends_with(".csv") && !path_.ends_with(".txt")) {
     append_json(record, lines);
@@ -181,6 +195,16 @@ void ShellRecorder::append(const HistoryRecord& record) {
     complain(kFailed,
              fmt::format("{}: {}; the recording has stopped", path_, std::strerror(errno)));
   }
+}
+
+}  // namespace
+
+Result<std::unique_ptr<ShellRecorder>> open_shell_recorder(const std::string& path) {
+  std::unique_ptr<ShellRecorder> recorder = std::make_unique<FileRecorder>(path);
+  if (recorder->failed()) {
+    return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
+  }
+  return recorder;
 }
 
 }  // namespace kvorum::app

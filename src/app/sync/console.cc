@@ -1,4 +1,4 @@
-#include "app/import/console.h"
+#include "app/sync/console.h"
 
 #include <fmt/format.h>
 

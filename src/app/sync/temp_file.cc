@@ -1,4 +1,4 @@
-#include "app/import/temp_file.h"
+#include "app/sync/temp_file.h"
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -1,0 +1,36 @@
+// What the partial program links in place of the subcommands that it lacks. Their flags are parsed
+// as usual, so help, completion and usage errors need no build.
+#include "app/audit/audit_flags.h"
+#include "app/bench/bench_flags.h"
+#include "app/check/check_flags.h"
+#include "app/cli/shell_recorder.h"
+#include "app/cluster/cluster_links.h"
+#include "app/import/import_flags.h"
+#include "app/partial/complete_program.h"
+#include "app/run/run_flags.h"
+#include "app/sim/sim_flags.h"
+
+namespace kvorum::app {
+
+int run_audit(AuditFlags& /*flags*/) { restart_as_complete_program("kvorum audit"); }
+
+int run_bench(const BenchFlags& /*flags*/) { restart_as_complete_program("kvorum bench"); }
+
+int check_files(const CheckFlags& /*flags*/) { restart_as_complete_program("kvorum check"); }
+
+int run_import(ImportFlags& /*flags*/) { restart_as_complete_program("kvorum import"); }
+
+int run_scenario_file(const RunFlags& /*flags*/) { restart_as_complete_program("kvorum run"); }
+
+int run_sim(SimFlags& /*flags*/) { restart_as_complete_program("kvorum sim"); }
+
+Result<std::unique_ptr<ShellRecorder>> open_shell_recorder(const std::string& /*path*/) {
+  restart_as_complete_program("kvorum cli --record");
+}
+
+Result<ClusterLinks> ClusterLinks::read(const std::string& /*path*/,
+                                        std::optional<Duration> /*unit*/) {
+  restart_as_complete_program("kvorum cluster start --links");
+}
+
+}  // namespace kvorum::app

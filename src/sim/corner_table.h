@@ -1,0 +1,375 @@
+// The corner cases of corners.h. This is a header because the help of `kvorum sim` lists them, also
+// in the partial program, which does not link the simulator.
+#pragma once
+
+#include <iterator>
+#include <string_view>
+#include <vector>
+
+namespace kvorum::sim {
+
+struct Corner {
+  std::string_view name;
+  std::string_view settings;  // as for --set, on top of the defaults, which have no faults
+};
+
+inline constexpr std::string_view kAllCorners = "nodes=3 clients=0 weak_percent=0 other_percent=0";
+
+// Situations that random options rarely produce. They take turns in the seeds of a sweep.
+inline constexpr Corner kRareCorners[] = {
+    // A leader that was frozen and cut off is asked to read before it hears of the next one.
+    {"frozen-leader",
+     "clients=16 operations=15000 keys=1 think_us=75000 give_up_ms=300 reader_percent=60 "
+     "change_percent=0 token_percent=0 once_percent=0 "
+     "pause_ms=900 cut_ms=900 fault_for_ms=600 faults_end_ms=100000"},
+    // A replica that lost a row and one that never had it are asked for it together.
+    {"lost-record",
+     "free_clients=16 free_operations=4000 free_keys=16 free_think_us=30000 free_level=2 "
+     "read_percent=85 give_up_ms=100 disk_mean_us=20000 crash_ms=300 power_percent=0 "
+     "fault_for_ms=600"},
+    // A read follows a write of its connection that others have long overwritten.
+    {"overwritten-write",
+     "clients=6 operations=3000 keys=1 think_us=5000 pipeline=2 once_percent=0 reader_percent=0 "
+     "change_percent=0 delay_mean_us=2000 clog_ms=200 fault_for_ms=300"},
+    // A keyspace is flushed under reads that wait for other replicas.
+    {"flush-under-reads",
+     "sweepers=8 free_clients=1 free_operations=4000 free_keys=1 "
+     "delay_mean_us=2000 clog_ms=200 fault_for_ms=300"},
+    // A replica is silent for long enough to be fenced, and comes back.
+    {"fenced-replica",
+     "free_clients=4 free_operations=2000 free_think_us=40000 give_up_ms=300 "
+     "sync_ms=20 hint_life_ms=200 fence_ms=1000 cut_ms=2000 fault_for_ms=4000"},
+    // A read overtakes the version that the read before it told.
+    {"overtaking-read",
+     "free_clients=48 free_operations=4000 free_keys=1 free_think_us=500 read_percent=85 "
+     "give_up_ms=50 delay_mean_us=2000 reorder_ppm=300000 split=1"},
+    // Clients go on with weak reads at a node that is cut off from the writers.
+    {"isolated-reads",
+     "clients=16 operations=10000 keys=1 think_us=20000 give_up_ms=100 weak_percent=30 "
+     "reader_percent=60 change_percent=0 pause_ms=1000 cut_ms=1000 fault_for_ms=700"},
+    // Large collections change between checkpoints, and are loaded from them.
+    {"large-collections",
+     "clients=4 keys=1 think_us=10000 list_percent=100 reader_percent=0 once_percent=0 "
+     "checkpoint_ms=50 crash_ms=500 fault_for_ms=100"},
+    // Clocks jump past deadlines while nobody starts anew: time must pass all the same.
+    {"clock-jumps",
+     "clients=1 think_us=50000 free_clients=4 free_keys=8 free_think_us=50000 "
+     "sync_ms=20 hint_life_ms=200 clock_ms=200"},
+    // Causal clients find keys whose tombstones were dropped.
+    {"dropped-tombstones",
+     "free_clients=4 free_keys=8 free_think_us=100000 talk_percent=100 session_deletes=1 "
+     "sync_ms=20 hint_life_ms=200"},
+    // A causal client has seen a crashed node's counter in one partition, and reads another.
+    {"crashed-counter",
+     "nodes=5 free_clients=6 free_keys=8 free_think_us=600000 talk_percent=100 "
+     "crash_ms=1000 power_percent=0 fault_for_ms=300 faults_end_ms=15000"},
+    // Partitions move while some nodes are late to hear of it, and rows are late to arrive.
+    {"late-placement",
+     "nodes=8 spares=5 member_ms=200 free_clients=16 free_operations=8000 free_keys=8 "
+     "free_think_us=20000 read_percent=20 give_up_ms=300 sync_ms=100 loss_ppm=20000 "
+     "clog_ms=100 cut_ms=1500 fault_for_ms=500"},
+    // A backup's markers reach some leaders late, while writes go on through other nodes.
+    {"late-markers", "nodes=5 partitions=4 backup_ms=50 clog_ms=100 fault_for_ms=200"},
+    // A leader with a lease does not hear that it was replaced. Writes are rare, so that a node
+    // that has missed heartbeats can still win an election.
+    {"replaced-lease",
+     "clients=8 operations=12000 keys=1 think_us=40000 give_up_ms=300 read_percent=99 "
+     "change_percent=0 lease_percent=100 lease_fault_ms=1000 faults_end_ms=60000"},
+    // W and R change while replicas lack writes that only anti-entropy would bring.
+    {"stale-quorums",
+     "clients=1 think_us=20000 policy_ms=300 sync_ms=10000 cut_ms=600 fault_for_ms=300 "
+     "faults_end_ms=30000"},
+    // W and R change often, and some nodes are late to hear of it.
+    {"late-quorums",
+     "clients=1 think_us=20000 policy_ms=100 sync_ms=10000 clog_ms=200 fault_for_ms=200 "
+     "faults_end_ms=30000"},
+};
+
+// Short runs of situations that a sweep meets anyway, but only in some of its seeds.
+inline constexpr Corner kCommonCorners[] = {
+    // Leaders change often, and power failures lose what was not synced.
+    {"crashes",
+     "clients=8 operations=2000 keys=4 think_us=20000 give_up_ms=300 pipeline=4 once_percent=40 "
+     "other_percent=10 disk_mean_us=5000 delay_mean_us=2000 loss_ppm=10000 checkpoint_ms=50 "
+     "log_keep_kb=1 crash_ms=300 power_percent=100 cut_ms=500 fault_for_ms=300 "
+     "faults_end_ms=6000"},
+    // Every write needs permits, while messages are lost and nodes fail.
+    {"write-permits",
+     "clients=8 operations=1500 keys=4 think_us=20000 pipeline=4 once_percent=40 write_window_kb=4 "
+     "request_timeout_ms=500 loss_ppm=10000 crash_ms=1500 pause_ms=1500 faults_end_ms=6000"},
+    // Writes time out while their entries are in the log.
+    {"timeouts",
+     "clients=8 operations=1500 keys=2 think_us=20000 once_percent=0 request_timeout_ms=300 "
+     "give_up_ms=2000 disk_slow_ms=500 pause_ms=800 cut_ms=500 fault_for_ms=600 "
+     "faults_end_ms=6000"},
+    // Checkpoints are encoded in short slices under writes, and followers load them.
+    {"snapshots",
+     "clients=16 operations=3000 keys=16 value_bytes=1000 think_us=10000 pipeline=4 "
+     "once_percent=0 give_up_ms=8000 checkpoint_ms=50 log_keep_kb=1 slice_us=3 disk_mean_us=5000 "
+     "delay_mean_us=2000 cut_ms=300 crash_ms=500 power_percent=100 fault_for_ms=400 "
+     "faults_end_ms=5000"},
+    // A node's own writes reach it inside a snapshot.
+    {"missed-commits",
+     "nodes=5 clients=16 operations=3000 keys=4 value_bytes=1000 read_percent=10 "
+     "reader_percent=0 once_percent=0 think_us=10000 give_up_ms=8000 checkpoint_ms=50 "
+     "log_keep_kb=1 delay_mean_us=5000 cut_ms=500 fault_for_ms=2000 faults_end_ms=6000"},
+    // Scans omit records at starts and in snapshots.
+    {"short-scans",
+     "nodes=5 clients=8 operations=1200 keys=16 value_bytes=1000 think_us=30000 other_percent=20 "
+     "read_percent=10 reader_percent=0 once_percent=0 give_up_ms=300 checkpoint_ms=50 "
+     "log_keep_kb=1 short_scan_percent=35 cut_ms=300 crash_ms=1500 fault_for_ms=500 "
+     "faults_end_ms=5000"},
+    // Scans omit records when leaderless replicas start, some of which evict values.
+    {"short-leaderless-scans",
+     "free_clients=4 free_operations=600 free_keys=16 free_think_us=30000 memory_budget=1 "
+     "log_keep_kb=1 short_scan_percent=50 crash_ms=300 fault_for_ms=100 faults_end_ms=4000"},
+    // Scans omit records in backups and exports.
+    {"short-backups",
+     "clients=8 operations=2000 keys=2 think_us=10000 list_percent=100 reader_percent=0 "
+     "once_percent=0 give_up_ms=300 backup_ms=100 short_scan_percent=20 fault_for_ms=100 "
+     "faults_end_ms=4000"},
+    // Scans omit records in repairs.
+    {"short-repairs",
+     "placed=2 nodes=4 member_ms=60000 partitions=1 corrupt_ms=300 short_scan_percent=50 "
+     "fault_for_ms=100 faults_end_ms=8000"},
+    // A voter returns with an empty disk while another one is unreachable.
+    {"lost-disks",
+     "clients=8 operations=3000 keys=4 think_us=20000 give_up_ms=300 vote_again_ms=200 "
+     "disk_lost_ms=500 crash_ms=1500 cut_ms=1500 fault_for_ms=3000 faults_end_ms=10000"},
+    // Disks fill up, and get room again.
+    {"full-disks",
+     "clients=4 operations=500 think_us=20000 disk_full_ms=500 fault_for_ms=300 "
+     "faults_end_ms=3000"},
+    // One node has a wrong node list, and a majority starts without its disks.
+    {"bootstrap",
+     "clients=4 operations=500 think_us=50000 give_up_ms=300 other_list=1 unmount_ms=2000 "
+     "fault_for_ms=2000 faults_end_ms=8000"},
+    // Values are overwritten while they are fetched or evicted.
+    {"cold-values",
+     "clients=8 operations=2000 keys=4 think_us=20000 memory_budget=1 checkpoint_ms=50 "
+     "disk_mean_us=5000 disk_slow_ms=500 fault_for_ms=200 faults_end_ms=5000"},
+    // Scripts and transactions yield, and leaders change meanwhile.
+    {"scripts",
+     "clients=8 operations=1000 keys=2 think_us=20000 give_up_ms=300 exec_percent=30 "
+     "script_percent=40 slice_us=3 part_bytes=32 disk_mean_us=2000 checkpoint_ms=50 crash_ms=300 "
+     "cut_ms=500 fault_for_ms=300 faults_end_ms=4000"},
+    // Leaders fail in the middle of a series of log entries.
+    {"series",
+     "part_bytes=32 exec_percent=40 script_percent=50 clients=8 think_us=10000 value_bytes=1000 "
+     "operations=600 disk_mean_us=2000 crash_ms=300 cut_ms=500 checkpoint_ms=50 log_keep_kb=1"},
+    // Scripts and functions are called while their changes reach the partitions.
+    {"catalog",
+     "partitions=4 clients=1 operations=200 think_us=30000 catalog_clients=3 delay_mean_us=2000 "
+     "clog_ms=200 fault_for_ms=200 faults_end_ms=6000"},
+    // Blocked consumers and subscribers live through changes of the leader.
+    {"queues",
+     "clients=1 operations=60 think_us=100000 consumers=6 subscribers=3 duplicate_ppm=50000 "
+     "loss_ppm=10000 crash_ms=1000 cut_ms=500 fault_for_ms=500 faults_end_ms=6000"},
+    // Owners change, and writes time out, under the pipelines of cluster clients.
+    {"cluster-clients",
+     "partitions=6 clients=1 operations=50 think_us=50000 cluster_clients=3 request_timeout_ms=300 "
+     "delay_mean_us=1000 disk_mean_us=1000 disk_slow_ms=500 pause_ms=1500 crash_ms=2000 "
+     "cut_ms=700 fault_for_ms=500 faults_end_ms=5000 scan_clients=1"},
+    // Replicas move, are deleted and return, while nodes join, leave and fail.
+    {"placement",
+     "placed=1 nodes=9 spares=2 member_ms=200 partitions=4 cluster_clients=2 "
+     "request_timeout_ms=500 vote_again_ms=500 checkpoint_ms=500 log_keep_kb=4 "
+     "delay_mean_us=1000 disk_mean_us=1000 duplicate_ppm=10000 reorder_ppm=20000 crash_ms=1500 "
+     "stop_ms=8000 pause_ms=3000 cut_ms=1500 clog_ms=300 disk_slow_ms=3000 disk_fail_ms=10000 "
+     "disk_full_ms=5000 disk_lost_ms=3000 corrupt_ms=20000 late_table_ms=1000 fault_for_ms=400 "
+     "faults_end_ms=15000"},
+    // Removals are cancelled, or another node dies meanwhile and is replaced.
+    {"interrupted-removals",
+     "nodes=9 spares=4 member_ms=50 partitions=2 clients=2 operations=300 think_us=100000 "
+     "free_clients=2 free_operations=300 free_think_us=100000 request_timeout_ms=500 "
+     "clog_ms=1000 fault_for_ms=300 faults_end_ms=20000"},
+    // Replicas move back and forth while some nodes go by an old keyspace table.
+    {"late-tables",
+     "placed=1 nodes=7 member_ms=50 partitions=6 cluster_clients=1 request_timeout_ms=500 "
+     "late_table_ms=1500 clog_ms=100 fault_for_ms=1000 faults_end_ms=12000"},
+    // Leaders of placed partitions change while their messages are on the way.
+    {"placed-messages",
+     "placed=2 nodes=6 partitions=1 subscribers=8 request_timeout_ms=500 clog_ms=50 cut_ms=400 "
+     "crash_ms=500 fault_for_ms=500 faults_end_ms=30000"},
+    // Functions change through nodes that lack the partitions in which they are called.
+    {"placed-catalog",
+     "placed=2 nodes=6 partitions=4 catalog_clients=3 late_table_ms=500 clog_ms=200 "
+     "fault_for_ms=200 faults_end_ms=6000"},
+    // No node has all the data that counts toward the limit.
+    {"placed-eviction",
+     "placed=2 nodes=7 member_ms=10000 partitions=4 eviction=2 faults_end_ms=4000"},
+    // A backup's markers and partitions are on different nodes.
+    {"placed-backups",
+     "placed=2 nodes=7 member_ms=5000 partitions=4 backup_ms=50 clog_ms=50 fault_for_ms=200 "
+     "faults_end_ms=6000"},
+    // Some partitions lose all their replicas.
+    {"placed-recovery",
+     "placed=2 nodes=5 member_ms=5000 partitions=10 lose_majority_ms=3000 faults_end_ms=4000"},
+    // A majority is destroyed while a replica is quarantined and others move.
+    {"damaged-recovery",
+     "placed=2 nodes=5 member_ms=500 partitions=2 corrupt_ms=300 lose_majority_ms=7000 "
+     "log_keep_kb=4 checkpoint_ms=500 delay_mean_us=2000 disk_mean_us=5000 faults_end_ms=8000"},
+    // Links break, and leaders and replicas move, under forwarded pipelines.
+    {"forwarding",
+     "forwarding=1 nodes=6 member_ms=500 partitions=2 pipeline_clients=6 clients=8 keys=4 "
+     "operations=1500 think_us=50000 pipeline=4 exec_percent=20 script_percent=20 other_percent=10 "
+     "request_timeout_ms=1000 delay_mean_us=1000 disk_mean_us=1000 loss_ppm=1000 crash_ms=3000 "
+     "stop_ms=1500 cut_ms=1500 clog_ms=100 fault_for_ms=400 faults_end_ms=8000"},
+    // Sessions with weak reads move between nodes with and without a replica.
+    {"forwarded-levels",
+     "forwarding=1 nodes=6 member_ms=300 clients=12 keys=2 operations=3000 think_us=20000 "
+     "weak_percent=70 lease_percent=50 token_percent=60 policy_ms=200 request_timeout_ms=500 "
+     "pause_ms=1500 cut_ms=300 clog_ms=200 fault_for_ms=500 faults_end_ms=8000"},
+    // Consumers block, and subscribers track keys, at nodes without a replica.
+    {"forwarded-queues",
+     "forwarding=1 nodes=6 member_ms=500 clients=1 operations=60 think_us=100000 consumers=8 "
+     "subscribers=4 request_timeout_ms=500 duplicate_ppm=10000 crash_ms=2000 stop_ms=1500 "
+     "cut_ms=1000 fault_for_ms=500 faults_end_ms=6000"},
+    // The nodes of blocked consumers freeze, and their links outlast that.
+    {"forwarded-pops",
+     "forwarding=1 nodes=6 member_ms=3000 clients=1 operations=40 think_us=100000 consumers=8 "
+     "delay_mean_us=1000 pause_ms=1500 crash_ms=2000 clog_ms=200 fault_for_ms=1000 "
+     "faults_end_ms=4000"},
+    // Divided commands reach only some of their partitions.
+    {"partition-scope",
+     "forwarding=1 nodes=6 member_ms=3000 clients=1 operations=60 think_us=100000 scope_clients=6 "
+     "request_timeout_ms=300 delay_mean_us=1000 crash_ms=700 cut_ms=500 disk_full_ms=2000 "
+     "fault_for_ms=1000 faults_end_ms=6000"},
+    // Zones of different sizes fail while nodes join and leave.
+    {"zones",
+     "placed=2 nodes=8 spares=2 zones=3 partitions=4 free_clients=1 free_operations=100 "
+     "zone_ms=2000 fault_for_ms=500 faults_end_ms=6000"},
+    {"two-zones", "placed=2 nodes=5 zones=2 partitions=2 operations=50 faults_end_ms=3000"},
+    // The preferred zone changes, and may have no voter.
+    {"leader-homes",
+     "nodes=8 zones=8 member_ms=60000 clients=2 operations=100 think_us=150000 home_ms=500 "
+     "zone_ms=3000 cut_ms=3000 fault_for_ms=500 faults_end_ms=7000"},
+    // ... or no replica.
+    {"placed-homes",
+     "forwarding=1 nodes=5 zones=5 partitions=3 member_ms=60000 clients=2 operations=100 "
+     "think_us=150000 home_ms=500 zone_ms=3000 fault_for_ms=500 faults_end_ms=7000"},
+    // A link stays broken, often between a learner and a leader.
+    {"learner-link", "nodes=8 partitions=3 clients=1 operations=10 liveness=1 broken_link=1"},
+    // A leader crashes twice, loses a link, and then is far away.
+    {"leader-probes",
+     "zones=3 partitions=3 clients=1 operations=10 heartbeat_ms=100 leader_probes=1"},
+    // Scripted failures with healing (sim/loads/healing/healing_histories.h).
+    {"healing-rules", "heal_history=1 faults_end_ms=0 heartbeat_ms=100"},
+    {"healing-returns", "heal_history=2 faults_end_ms=0 checkpoint_ms=500 log_keep_kb=1"},
+    {"healing-moves", "heal_history=3 faults_end_ms=0 checkpoint_ms=500 log_keep_kb=1"},
+    {"healing-random", "heal_history=4 faults_end_ms=0 heartbeat_ms=100"},
+    // A volatile policy has to make room.
+    {"eviction", "clients=2 operations=300 think_us=30000 eviction=2 faults_end_ms=5000"},
+    // Keyspaces with their own limits have different leaders.
+    {"tenants", "tenants=1 nodes=5 forwarding=1 member_ms=60000 faults_end_ms=3000"},
+    // One node has little memory for keys, and holds only some of the partitions.
+    {"key-limit",
+     "tenants=1 key_limit_kb=64 limited_nodes=1 nodes=6 forwarding=1 member_ms=60000 "
+     "faults_end_ms=3000"},
+    // All disks are replaced, one after another.
+    {"new-disks",
+     "clients=2 operations=400 think_us=40000 replace_ms=500 vote_again_ms=200 "
+     "faults_end_ms=8000"},
+    // A majority is destroyed while the survivors lag behind.
+    {"recovery",
+     "nodes=5 clients=2 operations=300 think_us=40000 catalog_clients=3 lose_majority_ms=1500 "
+     "clog_ms=200 cut_ms=500 fault_for_ms=500 faults_end_ms=5000"},
+    // Leaderless writes conflict on an unreliable network, and nodes restart.
+    {"replicas",
+     "free_clients=8 free_operations=1500 free_keys=4 free_think_us=10000 give_up_ms=300 "
+     "sync_ms=100 delay_mean_us=2000 disk_mean_us=2000 loss_ppm=10000 duplicate_ppm=50000 "
+     "reorder_ppm=50000 stop_ms=1000 crash_ms=1000 cut_ms=500 fault_for_ms=300 "
+     "faults_end_ms=4000"},
+    // A write that is forwarded to a replica arrives twice.
+    {"forwarded-writes",
+     "nodes=5 free_clients=8 free_operations=600 free_think_us=5000 duplicate_ppm=200000 split=1 "
+     "faults_end_ms=3000"},
+    // Only anti-entropy can bring a replica the writes that it missed.
+    {"lost-updates",
+     "free_clients=8 free_operations=400 free_keys=16 free_level=1 read_percent=5 "
+     "free_think_us=20000 sync_ms=100 hint_life_ms=200 loss_ppm=100000 crash_ms=500 cut_ms=300 "
+     "fault_for_ms=1000 faults_end_ms=3000"},
+    // Old versions arrive after their tombstones were dropped.
+    {"tombstones",
+     "free_clients=8 free_operations=1500 free_keys=4 free_think_us=30000 give_up_ms=300 "
+     "sync_ms=20 hint_life_ms=200 delay_mean_us=2000 duplicate_ppm=50000 reorder_ppm=50000 "
+     "cut_ms=1000 fault_for_ms=500 faults_end_ms=6000"},
+    // Leaderless records are overwritten while they are fetched or evicted.
+    {"cold-records",
+     "free_clients=16 free_operations=2000 free_keys=20 free_think_us=5000 memory_budget=1 "
+     "checkpoint_ms=50 sync_ms=500 delay_mean_us=20000 disk_min_us=500 reorder_ppm=50000 split=1 "
+     "crash_ms=200 fault_for_ms=2 faults_end_ms=3000 log_keep_kb=1"},
+    // Causal clients share a few keys, and messages between the replicas are lost.
+    {"sessions",
+     "nodes=5 free_clients=16 free_operations=2000 free_keys=3 free_think_us=5000 "
+     "talk_percent=100 give_up_ms=300 delay_mean_us=2000 loss_ppm=50000 reorder_ppm=50000 "
+     "cut_ms=500 fault_for_ms=300 faults_end_ms=3000"},
+    // An effect reaches a replica long before its cause.
+    {"slow-causes",
+     "nodes=5 free_clients=16 free_operations=2000 free_keys=8 free_think_us=20000 "
+     "talk_percent=100 give_up_ms=300 sync_ms=20 delay_mean_us=2000 loss_ppm=100000 clog_ms=200 "
+     "cut_ms=300 fault_for_ms=500 split=1 faults_end_ms=4000"},
+    // A causal client has seen a write that only unreachable replicas have.
+    {"long-cuts",
+     "nodes=5 clients=1 operations=10 free_clients=16 free_operations=2000 free_keys=3 "
+     "free_think_us=5000 talk_percent=100 give_up_ms=300 sync_ms=20 delay_mean_us=2000 "
+     "cut_ms=500 fault_for_ms=8000 faults_end_ms=8000"},
+    // A session moves to a node whose clock is behind.
+    {"unsynced-clocks",
+     "nodes=7 free_clients=16 free_operations=1500 free_keys=1 free_think_us=2000 offset_ms=2000 "
+     "drift_ppm=200000 delay_mean_us=2000 clog_ms=500 fault_for_ms=2000 faults_end_ms=5000"},
+    // Nodes without a replica have one in their zone, or only distant ones.
+    {"near-replicas",
+     "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=6 zones=3 distance_ms=100"},
+    {"far-replicas",
+     "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=6 distance_ms=150"},
+    // A replica keeps its connections, but cannot serve.
+    {"frozen-replica",
+     "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=5 frozen_nodes=1"},
+    {"stalled-replica",
+     "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=5 stalled_disks=1"},
+    {"disk-drill",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 disk_drill=1 unwritten_kb=256 "
+     "write_window_kb=256"},
+    // Keys expire on the leader of group 0 before they do on the others.
+    {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 faults_end_ms=20000"},
+    // The cluster's time goes back behind a deadline that a quorum has confirmed.
+    {"restarted-expiry", "expiry_keys=3 expiry_restarts=1 faults_end_ms=20000"},
+    // Strings are set, renewed and expire on both sides of long network partitions.
+    {"merged-lifetimes",
+     "operations=0 keys=1 merge_clients=4 merge_ttls=1 merge_operations=3000 merge_round_ms=200 "
+     "request_timeout_ms=200 sync_ms=500 cut_ms=400 fault_for_ms=800 faults_end_ms=30000"},
+    // Bulk data crosses long links.
+    {"distant-snapshot",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=1 transfer_kb=4096 log_keep_kb=256 bandwidth_kb=4096"},
+    {"distant-backup",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=3"},
+    {"distant-values",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=4 transfer_kb=8192"},
+    {"distant-pages",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=5 transfer_kb=4096"},
+    // A stronger policy reaches some nodes late.
+    {"late-policies",
+     "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "
+     "cut_ms=500 fault_for_ms=400 faults_end_ms=10000"},
+};
+
+inline std::vector<Corner> all_corners() {
+  std::vector<Corner> all(std::begin(kRareCorners), std::end(kRareCorners));
+  all.insert(all.end(), std::begin(kCommonCorners), std::end(kCommonCorners));
+  return all;
+}
+
+inline std::vector<std::string_view> corner_names() {
+  std::vector<std::string_view> names;
+  for (const auto& corner : all_corners()) {
+    names.push_back(corner.name);
+  }
+  return names;
+}
+
+}  // namespace kvorum::sim
