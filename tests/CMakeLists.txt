@@ -5,6 +5,7 @@ kvorum_glob(files tools/*_test.py)
 foreach(file ${files})
   string(REGEX REPLACE "_test[.]py$" "" name ${file})
   add_test(NAME ${name} COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/${file} -v)
+  set_tests_properties(${name} PROPERTIES LABELS check)
 endforeach()
 
 # End-to-end tests load these into a node, with LD_PRELOAD.
@@ -15,6 +16,7 @@ foreach(file ${files})
   add_library(${name} MODULE ${file})
   add_dependencies(e2e_libraries ${name})
 endforeach()
+add_dependencies(e2e_libraries kvorum_partial)  # for e2e/partial_program
 add_dependencies(unit_tests e2e_libraries)
 
 add_library(fuzz_replay STATIC fuzz_replay.cc)  # for kvorum_fuzz
@@ -35,9 +37,9 @@ kvorum_glob(files e2e/*_test.py)
 foreach(file ${files})
   string(REGEX REPLACE "^e2e/(.*)_test[.]py$" "\\1" name ${file})
   file(STRINGS ${file} line REGEX "^# Test group: ")
-  if(NOT line MATCHES "^# Test group: (everyday|processes|none)$")
+  if(NOT line MATCHES "^# Test group: (everyday|check|processes|none)$")
     message(FATAL_ERROR "tests/${file} needs one line `# Test group: NAME`, where NAME is "
-                        "everyday, processes or none")
+                        "everyday, check, processes or none")
   endif()
   set(group ${CMAKE_MATCH_1})
   if(NOT group STREQUAL none)
@@ -45,6 +47,8 @@ foreach(file ${files})
   endif()
   if(group STREQUAL processes)
     set_tests_properties(e2e/${name} PROPERTIES LABELS more)
+  elseif(group STREQUAL check)
+    set_tests_properties(e2e/${name} PROPERTIES LABELS check)
   endif()
 endforeach()
 
@@ -91,7 +95,7 @@ function(topology_test name)
   set_tests_properties(e2e/${name} PROPERTIES LABELS topologies)
 endfunction()
 foreach(file blocking clients cluster conformance connect database_rules export fronts http import
-        large_writes newer_servers pubsub redis rights scripts tools)
+        large_writes newer_servers php pubsub redis rights scripts tools)
   topology_test(forwarded/${file} topologies forwarded/${file})
 endforeach()
 foreach(topology forwarded near_regions regions

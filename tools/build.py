@@ -2,6 +2,7 @@
 """Runs Ninja in a build directory, longest batches first, and reports the remaining time.
 
 usage: build.py DIRECTORY JOBS [TARGET...]
+       build.py --is-built DIRECTORY TARGET    exits with 0 if the target is up to date
 
 Unity batches differ tenfold in size, so each is weighed by its source code.
 """
@@ -38,7 +39,8 @@ def write_manifest(directory: pathlib.Path) -> dict[str, float]:
     text = (directory / "build.ninja").read_text()
     statements = {found[1]: found[0] for found in COMPILATION.finditer(text)}
     weights = {name: weight_of(directory, name) for name in statements}
-    order = sorted(weights, key=lambda name: -weights[name])
+    # The other compilations wait for the precompiled headers.
+    order = sorted(weights, key=lambda name: (not name.endswith(".gch"), -weights[name]))
     defaults = re.findall(r"^default .*\n", text, re.M)  # these must follow what they name
     others = re.sub(r"(?m)^default .*\n", "", COMPILATION.sub("", text))
     (directory / MANIFEST).write_text("".join([others, *map(statements.__getitem__, order),
@@ -111,6 +113,15 @@ class Display:
         print(self.erase, end="", flush=True)
 
 
+def is_built(directory: pathlib.Path, target: str) -> bool:
+    if not (directory / "build.ninja").exists():
+        return False
+    write_manifest(directory)
+    plan = subprocess.run(["ninja", "-f", MANIFEST, "-n", target], cwd=directory, text=True,
+                          capture_output=True, check=False)
+    return "no work to do" in plan.stdout
+
+
 def build(directory: pathlib.Path, jobs: int, targets: list[str]) -> int:
     weights = write_manifest(directory)
     command = ["env", "NINJA_STATUS=[%f/%t] ", "ninja", "-f", MANIFEST, "-k", "0", "-j", str(jobs),
@@ -120,7 +131,9 @@ def build(directory: pathlib.Path, jobs: int, targets: list[str]) -> int:
     estimate = Estimate({name: weights.get(name, HEADER_BYTES) for name in OBJECT.findall(plan)},
                         jobs)
     display, start, count, errors = Display(), time.monotonic(), "", []
-    with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, bufsize=0) as ninja:
+    # Ninja inherits the descriptor with which `./dev` locks the directory.
+    with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, bufsize=0,
+                          close_fds=False) as ninja:
         assert ninja.stdout
         while True:
             line = None
@@ -147,6 +160,8 @@ def build(directory: pathlib.Path, jobs: int, targets: list[str]) -> int:
 
 if __name__ == "__main__":
     try:
+        if sys.argv[1] == "--is-built":
+            sys.exit(0 if is_built(pathlib.Path(sys.argv[2]), sys.argv[3]) else 1)
         sys.exit(build(pathlib.Path(sys.argv[1]), int(sys.argv[2]), sys.argv[3:]))
     except KeyboardInterrupt:
         sys.exit(130)

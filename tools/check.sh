@@ -21,12 +21,12 @@ check_phases() {
   if only_prose_changed check; then
     say "only prose has changed, so only the tests that read it run"
     mapfile -t pages < <(changed_since check)
-    everyday_phases --reading "${pages[@]}"
+    test_phases --reading "${pages[@]}"
     phase rules "./dev lint" check_rules
   else
-    cmd_setup build test lint
+    cmd_setup build unit test check lint
     phase "linter packages" "./dev setup lint" install_npm_packages tools
-    everyday_phases
+    test_phases
     if ! has_failed build || program_is_built; then
       phase seeds "./dev test simulations $check_seeds" \
         with_record "seeds $check_seeds" simulate $check_seeds
@@ -35,6 +35,24 @@ check_phases() {
   fi
   ! has_uncommitted_changes || add_note "the tree has uncommitted changes, which CI would not get"
   [ ${#failed_phases[@]} -gt 0 ] || remember check "$before"
+}
+
+# All tests of the check run together, because the end-to-end tests leave the cores partly idle.
+# With arguments, they select the tests instead.
+test_phases() {
+  cmd_setup build unit
+  phase packages "./dev setup check" install_check_packages
+  phase build "./dev build" build_tests
+  if [ -n "${KVORUM_RELEASED:-}" ]; then
+    say "the rolling-upgrade test starts from ${KVORUM_RELEASED//:/ and from }"
+  fi
+  if ! has_failed build; then
+    [ $# -gt 0 ] || set -- --label-exclude "$long_labels"
+    phase tests "./dev check" run_ctest release "$@"
+  elif program_is_built; then
+    phase tests "./dev check" run_ctest release --label-exclude "$long_labels" \
+      --tests-regex '^(e2e|tools)/'
+  fi
 }
 
 cmd_lint() { cmd_test lint; }

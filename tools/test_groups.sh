@@ -2,7 +2,7 @@
 # The groups of `./dev test` (docs/internals/testing.md).
 
 simulated_loads=(default merge placed forwarded healing liveness tenants slots audit)
-long_labels='more|topologies'  # of the tests that `./dev test` omits
+long_labels='more|topologies'  # of the tests that `./dev check` omits
 
 # Without an argument: the everyday tests, which are the unit tests and the real processes that
 # matter most.
@@ -46,45 +46,33 @@ run_group() {
 }
 
 test_preset() {
-  if [ "$1" = release ]; then
-    install_test_packages
-    build_tests
-  else
-    cmd_build "$1"
-  fi
+  case $1 in release | dev | debug) install_check_packages ;; esac
+  if [ "$1" = release ]; then build_tests; else cmd_build "$1"; fi
   run_ctest "$@"
 }
 
-# What `./dev test` runs. With arguments, they select the tests instead.
+# What `./dev test` runs. The unit tests need no client library, so they answer first.
 everyday_phases() {
-  cmd_setup build test
-  phase packages "./dev setup test" install_test_packages
-  phase build "./dev build" build_tests
-  if [ -n "${KVORUM_RELEASED:-}" ]; then
-    say "the rolling-upgrade test starts from ${KVORUM_RELEASED//:/ and from }"
-  fi
+  local selection=(--label-exclude "$long_labels|check")
+  cmd_setup build unit
+  phase build "./dev build" build_preset release kvorum unit_tests
   if ! has_failed build; then
-    [ $# -gt 0 ] || set -- --label-exclude "$long_labels"
-    phase tests "./dev test" run_ctest release "$@"
-  elif program_is_built; then
-    phase tests "./dev test" run_ctest release --label-exclude "$long_labels" \
-      --tests-regex '^(e2e|tools)/'
+    phase "unit tests" "./dev test" run_ctest release "${selection[@]}" --exclude-regex ^e2e/
   fi
-}
-
-# Also after a build in which only tests failed to compile.
-program_is_built() {
-  [[ $(ninja -C build/release -n kvorum 2>&1) == *"no work to do"* ]]
+  phase packages "./dev setup test" install_test_packages
+  if ! has_failed build || program_is_built; then
+    phase "end-to-end tests" "./dev test" run_ctest release "${selection[@]}" --tests-regex ^e2e/
+  fi
 }
 
 test_processes() {
-  install_test_packages
+  install_check_packages
   build_tests
   run_ctest release --label-regex more
 }
 
 test_topologies() {
-  install_test_packages
+  install_check_packages
   build_tests
   run_ctest release --label-regex topologies
 }
@@ -131,7 +119,7 @@ test_sanitized() {
     parts) folders=$(grep -Exv "$clusters" <<<"$folders") ;;
     *) die "test sanitized takes 'parts' or 'clusters', not '$1'" ;;
   esac
-  cmd_setup build test asan
+  cmd_setup build unit asan
   # shellcheck disable=SC2046,SC2086  # a word for each folder
   build_preset asan $(printf '%s_test ' $folders)
   run_ctest asan --tests-regex "^(${folders//$'\n'/|})/"
@@ -140,7 +128,7 @@ test_sanitized() {
 # Runs the unit tests that start the program's threads, under ThreadSanitizer. Tests on RocksDB are
 # left out: the library is not instrumented, so its atomic operations would be reported as races.
 test_threads() {
-  cmd_setup build test
+  cmd_setup build unit
   build_preset tsan net_test load_test store_test
   local store='store/((ReadAhead|Shrinking)\.|.*\.ReadsBesideWrites/Mem)'
   run_ctest tsan --tests-regex "^(net/|load/(Run|Worker)\.|$store)" \
@@ -167,14 +155,14 @@ test_containers() {
 }
 
 build_tests() {
-  cmd_setup build test
-  build_preset release kvorum unit_tests
+  cmd_setup build unit
+  build_preset release kvorum unit_tests fuzzers
 }
 
 # A simulated run must be the same, byte for byte, whichever compiler (release is GCC's, asan
 # Clang's), whatever it was told.
 compare_runs() {
-  cmd_setup build test asan
+  cmd_setup build unit asan
   build_preset release sim_trace
   build_preset asan sim_trace
   say "seeds $1 to $2 on the release and asan builds"

@@ -4,9 +4,16 @@
 # Optional. Without them, the comparisons with the newest servers are skipped.
 newer_servers=(redis-server=8.8 valkey-server=9.1)
 
+# For `./dev test`.
 install_test_packages() {
   cmd_setup test
   install_npm_packages tests/clients
+}
+
+# For all other tests.
+install_check_packages() {
+  cmd_setup test check
+  install_test_packages
   install_newer_servers
 }
 

@@ -7,7 +7,7 @@ import threading
 import unittest
 
 from audit_harness import Audited
-from harness import BINARY, DEADLINE, ClusterTest, node_clients
+from harness import BINARY, ClusterTest, node_clients
 
 import django.conf  # where the harness told Python to look, as the next ones
 import limits
@@ -93,26 +93,6 @@ class StockClients(Audited, ClusterTest):
         with cache.lock("lock", timeout=60):
             self.assertFalse(cache.lock("lock").acquire(blocking=False))
         self.assertEqual(cache.delete_pattern("*"), 3)
-
-    def test_phps_sessions_are_locked_at_all_nodes(self):
-        """Requests of one visitor at once, each of which reads its session and writes it back."""
-        request = """
-            for ($i = 0; $i < 20; $i++) {
-                session_id('visitor');
-                session_start();
-                $_SESSION['pages'] = ($_SESSION['pages'] ?? 0) + 1;
-                session_write_close();
-            }
-            echo $_SESSION['pages'];"""
-        settings = {"session.save_handler": "redis", "session.use_cookies": 0,
-                    "session.cache_limiter": "", "redis.session.locking_enabled": 1,
-                    "redis.session.lock_retries": -1, "redis.session.lock_wait_time": 2000}
-        told = [item for name, value in settings.items() for item in ("-d", f"{name}={value}")]
-        visits = [subprocess.Popen(
-            ["php", *told, "-d", f"session.save_path=tcp://127.0.0.1:{self.cluster.port(node)}",
-             "-r", request], stdout=subprocess.PIPE, text=True) for node in (1, 2, 3)]
-        pages = [visit.communicate(timeout=DEADLINE)[0] for visit in visits]
-        self.assertEqual(max(map(int, pages)), 60, pages)
 
     def test_limits_of_all_nodes_together(self):
         stores = [limits.storage.storage_from_string(f"redis://127.0.0.1:{self.cluster.port(node)}")
