@@ -68,19 +68,3 @@ function(kvorum_batches target batches)
     kvorum_large_batches(${target} "${batches}" ${ARGN})
   endif()
 endfunction()
-
-# These subdirectories of a library on the request path form a batch that is optimized less. Its
-# name sorts last, because the linker keeps the first copy of each template instance.
-function(kvorum_cold_batch target)
-  if(KVORUM_BATCH_FILES GREATER 0)
-    return()
-  endif()
-  list(JOIN ARGN | pattern)
-  get_target_property(files ${target} SOURCES)
-  list(FILTER files INCLUDE REGEX "^(${pattern})/")
-  kvorum_set_batch(${target} seldom ${files})
-  if(NOT KVORUM_PROFILE)  # a profile knows better what is cold
-    set(batch ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_seldom_cxx.cxx)
-    set_source_files_properties(${batch} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-O1>)
-  endif()
-endfunction()

@@ -30,7 +30,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(kvorum_flags INTERFACE -Wshadow=local)
   # GCC 12 warns of what its own inlining made up, and under a sanitizer of fences, too.
   target_compile_options(kvorum_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict
-                         -Wno-stringop-overread -Wno-array-bounds -Wno-tsan)
+                         -Wno-stringop-overread -Wno-tsan)
   # In a unity build every source is an included file, whose unnamed namespace GCC takes for that of
   # a header.
   target_compile_options(kvorum_flags INTERFACE -Wno-subobject-linkage)
@@ -61,13 +61,9 @@ if(KVORUM_MUTANTS)
   add_compile_definitions(KVORUM_MUTANTS)
 endif()
 
-# Optimizing the tests takes longer than running them. GCC's -Og compiles no slower than -O0.
-set(test_optimization $<IF:$<CONFIG:Release>,-Og,-O0>)
-# The libraries that serve requests.
-set(request_path base model raft dynamo wire front store script kv node net)
-
 include(cmake/sources.cmake)
 include(cmake/batches.cmake)
+include(cmake/optimization.cmake)
 include(cmake/precompiled.cmake)
 
 if(GTest_FOUND)
@@ -141,26 +137,6 @@ function(kvorum_library folder)
   foreach(source ${fuzzers})
     kvorum_fuzz(${source} ${target})
   endforeach()
-endfunction()
-
-# kvorum_cold(TARGET)
-#
-# For code that no request, simulation or check spends its time in: it is optimized less, and
-# compiles faster.
-function(kvorum_cold target)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
-endfunction()
-
-# kvorum_wiring(TARGET)
-#
-# For flags, configuration and reports, which only connect the other libraries: GCC's -Og compiles
-# in a fifth less time than -O1. It needs mold, which links the optimized copy of a shared template.
-function(kvorum_wiring target)
-  if(MOLD AND NOT KVORUM_PROFILE)
-    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-Og>)
-  else()
-    kvorum_cold(${target})
-  endif()
 endfunction()
 
 # kvorum_page(FOLDER NAME.html CONSTANT)

@@ -13,6 +13,9 @@ if(KVORUM_PRECOMPILE)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     # Without a timestamp in them, ccache recognizes the headers again.
     add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
+  else()
+    # The standard library turns these off for its strings, but GCC's precompiled headers lose that.
+    target_compile_options(kvorum_flags INTERFACE -Wno-array-bounds -Wno-stringop-overflow)
   endif()
   # spdlog defines it for its users, and GCC needs the same definitions everywhere.
   add_compile_definitions(FMT_SHARED)

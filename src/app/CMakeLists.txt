@@ -14,14 +14,14 @@ kvorum_library(app
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit
   TEST_LIBS kvorum_instruments)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
-kvorum_wiring(kvorum_app)
+kvorum_cold(kvorum_app)
 
 add_library(kvorum_instruments OBJECT ${instruments})
 target_link_libraries(kvorum_instruments PUBLIC kvorum_app kvorum_sim kvorum_check kvorum_lab
                       kvorum_load ZLIB::ZLIB)
 kvorum_batches(kvorum_instruments "" ${instruments})
 kvorum_precompile(kvorum_instruments source_headers)
-kvorum_cold(kvorum_instruments)
+kvorum_warm(kvorum_instruments)
 
 # A program appears at its path atomically, so a link that is interrupted leaves the old one.
 string(REPLACE "-o <TARGET>" "-o <TARGET>.new" link "${CMAKE_CXX_LINK_EXECUTABLE}")
@@ -32,7 +32,7 @@ target_link_libraries(kvorum PRIVATE kvorum_instruments)
 add_executable(kvorum_partial EXCLUDE_FROM_ALL main.cc ${partial})
 foreach(program kvorum kvorum_partial)
   target_link_libraries(${program} PRIVATE kvorum_app)
-  kvorum_wiring(${program})
+  kvorum_cold(${program})
   kvorum_precompile(${program} source_headers)
   list(TRANSFORM request_path PREPEND kvorum_ OUTPUT_VARIABLE libraries)
   kvorum_link_first(${program} ${libraries})

@@ -19,9 +19,10 @@ CheckContext::~CheckContext() { context = outer_; }
 
 namespace check_detail {
 
-void fail(const char* file, int line, const char* expression, const std::string& detail) {
+void abort_with(const char* file, int line, const char* expression, fmt::string_view detail,
+                fmt::format_args args) noexcept {
   std::fprintf(stderr, "%s:%d: broken invariant: %s (%s)\n", file, line, expression,
-               detail.c_str());
+               fmt::vformat(detail, args).c_str());
   if (context != nullptr) {
     std::fprintf(stderr, "  %s\n", context->c_str());
   }

@@ -26,8 +26,14 @@ class CheckContext {
 
 namespace kvorum::check_detail {
 
+[[noreturn]] void abort_with(const char* file, int line, const char* expression,
+                             fmt::string_view detail, fmt::format_args args) noexcept;
+
+template <class... Args>
 [[noreturn]] void fail(const char* file, int line, const char* expression,
-                       const std::string& detail);
+                       fmt::format_string<Args...> detail, Args&&... args) noexcept {
+  abort_with(file, line, expression, detail, fmt::make_format_args(args...));
+}
 
 template <class T>
 std::string show(const T& value) {
@@ -45,7 +51,7 @@ template <class A, class B, class Holds>
 void compare(const A& a, const B& b, Holds holds, const char* file, int line,
              const char* expression) {
   if (!holds(a, b)) [[unlikely]] {
-    fail(file, line, expression, show(a) + " against " + show(b));
+    fail(file, line, expression, "{} against {}", show(a), show(b));
   }
 }
 
@@ -56,12 +62,11 @@ void compare(const A& a, const B& b, Holds holds, const char* file, int line,
       (a), (b), [](const auto& check_a, const auto& check_b) { return check_a op check_b; }, \
       __FILE__, __LINE__, #a " " #op " " #b)
 
-#define CHECK(expression, ...)                                      \
-  do {                                                              \
-    if (!(expression)) [[unlikely]] {                               \
-      ::kvorum::check_detail::fail(__FILE__, __LINE__, #expression, \
-                                   ::fmt::format("" __VA_ARGS__));  \
-    }                                                               \
+#define CHECK(expression, ...)                                                       \
+  do {                                                                               \
+    if (!(expression)) [[unlikely]] {                                                \
+      ::kvorum::check_detail::fail(__FILE__, __LINE__, #expression, "" __VA_ARGS__); \
+    }                                                                                \
   } while (false)
 #define CHECK_EQ(a, b) KVORUM_CHECK_OP(a, ==, b)
 #define CHECK_NE(a, b) KVORUM_CHECK_OP(a, !=, b)

@@ -34,6 +34,10 @@ const char* resp_code(ErrorCode code) { return row(code).resp; }
 const char* default_text(ErrorCode code) { return row(code).text; }
 Outcome outcome_of(ErrorCode code) { return row(code).outcome; }
 
+tl::unexpected<Error> format_failure(ErrorCode code, fmt::string_view text, fmt::format_args args) {
+  return tl::unexpected(Error{code, fmt::vformat(text, args)});
+}
+
 std::string to_string(const Error& error) {
   if (error.code == ErrorCode::kScript && !error.detail.empty()) {
     return printable(error.detail);  // it chose its code itself

@@ -42,9 +42,13 @@ std::string to_string(const Error& error);
 template <class T>
 using Result = tl::expected<T, Error>;
 
+// Not inline, because a thousand calls of fail() would each compile it again.
+[[gnu::cold]] tl::unexpected<Error> format_failure(ErrorCode code, fmt::string_view text,
+                                                   fmt::format_args args);
+
 template <class... Args>
 tl::unexpected<Error> fail(ErrorCode code, fmt::format_string<Args...> text, Args&&... args) {
-  return tl::unexpected(Error{code, fmt::format(text, std::forward<Args>(args)...)});
+  return format_failure(code, text, fmt::make_format_args(args...));
 }
 inline tl::unexpected<Error> fail(ErrorCode code) { return tl::unexpected(Error{code, {}}); }
 

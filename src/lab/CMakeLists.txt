@@ -9,7 +9,7 @@ kvorum_library(lab
   DEPS base model text wire client trace sim check
   LONG_TESTS Produced.Causal* Produced.Overlapping* ScenarioErrors.AreOneLine* SeedRun.Swarm*
              SimPlay.TheScenarios*)
-kvorum_cold(kvorum_lab)
+kvorum_warm(kvorum_lab)
 target_include_directories(kvorum_lab PRIVATE ${generated})
 kvorum_page(lab report/run_page.html kRunPage)
 kvorum_page(lab comparison/comparison.html kComparisonPage)

@@ -3,8 +3,12 @@ kvorum_library(node
   BATCHES dispatch+session+commands+auth+leaderless+pubsub+forwarding+slots
   TEST_BATCHES tests/[a-l] tests/
   LONG_TESTS LargeChangeModel.*)
-kvorum_cold_batch(kvorum_node advisor audit backup failover members placement planning policy
-                  staleness transitions)
+kvorum_cold_batch(kvorum_node
+  advisor/ audit/ backup/ failover/ members/ placement/ planning/ policy/ staleness/ transitions/
+  "auth/(acl_command|password_reset|user_store|users_change)" "commands/[a-z_]*_reply"
+  "cluster/(bootstrap|faults|forming|identity|registration|[a-z_]*_change)"
+  "ordered/(leader_choice|reconfigurer|repair_command|voter_recovery)" slots/cluster_command
+  "stats/(cluster_health|info|node_settings|saves|status|topology|[a-z_]*_command)")
 
 if(TARGET lane_fuzz)
   target_sources(lane_fuzz PRIVATE session/test_connections.cc tests/test_cluster.cc)

@@ -1,0 +1,41 @@
+# How much the release build optimizes each part. The default is -O2. GCC takes about 70 % of that
+# time with -O1, and 55 % with -Og, which is no slower than -O0.
+
+# The libraries that serve requests.
+set(request_path base model raft dynamo wire front store script kv node net)
+
+set(test_optimization $<IF:$<CONFIG:Release>,-Og,-O0>)
+
+# A program must link the request path's copy of each shared template, which needs mold
+# (kvorum_link_first). The package is linked without mold.
+set(cold_optimization -O1)
+if(MOLD AND NOT KVORUM_PROFILE)
+  set(cold_optimization -Og)
+endif()
+
+# For code that handles much data, but no request of a server.
+function(kvorum_warm target)
+  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
+endfunction()
+
+# For flags, configuration, administration and reports.
+function(kvorum_cold target)
+  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:${cold_optimization}>)
+endfunction()
+
+# The cold files of a library on the request path, as patterns for the beginning of their paths.
+# The name of their batch sorts last, so the linker prefers the other batches' templates.
+function(kvorum_cold_batch target)
+  if(KVORUM_BATCH_FILES GREATER 0)
+    return()
+  endif()
+  list(JOIN ARGN | pattern)
+  get_target_property(files ${target} SOURCES)
+  list(FILTER files INCLUDE REGEX "^(${pattern})")
+  kvorum_set_batch(${target} seldom ${files})
+  if(NOT KVORUM_PROFILE)  # a profile knows better what is cold
+    set_source_files_properties(
+      ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_seldom_cxx.cxx
+      PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:${cold_optimization}>)
+  endif()
+endfunction()
