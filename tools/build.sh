@@ -28,8 +28,7 @@ in_preset() (
 configure_preset() {
   local preset=$1 log
   say "building $preset"
-  # ccache accepts precompiled headers, and runs no preprocessor before a compilation.
-  export CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_DEPEND=1
+  export CCACHE_SLOPPINESS=pch_defines,time_macros # so that ccache accepts precompiled headers
   # It recognizes a source in another clone, unless Clang's precompiled header has this one's paths.
   [ "$preset" = dev ] || export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
   log=$(cmake --preset "$preset" 2>&1) || die "configuring $preset failed:"$'\n'"$log"

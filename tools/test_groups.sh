@@ -46,8 +46,12 @@ run_group() {
 }
 
 test_preset() {
-  case $1 in release | dev | debug) install_check_packages ;; esac
   if [ "$1" = release ]; then build_tests; else cmd_build "$1"; fi
+  if [[ $(ctest --preset "$@" -N -L "$long_labels|check") =~ \ (e2e|tools)/ ]]; then
+    install_check_packages
+  elif [[ $(ctest --preset "$@" -N) == *" e2e/"* ]]; then
+    install_test_packages
+  fi
   run_ctest "$@"
 }
 

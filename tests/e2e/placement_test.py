@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import unittest
 
-from harness import BINARY, RELEASES, run, wait_for
+from harness import BINARY, RELEASES, newest_release_without, run, wait_for
 from hosts import fields
 from placement_harness import (ClusterClient, PlacedCluster, Workload, add_node, place, placement,
                                settle, stored_keys)
@@ -195,7 +195,8 @@ class Backup(PlacementTest):
 @unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
 class OlderProgram(PlacementTest):
     def test_it_refuses_the_data_and_leaves_it_intact(self):
-        if b"--zone" in subprocess.check_output([RELEASES[-1], "server", "--help"]):
+        program = newest_release_without(b"--zone")
+        if not program:
             self.skipTest("the older program supports placement")
         cluster = self.start(3)
         version = cluster.status(3)["cluster-version"]
@@ -203,7 +204,7 @@ class OlderProgram(PlacementTest):
         config = os.path.join(cluster.dir, "older.toml")
         with open(os.path.join(cluster.data, "cluster.toml")) as lines, open(config, "w") as older:
             older.writelines(line for line in lines if "redis_cluster_port" not in line)
-        done = subprocess.run([RELEASES[-1], "server", "--node", "3", "--config", config,
+        done = subprocess.run([program, "server", "--node", "3", "--config", config,
                                "--data", os.path.join(cluster.data, "node3")],
                               capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)

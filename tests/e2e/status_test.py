@@ -10,9 +10,10 @@ import unittest
 import urllib.request
 from unittest import mock
 
-from harness import BINARY, RELEASES, Cluster, ClusterTest, RespError, run, wait_for
+from harness import BINARY, Cluster, ClusterTest, RespError, newest_release_without, run, wait_for
 
 STALL = os.path.normpath(f"{os.path.abspath(BINARY)}/../../../tests/libdisk_stall.so")
+WITHOUT_HEALTH = newest_release_without(b"majority-lost")
 
 
 class StatusTest(ClusterTest):
@@ -176,10 +177,10 @@ class Moves(StatusTest):
         self.wait_until_healthy()
 
 
-@unittest.skipUnless(RELEASES, "needs KVORUM_RELEASED")
+@unittest.skipUnless(WITHOUT_HEALTH, "needs KVORUM_RELEASED")
 class EarlierRelease(StatusTest):
     def setUp(self):
-        with mock.patch("harness.BINARY", RELEASES[0]):
+        with mock.patch("harness.BINARY", WITHOUT_HEALTH):
             self.cluster = Cluster()
         self.addCleanup(self.cluster.destroy)
 
