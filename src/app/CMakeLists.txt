@@ -11,14 +11,14 @@ configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 kvorum_library(app
   EXCLUDE main.cc ${instruments} ${partial}
   DEPS base model text access wire front rdb dynamo kv node store net client trace
-  LIBS OpenSSL::SSL fmt spdlog::spdlog edit
+  LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
   TEST_LIBS kvorum_instruments)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 kvorum_cold(kvorum_app)
 
 add_library(kvorum_instruments OBJECT ${instruments})
 target_link_libraries(kvorum_instruments PUBLIC kvorum_app kvorum_sim kvorum_check kvorum_lab
-                      kvorum_load ZLIB::ZLIB)
+                      kvorum_load)
 kvorum_batches(kvorum_instruments "" ${instruments})
 kvorum_precompile(kvorum_instruments source_headers)
 kvorum_warm(kvorum_instruments)
