@@ -64,7 +64,8 @@ Result<void> RocksStore::check_manifest() {
   current.pop_back();
   std::string bytes;
   if (status = rocksdb::ReadFileToString(env_, at(current), &bytes); !status.ok()) {
-    return fail(ErrorCode::kCorrupt, "reading {}: {}", at(current), status.ToString());
+    return status.IsPathNotFound() ? fail(ErrorCode::kCorrupt, "{} is missing", at(current))
+                                   : failed(status, "reading " + at(current));
   }
   const auto whole = whole_manifest_bytes(bytes);
   if (whole == 0 || bytes.size() - whole > kManifestWriteBytes) {

@@ -154,6 +154,9 @@ Result<void> RocksStore::check_presence() {
   }
   std::vector<std::string> names;
   file_system_->GetChildren(options_.path, {}, &names, nullptr).PermitUncheckedError();
+  if (std::ranges::find(names, "CURRENT") != names.end()) {
+    return {};  // it is not accessible, which check_manifest() reports
+  }
   for (const auto& name : names) {
     if (name.ends_with(".sst") || name.ends_with(".log")) {
       return fail(ErrorCode::kCorrupt, "{} is missing, although {} exists", at("CURRENT"), name);

@@ -89,8 +89,13 @@ class Restarts(SingleNode):
         self.assertEqual(self.exit_code("$$"), 1, "its ports are taken")
         server.terminate()
         server.wait(60)
-        (self.folder / "data/CURRENT").write_text("damaged")
         final = re.search(r"^RestartPreventExitStatus=(\d+)$", UNIT.read_text(), re.M)[1]
+        manifest = self.folder / "data" / (self.folder / "data/CURRENT").read_text().strip()
+        manifest.unlink()
+        self.assertEqual(self.exit_code("$$"), int(final), "the manifest is missing")
+        manifest.mkdir()
+        self.assertEqual(self.exit_code("$$"), 1, "reading the manifest fails")
+        (self.folder / "data/CURRENT").write_text("damaged")
         self.assertEqual(self.exit_code("$$"), int(final))
         self.assertEqual(self.exit_code(os.getpid()), 1, "it is not the service's process")
 
