@@ -15,6 +15,8 @@
 
 namespace kvorum::kv {
 
+inline constexpr std::size_t kDefaultChunkBytes = 1024;
+
 // A script's words as a command; an error: that they can't be one, or that who runs the script may
 // not do that. TIME is Op::kSay without an argument, and a command for NodeHost is Op::kNoop.
 using Translate = std::function<Result<Command>(std::span<const ByteView> words)>;
@@ -35,7 +37,7 @@ struct Options {
                                 << 20;  // decides what is applied: alike on all nodes
   // A collection that takes more than four times as much is kept in chunks of so many bytes. The
   // same as the one above.
-  std::size_t chunk_bytes = 1024;
+  std::size_t chunk_bytes = kDefaultChunkBytes;
   // What one command, transaction or script may take for its input, working memory, reply and
   // result. It may differ between nodes, so applying an entry never consults it.
   std::size_t command_memory_bytes = std::size_t{1} << 30;

@@ -161,8 +161,9 @@ enum CommandFlag : std::int32_t {
   // A script, or the outermost command around scripts, from cluster version 10 on: its first key
   // chooses the partition (kv/evaluation/redirect.h).
   kMayRedirect = 1 << 18,
+  kRestoresSparse = 1 << 19,  // RESTORE, from cluster version 18 on (kv/rdb/restore_flags.h)
   // This bit and those above it come from a newer program (kv::is_supported()).
-  kFirstUnknownFlag = 1 << 19,
+  kFirstUnknownFlag = 1 << 20,
 };
 
 // The highest that the maximum size of a value can be set to.

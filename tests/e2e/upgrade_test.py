@@ -19,6 +19,7 @@ from redis_cluster_harness import PORT_OFFSET, key_per_partition
 VERSION = int(CLUSTER_VERSION)
 BACKUP_VERSION, MERGING_VERSION = 6, 7  # the first ones with these features
 
+RESTORES_DENSE_VERSIONS = range(7, 18)
 CREATE_MERGING = ("KV.KEYSPACE", "CREATE", "merged", "leaderless", "conflict=merge")
 
 SCRIPT = """local n = redis.call('INCR', 'runs')
@@ -128,6 +129,8 @@ class Upgrade(unittest.TestCase):
                 for command in ("WATCH absent", "MULTI", "INCR watched"):
                     connection.ask(*command.split())
                 self.assertEqual(connection.ask("EXEC"), [1])
+        if int(before) in RESTORES_DENSE_VERSIONS:
+            self.check_restore_stores_zeros()
         for node in (2, 1):
             self.change(node, self.released)
         for node in (3, 1, 2):
@@ -147,6 +150,18 @@ class Upgrade(unittest.TestCase):
             self.check_merged_value(3)
         with place_and_move(self.cluster) as connection:
             self.check_writes(connection)
+
+    def check_restore_stores_zeros(self):
+        """As the older node does. check_scripts() compares the digests later."""
+        script = "redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]))"
+        with self.cluster.connect(1) as connection:
+            connection.ask("SETBIT", "bitmap", 800_000, 1)
+            connection.send("DUMP", "bitmap")
+            payload = connection.file.read(int(connection.file.readline()[1:]) + 2)[:-2]
+            connection.ask("RESTORE", "direct", 0, payload)
+            connection.ask("EVAL", script, 2, "bitmap", "scripted")
+            for key in ("direct", "scripted"):
+                self.assertGreater(connection.ask("MEMORY", "USAGE", key), 100_000)
 
     def check_merging(self):
         with self.cluster.connect(3) as connection:

@@ -123,11 +123,11 @@ TEST(ImportLongString, PiecesSkipZerosAndReachTheEnd) {
 TEST(ImportLongString, PiecesAreSmallerOnlyIfTheyOmitAPage) {
   Bytes value(10 * kSparsePageBytes, 'x');
   value.replace(1, kSparsePageBytes, kSparsePageBytes, '\0');
-  EXPECT_FALSE(is_smaller_in_pieces(value));
+  EXPECT_FALSE(kv::is_smaller_in_pieces(value, kSparsePageBytes));
   value[0] = '\0';
-  EXPECT_TRUE(is_smaller_in_pieces(value));
-  EXPECT_FALSE(is_smaller_in_pieces(Bytes(kLongestDenseGap + 1, '\0')));
-  EXPECT_TRUE(is_smaller_in_pieces(Bytes(kLongestDenseGap + 2, '\0')));
+  EXPECT_TRUE(kv::is_smaller_in_pieces(value, kSparsePageBytes));
+  EXPECT_FALSE(kv::is_smaller_in_pieces(Bytes(kLongestDenseGap + 1, '\0'), kSparsePageBytes));
+  EXPECT_TRUE(kv::is_smaller_in_pieces(Bytes(kLongestDenseGap + 2, '\0'), kSparsePageBytes));
 }
 
 TEST(ImportSplitting, EachPartHasTheOptionsAndWholeElements) {

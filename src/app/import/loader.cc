@@ -103,7 +103,7 @@ Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteVi
   const bool may_be_sparse = info_.has_sparse_strings && !info_.merging.contains(key.database);
   const auto write = [&](const rdb::Item& item) {
     if (item.name.size() > info_.max_value_bytes ||
-        (may_be_sparse && is_smaller_in_pieces(item.name))) {
+        (may_be_sparse && kv::is_smaller_in_pieces(item.name, kSparsePageBytes))) {
       return write_long_string(key, item.name, deadline, tag);
     }
     request_.assign({"SET", key.name, item.name});

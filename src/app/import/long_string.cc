@@ -5,18 +5,6 @@
 
 namespace kvorum::app::importer {
 
-bool is_smaller_in_pieces(ByteView value) {
-  static const Bytes kZeros(kSparsePageBytes, '\0');
-  if (value.size() <= kLongestDenseGap + 1) {
-    return false;
-  }
-  std::size_t stored = 0;
-  for (std::size_t offset = 0; offset < value.size(); offset += kSparsePageBytes) {
-    stored += kZeros.starts_with(value.substr(offset, kSparsePageBytes)) ? 0 : kStoredPageBytes;
-  }
-  return stored < value.size();
-}
-
 void write_in_pieces(ByteView key, ByteView value, std::size_t max_value_bytes,
                      const std::function<void(Arguments)>& emit) {
   constexpr std::size_t kZeroRunBytes = 1024;

@@ -5,19 +5,17 @@
 #include <functional>
 
 #include "app/import/target.h"
+#include "kv/options.h"
+#include "kv/storage/sparse_string.h"
 
 namespace kvorum::app::importer {
 
 inline constexpr std::size_t kStringPieceBytes = std::size_t{256} << 10;
 
-// The layout of a sparse string in the target (kv/storage/sparse_string.h).
-inline constexpr std::size_t kSparsePageBytes = 4096;
-inline constexpr std::size_t kStoredPageBytes = kSparsePageBytes + 8;  // with its number
-// A write that leaves a longer gap makes a string sparse.
-inline constexpr std::size_t kLongestDenseGap = 4 * kSparsePageBytes;
-
-// Whether the value takes less space after write_in_pieces() than after SET.
-bool is_smaller_in_pieces(ByteView value);
+// The layout of a sparse string in the target.
+inline constexpr std::size_t kSparsePageBytes = kv::Table::kChunksPerPage * kv::kDefaultChunkBytes;
+inline constexpr std::size_t kStoredPageBytes = kSparsePageBytes + kv::kPageOverheadBytes;
+inline constexpr std::size_t kLongestDenseGap = kv::kDenseGapPages * kSparsePageBytes;
 
 // Emits the SETRANGE commands that turn an empty string into `value`. The first writes the last
 // byte, which makes the string sparse. The others skip zeros, whose pages then take no space.

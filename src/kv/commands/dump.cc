@@ -99,8 +99,11 @@ std::optional<RestoredValue> decode_payload(const CallStep& step, ByteView paylo
 void put_restored_string(const CallStep& step, const Spot& spot, ByteView text,
                          std::optional<WallMs> deadline) {
   auto& table = *step.target;
-  if (text.size() <= step.max_value_bytes ||
-      !makes_sparse(table, step.command, 0, {0, text.size()})) {
+  const bool is_sparse = (text.size() > step.max_value_bytes &&
+                          makes_sparse(table, step.command, 0, {0, text.size()})) ||
+                         (!legacy::restores_strings_dense(step.command) &&
+                          is_smaller_in_pieces(text, table.page_bytes()));
+  if (!is_sparse) {
     return table.put(spot, text, step.version, deadline);
   }
   auto pages = SparseString::make(table);

@@ -16,6 +16,7 @@
 #include "kv/memory_limit.h"
 #include "kv/node_host.h"
 #include "kv/number.h"
+#include "kv/rdb/restore_flags.h"
 #include "kv/storage/undo.h"
 #include "model/copy_options.h"
 #include "model/keys.h"
@@ -353,6 +354,7 @@ Result<void> ScriptHost::prepare(Command& command) {
   }
   if (cmd::is_call(command.op)) {
     command.flags |= kMayBeLarge;
+    mark_sparse_restore(command, runner_.cluster_version_);
     // The calls of a script share one version, so each needs a seed of its own.
     command.number2 =
         finds_keys(command) ? command_.number2 : static_cast<std::uint32_t>(random_.next());

@@ -85,6 +85,9 @@ inline bool restores_strings_of_any_size(const Command& command) {
   return predates_version6(command);
 }
 
+// RESTORE stores all zeros of a string that is within the value size limit.
+inline bool restores_strings_dense(const Command& command) { return !command.has(kRestoresSparse); }
+
 // In a stream from Redis 6, which has no counters, entries-read of every group stays unknown.
 inline bool leaves_entries_read_unknown(const Command& command) {
   return predates_version7(command);

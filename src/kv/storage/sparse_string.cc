@@ -28,6 +28,20 @@ std::uint64_t count_page_ones(ByteView bytes) {
 
 }  // namespace
 
+bool is_smaller_in_pieces(ByteView value, std::size_t page_bytes) {
+  if (value.size() <= kDenseGapPages * page_bytes + 1) {
+    return false;
+  }
+  const Bytes zeros(page_bytes, '\0');
+  std::size_t stored = 0;
+  for (std::size_t offset = 0; offset < value.size(); offset += page_bytes) {
+    const auto page = value.substr(offset, page_bytes);
+    work::charge_bytes(page.size());
+    stored += zeros.starts_with(page) ? 0 : page_bytes + kPageOverheadBytes;
+  }
+  return stored < value.size();
+}
+
 std::optional<SparseString> SparseString::of(const Table& table, const Row* row) {
   const auto* const pages = row != nullptr && row->is_paged() ? table.large(*row) : nullptr;
   if (pages == nullptr || pages->type() != kSortedMapChunk) {

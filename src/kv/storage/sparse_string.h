@@ -13,6 +13,15 @@
 
 namespace kvorum::kv {
 
+// A write makes a string sparse if it leaves a longer gap. This is part of the log format.
+inline constexpr std::size_t kDenseGapPages = 4;
+// Of a stored page: its number, and two lengths.
+inline constexpr std::size_t kPageOverheadBytes = 8;
+
+// Whether the value takes less space as a sparse string, and is long enough that a write of its
+// last byte makes it one. RESTORE follows this, so it is part of the log format too.
+bool is_smaller_in_pieces(ByteView value, std::size_t page_bytes);
+
 class SparseString {
  public:
   // Empty unless the row holds a sparse string. Valid until the key changes.

@@ -10,9 +10,7 @@ namespace {
 // The longest strings that stay flat, in pages. Both limits are part of the log format.
 constexpr std::size_t kFlatPagesOnWrite = 4;
 constexpr std::size_t kFlatPagesOnMetadataChange = 64;
-// A write makes a string sparse if it leaves a longer gap, or extends it to more pages. These are
-// part of the log format too.
-constexpr std::size_t kDenseGapPages = 4;
+// A write makes a string sparse if it extends it to more pages. This is part of the log format too.
 constexpr std::size_t kDensePages = 4096;
 
 ByteView filler() {

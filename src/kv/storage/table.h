@@ -50,11 +50,12 @@ class Undo;
 
 class Table {
  public:
-  static constexpr std::size_t kKeyOverhead = 48;  // in logical_bytes()
+  static constexpr std::size_t kKeyOverhead = 48;   // in logical_bytes()
+  static constexpr std::size_t kChunksPerPage = 4;  // the size of a string's page, in chunk_bytes
 
   // Of chunks of large collections: those that take more than four times as much.
   explicit Table(std::size_t chunk_bytes, std::size_t max_value_bytes = Row::kMaxBytes)
-      : page_bytes_(4 * chunk_bytes) {
+      : page_bytes_(kChunksPerPage * chunk_bytes) {
     room_.most = std::min(chunk_bytes, max_value_bytes / 4);
   }
   Table(const Table&) = delete;

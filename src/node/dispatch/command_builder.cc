@@ -84,6 +84,7 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
   if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore &&
       version_.allows(kv::kOptionalChecksumSince)) {
     command.flags |= kv::kOptionalChecksum;
+    kv::mark_sparse_restore(command, version_.current());
   }
   if (version_.allows(kEvaluationSince)) {
     mark_version6(command);

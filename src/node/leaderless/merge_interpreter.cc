@@ -61,6 +61,7 @@ void MergeInterpreter::prepare_command() {
   if (command_.op == Op::kCall) {
     command_.flags |= kMayBeLarge;
   }
+  command_.flags &= ~std::uint32_t{kRestoresSparse};  // a record stores the whole string
   mark_version6(command_);
   if (command_.memory_limit_kb == 0) {
     limit_memory(command_, options_.command_memory_bytes);
