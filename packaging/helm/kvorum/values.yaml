@@ -107,6 +107,7 @@ backup:
   existingClaim: ""
   size: 50Gi
   storageClass: ""
+  # Add about 250 MB for each million streams or large values in one partition.
   resources:
     requests: {cpu: 100m, memory: 128Mi}
   # A pod that mounts the claim for an hour, so that you can copy backups out of it.

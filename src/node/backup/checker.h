@@ -22,7 +22,8 @@ class BackupChecker {
 
   // Loads each partition as a node would, which needs memory for its keys.
   explicit BackupChecker(OnPartition on_partition = {}) : on_partition_(std::move(on_partition)) {}
-  // Loads only group 0, and keeps no keys of the other partitions.
+  // Loads only group 0. Of the partition that is arriving, it keeps about 250 bytes for each stream
+  // or large value (see kv::StoredDigest), and nothing for other keys.
   explicit BackupChecker(Streaming) : is_streaming_(true) {}
 
   // Frames come in the order of the file.
