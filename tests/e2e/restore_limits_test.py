@@ -10,11 +10,15 @@ import unittest
 
 from harness import ClusterTest, RespError, run, wait_for
 from import_complete_test import FUTURE, key
-from import_test import rdb_file
+from import_test import rdb_file, read_raw
 from memory_share_test import MB, LimitedCluster, unenforced_limit
 from page_runner import STEP, PageRunner, page, stated_output
 from placement_harness import place
 from redis_source import send_all
+
+
+def resharding_guide():
+    return page("operating/scaling.md").split("### Of one database\n")[1].split("\n### ")[0]
 
 
 class RestoreTest(ClusterTest):
@@ -88,6 +92,24 @@ class FullDatabases(RestoreTest):
         self.client.ask("FLUSHDB")
         self.restore()
 
+    def overfill_with_entries(self, name, count, excess):
+        send_all(self.client, [("XADD", name, f"1-{i + 1}", "a", 1) for i in range(count)])
+        self.alter(f"maxmemory={self.used() - excess}")
+        self.back_up()
+
+    def test_the_requests_of_the_last_transaction_must_fit_into_client_memory(self):
+        self.client.ask("CONFIG", "SET", "maxmemory-clients", "4mb")
+        self.overfill_with_entries("orders:eu-west-1:tenant-4711:events", 50_000, 480_000)
+        self.follow_advice(self.refusal(), r"KV.KEYSPACE ALTER \S+ \S+")
+        self.restore()
+        self.alter(f"maxmemory={self.used() - 58_000}")  # just within the limit
+        self.back_up()
+        self.restore()
+
+    def test_the_last_transaction_has_a_limited_number_of_commands(self):
+        self.overfill_with_entries("s", 110_000, 1_300_000)
+        self.assertIn("KV.KEYSPACE ALTER", self.refusal())
+
     def test_one_at_the_shared_limit(self):
         self.client.ask("CONFIG", "SET", "maxmemory", "300kb")
         self.fill(100, client=self.database(1))
@@ -158,16 +180,41 @@ class Refusals(RestoreTest):
         self.assertRegex(self.run_as_shop(), "NOPERM.*Nothing was written")
         self.assertEqual(self.client.ask("KEYS", "*"), ["later"])
 
+    def test_a_user_without_transactions_is_checked_or_warned(self):
+        self.client.ask("ACL", "SETUSER", "shop", "on", ">pw", "~*", "+@all", "-multi", "-set")
+        self.assertRegex(self.run_as_shop(), "NOPERM.*Nothing was written")
+        self.assertEqual(self.client.ask("KEYS", "*"), ["later"])
+        for rule, warns in (("+set", False), ("-acl", True)):
+            self.client.ask("ACL", "SETUSER", "shop", rule)
+            self.assertEqual("cannot check its permissions" in self.run_as_shop(), warns)
+            self.assertEqual(self.client.ask("DBSIZE"), 300)
+
+    def test_permissions_are_checked_in_a_keyspace_without_transactions(self):
+        self.client.ask("KV.KEYSPACE", "DROP", "db2")
+        self.client.ask("KV.KEYSPACE", "CREATE", "db2", "leaderless")
+        self.database(2).ask("SET", "later", 1)
+        self.client.ask("ACL", "SETUSER", "shop", "on", ">pw", "~*", "+@all", "-set")
+        self.assertRegex(self.run_as_shop(), "NOPERM.*Nothing was written")
+        self.assertEqual(self.database(2).ask("GET", "later"), "1")
+
+    def test_only_an_import_that_writes_lists_omissions(self):
+        metadata = b"\xf3\1meta\0"
+        self.file.write_bytes(rdb_file(b"\xfe\2" + metadata + key("k"), b"0013"))
+        self.alter("maxmemory=1")
+        self.assertNotIn("imported without", self.refusal())
+        self.alter("maxmemory=0")
+        self.assertIn("imported without", run(*self.arguments(), check=False).stderr)
+
 
 class KeyMemory(RestoreTest):
     def cluster_type(self, *_):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         return LimitedCluster(unenforced_limit(folder, 256 * MB), 1, databases=3)
 
-    def write_source(self, share):
+    def write_source(self, share, database=2):
         limit = int(re.search(r"key_memory_limit:(\d+)", self.client.ask("INFO", "memory"))[1])
         head = b"\0" + (0x4000 | 16_000).to_bytes(2, "big")
-        self.file.write_bytes(rdb_file(b"\xfe\2" + b"".join(
+        self.file.write_bytes(rdb_file(bytes([0xfe, database]) + b"".join(
             head + b"%016000d\1v" % i for i in range(int(share * limit / 16_000)))))
 
     def test_keys_must_fit_without_the_present_ones(self):
@@ -176,6 +223,23 @@ class KeyMemory(RestoreTest):
         self.restore()
         self.write_source(1.05)
         self.assertRegex(self.refusal(), "on node 1, whose memory for keys")
+
+    def test_a_cache_must_stay_below_the_eviction_threshold(self):
+        self.alter("maxmemory=1gb", "maxmemory-policy=allkeys-lru")
+        self.client.ask("SET", "later", 1)
+        self.write_source(0.94)  # the node uses about 4% itself
+        self.assertIn("with eviction from 96% on", self.refusal())
+
+    def test_another_database_is_not_evicted(self):
+        self.client.ask("KV.KEYSPACE", "ALTER", "db1", "maxmemory=1gb",
+                        "maxmemory-policy=allkeys-lru")
+        self.write_source(0.8, database=1)
+        run("import", self.file, "--only-db=1", "-p", self.cluster.port(1))
+        self.write_source(0.3)
+        self.assertIn("with eviction from 96% on", self.refusal())
+        self.write_source(0.1)
+        self.restore()
+        self.assertRegex(self.client.ask("INFO", "limits"), r"keyspace=db1,.*evicted_keys=0")
 
 
 class Contents(RestoreTest):
@@ -192,6 +256,25 @@ class Contents(RestoreTest):
         run("export", "-p", self.cluster.port(1), self.file)
         run("import", self.file, "-p", self.cluster.port(1), "--replace", "--verify")
         self.assertEqual(self.used(), before)
+
+    def test_the_restore_command_keeps_a_string_sparse(self):
+        self.client.ask("SETBIT", "far", 10_000_000, 1)
+        self.client.send("DUMP", "far")
+        payload = read_raw(self.client.file).split(b"\r\n", 1)[1][:-2]
+        script = "return redis.call('RESTORE', KEYS[1], 0, ARGV[1])"
+        once = self.client.ask("KV.ONCE", "OPEN")
+        send_all(self.client, [
+            ("RESTORE", "one", 0, payload), ("MULTI",), ("RESTORE", "two", 0, payload), ("EXEC",),
+            ("EVAL", script, 1, "lua", payload), ("KV.ONCE", once, 1, "RESTORE", "onc", 0, payload),
+            ("KV.ONCE", once, 2, "EVAL", script, 1, "all", payload)])
+        digest = self.client.ask("KV.DIGEST")
+        self.cluster.kill(1)
+        self.cluster.restart(1)
+        self.client = self.database(2)
+        for name in ("one", "two", "lua", "onc", "all"):
+            self.assertEqual(self.client.ask("BITPOS", name, 1), 10_000_000)
+            self.assertLess(self.client.ask("MEMORY", "USAGE", name), 10_000, name)
+        self.assertEqual(self.client.ask("KV.DIGEST"), digest)
 
     def test_the_advice_after_an_interruption_works_at_the_limit(self):
         self.fill(5000, 10)
@@ -235,14 +318,13 @@ class PlacedDatabases(RestoreTest):
         self.client.ask("KV.KEYSPACE", "CREATE", "db3", "partitions=6", "scope=partition")
         place(self.cluster, "db3")
         send_all(self.database(3), [("SET", "first", 1), ("SET", "{ann}:city", "Oslo")])
-        section = page("operating/scaling.md").split("### Of one database\n")[1].split("\n### ")[0]
         acknowledged, emptied, stop = [], [], threading.Event()
         writer = threading.Thread(target=self.write_as_cache, args=(acknowledged, emptied, stop))
         writer.start()
         self.addCleanup(stop.set)
         with PageRunner(self.cluster.dir, self.cluster.base,
                         {"7101": str(self.cluster.base)}) as reader:
-            for command, block in STEP.findall(section):
+            for command, block in STEP.findall(resharding_guide()):
                 if "cache off" in command:
                     wait_for(lambda: acknowledged, "a write of the application")
                     before = self.settings()
@@ -256,6 +338,21 @@ class PlacedDatabases(RestoreTest):
             self.assertEqual(self.settings(), {**before, "partitions": 12})
             self.assertEqual(self.database(3).ask("EXISTS", *acknowledged), len(acknowledged))
             self.assertEqual(emptied, [])
+
+    def test_the_guide_adds_partitions_to_an_overfull_database(self):
+        self.client.ask("KV.KEYSPACE", "DROP", "fast")
+        self.client.ask("KV.KEYSPACE", "CREATE", "db3", "maxmemory=100kb")
+        self.database(3).ask("MSET", "{ann}:city", "Oslo",
+                             *(part for i in range(300) for part in (i, "v" * 500)))
+        guide = resharding_guide().replace("1gb", "100kb").replace("allkeys-lru", "noeviction")
+        with PageRunner(self.cluster.dir, self.cluster.base,
+                        {"7101": str(self.cluster.base)}) as reader:
+            for command, block in STEP.findall(guide):
+                code, output = reader.run_line(reader.localized(command))
+                self.assertEqual(code, 0, output)
+                self.assertRegex(output, stated_output(command, block) or "|")
+            self.assertEqual(self.database(3).ask("DBSIZE"), 301)
+            self.assertEqual(self.settings()["maxmemory"], 102_400)
 
     def settings(self):
         fields = self.client.ask("KV.KEYSPACE", "DESCRIBE", "db3")

@@ -16,7 +16,6 @@ struct CapacityFields {
   std::string shared_maxmemory_policy;
   std::uint64_t shared_used_memory = 0;
   std::optional<std::uint64_t> key_memory_of_keyspace;
-  bool key_memory_evicts = false;
   std::uint64_t maxmemory_clients = 0;
   std::uint64_t disk_reserve = 0;
 
@@ -28,7 +27,6 @@ struct CapacityFields {
     field("shared_maxmemory_policy", self.shared_maxmemory_policy);
     field("shared_used_memory", self.shared_used_memory);
     field("key_memory_of_keyspace", self.key_memory_of_keyspace);
-    field("key_memory_evicts", self.key_memory_evicts);
     field("maxmemory_clients", self.maxmemory_clients);
     field("disk_reserve", self.disk_reserve);
   }
@@ -113,6 +111,21 @@ Capacity::Maxmemory parse_maxmemory(ByteView info, const CapacityFields& fields,
   return result;
 }
 
+bool has_cache_beside(const Capacity& capacity, ByteView info, const CapacityFields& fields) {
+  const auto evicts = [&capacity](std::uint64_t limit, ByteView policy_name) {
+    const auto policy = policy_or_default(policy_name);
+    return limit != 0 && policy.order != EvictionPolicy::Order::kNone &&
+           (!policy.only_volatile || capacity.has_expiring_keys);
+  };
+  if (!fields.shared_maxmemory) {
+    return capacity.keys_of_largest_other > 0 && evicts(fields.maxmemory, fields.maxmemory_policy);
+  }
+  return std::ranges::any_of(capacity_records(info, status::kLimitRecord), [&](const auto& record) {
+    return record.keyspace != capacity.name && record.used_memory > 0 &&
+           evicts(record.maxmemory, record.maxmemory_policy);
+  });
+}
+
 void parse_topology(ByteView info, Capacity& capacity) {
   for (const auto& record : capacity_records(info, status::kKeyspaceRecord)) {
     if (record.name == capacity.name) {
@@ -153,7 +166,6 @@ Capacity Capacity::parse(ByteView info, const std::string& keyspace,
   capacity.key_memory = number ? fields.key_memory_of_keyspace : std::nullopt;
   capacity.disk_reserve = fields.disk_reserve;
   capacity.client_memory = fields.maxmemory_clients;
-  capacity.evicts_for_key_memory = fields.key_memory_evicts;
   parse_topology(info, capacity);
 
   const auto own_prefix = "db" + std::to_string(number.value_or(UINT64_MAX)) + ':';
@@ -168,6 +180,7 @@ Capacity Capacity::parse(ByteView info, const std::string& keyspace,
       }
     }
   }
+  capacity.has_other_cache = has_cache_beside(capacity, info, fields);
   if (capacity.leaderless_replicas == 0) {
     const auto all_keys = std::max<std::uint64_t>(key_count + other_keys, 1);
     capacity.maxmemory = parse_maxmemory(

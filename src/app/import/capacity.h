@@ -55,7 +55,7 @@ struct Capacity {
 
   std::uint64_t keys_of_largest_other = 0;  // keyspace
   bool has_expiring_keys = false;           // in any keyspace
-  bool evicts_for_key_memory = false;       // the largest keyspace does
+  bool has_other_cache = false;             // a keyspace that may have keys to evict
 };
 
 }  // namespace kvorum::app::importer

@@ -7,6 +7,7 @@
 
 #include "app/units.h"
 #include "kv/storage/table.h"
+#include "node/resources/key_pressure.h"
 #include "text/counts.h"
 
 namespace kvorum::app::importer {
@@ -130,7 +131,7 @@ Result<LastWrite> fit_maxmemory(const Footprint& source, const Capacity& capacit
   }
   const auto largest = std::ranges::max_element(source.partitions, {}, &Footprint::Size::bytes);
   if ((was_within_limit || excess < std::max(source.largest_write, room / kFitExcessDivisor)) &&
-      excess < largest->bytes && excess + source.largest_write <= rules.max_transaction_bytes) {
+      excess < largest->bytes && rules.may_use_transaction) {
     return LastWrite{LastWrite::Kind::kTransaction, room,
                      static_cast<std::size_t>(largest - source.partitions.begin())};
   }
@@ -143,18 +144,25 @@ Result<void> fit_key_memory(const Footprint& source, const Capacity& capacity) {
     const auto others =
         node.key_memory - std::min(node.key_memory, releasable_key_memory(share, source, capacity));
     auto limit = node.key_memory_limit;
-    if (capacity.keys_of_largest_other > source.total.keys) {
-      // The largest keyspace evicts for the others, or else they have a reserve.
-      limit += std::max(limit / 10, capacity.evicts_for_key_memory ? others / 2 : 0);
+    const auto threshold = limit / 100 * kvorum::node::kKeyEvictionStartPercent;
+    // Another keyspace evicts only if it is the largest when the node reaches the threshold.
+    const bool evicts = (capacity.maxmemory.limit != 0 && would_evict(source, capacity)) ||
+                        (capacity.has_other_cache && 2 * others >= threshold);
+    if (!evicts && capacity.keys_of_largest_other > source.total.keys) {
+      limit += limit / 10;  // the reserve of all but the largest keyspace
     }
-    if (limit != 0 && share.added.keys > 0 && others + share.added.key_memory > limit) {
+    const auto needed = others + share.added.key_memory;
+    if (limit != 0 && share.added.keys > 0 && (evicts ? needed >= threshold : needed > limit)) {
       return fail(
           ErrorCode::kConfig,
           "the source does not fit: its keys need about {} on node {}, whose memory for keys "
-          "(key_memory_limit) is {}, of which other keys use {}; delete keys elsewhere, or "
+          "(key_memory_limit) is {}, of which other keys use {}{}; delete keys elsewhere, or "
           "give the node more memory",
           size_text(share.added.key_memory), node.id, size_text(node.key_memory_limit),
-          size_text(others));
+          size_text(others),
+          evicts
+              ? fmt::format(", with eviction from {}% on", kvorum::node::kKeyEvictionStartPercent)
+              : "");
     }
   }
   return {};

@@ -27,7 +27,7 @@ struct LastWrite {
 struct FitRules {
   std::uint64_t original_limit = 0;  // the keyspace's own maxmemory in a backup
   bool may_exceed = true;            // false if further commands follow the snapshot
-  std::uint64_t max_transaction_bytes = 0;
+  bool may_use_transaction = true;
 };
 
 // None of these counts the destination's present keys, which --replace deletes.

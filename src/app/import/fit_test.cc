@@ -37,8 +37,8 @@ std::string refusal(const Result<T>& result) {
   return result ? "" : result.error().detail;
 }
 
-constexpr FitRules kRules{.max_transaction_bytes = 1 << 20};
-constexpr FitRules kOwnBackup{.original_limit = 10'000, .max_transaction_bytes = 1 << 20};
+constexpr FitRules kRules{};
+constexpr FitRules kOwnBackup{.original_limit = 10'000};
 
 TEST(RestoreFit, OnlyTheLastWriteMayExceedMaxmemory) {
   const auto capacity = limited("noeviction");
@@ -51,7 +51,7 @@ TEST(RestoreFit, OnlyTheLastWriteMayExceedMaxmemory) {
               HasSubstr("KV.KEYSPACE ALTER db2 maxmemory=1mb makes room"));
   EXPECT_TRUE(fit_maxmemory(source_of({150}), capacity, kOwnBackup));
   EXPECT_FALSE(fit_maxmemory(source_of({50, 50, 50}), capacity, kOwnBackup));
-  EXPECT_FALSE(fit_maxmemory(source_of({105}), capacity, {.max_transaction_bytes = 599}));
+  EXPECT_FALSE(fit_maxmemory(source_of({105}), capacity, {.may_use_transaction = false}));
   EXPECT_FALSE(fit_maxmemory(source_of({100}), capacity, {.may_exceed = false}));
 }
 
@@ -80,6 +80,23 @@ TEST(RestoreFit, ThePresentKeysLeaveTheirMemory) {
   EXPECT_FALSE(fits_beside_present_keys(source_of({100}), db2_with(node, 100)));
   EXPECT_FALSE(fit_key_memory(source_of({101}), db2_with(node, 100)));
   EXPECT_TRUE(fit_key_memory(source_of({120}), db2_with(node + "db1:keys=200\r\n", 100)));
+}
+
+TEST(RestoreFit, KeysStayBelowTheEvictionThresholdIfAnyCouldBeEvicted) {
+  const auto fits = [](std::uint64_t keys, int used, const std::string& lines) {
+    const auto node =
+        "shared_maxmemory:0\r\nnode1:id=1,reporting=1,memory_keys_limit=10000,"
+        "memory_keys=" +
+        std::to_string(used) + "\r\n";
+    return fit_key_memory(source_of({keys}), db2_with(node + lines)).has_value();
+  };
+  const std::string cache = ",scope=own,used_memory=1,maxmemory=99999,maxmemory_policy=allkeys-lru";
+  EXPECT_TRUE(fits(191, 0, "limit2:keyspace=db2" + cache));
+  EXPECT_FALSE(fits(192, 0, "limit2:keyspace=db2" + cache));
+  const auto other = "db1:keys=200\r\nlimit1:keyspace=db1" + cache;
+  EXPECT_TRUE(fits(11, 9000, other));
+  EXPECT_FALSE(fits(12, 9000, other));
+  EXPECT_TRUE(fits(180, 1000, other)) << "only the largest keyspace evicts for others";
 }
 
 TEST(RestoreFit, ANodeNeedsRoomOnlyForItsReplicas) {

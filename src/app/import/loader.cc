@@ -62,12 +62,11 @@ Result<void> Loader::load_key(const rdb::Key& key, ByteView tag) {
     return {};
   }
   if (const auto obstacle = info_.obstacle(key); !obstacle.empty()) {
-    console_.omit(key_text(key.database, key.name), obstacle);
+    omit(key, obstacle);
     return {};
   }
   if (!key.info.unsupported.empty()) {
-    console_.omit(key_text(key.database, key.name),
-                  key.info.unsupported + "; the key is imported without them");
+    omit(key, key.info.unsupported + "; the key is imported without them");
   }
   ++current_;
   const auto deadline = !key.deadline_ms ? ""
@@ -81,6 +80,12 @@ Result<void> Loader::load_key(const rdb::Key& key, ByteView tag) {
     send(key, {"PEXPIREAT", key.name, deadline});
   }
   return written.and_then([this] { return target_.status(); });
+}
+
+void Loader::omit(const rdb::Key& key, const std::string& reason) {
+  if (lists_omissions_) {
+    console_.omit(key_text(key.database, key.name), reason);
+  }
 }
 
 void Loader::send(const rdb::Key& key, Arguments request) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -34,10 +35,16 @@ class Loader {
   Result<void> load_key(const rdb::Key& key, ByteView tag = {});
   // The sink gets the commands for keys instead of the target. Null restores the default.
   void redirect(Sink sink) { sink_ = std::move(sink); }
+  // The same for a pass that writes nothing, and so lists no omissions.
+  void measure(Sink sink) {
+    redirect(std::move(sink));
+    lists_omissions_ = false;
+  }
   const Counts& counts() const { return counts_; }
 
  private:
   void load_library(ByteView code);
+  void omit(const rdb::Key& key, const std::string& reason);
   Result<void> write_string(const rdb::Key& key, ByteView deadline, ByteView tag);
   void write_long_string(const rdb::Key& key, ByteView value, ByteView deadline, ByteView tag);
   Result<void> write_collection(const rdb::Key& key);
@@ -55,6 +62,7 @@ class Loader {
   Console& console_;
   PostponedDeadlines* postponed_;
   Sink sink_;
+  bool lists_omissions_ = true;
   rdb::ReadOptions options_{.accepts_obsolete = true};
   Batch batch_;
   std::vector<ByteView> request_;

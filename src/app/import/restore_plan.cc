@@ -18,8 +18,12 @@ namespace {
 constexpr Duration kUsageSampleAge = 2500ms;
 constexpr Duration kReleasePoll = 100ms;
 constexpr Duration kReleaseTimeout = 30s;
-// Far below the size that can cause an election (docs/reference/resource-limits.md).
+// Far below the sizes that can cause an election (docs/reference/resource-limits.md).
 constexpr std::uint64_t kMaxLastTransactionBytes = std::uint64_t{32} << 20;
+constexpr std::uint64_t kMaxLastTransactionCommands = 100'000;
+// Upper limits of what the encoding of a queued command adds (model/command.h).
+constexpr std::uint64_t kQueuedCommandBytes = 32;
+constexpr std::uint64_t kQueuedArgumentBytes = 5;
 constexpr std::uint64_t kMaxProtoBulkBytes = std::uint64_t{512} << 20;
 constexpr std::size_t kSampleArgumentBytes = 64;
 
@@ -75,7 +79,7 @@ Result<void> measure_source(const Dataset& dataset, const Destination& to, bool 
                             Footprint& footprint, SampleRequests& samples) {
   WriteSizer sizer;
   Loader loader(to.target, to.info, to.console, nullptr);
-  loader.redirect([&](const rdb::Key& key, Arguments request, const Target::OnReply&) {
+  loader.measure([&](const rdb::Key& key, Arguments request, const Target::OnReply&) {
     footprint.add(key, request, sizer.add(key, request));
     add_sample(request, samples);
   });
@@ -98,29 +102,117 @@ Result<void> measure_source(const Dataset& dataset, const Destination& to, bool 
       .and_then([&sizes] { return sizes; });
 }
 
-// A connection in a transaction, which ends with it. Fails if the user may not begin one.
-Result<Target> open_trial_transaction(const client::Endpoint& endpoint, std::uint64_t database) {
+struct QueueSize {
+  std::uint64_t commands = 0;
+  std::uint64_t bytes = 0;  // of each command, the larger of its request and what it stores
+};
+
+// Of the commands that load_with_transaction() will queue. Keys that expire meanwhile reduce it.
+Result<QueueSize> measure_transaction(const Dataset& dataset, const Destination& to,
+                                      const Footprint& source, const LastWrite& last) {
+  QueueSize size;
+  WriteSizer sizer;
+  auto stored = source.total.bytes - source.partitions[last.partition].bytes;
+  Loader loader(to.target, to.info, to.console, nullptr);
+  loader.measure([&](const rdb::Key& key, Arguments request, const Target::OnReply&) {
+    const auto growth = sizer.add(key, request).bytes;
+    stored += growth;
+    if (stored >= last.room) {
+      auto queued = kQueuedCommandBytes;
+      for (const auto argument : request) {
+        queued += kQueuedArgumentBytes + argument.size();
+      }
+      ++size.commands;
+      size.bytes += std::max(queued, growth);
+    }
+  });
+  const auto on_key = [&](const rdb::Key& key) {
+    return source.partition_of(key.name) == last.partition ? loader.load_key(key) : Result<void>();
+  };
+  return dataset.read(dataset.read_options(to.console, "Measuring"), {.on_key = on_key})
+      .map([&size] { return size; });
+}
+
+// Fails if the user may not select the database.
+Result<Target> open_trial(const client::Endpoint& endpoint, std::uint64_t database) {
   return Target::open(endpoint).and_then([database](Target trial) {
     trial.select(database);
+    return trial.status().map([&trial] { return std::move(trial); });
+  });
+}
+
+// A connection in a transaction, which ends with it. Fails if the user may not begin one.
+Result<Target> open_trial_transaction(const client::Endpoint& endpoint, std::uint64_t database) {
+  return open_trial(endpoint, database).and_then([](Target trial) {
     return trial.call({"MULTI"}).map([&trial](const wire::Reply&) { return std::move(trial); });
   });
 }
 
 // A node checks the permissions for a command when it queues it, and before it checks its limits.
-Result<void> check_permissions(const client::Endpoint& endpoint, std::uint64_t database,
-                               const SampleRequests& samples) {
+// This and the next function return false if they could not check all commands.
+Result<bool> check_by_queuing(const client::Endpoint& endpoint, std::uint64_t database,
+                              const SampleRequests& samples) {
   for (const auto& [command, sample] : samples) {
     auto trial = open_trial_transaction(endpoint, database);
     if (!trial) {
-      return {};
+      return false;
     }
-    trial->send(std::vector<ByteView>(sample.begin(), sample.end()), [](const wire::Reply&) {});
-    if (auto queued = trial->drain();
+    bool has_transactions = true;
+    trial->send(std::vector<ByteView>(sample.begin(), sample.end()), [&](const wire::Reply& reply) {
+      has_transactions = !reply.text.starts_with("ERR transactions are not available");
+    });
+    if (const auto queued = trial->drain();
         !queued && queued.error().detail.find("replied: NOPERM") != std::string::npos) {
-      return queued;
+      return tl::unexpected(queued.error());
+    }
+    if (!has_transactions) {
+      return false;
     }
   }
-  return {};
+  return true;
+}
+
+Result<bool> check_by_dry_run(const client::Endpoint& endpoint, std::uint64_t database,
+                              const SampleRequests& samples) {
+  auto trial = open_trial(endpoint, database);
+  const auto user = trial.and_then([](Target& open) { return open.call({"ACL", "WHOAMI"}); });
+  if (!user) {
+    return false;
+  }
+  bool is_complete = true;
+  for (const auto& [command, sample] : samples) {
+    std::vector<ByteView> request{"ACL", "DRYRUN", user->text};
+    request.insert(request.end(), sample.begin(), sample.end());
+    wire::Reply verdict;
+    trial->send(request, [&verdict](const wire::Reply& reply) { verdict = reply; });
+    if (!trial->drain() || verdict.is_error()) {
+      is_complete = false;
+    } else if (verdict.text != "OK") {
+      return fail(ErrorCode::kIo, "the target {} would refuse {}: NOPERM {}", to_string(endpoint),
+                  command, verdict.text);
+    }
+  }
+  return is_complete;
+}
+
+// MULTI comes first, because few users may run ACL DRYRUN, and each denial is logged.
+Result<void> check_permissions(const client::Endpoint& endpoint, std::uint64_t database,
+                               const SampleRequests& samples, Console& console) {
+  auto is_checked = check_by_queuing(endpoint, database, samples);
+  if (is_checked && !*is_checked) {
+    is_checked = check_by_dry_run(endpoint, database, samples);
+  }
+  if (is_checked && !*is_checked) {
+    std::string commands;
+    for (const auto& [command, sample] : samples) {
+      commands += (commands.empty() ? "" : ", ") + command;
+    }
+    console.print(
+        fmt::format("warning: without MULTI or ACL DRYRUN, the import cannot check its permissions "
+                    "before it deletes the destination's keys. It needs {}.",
+                    commands));
+  }
+  return is_checked.map([](bool) {});
 }
 
 // 0 if the user may not run transactions, or if the target is too old to report its partitions.
@@ -134,7 +226,7 @@ std::uint64_t max_transaction_bytes(const client::Endpoint& endpoint, const Capa
   if (!setting || capacity.members == 0) {
     return 0;
   }
-  // Queued commands take several times the size of their data.
+  // A node holds several copies of a transaction, and its queue grows by doubling.
   const auto command_memory = parse_number<std::uint64_t>(field_of(*setting, kSetting).text);
   auto bytes = kMaxLastTransactionBytes;
   for (const auto limit : {command_memory.value_or(0), capacity.client_memory}) {
@@ -157,12 +249,16 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
   SampleRequests samples;
   const auto fit = [&] {
     FitRules rules{options.original ? options.original->maxmemory.value_or(0) : 0,
-                   !options.has_later_commands, kMaxLastTransactionBytes};
+                   !options.has_later_commands};
     auto last = fit_maxmemory(plan.source_, *capacity, rules);
     if (last && last->kind == LastWrite::Kind::kTransaction) {
-      rules.max_transaction_bytes =
+      const auto max_bytes =
           max_transaction_bytes(options.endpoint, *capacity, capacity->exists ? database : 0);
-      last = fit_maxmemory(plan.source_, *capacity, rules);
+      last = measure_transaction(dataset, to, plan.source_, *last).and_then([&](QueueSize size) {
+        rules.may_use_transaction =
+            size.bytes <= max_bytes && size.commands <= kMaxLastTransactionCommands;
+        return fit_maxmemory(plan.source_, *capacity, rules);
+      });
     }
     return last;
   };
@@ -174,7 +270,7 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
         plan.awaits_release_ =
             options.replaces && !fits_beside_present_keys(plan.source_, *capacity);
         return options.replaces && capacity->keys > 0
-                   ? check_permissions(options.endpoint, database, samples)
+                   ? check_permissions(options.endpoint, database, samples, to.console)
                    : Result<void>();
       })
       .and_then([&to] { return to.console.check_interrupted(); })

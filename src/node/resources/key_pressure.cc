@@ -10,8 +10,6 @@
 namespace kvorum::node {
 namespace {
 
-// Eviction starts below the limit, so that writes rarely wait for it.
-constexpr std::uint64_t kKeyEvictionStartPercent = 96;
 constexpr std::uint64_t kKeyEvictionTargetPercent = 94;
 // The smaller caches may keep so much of their growth together, so that an empty one works too.
 constexpr std::uint64_t kCacheGrowthPercent = 2;

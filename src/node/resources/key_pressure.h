@@ -14,6 +14,9 @@
 
 namespace kvorum::node {
 
+// Eviction starts below the limit, so that writes rarely wait for it.
+inline constexpr std::uint64_t kKeyEvictionStartPercent = 96;
+
 // In ascending severity.
 enum class KeyAdmission : std::uint8_t {
   kOpen,
