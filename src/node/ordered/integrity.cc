@@ -171,6 +171,7 @@ void Integrity::on_message(IntegrityMessage message, Instant now) {
 
 void Integrity::on_fetched(const kv::Machine& machine, const FetchDone& done) {
   if (!scan_.on_fetched(machine, done) && !switching_) {
+    damaged_on_disk_ = damaged_on_disk_ || !damaged_;
     found_damage();
   }
 }
@@ -245,7 +246,7 @@ void Integrity::on_state_replaced() {
     ++repairs_;
     note(LogLevel::kWarn, "this replica is repaired and serves requests");
   }
-  quarantined_ = damaged_ = no_majority_ = unverified_ = switching_ = false;
+  quarantined_ = damaged_ = damaged_on_disk_ = no_majority_ = unverified_ = switching_ = false;
   proposer_.step_down_at(Instant::max());
   request_at_ = Instant::min();
   drop_chunks();

@@ -37,6 +37,8 @@ class Integrity {
   bool quarantined() const { return quarantined_; }
   bool has_alarm() const { return quarantined_ || damaged_ || no_majority_; }
   ReplicaHealth health() const;
+  // After damage in memory, the digest may be what is wrong. After damage on disk, it is right.
+  bool doubts_digest() const { return quarantined_ || (damaged_ && !damaged_on_disk_); }
   bool is_fetching() const { return scan_.is_fetching(); }
   // The replica is deleted in this batch, so a later one must not start in quarantine.
   void on_deleted(store::Batch& batch);
@@ -117,7 +119,8 @@ class Integrity {
   bool effects_differ_ = false;  // since the last check
 
   // Alarms.
-  bool damaged_ = false;  // according to the scan
+  bool damaged_ = false;          // according to the scan
+  bool damaged_on_disk_ = false;  // it was a cold value
   bool no_majority_ = false;
   bool quarantined_ = false;
 

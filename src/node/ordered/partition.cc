@@ -283,12 +283,12 @@ bool Partition::is_idle() const {
 
 void Partition::checkpoint(Output& out, store::Batch& batch, Now now) {
   if (!is_locked()) {
-    // After damage in memory, the digest may be what is wrong. It must not prevent the next start.
-    const bool is_damaged = integrity_.health() >= ReplicaHealth::kDamaged;
-    if (is_damaged && machine().has_stored_digest() && !checkpointer_.is_writing()) {
+    // A wrong digest must not prevent the next start.
+    const bool is_doubted = integrity_.doubts_digest();
+    if (is_doubted && machine().has_stored_digest() && !checkpointer_.is_writing()) {
       checkpointer_.hurry(now.mono);
     }
-    checkpointer_.store_digests(!is_damaged && deps_.version.allows(kStoredDigestsSince));
+    checkpointer_.store_digests(!is_doubted && deps_.version.allows(kStoredDigestsSince));
     checkpointer_.begin_if_due(integrity_.may_checkpoint(machine().applied()), now);
   }
   auto* const writer = checkpointer_.writer();

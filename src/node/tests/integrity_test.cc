@@ -154,6 +154,18 @@ TEST_F(Repair, TheScanFindsADamagedColdValue) {
   EXPECT_EQ(ask(follower_, "GETRANGE big0 -1 -1"), "\"x\"");
 }
 
+TEST_F(Repair, ADamagedColdValueLeavesTheStoredDigestForTheNextStart) {
+  start([](Options& options) { options.memory_budget = 1; });
+  cluster_->run_for(20s);  // until a checkpoint has stored the digest
+  cluster_->crash(leader_);
+  cluster_->crash(other_);
+  corrupt_disk(follower_, "big0");
+  ASSERT_TRUE(await_log(follower_, "the background scan found", 60s));
+  cluster_->run_for(30s);
+  const auto record = cluster_->node(follower_).store->partition_record(kData);
+  EXPECT_TRUE(kv::Machine::decode(record.value().value()).value().digest);
+}
+
 TEST_F(Repair, AnIdlePartitionIsCheckedOnlyAfterARestart) {
   start();
   const auto last = field(leader_, "last");
