@@ -21,6 +21,7 @@
 #include "sim/engine/disk.h"
 #include "sim/engine/events.h"
 #include "sim/engine/network.h"
+#include "sim/engine/option_table.h"
 #include "sim/engine/server.h"
 #include "sim/invariants/watch.h"
 #include "sim/loads/ordered/request.h"
@@ -550,7 +551,6 @@ TEST(OptionsTest, EveryMutantNamesWhereItIsCaught) {
   const std::map<std::string_view, std::string_view> corners = {
 #define KVORUM_MUTANT_ROW(name, word, corner, text) {word, corner},
 #include "base/mutants.def"
-#include "sim/engine/option_table.h"
 #undef KVORUM_MUTANT_ROW
   };
   for (const auto& [mutant, corner] : corners) {
