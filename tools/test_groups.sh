@@ -2,6 +2,7 @@
 # The groups of `./dev test` (docs/internals/testing.md).
 
 simulated_loads=(default merge placed forwarded healing liveness tenants slots audit)
+slow_modules='sim|lab|twin'  # whose unit tests `./dev test` leaves to the check
 long_labels='more|topologies'  # of the tests that `./dev check` omits
 
 # Without an argument: the everyday tests, which are the unit tests and the real processes that
@@ -57,11 +58,13 @@ test_preset() {
 
 # What `./dev test` runs. The unit tests need no client library, so they answer first.
 everyday_phases() {
-  local selection=(--label-exclude "$long_labels|check")
+  local selection=(--label-exclude "$long_labels|check") modules
+  mapfile -t modules < <(basename -a src/*/ | grep -Exv "$slow_modules")
   cmd_setup build unit
-  phase build "./dev build" build_preset release kvorum unit_tests
+  phase build "./dev build" build_preset release kvorum e2e_libraries "${modules[@]/%/_test}"
   if ! has_failed build; then
-    phase "unit tests" "./dev test" run_ctest release "${selection[@]}" --exclude-regex ^e2e/
+    phase "unit tests" "./dev test" run_ctest release "${selection[@]}" \
+      --exclude-regex "^(e2e|bench|$slow_modules)[/_]"
   fi
   phase packages "./dev setup test" install_test_packages
   if ! has_failed build || program_is_built; then

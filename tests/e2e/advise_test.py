@@ -1,5 +1,5 @@
 """`kvorum advise` and GET /v1/advice on real nodes."""
-# Test group: everyday
+# Test group: check
 
 import json
 import os

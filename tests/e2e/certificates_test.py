@@ -1,5 +1,5 @@
 """Certificates of another CA: intermediates, reloads that must be refused, and expiry."""
-# Test group: everyday
+# Test group: check
 
 import os
 import re

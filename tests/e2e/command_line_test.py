@@ -1,5 +1,5 @@
 """The command line: help, usage errors, completion, naming a cluster, and machine-readable runs."""
-# Test group: everyday
+# Test group: check
 
 import json
 import os

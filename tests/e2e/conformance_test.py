@@ -3,7 +3,7 @@
 
 KVORUM_REDIS_SERVER names another server than Debian's, KVORUM_SEED another random sequence.
 """
-# Test group: everyday
+# Test group: check
 
 import os
 import random

@@ -1,5 +1,5 @@
 """A user that is limited to one database learns nothing of another, through any protocol."""
-# Test group: everyday
+# Test group: check
 
 import base64
 import http.client

@@ -1,5 +1,5 @@
 """Runs every example of `kvorum --help` in bash. Only the ports are replaced, by free ones."""
-# Test group: everyday
+# Test group: check
 
 import os
 import pathlib

@@ -1,5 +1,5 @@
 """Every HTTP route honours its consistency level or refuses it."""
-# Test group: everyday
+# Test group: check
 
 import json
 import signal

@@ -1,5 +1,5 @@
 """kvorum import, from append-only files and compressed files."""
-# Test group: everyday
+# Test group: check
 
 import gzip
 import lzma

@@ -1,5 +1,5 @@
 """kvorum import, from files and from a running Redis."""
-# Test group: everyday
+# Test group: check
 
 import os
 import pathlib

@@ -1,5 +1,5 @@
 """Keyspaces with conditions=local: unchanged applications, functions, and the replies of Redis."""
-# Test group: everyday
+# Test group: check
 
 import json
 import random

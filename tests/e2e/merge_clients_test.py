@@ -1,5 +1,5 @@
 """Keyspaces with conflict=merge together with the other features of a connection."""
-# Test group: everyday
+# Test group: check
 
 import itertools
 import unittest

@@ -2,7 +2,7 @@
 
 KVORUM_VALKEY and KVORUM_REDIS_SERVER name other programs than those in build/servers/.
 """
-# Test group: everyday
+# Test group: check
 
 import re
 import shutil

@@ -1,5 +1,5 @@
 """A node and its host: signals, its log, permissions, open files, a full disk and a disk quota."""
-# Test group: everyday
+# Test group: check
 
 import os
 import shutil

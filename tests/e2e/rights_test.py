@@ -1,6 +1,6 @@
 """Whatever a user says, in whatever words: keys outside its patterns stay as they are, and no reply
 tells of their values."""
-# Test group: everyday
+# Test group: check
 
 import base64
 import http.client

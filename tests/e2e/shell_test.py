@@ -1,5 +1,5 @@
 """The shell's own words with real processes: ordered and leaderless, scripts, dying nodes."""
-# Test group: everyday
+# Test group: check
 
 import json
 import os

@@ -1,6 +1,6 @@
 """Text that stays text: any bytes that are stored come out of every front, log and page so that who
 reads them back has the same bytes, and none of them reaches a terminal."""
-# Test group: everyday
+# Test group: check
 
 import base64
 import http.client

@@ -1,5 +1,5 @@
 """A cluster that `kvorum init` closed: TLS for clients, HTTP and peers, and who is refused."""
-# Test group: everyday
+# Test group: check
 
 import contextlib
 import os

@@ -2,7 +2,7 @@
 
 KVORUM_RELEASED lists the older programs, separated by colons. Without it there is nothing to test.
 """
-# Test group: everyday
+# Test group: check
 
 import os
 import shutil
