@@ -43,6 +43,7 @@ run_ninja() { python3 tools/build.py "build/$1" "$(build_jobs)" "${@:2}"; }
 # Builds these targets of one preset.
 build_preset() { in_preset "$1" run_ninja "$@"; }
 
+# shellcheck disable=SC2120  # the other files pass further purposes
 build_program() {
   cmd_setup build "$@"
   build_preset release kvorum

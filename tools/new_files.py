@@ -55,10 +55,12 @@ def with_includes(path: str, seen: dict[str, bytes]) -> dict[str, bytes]:
 
 def batches(paths: list[str]) -> list[list[str]]:
     """Most of a run is reading headers, so the files of a library are looked at together, as they
-    are compiled: its tests, and the rest."""
+    are compiled: its tests, and the rest. The partial program defines some functions again."""
     found = collections.defaultdict(list)
     for path in paths:
         folder, name = tuple(os.path.dirname(path).split("/")[:2]), os.path.basename(path)
+        if path.startswith("src/app/partial/"):
+            folder += ("partial",)
         found[folder, name.startswith("test_") or name.endswith("_test.cc")].append(path)
     return list(found.values())
 

@@ -54,6 +54,7 @@ rocksdb::ColumnFamilyOptions change_options(
     rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,
     const std::unordered_map<std::string, std::string>& changes) {
   db.SetOptions(family, changes).PermitUncheckedError();
+  // NOLINTNEXTLINE(cppcoreguidelines-slicing): the options of the whole database are not wanted
   return db.GetOptions(family);
 }
 
