@@ -24,18 +24,25 @@ function(kvorum_cold target)
 endfunction()
 
 # The cold files of a library on the request path, as patterns for the beginning of their paths.
-# The name of their batch sorts last, so the linker prefers the other batches' templates.
+# They become a second library, which is linked after all of the request path.
 function(kvorum_cold_batch target)
   if(KVORUM_BATCH_FILES GREATER 0)
     return()
   endif()
   list(JOIN ARGN | pattern)
-  get_target_property(files ${target} SOURCES)
-  list(FILTER files INCLUDE REGEX "^(${pattern})")
-  kvorum_set_batch(${target} seldom ${files})
-  if(NOT KVORUM_PROFILE)  # a profile knows better what is cold
-    set_source_files_properties(
-      ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_seldom_cxx.cxx
-      PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:${cold_optimization}>)
+  get_target_property(hot ${target} SOURCES)
+  set(cold ${hot})
+  list(FILTER hot EXCLUDE REGEX "^(${pattern})")
+  list(FILTER cold INCLUDE REGEX "^(${pattern})")
+  if(NOT cold_optimization STREQUAL -Og)
+    kvorum_set_batch(${target} cold ${cold})  # as optimized as the rest
+    return()
   endif()
+  set_property(TARGET ${target} PROPERTY SOURCES ${hot})
+  add_library(${target}_cold STATIC ${cold})
+  target_link_libraries(${target}_cold PRIVATE ${target})
+  target_link_libraries(${target} INTERFACE ${target}_cold)
+  kvorum_set_batch(${target}_cold cold ${cold})
+  kvorum_precompile(${target}_cold source_headers)
+  kvorum_cold(${target}_cold)
 endfunction()

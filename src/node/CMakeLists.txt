@@ -1,10 +1,11 @@
 kvorum_library(node
   DEPS base model access raft dynamo rdb kv script store
-  BATCHES dispatch+session+commands+auth+leaderless+pubsub+forwarding+slots
+  BATCHES dispatch+session+commands+auth+leaderless+pubsub+forwarding+slots+advisor
   TEST_BATCHES tests/[a-l] tests/
   LONG_TESTS LargeChangeModel.*)
 kvorum_cold_batch(kvorum_node
-  advisor/ audit/ backup/ failover/ members/ placement/ planning/ policy/ staleness/ transitions/
+  audit/ backup/ failover/ members/ placement/ planning/ policy/ staleness/ transitions/
+  "advisor/(advice|advise_command|module|observations|summary|write_pattern)"
   "auth/(acl_command|password_reset|user_store|users_change)" "commands/[a-z_]*_reply"
   "cluster/(bootstrap|faults|forming|identity|registration|[a-z_]*_change)"
   "ordered/(leader_choice|reconfigurer|repair_command|voter_recovery)" slots/cluster_command
