@@ -261,6 +261,7 @@ bool Integrity::drain(const raft::Raft& raft, kv::Machine& machine, Output& out,
   bool outvoted = false;
   if (!quarantined_ && !switching_) {
     if (!scan_.run(machine, out.fetches, now)) {
+      damaged_on_disk_ = false;  // a cold value can also differ because its checksum has changed
       found_damage();
     }
     outvoted = now >= decide_at_ && decide(raft, machine, batch, now);

@@ -88,6 +88,8 @@ class StateTransfer : public ::testing::Test {
     config.voters = kVoters;
     kv::checkpoint(machine, *store_, raft::encode(config));
     digest_ = machine.state_digest();
+    written_ = {machine.generation(), machine.applied(), machine.log_time(), digest_,
+                machine.digest()};
     tally_.applied(kCheck, digest_, kStart);
     source_.on_request(target_.next_request(kStart).value(), kStart);
     source_.on_checkpoint(kCheck);
@@ -101,6 +103,7 @@ class StateTransfer : public ::testing::Test {
     for (auto& job : jobs) {  // as TransferQueue does
       if (auto& read = std::get<SnapshotJob>(job); read.request.chunk == 0) {
         read.cursor = store_->rows(kv::kTestPartition, Generation(1));
+        read.check = std::make_shared<ScanCheck>(kv::kTestPartition, written_);
       }
     }
     disk_.run(std::move(jobs), done);
@@ -121,6 +124,7 @@ class StateTransfer : public ::testing::Test {
   std::unique_ptr<store::Store> store_ = store::open_mem();
   Disk disk_{*store_};
   std::uint64_t digest_ = 0;
+  CheckpointDigests written_;
   DigestTally tally_{kSecond};
   RepairSource source_{kv::kTestPartition};
   RepairTarget target_{{kv::kTestPartition, {}, Generation(2), Index(), {kSecond, kThird}}};

@@ -80,6 +80,15 @@ class Repair : public ::testing::Test {
     batch.operations.emplace_back(store::ChangeRows{kData, Generation(1), std::move(changes)});
     ASSERT_TRUE(cluster_->node(node).store->write({&batch}));
   }
+  // As in a checkpoint of an earlier release, so that the next start accepts damaged records.
+  void forget_stored_digest(std::uint32_t node) {
+    auto& store = *cluster_->node(node).store;
+    auto record = kv::Machine::decode(store.partition_record(kData).value().value()).value();
+    record.digest.reset();
+    store::Batch batch;
+    batch.operations.emplace_back(store::PutPartition{kData, kv::Machine::encode(record)});
+    ASSERT_TRUE(store.write({&batch}));
+  }
   // Leaves the follower quarantined with no majority to verify a checkpoint for it.
   void stall_repair() {
     corrupt(follower_);
@@ -172,6 +181,7 @@ TEST_F(Repair, AnIdlePartitionIsCheckedOnlyAfterARestart) {
   cluster_->run_for(20s);
   EXPECT_EQ(field(leader_, "last"), last);
   corrupt_disk(follower_, "a");
+  forget_stored_digest(follower_);
   restart(follower_);
   ASSERT_TRUE(await_log(follower_, "replica is repaired"));
   expect_healthy();
