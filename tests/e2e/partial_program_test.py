@@ -12,8 +12,8 @@ from harness import BINARY, ROOT, free_base_port, run
 
 COMPLETE = os.path.abspath(BINARY)
 PARTIAL = COMPLETE + "_partial"
-HISTORY = ('{"client":1,"op":"put","key":"a","value":"1","start":0,"end":1}\n'
-           '{"client":2,"op":"get","key":"a","value":"2","start":2,"end":3}\n')
+HISTORY = ('{"client":1,"op":"put","key":"a","value":"1","start":0,"end":1,"ok":true}\n'
+           '{"client":2,"op":"get","key":"a","value":"2","start":2,"end":3,"ok":true}\n')
 # Stands in for the build. Like a real one, it prints progress and might read its input.
 DEV = """#!/bin/sh
 cd "$(dirname "$0")" && echo "$*" >>builds && echo progress && cat >/dev/null
@@ -85,7 +85,7 @@ class Clone(unittest.TestCase):
         port = self.start_cluster()
         self.succeeds("export", "-p", port, "dump.rdb")
         for count, args in enumerate((
-                ["cli", "-p", port, "--record", "history.jsonl", "put", "empty", ""],
+                ["cli", "-p", port, "--record", "history.jsonl", "get", ""],
                 ["check", "history.jsonl"],
                 ["import", "dump.rdb", "-p", port, "--replace"],
                 ["bench", "-p", port, "--requests", 10, "--warm-up", 0, "--clients", 1],
