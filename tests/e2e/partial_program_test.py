@@ -12,8 +12,8 @@ from harness import BINARY, ROOT, free_base_port, run
 
 COMPLETE = os.path.abspath(BINARY)
 PARTIAL = COMPLETE + "_partial"
-HISTORY = ('{"client":1,"op":"put","key":"a","value":"1","start":0,"end":1,"ok":true}\n'
-           '{"client":2,"op":"get","key":"a","value":"2","start":2,"end":3,"ok":true}\n')
+HISTORY = ('{"client":1,"op":"put","key":"a","value":"1","start_ns":0,"end_ns":1,"ok":true}\n'
+           '{"client":2,"op":"get","key":"a","value":"2","start_ns":2,"end_ns":3,"ok":true}\n')
 # Stands in for the build. Like a real one, it prints progress and might read its input.
 DEV = """#!/bin/sh
 cd "$(dirname "$0")" && echo "$*" >>builds && echo progress && cat >/dev/null
