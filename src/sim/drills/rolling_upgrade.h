@@ -1,4 +1,4 @@
-// Until `upgrade_ms`, the nodes' handshakes offer only the previous cluster version. This then
+// Until `upgrade_ms`, the nodes' handshakes offer only an earlier cluster version. This then
 // restarts the nodes in turn, after which all of them must reach the newest version.
 #pragma once
 

@@ -9,6 +9,7 @@
 #include "model/meta.h"
 #include "node/cluster/membership.h"
 #include "node/leaderless/stored_records.h"
+#include "node/version.h"
 #include "sim/engine/chance.h"
 
 namespace kvorum::sim {
@@ -302,7 +303,8 @@ PeerHello Server::hello() const {
   hello.wall_ms = clock_.now(events_.now()).wall.value();
   node_->greet(hello);
   if (events_.now() < Instant(1ms * options_.upgrade_ms)) {
-    hello.program = std::max(hello.version, kNewestVersion - 1);
+    // The tenants' load checks that limits are refused until the upgrade.
+    hello.program = std::max(hello.version, node::kKeyspaceLimitsSince - 1);
   }
   return hello;
 }
