@@ -278,7 +278,7 @@ class MixedForwarding(unittest.TestCase):
 
     def test_an_audit_names_the_nodes_that_cannot_record(self):
         if self.cluster.ask(2, "COMMAND", "DOCS", "KV.AUDIT"):
-            self.skipTest("that program can record")
+            self.skipTest("the older program can record")
         self.upgrade(1)
         audit = Audit(self, self.cluster)
         self.check_forwarding()
