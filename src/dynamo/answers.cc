@@ -28,7 +28,7 @@ bool Reads::lacks_values(Partition& partition, const Asked& asked, const Message
     const bool differ = !message.rows.empty() || partition.merges() ||
                         std::any_of(answers.begin(), answers.end(),
                                     [](const Answer& answer) { return answer.row != nullptr; });
-    lacks = (differ && partition.want_if_cold(read->second->request.key)) || lacks;
+    lacks = (differ && partition.fetches.add_if_cold(read->second->request.key)) || lacks;
   }
   return lacks;
 }
@@ -40,7 +40,7 @@ void Reads::on_read_done(const Message& message) {
     return;
   }
   if (lacks_values(*partition, at->second, message)) {
-    return partition->park(message);
+    return partition->fetches.park(message);
   }
   const Asked asked = std::move(at->second);
   asked_.erase(at);
@@ -267,7 +267,7 @@ void Reads::finish(Read& read, Ended ended, Error error) {
     }
     for (const Answer& answer : read.answers) {
       const bool ours = answer.node == self_.id.node;
-      partition.add_dropped(ours ? partition.dropped : *answer.cut, result.row);
+      partition.add_dropped(ours ? partition.stable.dropped() : *answer.cut, result.row);
     }
   }
 }

@@ -13,43 +13,26 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "dynamo/reads.h"
+#include "dynamo/partitions.h"
 
 namespace kvorum::dynamo {
 
 // Whether our row may lack versions that the writer has seen.
-bool Partition::is_behind(const WriteRequest& request) const {
+bool Cover::is_behind(const WriteRequest& request) const {
   const auto lacks = [&](const std::optional<Context>& wanted) {
-    return wanted && !has_seen(*wanted);
+    return wanted && !includes(*wanted);
   };
-  return coordinates && !KVORUM_MUTANT(kBuryUnseen) &&
-         (request.r > 1 || lacks(request.since) || (config.causal && lacks(request.seen)));
-}
-
-void Writes::catch_up(const Partition& partition, std::unique_ptr<Write> write) {
-  ReadRequest request{0, partition.config.id, write->request.key, 1, Context()};
-  for (const auto* seen : {&write->request.since, &write->request.seen}) {
-    if (*seen && (partition.config.causal || seen == &write->request.since)) {
-      request.since->merge(**seen);
-    }
-  }
-  if (write->request.r > 1) {
-    request.r = write->request.r;
-    request.share = write->request.share;
-    request.after = write->request.after;
-    if (!write->request.since) {
-      request.since.reset();
-    }
-  }
-  reads_.read_for(std::move(write), request);
+  return partition_->coordinates && !KVORUM_MUTANT(kBuryUnseen) &&
+         (request.r > 1 || lacks(request.since) ||
+          (partition_->config.causal && lacks(request.seen)));
 }
 
 // Of what a client says that it has seen, what can be versions of the partition's keys. The rest is
 // in our row, if it was in the row that the client saw.
-void Partition::leave_own(Context& context, const Row& row) const {
+void Cover::leave_own(Context& context, const Row& row) const {
   Context own;
   for (Context::Seen entry : context.seen()) {
-    if (!needs_cover(entry.replica.node, move.copied)) {
+    if (!partition_->move.needs_cover(entry.replica.node, partition_->move.copied())) {
       entry.counter = std::min(entry.counter, row.context.of(entry.replica));
     }
     if (entry.counter != 0) {
@@ -59,18 +42,8 @@ void Partition::leave_own(Context& context, const Row& row) const {
   context = std::move(own);
 }
 
-std::vector<GoneActor> Partition::gone_actors() const {
-  std::vector<GoneActor> gone;
-  for (const Actor& actor : actors) {
-    if (actor.gone) {
-      gone.push_back({actor.replica, stable.cut().of(actor.replica) == kClosed});
-    }
-  }
-  return gone;
-}
-
 void Partitions::count_actors(const Partition& partition, int sign) {
-  for (const auto& [replica, closed] : partition.counted_actors) {
+  for (const auto& [replica, closed] : partition.actors.counted()) {
     ActorCounts& counts = gone_[replica];
     (closed ? counts.closed : counts.open) += sign;
     if (counts.open == 0 && counts.closed == 0) {
@@ -83,7 +56,7 @@ void Partitions::count_actors(const Partition& partition, int sign) {
 void Partitions::note_closed() {
   visit(self_.schedule.actors_changed, [this](Partition& partition) {
     count_actors(partition, -1);
-    partition.counted_actors = partition.gone_actors();
+    partition.actors.recount();
     count_actors(partition, 1);
     return false;
   });
@@ -99,7 +72,7 @@ bool Partitions::is_everywhere(const Context::Seen& seen) const {
   return std::all_of(partitions_.begin(), partitions_.end(), [&](const auto& item) {
     const Partition& partition = item.second;
     return !partition.mine || !partition.has_replica(seen.replica.node) ||
-           partition.cover_of(seen.replica) >= seen.counter;
+           partition.cover.of(seen.replica) >= seen.counter;
   });
 }
 
@@ -140,14 +113,6 @@ void add_all(const Context& cut, Context& context) {
     if (counter != kClosed) {
       context.add({replica, counter});
     }
-  }
-}
-
-// Who finds nothing may have missed a delete whose tombstone was dropped, and has seen what that
-// one's writer had seen. Of our own rows we know what that was; another node tells its cut.
-void Partition::add_dropped(const Context& by, Row& row) const {
-  if (config.causal && row.siblings.empty() && !KVORUM_MUTANT(kForgetDropped)) {
-    add_all(by, row.context);
   }
 }
 

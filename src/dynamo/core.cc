@@ -163,13 +163,13 @@ std::size_t Core::key_bytes() const {
 void Core::on_disk(PartitionId id, const KeyPrint& row) {
   if (Partition* partition = impl_->partitions.find(id)) {
     partition->table.on_disk(row);
-    partition->ready->evictable.add();
+    partition->ready.evictable.add();
   }
 }
 std::vector<PartitionId> Core::evict(std::size_t rows) {
   std::vector<PartitionId> unfinished;
   impl_->partitions.visit(impl_->self.schedule.evictable, [&](Partition& partition) {
-    const bool more = partition.may_evict() && partition.table.evict(rows);
+    const bool more = partition.fetches.may_evict() && partition.table.evict(rows);
     if (more) {
       unfinished.push_back(partition.config.id);
     }
@@ -179,7 +179,7 @@ std::vector<PartitionId> Core::evict(std::size_t rows) {
 }
 bool Core::fetch_values(PartitionId id, ByteView key) {
   Partition* partition = impl_->partitions.find(id);
-  return partition == nullptr || !partition->want_if_cold(key);
+  return partition == nullptr || !partition->fetches.add_if_cold(key);
 }
 std::vector<Missing> Core::take_missing(const AdmitFetch& admit) {
   return impl_->take_missing(admit);
@@ -199,12 +199,12 @@ bool Core::coordinates(PartitionId partition) const {
 }
 std::uint64_t Core::copied(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
-  return found != nullptr ? found->move.copied_on_disk : 0;
+  return found != nullptr ? found->move.copied_on_disk() : 0;
 }
 bool Core::is_reconciled(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found == nullptr || !found->mine ||
-         found->reconciled_on_disk == found->config.reconciliation.id;
+         found->reconciliation.completed_on_disk() == found->config.reconciliation.id;
 }
 bool Core::refilled(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
@@ -216,7 +216,7 @@ Context Core::implied_context(PartitionId partition) const {
 }
 Context Core::cover(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
-  return found != nullptr && found->mine ? found->cover() : Context();
+  return found != nullptr && found->mine ? found->cover.all() : Context();
 }
 std::optional<std::uint64_t> Core::epoch(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
@@ -237,7 +237,7 @@ std::optional<std::uint64_t> Core::epoch(PartitionId partition) const {
 }
 std::uint64_t Core::cover_of(PartitionId partition, ReplicaId origin) const {
   const Partition* found = impl_->partitions.find(partition);
-  return found != nullptr && found->mine ? found->cover_of(origin) : 0;
+  return found != nullptr && found->mine ? found->cover.of(origin) : 0;
 }
 std::uint64_t Core::last_counter(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);

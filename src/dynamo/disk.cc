@@ -41,15 +41,15 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) const {
   // The cover is stored with the rows, so that it proves after a crash which writes survived.
   const bool has_cover = self_.frontiers.is_enabled() && partition.mine;
   if (partition.write_cut || (has_rows && has_cover)) {
-    out.cuts.push_back({config.id, config.generation, partition.stable.cut(), partition.known,
-                        partition.sure_of == kAnyRead, partition.move.copied,
-                        has_cover ? partition.cover() : Context()});
+    out.cuts.push_back({config.id, config.generation, partition.stable.cut(),
+                        partition.stable.known(), partition.refill.sure_of() == kAnyRead,
+                        partition.move.copied(), has_cover ? partition.cover.all() : Context()});
   }
   if (std::exchange(partition.write_cut, false)) {
     // Synced, because what we have told makes others drop tombstones.
     out.must_sync = true;
-    batch.synced.push_back({config.id, config.generation, partition.known, partition.move.copied,
-                            partition.reconciled});
+    batch.synced.push_back({config.id, config.generation, partition.stable.known(),
+                            partition.move.copied(), partition.reconciliation.completed()});
   }
 }
 
@@ -94,7 +94,7 @@ void Disk::drain(Partitions& partitions, Output& out) {
   }
   if (known) {
     partitions.visit(self_.schedule.known_changed, [](Partition& partition) {
-      const bool differs = partition.mine && partition.known != partition.told;
+      const bool differs = partition.mine && partition.stable.known() != partition.stable.stored();
       if (differs) {
         partition.store_cut();
       }

@@ -32,7 +32,7 @@ const Row* Reads::read_here(PartitionId id, ByteView key, bool values, const Con
     return row;
   }
   none_.context.clear();
-  partition->add_dropped(partition->dropped, none_);
+  partition->add_dropped(partition->stable.dropped(), none_);
   return &none_;
 }
 
@@ -101,10 +101,10 @@ std::size_t Reads::needed(const ReadRequest& request, const Owners::Set& set) {
 bool Reads::suffices_alone(const Partition& partition, const ReadRequest& request) const {
   const auto is_enough = [&](const Owners::Set& set) {
     return needed(request, set) == 1 && has_node(set, self_.id.node) &&
-           partition.counts(1, set.size(), partition.is_refilling(), partition.sure_of);
+           partition.counts(1, set.size(), partition.is_refilling(), partition.refill.sure_of());
   };
   return partition.mine && partition.owners.every_quorum(is_enough) &&
-         (!request.since || partition.has_seen(*request.since));
+         (!request.since || partition.cover.includes(*request.since));
 }
 
 void Reads::read(const ReadRequest& request) {
@@ -141,9 +141,8 @@ void Reads::read(const ReadRequest& request) {
     return queries_.forward(*partition, request, self_.now.mono + self_.options.request_timeout);
   }
   // Behind what waits for the same key, so that the later one of two reads is not the older one.
-  const auto& waited_for = partition->cold.read;
-  const bool waits = partition->table.is_cold(request.key) ||
-                     (!waited_for.empty() && waited_for.contains(Table::hash_of(request.key)));
+  const bool waits =
+      partition->table.is_cold(request.key) || partition->fetches.has_read_of(request.key);
   if (!waits && suffices_alone(*partition, request)) {
     Read read;
     read.request = request;
@@ -152,24 +151,17 @@ void Reads::read(const ReadRequest& request) {
   const auto& replicas = partition->config.replicas;
   if (!waits && partition->coordinates && !owners.is_joint() && !request.since &&
       !partition->merges() && needed(request, replicas) == 2 &&
-      partition->counts(2, replicas.size(), partition->is_refilling(), partition->sure_of)) {
+      partition->counts(2, replicas.size(), partition->is_refilling(),
+                        partition->refill.sure_of())) {
     return read_light(*partition, request);
   }
   const std::uint64_t id = self_.timers.set();
   Read& read = add(id, request, self_.now.mono + self_.options.request_timeout);
   if (waits) {
-    wait_for_values(*partition, id, read);
+    partition->fetches.add_read(id, read.request.key);
   } else {
     begin(id, read, false);
   }
-}
-
-void Reads::wait_for_values(Partition& partition, std::uint64_t id, const Read& read) {
-  const Bytes& key = read.request.key;
-  partition.want_if_cold(key);
-  partition.cold.read.insert(Table::hash_of(key));
-  partition.cold.next.reads.push_back(id);
-  partition.ready->fetching.add();
 }
 
 void Reads::answer_alone(Partition& partition, Read& read) {
@@ -181,9 +173,9 @@ void Reads::answer_alone(Partition& partition, Read& read) {
   }
   read.print = print.fingerprint;
   print_to_others(partition, read.request.key, print, {&self_.id.node, 1});
-  read.answers.push_back({self_.id.node, partition.shared_cut(), partition.is_refilling(),
-                          partition.sure_of, nullptr, self_.clock.range()});
-  read.refilling = !is_sure(1, partition.is_refilling(), partition.sure_of);
+  read.answers.push_back({self_.id.node, partition.stable.shared_cut(), partition.is_refilling(),
+                          partition.refill.sure_of(), nullptr, self_.clock.range()});
+  read.refilling = !is_sure(1, partition.is_refilling(), partition.refill.sure_of());
   finish(read, Ended::kDone);
 }
 
@@ -195,12 +187,12 @@ void Reads::look_here(Partition& partition, Read& read) {
     read.print = partition.table.print(key);
   }
   if (read.request.since) {
-    read.cover = partition.cover();
-    read.copied = partition.move.copied;
+    read.cover = partition.cover.all();
+    read.copied = partition.move.copied();
   }
   read.asked.push_back(self_.id.node);
-  read.answers.push_back({self_.id.node, partition.shared_cut(), partition.is_refilling(),
-                          partition.sure_of, nullptr, self_.clock.range()});
+  read.answers.push_back({self_.id.node, partition.stable.shared_cut(), partition.is_refilling(),
+                          partition.refill.sure_of(), nullptr, self_.clock.range()});
 }
 
 // `all`: asks all other replicas at once, and not as many as are needed.
@@ -210,7 +202,7 @@ void Reads::begin(std::uint64_t id, Read& read, bool all) {
     return hand_over(partition, id, read);
   }
   if (partition.table.is_cold(read.request.key)) {
-    return wait_for_values(partition, id, read);
+    return partition.fetches.add_read(id, read.request.key);
   }
   if (suffices_alone(partition, read.request)) {
     answer_alone(partition, read);
@@ -281,16 +273,15 @@ void Reads::read_for(std::unique_ptr<Write> write, const ReadRequest& request) {
 }
 
 void Reads::resume(Partition& partition, const std::vector<std::uint64_t>& ids) {
-  auto& cold = partition.cold;
-  cold.read.clear();
+  partition.fetches.clear_read_keys();
   for (const std::uint64_t id : ids) {
     if (const auto at = reads_.find(id); at != reads_.end()) {
       begin(id, *at->second, false);
     }
   }
-  for (const std::uint64_t id : cold.next.reads) {
+  for (const std::uint64_t id : partition.fetches.waiting_reads()) {
     if (const auto at = reads_.find(id); at != reads_.end()) {
-      cold.read.insert(Table::hash_of(at->second->request.key));
+      partition.fetches.add_read_key(at->second->request.key);
     }
   }
 }
@@ -459,18 +450,9 @@ std::size_t Reads::ask_from(Partition& partition, std::uint64_t id, Read& read,
 }
 
 void Reads::ask(Partition& partition, NodeId node, const Asker& asker, ByteView key) {
-  auto& asks = partition.asks;
-  auto batch = std::find_if(asks.begin(), asks.end(),
-                            [node](const AskBatch& one) { return one.to == node; });
-  if (batch == asks.end()) {
-    self_.outbox.leaves_now(node);
-    partition.ready->sending.add();
-    batch = asks.insert(batch, {node, {}, {}});
-  } else if (batch->askers.size() == kReadKeys) {
-    send_ask(partition, std::exchange(*batch, {node, {}, {}}));
+  if (auto full = partition.sends.add_ask(node, asker, key)) {
+    send_ask(partition, std::move(*full));
   }
-  batch->askers.push_back(asker);
-  batch->keys.add(key);
 }
 
 void Reads::send_ask(const Partition& partition, AskBatch batch) {
@@ -496,10 +478,14 @@ void Reads::send_ask(const Partition& partition, AskBatch batch) {
 }
 
 void Reads::send_asks(Partition& partition) {
-  for (AskBatch& batch : partition.asks) {
-    send_ask(partition, std::move(batch));
-  }
-  partition.asks.clear();
+  partition.sends.take_asks([&](AskBatch& batch) { send_ask(partition, std::move(batch)); });
+}
+
+bool Reads::holds_write(Instant deadline) const {
+  return std::ranges::any_of(reads_, [deadline](const auto& item) {
+    const auto& write = item.second->write;
+    return write != nullptr && write->deadline <= deadline;
+  });
 }
 
 }  // namespace kvorum::dynamo

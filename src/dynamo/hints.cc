@@ -132,7 +132,7 @@ void Hints::send(NodeId node) {
     const auto held = row.empty() ? partition->table.item(name.second) : Table::Item();
     if (held.cold) {
       bytes += held.bytes;  // of what this turn asks of the disk
-      partition->want(name.second, held.print);
+      partition->fetches.add(name.second, held.print);
       continue;
     }
     // The replica probably has most of it.

@@ -27,45 +27,47 @@ void Core::Impl::configure(const PartitionConfig& config) {
     lights = reads.take_lights(*partition);
   }
   if (added || drops) {
-    const auto copied = was_mine && mine ? partition->move.copied : 0;
+    const auto copied = was_mine && mine ? partition->move.copied() : 0;
     partition->reset();
-    partition->move.copied = copied;
+    partition->move.load(copied);
     // Whoever was there when a generation began has all of it.
     const bool attends = attends_ && !gains;
-    partition->refilled = mine && (attends || (!added && was_mine));
-    partition->sure_of = mine && attends ? kAnyRead : 0;
-    if (partition->sure_of == kAnyRead || copied != 0) {
+    if (mine && attends) {
+      partition->refill.set_complete();
+    } else if (mine && !added && was_mine) {
+      partition->refill.set_done();
+    }
+    if (copied != 0) {
       partition->store_cut();
     }
   }
-  partition->ready->known_changed.add();
-  partition->ready->actors_changed.add();
-  partition->ready->evictable.add();
+  partition->ready.known_changed.add();
+  partition->ready.actors_changed.add();
+  partition->ready.evictable.add();
   if (fenced) {
     self.say(fmt::format("partition {}: this replica is fenced; it needs another incarnation",
                          config.id.value()));
   }
   partition->mine = mine;
   partition->coordinates = mine && has_node(config.replicas, self.id.node);
-  if ((added || drops) && partition->claims_own()) {
+  if ((added || drops) && partition->move.claims_own()) {
     // All own dots so far are in our rows, as there are none, or as those are still to be loaded.
-    partition->add_known({self.id, self.clock.counter()});
+    partition->stable.add_known({self.id, self.clock.counter()});
   }
   rounds.pair_up(*partition);
   if (moves) {
     on_move(*partition, owners);
   }
-  partition->judge_actors();
+  partition->actors.mark_gone();
   if (mine) {
-    partition->judge_refilled();
-    partition->judge_sure();
-    partition->judge_copied(0);
-    partition->check_reconciled();
+    partition->refill.update();
+    partition->move.update(0);
+    partition->reconciliation.update();
     if (!added && before.fsync != config.fsync) {
       // Acks that are pending, or that follow for unchanged records, rely on this sync.
       partition->sync();
     }
-    partition->plan_scan(self.options.sync_idle_interval);
+    partition->scan.schedule(self.options.sync_idle_interval);
   }
   if ((drops && !KVORUM_MUTANT(kReadAcrossFlush)) || moves) {
     reads.begin_anew(config.id);
@@ -77,7 +79,8 @@ void Core::Impl::configure(const PartitionConfig& config) {
 }
 
 void Core::Impl::on_move(Partition& partition, const Owners& before) {
-  partition.forget_former_owners();
+  partition.actors.remove_former_owners();
+  partition.stable.remove_former_owners();
   hints.readdress(partition);
   for (const NodeId node : partition.owners.all()) {
     if (node != self.id.node && !has_node(before.all(), node)) {
@@ -93,7 +96,7 @@ void Core::Impl::remove(PartitionId id) {
     }
     self.frontiers.unconfirmed().confirm_up_to(id, kClosed);
     self.table_bytes -= partition->table.memory_bytes();
-    self.parked_bytes -= partition->cold.parked_bytes;
+    self.parked_bytes -= partition->fetches.parked_bytes();
     self.discard(std::move(partition->table));
     partitions.erase(*partition);
   }
@@ -102,7 +105,7 @@ void Core::Impl::remove(PartitionId id) {
 bool Core::Impl::load_row(PartitionId id, ByteView key, ByteView value, bool on_disk, bool cold) {
   Partition* partition = partitions.find(id);
   CHECK(partition != nullptr, "a row of an unknown partition {}", id.value());
-  partition->ready->evictable.add();
+  partition->ready.evictable.add();
   if (partition->merges() && is_patch(value)) {
     return self.records.replay(*partition, key, value);
   }
@@ -111,7 +114,7 @@ bool Core::Impl::load_row(PartitionId id, ByteView key, ByteView value, bool on_
   if (!value.empty() && (!decode(reader, row) || !reader.done())) {
     return false;
   }
-  partition->note_actors(row.context);
+  partition->actors.note(row.context);
   if (partition->merges() && value.size() >= Views::kMinLoadedBytes && !row.siblings.empty() &&
       type_of(row.siblings.front()) == ValueType::kSortedSet) {
     self.records.views().add(id, key);
@@ -129,19 +132,14 @@ bool Core::Impl::load_cut(const CutWrite& cut) {
   if (!cut.known.covers(cut.cut)) {
     return false;
   }
-  partition->refilled = partition->refilled || cut.refilled;
-  partition->sure_of = cut.refilled ? kAnyRead : partition->sure_of;
+  if (cut.refilled) {
+    partition->refill.set_complete();
+  }
   partition->store_cut();  // that nothing was lost may hold no more
-  partition->move.copied = std::max(partition->move.copied, cut.copied);
-  partition->known.merge(cut.known);
-  add_all(cut.known, partition->seen);
-  partition->seen.merge(cut.cover);
-  partition->told = cut.known;
-  partition->stable.load(cut.cut);
-  add_all(cut.cut, partition->dropped);
-  partition->note_actors(cut.known);
-  partition->ready->known_changed.add();
-  partition->ready->actors_changed.add();
+  partition->move.load(cut.copied);
+  partition->cover.load(cut);
+  partition->stable.load(cut);
+  partition->actors.note(cut.known);
   return true;
 }
 
@@ -151,9 +149,7 @@ void Core::Impl::attend(bool ever) {
   }
   for (auto& [id, partition] : partitions) {
     if (partition.mine) {
-      partition.refilled = true;
-      partition.store_cut();
-      partition.sure_of = kAnyRead;
+      partition.refill.set_complete();
     }
   }
 }
@@ -180,7 +176,7 @@ void Core::Impl::peer(NodeId node, bool up, Incarnation incarnation) {
       pair->second.finished.reset();
       partition.stable.forget(node);
     }
-    partition.replace_actors({node, incarnation}, self.now.mono);
+    partition.actors.mark_replaced({node, incarnation}, self.now.mono);
     if (other || !was_up) {
       // What it missed, or lost: soon, but not all partitions at once.
       pair->second.failures = 0;
@@ -289,7 +285,7 @@ void Core::Impl::on_rows(Partition& partition, const Message& message) {
     if (absorbed.answer) {
       Bytes encoded;
       encode(*absorbed.answer, encoded);
-      partition.queue_row(kForStaleSender, message.from, item.key, encoded, 0);
+      partition.sends.add_row(kForStaleSender, message.from, item.key, encoded, 0);
     }
     return true;
   });
@@ -297,7 +293,7 @@ void Core::Impl::on_rows(Partition& partition, const Message& message) {
     return self.say(fmt::format("a malformed row from node {}", message.from.value()));
   }
   if (cold) {
-    return partition.park(message);
+    return partition.fetches.park(message);
   }
   gaps.follow(message);
   partition.acknowledge(message);
@@ -325,11 +321,11 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
     answer.time = self.clock.range();
   }
   if (message.wants_cover) {
-    answer.cover = partition.cover();
+    answer.cover = partition.cover.all();
     answer.place.number = 1;  // Outbox::number_rows()
   }
   if (!partition.answer_keys(message, answer)) {
-    return partition.park(message);
+    return partition.fetches.park(message);
   }
   // A replica stores what it reads, so it is a witness.
   if (self.frontiers.unconfirmed().may_expose() &&
@@ -351,7 +347,7 @@ void Core::Impl::on_prints(Partition& partition, const Message& message) {
   const bool whole = message.keys.empty() ? partition.answer_hashes(message, answer)
                                           : partition.answer_keys(message, answer);
   if (!whole) {
-    partition.park(message);
+    partition.fetches.park(message);
   } else if (message.keys.empty() || !answer.rows.empty()) {
     self.outbox.send(std::move(answer));
   }
@@ -367,11 +363,11 @@ void Core::Impl::on_prints_done(Partition& partition, const Message& message) {
     cold = cold || taken.cold;
     if (taken.answer) {
       ++self.stats.read_repairs;
-      partition.queue_row(kForReadRepair, message.from, key, *taken.answer, 0);
+      partition.sends.add_row(kForReadRepair, message.from, key, *taken.answer, 0);
     }
   }
   if (cold) {
-    partition.park(message);
+    partition.fetches.park(message);
   }
 }
 
@@ -389,10 +385,9 @@ void Core::Impl::persisted(std::uint64_t ticket) {
     for (const auto& [id, generation, known, copied, reconciled] : batch->synced) {
       Partition* partition = partitions.find(id);
       if (partition != nullptr && partition->mine && partition->config.generation == generation) {
-        partition->told.merge(known);
-        partition->move.copied_on_disk = copied;
-        partition->reconciled_on_disk = reconciled;
-        partition->raise_cut();
+        partition->move.on_stored(copied);
+        partition->reconciliation.on_stored(reconciled);
+        partition->stable.on_stored(known);
       }
     }
     for (const std::uint64_t request : batch->requests) {
@@ -429,7 +424,7 @@ void Core::Impl::send_queued() {
     self.outbox.send_rows(partition);
     reads.send_asks(partition);
     self.outbox.send_prints(partition);  // behind the rows, which they may be of
-    return partition.has_queued();
+    return !partition.sends.empty();
   });
   self.outbox.close();
 }

@@ -63,7 +63,7 @@ class Core::Impl {
   void on_prints_done(Partition& partition, const Message& message);
   void ack(std::uint64_t request, NodeId node);
   void send_queued();
-  void resume(Partition& partition, const Waiting& waiting);  // cold.cc
+  void resume(Partition& partition, const Fetch& waiting);  // cold.cc
 
   bool attends_ = false;  // Core::attend()
   Row received_;          // scratch: another replica's row

@@ -62,7 +62,7 @@ bool Reads::end_light(Partition& partition, const Asker& asker, ByteView key, co
   if (row != nullptr) {
     result.row = *row;
   }
-  partition.add_dropped(partition.dropped, result.row);
+  partition.add_dropped(partition.stable.dropped(), result.row);
   print_to_others(partition, key, print, std::array{self_.id.node, word.from});
   return true;
 }
@@ -122,10 +122,9 @@ std::vector<Reads::Light> Reads::take_lights(Partition& partition) {
     take(at->second.askers, at->second.keys, at->second.deadline);
     asked_.erase(at);
   }
-  for (const AskBatch& batch : partition.asks) {
+  partition.sends.take_asks([&](const AskBatch& batch) {
     take(batch.askers, batch.keys, self_.now.mono + self_.options.request_timeout);
-  }
-  partition.asks.clear();
+  });
   lights_ -= lights.size();
   return lights;
 }

@@ -10,6 +10,8 @@
 //
 // A partition may return to a former owner that still has its replica id. That node claims none of
 // its earlier dots until it has copied, or it would take them for old news when they come back.
+#include "dynamo/move.h"
+
 #include <algorithm>
 
 #include "base/mutant.h"
@@ -17,57 +19,66 @@
 
 namespace kvorum::dynamo {
 
-bool Partition::claims_own() const { return coordinates || !lacks_moved(); }
+bool MoveProgress::claims_own() const {
+  return partition_->coordinates || !partition_->lacks_moved();
+}
 
 // A new replica was not sent all that a chain vouches for, and an old one soon will not be.
-bool Partition::follows_chains() const {
-  return config.phase < MovePhase::kSwitch ? coordinates : owners.stays(self->id.node);
+bool MoveProgress::follows_chains() const {
+  return partition_->config.phase < MovePhase::kSwitch
+             ? partition_->coordinates
+             : partition_->owners.stays(partition_->self->id.node);
 }
 
-bool Partition::needs_cover(NodeId maker, std::uint64_t copied) const {
+bool MoveProgress::needs_cover(NodeId maker, std::uint64_t copied) const {
+  const PartitionConfig& config = partition_->config;
   const bool drained = config.phase == MovePhase::kDrain && copied >= config.placement;
-  return has_node(drained ? owners.coordinators() : owners.makers(), maker);
+  return has_node(drained ? partition_->owners.coordinators() : partition_->owners.makers(), maker);
 }
 
-bool Partition::is_source(NodeId node) const {
-  return has_node(owners.readable(), node) && !has_node(config.skipped, node);
+bool MoveProgress::is_source(NodeId node) const {
+  return has_node(partition_->owners.readable(), node) &&
+         !has_node(partition_->config.skipped, node);
 }
 
 // Without a move there is nothing to copy, unless this replica has lost its disk since the last.
-bool Partition::owes_round(NodeId node, const Pair& pair) const {
-  const bool needed = config.phase == MovePhase::kStable ? lacks_moved() && waits_for(node)
-                                                         : move.copied < config.placement;
+bool MoveProgress::owes_round(NodeId node, const Pair& pair) const {
+  const PartitionConfig& config = partition_->config;
+  const bool needed = config.phase == MovePhase::kStable
+                          ? partition_->lacks_moved() && partition_->waits_for(node)
+                          : copied_ < config.placement;
   return needed && is_source(node) && pair.placement < config.placement;
 }
 
-void Partition::judge_copied(std::uint64_t shown) {
+void MoveProgress::update(std::uint64_t shown) {
+  const PartitionConfig& config = partition_->config;
   const bool owes = std::ranges::any_of(
-      pairs, [this](const auto& item) { return owes_round(item.first, item.second); });
-  const bool due = config.phase != MovePhase::kStable || lacks_moved();
+      partition_->pairs, [this](const auto& item) { return owes_round(item.first, item.second); });
+  const bool due = config.phase != MovePhase::kStable || partition_->lacks_moved();
   const auto copied = std::max(std::min(shown, config.placement),
                                due && (!owes || KVORUM_MUTANT(kLeaveEarly)) ? config.placement : 0);
-  if (copied > move.copied) {
-    move.copied = copied;
-    store_cut();
-    self->disk.write_now();
+  if (copied > copied_) {
+    copied_ = copied;
+    partition_->store_cut();
+    partition_->self->disk.write_now();
     if (claims_own()) {
-      add_known({self->id, self->clock.counter()});
+      partition_->stable.add_known({partition_->self->id, partition_->self->clock.counter()});
     }
   }
-  adopt_foreign();
-}
-
-void Partition::adopt_foreign() {
-  if (!move.foreign.empty() && !lacks_moved()) {
-    known.merge(move.foreign);
-    ready->known_changed.add();
-    move.foreign.clear();
+  if (!foreign_.empty() && !partition_->lacks_moved()) {
+    partition_->stable.add_known(foreign_);
+    foreign_.clear();
   }
 }
 
-void Partition::forget_former_owners() {
-  std::erase_if(actors, [this](const Actor& actor) { return !has_replica(actor.replica.node); });
-  stable.keep_only({owners.all().data(), owners.all().size()});
+void MoveProgress::load(std::uint64_t copied) { copied_ = std::max(copied_, copied); }
+
+void MoveProgress::add_foreign(const Dot& dot) {
+  if (partition_->lacks_moved()) {
+    foreign_.add(dot);
+  } else {
+    partition_->stable.add_known(dot);
+  }
 }
 
 }  // namespace kvorum::dynamo

@@ -102,27 +102,19 @@ void Outbox::send_batch(const Partition& partition, RowsBatch batch) {
 }
 
 void Outbox::send_rows(Partition& partition) {
-  auto& batches = partition.batches;
-  const auto gone = std::partition(batches.begin(), batches.end(),
-                                   [&](const RowsBatch& batch) { return !leaves(batch.to); });
-  for (auto batch = gone; batch != batches.end(); ++batch) {
-    send_batch(partition, std::move(*batch));
-  }
-  batches.erase(gone, batches.end());
+  partition.sends.take_rows([this](NodeId to) { return leaves(to); },
+                            [&](RowsBatch& batch) { send_batch(partition, std::move(batch)); });
 }
 
 void Outbox::send_prints(Partition& partition) {
-  std::erase_if(partition.prints, [&](PrintBatch& batch) {
-    if (!leaves(batch.to)) {
-      return false;
-    }
+  const auto is_due = [this](NodeId to) { return leaves(to); };
+  partition.sends.take_prints(is_due, [&](PrintBatch& batch) {
     Message message = partition.make(MessageType::kPrints, batch.to);
     message.id = self_.timers.new_id();
     message.keys = std::move(batch.keys);
     message.prints = std::move(batch.prints);
     partition.kind().add_contexts(partition, message);
     now_.push_back(std::move(message));
-    return true;
   });
 }
 

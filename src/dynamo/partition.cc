@@ -1,7 +1,6 @@
 #include "dynamo/partition.h"
 
 #include <algorithm>
-#include <boost/smart_ptr/make_local_shared.hpp>
 #include <utility>
 
 #include "base/mutant.h"
@@ -9,24 +8,30 @@
 
 namespace kvorum::dynamo {
 
-Partition::Partition(Self& node)
-    : self(&node), ready(std::make_unique<ScheduleEntries>(node.schedule, *this)) {
+Partition::Partition(Self& node) : self(&node), ready(node.schedule, *this) {
   table.count_memory_in(node.table_bytes);
   table.share_long_rows(node.long_row);
 }
 
+// Keeps the configuration, and the fetches: what waits for them continues when they finish.
 void Partition::reset() {
-  cancel_scan();
+  scan.cancel();
   self->frontiers.unconfirmed().confirm_up_to(config.id, kClosed);
-  Partition fresh(*self);
-  fresh.ready = std::move(ready);
-  fresh.counted_actors = std::move(counted_actors);
-  fresh.config = std::move(config);
-  fresh.owners = std::move(owners);
-  fresh.cold = std::move(cold);  // who waits goes on when the fetch is done
   self->table_bytes -= table.memory_bytes();
-  self->discard(std::move(table));
-  *this = std::move(fresh);
+  self->discard(std::exchange(table, {}));
+  table.count_memory_in(self->table_bytes);
+  table.share_long_rows(self->long_row);
+  mine = coordinates = write_cut = write_changes = false;
+  last_counter = 0;
+  pairs.clear();
+  cover = Cover(*this);
+  stable = CutTracker(*this);
+  actors.clear();
+  scan = GarbageScan(*this);
+  refill = Refill(*this);
+  move = MoveProgress(*this);
+  reconciliation = ReconcileProgress(*this);
+  sends = SendQueue(*this);
 }
 
 bool Partition::has_replica(NodeId node) const { return has_node(owners.all(), node); }
@@ -78,7 +83,7 @@ std::size_t Partition::home_of(ByteView key, const Nodes& coordinators) const {
 }
 
 void Partition::on_write(const Dot& dot) {
-  add_known(dot);
+  stable.add_known(dot);
   last_counter = dot.counter;
   self->frontiers.on_write(config, dot.counter);
   self->last_written = config.id;
@@ -109,34 +114,26 @@ void Partition::store(ByteView key, const Row& row) {
 }
 
 void Partition::on_stored(bool needs_scan) {
-  ready->unwritten.add();
+  ready.unwritten.add();
   if (config.fsync || table.changed() >= kChangedRows) {
     self->disk.write_now();
   } else {
     self->disk.write_by(self->now.mono + config.interval);
   }
   if (needs_scan) {
-    scan_again = true;  // a scan under way may have passed it
-    scan_debt += scan_next != 0 ? 1 : 0;
-    plan_scan(self->options.sync_idle_interval);
+    scan.on_droppable_stored();
   }
 }
 
 void Partition::store_cut() {
   write_cut = true;
-  ready->unwritten.add();
+  ready.unwritten.add();
 }
 
 // A batch with the cut has all changed records, and its sync covers all earlier batches.
 void Partition::sync() {
   store_cut();
   self->disk.write_now();
-}
-
-void Partition::request_sync() {
-  for (RowsBatch& batch : batches) {
-    batch.wants_sync = true;
-  }
 }
 
 void Partition::note_losers(ByteView key, const Row& row, std::vector<Sibling>& losers) {
@@ -157,18 +154,10 @@ Message Partition::make(MessageType type, NodeId to) const {
   message.partition = config.id;
   message.generation = config.generation;
   message.incarnation = self->id.incarnation;
-  message.sure_of = sure_of;
+  message.sure_of = refill.sure_of();
   message.placement = config.placement;
-  message.copied = move.copied;
+  message.copied = move.copied();
   return message;
-}
-
-// Seldom a new one.
-const boost::local_shared_ptr<const Context>& Partition::shared_cut() {
-  if (!shared_cut_ || *shared_cut_ != stable.cut()) {
-    shared_cut_ = boost::make_local_shared<const Context>(stable.cut());
-  }
-  return shared_cut_;
 }
 
 // The rows that differ from what the prints say; what does not fit into one message: its keys.
@@ -188,7 +177,7 @@ bool Partition::answer_keys(const Message& message, Message& answer) {
     const ByteView row = kind().answer(*this, item, message);
     bytes += key.size() + (item.cold ? item.bytes : row.size());
     answer.rows.add(key, row);
-    whole = !want_if_cold(key) && whole;
+    whole = !fetches.add_if_cold(key) && whole;
   });
   return whole;
 }
@@ -209,7 +198,7 @@ bool Partition::answer_hashes(const Message& message, Message& answer) {
         answer.rows.add(item.key, row);
         whole = whole && !item.cold;
         if (item.cold) {
-          want(item.key, item.print);
+          fetches.add(item.key, item.print);
         }
       }
     });
@@ -222,48 +211,18 @@ bool Partition::answer_hashes(const Message& message, Message& answer) {
   return true;
 }
 
-// One that has room for so much.
-RowsBatch& Partition::batch_of(NodeId to, NodeId hint_for, std::size_t bytes) {
-  const auto at = std::find_if(batches.begin(), batches.end(), [&](const RowsBatch& batch) {
-    return batch.to == to && batch.hint_for == hint_for &&
-           (batch.rows.empty() || batch.rows.bytes().size() + bytes <= kBatchBytes);
-  });
-  if (at != batches.end()) {
-    return *at;
-  }
-  ready->sending.add();
-  RowsBatch& fresh = batches.emplace_back(RowsBatch{to, hint_for, {}, {}});
-  fresh.rows.reserve(kFirstBatchBytes);
-  return fresh;
-}
-
-void Partition::queue_row(Purpose purpose, NodeId to, ByteView key, ByteView row,
-                          std::uint64_t request, NodeId hint_for) {
-  RowsBatch& batch = batch_of(to, hint_for, key.size() + row.size());
-  batch.rows.add(key, row);
-  batch.purposes |= purpose;
-  if (request != 0) {
-    batch.requests.push_back(request);
-    batch.wants_sync = batch.wants_sync || config.fsync;
-    self->outbox.leaves_now(to);
-  } else {
-    self->outbox.may_wait(to, key.size() + row.size());
-  }
-}
-
 void Partition::drop(ByteView key) {
   if (config.causal) {
-    dropped.merge(table.find(key)->context);
+    stable.on_dropped(table.find(key)->context);
   }
   store(key, {});
   ++self->stats.tombstones_dropped;
-  scans_in_vain = 0;
+  scan.on_dropped();
   // With the rows that it lets go. Another row may be made of an older message at any time.
   store_cut();
   self->disk.write_now();
 }
 
-// A value that expired is as good as deleted, once that is so for every replica.
 std::size_t size_of(const Message& message) {
   const auto bytes_of = [](const Context& context) { return 20 * context.seen().size(); };
   std::size_t bytes = 40 + bytes_of(message.known) + bytes_of(message.cut) +
@@ -284,6 +243,46 @@ void trim(Row& row) {
     if (sibling.value.capacity() > kScratchBytes) {
       Bytes().swap(sibling.value);
     }
+  }
+}
+
+bool Partition::is_fenced(ReplicaId replica) const {
+  const auto& fenced = config.fenced;
+  return std::find(fenced.begin(), fenced.end(), replica) != fenced.end();
+}
+
+// Whether the cut needs this node's word. One that we have not met since our start is fenced if any
+// incarnation of it is: group 0 takes that back when another one is registered.
+bool Partition::waits_for(NodeId node) const {
+  if (has_node(config.skipped, node) && !self->peers.is_up(node)) {
+    return false;
+  }
+  if (const auto incarnation = self->peers.incarnation(node)) {
+    return !is_fenced({node, *incarnation});
+  }
+  const auto& fenced = config.fenced;
+  return std::none_of(fenced.begin(), fenced.end(),
+                      [&](const ReplicaId& replica) { return replica.node == node; });
+}
+
+std::uint64_t Partition::witnesses(NodeId origin) const {
+  constexpr std::uint64_t kOdd = 0x9e3779b97f4a7c15;
+  std::uint64_t sum = config.placement * kOdd + config.generation.value();
+  for (const NodeId node : config.replicas) {
+    if (node != origin) {
+      const auto incarnation =
+          node == self->id.node ? self->id.incarnation : self->peers.incarnation(node);
+      sum = (sum ^ (sum >> 32)) * kOdd + incarnation.value_or(Incarnation()).value();
+    }
+  }
+  return sum;
+}
+
+// Who finds nothing may have missed a delete whose tombstone was dropped, and has seen what that
+// one's writer had seen. Of our own rows we know what that was; another node tells its cut.
+void Partition::add_dropped(const Context& by, Row& row) const {
+  if (config.causal && row.siblings.empty() && !KVORUM_MUTANT(kForgetDropped)) {
+    add_all(by, row.context);
   }
 }
 

@@ -25,7 +25,7 @@ class Partitions {
   }
   void erase(Partition& partition) {
     const PartitionId id = partition.config.id;
-    partition.cancel_scan();
+    partition.scan.cancel();
     count_actors(partition, -1);
     by_id_.erase(id);
     partitions_.erase(id);
@@ -55,7 +55,7 @@ class Partitions {
   // causal.cc
   void note_closed();
   void note_read(const Row& row, bool causal, WallMs now, Token& token) const;
-  // cut.cc
+  // garbage_scan.cc
   // Returns the mergeable records that need a write of garbage collection.
   std::vector<std::pair<PartitionId, Bytes>> scan();
 

@@ -29,7 +29,7 @@ bool PlainRecords::lacks_values(Partition& partition, const WriteRequest& reques
   const bool lacks = std::any_of(siblings.begin(), siblings.end(), [&](const Sibling& sibling) {
     return sibling.cold && !request.seen->covers(sibling.dot);
   });
-  return lacks && partition.want_if_cold(request.key);
+  return lacks && partition.fetches.add_if_cold(request.key);
 }
 
 std::optional<Error> PlainRecords::write(Partition& partition, const WriteRequest& request,
@@ -62,7 +62,7 @@ std::optional<Error> PlainRecords::apply(Partition& partition, const WriteReques
   }
   Context seen = request.seen ? *request.seen : row.context;
   if (partition.config.causal && request.seen) {
-    partition.leave_own(seen, row);
+    partition.cover.leave_own(seen, row);
   }
   if (std::max(seen.of(self_.id), row.context.of(self_.id)) > self_.clock.counter()) {
     return Error{ErrorCode::kGeneric,
@@ -78,7 +78,7 @@ std::optional<Error> PlainRecords::apply(Partition& partition, const WriteReques
   result.existed = std::any_of(row.siblings.begin(), row.siblings.end(),
                                [&](const Sibling& s) { return !s.gone(self_.now.wall); });
   if (request.seen) {
-    partition.note_actors(*request.seen);
+    partition.actors.note(*request.seen);
   }
   Sibling fresh;
   self_.clock.stamp(fresh, row, request.after);
@@ -97,7 +97,7 @@ std::optional<Error> PlainRecords::apply(Partition& partition, const WriteReques
   put(row, std::move(fresh), seen);
   if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {
     row.context.merge(*request.since);
-    partition.note_actors(row.context);
+    partition.actors.note(row.context);
   }
   std::vector<Sibling> losers;
   settle(row, partition.config.conflict, losers);
@@ -122,9 +122,9 @@ PlainRecords::Absorbed PlainRecords::absorb(Partition& partition, ByteView key, 
   };
   auto& siblings = from.siblings;
   siblings.erase(std::remove_if(siblings.begin(), siblings.end(), is_old), siblings.end());
-  partition.note_actors(from.context);
+  partition.actors.note(from.context);
   if (KVORUM_MUTANT(kCoverByRow)) {
-    partition.seen.merge(from.context);
+    partition.cover.add(from.context);
   }
   if (held == nullptr && siblings.empty() && partition.stable.cut().covers(from.context)) {
     // All of it was dropped here, so its sender may drop it too.
@@ -139,7 +139,7 @@ PlainRecords::Absorbed PlainRecords::absorb(Partition& partition, ByteView key, 
     return {};
   }
   if (row.cold()) {
-    partition.want_if_cold(key);
+    partition.fetches.add_if_cold(key);
     return {false, std::nullopt, true};
   }
   if (tells_of_drop && row.siblings.empty() && held != nullptr && is_gone(*held)) {
@@ -183,7 +183,7 @@ RecordKind::Taken PlainRecords::take(Partition& partition, ByteView key, ByteVie
   auto& answer = absorbed.answer;
   const Row* ours = partition.table.find_versions(key);
   if (!answer && ours != nullptr && fingerprint(key, *ours) != their_print) {
-    if (partition.want_if_cold(key)) {
+    if (partition.fetches.add_if_cold(key)) {
       return {std::nullopt, true};
     }
     return {Bytes(whole(partition, key))};
@@ -210,14 +210,14 @@ RecordKind::Upkeep PlainRecords::examine(Partition& partition, ByteView, const R
     const auto expires = [](const Sibling& sibling) { return sibling.deadline.has_value(); };
     return std::ranges::any_of(row.siblings, expires) ? Upkeep::kLater : Upkeep::kNone;
   }
-  const StableCut& stable = partition.stable;
+  const CutTracker& stable = partition.stable;
   const auto is_passed = [&stable](const Sibling& one) { return stable.limit().covers(one.dot); };
   if (KVORUM_MUTANT(kDropEarly) ||
       (std::ranges::all_of(row.siblings, is_passed) && stable.cut().covers(row.context))) {
     return Upkeep::kDrop;
   }
   if (partition.config.placement != 0) {
-    partition.note_actors(row.context);  // some may have left since
+    partition.actors.note(row.context);  // some may have left since
   }
   return Upkeep::kLater;
 }

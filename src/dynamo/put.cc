@@ -58,7 +58,7 @@ const Result* Writes::write_here(const WriteRequest& request) {
       !has_quorum(*partition, request, {&self_.id.node, 1}) || is_overloaded()) {
     return nullptr;
   }
-  if (partition->is_behind(request) || partition->kind().lacks_values(*partition, request)) {
+  if (partition->cover.is_behind(request) || partition->kind().lacks_values(*partition, request)) {
     return nullptr;
   }
   patch_.clear();
@@ -108,11 +108,11 @@ void Writes::begin(std::unique_ptr<Write> write) {
   }
   if (!write->caught_up && write->request.pipeline != 0) {
     write->position = order_.add(write->request.pipeline);
-    if (!partition->is_behind(write->request)) {
+    if (!partition->cover.is_behind(write->request)) {
       return go_on(std::move(write));
     }
   }
-  if (!write->caught_up && partition->is_behind(write->request)) {
+  if (!write->caught_up && partition->cover.is_behind(write->request)) {
     return catch_up(*partition, std::move(write));
   }
   if (const Row* held =
@@ -169,8 +169,7 @@ Instant Writes::wake_at() const {
   }
   const Write& first = *waiting_.front();
   const Partition* partition = partitions_.find(first.request.partition);
-  const bool fetches =
-      partition != nullptr && (partition->cold.asked != 0 || !partition->cold.next.rows.empty());
+  const bool fetches = partition != nullptr && partition->fetches.is_busy();
   return self_.clock.can_stamp() && !fetches ? self_.now.mono
                                              : std::min(first.deadline, self_.clock.wake_at());
 }
@@ -260,7 +259,7 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
   }
   if (write->synced && !partition.config.fsync) {  // its sender has another setting
     partition.sync();
-    partition.request_sync();
+    partition.sends.request_sync();
   }
   if (write->synced) {
     self_.disk.add_copy(id);
@@ -303,15 +302,15 @@ void Writes::spread(Partition& partition, const WriteRequest& request, ByteView 
       continue;
     }
     if (self_.peers.is_up(node)) {
-      partition.queue_row(kForWrite, node, request.key, row, id);
+      partition.sends.add_row(kForWrite, node, request.key, row, id);
       continue;
     }
     hints_.keep(node, partition, request.key, {});
     self_.outbox.skip_rows(node);
     if (next != others.end()) {
-      partition.queue_row(kForWrite, *next++, request.key,
-                          patch.empty() ? row : partition.kind().whole(partition, request.key), id,
-                          node);
+      partition.sends.add_row(kForWrite, *next++, request.key,
+                              patch.empty() ? row : partition.kind().whole(partition, request.key),
+                              id, node);
     }
   }
 }
@@ -332,8 +331,8 @@ bool Writes::send_again(std::uint64_t id) {
   if (held == nullptr || !held->context.covers(write.result.dot)) {
     return true;  // the partition's rows were dropped
   }
-  if (write.patch.empty() && partition->want_if_cold(key)) {
-    partition->cold.next.writes.push_back(id);
+  if (write.patch.empty() && partition->fetches.add_if_cold(key)) {
+    partition->fetches.add_write(id);
     return true;
   }
   const ByteView row =
@@ -341,11 +340,11 @@ bool Writes::send_again(std::uint64_t id) {
   for (const NodeId node : partition->owners.all()) {
     if (node != self_.id.node && self_.peers.is_up(node) &&
         std::find(write.acked.begin(), write.acked.end(), node) == write.acked.end()) {
-      partition->queue_row(kForWrite, node, key, row, id);
+      partition->sends.add_row(kForWrite, node, key, row, id);
     }
   }
   if (write.synced) {
-    partition->request_sync();
+    partition->sends.request_sync();
   }
   return true;
 }
@@ -436,6 +435,32 @@ void Writes::report(Write& write) {
   } else {
     answer(write);
   }
+}
+
+void Writes::catch_up(const Partition& partition, std::unique_ptr<Write> write) {
+  ReadRequest request{0, partition.config.id, write->request.key, 1, Context()};
+  for (const auto* seen : {&write->request.since, &write->request.seen}) {
+    if (*seen && (partition.config.causal || seen == &write->request.since)) {
+      request.since->merge(**seen);
+    }
+  }
+  if (write->request.r > 1) {
+    request.r = write->request.r;
+    request.share = write->request.share;
+    request.after = write->request.after;
+    if (!write->request.since) {
+      request.since.reset();
+    }
+  }
+  reads_.read_for(std::move(write), request);
+}
+
+bool Writes::has_unstored(Instant deadline) const {
+  const auto is_older = [deadline](const auto& write) { return write->deadline <= deadline; };
+  return std::ranges::any_of(waiting_, is_older) ||
+         std::ranges::any_of(writes_, [&](const auto& item) {
+           return item.second->forwarded && is_older(item.second);
+         });
 }
 
 }  // namespace kvorum::dynamo

@@ -124,7 +124,6 @@ class Reads {
   void begin(std::uint64_t id, Read& read, bool all);
   void restart(std::uint64_t earlier);
   void hand_over(const Partition& partition, std::uint64_t id, Read& read);
-  void wait_for_values(Partition& partition, std::uint64_t id, const Read& read);
   void look_here(Partition& partition, Read& read);
   void answer_alone(Partition& partition, Read& read);
   std::size_t first_asked(const std::vector<NodeId>& replicas);
@@ -153,15 +152,13 @@ class Reads {
   void plan_next_round(std::uint64_t id, Read& read);
   bool light_agrees(const Partition& partition, const Row& row, const TimeRange& other) const;
 
-  // cover.cc
+  // session_reads.cc
   template <class Visit>
   static void each_lacking(const Partition& partition, const Read& read, const Visit& visit);
   static bool lacks_seen(const Partition& partition, const Read& read);
   std::optional<NodeId> first_lacking(const Partition& partition, const Read& read) const;
   bool lacks_only_tails(const Partition& partition, const Read& read) const;
   void refuse_stale(const Partition& partition, Read& read);
-
-  // frontier_requests.cc
   bool request_frontiers(const Partition& partition, std::uint64_t id, Read& read, bool repeat);
   bool has_all_frontiers(const Read& read, const Dot& wanted) const;
 

@@ -33,7 +33,7 @@ void Reads::write_to_unasked(std::uint64_t id, const Read& read, Partition& part
   encode(row, encoded);
   for (const NodeId node : partition.owners.readable()) {
     if (node != self_.id.node && self_.peers.is_up(node) && !read.has_answered(node)) {
-      partition.queue_row(kForReadRepair, node, read.request.key, encoded, id);
+      partition.sends.add_row(kForReadRepair, node, read.request.key, encoded, id);
     }
   }
 }
@@ -58,7 +58,7 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
     }
     ++self_.stats.read_repairs;
     if (answer.node != self_.id.node) {
-      partition.queue_row(kForReadRepair, answer.node, read.request.key, row, waits ? id : 0);
+      partition.sends.add_row(kForReadRepair, answer.node, read.request.key, row, waits ? id : 0);
       continue;
     }
     if (skips_own_copy(partition, read)) {
@@ -114,17 +114,7 @@ void Reads::print_to_others(Partition& partition, ByteView key, KeyPrint print,
   for (const NodeId node : partition.owners.readable()) {
     if (std::find(answered.begin(), answered.end(), node) == answered.end() &&
         self_.peers.is_up(node)) {
-      auto& batches = partition.prints;
-      auto batch = std::find_if(batches.begin(), batches.end(),
-                                [node](const PrintBatch& one) { return one.to == node; });
-      if (batch == batches.end()) {
-        partition.ready->sending.add();
-        batch = batches.insert(batch, {node, {}, {}});
-        batch->prints.reserve(kFirstBatchPrints);
-      }
-      batch->keys.add(key);
-      batch->prints.push_back(print);
-      self_.outbox.may_wait(node, key.size() + sizeof(KeyPrint));
+      partition.sends.add_print(node, key, print);
     }
   }
 }

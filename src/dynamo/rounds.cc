@@ -125,7 +125,7 @@ void Rounds::begin_due() {
 
 void Rounds::begin(Partition& partition, NodeId peer) {
   partition.pairs.at(peer).active = true;
-  partition.mark_known();
+  partition.stable.store_known();
   const std::uint64_t id = self_.timers.new_id();
   Round& round = rounds_[id];
   round.id = id;
@@ -182,9 +182,9 @@ void Rounds::advance(Round& round) {
     return end(round.id, true);
   }
   if (message.type == MessageType::kSync) {
-    message.known = partition->told;
+    message.known = partition->stable.stored();
     message.cut = partition->stable.cut();
-    message.cover = partition->cover();
+    message.cover = partition->cover.all();
     message.time = self_.time_to_send();  // a new replica must know the confirmed deadlines
   }
   // A number of its own, so that an earlier answer that comes again is not taken for this one's.
@@ -232,7 +232,7 @@ void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
     const auto& [key, row] = round.pushes[i];
     const auto held = row.empty() ? partition.table.item(key) : Table::Item();
     wanted += key.size() + row.size() + held.bytes;
-    partition.want_if_cold(key);
+    partition.fetches.add_if_cold(key);
   }
 }
 
@@ -268,12 +268,12 @@ void Rounds::end(std::uint64_t id, bool finished) {
   }
   pair.failures = 0;
   ++self_.stats.sync_rounds;
-  partition->replace_actors({round.peer, round.incarnation}, round.begun);
+  partition->actors.mark_replaced({round.peer, round.incarnation}, round.begun);
   finish(*partition, pair,
          {round.begun, round.known, round.cover, round.cut, round.sure_of, round.copied,
           round.placement});
   pair.reconciled = round.reconciliation;
-  partition->check_reconciled();
+  partition->reconciliation.update();
   schedule(*partition, round.peer,
            partition->is_round_urgent(round.peer, pair) ? Duration()
            : round.differed                             ? self_.options.sync_interval
@@ -285,34 +285,33 @@ void Rounds::finish(Partition& partition, Pair& pair, const Shown& shown) {
   pair.finished = shown.begun;
   pair.sure_of = std::max(pair.sure_of.value_or(0), shown.sure_of);
   pair.placement = std::max(pair.placement, std::min(shown.placement, partition.config.placement));
-  partition.seen.merge(shown.cover);
+  partition.cover.add(shown.cover);
   if (KVORUM_MUTANT(kCoverAll)) {
     for (auto& [id, other] : partitions_) {
-      other.seen.merge(shown.cover);
+      other.cover.add(shown.cover);
     }
   }
-  partition.learn(shown.known);
+  partition.stable.learn(shown.known);
   if (partition.config.causal && partition.is_refilling()) {
-    add_all(shown.cut, partition.dropped);  // while we were not there
+    partition.stable.assume_dropped(shown.cut);  // while we were not there
   }
-  partition.judge_copied(shown.copied);
-  partition.close_actors();
-  partition.mark_known();
-  partition.judge_refilled();
-  partition.judge_sure();
-  partition.raise_cut();
+  partition.move.update(shown.copied);
+  partition.actors.close_gone();
+  partition.stable.store_known();
+  partition.refill.update();
+  partition.stable.advance();
   partitions_.note_closed();
 }
 
 void Rounds::on_sync(const Message& message) {
   Partition& partition = *partitions_.find(message.partition);
-  partition.hear(message);
-  partition.mark_known();
+  partition.stable.hear(message);
+  partition.stable.store_known();
   Message answer = partition.make(MessageType::kSyncDone, message.from);
   answer.id = message.id;
-  answer.known = partition.told;
+  answer.known = partition.stable.stored();
   answer.cut = partition.stable.cut();
-  answer.cover = partition.cover();
+  answer.cover = partition.cover.all();
   answer.time = self_.time_to_send();
   for (std::size_t i = 0; i < std::min(message.sums.size(), kSums); ++i) {
     const auto& [range, sum] = message.sums[i];
@@ -365,7 +364,7 @@ void Rounds::on_sync_done(const Message& message) {
     round->sure_of = message.sure_of;
     round->copied = message.copied;
   }
-  partition.hear(message);
+  partition.stable.hear(message);
   round->waits = false;
   round->round_trip = std::min<Duration>(round->round_trip, self_.now.mono - round->sent);
   spend(*round, size_of(message));
@@ -481,7 +480,7 @@ void Rounds::pull(const Message& message, Round& round) {
     return end(round.id, false);
   }
   if (cold) {
-    return partition.park(message);
+    return partition.fetches.park(message);
   }
   spend(round, size_of(message));
   round.waits = false;

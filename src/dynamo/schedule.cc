@@ -12,18 +12,18 @@ void Core::check_schedule() const {
     const auto check = [number = id.value()](bool has_work, bool is_listed, const char* work) {
       CHECK(!has_work || is_listed, "partition {} is not scheduled for {}", number, work);
     };
-    const ScheduleEntries& ready = *partition.ready;
-    check(partition.has_queued(), ready.sending.is_listed(), "sending");
+    const ScheduleEntries& ready = partition.ready;
+    check(!partition.sends.empty(), ready.sending.is_listed(), "sending");
     check(partition.table.changed() > 0 || partition.write_cut, ready.unwritten.is_listed(),
           "writing");
-    check(partition.mine && !partition.told.covers(partition.known),
+    check(partition.mine && !partition.stable.stored().covers(partition.stable.known()),
           ready.known_changed.is_listed(), "writing what it knows");
-    check(partition.gone_actors() != partition.counted_actors, ready.actors_changed.is_listed(),
+    check(partition.actors.gone() != partition.actors.counted(), ready.actors_changed.is_listed(),
           "counting its actors");
-    check(partition.may_fetch(), ready.fetching.is_listed(), "fetching");
-    check(partition.may_evict(), ready.evictable.is_listed(), "eviction");
-    check(partition.scan_at != Instant::max(),
-          self.schedule.scans.contains({partition.scan_at, id}), "a scan");
+    check(partition.fetches.can_start(), ready.fetching.is_listed(), "fetching");
+    check(partition.fetches.may_evict(), ready.evictable.is_listed(), "eviction");
+    check(partition.scan.due_at() != Instant::max(),
+          self.schedule.scans.contains({partition.scan.due_at(), id}), "a scan");
     for (const auto& [node, pair] : partition.pairs) {
       check(self.peers.is_up(node) && !pair.active,
             impl_->rounds.is_scheduled({pair.next_at, id, node}), "anti-entropy");

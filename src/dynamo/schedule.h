@@ -23,7 +23,7 @@ struct Schedule {
   PartitionList actors_changed;                     // a replica may have gone, or been closed
   PartitionList fetching;                           // values are needed from the disk
   PartitionList evictable;                          // values may be able to leave memory
-  std::set<std::pair<Instant, PartitionId>> scans;  // each Partition::scan_at that is set
+  std::set<std::pair<Instant, PartitionId>> scans;  // each GarbageScan::due_at() that is set
 };
 
 // One partition's entries in those lists.

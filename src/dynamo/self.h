@@ -96,7 +96,7 @@ struct Self {
   std::vector<NodeId> retired;    // Core::retire()
   std::vector<ReplicaId> closed;  // Partitions::note_closed()
   std::size_t table_bytes = 0;    // the memory of all partitions' tables
-  std::size_t parked_bytes = 0;   // the sum of Cold::parked_bytes
+  std::size_t parked_bytes = 0;   // the sum of FetchQueue::parked_bytes()
   Row long_row;                   // scratch of all tables, until the end of the iteration
   ClockSource clock_source = ClockSource::kLeader;
   DiskState disk_state = DiskState::kWorking;

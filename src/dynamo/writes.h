@@ -94,11 +94,11 @@ class Writes {
   Nodes stand_ins(const Partition& partition, ByteView key) const;
   void finish(Write& write, Ended ended, Error error = {});
   void report(Write& write);
+  void catch_up(const Partition& partition, std::unique_ptr<Write> write);  // see causal.cc
   // agreement.cc
   static void note_unconfirmed(const Partition& partition, Write& write);
   void confirm(Write& write);  // moves from it
   void end_confirmation(Write& write, std::optional<Error> failure);
-  void catch_up(const Partition& partition, std::unique_ptr<Write> write);  // causal.cc
   // forward.cc
   void forward(const Partition& partition, std::unique_ptr<Write> write);
   void answer(const Write& write);

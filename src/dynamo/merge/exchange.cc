@@ -26,7 +26,7 @@ MergeRecord::Applied Records::apply(Partition& partition, ByteView key, const De
   const Open opened = open(partition, key);
   const auto applied = opened.record.apply(delta, partition.stable.cut(), losers_);
   if (applied == MergeRecord::Applied::kDone) {
-    partition.note_actors(delta.gained());
+    partition.actors.note(delta.gained());
     self_.clock.note(delta.stamp);
     note_losers(partition, key);
     store(partition, key, opened, &delta, encoded);
@@ -51,7 +51,7 @@ bool Records::replace_older(Partition& partition, ByteView key) {
   }
   self_.clock.note(summary.stamp);
   partition.table.replace(key, row_);
-  partition.on_stored(summary.deadline || partition.names_former_writer(row_.context));
+  partition.on_stored(summary.deadline || partition.stable.names_former_writer(row_.context));
   return true;
 }
 
@@ -62,7 +62,7 @@ Records::Received Records::merge_row(Partition& partition, ByteView key, ByteVie
   const bool is_valid = decode(reader, row_) && reader.done();
   received.theirs = row_.context;
   if (is_valid && replace_older(partition, key)) {
-    partition.note_actors(row_.context);
+    partition.actors.note(row_.context);
     received.print = partition.table.print(key);
     return received;
   }
@@ -72,7 +72,7 @@ Records::Received Records::merge_row(Partition& partition, ByteView key, ByteVie
   }
   received.print = fingerprint(key, row_);
   const bool was_dropped_there = row_.siblings.empty();
-  partition.note_actors(row_.context);
+  partition.actors.note(row_.context);
   if (partition.table.print(key) == 0 && partition.stable.cut().covers(row_.context)) {
     if (!was_dropped_there) {
       ++self_.stats.old_news;
@@ -145,7 +145,7 @@ Records::Received Records::receive(Partition& partition, ByteView key, ByteView 
 }
 
 RecordKind::Taken Records::take(Partition& partition, ByteView key, ByteView bytes) {
-  if (partition.want_if_cold(key)) {
+  if (partition.fetches.add_if_cold(key)) {
     return {std::nullopt, true};
   }
   auto received = receive(partition, key, bytes);

@@ -29,8 +29,8 @@ Message head_of(const Message& message) {
 }  // namespace
 
 void Gaps::on_rows(Partition& partition, const Message& message) {
-  if (partition.want_cold(message.rows)) {
-    return partition.park(message);
+  if (partition.fetches.add_if_cold(message.rows)) {
+    return partition.fetches.park(message);
   }
   std::shared_ptr<Pending> pending;
   const bool is_valid = each_row(message.rows, partition.table, [&](const RowList::Item& item) {
@@ -56,7 +56,7 @@ bool Gaps::take(Partition& partition, const RowList::Item& item, const Message& 
   using Outcome = Records::Received::Outcome;
   const auto received = self_.records.receive(partition, item.key, item.row);
   if (received.correction) {
-    partition.queue_row(kForStaleSender, message.from, item.key, *received.correction, 0);
+    partition.sends.add_row(kForStaleSender, message.from, item.key, *received.correction, 0);
   }
   if (received.outcome != Outcome::kGap) {
     return received.outcome == Outcome::kMerged;
@@ -144,7 +144,7 @@ void Gaps::retry() {
       }
     }
     bool progress = partition != nullptr && partition->table.print(key) != gap.print &&
-                    !partition->want_if_cold(key);
+                    !partition->fetches.add_if_cold(key);
     while (std::exchange(progress, false)) {
       for (auto& [sender, held] : gap.by_sender) {
         while (apply_first(*partition, key, held)) {

@@ -34,7 +34,7 @@ const Result* Reads::query_here(const ReadRequest& request) {
   }
   const KeyPrint print{Table::hash_of(request.key), partition->table.print(request.key)};
   self_.records.read(*partition, request, queried_);
-  partition->add_dropped(partition->dropped, queried_.row);
+  partition->add_dropped(partition->stable.dropped(), queried_.row);
   print_to_others(*partition, request.key, print, {&self_.id.node, 1});
   queried_.acks = 1;
   queried_.coordinator = self_.id.node;
@@ -74,7 +74,7 @@ bool Reads::complete_merged(Partition& partition, std::uint64_t id, Read& read) 
       ++self_.stats.read_repairs;
       const ByteView update =
           self_.records.update_for(partition, partition.table.item(key), &theirs);
-      partition.queue_row(kForReadRepair, answer.node, key, update, waits ? id : 0);
+      partition.sends.add_row(kForReadRepair, answer.node, key, update, waits ? id : 0);
     }
   }
   print_to_others(partition, key, {Table::hash_of(key), partition.table.print(key)},

@@ -44,7 +44,8 @@ void Records::store(Partition& partition, ByteView key, const Open& opened, cons
   const MergeRecord& record = opened.record;
   // A retired replica's last entry may just have been removed.
   const bool needs_scan = record.type() == ValueType::kNone || record.deadline() ||
-                          record.has_leftovers() || partition.names_former_writer(record.context());
+                          record.has_leftovers() ||
+                          partition.stable.names_former_writer(record.context());
   if (record.bytes() <= self_.options.large_record_bytes) {
     record.to_row(row_);
     partition.table.replace(key, row_);
@@ -149,7 +150,7 @@ std::optional<Error> Records::write(Partition& partition, const WriteRequest& re
   Writer writer = begin_write(partition, record, request.after);
   if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {
     writer.causes = &*request.since;
-    partition.note_actors(*request.since);
+    partition.actors.note(*request.since);
   }
   record.write(edits_, writer, now, opened.large != nullptr ? &delta_ : nullptr);
   end_write(partition, request.key, opened, writer, result, patch);
@@ -163,7 +164,7 @@ bool Records::try_write(Partition& partition, const WriteRequest& request, Resul
 
 // Garbage collection has no command, and needs no values.
 bool Records::lacks_values(Partition& partition, const WriteRequest& request) {
-  return !request.value.empty() && partition.want_if_cold(request.key);
+  return !request.value.empty() && partition.fetches.add_if_cold(request.key);
 }
 
 // Larger records are stored as patches.
@@ -184,7 +185,7 @@ bool Records::replay(Partition& partition, ByteView key, ByteView bytes) {
     if (partition.table.print(key) != step.print) {
       continue;  // a checkpoint has the record from after this delta
     }
-    partition.note_actors(delta.gained());
+    partition.actors.note(delta.gained());
     const Open opened = open(partition, key);
     opened.record.apply(delta, delta.base, losers_);
     losers_.clear();

@@ -15,16 +15,10 @@ bool is_collector(const Partition& partition) {
     return node == self || partition.waits_for(node);
   });
   return first != replicas.end() && *first == self &&
-         partition.config.phase == MovePhase::kStable && partition.may_drop();
+         partition.config.phase == MovePhase::kStable && partition.scan.may_drop();
 }
 
 }  // namespace
-
-bool Partition::names_former_writer(const Context& context) const {
-  return std::any_of(context.seen().begin(), context.seen().end(), [this](const auto& one) {
-    return stable.limit().of(one.replica) == kClosed || has_node(self->retired, one.replica.node);
-  });
-}
 
 Stability Records::stability(const Partition& partition) const {
   const auto is_retired = [this, &partition](const Context::Seen& seen) {
@@ -65,7 +59,7 @@ RecordKind::Upkeep Records::examine(Partition& partition, ByteView key, const Ro
   LargeRecord* large = partition.table.large_of(key);
   const bool is_stable = partition.stable.cut().covers(row.context);
   if (!is_stable && partition.config.placement != 0) {
-    partition.note_actors(row.context);  // some may have left since
+    partition.actors.note(row.context);  // some may have left since
   }
   const bool is_cold = row.cold();
   if (row.siblings.empty() ||
@@ -95,7 +89,7 @@ RecordKind::Upkeep Records::examine(Partition& partition, ByteView key, const Ro
     }
     waits = waits || garbage == MergeRecord::Garbage::kLater ||
             row.siblings.front().deadline.has_value() ||
-            (partition.names_former_writer(row.context) &&
+            (partition.stable.names_former_writer(row.context) &&
              !partition.stable.limit().covers(row.context));
   }
   return waits ? Upkeep::kLater : Upkeep::kNone;
@@ -111,10 +105,9 @@ bool Records::collect(Partition& partition, ByteView key, Result& result, Bytes&
     ours_.load({row->context, {}});
     const Writer writer = begin_write(partition, ours_, stamp);
     ours_.write(Edit(), writer, self_.now.wall, nullptr);
-    // If the scan's own writes counted as load, each of its steps would be longer than the last.
-    const auto debt = partition.scan_debt;
-    end_write(partition, key, {ours_, nullptr, 0}, writer, result, patch);
-    partition.scan_debt = debt;
+    partition.scan.without_debt([&] {
+      end_write(partition, key, {ours_, nullptr, 0}, writer, result, patch);
+    });
     return true;
   }
   if (row->cold()) {
