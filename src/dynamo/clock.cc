@@ -45,6 +45,10 @@ void Clock::on_cluster_time() {
   }
 }
 
+WallMs Clock::reached_by_all() const {
+  return self_.now.wall + -(self_.options.max_clock_skew_ms + error_ms_);
+}
+
 TimeRange Clock::range() const {
   if (self_.clock_source == ClockSource::kOwn) {
     return {};

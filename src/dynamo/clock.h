@@ -35,6 +35,9 @@ class Clock {
 
   TimeRange range() const;
   void on_cluster_time();  // this node has learned it, after its start
+  void set_error(std::int64_t error_ms) { error_ms_ = error_ms; }
+  // A time that every replica has reached, so that what expired before it may be purged.
+  WallMs reached_by_all() const;
 
   // What must be on disk next, if anything; `waits`: writes do.
   std::optional<Bounds> next_bounds(bool waits);
@@ -59,6 +62,7 @@ class Clock {
   Bounds asked_for_;
   bool used_ = true;  // since they were asked for
   std::uint64_t rewinds_ = 0;
+  std::int64_t error_ms_ = 0;  // Core::set_clock_error()
 };
 
 }  // namespace kvorum::dynamo

@@ -59,6 +59,7 @@ void Core::set_disk_state(DiskState state) {
 }
 
 void Core::set_ranking(PeerRanking ranking) { impl_->self.ranking = std::move(ranking); }
+void Core::set_clock_error(std::int64_t error_ms) { impl_->self.clock.set_error(error_ms); }
 void Core::set_clock_source(ClockSource source, Now now) {
   const auto before = std::exchange(impl_->self.clock_source, source);
   if (before == source) {

@@ -339,6 +339,8 @@ class Core {
   void set_ranking(PeerRanking ranking);
   void set_disk_state(DiskState state);
   void set_clock_source(ClockSource source, Now now);
+  // How far delays can put this node's time from another replica's. Purges wait that much longer.
+  void set_clock_error(std::int64_t error_ms);
   void write(WriteRequest request, Now now);
   void read(const ReadRequest& request, Now now);
   // A read with R = 1 on a node that holds the key, without a ticket: settled row, an empty

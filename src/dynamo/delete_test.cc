@@ -238,6 +238,20 @@ TEST(Deletes, WhatExpiredGoesLikeATombstoneAndExpiryChangesNoFingerprint) {
   ASSERT_TRUE(cluster.converge());
 }
 
+TEST(Deletes, WhatExpiredStaysForThePossibleErrorOfTheClock) {
+  Cluster cluster(quick());
+  cluster.run_for(2s);
+  cluster.core(2).set_clock_error(60'000);
+  WriteRequest request;
+  request.key = "k";
+  request.value = "v";
+  request.ttl_ms = 3000;
+  cluster.write(1, request);
+  cluster.run_for(62s);
+  EXPECT_EQ(cluster.at(2, "k"), "-");
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.at(2, "k") == "nothing"; }));
+}
+
 // What a replica said before it lost its disk is not what the next one there has.
 TEST(Deletes, AnEarlierIncarnationsWordDoesNotCount) {
   Cluster cluster(quick());

@@ -225,7 +225,7 @@ RecordKind::Upkeep PlainRecords::examine(Partition& partition, ByteView, const R
 bool PlainRecords::is_gone(const Row& row) const {
   return std::all_of(row.siblings.begin(), row.siblings.end(), [&](const Sibling& sibling) {
     return sibling.deleted || (self_.clock_source == ClockSource::kLeader &&
-                               sibling.gone(self_.now.wall + -self_.options.max_clock_skew_ms));
+                               sibling.gone(self_.clock.reached_by_all()));
   });
 }
 

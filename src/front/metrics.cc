@@ -94,6 +94,8 @@ constexpr Source kInfo[] = {
      MetricType::Counter},
     {"clock_ahead_ms", "kvorum_clock_ahead_seconds",
      "How far this node's clock is ahead of most other nodes", MetricType::Gauge, 1e-3},
+    {"clock_error_ms", "kvorum_clock_error_seconds",
+     "How far this node's timestamps can be from the metadata leader's", MetricType::Gauge, 1e-3},
     {"open_to_network", "kvorum_open_to_network",
      "Whether the node serves other machines without a password", MetricType::Gauge},
     {"peer_port_unauthenticated", "kvorum_peer_port_unauthenticated",

@@ -98,7 +98,7 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
   partitions_.wake_all();
   cluster_.membership.on_peer_up(peer, now.mono);
   pubsub_.relay.on_link(peer.node, true);
-  cluster_.clock.on_peer_time(peer.node, WallMs(peer.wall_ms));
+  cluster_.clock.walls().on_handshake(peer.node, WallMs(peer.wall_ms), now.mono);
   leaderless_.replica.peer(peer.node, true, peer.replica, cluster_.clock.now());
   cluster_.bootstrap.on_peer_up(peer);
   members_.rollback.on_peer_up(peer.node);
@@ -144,7 +144,7 @@ void Replica::step(NodeId from, PartitionId id, const raft::Message& message, No
   if (partition != nullptr && message.from == from && !members_.recovery.is_frozen() &&
       !members_.rollback.is_fenced() && disk_.reserve(message)) {
     if (message.wall != WallMs()) {
-      cluster_.clock.on_peer_time(from, message.wall);
+      cluster_.clock.walls().on_reading(from, message.wall, now.mono);
     }
     partition->step(message, now);
   }

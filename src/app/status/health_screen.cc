@@ -73,7 +73,7 @@ std::string compact_table(const TextRows& rows) {
 std::string node_table(std::vector<status::NodeHealth> nodes) {
   std::ranges::stable_sort(nodes, {}, &status::NodeHealth::zone);
   TextRows rows = {{"node", "zone", "address", "state", "version", "uptime", "cpu", "memory",
-                    "disk free", "replicas", "leads"}};
+                    "disk free", "replicas", "leads", "clock error"}};
   for (const auto& node : nodes) {
     auto state = node.alarms.empty() ? node.state : node.alarms.front();
     state += node.membership == "active" ? "" : ", " + node.membership;
@@ -81,7 +81,8 @@ std::string node_table(std::vector<status::NodeHealth> nodes) {
         {fmt::to_string(node.id.value()), node.zone, node.address, state, node.version.value_or(""),
          node.uptime_seconds ? rough_duration(*node.uptime_seconds) : "",
          node.cpu_percent ? fmt::format("{}%", *node.cpu_percent) : "", size_cell(node.memory_used),
-         size_cell(node.disk_free), fmt::to_string(node.replicas), fmt::to_string(node.leads)});
+         size_cell(node.disk_free), fmt::to_string(node.replicas), fmt::to_string(node.leads),
+         node.clock_error_ms ? fmt::format("{}ms", *node.clock_error_ms) : ""});
   }
   return compact_table(rows);
 }

@@ -52,7 +52,7 @@ bool Records::is_purgeable(const Partition& partition, const Row& row) const {
     }
   }
   const std::int64_t age_ms = (self_.now.mono - heard) / 1ms;
-  return *deadline <= self_.now.wall + -(age_ms + self_.options.max_clock_skew_ms);
+  return *deadline <= self_.clock.reached_by_all() + -age_ms;
 }
 
 RecordKind::Upkeep Records::examine(Partition& partition, ByteView key, const Row& row) {

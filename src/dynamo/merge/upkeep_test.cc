@@ -70,6 +70,18 @@ TEST(MergeUpkeep, AnExpiredKeyIsPurged) {
   }
 }
 
+TEST(MergeUpkeep, APurgeWaitsOutThePossibleErrorOfTheClock) {
+  MergingCluster cluster;
+  trust_clocks(cluster);
+  for (const unsigned id : {1, 2, 3}) {
+    cluster.core(id).set_clock_error(60'000);
+  }
+  cluster.run(1, "sadd a" + expire_in(cluster, 1'000));
+  cluster.run_for(60s);
+  EXPECT_EQ(cluster.total(&Stats::rows), 3U);
+  EXPECT_TRUE(empties(cluster)) << cluster.digests();
+}
+
 TEST(MergeUpkeep, ARenewalInAPartitionSurvives) {
   MergingCluster cluster;
   trust_clocks(cluster);

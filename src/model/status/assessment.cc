@@ -36,6 +36,7 @@ NodeHealth describe_node(const NodeFacts& node, Contact contact, const HealthFac
   result.uptime_seconds = node.vitals.uptime_seconds;
   result.cpu_percent = node.vitals.cpu_percent;
   result.errors_per_sec = node.vitals.errors_per_sec;
+  result.clock_error_ms = node.vitals.clock_error_ms;
   const auto& summary = node.summary;
   if (!summary.reads.empty()) {
     result.requests_per_sec =

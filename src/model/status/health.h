@@ -66,6 +66,7 @@ struct NodeHealth {
   std::optional<std::uint64_t> memory_limit;
   std::optional<std::uint64_t> disk_free;
   std::optional<std::uint64_t> disk_total;
+  std::optional<std::int64_t> clock_error_ms;
 
   static void each_field(auto& self, const auto& field) {
     field("id", self.id);
@@ -87,6 +88,7 @@ struct NodeHealth {
     field("memory_limit", self.memory_limit);
     field("disk_free", self.disk_free);
     field("disk_total", self.disk_total);
+    field("clock_error_ms", self.clock_error_ms);
   }
 };
 

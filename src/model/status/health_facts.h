@@ -21,6 +21,7 @@ struct NodeVitals {
   std::optional<std::uint64_t> cpu_percent;
   std::optional<Decimal> errors_per_sec;
   std::optional<std::string> redundancy;  // as in KV.READY
+  std::optional<std::int64_t> clock_error_ms;
   std::vector<SlowRequest> slow_requests;
 
   static void each_field(auto& self, const auto& field) {
@@ -29,6 +30,7 @@ struct NodeVitals {
     field("cpu_percent", self.cpu_percent);
     field("errors_per_sec", self.errors_per_sec);
     field("redundancy", self.redundancy);
+    field("clock_error_ms", self.clock_error_ms);
   }
 };
 

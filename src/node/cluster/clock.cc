@@ -30,6 +30,38 @@ Now ClusterClock::now() const {
   return {now.mono, meta_.clock().known() ? time : std::max(time, now.wall)};
 }
 
+void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now) {
+  const auto age = KVORUM_MUTANT(kDelayIgnored) ? WallClocks::Age()
+                                                : walls_.age(message.from, message.wall, now);
+  const WallMs sent(since_epoch(message.log_time) / 1ms);
+  auto reading = sent + age.estimate_ms;
+  if (age.is_stale) {
+    // The age is real after a backlog, and not after a step of the sender's wall clock. The log
+    // time is between the two results.
+    const auto own = clock.known() ? clock.at(now.mono) : now.wall;
+    reading = std::clamp(own, sent, reading);
+    if (reading == own && clock.runs()) {
+      return;
+    }
+  }
+  clock.follow(reading, now.mono, runtime_.options().heartbeat);
+  const auto time = clock.at(now.mono);
+  error_ms_ = std::max(time - sent, sent + age.limit_ms - time);
+}
+
+std::optional<std::int64_t> ClusterClock::error_ms() const {
+  const auto& raft = meta_.raft();
+  if (!meta_.clock().runs() || !raft.leader()) {
+    return std::nullopt;
+  }
+  return raft.role() == raft::Role::kLeader ? 0 : error_ms_;
+}
+
+// A peer is off by at most its round trip to the leader. The detour via this node stands in for it.
+std::int64_t ClusterClock::error_to_peers_ms() const {
+  return error_ms().value_or(0) + 2 * walls_.longest_round_trip() / 1ms;
+}
+
 void ClusterClock::on_leaderless_message(const dynamo::Message& message) {
   on_reached_time(message.reached);
   if (message.time) {
@@ -70,19 +102,22 @@ void ClusterClock::on_leader_time(Term term, WallMs log_time) {
   from_leader_at_ = runtime_.now().mono;
 }
 
-std::optional<WallMs> ClusterClock::majority_time(const std::vector<NodeId>& nodes, Now now) {
-  walls_.note(runtime_.self(), now.wall, now.mono);
-  return walls_.of_most(nodes, now.mono);
-}
-
-std::optional<WallMs> ClusterClock::estimate_time(const std::vector<NodeId>& nodes, Now now) {
+std::optional<WallMs> ClusterClock::estimate_time(const std::vector<NodeId>& nodes, Now now) const {
   const auto& clock = meta_.clock();
-  return clock.runs() ? clock.at(now.mono) : majority_time(nodes, now);
+  return clock.runs() ? clock.at(now.mono) : walls_.of_most(nodes, now);
 }
 
 void ClusterClock::check_skew() {
-  const auto most = majority_time(metadata_.voters(), runtime_.now());
-  const auto ahead = most ? runtime_.now().wall - *most : 0;
+  const auto now = runtime_.now();
+  const auto ahead_of = [&](const std::vector<NodeId>& nodes) {
+    return now.wall - walls_.of_most(nodes, now).value_or(now.wall);
+  };
+  auto ahead = ahead_of(metadata_.voters());
+  // A follower may know the other followers' clocks only from handshakes, which may have been late.
+  if (const auto& raft = meta_.raft(); raft.leader() && raft.leader() != runtime_.self()) {
+    const auto of_leader = ahead_of({raft.leader()});
+    ahead = std::abs(of_leader) < std::abs(ahead) / 2 ? of_leader : ahead;
+  }
   const bool off = std::abs(ahead) > runtime_.options().max_clock_skew_ms;
   if (off && !skewed_) {
     runtime_.log(LogLevel::kWarn,

@@ -9,32 +9,42 @@
 #include "node/cluster/log_clock.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/metadata_group.h"
+#include "node/cluster/wall_clocks.h"
 #include "node/runtime.h"
+#include "raft/message.h"
 
 namespace kvorum::node {
 
 class ClusterClock {
  public:
   ClusterClock(Runtime& runtime, const Metadata& metadata, MetadataGroup& meta)
-      : runtime_(runtime), metadata_(metadata), meta_(meta) {}
+      : runtime_(runtime),
+        metadata_(metadata),
+        meta_(meta),
+        walls_(runtime.self(), runtime.options().election_timeout) {}
 
-  void on_peer_time(NodeId node, WallMs wall) { walls_.note(node, wall, runtime_.now().mono); }
+  WallClocks& walls() { return walls_; }
+  // Sets group 0's clock from a message of a node that knows its log time, plus the message's age.
+  void follow(LogClock& clock, const raft::Message& message, Now now);
   // The log time of group 0, which leaderless keyspaces use. A node that has met too few others
   // since its start falls back on its own clock.
   Now now() const;
+  // How far that can be from the leader's log time, whatever the wall clocks say. Empty while this
+  // node follows no leader of group 0.
+  std::optional<std::int64_t> error_ms() const;
+  // How far it can be from any other node's.
+  std::int64_t error_to_peers_ms() const;
 
-  // A node behind a slow link to the leader lags by that delay. It would add a quorum write to a
-  // key that has already expired on the other replicas, and so lose it. Their answers to its read
+  // A node with a wrong wall clock can lag by its link's round trip. It would add a quorum write to
+  // a key that has already expired on the other replicas, and so lose it. Their answers to its read
   // therefore carry reached_time(), and now() is never earlier than that.
   dynamo::ReachedTime reached_time() const;
   void on_leaderless_message(const dynamo::Message& message);
   // For each message from the leader of group 0.
   void on_leader_time(Term term, WallMs log_time);
 
-  // The latest time that a majority of these nodes' wall clocks has reached, if enough are known.
-  std::optional<WallMs> majority_time(const std::vector<NodeId>& nodes, Now now);
   // For a partition whose log time no node knows.
-  std::optional<WallMs> estimate_time(const std::vector<NodeId>& nodes, Now now);
+  std::optional<WallMs> estimate_time(const std::vector<NodeId>& nodes, Now now) const;
 
   // Logs when this node's wall clock starts or stops differing from the majority's.
   void check_skew();
@@ -56,6 +66,7 @@ class ClusterClock {
   Instant from_leader_at_;
   dynamo::ReachedTime from_replicas_;
   WallMs confirmed_;
+  std::int64_t error_ms_ = 0;  // as of the last reading that was followed
   std::int64_t ahead_ms_ = 0;
   bool skewed_ = false;
 };

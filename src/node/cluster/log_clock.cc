@@ -1,9 +1,9 @@
 #include "node/cluster/log_clock.h"
 
 #include <algorithm>
-#include <boost/container/small_vector.hpp>
 
 #include "base/mutant.h"
+#include "node/cluster/wall_clocks.h"
 
 namespace kvorum::node {
 namespace {
@@ -11,33 +11,7 @@ namespace {
 constexpr int kSteerPart = 20;       // of the time that passes: 5 %
 constexpr Duration kTolerance = 2s;  // smaller differences count as message delays
 
-// Clocks beyond what a Duration holds, which no working one is, count as at its end.
-Duration since_epoch(WallMs time) {
-  constexpr std::int64_t kMost = Duration::max() / 1ms / 2;
-  return std::clamp<std::int64_t>(time.value(), 0, kMost) * Duration(1ms);
-}
-
 }  // namespace
-
-void WallClocks::note(NodeId node, WallMs wall, Instant now) {
-  ahead_[node] = since_epoch(wall) - now.time_since_epoch();
-}
-
-std::optional<WallMs> WallClocks::of_most(const std::vector<NodeId>& nodes, Instant now) const {
-  boost::container::small_vector<Duration, 8> known;
-  for (const auto node : nodes) {
-    if (const auto found = ahead_.find(node); found != ahead_.end()) {
-      known.push_back(found->second);
-    }
-  }
-  const auto majority = nodes.size() / 2 + 1;
-  if (known.size() < majority) {
-    return std::nullopt;
-  }
-  const auto last = known.begin() + static_cast<std::ptrdiff_t>(majority - 1);
-  std::nth_element(known.begin(), last, known.end(), std::greater<>());
-  return WallMs((now.time_since_epoch() + *last) / 1ms);
-}
 
 LogClock::LogClock(WallMs last, Instant now) : at_(now), time_(since_epoch(last)) {}
 

@@ -2,30 +2,15 @@
 //
 // It runs on from the last stamp by the leader's monotonic clock. Followers track it, and a new
 // leader continues it. The voters' wall clocks only steer it: a step of one of them, or of all,
-// moves no deadline. Only where nobody is left who knows it does it jump, forward, to what most
-// wall clocks say.
+// moves no deadline, except within a round trip on the followers of group 0 (ClusterClock::follow).
+// Only where nobody is left who knows it does it jump, forward, to what most wall clocks say.
 #pragma once
 
-#include <boost/container/flat_map.hpp>
 #include <optional>
-#include <vector>
 
-#include "base/ids.h"
 #include "base/time.h"
 
 namespace kvorum::node {
-
-// The nodes' wall clocks as they were last heard of, against this node's monotonic one.
-class WallClocks {
- public:
-  void note(NodeId node, WallMs wall, Instant now);
-  // The latest time that a majority of these nodes' clocks has reached: of three clocks the middle
-  // one. Nothing: fewer are known.
-  std::optional<WallMs> of_most(const std::vector<NodeId>& nodes, Instant now) const;
-
- private:
-  boost::container::flat_map<NodeId, Duration> ahead_;  // of our monotonic clock
-};
 
 class LogClock {
  public:

@@ -10,37 +10,6 @@ constexpr Duration kLeaderBeat = 50ms;
 
 Instant after(Duration duration) { return Instant(5s) + duration; }
 
-TEST(WallClocks, AMajorityDecides) {
-  WallClocks clocks;
-  const std::vector<NodeId> nodes = {NodeId(1), NodeId(2), NodeId(3)};
-  clocks.note(NodeId(1), kThen + 600'000, after(0s));
-  EXPECT_EQ(clocks.of_most(nodes, after(0s)), std::nullopt);
-  clocks.note(NodeId(2), kThen, after(0s));
-  EXPECT_EQ(clocks.of_most(nodes, after(0s)), kThen) << "of two, what both have reached";
-  clocks.note(NodeId(3), kThen + 3, after(0s));
-  EXPECT_EQ(clocks.of_most(nodes, after(7s)), kThen + 7'003);
-  clocks.note(NodeId(1), kThen + -600'000, after(7s));
-  EXPECT_EQ(clocks.of_most(nodes, after(7s)), kThen + 7'000);
-}
-
-TEST(WallClocks, OfFourTheLowerMiddleOne) {
-  WallClocks clocks;
-  std::vector<NodeId> nodes;
-  for (std::uint32_t id = 1; id <= 4; ++id) {
-    nodes.emplace_back(id);
-    clocks.note(NodeId(id), kThen + id, after(0s));
-  }
-  EXPECT_EQ(clocks.of_most(nodes, after(0s)), kThen + 2);
-}
-
-TEST(WallClocks, ASenselessClockIsNoTrap) {
-  WallClocks clocks;
-  clocks.note(NodeId(1), WallMs(INT64_MAX), after(0s));
-  EXPECT_GT(*clocks.of_most({NodeId(1)}, after(0s)), kThen);
-  clocks.note(NodeId(1), WallMs(INT64_MIN), after(0s));
-  EXPECT_EQ(clocks.of_most({NodeId(1)}, after(0s)), WallMs(0));
-}
-
 TEST(LogClock, RunsOnFromTheLastStampWhateverWallClocksDo) {
   LogClock clock(kThen, after(0s));
   clock.steer(kThen, after(0s));

@@ -41,13 +41,13 @@ dynamo::ClockSource Coordinator::clock_source() const {
 
 void Coordinator::tick() {
   const auto now = deps_.clock.now();
-  deps_.leaderless.set_clock_source(clock_source(), now);
+  deps_.leaderless.set_clock(clock_source(), deps_.clock.error_to_peers_ms(), now);
   deps_.leaderless.tick(now);
 }
 
 void Coordinator::drain(Output& out, store::Batch& batch) {
   const auto now = deps_.clock.now();
-  deps_.leaderless.set_clock_source(clock_source(), now);
+  deps_.leaderless.set_clock(clock_source(), deps_.clock.error_to_peers_ms(), now);
   if (deps_.version.allows(kLifetimesSince)) {
     deps_.leaderless.enable_lifetimes();
   }

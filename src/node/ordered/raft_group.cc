@@ -15,16 +15,6 @@ namespace {
 constexpr int kUnledPatience = 3;
 constexpr Duration kComplaintInterval = 10s;
 constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in memory too
-// A clock advances by at most this much to make up for a delay. More may be a step of wall clocks.
-constexpr Duration kMaxRecoveredDelay = 2s;
-
-// Whether the message's log time is behind `time` although it matched the sender's wall clock.
-bool is_late(const raft::Message& message, WallMs time, Duration tolerance) {
-  const auto ms = tolerance / 1ms;
-  const auto sent = message.log_time;
-  return sent > WallMs() && sent < time + -ms && message.wall >= sent + -ms &&
-         message.wall <= sent + ms;
-}
 
 }  // namespace
 
@@ -57,7 +47,7 @@ Now RaftGroup::log_now(Now now) {
 void RaftGroup::advance_clock(Now now) {
   clock_.reach(core_->last_stamp(), now.mono);
   if (core_->role() == raft::Role::kLeader) {
-    clock_.steer(cluster_clock_.majority_time(core_->config().voters, now), now.mono);
+    clock_.steer(cluster_clock_.walls().of_most(core_->config().voters, now), now.mono);
   }
 }
 
@@ -75,18 +65,12 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
                      message.type == raft::MessageType::kSnapshot;
   if (message.log_time != WallMs() &&
       (!clock_.runs() || (leads && message.term >= core_->term()))) {
-    const auto heartbeat = runtime_.options().heartbeat;
-    // Each node expires leaderless keys by its clock of group 0, which must therefore not fall
-    // behind by the delay of the leader's link.
-    const auto majority = id_ == kMetaPartition && clock_.runs()
-                              ? cluster_clock_.majority_time(core_->config().voters, now)
-                              : std::nullopt;
-    const auto own = clock_.at(now.mono);
-    const bool late = majority && is_late(message, *majority, heartbeat);
-    if (late && (*majority < own || *majority - message.log_time <= kMaxRecoveredDelay / 1ms)) {
-      clock_.follow(*majority, now.mono, heartbeat);
-    } else if (!late || message.log_time > own) {
-      clock_.follow(message.log_time, now.mono, heartbeat);
+    // Every node stamps and expires leaderless keys by its own clock of group 0. In other groups
+    // only the leader does, and a successor that lags just keeps keys for longer.
+    if (id_ == kMetaPartition) {
+      cluster_clock_.follow(clock_, message, now);
+    } else {
+      clock_.follow(message.log_time, now.mono, runtime_.options().heartbeat);
     }
   }
   if (leads && message.term >= core_->term()) {

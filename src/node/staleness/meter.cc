@@ -50,10 +50,11 @@ bool StalenessMeter::on_query(const Query& query) {
   const auto now = runtime_.now().mono;
   peer.last = {probe->run, probe->sent, uptime()};
   if (probe->echo.run == runtime_.client_id()) {
-    peer.clock.add({runtime_.started() + probe->echo.sent, probe->echo.received, probe->sent, now});
-    if (const auto trip = peer.clock.round_trip();
-        trip && probe->sent - probe->echo.received <= kProbeOverdue) {
-      cluster_.peer_health.on_round_trip(query.from, *trip);
+    const auto trip = peer.clock.add(
+        {runtime_.started() + probe->echo.sent, probe->echo.received, probe->sent, now});
+    cluster_.clock.walls().on_round_trip(query.from, trip, now);
+    if (probe->sent - probe->echo.received <= kProbeOverdue) {
+      cluster_.peer_health.on_round_trip(query.from, trip);
     }
   }
   if (probe->report) {
@@ -126,6 +127,7 @@ void StalenessMeter::refresh_layout() {
   };
   std::erase_if(peers_, has_left);
   std::erase_if(reports_, has_left);
+  cluster_.clock.walls().keep_only(cluster_.membership.nodes());
 }
 
 void StalenessMeter::send_reports() {

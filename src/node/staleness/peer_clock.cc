@@ -10,7 +10,7 @@ Duration max_drift(Duration elapsed) { return elapsed / 10'000; }
 
 }  // namespace
 
-void PeerClock::add(const RoundTrip& trip) {
+Duration PeerClock::add(const RoundTrip& trip) {
   const auto earliest = trip.sent - trip.peer_received;
   const auto latest = trip.received - trip.peer_sent;
   const auto round_trip = std::max(latest - earliest, Duration());
@@ -24,6 +24,7 @@ void PeerClock::add(const RoundTrip& trip) {
     error_ = error;
     measured_at_ = trip.received;
   }
+  return round_trip;
 }
 
 std::optional<Instant> PeerClock::to_local(Duration peer_time) const {

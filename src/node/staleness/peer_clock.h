@@ -21,7 +21,8 @@ class PeerClock {
     Instant received;
   };
 
-  void add(const RoundTrip& trip);
+  // Returns its duration, without the time between the peer's receipt and its message.
+  Duration add(const RoundTrip& trip);
   // Both are empty before the first round trip.
   std::optional<Instant> to_local(Duration peer_time) const;
   std::optional<Duration> round_trip() const { return round_trip_; }

@@ -421,6 +421,9 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
       {"disk_stalled", deps_.disk.is_stalled()},
       {"disk_unwritten", deps_.disk.bytes()},
   };
+  if (const auto error_ms = deps_.clock.error_ms()) {
+    out.fields.emplace_back("clock_error_ms", *error_ms);
+  }
   add_cluster_state(out.fields);
   if (const auto expiry = deps_.sessions.connections().certificate_expiry()) {
     out.fields.emplace_back("tls_certificate_expiry", expiry->value() / 1000);

@@ -71,7 +71,7 @@ StatsModule::StatsModule(const Deps& deps)
                  deps.cluster.version, deps.auth.users, deps.partitions, deps.leaderless.fencing,
                  deps.leaderless.replica, deps.dispatch.levels, deps.staleness,
                  deps.ordered.groups}),
-      vitals({deps.runtime, deps.sessions, deps.cluster.metadata, readiness,
+      vitals({deps.runtime, deps.sessions, deps.cluster.metadata, deps.cluster.clock, readiness,
               deps.statistics.slow_log()}),
       health({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
               deps.leaderless.replica, deps.members.observer, deps.eviction.limit,

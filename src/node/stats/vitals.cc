@@ -33,6 +33,7 @@ std::string VitalsSampler::encode() {
   vitals_.uptime_seconds = (now - deps_.runtime.started()) / 1s;
   const std::string redundancy = deps_.readiness.redundancy();
   vitals_.redundancy = redundancy == "ready" ? std::nullopt : std::optional(redundancy);
+  vitals_.clock_error_ms = deps_.clock.error_ms();
   return status::encode_vitals(vitals_);
 }
 

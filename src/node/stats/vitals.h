@@ -5,6 +5,7 @@
 #include <string>
 
 #include "model/status/health_facts.h"
+#include "node/cluster/clock.h"
 #include "node/session/sessions.h"
 #include "node/stats/readiness.h"
 #include "node/stats/slow_log.h"
@@ -17,6 +18,7 @@ class VitalsSampler {
     const Runtime& runtime;
     Sessions& sessions;
     const Metadata& metadata;
+    const ClusterClock& clock;
     const Readiness& readiness;
     const SlowLog& slow_log;
   };

@@ -54,16 +54,17 @@ class QuorumExpiry : public testing::TestWithParam<std::string> {
   }
   std::int64_t set_expiring() { return expire_soon({"SET k 7 PX 2000"}); }
 
-  // The others' clocks then lag by the delay. They would make up for it by their wall clocks if
-  // the leader's were right.
+  // The leader's wall clock is ahead by less than the delay, so no node can tell, and the others'
+  // log time lags by that much.
   void move_leader_away() {
     constexpr Duration kDelay = 100ms;  // much more would cause an election
-    cluster.node(leader).clock_ms = 10'000;
     for (const auto other : {second, third}) {
       cluster.delays[{NodeId(leader), NodeId(other)}] = kDelay;
       cluster.delays[{NodeId(other), NodeId(leader)}] = kDelay;
     }
-    cluster.run_for(2s);
+    cluster.run_for(3s);
+    cluster.node(leader).clock_ms = 95;
+    cluster.run_for(4s);
     ASSERT_EQ(cluster.node(second).node->group(kMetaPartition)->leader(), NodeId(leader));
     ASSERT_GT(time_of(leader) - time_of(second), kDelay / 2ms);
   }
