@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # Installs what the tests need from npm and conda-forge. `./dev` sources this file.
 
-# Optional. Without them, the comparisons with the newest servers are skipped.
-newer_servers=(redis-server=8.8 valkey-server=9.1)
+# Optional. Without them, the tests with the newest servers and Python libraries are skipped.
+newer_servers=(redis-server=8.8 valkey-server=9.1 "celery=5.6 redis-py=7.4 rq=2.4")
 
 # For `./dev test`.
 install_test_packages() {
@@ -30,7 +30,7 @@ install_from_conda() {
   micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}"
 }
 
-# Each in build/servers/NAME, because both packages have a program named redis-server.
+# Each entry in build/servers/NAME, because both servers have a program named redis-server.
 install_newer_servers() {
   local servers=$PWD/build/servers package
   [ "$(cat "$servers/packages.txt" 2>/dev/null)" != "${newer_servers[*]}" ] || return 0
@@ -38,7 +38,8 @@ install_newer_servers() {
   say "installing ${newer_servers[*]} from conda-forge"
   rm -rf "$servers"
   for package in "${newer_servers[@]}"; do
-    if ! install_from_conda "$servers/${package%=*}" "$package"; then
+    # shellcheck disable=SC2086  # an entry may have several packages
+    if ! install_from_conda "$servers/${package%%=*}" $package; then
       say "$package is not available, so its tests are skipped"
       return
     fi

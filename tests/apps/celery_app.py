@@ -32,5 +32,10 @@ def verify():
         pass
 
 
+def call():
+    for number in range(200):
+        assert total.delay([number, 1]).get(timeout=60) == number + 1
+
+
 if __name__ == "__main__":
-    {"produce": produce, "work": work, "verify": verify}[sys.argv[1]]()
+    {"produce": produce, "work": work, "verify": verify, "call": call}[sys.argv[1]]()

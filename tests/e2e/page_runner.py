@@ -11,6 +11,8 @@ if it has one of these forms:
 Any other command must exit with 0 and print no error. A block of the type `text` right after a
 command must appear in its output, where `...` stands for any part of a line. Output that varies
 goes in a block without a type. The page's ports are replaced with free ones.
+
+A block of code whose first line is a comment with a file name is saved under that name.
 """
 
 import contextlib
@@ -24,6 +26,7 @@ from harness import BINARY, run, wait_for
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 STEP = re.compile(r"^    (?!PATH=)(.+)(?:\n\n```text\n((?:.*\n)*?)```)?", re.M)
+FILE = re.compile(r"^```\w+\n((?:#|//) (\w+\.\w+)\n(?:.*\n)*?)```", re.M)
 OUTCOME = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')
 LAST_REPLY = re.compile(r" # (?:\(integer\) (-?\d+)|\(nil\))")
 TERMINAL = re.compile(r"(.+) # in terminal (\d)")
@@ -121,7 +124,10 @@ class PageRunner:
     def follow(self, name):
         """Runs a page's commands, and returns the number of stated outcomes that it checked."""
         checked = 0
-        for command, block in STEP.findall(page(name)):
+        for source, file_name in FILE.findall(page(name)):
+            with open(os.path.join(self.folder, file_name), "w", encoding="utf-8") as file:
+                file.write(self.replaced(source))
+        for command, block in STEP.findall(FILE.sub("", page(name))):
             line = self.localized(command)
             if pattern := stated_output(line, self.replaced(block)):
                 self.expect(line, pattern)
