@@ -3,6 +3,7 @@
 Each of three machines has a server with its Sentinel, and two nodes of a Redis Cluster.
 """
 
+import contextlib
 import pathlib
 import shutil
 import signal
@@ -92,7 +93,9 @@ class RedisMachines:
             role = ask(self.cluster_port(node), "ROLE")
             if role[0] == "slave" and role[3] == "connected":
                 ask(self.cluster_port(node), "CLUSTER", "FAILOVER")
-                wait_for(lambda: ask(self.cluster_port(node), "ROLE")[0] == "master", "a failback")
+                with contextlib.suppress(AssertionError):  # Redis abandons an attempt after 5 s
+                    wait_for(lambda: ask(self.cluster_port(node), "ROLE")[0] == "master",
+                             "a failback", 6)
             return (view["num-slaves"] == view["num-other-sentinels"] == "2"
                     and ask(int(view["port"]), "INFO").count("state=online") == 2
                     and "state=online" in ask(self.cluster_port(node), "INFO")
