@@ -331,8 +331,13 @@ inline constexpr Corner kCommonCorners[] = {
     {"disk-drill",
      "liveness=1 operations=0 faults_end_ms=0 nodes=4 disk_drill=1 unwritten_kb=256 "
      "write_window_kb=256"},
-    // Keys expire on the leader of group 0 before they do on the others.
-    {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 faults_end_ms=20000"},
+    // Wall clocks are right, and links are long and sometimes congested.
+    {"distant-writes",
+     "free_clients=6 free_level=1 free_think_us=20000 merge_clients=3 drift_ppm=0 distance_ms=150 "
+     "clog_ms=2000 pause_ms=3000 crash_ms=3000"},
+    // Keys expire on some nodes before they do on the others, whose wall clocks are a little
+    // behind.
+    {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 offset_ms=50 faults_end_ms=20000"},
     // The cluster's time goes back behind a deadline that a quorum has confirmed.
     {"restarted-expiry", "expiry_keys=3 expiry_restarts=1 faults_end_ms=20000"},
     // Strings are set, renewed and expire on both sides of long network partitions.

@@ -74,7 +74,7 @@ class World final : private Audience {
               versions_.acknowledged(write, ack, cluster_.now());
             },
             [this](const FreeRead& read) { versions_.answered(read, cluster_.now()); }),
-        versions_(cluster_.servers(), options_,
+        versions_(cluster_.servers(), options_, cluster_.timestamps(),
                   [this](const char* invariant, const std::string& why) { fail(invariant, why); }) {
   }
 
@@ -303,6 +303,7 @@ void World::tell(Outcome& outcome) {
   outcome.counts["versions"] = versions_.made();
   outcome.counts["versions acknowledged"] = versions_.acked();
   outcome.counts["versions lost"] = versions_.lost();
+  outcome.counts["timestamps checked closely"] = cluster_.timestamps().closely_checked();
   outcome.counts["fenced"] = versions_.fenced();
   outcome.counts["losers"] = versions_.losers();
   outcome.counts["leaderless fetches"] = versions_.fetches();

@@ -99,7 +99,8 @@ void Cluster::fault(const FaultCommand& command) {
 void Cluster::freeze(NodeId node, bool on) { servers_.at(node)->freeze(on); }
 
 void Cluster::on_turn(NodeId node, const node::Output& out) {
-  const auto& server = *servers_.at(node);
+  auto& server = *servers_.at(node);
+  timestamps_.on_wall_clock(server.clock().now(now()).wall, now());
   if (!server.lists_alone()) {
     learn_members(server);
     watch_.turn(server, out, events_.now());

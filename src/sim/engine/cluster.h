@@ -19,6 +19,7 @@
 #include "sim/engine/options.h"
 #include "sim/engine/server.h"
 #include "sim/engine/trace.h"
+#include "sim/invariants/timestamps.h"
 #include "sim/invariants/watch.h"
 
 namespace kvorum::sim {
@@ -122,6 +123,7 @@ class Cluster final : private Hosts, private ServerHost {
   Network& network() { return network_; }
   std::map<NodeId, std::unique_ptr<Server>>& servers() { return servers_; }
   const Watch& watch() const { return watch_; }
+  Timestamps& timestamps() { return timestamps_; }
 
  private:
   // Hosts
@@ -174,6 +176,9 @@ class Cluster final : private Hosts, private ServerHost {
   std::map<NodeId, std::unique_ptr<Server>> servers_;
   Network network_;
   Watch watch_;
+  Timestamps timestamps_{[this](const char* invariant, const std::string& why) {
+    fail(Failure::kSafety, invariant, why);
+  }};
   std::vector<NodeId> destroyed_;
   std::map<std::uint64_t, Route> routes_;
   KeyspaceTable table_;

@@ -29,8 +29,9 @@ bool decodes(ByteView bytes, dynamo::Row& row) {
 
 }  // namespace
 
-Versions::Versions(const Servers& servers, const Options& options, Fail fail)
-    : servers_(servers), options_(options), fail_(std::move(fail)) {
+Versions::Versions(const Servers& servers, const Options& options, Timestamps& timestamps,
+                   Fail fail)
+    : servers_(servers), options_(options), timestamps_(timestamps), fail_(std::move(fail)) {
   for (std::uint32_t id = 1; id <= founders_of(options); ++id) {
     members_.emplace_back(id);
   }
@@ -290,12 +291,16 @@ void Versions::check_order(const Key& key, const dynamo::Sibling& sibling) {
   stamp = std::max(stamp, sibling.stamp);
 }
 
-// Not once a node was restarted: all of them may have been, and time is anew what wall clocks say.
+// The second rule also holds if wall clocks jump, but not once a node was restarted: all of them
+// may have been, and log time then continues from the wall clocks.
 void Versions::check_lifetime(const Server& server, const Made& made) {
   const auto& version = made.version;
+  if (version.deleted || !version.deadline) {
+    return;
+  }
   const auto passed = (now_ - made.at) / 1ms;
-  if (!restarted_ && !version.deleted && version.deadline &&
-      passed < (*version.deadline - version.stamp.wall()) / 2 - kClockSlackMs) {
+  if (Timestamps::true_time(now_) + timestamps_.error_limit_ms() < *version.deadline ||
+      (!restarted_ && passed < (*version.deadline - version.stamp.wall()) / 2 - kClockSlackMs)) {
     fail_("what lives stays", fmt::format("node {} drops {} after {} ms", server.id().value(),
                                           told(version.dot), passed));
   }
@@ -389,6 +394,7 @@ void Versions::acknowledged(const FreeWrite& write, const FreeAck& ack, Instant 
     return;  // replaced within the turn that made it
   }
   acked_.insert(*dot);
+  timestamps_.on_acknowledged(dot->replica.node, made->second.version.stamp, ack.sent, now);
   check_stands(write, made->second, *dot);
   check_shown(write, *made->second.key, *dot);
   if (ack.stand_ins) {

@@ -17,6 +17,7 @@
 #include "model/keyspace.h"
 #include "sim/engine/server.h"
 #include "sim/invariants/refusals.h"
+#include "sim/invariants/timestamps.h"
 #include "sim/loads/leaderless/free_load.h"
 
 namespace kvorum::sim {
@@ -37,7 +38,7 @@ class Versions {
   using Fail = std::function<void(const char* invariant, const std::string& why)>;
   using Servers = std::map<NodeId, std::unique_ptr<Server>>;
 
-  Versions(const Servers& servers, const Options& options, Fail fail);
+  Versions(const Servers& servers, const Options& options, Timestamps& timestamps, Fail fail);
 
   void started(const Server& server);  // with what its disk has kept
   void turn(const Server& server, Instant now);
@@ -146,6 +147,7 @@ class Versions {
 
   const Servers& servers_;
   const Options& options_;
+  Timestamps& timestamps_;
   Fail fail_;
   Refusals refusals_{servers_, options_, fail_};
   Instant now_;

@@ -170,8 +170,10 @@ void ExpiryLoad::on_alive(NodeId node, const std::string& command, Instant sent)
   }
 }
 
+// With right wall clocks, no delay excuses a difference.
 bool ExpiryLoad::is_skewed() const {
-  return key_.highest_offset_ms - key_.lowest_offset_ms > kCheckedSkewMs;
+  return std::min(key_.highest_offset_ms - key_.lowest_offset_ms,
+                  cluster_.timestamps().error_limit_ms()) > kCheckedSkewMs;
 }
 
 void ExpiryLoad::delay_links(NodeId node, Duration delay) {

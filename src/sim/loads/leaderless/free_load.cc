@@ -245,6 +245,7 @@ void FreeLoad::on_sent(std::uint64_t conn, ByteView bytes) {
       continue;
     }
     FreeAck ack;
+    ack.sent = open->sent;
     if (answer.receipt != nullptr) {
       if (open->writes.size() == 1) {  // else it is the first one's
         ack.dot = parse_dot(field(*answer.receipt, "version"));

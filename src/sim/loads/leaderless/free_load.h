@@ -44,6 +44,7 @@ struct FreeWrite {
 struct FreeAck {
   std::optional<Dot> dot;  // of requests with a receipt
   bool stand_ins = false;
+  Instant sent{};  // of the request
 };
 
 // An answered read of one key.

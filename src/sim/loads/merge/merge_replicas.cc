@@ -233,6 +233,9 @@ void MergeReplicas::check_entries(NodeId node, MergeHistory& key,
     };
     for (const auto& entry : entries) {
       key.entry_dots.insert(entry.dot);
+      if (entry.kind == dynamo::Entry::Kind::kValue) {
+        key.value_stamps.try_emplace(entry.dot, entry.stamp);
+      }
     }
     if (has_needless_offset(entries)) {
       fail("resets do not grow a counter", where() + " has an obsolete offset");
@@ -342,6 +345,11 @@ void MergeReplicas::on_acknowledged(std::size_t key, std::size_t write, Share sh
     fail("W replicas have it",
          fmt::format("{} of {} is acknowledged with w={}; {} replicas have seen it",
                      acknowledged.command, keys_[key].title(), w, replicas));
+  }
+  const auto& stamps = keys_[key].value_stamps;
+  if (const auto stamp = stamps.find(acknowledged.dot); stamp != stamps.end()) {
+    cluster_.timestamps().on_acknowledged(acknowledged.dot.replica.node, stamp->second,
+                                          acknowledged.sent, cluster_.now());
   }
   note_loss(key, write);
 }
