@@ -19,51 +19,23 @@ UNDECIDED = 3  # the exit code of `kvorum sim`
 LARGER_BUDGET = "60s"
 MAX_UNDECIDED_PERCENT = 2
 MIN_SEEDS_FOR_MARKS = 30
-# Coverage marks: counts of the simulator's summary that stay at 0 unless the load reaches its path.
-MARKS = {
-    "default": (
-        "requests", "repeated writes", "elections", "snapshots", "series", "leaderless requests",
-        "leaderless fetches", "versions acknowledged", "merge writes acknowledged",
-        "cluster requests served", "jobs delivered", "members added", "backups", "restores",
-        "catalog calls", "evictions seen", "policy reads checked"),
-    "merge": (
-        "merge writes acknowledged", "merge quorum reads", "merge session reads",
-        "merge transactions", "merge deltas held", "merge keys folded", "merge replicas forgotten"),
-    "placed": (
-        "placement changes", "replicas deleted", "cluster requests served", "cluster redirects",
-        "calls at the owner", "catalog calls", "messages delivered", "jobs delivered", "restores"),
-    "forwarded": (
-        "placement changes", "replicas deleted", "requests forwarded", "pipelines forwarded",
-        "divided commands", "calls by SHA-1", "catalog calls", "messages delivered",
-        "jobs delivered"),
-    "healing": (
-        "absence", "members marked away", "marks cleared", "replicas replaced", "voters replaced",
-        "members added", "members removed"),
-    "liveness": (
-        "dead node", "frozen node", "stalled disk", "full disk", "broken link", "timed read",
-        "timed write", "timed publish", "timed message", "timed job", "timed ordered forwarding",
-        "timed leaderless forwarding", "timed snapshot", "timed move", "timed backup", "snapshots"),
-    "tenants": (
-        "tenant writes", "tenant retries", "tenant evictions seen", "tenant scripts refused",
-        "refused at an own limit", "refused at the key limit", "refused at maxmemory",
-        "limits altered", "limits before the upgrade", "own limits checked",
-        "eviction orders checked", "partitions on a full node", "partitions beside a full node",
-        "key evictions checked", "placement changes", "members added", "members removed"),
-    "slots": (
-        "scans at masters", "scans at replicas", "counts at masters", "counts at replicas",
-        "flushes at masters", "flushed keys checked", "outdated scans served",
-        "outdated counts refused", "outdated flushes served", "shard messages",
-        "shard subscriptions ended", "epochs raised", "failed members listed", "keyless scripts",
-        "placement changes", "members added", "members removed"),
-    "audit": (
-        "audited writes", "audited linearizable reads", "audited lease reads",
-        "audited bounded reads", "audited sequential reads", "audited lww quorum reads",
-        "audited lww session reads", "audited lww session writes", "audit stale reads",
-        "unaudited miss", "unaudited unknown_outcome", "placement changes", "requests forwarded",
-        "cluster requests served", "jobs delivered", "catalog calls", "members added"),
-}
+SIMULATOR = pathlib.Path(__file__).resolve().parents[1] / "src" / "sim"
 COUNT = re.compile(r"^  (\w.*?) +(\d+)$", re.M)
 FINDING = re.compile(r"^seed \d+: (?!undecided).*\n  see it again: .*\n", re.M)
+
+
+def read_marks() -> dict[str, list[str]]:
+    """Returns each load's coverage marks: counts that stay at 0 unless it reaches their path."""
+    marks: dict[str, list[str]] = {}
+    for path in sorted(SIMULATOR.rglob("*.def")):
+        for row in re.findall(r"^KVORUM_SIM_MARKS\((.*?)\)$", path.read_text(), re.M | re.S):
+            loads, *counts = re.findall(r'"(.*?)"', row)
+            for load in loads.split():
+                marks.setdefault(load, []).extend(counts)
+    return marks
+
+
+MARKS = read_marks()
 
 
 class Sweep:

@@ -1,7 +1,6 @@
 # shellcheck shell=bash disable=SC2154  # `./dev` sources this file, and sets its variables
 # The groups of `./dev test` (docs/internals/testing.md).
 
-simulated_loads=(default merge placed forwarded healing liveness tenants slots audit)
 slow_modules='sim|lab|twin'  # whose unit tests `./dev test` leaves to the check
 long_labels='more|topologies'  # of the tests that `./dev check` omits
 
@@ -104,7 +103,7 @@ test_simulations() {
 simulate() {
   local load result=0
   say "seeds $1"
-  for load in "${simulated_loads[@]}"; do
+  for load in default $(sed -n 's/^KVORUM_SIM_RUN(\([a-z_]*\),.*/\1/p' src/sim/loads/*/load.def); do
     python3 -B tools/run_seeds.py "$report" "$program" "$1" "$load" || result=1
   done
   return $result

@@ -1,5 +1,3 @@
-#include "sim/features.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -9,6 +7,7 @@
 
 #include "base/test_size.h"
 #include "base/words.h"
+#include "sim/invariants/loss.h"
 #include "sim/invariants/regular.h"
 #include "sim/sim.h"
 
@@ -133,7 +132,7 @@ TEST(FeaturesTest, TheOperatorChoosesBetweenTwoReplicasThatDiffer) {
 
 // Two of three nodes are removed before the rolling upgrade begins.
 TEST(FeaturesTest, TheLastMemberAcceptsLimitsBeforeTheUpgrade) {
-  auto outcome = run(draw_tenant_run(91021));
+  auto outcome = run(draw_tenants_run(91021));
   EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
   EXPECT_GT(outcome.counts["limits before the upgrade"], 0U);
   EXPECT_GE(outcome.counts["members removed"], 2U);

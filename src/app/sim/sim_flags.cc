@@ -20,17 +20,11 @@ std::string simulator_options_help() {
     text += help_entry(option.name,
                        fmt::format("{} ({} to {})", option.description, option.min, option.max));
   }
-  return text +
-         fmt::format(
-             "\n--set load=merge generates all options anew, for the conflict=merge load alone.\n"
-             "--set load=placed does so with placement, and load=forwarded with forwarding too.\n"
-             "--set load=healing does so with either, and with nodes that stay down for long.\n"
-             "--set load=liveness does so for permanent faults and distant nodes.\n"
-             "--set load=tenants does so for keyspaces with their own limits, and full nodes.\n"
-             "--set load=slots does so for cluster clients that scan, flush and subscribe.\n"
-             "--set load=audit does so for an audit of placed and leaderless keyspaces.\n"
-             "--set corner=NAME replaces them with one of these corner cases: {}",
-             fmt::join(sim::corner_names(), ", "));
+  text += "\n--set load=NAME generates all options anew, for one of these runs:\n";
+#define KVORUM_SIM_RUN(name, description) text += help_entry(#name, description);
+#include "sim/registry.def"
+  return text + fmt::format("\n--set corner=NAME replaces them with one of these corner cases: {}",
+                            fmt::join(sim::corner_names(), ", "));
 }
 
 }  // namespace

@@ -6,7 +6,6 @@
 
 #include "kv/machine.h"
 #include "raft/raft.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 #include "sim/loads/cluster/cluster_request.h"
 
@@ -25,16 +24,11 @@ bool holds_corrupted_value(const Server& server, PartitionId id) {
          machine->get(corrupted_key(server.options(), id)) == "0";
 }
 
-Corruption::Corruption(Caller& caller)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      random_(chance_of(cluster_.options().seed, "corruption")) {}
-
 void Corruption::start() {
-  if (const auto& options = cluster_.options(); options.corrupt_ms > 0) {
+  if (options_.corrupt_ms > 0) {
     partition_ =
-        PartitionId(1 + static_cast<std::uint32_t>(random_.below(ordered_partitions(options))));
-    cluster_.events().after(draw_exponential(random_, options.corrupt_ms * 1ms),
+        PartitionId(1 + static_cast<std::uint32_t>(random_.below(ordered_partitions(options_))));
+    cluster_.events().after(draw_exponential(random_, options_.corrupt_ms * 1ms),
                             [this] { attempt(); });
   }
 }
@@ -97,7 +91,7 @@ void Corruption::attempt() {
   if (leader == node || cluster_.placement(partition_) == nullptr) {
     return retry();
   }
-  const auto key = corrupted_key(cluster_.options(), partition_);
+  const auto key = corrupted_key(options_, partition_);
   // The key is written only once, because another write would undo the damage.
   caller_.call({leader}, {"SET", key, "1", "NX"}, [=, this](const wire::Reply&) {
     victim_ = node;
@@ -109,5 +103,7 @@ void Corruption::attempt() {
                  });
   });
 }
+
+const LoadType kCorruption = {.create = create_load<Corruption>};
 
 }  // namespace kvorum::sim

@@ -2,8 +2,8 @@
 // cluster comes to rest only when the replicas are equal again.
 #pragma once
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
+#include "sim/loads/cluster/cluster_load.h"
 
 namespace kvorum::sim {
 
@@ -12,7 +12,8 @@ bool holds_corrupted_value(const Server& server, PartitionId id);
 
 class Corruption final : public Load {
  public:
-  explicit Corruption(Caller& caller);
+  explicit Corruption(World& world)
+      : Load(world, "corruption", world.load<ClusterLoad>().caller_of_main()) {}
 
   void start() override;
   void on_faults_end() override;
@@ -24,9 +25,6 @@ class Corruption final : public Load {
   void keep_replica(NodeId node);
   bool lost_second_replica() const;
 
-  Caller& caller_;
-  Cluster& cluster_;
-  Prng random_;
   PartitionId partition_;
   NodeId victim_;
   bool has_struck_ = false;

@@ -32,12 +32,13 @@ bool is_recovered(const node::Survey& survey, Formation id) {
 
 }  // namespace
 
-Disaster::Disaster(Caller& caller, Nemesis& nemesis, Operator& members)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      nemesis_(nemesis),
-      operator_(members),
-      random_(chance_of(cluster_.options().seed, "disaster")) {}
+Disaster::Disaster(World& world)
+    : caller_(world.caller()),
+      cluster_(world.cluster()),
+      nemesis_(world.nemesis()),
+      operator_(world.load<Operator>()),
+      random_(chance_of(cluster_.options().seed, "disaster")),
+      loss_(world.loss()) {}
 
 bool Disaster::choose_survivor() {
   survivor_ = caller_.any_node(random_);
@@ -173,7 +174,7 @@ void Disaster::interrupt(const node::RecoveryPlan& plan) {
 }
 
 void Disaster::record_loss(const KeyspaceTable& table) {
-  lost_table_ = table.version < cluster_.table().version;
+  loss_.of_table = table.version < cluster_.table().version;
   const auto lost = cluster_.on_recovery(table);
   ++counts_[lost.empty() ? "recoveries without loss" : "recoveries with loss"];
   loss_.recovered_at = cluster_.now();

@@ -10,16 +10,13 @@
 #include <vector>
 
 #include "node/members/replica_choice.h"
-#include "sim/engine/caller.h"
-#include "sim/engine/nemesis.h"
-#include "sim/invariants/loss.h"
 #include "sim/loads/membership/operator.h"
 
 namespace kvorum::sim {
 
 class Disaster {
  public:
-  Disaster(Caller& caller, Nemesis& nemesis, Operator& members);
+  explicit Disaster(World& world);
 
   // Chooses a voter that survives with all its data. False if there is none right now.
   bool choose_survivor();
@@ -29,9 +26,6 @@ class Disaster {
   // At rest: the corrupted value is gone if its replica was quarantined and a sound one survived.
   void check_repairs();
 
-  const Loss& loss() const { return loss_; }
-  // Whether the survivors lack a change of the keyspace table that a lost node had applied.
-  bool lost_table() const { return lost_table_; }
   const std::map<std::string, std::uint64_t>& counts() const { return counts_; }
 
  private:
@@ -58,8 +52,7 @@ class Disaster {
   Operator& operator_;
   Prng random_;
   NodeId survivor_;
-  Loss loss_;
-  bool lost_table_ = false;
+  Loss& loss_;
   std::vector<PartitionId> repairable_;
   std::string last_error_;
   std::map<std::string, std::uint64_t> counts_;

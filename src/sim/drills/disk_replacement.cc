@@ -4,7 +4,6 @@
 
 #include "model/status/decode.h"
 #include "node/members/member_plan.h"
-#include "sim/engine/chance.h"
 
 namespace kvorum::sim {
 namespace {
@@ -18,12 +17,6 @@ bool reports_ready(const wire::Reply& reply) {
 
 }  // namespace
 
-DiskReplacement::DiskReplacement(Caller& caller, Nemesis& nemesis, const Operator& members)
-    : caller_(caller),
-      nemesis_(nemesis),
-      operator_(members),
-      random_(chance_of(caller.cluster().options().seed, "disk replacement")) {}
-
 void DiskReplacement::pause() {
   paused_ = true;
   awaited_ = {};
@@ -32,12 +25,11 @@ void DiskReplacement::pause() {
 
 // A round begins only in a healthy cluster, and no disk is lost in another way until it ends.
 void DiskReplacement::wait() {
-  auto& cluster = caller_.cluster();
-  const std::chrono::milliseconds mean(cluster.options().replace_ms);
-  cluster.events().after(draw_exponential(random_, mean), [this, &cluster] {
+  const std::chrono::milliseconds mean(options_.replace_ms);
+  cluster_.events().after(draw_exponential(random_, mean), [this] {
     if (!paused_ && !awaited_ && operator_.unfinished().empty() && operator_.allows_disk_loss() &&
-        !node::is_changing(cluster.table()) && nemesis_.is_formed() && nemesis_.all_whole()) {
-      remaining_ = cluster.members().in_state(MemberState::kActive);
+        !node::is_changing(cluster_.table()) && nemesis_.is_formed() && nemesis_.all_whole()) {
+      remaining_ = cluster_.members().in_state(MemberState::kActive);
       nemesis_.protect_disks(true);
       replace_next();
     }
@@ -50,12 +42,11 @@ void DiskReplacement::replace_next() {
     awaited_ = {};
     return nemesis_.protect_disks(false);
   }
-  auto& cluster = caller_.cluster();
   awaited_ = remaining_[random_.below(remaining_.size())];
   std::erase(remaining_, awaited_);
-  cluster.kill(awaited_);
-  cluster.servers().at(awaited_)->wipe();
-  cluster.start(awaited_);
+  cluster_.kill(awaited_);
+  cluster_.servers().at(awaited_)->wipe();
+  cluster_.start(awaited_);
   poll(awaited_);
 }
 
@@ -65,13 +56,14 @@ void DiskReplacement::poll(NodeId node) {
       return;
     }
     // Healing takes a group through two voters, which must both keep their disks.
-    if (reports_ready(reply) &&
-        (caller_.cluster().options().heal_ms == 0 || operator_.allows_disk_loss())) {
-      ++replaced_;
+    if (reports_ready(reply) && (options_.heal_ms == 0 || operator_.allows_disk_loss())) {
+      ++counts_["disks replaced"];
       return replace_next();
     }
-    caller_.cluster().events().after(kReadyInterval, [this, node] { poll(node); });
+    cluster_.events().after(kReadyInterval, [this, node] { poll(node); });
   });
 }
+
+const LoadType kDiskReplacement = {.create = create_load<DiskReplacement>};
 
 }  // namespace kvorum::sim

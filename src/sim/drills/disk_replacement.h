@@ -2,40 +2,32 @@
 // waits only until the last node reports that it is ready. The cluster must survive that.
 #pragma once
 
-#include <cstdint>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
-#include "sim/engine/nemesis.h"
 #include "sim/loads/membership/operator.h"
 
 namespace kvorum::sim {
 
 class DiskReplacement final : public Load {
  public:
-  DiskReplacement(Caller& caller, Nemesis& nemesis, const Operator& members);
+  explicit DiskReplacement(World& world) : Load(world, "disk replacement") {}
 
-  void start() override { wait(); }
-  void stop() override { pause(); }
-  // Abandons the current round, and begins none until resume().
-  void pause();
-  void resume() { paused_ = false; }
-
-  std::uint64_t replaced() const { return replaced_; }
+  void start() override { options_.replace_ms > 0 ? wait() : void(); }
+  void on_faults_end() override { pause(); }
+  void on_disaster() override { pause(); }
+  void on_recovered() override { paused_ = false; }
 
  private:
+  void pause();  // abandons the current round
   void wait();
   void replace_next();
   void poll(NodeId node);
 
-  Caller& caller_;
-  Nemesis& nemesis_;
-  const Operator& operator_;
-  Prng random_;
+  Nemesis& nemesis_ = world_.nemesis();
+  const Operator& operator_ = world_.load<Operator>();
   std::vector<NodeId> remaining_;
   NodeId awaited_;  // none between rounds
-  std::uint64_t replaced_ = 0;
   bool paused_ = false;
 };
 

@@ -1,7 +1,5 @@
 #include "sim/drills/short_scan_drill.h"
 
-#include "sim/engine/chance.h"
-
 namespace kvorum::sim {
 namespace {
 
@@ -9,13 +7,9 @@ constexpr Duration kExportTime = 100ms;  // until its client disconnects
 
 }  // namespace
 
-ShortScanDrill::ShortScanDrill(Cluster& cluster)
-    : cluster_(cluster), random_(chance_of(cluster.options().seed, "exports")) {}
-
 void ShortScanDrill::start() {
-  const auto& options = cluster_.options();
-  if (options.short_scan_percent > 0 && options.backup_ms > 0 && !stopping_) {
-    cluster_.events().after(draw_exponential(random_, options.backup_ms * 1ms), [this] {
+  if (options_.short_scan_percent > 0 && options_.backup_ms > 0 && !stopping_) {
+    cluster_.events().after(draw_exponential(random_, options_.backup_ms * 1ms), [this] {
       request_export();
       start();
     });
@@ -38,7 +32,7 @@ void ShortScanDrill::request_export() {
 }
 
 void ShortScanDrill::report(Outcome& outcome) {
-  if (cluster_.options().short_scan_percent == 0) {
+  if (options_.short_scan_percent == 0) {
     return;
   }
   for (const auto& [id, server] : cluster_.servers()) {
@@ -48,5 +42,7 @@ void ShortScanDrill::report(Outcome& outcome) {
     outcome.counts["shortened snapshot chunks"] += counts.shortened_chunks;
   }
 }
+
+const LoadType kShortScanDrill = {.create = create_load<ShortScanDrill>};
 
 }  // namespace kvorum::sim

@@ -5,14 +5,13 @@
 #include <cstdint>
 #include <set>
 
-#include "sim/engine/cluster.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
 
 class ShortScanDrill final : public Load {
  public:
-  explicit ShortScanDrill(Cluster& cluster);
+  explicit ShortScanDrill(World& world) : Load(world, "exports") {}
 
   void start() override;
   void report(Outcome& outcome) override;
@@ -20,8 +19,6 @@ class ShortScanDrill final : public Load {
  private:
   void request_export();
 
-  Cluster& cluster_;
-  Prng random_;
   std::uint64_t next_conn_ = kFirstExportConn;
   std::set<std::uint64_t> open_;
 };

@@ -5,6 +5,7 @@
 #include <initializer_list>
 
 #include "base/prng.h"
+#include "sim/engine/options.h"
 
 namespace kvorum::sim {
 
@@ -25,5 +26,10 @@ class Draw {
  private:
   Prng prng_;
 };
+
+// Parts of the default draw that the runs of `--set load=NAME` reuse.
+void draw_load(Draw& draw, Options& options);
+void draw_faults(Draw& draw, Options& options);
+void draw_memory(Draw& draw, Options& options);
 
 }  // namespace kvorum::sim

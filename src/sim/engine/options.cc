@@ -19,10 +19,8 @@ namespace kvorum::sim {
 namespace {
 
 constexpr std::pair<std::string_view, Options (*)(std::uint64_t)> kLoads[] = {
-    {"load=merge", draw_merge_run},         {"load=placed", draw_placed_run},
-    {"load=forwarded", draw_forwarded_run}, {"load=healing", draw_healing_run},
-    {"load=liveness", draw_liveness_run},   {"load=tenants", draw_tenant_run},
-    {"load=slots", draw_slot_run},          {"load=audit", draw_audit_run},
+#define KVORUM_SIM_RUN(name, ...) {"load=" #name, draw_##name##_run},
+#include "sim/registry.def"
 };
 
 // Parses a plain number, or a duration or size, into the unit that the option's name ends in.

@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "raft/raft.h"
-#include "sim/engine/chance.h"
 
 namespace kvorum::sim {
 namespace {
@@ -29,13 +28,8 @@ const raft::Raft* group_led_by(const Server& server, PartitionId id) {
 
 }  // namespace
 
-Leases::Leases(Caller& caller)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      random_(chance_of(cluster_.options().seed, "lease faults")) {}
-
 void Leases::on_iteration(const Server& server) {
-  if (cluster_.options().lease_percent == 0) {
+  if (options_.lease_percent == 0) {
     return;
   }
   for (const auto id : cluster_.partitions()) {
@@ -58,13 +52,13 @@ void Leases::on_iteration(const Server& server) {
 }
 
 void Leases::start() {
-  if (cluster_.options().lease_fault_ms > 0) {
+  if (options_.lease_fault_ms > 0) {
     schedule_fault();
   }
 }
 
 void Leases::schedule_fault() {
-  const auto wait = draw_exponential(random_, cluster_.options().lease_fault_ms * 1ms);
+  const auto wait = draw_exponential(random_, options_.lease_fault_ms * 1ms);
   cluster_.events().after(wait, [this] {
     if (!stopping_) {
       inject_fault();
@@ -102,9 +96,8 @@ void Leases::inject_fault() {
 // The last replies reach the leader shortly before its followers elect another.
 void Leases::delay_replies(NodeId leader) {
   ++counts_["lease: late replies"];
-  const auto& options = cluster_.options();
-  delay_messages(leader, (options.election_ms - options.heartbeat_ms) * 1ms * 9 / 10);
-  cluster_.events().after(options.election_ms * 1ms,
+  delay_messages(leader, (options_.election_ms - options_.heartbeat_ms) * 1ms * 9 / 10);
+  cluster_.events().after(options_.election_ms * 1ms,
                           [this, leader] { drop_messages(leader, NodeId()); });
 }
 
@@ -112,7 +105,7 @@ void Leases::delay_replies(NodeId leader) {
 // the lease alive restart, and forget their promises.
 void Leases::restart_voters(NodeId leader, const std::vector<NodeId>& followers) {
   ++counts_["lease: restarts"];
-  const auto timeout_ms = static_cast<std::uint64_t>(cluster_.options().election_ms);
+  const auto timeout_ms = static_cast<std::uint64_t>(options_.election_ms);
   const auto wait = static_cast<std::int64_t>(timeout_ms + random_.below(timeout_ms / 2)) * 1ms;
   for (std::size_t i = 0; i < followers.size(); ++i) {
     const auto node = followers[i];
@@ -148,5 +141,7 @@ void Leases::delay_messages(NodeId to, Duration delay) {
   rule.delay = delay;
   cluster_.fault(rule);
 }
+
+const LoadType kLeases = {.create = create_load<Leases>};
 
 }  // namespace kvorum::sim

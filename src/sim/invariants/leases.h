@@ -1,30 +1,24 @@
 // Leader leases in a run: their invariant, and faults at the moments when it is most at risk.
 #pragma once
 
-#include <cstdint>
-#include <map>
-#include <string>
 #include <vector>
 
-#include "base/prng.h"
 #include "model/fault.h"
-#include "sim/engine/caller.h"
-#include "sim/engine/cluster.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
 
 class Leases final : public Load {
  public:
-  explicit Leases(Caller& caller);
+  explicit Leases(World& world) : Load(world, "lease faults") {}
 
   // Starts the faults, which come every `lease_fault_ms` on average.
   void start() override;
   void on_faults_end() override { stop(); }
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
+  void on_disaster() override { stop(); }
   // After a turn of this server: fails the run if it leads a partition of which an earlier leader
   // still has a lease.
-  void on_iteration(const Server& server);
+  void on_iteration(const Server& server) override;
 
  private:
   void schedule_fault();
@@ -36,11 +30,6 @@ class Leases final : public Load {
   // These affect one direction, for a second. Node 0 stands for all other nodes.
   void drop_messages(NodeId from, NodeId to);
   void delay_messages(NodeId to, Duration delay);
-
-  Caller& caller_;
-  Cluster& cluster_;
-  Prng random_;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

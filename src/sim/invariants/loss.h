@@ -22,6 +22,7 @@ struct Loss {
   // replica that it replied from, so the replies of all nodes are in doubt until the recovery.
   std::map<PartitionId, Instant> placed_since = {};
   Instant recovered_at = {};
+  bool of_table = false;  // the survivors lack a change of the keyspace table that was applied
 
   bool affects_placed(const Keyspace& keyspace) const;
 

@@ -7,7 +7,6 @@
 #include "model/partitions.h"
 #include "model/status/decode.h"
 #include "raft/raft.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 #include "sim/loads/cluster/cluster_request.h"
 
@@ -48,14 +47,8 @@ bool costs_majority(const Cluster& cluster, const Server& asked,
 
 }  // namespace
 
-PlacementProbes::PlacementProbes(Caller& caller)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      random_(chance_of(cluster_.options().seed, "placement probes")),
-      stop_random_(chance_of(cluster_.options().seed, "stop probes")) {}
-
 void PlacementProbes::start() {
-  if (cluster_.options().placed == 0 || stopping_) {
+  if (options_.placed == 0 || stopping_) {
     return;
   }
   for (const auto& [id, server] : cluster_.servers()) {
@@ -64,7 +57,7 @@ void PlacementProbes::start() {
     }
   }
   probe_level();
-  if (cluster_.options().zones > 0) {
+  if (options_.zones > 0) {
     probe_stop();
   }
   cluster_.events().after(draw_exponential(random_, kProbePause), [this] { start(); });
@@ -78,8 +71,7 @@ void PlacementProbes::on_iteration(const Server& server) {
 
 void PlacementProbes::check() {
   for (const auto& [id, server] : cluster_.servers()) {
-    if (cluster_.options().preview == 0 && server->running() &&
-        server->hello().version == kPreviewVersion) {
+    if (options_.preview == 0 && server->running() && server->hello().version == kPreviewVersion) {
       cluster_.fail(Failure::kSafety, "the preview version needs --preview",
                     fmt::format("node {} is at version {}", id.value(), kPreviewVersion));
     }
@@ -127,10 +119,10 @@ void PlacementProbes::probe_stop() {
 }
 
 void PlacementProbes::probe_level() {
-  const auto lists = cluster_list_keys(ordered_partitions(cluster_.options()));
+  const auto lists = cluster_list_keys(ordered_partitions(options_));
   const auto i = static_cast<std::uint32_t>(random_.below(lists.size()));
-  const auto asked = cluster_.options().forwarding != 0 ? caller_.any_node(random_)
-                                                        : cluster_.leader(PartitionId(i + 1));
+  const auto asked =
+      options_.forwarding != 0 ? caller_.any_node(random_) : cluster_.leader(PartitionId(i + 1));
   if (!asked || !cluster_.running(*asked)) {
     return;
   }
@@ -150,5 +142,7 @@ void PlacementProbes::probe_level() {
         }
       });
 }
+
+const LoadType kPlacementProbes = {.create = create_load<PlacementProbes>};
 
 }  // namespace kvorum::sim

@@ -3,25 +3,22 @@
 // No node may say that nodes can stop without which a partition has no majority running.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <list>
-#include <map>
-#include <string>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
+#include "sim/loads/cluster/cluster_load.h"
 
 namespace kvorum::sim {
 
 class PlacementProbes final : public Load {
  public:
-  explicit PlacementProbes(Caller& caller);
+  explicit PlacementProbes(World& world)
+      : Load(world, "placement probes", world.load<ClusterLoad>().caller_of_main()) {}
 
   void start() override;
-  void on_iteration(const Server& server);
+  void on_iteration(const Server& server) override;
   void check() override;
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
 
  private:
   using Condition = std::function<bool(const Server&)>;
@@ -38,12 +35,8 @@ class PlacementProbes final : public Load {
   void probe_level();
   void probe_stop();
 
-  Caller& caller_;
-  Cluster& cluster_;
-  Prng random_;
-  Prng stop_random_;
+  Prng stop_random_ = chance_of(options_.seed, "stop probes");
   std::list<Probe> open_;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

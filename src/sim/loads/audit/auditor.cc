@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/engine/chance.h"
-#include "sim/engine/draw.h"
 #include "sim/engine/errors.h"
 
 namespace kvorum::sim {
@@ -39,7 +37,7 @@ Options draw_audit_run(std::uint64_t seed) {
 }
 
 void Auditor::start() {
-  if (cluster_.options().audit == 0) {
+  if (options_.audit == 0) {
     return;
   }
   for (const auto& [node, server] : cluster_.servers()) {
@@ -53,8 +51,8 @@ void Auditor::connect(NodeId node) {
     return;
   }
   const auto conn = caller_.open(node);
-  caller_.send(conn, {"KV.AUDIT", "START", fmt::to_string(cluster_.options().seed), "1"},
-               Caller::kNoTimeout, [this, node, conn, sent = elapsed()](const wire::Reply& reply) {
+  caller_.send(conn, {"KV.AUDIT", "START", fmt::to_string(options_.seed), "1"}, Caller::kNoTimeout,
+               [this, node, conn, sent = elapsed()](const wire::Reply& reply) {
                  const Link link{node, conn, recordings_.size()};
                  if (reply.is_error()) {
                    return reconnect(link, reply);
@@ -92,5 +90,7 @@ void Auditor::reconnect(const Link& link, const wire::Reply& error) {
 std::string Auditor::unfinished() const { return caller_.idle() ? "" : "KV.AUDIT is not answered"; }
 
 void Auditor::report(Outcome& outcome) { outcome.audit = std::move(recordings_); }
+
+const LoadType kAuditor = {.create = create_load<Auditor>};
 
 }  // namespace kvorum::sim

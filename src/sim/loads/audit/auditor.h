@@ -5,14 +5,13 @@
 #include <cstdint>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
 
 class Auditor final : public Load {
  public:
-  explicit Auditor(Cluster& cluster) : cluster_(cluster), caller_(cluster, kFirstAuditConn) {}
+  explicit Auditor(World& world) : Load(world, "", world.new_caller(kFirstAuditConn)) {}
 
   void start() override;
   std::string unfinished() const override;
@@ -30,8 +29,6 @@ class Auditor final : public Load {
   void reconnect(const Link& link, const wire::Reply& error);
   Duration elapsed() const { return cluster_.now().time_since_epoch(); }
 
-  Cluster& cluster_;
-  Caller caller_;
   std::vector<AuditRecording> recordings_;
 };
 

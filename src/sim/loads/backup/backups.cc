@@ -7,7 +7,9 @@
 
 #include "model/meta.h"
 #include "node/backup/checker.h"
-#include "sim/engine/chance.h"
+#include "sim/invariants/probe.h"
+#include "sim/loads/backup/restored_cluster.h"
+#include "sim/loads/cache/cache_load.h"
 
 namespace kvorum::sim {
 namespace {
@@ -31,15 +33,28 @@ Result<void> BackupFile::each_frame(
   }
 }
 
-Backups::Backups(Caller& caller, Ledger& ledger, const Loss& loss)
-    : caller_(caller),
-      ledger_(ledger),
-      loss_(loss),
-      random_(chance_of(caller.cluster().options().seed, "backups")) {}
+HistoryRecord BackupFile::as_read() const {
+  HistoryRecord read;
+  read.node = node.value();
+  read.start_ns = start.time_since_epoch().count();
+  read.end_ns = cut.time_since_epoch().count();
+  read.level = "linearizable";
+  return read;
+}
+
+void Backups::start() {
+  copies_data(options_) && !evicts_any_key(options_) ? ledger_.start() : void();
+  options_.backup_ms > 0 ? wait() : void();
+}
+
+void Backups::on_faults_end() {
+  stop();
+  ledger_.stop();
+}
 
 void Backups::wait() {
-  const std::chrono::milliseconds mean(caller_.cluster().options().backup_ms);
-  caller_.cluster().events().after(draw_exponential(random_, mean), [this] {
+  const std::chrono::milliseconds mean(options_.backup_ms);
+  cluster_.events().after(draw_exponential(random_, mean), [this] {
     if (!stopping_) {
       current_ ? void() : begin();
       wait();
@@ -48,7 +63,7 @@ void Backups::wait() {
 }
 
 void Backups::begin() {
-  current_ = BackupFile{caller_.any_node(random_), caller_.cluster().now()};
+  current_ = BackupFile{caller_.any_node(random_), cluster_.now()};
   conn_ = caller_.open(current_->node);
   caller_.send(conn_, {"KV.BACKUP", "START"}, kPieceTimeout,
                [this](const wire::Reply& reply) { on_piece(reply); });
@@ -56,9 +71,8 @@ void Backups::begin() {
 }
 
 void Backups::on_piece(const wire::Reply& reply) {
-  auto& cluster = caller_.cluster();
   if (!reply.is_error() && !reply.is_nil()) {
-    current_->cut = current_->bytes.empty() ? cluster.now() : current_->cut;
+    current_->cut = current_->bytes.empty() ? cluster_.now() : current_->cut;
     current_->bytes += reply.text;
     return caller_.send(conn_, {"KV.BACKUP", "NEXT"}, kPieceTimeout,
                         [this](const wire::Reply& next) { on_piece(next); });
@@ -66,18 +80,19 @@ void Backups::on_piece(const wire::Reply& reply) {
   caller_.close(conn_);
   auto file = std::move(*current_);
   current_.reset();
-  file.end = cluster.now();
+  file.end = cluster_.now();
   if (reply.is_error()) {
-    ++failed_;
+    ++counts_["backups failed"];
     last_error_ = reply.text;
     return;
   }
   const auto name = fmt::format("the backup that node {} began at {} ms", file.node.value(),
                                 file.start.time_since_epoch() / 1ms);
   if (const auto verified = verify(file); !verified) {
-    cluster.fail(Failure::kSafety, "a backup is intact", name + ": " + verified.error().detail);
+    cluster_.fail(Failure::kSafety, "a backup is intact", name + ": " + verified.error().detail);
   }
-  ledger_.check_entries(file.entries, file.start, cluster.now(), loss_, name);
+  ledger_.check_entries(file.entries, file.start, cluster_.now(), loss_, name);
+  ++counts_["backups"];
   if (random_.below(++taken_) == 0) {
     kept_ = std::move(file);
   }
@@ -95,7 +110,7 @@ Result<void> Backups::verify(BackupFile& file) const {
       file.digests[partition.id] = machine.digest();
     }
     const auto original =
-        caller_.cluster().watch().digest_at(partition.id, machine.applied(), machine.log_time());
+        cluster_.watch().digest_at(partition.id, machine.applied(), machine.log_time());
     return original.value_or(machine.digest()) == machine.digest()
                ? Result<void>()
                : fail(ErrorCode::kCorrupt, "partition {} differs from its replicas at entry {}",
@@ -119,9 +134,62 @@ void Backups::take_last() {
     return caller_.run_until(30s, is_over) && taken_ > before;
   });
   if (!succeeded) {
-    caller_.cluster().fail(Failure::kLiveness, "not converged",
-                           "without faults, a backup fails with -" + last_error_);
+    cluster_.fail(Failure::kLiveness, "not converged",
+                  "without faults, a backup fails with -" + last_error_);
   }
 }
+
+void Backups::check_last() {
+  if (!has_features(options_)) {
+    return;
+  }
+  const auto contents = ledger_.read(caller_, world_.node_for_last_checks());
+  check_ledger(contents);
+  options_.backup_ms > 0 ? take_last() : void();
+  if (kept_ && cluster_.failure() == Failure::kNone) {
+    check_restore(*kept_, contents);
+  }
+}
+
+void Backups::check_ledger(const Ledger::Contents& contents) {
+  const auto now = cluster_.now();
+  ledger_.check_entries(contents.entries, now, now, loss_, "the cluster");
+  // These faults can take all replicas of a leaderless partition.
+  if (options_.disk_lost_ms > 0 || options_.member_ms > 0 || options_.lose_majority_ms > 0 ||
+      options_.unmount_ms > 0 || options_.fence_ms < Options().fence_ms) {
+    return;
+  }
+  for (const auto& note : ledger_.notes_before(now)) {
+    if (!contents.notes.contains(note)) {
+      cluster_.fail(Failure::kSafety, "acknowledged notes stay", "the cluster lacks " + note);
+    }
+  }
+}
+
+void Backups::check_restore(const BackupFile& file, const Ledger::Contents& surviving) {
+  ++counts_["restores"];
+  RestoredCluster restored(cluster_, world_.sink());
+  restored.boot(file);
+  auto& caller = restored.caller();
+  auto& copy = caller.cluster();
+  const NodeId node(static_cast<std::uint32_t>(copy.servers().size()));
+  const auto contents = ledger_.read(caller, node);
+  if (contents.entries != file.entries) {
+    copy.fail(Failure::kSafety, "a restore serves the backup",
+              fmt::format("it has {} entries, and the backup {}", contents.entries.size(),
+                          file.entries.size()));
+  }
+  // A note that the original still has was on one of its replicas during the backup.
+  for (const auto& note : ledger_.notes_before(file.start)) {
+    if (!file.has_warning && surviving.notes.contains(note) && !contents.notes.contains(note)) {
+      copy.fail(Failure::kSafety, "a restore serves the backup", "it lacks " + note);
+    }
+  }
+  world_.call_loads(&Load::check_restored, caller, file);
+  probe_cluster(caller, node, "restored");
+  cluster_.fail_like(copy, "in the restored cluster, ");
+}
+
+const LoadType kBackups = {.create = create_load<Backups>};
 
 }  // namespace kvorum::sim

@@ -10,7 +10,6 @@
 #include <string>
 
 #include "node/backup/format.h"
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 #include "sim/loads/backup/ledger.h"
 
@@ -27,37 +26,34 @@ struct BackupFile {
   bool has_warning = false;
   Instant end = {};
 
+  HistoryRecord as_read() const;  // with its node and times
   Result<void> each_frame(const std::function<Result<void>(const node::BackupFrame&)>& visit) const;
 };
 
 class Backups final : public Load {
  public:
-  Backups(Caller& caller, Ledger& ledger, const Loss& loss);
+  explicit Backups(World& world) : Load(world, "backups") {}
 
-  void start() override { wait(); }
-  // Without faults a backup must succeed.
-  void take_last();
-
-  std::uint64_t taken() const { return taken_; }
-  std::uint64_t failed() const { return failed_; }
-  // A random one of those that completed.
-  const std::optional<BackupFile>& kept() const { return kept_; }
+  void start() override;
+  void on_faults_end() override;
+  // Checks the ledger, takes a last backup, and restores a random one of those that completed.
+  void check_last() override;
 
  private:
+  void take_last();  // without faults, a backup must succeed
+  void check_ledger(const Ledger::Contents& contents);
+  void check_restore(const BackupFile& file, const Ledger::Contents& surviving);
   void wait();
   void begin();
   void on_piece(const wire::Reply& reply);
   Result<void> verify(BackupFile& file) const;
 
-  Caller& caller_;
-  Ledger& ledger_;
-  const Loss& loss_;
-  Prng random_;
+  Ledger ledger_{world_};
+  const Loss& loss_ = world_.loss();
   std::optional<BackupFile> current_;
   std::optional<BackupFile> kept_;
   std::uint64_t conn_ = 0;
   std::uint64_t taken_ = 0;
-  std::uint64_t failed_ = 0;
   std::string last_error_;
 };
 

@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/engine/chance.h"
-
 namespace kvorum::sim {
 namespace {
 
@@ -16,9 +14,6 @@ constexpr std::size_t kMaxEntries = 1500;
 constexpr Duration kLedgerPause = 100ms;
 
 }  // namespace
-
-Ledger::Ledger(Caller& caller)
-    : caller_(caller), random_(chance_of(caller.cluster().options().seed, "ledger")) {}
 
 void Ledger::start() {
   for (int i = 0; i < kLedgerWriters; ++i) {
@@ -32,7 +27,6 @@ void Ledger::write() {
   if (stopping_ || entries_.size() >= kMaxEntries) {
     return;
   }
-  auto& cluster = caller_.cluster();
   const bool is_note = hurried_ == 0 && random_.chance(1, 5);
   auto& records = is_note ? notes_ : entries_;
   const auto index = records.size();
@@ -40,26 +34,26 @@ void Ledger::write() {
   begun.op = HistoryOp::kPut;
   begun.ended = Ended::kUnknown;
   begun.key = fmt::format("{}{}", is_note ? "note" : "entry", index);
-  begun.start_ns = cluster.now().time_since_epoch().count();
+  begun.start_ns = cluster_.now().time_since_epoch().count();
   Target target{caller_.any_node(random_), random_.chance(1, 2) ? "main" : kExtraKeyspace};
   Caller::Args args{"SET", begun.key, "1"};
   if (is_note) {
     target.keyspace = kNotesKeyspace;
     args.insert(args.begin(), {"KV.AT", "all"});
   } else if (target.keyspace == "main") {
-    in_main_[begun.key] = partition_in_main(cluster.options(), begun.key);
+    in_main_[begun.key] = partition_in_main(options_, begun.key);
   }
   caller_.record(target, args, [&, this, index](HistoryRecord record, const wire::Reply& reply) {
     record.op = HistoryOp::kPut;
     record.key = records[index].key;
     records[index] = std::move(record);
     if (reply.is_error() && !is_unavailable(reply)) {
-      cluster.fail(Failure::kSafety, "replies", "SET was answered -" + reply.text);
+      cluster_.fail(Failure::kSafety, "replies", "SET was answered -" + reply.text);
     }
     const bool hurries = hurried_ > 0 && !reply.is_error();
     hurried_ -= hurries ? 1 : 0;
-    cluster.events().after(hurries ? Duration(1) : draw_exponential(random_, kLedgerPause),
-                           [this] { write(); });
+    cluster_.events().after(hurries ? Duration(1) : draw_exponential(random_, kLedgerPause),
+                            [this] { write(); });
   });
 }
 
@@ -110,7 +104,7 @@ void Ledger::check_entries(const std::set<std::string>& found, Instant start, In
                            const Loss& loss, const std::string& copy) const {
   const auto locate = [this](const HistoryRecord& entry) {
     return in_main_.contains(entry.key) ? in_main_.at(entry.key)
-                                        : caller_.cluster().partition_of(kExtraKeyspace, entry.key);
+                                        : cluster_.partition_of(kExtraKeyspace, entry.key);
   };
   const auto entries = end < loss.at ? entries_ : loss.weaken(entries_, locate);
   const HistoryRecord* latest = nullptr;
@@ -118,7 +112,7 @@ void Ledger::check_entries(const std::set<std::string>& found, Instant start, In
     latest = found.contains(entry.key) ? &entry : latest;
   }
   const auto report = [&](const char* invariant, const std::string& why) {
-    caller_.cluster().fail(Failure::kSafety, invariant, copy + ' ' + why);
+    cluster_.fail(Failure::kSafety, invariant, copy + ' ' + why);
   };
   for (const auto& entry : entries) {
     if (found.contains(entry.key) && entry.ended == Ended::kFailed) {

@@ -3,15 +3,12 @@
 // notes are on all replicas of a leaderless one.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
-#include "sim/invariants/loss.h"
 
 namespace kvorum::sim {
 
@@ -22,7 +19,7 @@ class Ledger final : public Load {
     std::set<std::string> notes;
   };
 
-  explicit Ledger(Caller& caller);
+  explicit Ledger(World& world) : Load(world, "ledger") {}
 
   void start() override;
   // The next writes follow each other without a pause.
@@ -41,8 +38,6 @@ class Ledger final : public Load {
   void write();
   std::set<std::string> read_placed(Caller& caller, NodeId node) const;
 
-  Caller& caller_;
-  Prng random_;
   std::vector<HistoryRecord> entries_;
   std::vector<HistoryRecord> notes_;
   std::map<std::string, PartitionId> in_main_;

@@ -9,7 +9,6 @@
 
 #include "base/parse.h"
 #include "base/words.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 #include "sim/invariants/regular.h"
 
@@ -72,20 +71,18 @@ std::int64_t info_number(const wire::Reply& info, ByteView field) {
   return 0;
 }
 
-CacheLoad::CacheLoad(Caller& caller, const Loss& loss)
-    : caller_(caller),
-      loss_(loss),
-      random_(chance_of(caller.cluster().options().seed, "cache")),
-      policy_(kPolicyNames.at(bound_of(caller.cluster().options().eviction))) {}
-
 void CacheLoad::start() {
+  if (options_.eviction == 0) {
+    return;
+  }
+  policy_ = kPolicyNames.at(bound_of(options_.eviction));
   for (std::size_t number = 0; number < kCacheClients; ++number) {
     act(clients_.emplace_back(Client{number, next_once_id_++}));
   }
   move_limit();
 }
 
-void CacheLoad::forget_replies() {
+void CacheLoad::on_majority_lost() {
   for (auto& client : clients_) {
     client = Client{client.number, next_once_id_++};
   }
@@ -105,8 +102,7 @@ void CacheLoad::move_limit() {
     const bool removes = stopping_ || random_.chance(1, 3);
     const auto bytes = removes ? 0 : std::max<std::int64_t>(logical_size(info) + change, 0);
     caller_.call(target, limit_command(bytes), [this](const wire::Reply&) {
-      caller_.cluster().events().after(draw_exponential(random_, kLimitPause),
-                                       [this] { move_limit(); });
+      cluster_.events().after(draw_exponential(random_, kLimitPause), [this] { move_limit(); });
     });
   });
 }
@@ -141,8 +137,7 @@ void CacheLoad::use_key(Client& client) {
                    }
                    history_.push_back(std::move(record));
                    if (op != HistoryOp::kPut && has_code(reply, ErrorCode::kOom)) {
-                     caller_.cluster().fail(Failure::kSafety, "replies",
-                                            args[0] + " was answered -OOM");
+                     cluster_.fail(Failure::kSafety, "replies", args[0] + " was answered -OOM");
                    }
                    finish(client, reply);
                  });
@@ -160,10 +155,10 @@ void CacheLoad::use_once(Client& client) {
   const auto on_reply = [=, this, &client](const HistoryRecord&, const wire::Reply& reply) {
     const bool is_current = id == fmt::to_string(client.once_id);
     if (is_current && retries) {
-      ++retries_;
+      ++counts_["retries of executed writes"];
       if (reply.is_error() ? has_code(reply, ErrorCode::kOom)
                            : reply.integer != client.first_reply) {
-        caller_.cluster().fail(
+        cluster_.fail(
             Failure::kSafety, "a retry gets the first reply",
             fmt::format("{} returned {}, and then {}", fmt::join(args, " "), client.first_reply,
                         reply.is_error() ? reply.text : fmt::to_string(reply.integer)));
@@ -180,18 +175,18 @@ void CacheLoad::use_once(Client& client) {
 }
 
 void CacheLoad::finish(Client& client, const wire::Reply& reply) {
-  auto& cluster = caller_.cluster();
   if (reply.is_error() && !is_unavailable(reply)) {
-    cluster.fail(Failure::kSafety, "replies", "a cache client was answered -" + reply.text);
+    cluster_.fail(Failure::kSafety, "replies", "a cache client was answered -" + reply.text);
   }
-  refusals_ += has_code(reply, ErrorCode::kOom) ? 1 : 0;
-  cluster.events().after(draw_exponential(random_, kCachePause), [this, &client] { act(client); });
+  if (has_code(reply, ErrorCode::kOom)) {
+    ++counts_["refused at maxmemory"];
+  }
+  cluster_.events().after(draw_exponential(random_, kCachePause), [this, &client] { act(client); });
 }
 
 void CacheLoad::check_limit(NodeId node) {
-  auto& cluster = caller_.cluster();
   checking_ = true;
-  caller_.run_until(10s, [&] { return caller_.idle() && cluster.unrest().empty(); });
+  caller_.run_until(10s, [&] { return caller_.idle() && cluster_.unrest().empty(); });
   is_placed() ? check_sizes_agree(caller_) : void();
   const auto size = [&] { return logical_size(caller_.insist({node}, {"INFO", "memory"})); };
   const auto limit = size() + kLimitMargin;
@@ -200,32 +195,35 @@ void CacheLoad::check_limit(NodeId node) {
   for (std::int64_t i = 0; i < 2 * kLimitMargin / kCacheValueBytes; ++i) {
     const auto reply = caller_.insist({node}, {"SET", fmt::format("fill{}", i), value, "EX", "99"});
     if (reply.is_error() && policy_ != "noeviction") {
-      cluster.fail(Failure::kSafety, "eviction makes room",
-                   fmt::format("under {}, SET was answered -{}", policy_, reply.text));
+      cluster_.fail(Failure::kSafety, "eviction makes room",
+                    fmt::format("under {}, SET was answered -{}", policy_, reply.text));
     }
     is_placed() ? caller_.run_for(kSizeReportDelay) : void();
   }
   // The last write may exceed the limit.
   if (const auto used = size(); used > limit + 2 * kCacheValueBytes) {
-    cluster.fail(Failure::kSafety, "maxmemory holds",
-                 fmt::format("under {}, the data takes {} of {} bytes", policy_, used, limit));
+    cluster_.fail(Failure::kSafety, "maxmemory holds",
+                  fmt::format("under {}, the data takes {} of {} bytes", policy_, used, limit));
   }
   caller_.insist({node}, limit_command(0));
 }
 
-void CacheLoad::check() {
+void CacheLoad::check_last() {
+  options_.eviction > 0 ? check_limit(world_.node_for_last_checks()) : void();
   const auto locate = [this](const HistoryRecord& record) {
-    return partition_in_main(caller_.cluster().options(), record.key);
+    return partition_in_main(options_, record.key);
   };
   for (const auto& read : irregular_reads(loss_.weaken(history_, locate))) {
     if (!read.value && (policy_.starts_with("allkeys") ||
                         (policy_.starts_with("volatile") && read.key.starts_with("cached")))) {
-      ++evictions_;
+      ++counts_["evictions seen"];
     } else {
-      caller_.cluster().fail(Failure::kSafety, "only the policy removes keys",
-                             fmt::format("under {}, {}", policy_, describe_read(read)));
+      cluster_.fail(Failure::kSafety, "only the policy removes keys",
+                    fmt::format("under {}, {}", policy_, describe_read(read)));
     }
   }
 }
+
+const LoadType kCacheLoad = {.create = create_load<CacheLoad>};
 
 }  // namespace kvorum::sim

@@ -10,9 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
-#include "sim/invariants/loss.h"
 
 namespace kvorum::sim {
 
@@ -23,19 +21,13 @@ std::int64_t info_number(const wire::Reply& info, ByteView field);
 
 class CacheLoad final : public Load {
  public:
-  CacheLoad(Caller& caller, const Loss& loss);
+  explicit CacheLoad(World& world) : Load(world, "cache") {}
 
   // After stop(), the limit is removed again and again, because an earlier change may commit late.
   void start() override;
-  // A recovery may lose KV.ONCE clients and their replies.
-  void forget_replies();
-  // Without faults and other clients.
-  void check_limit(NodeId node);
-  void check() override;
-
-  std::uint64_t evictions() const { return evictions_; }  // misses that only an eviction explains
-  std::uint64_t refusals() const { return refusals_; }
-  std::uint64_t retries() const { return retries_; }
+  void on_faults_end() override { stop(); }
+  void on_majority_lost() override;  // a recovery may lose KV.ONCE clients and their replies
+  void check_last() override;
 
  private:
   struct Client {
@@ -47,7 +39,8 @@ class CacheLoad final : public Load {
     std::int64_t first_reply = 0;
   };
 
-  bool is_placed() const { return caller_.cluster().options().placed != 0; }
+  bool is_placed() const { return options_.placed != 0; }
+  void check_limit(NodeId node);
   void move_limit();
   void act(Client& client);
   void use_key(Client& client);
@@ -55,16 +48,11 @@ class CacheLoad final : public Load {
   void finish(Client& client, const wire::Reply& reply);
   Caller::Args limit_command(std::int64_t bytes) const;
 
-  Caller& caller_;
-  const Loss& loss_;
-  Prng random_;
+  const Loss& loss_ = world_.loss();
   std::string policy_;
   std::deque<Client> clients_;
   std::vector<HistoryRecord> history_;
   std::uint64_t next_once_id_ = 1'000'000;
-  std::uint64_t evictions_ = 0;
-  std::uint64_t refusals_ = 0;
-  std::uint64_t retries_ = 0;
   bool checking_ = false;
 };
 

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/sha1.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 #include "sim/invariants/regular.h"
+#include "sim/loads/backup/backups.h"
 
 namespace kvorum::sim {
 namespace {
@@ -47,14 +47,9 @@ Caller::Args call_command(std::size_t item, Prng& random) {
 
 }  // namespace
 
-CatalogLoad::CatalogLoad(Caller& caller, const Loss& loss)
-    : caller_(caller),
-      loss_(loss),
-      random_(chance_of(caller.cluster().options().seed, "catalog")) {}
-
 void CatalogLoad::start() {
-  change();
-  for (std::int64_t i = 0; i < caller_.cluster().options().catalog_clients; ++i) {
+  options_.catalog_clients > 0 ? change() : void();
+  for (std::int64_t i = 0; i < options_.catalog_clients; ++i) {
     keep_calling();
   }
 }
@@ -71,7 +66,7 @@ void CatalogLoad::change() {
   if (stopping_) {
     return;
   }
-  auto& events = caller_.cluster().events();
+  auto& events = cluster_.events();
   if (paused_) {
     return events.after(kChangePause, [this] { change(); });
   }
@@ -105,9 +100,8 @@ void CatalogLoad::change() {
 
 void CatalogLoad::on_changed(HistoryRecord record, const wire::Reply& reply, std::size_t first,
                              std::size_t end) {
-  auto& cluster = caller_.cluster();
   if (reply.is_error() && !is_unavailable(reply) && reply.text != "ERR Library not found") {
-    cluster.fail(Failure::kSafety, "replies", "a catalog change was answered -" + reply.text);
+    cluster_.fail(Failure::kSafety, "replies", "a catalog change was answered -" + reply.text);
   }
   record.op = record.value ? HistoryOp::kPut : HistoryOp::kDelete;
   if (record.ended == Ended::kOk && first >= kLibraries && record.value &&
@@ -119,21 +113,20 @@ void CatalogLoad::on_changed(HistoryRecord record, const wire::Reply& reply, std
     history_.push_back(record);
   }
   if (record.ended == Ended::kOk) {
-    ++changes_;
+    counts_["catalog changes"] = ++changes_;
     // Other nodes are most likely to lag right now.
-    cluster.events().after(Duration(1), [this, first] {
+    cluster_.events().after(Duration(1), [this, first] {
       call(first, [] {});
       call(first, [] {});
     });
   }
-  cluster.events().after(draw_exponential(random_, kChangePause), [this] { change(); });
+  cluster_.events().after(draw_exponential(random_, kChangePause), [this] { change(); });
 }
 
 void CatalogLoad::keep_calling() {
   if (!stopping_) {
     call(random_.below(kCatalogItems), [this] {
-      caller_.cluster().events().after(draw_exponential(random_, kCallPause),
-                                       [this] { keep_calling(); });
+      cluster_.events().after(draw_exponential(random_, kCallPause), [this] { keep_calling(); });
     });
   }
 }
@@ -153,27 +146,30 @@ void CatalogLoad::on_called(std::size_t item, HistoryRecord record, const wire::
   }
   if (!reply.is_error()) {
     record.value = reply.text;
-    ++hits_;
+    ++counts_["catalog calls"];
   } else if (!has_code(reply, ErrorCode::kNoScript) && reply.text != "ERR Function not found") {
-    caller_.cluster().fail(Failure::kSafety, "replies",
-                           fmt::format("{} was answered -{}", item_name(item), reply.text));
+    cluster_.fail(Failure::kSafety, "replies",
+                  fmt::format("{} was answered -{}", item_name(item), reply.text));
   }
   record.ended = Ended::kOk;
   record.key = item_name(item);
   history_.push_back(std::move(record));
 }
 
-void CatalogLoad::read_restored(Caller& restored, const HistoryRecord& read) {
+void CatalogLoad::check_restored(Caller& restored, const BackupFile& file) {
   for (std::size_t item = 0; item < kCatalogItems; ++item) {
     const auto node = restored.any_node(random_);
-    on_called(item, read, restored.insist({node}, call_command(item, random_)));
+    on_called(item, file.as_read(), restored.insist({node}, call_command(item, random_)));
+  }
+  check_last();
+}
+
+void CatalogLoad::check_last() {
+  for (const auto& read : irregular_reads(loss_.weaken(history_))) {
+    cluster_.fail(Failure::kSafety, "calls run the current code", describe_read(read));
   }
 }
 
-void CatalogLoad::check() {
-  for (const auto& read : irregular_reads(loss_.weaken(history_))) {
-    caller_.cluster().fail(Failure::kSafety, "calls run the current code", describe_read(read));
-  }
-}
+const LoadType kCatalogLoad = {.create = create_load<CatalogLoad>};
 
 }  // namespace kvorum::sim

@@ -4,29 +4,23 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
-#include "sim/invariants/loss.h"
 
 namespace kvorum::sim {
 
 class CatalogLoad final : public Load {
  public:
-  CatalogLoad(Caller& caller, const Loss& loss);
+  explicit CatalogLoad(World& world) : Load(world, "catalog") {}
 
   void start() override;
+  void on_faults_end() override { stop(); }
   // A later change can repair a catalog that a recovery has broken, and so hide the fault.
-  void pause_changes(bool paused) { paused_ = paused; }
-  // Calls everything in a cluster that was restored from a backup. `read` has the backup's node and
-  // times.
-  void read_restored(Caller& restored, const HistoryRecord& read);
-  void check() override;
-
-  std::uint64_t changes() const { return changes_; }
-  std::uint64_t hits() const { return hits_; }  // calls that found their code
+  void on_disaster() override { paused_ = true; }
+  void on_recovered() override { paused_ = false; }
+  void check_last() override;
+  void check_restored(Caller& restored, const BackupFile& file) override;
 
  private:
   void change();
@@ -37,13 +31,10 @@ class CatalogLoad final : public Load {
   void on_called(std::size_t item, HistoryRecord record, const wire::Reply& reply);
   Target any_target();
 
-  Caller& caller_;
-  const Loss& loss_;
-  Prng random_;
+  const Loss& loss_ = world_.loss();
   std::vector<HistoryRecord> history_;
   std::uint64_t next_version_ = 1;
   std::uint64_t changes_ = 0;
-  std::uint64_t hits_ = 0;
   bool paused_ = false;
 };
 

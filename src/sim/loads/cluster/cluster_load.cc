@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/shown_text.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
+#include "sim/loads/cache/cache_load.h"
 #include "sim/loads/cluster/slot_map.h"
 
 namespace kvorum::sim {
@@ -21,18 +21,34 @@ constexpr Duration kPipelinePause = 100ms;        // mean
 constexpr Duration kPlacedPipelinePause = 250ms;  // these clients run until the faults end
 constexpr std::array<std::uint64_t, 4> kMaxPipelineDepths = {2, 10, 40, 200};
 
+// Lanes need a node that owns several partitions.
+void draw_cluster_clients(Options& options) {
+  Draw draw(chance_of(options.seed, "cluster clients"));
+  options.cluster_clients = draw.maybe(20, {2, 3});
+  if (options.cluster_clients > 0) {
+    options.partitions = draw.of({options.partitions, 4, 8});
+  }
+}
+
+void exclude_cluster_clients(Options& options) {
+  if (evicts_any_key(options)) {
+    options.cluster_clients = options.pipeline_clients = 0;
+  } else if (redirects_clients(options)) {  // they replace the ordinary clients
+    options.cluster_clients = std::max<std::int64_t>(options.cluster_clients, 1);
+  }
+}
+
 }  // namespace
 
 void ClusterLoad::start() {
-  const auto& options = cluster_.options();
-  lists_ = cluster_list_keys(ordered_partitions(options));
-  for (std::uint64_t i = 0; i < bound_of(options.cluster_clients) && !lists_.empty(); ++i) {
-    clients_.push_back({chance_of(options.seed, "cluster client", i), i % 2 == 1});
+  lists_ = cluster_list_keys(ordered_partitions(options_));
+  for (std::uint64_t i = 0; i < bound_of(options_.cluster_clients) && !lists_.empty(); ++i) {
+    clients_.push_back({chance_of(options_.seed, "cluster client", i), i % 2 == 1});
     next(clients_.back());
   }
-  for (std::uint64_t i = 0; i < bound_of(options.pipeline_clients) && !lists_.empty(); ++i) {
+  for (std::uint64_t i = 0; i < bound_of(options_.pipeline_clients) && !lists_.empty(); ++i) {
     clients_.push_back(
-        {.random = chance_of(options.seed, "pipeline client", i), .is_ordinary = true});
+        {.random = chance_of(options_.seed, "pipeline client", i), .is_ordinary = true});
     next(clients_.back());
   }
 }
@@ -101,9 +117,8 @@ ClusterLoad::Kind ClusterLoad::any_kind(Client& client, const std::string& list,
   }
   const auto kind = random.chance(1, 30) ? kRare.at(random.below(kRare.size()))
                                          : kCommon.at(random.below(kCommon.size()));
-  if (const auto& options = cluster_.options(); kind == Kind::kScript && !client.is_ordinary &&
-                                                options.scan_clients > 0 &&
-                                                options.upgrade_ms == 0 && random.chance(1, 4)) {
+  if (kind == Kind::kScript && !client.is_ordinary && options_.scan_clients > 0 &&
+      options_.upgrade_ms == 0 && random.chance(1, 4)) {
     return Kind::kKeylessScript;
   }
   const bool is_impossible = (kind == Kind::kOnce && client.once_id.empty()) ||
@@ -142,7 +157,7 @@ void ClusterLoad::refresh_map(Client& client) {
   }
   const auto node = caller_.any_node(client.random);
   caller_.call({node}, {"CLUSTER", "SLOTS"}, [this, &client, node](const wire::Reply& reply) {
-    if (const auto map = SlotMap::parse(reply, cluster_.options().nodes)) {
+    if (const auto map = SlotMap::parse(reply, options_.nodes)) {
       ++counts_["slot maps"];
       client.needs_map = false;
       for (const auto& list : lists_) {
@@ -188,7 +203,7 @@ void ClusterLoad::send(Client& client) {
   for (const auto& [node, commands] : packets) {
     const Duration timeout = stopping_ || random.chance(2, 3) ? Caller::kNoTimeout
                              : random.chance(1, 5)            ? draw_exponential(random, 2ms)
-                                                              : cluster_.options().give_up_ms * 1ms;
+                                                              : options_.give_up_ms * 1ms;
     caller_of(client).send_all(
         connection(client, node), commands, timeout,
         [this, &client, from = node](const wire::Reply& reply) { on_reply(client, from, reply); });
@@ -266,7 +281,7 @@ bool ClusterLoad::on_error(Client& client, NodeId node, ClusterRequest& request)
   if (has_code(error, ErrorCode::kMoved)) {
     ++counts_["cluster redirects"];
     const auto target =
-        redirect_target(error, slot_of(request.list), cluster_.options().nodes).value_or(node);
+        redirect_target(error, slot_of(request.list), options_.nodes).value_or(node);
     if (target == node || (client.reads_replicas && request.reads() && !is_placed())) {
       cluster_.fail(Failure::kSafety, "redirects are valid",
                     fmt::format("node {} answered {} for {} with -{}", node.value(),
@@ -304,5 +319,9 @@ void ClusterLoad::disconnect(Client& client) {
     caller_of(client).close(conn);
   }
 }
+
+const LoadType kClusterLoad = {.draw = draw_cluster_clients,
+                               .exclude = exclude_cluster_clients,
+                               .create = create_load<ClusterLoad>};
 
 }  // namespace kvorum::sim

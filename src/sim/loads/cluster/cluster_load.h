@@ -15,26 +15,22 @@
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
-#include "sim/invariants/loss.h"
 #include "sim/loads/cluster/cluster_request.h"
 
 namespace kvorum::sim {
 
 class ClusterLoad final : public Load {
  public:
-  // `ordinary` connects to the ordinary port.
-  ClusterLoad(Caller& ordinary, const Loss& loss)
-      : cluster_(ordinary.cluster()), ordinary_(ordinary), loss_(loss) {}
+  explicit ClusterLoad(World& world)
+      : Load(world, "", world.new_caller(kFirstClusterConn, node::Door::kCluster)) {}
 
-  Caller& caller() { return cluster_.options().forwarding != 0 ? ordinary_ : caller_; }
+  Caller* caller_of_main() { return options_.forwarding != 0 ? &ordinary_ : &caller_; }
   void start() override;
   bool idle() const override;
   void on_faults_end() override { stopping_ = is_placed(); }
   std::string unfinished() const override;
   void check() override;
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
 
  private:
   using Kind = ClusterRequest::Kind;
@@ -59,7 +55,7 @@ class ClusterLoad final : public Load {
     std::string error = {};  // the last one other than a redirect
   };
 
-  bool is_placed() const { return cluster_.options().placed != 0; }
+  bool is_placed() const { return options_.placed != 0; }
   Caller& caller_of(const Client& client) { return client.is_ordinary ? ordinary_ : caller_; }
   void next(Client& client);
   void open_once_id(Client& client);
@@ -83,17 +79,14 @@ class ClusterLoad final : public Load {
   std::string compare_map(NodeId node);
   std::string compare_masters(NodeId node);
 
-  Cluster& cluster_;
-  Caller& ordinary_;
-  const Loss& loss_;
-  Caller caller_{cluster_, kFirstClusterConn, node::Door::kCluster};
+  Caller& ordinary_ = world_.caller();
+  const Loss& loss_ = world_.loss();
   std::vector<std::string> lists_;
   std::set<std::string> with_string_;  // lists whose partition has its constant string
   std::deque<Client> clients_;
   std::map<std::string, std::vector<HistoryRecord>> histories_;  // by list
   std::uint64_t next_id_ = 1;
   std::uint64_t next_once_id_ = 3'000'000;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

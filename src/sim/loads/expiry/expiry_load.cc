@@ -10,7 +10,6 @@
 #include "dynamo/core.h"
 #include "model/meta.h"
 #include "node/version.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 
 namespace kvorum::sim {
@@ -29,13 +28,11 @@ constexpr Duration kProbeTimeout = 5s;
 constexpr std::int64_t kCheckedSkewMs = 450;
 constexpr std::int64_t kRestartStepMs = 350;
 
-}  // namespace
+void draw_expiring_keys(Options& options) {
+  draw_expiry(options, options.free_clients > 0 || options.merge_clients > 0 ? 20 : 0);
+}
 
-ExpiryLoad::ExpiryLoad(Caller& caller)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      options_(cluster_.options()),
-      random_(chance_of(options_.seed, "expiring keys")) {}
+}  // namespace
 
 void ExpiryLoad::start() {
   constexpr std::array kConflicts = {"merge", "merge", "lww", "siblings"};
@@ -195,5 +192,18 @@ void ExpiryLoad::restart_all() {
     cluster_.start(id);
   }
 }
+
+// Slow links would let short-lived hints outlast their limit.
+void draw_expiry(Options& options, std::uint64_t percent) {
+  Draw draw(chance_of(options.seed, "expiry"));
+  if (founders_of(options) < 3 || options.unmount_ms > 0 || draw.maybe(percent, {1}) == 0) {
+    return;
+  }
+  options.expiry_keys = 6;
+  options.expiry_delay_ms =
+      options.hint_life_ms == Options().hint_life_ms ? draw.of({15, 40, 100}) : 0;
+}
+
+const LoadType kExpiryLoad = {.draw = draw_expiring_keys, .create = create_load<ExpiryLoad>};
 
 }  // namespace kvorum::sim

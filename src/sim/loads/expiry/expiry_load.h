@@ -7,21 +7,22 @@
 #include <optional>
 #include <string>
 
-#include "base/prng.h"
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
 
+// Enables the load in this share of the seeds.
+void draw_expiry(Options& options, std::uint64_t percent);
+
 class ExpiryLoad final : public Load {
  public:
-  explicit ExpiryLoad(Caller& caller);
+  explicit ExpiryLoad(World& world) : Load(world, "expiring keys") {}
 
   void start() override;
   bool idle() const override { return !is_running_; }
   void on_faults_end() override { stop(); }
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
-  void on_iteration(const Server& server);
+  void on_disaster() override { stop(); }
+  void on_iteration(const Server& server) override;
 
  private:
   // The key in use. Offsets are those of the nodes' cluster time from the simulation's true time.
@@ -46,17 +47,12 @@ class ExpiryLoad final : public Load {
   void delay_links(NodeId node, Duration delay);
   void restart_all();
 
-  Caller& caller_;
-  Cluster& cluster_;
-  const Options& options_;
-  Prng random_;
   std::string conflict_;
   bool is_running_ = false;
   std::int64_t written_ = 0;
   Key key_;
   NodeId distant_;
   std::map<NodeId, std::int64_t> offsets_ms_;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

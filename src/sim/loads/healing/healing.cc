@@ -28,16 +28,24 @@ bool keeps_zone_rule(const MemberList& list, const std::vector<NodeId>& nodes) {
   });
 }
 
+void adapt_to_healing(Options& options) {
+  if (options.heal_history != 0) {
+    adapt_to_history(options);
+  } else if (options.liveness != 0 || options.leader_probes != 0) {
+    options.heal_ms = 0;
+  }
+}
+
 }  // namespace
 
 void Healing::prepare() {
-  if (cluster_.options().heal_ms > 0 && cluster_.options().heal_history == 0) {
+  if (options_.heal_ms > 0 && options_.heal_history == 0) {
     turn_on();
   }
 }
 
 void Healing::turn_on() {
-  require({"CONFIG", "SET", kHealingSetting, fmt::format("{}ms", cluster_.options().heal_ms)});
+  require({"CONFIG", "SET", kHealingSetting, fmt::format("{}ms", options_.heal_ms)});
   is_on_ = true;
 }
 
@@ -78,8 +86,8 @@ std::string Healing::unfinished() const {
   return has_marks() ? "a member is still marked away" : is_on_ ? "healing is still on" : "";
 }
 
-void Healing::on_iteration() {
-  if (cluster_.options().heal_ms == 0) {
+void Healing::on_iteration(const Server&) {
+  if (options_.heal_ms == 0) {
     return;
   }
   for (const auto& member : table_.members.members) {
@@ -139,31 +147,30 @@ void Healing::check_replacement(const std::vector<NodeId>& before, const std::ve
 }
 
 void Healing::await_rest() {
-  if (!caller_.run_until(kHealingRestTimeout + cluster_.options().heal_ms * 1ms,
+  if (!caller_.run_until(kHealingRestTimeout + options_.heal_ms * 1ms,
                          [this] { return !has_marks() && cluster_.unrest().empty(); })) {
     cluster_.fail(Failure::kLiveness, "not converged",
                   "with healing, " + (has_marks() ? unfinished() : cluster_.unrest()));
   }
 }
 
-void Healing::run_history() {
-  const auto& options = cluster_.options();
-  if (options.heal_ms == 0 || cluster_.failure() != Failure::kNone) {
+void Healing::drill() {
+  if (options_.heal_ms == 0 || cluster_.failure() != Failure::kNone) {
     return;
   }
   const auto on_removal = [this](NodeId node) { removals_.insert(node); };
-  if (options.heal_history == 0) {
+  if (options_.heal_history == 0) {
     require({"CONFIG", "SET", "replica-move-rate", "0"});
     await_rest();
     turn_on();
     run_healing_history(caller_, kSingleLoss, on_removal);
     return await_rest();
   }
-  const auto history = healing_history(options);
+  const auto history = healing_history(options_);
   require({"KV.KEYSPACE", "ALTER", "main", fmt::format("replicas={}", history.shape.replicas)});
   turn_on();
   ledger_.start();
-  caller_.run_for(kLedgerWarmUp + options.heal_ms * 1ms);  // all members' clocks restart
+  caller_.run_for(kLedgerWarmUp + options_.heal_ms * 1ms);  // all members' clocks restart
   await_rest();
   run_healing_history(caller_, history.events, on_removal);
   ledger_.stop();
@@ -172,5 +179,32 @@ void Healing::run_history() {
   ledger_.check_entries(entries, cluster_.now(), cluster_.now(), Loss(), "the healed cluster");
   counts_["writes during healing"] = entries.size();
 }
+
+void draw_healing(Options& options, std::uint64_t percent) {
+  Draw draw(chance_of(options.seed, "healing"));
+  if (options.placed != 0 && draw.maybe(percent, {1}) != 0) {
+    options.heal_ms = draw.of({1'000, 1'000, 2'000});
+    options.absence_ms = draw.of({2'500, 5'000});
+  }
+}
+
+Options draw_healing_run(std::uint64_t seed) {
+  auto options = seed % 2 == 0 ? draw_placed_run(seed) : draw_forwarded_run(seed);
+  draw_healing(options, 100);
+  // Nothing is healed while over a third of the members are silent.
+  Draw draw(chance_of(seed, "healing run"));
+  options.nodes += draw.of({0, 1});
+  const auto rarity = draw.of({1, 4, 8});
+  for (const auto kind : {&Options::crash_ms, &Options::cut_ms, &Options::pause_ms,
+                          &Options::zone_ms, &Options::member_ms}) {
+    options.*kind *= rarity;
+  }
+  options.faults_end_ms = 10'000;
+  return options;
+}
+
+const LoadType kHealing = {.draw = [](Options& options) { draw_healing(options, 20); },
+                           .require = adapt_to_healing,
+                           .create = create_load<Healing>};
 
 }  // namespace kvorum::sim

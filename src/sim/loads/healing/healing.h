@@ -2,32 +2,28 @@
 // healing keeps the zone rule, and removes no member (docs/internals/simulating-healing.md).
 #pragma once
 
-#include <cstdint>
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 #include "sim/loads/backup/ledger.h"
 #include "sim/loads/membership/operator.h"
 
 namespace kvorum::sim {
 
+// Enables healing in this share of the seeds with placement.
+void draw_healing(Options& options, std::uint64_t percent);
+
 class Healing final : public Load {
  public:
-  Healing(Caller& caller, const Operator& members)
-      : caller_(caller), cluster_(caller.cluster()), operator_(members), ledger_(caller) {}
+  explicit Healing(World& world) : Load(world) {}
 
-  void prepare();  // before the faults; runs the simulation
-  void start() override {}
-  void on_iteration();
+  void prepare() override;
+  void on_iteration(const Server& server) override;
   void stop() override;
   std::string unfinished() const override;
-  // After the other checks, because it causes faults of its own.
-  void run_history();
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
+  void drill() override;
 
  private:
   void turn_on();
@@ -38,14 +34,11 @@ class Healing final : public Load {
   void check_replacement(const std::vector<NodeId>& before, const std::vector<NodeId>& after,
                          const char* count);
 
-  Caller& caller_;
-  Cluster& cluster_;
-  const Operator& operator_;
-  Ledger ledger_;
+  const Operator& operator_ = world_.load<Operator>();
+  Ledger ledger_{world_};
   KeyspaceTable table_;
   std::set<NodeId> removals_;  // that were ever requested
   bool is_on_ = false;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

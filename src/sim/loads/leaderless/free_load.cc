@@ -83,11 +83,10 @@ std::optional<Dot> parse_dot(const std::string& text) {
   return Dot{{NodeId(*node), Incarnation(*life)}, *counter};
 }
 
-FreeLoad::FreeLoad(Cluster& cluster, Acked acked, Answered answered)
-    : cluster_(cluster),
-      options_(cluster.options()),
-      events_(cluster.events()),
-      trace_(cluster.trace()),
+FreeLoad::FreeLoad(World& world, Acked acked, Answered answered)
+    : Load(world),
+      events_(cluster_.events()),
+      trace_(cluster_.trace()),
       acked_(std::move(acked)),
       answered_(std::move(answered)) {}
 

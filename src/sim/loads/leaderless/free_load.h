@@ -17,7 +17,6 @@
 #include "base/prng.h"
 #include "dynamo/version.h"
 #include "model/history.h"
-#include "sim/engine/cluster.h"
 #include "sim/engine/load.h"
 #include "wire/reply_parser.h"
 
@@ -65,13 +64,13 @@ struct FreeRefusal {
   Instant sent{};
 };
 
-class FreeLoad final : public Load {
+class FreeLoad : public Load {
  public:
   // An acknowledgement that leaves its server now, whether the client gets it or not.
   using Acked = std::function<void(const FreeWrite& write, const FreeAck& ack)>;
   using Answered = std::function<void(const FreeRead& read)>;  // in the same way
 
-  FreeLoad(Cluster& cluster, Acked acked, Answered answered);
+  FreeLoad(World& world, Acked acked, Answered answered);
   ~FreeLoad() override;
   // Called when the reply leaves its server.
   void on_refusal(std::function<void(const FreeRefusal&)> refused) {
@@ -143,8 +142,6 @@ class FreeLoad final : public Load {
   Request write(Client& client, Prng& prng, std::string level, std::size_t w);
   std::string unique(Client& client);
 
-  Cluster& cluster_;
-  const Options& options_;
   EventQueue& events_;
   Trace& trace_;
   Acked acked_;

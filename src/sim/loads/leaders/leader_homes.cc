@@ -6,7 +6,6 @@
 #include <functional>
 
 #include "model/partitions.h"
-#include "sim/engine/chance.h"
 
 namespace kvorum::sim {
 namespace {
@@ -165,14 +164,7 @@ class LeaderProbes {
 
 }  // namespace
 
-LeaderHomes::LeaderHomes(Caller& caller)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      random_(chance_of(cluster_.options().seed, "leader homes")) {}
-
-bool LeaderHomes::is_enabled() const {
-  return cluster_.options().home_ms > 0 && cluster_.options().zones > 0;
-}
+bool LeaderHomes::is_enabled() const { return options_.home_ms > 0 && options_.zones > 0; }
 
 void LeaderHomes::start() {
   if (is_enabled()) {
@@ -181,7 +173,7 @@ void LeaderHomes::start() {
 }
 
 void LeaderHomes::schedule_change() {
-  cluster_.events().after(draw_exponential(random_, cluster_.options().home_ms * 1ms), [this] {
+  cluster_.events().after(draw_exponential(random_, options_.home_ms * 1ms), [this] {
     if (!stopping_) {
       change_preference();
       schedule_change();
@@ -196,7 +188,7 @@ void LeaderHomes::change_preference() {
     return;
   }
   const auto& name = keyspaces[random_.chance(1, 2) ? 0 : random_.below(keyspaces.size())].name;
-  const auto any_zone = [this] { return zone_of(cluster_.options(), caller_.any_node(random_)); };
+  const auto any_zone = [this] { return zone_of(options_, caller_.any_node(random_)); };
   auto zones = any_zone();
   if (const auto second = any_zone(); second != zones) {
     zones = random_.chance(1, 8) ? "any" : zones + "," + second;
@@ -205,29 +197,25 @@ void LeaderHomes::change_preference() {
                [this](const wire::Reply& reply) { changes_ += reply.text == "OK" ? 1 : 0; });
 }
 
-void LeaderHomes::check_arrival() {
-  if (!is_enabled()) {
-    return;
-  }
-  if (cluster_.options().lease_fault_ms == 0) {  // those faults pin leaders
-    require_leaders_home(caller_);
-  }
-  require_leaders_at_rest(caller_);
-}
-
 void LeaderHomes::report(Outcome& outcome) {
   if (is_enabled()) {
     outcome.counts["leader preferences"] = changes_;
   }
 }
 
-void probe_leaders(Caller& caller) {
-  const auto& cluster = caller.cluster();
-  const auto& options = cluster.options();
-  if (options.leader_probes != 0 && options.nodes == 3 && options.zones == 3 &&
-      cluster.failure() == Failure::kNone) {
-    LeaderProbes(caller).run();
+void LeaderHomes::drill() {
+  if (is_enabled()) {
+    if (options_.lease_fault_ms == 0) {  // those faults pin leaders
+      require_leaders_home(caller_);
+    }
+    require_leaders_at_rest(caller_);
+  }
+  if (options_.leader_probes != 0 && options_.nodes == 3 && options_.zones == 3 &&
+      cluster_.failure() == Failure::kNone) {
+    LeaderProbes(caller_).run();
   }
 }
+
+const LoadType kLeaderHomes = {.create = create_load<LeaderHomes>};
 
 }  // namespace kvorum::sim

@@ -1,6 +1,7 @@
 #include "sim/loads/liveness/liveness.h"
 
 #include <algorithm>
+#include <array>
 
 #include "node/members/member_plan.h"
 #include "sim/drills/disk_drill.h"
@@ -17,6 +18,12 @@ constexpr Duration kRegistrationTime = 2s;  // of all addresses, which can move 
 constexpr Duration kTimeBeforeOutage = 500ms;
 constexpr Duration kSettlingTime = 10s;
 constexpr Duration kMeasuringTime = 4s;
+
+void adapt_to_transfer(Options& options) {
+  if (options.transfer > static_cast<std::int64_t>(Transfer::kSnapshot)) {
+    options.forwarding = 1;  // these transfers place a keyspace
+  }
+}
 
 }  // namespace
 
@@ -46,7 +53,10 @@ void Liveness::await_health() {
 }
 
 // The preparations run without distances, so that only timed operations can fail because of them.
-void Liveness::run() {
+void Liveness::run_late() {
+  if (options_.liveness == 0) {
+    return;
+  }
   nemesis_.pause();
   nemesis_.heal();
   create_keyspace(create_command(kPlainKeyspace));
@@ -56,10 +66,10 @@ void Liveness::run() {
   if (cluster_.failure() != Failure::kNone) {
     return;
   }
-  if (cluster_.options().disk_drill != 0) {
+  if (options_.disk_drill != 0) {
     return run_disk_drill(caller_);
   }
-  if (cluster_.options().transfer == 0) {
+  if (options_.transfer == 0) {
     time_overlap(caller_, kPlainKeyspace);
   }
   time_transfer(caller_, check_, kPlainKeyspace);
@@ -73,5 +83,44 @@ void Liveness::run() {
   clients_.measure(kMeasuringTime);
   check_.conclude();
 }
+
+Options draw_liveness_run(std::uint64_t seed) {
+  Options options;
+  options.seed = seed;
+  options.liveness = 1;
+  Draw draw(chance_of(seed, "liveness run"));
+  options.nodes = draw.of({3, 4, 5, 5, 6, 6});
+  options.forwarding = options.nodes > 3 ? draw.maybe(75, {1}) : 0;
+  options.partitions = draw.of({1, 1, 3});
+  options.zones = draw.maybe(60, {3});
+  options.distance_ms = draw.maybe(85, {20, 70, 150, 200, 200});
+  options.bandwidth_kb = draw.of({4 << 10, 16 << 10, 128 << 10});
+  options.crash_ms = draw.maybe(25, {1'000});
+  options.cut_ms = draw.maybe(25, {1'000});
+  options.faults_end_ms = options.crash_ms + options.cut_ms > 0 ? 4'000 : 0;
+  for (auto count = draw.of({0, 1, 1, 1, 1, 2, 2}); count > 0; --count) {
+    constexpr std::array kFaults = {&Options::dead_nodes, &Options::frozen_nodes,
+                                    &Options::stalled_disks, &Options::full_disks,
+                                    &Options::broken_link};
+    options.*kFaults.at(bound_of(draw.of({0, 1, 2, 3, 4}))) = 1;
+  }
+  options.transfer = draw.maybe(30, {1, 2, 3, 4, 5});
+  if (options.transfer != 0) {
+    options.nodes = std::max<std::int64_t>(options.nodes, 4);
+    options.log_keep_kb = 256;  // less than the data, so that a replica needs a snapshot
+    options.zones = static_cast<Transfer>(options.transfer) == Transfer::kMove ? 0 : options.zones;
+  }
+  // Other clients check safety meanwhile.
+  options.clients = 3;
+  options.operations = 100;
+  options.think_us = 300'000;
+  options.other_percent = 0;
+  options.free_keys = 1;
+  options.consumers = draw.maybe(25, {2});
+  options.subscribers = draw.maybe(25, {2});
+  return options;
+}
+
+const LoadType kLiveness = {.require = adapt_to_transfer, .create = create_load<Liveness>};
 
 }  // namespace kvorum::sim

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 
 namespace kvorum::sim {
@@ -16,6 +15,35 @@ constexpr Duration kCommandTimeout = 2s;
 constexpr Duration kCommandPause = 30ms;
 constexpr Duration kMeanInterruptionDelay = 400ms;
 constexpr std::uint64_t kSlowMoveRate = 64 << 10;  // bytes per second
+
+// The clients are slow enough to outlive several changes.
+void draw_members(Options& options) {
+  Draw draw(chance_of(options.seed, "membership"));
+  options.member_ms = draw.maybe(30, {300, 1'500});
+  if (options.member_ms == 0) {
+    return;
+  }
+  options.spares = std::min(draw.of({2, 3, 4}), 9 - options.nodes);
+  options.nodes += options.spares;
+  options.other_list = options.unmount_ms = 0;
+  options.faults_end_ms = 20'000;
+  options.think_us = std::max<std::int64_t>(options.think_us, 20'000);
+  options.free_clients = std::max<std::int64_t>(options.free_clients, 4);
+  options.free_operations = 2'000;
+  options.free_think_us = 5'000 * options.free_clients;
+}
+
+void adapt_members(Options& options) {
+  // The operator places `main`, and zones and healing change the voters as it would.
+  if (options.placed != 0 || options.zones > 0 || options.heal_ms > 0) {
+    options.member_ms = options.member_ms > 0 ? options.member_ms : 1'000;
+    options.other_list = options.unmount_ms = 0;
+  }
+  if (options.liveness != 0 || options.leader_probes != 0 || options.heal_history != 0) {
+    options.home_ms = 0;
+    options.member_ms = 0;  // the core's quorums must not change
+  }
+}
 
 }  // namespace
 
@@ -47,19 +75,16 @@ Caller::Args Operator::Step::command() const {
           id};
 }
 
-Operator::Operator(Cluster& cluster, Test all_whole)
-    : cluster_(cluster),
-      all_whole_(std::move(all_whole)),
-      prng_(chance_of(cluster.options().seed, "operator")),
-      next_spare_(founders_of(cluster.options()) + 1) {}
-
-void Operator::place_keyspaces() {
+void Operator::prepare() {
+  if (options_.placed != 2) {
+    return;
+  }
   const auto run = [this](const Caller::Args& args) {
     caller_.run_until(10s, [&] { return !caller_.await({NodeId(1)}, args).is_error(); });
   };
   std::vector<std::string> names{"main"};
-  if (const auto& options = cluster_.options(); options.forwarding != 0) {
-    names.emplace_back(options.scope_clients > 0 ? kScopedKeyspace : kExtraKeyspace);
+  if (options_.forwarding != 0) {
+    names.emplace_back(options_.scope_clients > 0 ? kScopedKeyspace : kExtraKeyspace);
     caller_.run_until(10s, [&] {
       caller_.await({NodeId(1)}, create_command(names.back()));
       return cluster_.table().find(ByteView(names.back())) != nullptr;
@@ -71,14 +96,14 @@ void Operator::place_keyspaces() {
 }
 
 void Operator::start() {
-  if (cluster_.options().member_ms > 0) {
+  if (options_.member_ms > 0) {
     wait();
   }
 }
 
 void Operator::wait() {
-  const std::chrono::milliseconds mean(cluster_.options().member_ms);
-  cluster_.events().after(draw_exponential(prng_, mean), [this] {
+  const std::chrono::milliseconds mean(options_.member_ms);
+  cluster_.events().after(draw_exponential(random_, mean), [this] {
     if (stopping_) {
       return;
     }
@@ -141,8 +166,8 @@ void Operator::plan() {
   if (active.empty() || active.size() != list.members.size()) {
     return;
   }
-  if (cluster_.options().placed != 0 && active.size() >= kMinPlacedReplicas) {
-    if (const auto& keyspace = choose_keyspace(); prng_.chance(keyspace.is_placed() ? 4 : 7, 8)) {
+  if (options_.placed != 0 && active.size() >= kMinPlacedReplicas) {
+    if (const auto& keyspace = choose_keyspace(); random_.chance(keyspace.is_placed() ? 4 : 7, 8)) {
       return plan_replicas(keyspace, active.size());
     }
   }
@@ -154,9 +179,9 @@ void Operator::plan() {
       is_first_placement = is_first_placement || keyspace.placement.complete == 0;
     }
   }
-  const bool may_remove = active.size() > replicas && all_whole_();
-  const auto victim = active[prng_.below(active.size())];
-  const auto kind = prng_.below(5);
+  const bool may_remove = active.size() > replicas && world_.nemesis().all_whole();
+  const auto victim = active[random_.below(active.size())];
+  const auto kind = random_.below(5);
   const bool destroys = may_remove && kind % 2 == 1 && allows_disk_loss();
   const bool adds = has_spare() && (kind < 3 || !may_remove);
   if (destroys) {
@@ -169,15 +194,15 @@ void Operator::plan() {
   if (adds) {
     const Step add{Step::Kind::kAdd, std::exchange(next_spare_, next_spare_.next())};
     // No node can join during the first placement, which may be waiting for the destroyed one.
-    prng_.chance(1, 2) && !is_first_placement ? steps_.push_front(add) : steps_.push_back(add);
+    random_.chance(1, 2) && !is_first_placement ? steps_.push_front(add) : steps_.push_back(add);
   }
 }
 
 bool Operator::has_spare() const { return next_spare_.value() <= cluster_.servers().size(); }
 
 void Operator::interrupt_later(NodeId leaving) {
-  const int scale = prng_.chance(1, 3) ? 10 : 1;  // so that some come too late
-  const auto delay = draw_exponential(prng_, scale * kMeanInterruptionDelay);
+  const int scale = random_.chance(1, 3) ? 10 : 1;  // so that some come too late
+  const auto delay = draw_exponential(random_, scale * kMeanInterruptionDelay);
   cluster_.events().after(delay, [this, leaving, pauses = pauses_] {
     if (!stopping_ && pauses == pauses_ && steps_.empty()) {
       interrupt(leaving);
@@ -190,13 +215,13 @@ void Operator::interrupt_later(NodeId leaving) {
 void Operator::interrupt(NodeId leaving) {
   const auto& list = cluster_.members();
   const bool destroys = has_node(list.in_state(MemberState::kLeaving), leaving) && has_spare() &&
-                        all_whole_() && allows_disk_loss() && prng_.chance(1, 2);
-  if (!destroys || prng_.chance(1, 3)) {
+                        world_.nemesis().all_whole() && allows_disk_loss() && random_.chance(1, 2);
+  if (!destroys || random_.chance(1, 3)) {
     steps_.push_back({Step::Kind::kCancel, leaving});
   }
   if (destroys) {
     const auto active = list.in_state(MemberState::kActive);
-    const auto victim = active[prng_.below(active.size())];
+    const auto victim = active[random_.below(active.size())];
     ++counts_["members destroyed during a removal"];
     cluster_.destroy(victim);
     steps_.push_back({Step::Kind::kAdd, std::exchange(next_spare_, next_spare_.next())});
@@ -221,9 +246,9 @@ void Operator::check_cancelled(NodeId node) {
 // Prefers `main`, and those that are not placed yet.
 const Keyspace& Operator::choose_keyspace() {
   const auto& all = cluster_.table().keyspaces;
-  if (cluster_.options().forwarding != 0 && all.front().is_placed()) {
+  if (options_.forwarding != 0 && all.front().is_placed()) {
     for (const auto& keyspace : all) {
-      if (!keyspace.leaderless() && prng_.chance(keyspace.is_placed() ? 1 : 3, 4)) {
+      if (!keyspace.leaderless() && random_.chance(keyspace.is_placed() ? 1 : 3, 4)) {
         return keyspace;
       }
     }
@@ -234,10 +259,11 @@ const Keyspace& Operator::choose_keyspace() {
 // Alternates between three replicas and more, so that deleted ones return.
 void Operator::plan_replicas(const Keyspace& keyspace, std::size_t nodes) {
   const std::size_t current = keyspace.placement.wanted_n;
-  if (prng_.chance(1, 4)) {
-    steps_.push_back({Step::Kind::kMoveRate, NodeId(), prng_.below(2) * kSlowMoveRate});
+  if (random_.chance(1, 4)) {
+    steps_.push_back({Step::Kind::kMoveRate, NodeId(), random_.below(2) * kSlowMoveRate});
   }
-  const auto more = current == kMinPlacedReplicas || prng_.chance(1, 5) ? 1 + prng_.below(2) : 0;
+  const auto more =
+      current == kMinPlacedReplicas || random_.chance(1, 5) ? 1 + random_.below(2) : 0;
   if (const auto wanted = std::min<std::size_t>(kMinPlacedReplicas + more, nodes);
       wanted != current) {
     steps_.push_back({Step::Kind::kReplicas, NodeId(), wanted, keyspace.name});
@@ -251,7 +277,8 @@ void Operator::send() {
     steps_.pop_front();
     return steps_.empty() ? void() : send();
   }
-  const auto node = NodeId(1 + static_cast<std::uint32_t>(prng_.below(cluster_.servers().size())));
+  const auto node =
+      NodeId(1 + static_cast<std::uint32_t>(random_.below(cluster_.servers().size())));
   conn_ = caller_.open(node);
   if (conn_ == 0) {
     return retry();
@@ -268,10 +295,10 @@ void Operator::retry() {
 void Operator::on_reply(const wire::Reply& reply) {
   caller_.close(conn_);
   auto& sent = steps_.front();
-  if (lacks_zones(reply) && (cluster_.options().zones == 1 || cluster_.options().zones == 2)) {
+  if (lacks_zones(reply) && (options_.zones == 1 || options_.zones == 2)) {
     cluster_.fail(Failure::kLiveness, "one or two zones forbid no change", reply.text);
   }
-  if (lacks_zones(reply) && sent.kind == Step::Kind::kRemove && prng_.chance(1, 4)) {
+  if (lacks_zones(reply) && sent.kind == Step::Kind::kRemove && random_.chance(1, 4)) {
     sent.kind = Step::Kind::kIgnoreZones;
   }
   const bool cancels = sent.kind == Step::Kind::kCancel;
@@ -297,10 +324,13 @@ void Operator::on_reply(const wire::Reply& reply) {
     cluster_.start(step.node);
   } else if (cancels) {
     check_cancelled(step.node);
-  } else if (step.kind == Step::Kind::kRemove && !step.may_repeat && prng_.chance(1, 2)) {
+  } else if (step.kind == Step::Kind::kRemove && !step.may_repeat && random_.chance(1, 2)) {
     interrupt_later(step.node);
   }
   steps_.empty() ? void() : retry();
 }
+
+const LoadType kOperator = {
+    .draw_first = draw_members, .exclude = adapt_members, .create = create_load<Operator>};
 
 }  // namespace kvorum::sim

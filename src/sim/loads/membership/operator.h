@@ -9,13 +9,9 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
-#include <map>
 #include <string>
 #include <vector>
 
-#include "base/prng.h"
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 #include "wire/reply_parser.h"
 
@@ -23,25 +19,21 @@ namespace kvorum::sim {
 
 class Operator final : public Load {
  public:
-  using Test = std::function<bool()>;
+  explicit Operator(World& world) : Load(world, "operator", world.new_caller(kFirstOperatorConn)) {}
 
-  // `all_whole`: no member is without its disk or its vote.
-  Operator(Cluster& cluster, Test all_whole);
-
-  void place_keyspaces();  // runs the simulation
+  void prepare() override;  // places the keyspaces
   void start() override;
   void on_faults_end() override { stop(); }
   std::string unfinished() const override {
     return steps_.empty() ? "" : "a membership change is still refused";
   }
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
 
   // Around a recovery. Removals that have begun are abandoned, and additions continue afterwards.
   void pause();
   void resume();
   void remove_destroyed(const std::vector<NodeId>& nodes);  // while it is paused
   bool removes(NodeId node) const;
-  bool allows_disk_loss() const;
+  bool allows_disk_loss() const override;
 
  private:
   struct Step {
@@ -79,16 +71,11 @@ class Operator final : public Load {
   void retry();
   void on_reply(const wire::Reply& reply);
 
-  Cluster& cluster_;
-  Caller caller_{cluster_, kFirstOperatorConn};
-  Test all_whole_;
-  Prng prng_;
-  NodeId next_spare_;
+  NodeId next_spare_{founders_of(options_) + 1};
   std::deque<Step> steps_;
   std::uint64_t conn_ = 0;
   std::uint64_t pauses_ = 0;
   bool paused_ = false;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

@@ -62,7 +62,7 @@ void MergeLoad::check_histories() {
   }
 }
 
-void MergeLoad::await_collection() {
+void MergeLoad::settle() {
   if (keys_.empty()) {
     return;
   }
@@ -74,7 +74,7 @@ void MergeLoad::await_collection() {
 
 // The reads also bring cold records into memory, where MergeReplicas sees them.
 void MergeLoad::check() {
-  if (!is_tracked_()) {
+  if (!is_tracked()) {
     return;
   }
   for (std::size_t index = 0; index < keys_.size(); ++index) {
@@ -100,6 +100,9 @@ void MergeLoad::check() {
 }
 
 void MergeLoad::check_restored(Caller& caller, const BackupFile& file) {
+  if (!is_tracked()) {
+    return;
+  }
   const NodeId node(static_cast<std::uint32_t>(caller.cluster().servers().size()));
   for (auto& key : keys_) {
     auto* observation = read_at_rest(caller, node, key);

@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
+#include "sim/loads/expiry/expiry_load.h"
 #include "sim/loads/leaderless/free_load.h"
 #include "sim/loads/merge/merge_commands.h"
 
@@ -39,13 +39,24 @@ Caller::Args create_command_for(const Caller::Args& command) {
   return args;
 }
 
-}  // namespace
+void draw_merges(Draw& draw, Options& options) {
+  options.merge_clients = draw.of({3, 6, 6, 10});
+  options.merge_round_ms = 25 * options.merge_clients;  // the clients last for eight seconds
+  options.large_record_bytes = draw.of({0, 0, 60, 150, 512});
+}
 
-MergeLoad::MergeLoad(Caller& caller, std::function<bool()> is_tracked)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      options_(cluster_.options()),
-      is_tracked_(std::move(is_tracked)) {}
+void draw_merge_clients(Options& options) {
+  Draw draw(chance_of(options.seed, "merges"));
+  if (options.unmount_ms == 0 && draw.maybe(15, {1}) != 0) {
+    draw_merges(draw, options);
+  }
+}
+
+void exclude_for_merges(Options& options) {
+  options.unmount_ms = options.merge_clients > 0 ? 0 : options.unmount_ms;
+}
+
+}  // namespace
 
 // Most clients share one keyspace, so that their writes conflict.
 void MergeLoad::start() {
@@ -77,7 +88,7 @@ void MergeLoad::pause(Client& client) {
 }
 
 void MergeLoad::next(Client& client) {
-  if (stopping_ || !is_tracked_() || issued_ >= options_.merge_operations) {
+  if (stopping_ || !is_tracked() || issued_ >= options_.merge_operations) {
     disconnect(client);
     --running_;
     return;
@@ -108,10 +119,10 @@ void MergeLoad::connect(Client& client) {
   if (!client.token.empty()) {
     commands.push_back({"KV.SESSION", client.token});
   }
-  prepare(client, std::move(commands));
+  set_up(client, std::move(commands));
 }
 
-void MergeLoad::prepare(Client& client, std::deque<Caller::Args> commands) {
+void MergeLoad::set_up(Client& client, std::deque<Caller::Args> commands) {
   if (commands.empty()) {
     return next(client);
   }
@@ -119,7 +130,7 @@ void MergeLoad::prepare(Client& client, std::deque<Caller::Args> commands) {
   commands.pop_front();
   const auto done = [this, &client, command, commands](const wire::Reply& reply) {
     if (!reply.is_error()) {
-      return prepare(client, commands);
+      return set_up(client, commands);
     }
     const bool is_lost = has_code(reply, ErrorCode::kUnknown) || has_code(reply, ErrorCode::kIo);
     if (!is_lost && command.front() == "KV.SESSION") {
@@ -240,7 +251,7 @@ void MergeLoad::send_extremes(Client& client) {
     client.extremes_sent_to = client.node;
     client.extremes_sent_at = sent_at;
     const auto violation = client.extremes.check(reply);
-    if (violation && has_guarantees_ && is_tracked_()) {
+    if (violation && has_guarantees_ && is_tracked()) {
       cluster_.fail(Failure::kSafety, violation->invariant, violation->why);
     }
     save_session(client);
@@ -260,7 +271,7 @@ void MergeLoad::save_session(Client& client) {
 }
 
 void MergeLoad::on_reply(Client& client, const Request& request, const wire::Reply& reply) {
-  if (!is_tracked_()) {
+  if (!is_tracked()) {
     return;
   }
   if (reply.is_error()) {
@@ -369,11 +380,55 @@ void MergeLoad::on_read(Client& client, const Request& request, const wire::Repl
   }
 }
 
-std::map<std::string, std::uint64_t> MergeLoad::counts() const {
-  auto counts = counts_;
-  counts.merge(replicas_.counts());
-  std::erase_if(counts, [](const auto& count) { return count.second == 0; });
-  return counts;
+void MergeLoad::report(Outcome&) {
+  counts_.merge(replicas_.counts());
+  std::erase_if(counts_, [](const auto& count) { return count.second == 0; });
 }
+
+Options draw_merge_run(std::uint64_t seed) {
+  Options options;
+  options.seed = seed;
+  Draw draw(chance_of(seed, "merge run"));
+  options.clients = options.operations = 0;
+  options.keys = 1;
+  options.spares = draw.of({1, 2});
+  options.nodes = options.spares + draw.of({3, 3, 4});
+  options.member_ms = draw.of({1'000, 3'000});
+  options.request_timeout_ms = 1'000;
+  options.give_up_ms = draw.of({300, 2'000});
+  options.checkpoint_ms = draw.of({50, 500, 5'000});
+  options.log_keep_kb = draw.of({1, 16, 65'536});
+  options.delay_mean_us = draw.of({100, 2'000});
+  options.disk_mean_us = draw.of({200, 5'000});
+  options.vote_again_ms = 200;
+  options.sync_ms = draw.of({100, 500});
+  draw_faults(draw, options);
+  options.faults_end_ms = 8'000;
+  options.disk_full_ms = draw.maybe(15, {3'000});
+  draw_memory(draw, options);
+  draw_merges(draw, options);
+  options.backup_ms = draw.maybe(15, {1'500});
+  options.replace_ms = draw.maybe(8, {2'000});
+  options.lose_majority_ms = draw.maybe(8, {3'000});
+  // Former replicas are closed, and garbage is collected, while the clients run. Short hints are
+  // safe only if no node or message is delayed for longer.
+  if (draw.maybe(50, {1}) != 0) {
+    options.pause_ms = options.slow_ms = options.clog_ms = 0;
+    options.drift_ppm = std::min<std::int64_t>(options.drift_ppm, 10'000);
+    options.crash_ms = draw.of({1'500, 3'000});
+    options.sync_ms = 20;
+    options.hint_life_ms = 200;
+    if (draw.maybe(20, {1}) != 0) {
+      options.cut_ms = 2'000;
+      options.fault_for_ms = 4'000;
+      options.fence_ms = 1'000;
+    }
+  }
+  draw_expiry(options, 50);
+  return options;
+}
+
+const LoadType kMergeLoad = {
+    .draw = draw_merge_clients, .exclude = exclude_for_merges, .create = create_load<MergeLoad>};
 
 }  // namespace kvorum::sim

@@ -4,13 +4,11 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 #include "sim/loads/backup/backups.h"
 #include "sim/loads/merge/merge_extremes.h"
@@ -21,22 +19,29 @@ namespace kvorum::sim {
 
 class MergeLoad final : public Load {
  public:
-  // `is_tracked` turns false if a recovery loses a change of the keyspace table.
-  MergeLoad(Caller& caller, std::function<bool()> is_tracked);
+  explicit MergeLoad(World& world) : Load(world) {}
 
   void start() override;
   bool idle() const override { return running_ == 0; }
   void on_faults_end() override { stop(); }
   // The clients go on, but a quorum or a session may now miss writes.
-  void on_disaster() { has_guarantees_ = false; }
-  MergeReplicas& replicas() { return replicas_; }
+  void on_disaster() override { has_guarantees_ = false; }
+  void on_start(const Server& server) override {
+    is_tracked() ? replicas_.on_start(server) : void();
+  }
+  void on_iteration(const Server& server) override {
+    is_tracked() ? replicas_.on_iteration(server) : void();
+  }
+  void on_retired(const Server& server) override {
+    is_tracked() ? replicas_.on_retired(server) : void();
+  }
 
   // These run the simulation (merge_check.cc).
-  void await_collection();
+  void settle() override;
   void check() override;
-  void check_restored(Caller& caller, const BackupFile& file);
+  void check_restored(Caller& caller, const BackupFile& file) override;
 
-  void report(Outcome& outcome) override { outcome.counts.merge(counts()); }
+  void report(Outcome& outcome) override;
 
  private:
   using Knowledge = std::map<std::size_t, WriteSet>;  // by key
@@ -70,10 +75,11 @@ class MergeLoad final : public Load {
     WriteSet required;
   };
 
+  bool is_tracked() const { return options_.merge_clients > 0 && world_.tracks_versions(); }
   void pause(Client& client);
   void next(Client& client);
   void connect(Client& client);
-  void prepare(Client& client, std::deque<Caller::Args> commands);
+  void set_up(Client& client, std::deque<Caller::Args> commands);
   void disconnect(Client& client);
   void end_session(Client& client);
   const Slot& slot_for(Client& client, const Keyspace& keyspace);
@@ -91,14 +97,9 @@ class MergeLoad final : public Load {
   Observation* observe(MergeHistory& key, const std::string& who, const ElementValues& values);
   // Reads the key, whatever its type is.
   Observation* read_at_rest(Caller& caller, NodeId node, MergeHistory& key);
-  std::map<std::string, std::uint64_t> counts() const;
   void check_histories();
   std::size_t most_replicas() const;
 
-  Caller& caller_;
-  Cluster& cluster_;
-  const Options& options_;
-  std::function<bool()> is_tracked_;
   std::deque<Client> clients_;
   std::deque<MergeHistory> keys_;
   MergeReplicas replicas_{cluster_, keys_};
@@ -107,7 +108,6 @@ class MergeLoad final : public Load {
   std::int64_t issued_ = 0;
   std::size_t running_ = 0;
   bool has_guarantees_ = true;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

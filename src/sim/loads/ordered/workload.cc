@@ -9,14 +9,16 @@
 #include <span>
 #include <utility>
 
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
+#include "sim/loads/backup/backups.h"
+#include "sim/loads/cache/cache_load.h"
 #include "wire/resp.h"
 
 namespace kvorum::sim {
 namespace {
 
 constexpr int kTries = 5;  // of a numbered write
+constexpr std::uint32_t kFirstRestoredReader = 2'000'000;
 
 // Errors that a correct store may answer a correct request with.
 constexpr std::array<ErrorCode, 12> kExpected = {
@@ -31,6 +33,24 @@ bool is_expected(ByteView error) {
 }
 
 enum class Purpose : std::uint8_t { kLoad, kOpen, kToken, kResume };
+
+void draw_commands(Options& options) {
+  const auto seed = options.seed;
+  options.lease_percent = Draw(chance_of(seed, "leases")).maybe(30, {50, 100});
+  options.exec_percent = Draw(chance_of(seed, "transactions")).maybe(30, {10, 40});
+  options.script_percent = Draw(chance_of(seed, "scripts")).maybe(30, {5, 30});
+  // Short slices, so that faults meet work that is suspended.
+  Draw slices(chance_of(seed, "slices"));
+  options.slice_us =
+      options.script_percent > 0 ? slices.of({3, 10, 30}) : slices.of({10, 2000, 2000});
+  // Short parts, so that ordinary scripts and transactions become series.
+  options.part_bytes = Draw(chance_of(seed, "series")).of({32, 64, 200, 1 << 20, 1 << 20});
+  options.list_percent = Draw(chance_of(seed, "collections")).maybe(30, {5, 30});
+}
+
+void exclude_ordered(Options& options) {
+  options.clients = redirects_clients(options) ? 0 : options.clients;  // they lack a slot map
+}
 
 }  // namespace
 
@@ -75,12 +95,8 @@ struct Workload::Client {
   bool rebuffed = false;  // the last answers held an error
 };
 
-Workload::Workload(Cluster& cluster)
-    : cluster_(cluster),
-      options_(cluster.options()),
-      events_(cluster.events()),
-      trace_(cluster.trace()),
-      maker_(options_) {}
+Workload::Workload(World& world)
+    : Load(world), events_(cluster_.events()), trace_(cluster_.trace()), maker_(options_) {}
 
 Workload::~Workload() = default;
 
@@ -97,6 +113,9 @@ void Workload::start() {
 }
 
 void Workload::read_finally() {
+  if (redirects_clients(options_)) {
+    return;
+  }
   auto client =
       std::make_unique<Client>(options_.seed, static_cast<std::uint32_t>(clients_.size()));
   client->session = fresh_session();
@@ -106,6 +125,18 @@ void Workload::read_finally() {
   }
   clients_.push_back(std::move(client));
   next(*clients_.back());
+}
+
+void Workload::check_restored(Caller& restored, const BackupFile& file) {
+  const NodeId node(static_cast<std::uint32_t>(restored.cluster().servers().size()));
+  for (const auto& key : maker_.all_keys()) {
+    const auto reply = restored.insist({node}, {"GET", key});
+    auto read = file.as_read();
+    read.client = kFirstRestoredReader + static_cast<std::uint32_t>(restored_reads_.size());
+    read.key = key;
+    read.value = reply.is_nil() ? std::nullopt : std::optional(reply.text);
+    restored_reads_.push_back(std::move(read));
+  }
 }
 
 bool Workload::idle() const {
@@ -425,7 +456,12 @@ void Workload::report(Outcome& outcome) {
       client->again.reset();
     }
   }
-  std::ranges::move(history_, std::back_inserter(outcome.history));
+  if (!evicts_any_key(options_)) {
+    history_.insert(history_.end(), restored_reads_.begin(), restored_reads_.end());
+    const auto locate = [this](const auto& read) { return partition_in_main(options_, read.key); };
+    std::ranges::move(world_.loss().weaken(std::move(history_), locate),
+                      std::back_inserter(outcome.history));
+  }
   outcome.counts["requests"] = requests_;
   outcome.counts["requests forwarded"] = forwarded_;
   outcome.counts["unknown outcomes"] = unknown_;
@@ -454,5 +490,8 @@ void Workload::lost(Client& client) {
     pause(client);
   }
 }
+
+const LoadType kOrderedLoad = {
+    .draw = draw_commands, .exclude = exclude_ordered, .create = create_load<Workload>};
 
 }  // namespace kvorum::sim

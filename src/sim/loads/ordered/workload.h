@@ -8,9 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "base/prng.h"
 #include "model/history.h"
-#include "sim/engine/cluster.h"
 #include "sim/engine/load.h"
 #include "sim/loads/ordered/request.h"
 #include "wire/reply_parser.h"
@@ -19,7 +17,7 @@ namespace kvorum::sim {
 
 class Workload final : public Load {
  public:
-  explicit Workload(Cluster& cluster);
+  explicit Workload(World& world);
   ~Workload() override;
 
   void start() override;
@@ -27,7 +25,9 @@ class Workload final : public Load {
   // Clients no longer leave right after a request.
   void on_faults_end() override { calm_ = true; }
   // Reads every key once, linearizable, with patience.
-  void read_finally();
+  void read_finally() override;
+  // Adds a read of each key to the history.
+  void check_restored(Caller& restored, const BackupFile& file) override;
   void report(Outcome& outcome) override;
 
  private:
@@ -52,13 +52,12 @@ class Workload final : public Load {
   Duration patience(const Client& client) const;
   std::uint32_t fresh_session() { return next_session_++; }
 
-  Cluster& cluster_;
-  const Options& options_;
   EventQueue& events_;
   Trace& trace_;
   RequestMaker maker_;
   std::vector<std::unique_ptr<Client>> clients_;
   std::vector<HistoryRecord> history_;
+  std::vector<HistoryRecord> restored_reads_;
   std::uint64_t next_conn_ = 1;
   std::uint32_t next_session_ = 0;
   std::uint64_t issued_ = 0;

@@ -7,8 +7,9 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
+#include "sim/loads/backup/backups.h"
+#include "sim/loads/cache/cache_load.h"
 
 namespace kvorum::sim {
 namespace {
@@ -40,31 +41,39 @@ std::string counter_key(const char* start, std::uint64_t tag) {
   return fmt::format("{}{{{}}}", start, tag);
 }
 
+void draw_policies(Options& options) {
+  const auto percent = copies_data(options) || options.catalog_clients > 0 ? 40 : 15;
+  options.policy_ms = Draw(chance_of(options.seed, "policies")).maybe(percent, {50, 200});
+}
+
+// A disk that returns can be older than a policy that its empty stand-in has confirmed.
+void exclude_policies(Options& options) {
+  options.policy_ms = options.unmount_ms > 0 || evicts_any_key(options) ? 0 : options.policy_ms;
+}
+
 }  // namespace
 
-PolicyLoad::PolicyLoad(Caller& caller)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      random_(chance_of(cluster_.options().seed, "policy clients")),
-      admin_(caller) {}
-
 void PolicyLoad::start() {
+  if (options_.policy_ms == 0) {
+    return;
+  }
   admin_.start();
   for (std::size_t i = 0; i < kPolicyClients; ++i) {
     connect(clients_.emplace_back());
   }
 }
 
-void PolicyLoad::stop() {
+void PolicyLoad::on_faults_end() {
   stopping_ = true;
   admin_.stop();
 }
 
-void PolicyLoad::pause() { ++pauses_; }
-
-void PolicyLoad::resume(bool has_lost_entries) {
+void PolicyLoad::on_recovered() {
   ++pauses_;
-  if (has_lost_entries) {
+  const auto& loss = world_.loss();
+  const auto* tiered = cluster_.table().find(ByteView(kTieredKeyspace));
+  if (loss.since != Instant::max() || loss.of_table ||
+      (tiered != nullptr && loss.affects_placed(*tiered))) {
     admin_.on_loss();
     counters_ = {};
   }
@@ -95,12 +104,12 @@ void PolicyLoad::connect(Client& client) {
     if (defaults.as_user) {
       commands.push_back({"AUTH", kPolicyUser, "any"});
     }
-    prepare(client, std::move(commands));
+    set_up(client, std::move(commands));
   });
 }
 
 // Sends the commands one at a time, the last one first.
-void PolicyLoad::prepare(Client& client, std::vector<Caller::Args> commands) {
+void PolicyLoad::set_up(Client& client, std::vector<Caller::Args> commands) {
   if (commands.empty()) {
     return send_batch(client);
   }
@@ -108,7 +117,7 @@ void PolicyLoad::prepare(Client& client, std::vector<Caller::Args> commands) {
   commands.pop_back();
   caller_.send(client.conn, command, kPolicyClientTimeout,
                [this, &client, commands](const wire::Reply& reply) {
-                 reply.is_error() ? connect(client) : prepare(client, commands);
+                 reply.is_error() ? connect(client) : set_up(client, commands);
                });
 }
 
@@ -262,8 +271,7 @@ void PolicyLoad::check_found(const Client& client, const PolicyRequest& request,
   const auto& [write, is_synced, before] = written_.at(request.keys.front());
   const auto now = losses();
   if (now.disks != before.disks || (!is_synced && now.processes != before.processes) ||
-      cluster_.options().fence_ms < Options().fence_ms ||
-      field_of(receipt, "refilling").text == "yes") {
+      options_.fence_ms < Options().fence_ms || field_of(receipt, "refilling").text == "yes") {
     return;
   }
   const auto replicas = admin_.fixed_replicas() > 0 ? admin_.fixed_replicas() : Keyspace().n;
@@ -299,7 +307,7 @@ bool PolicyLoad::must_have_changes(NodeId node, bool leaderless) const {
   const auto& list = cluster_.members();
   const auto* member = list.find(node);
   return (list.version == 0 || (member != nullptr && member->state == MemberState::kActive)) &&
-         (!leaderless || cluster_.options().fence_ms >= Options().fence_ms);
+         (!leaderless || options_.fence_ms >= Options().fence_ms);
 }
 
 void PolicyLoad::fail(const char* invariant, const PolicyRequest& request,
@@ -307,11 +315,14 @@ void PolicyLoad::fail(const char* invariant, const PolicyRequest& request,
   cluster_.fail(Failure::kSafety, invariant, describe(request) + ' ' + what);
 }
 
-void PolicyLoad::check_restored(Caller& restored, Period backup) {
+void PolicyLoad::check_restored(Caller& restored, const BackupFile& file) {
+  if (options_.policy_ms == 0) {
+    return;
+  }
   for (const auto* start : kKeyStarts) {
     PolicyRequest request;
     request.keys.push_back(counter_key(start, 0));
-    request.period = backup;
+    request.period = {file.start, file.cut};
     const auto reply = restored.insist({restored.any_node(random_), kTieredKeyspace},
                                        {"KV.RECEIPT", "GET", request.keys.front()});
     if (reply.elements.size() == 2) {  // else the backup is older than the keyspace
@@ -322,7 +333,10 @@ void PolicyLoad::check_restored(Caller& restored, Period backup) {
   }
 }
 
-void PolicyLoad::check() {
+void PolicyLoad::check_last() {
+  if (!has_features(options_)) {
+    return;
+  }
   const auto open_in = [this]() -> const Keyspace* {
     for (const auto& keyspace : cluster_.table().keyspaces) {
       if (keyspace.transition) {
@@ -336,13 +350,16 @@ void PolicyLoad::check() {
     cluster_.fail(Failure::kLiveness, "not converged",
                   fmt::format("the transition of '{}' does not end", keyspace->name));
   }
+  caller_.run_until(10s, [this] { return caller_.idle(); });  // for the other features' checks
 }
 
-std::map<std::string, std::uint64_t> PolicyLoad::counts() const {
-  auto counts = counts_;
-  counts["policy changes"] = admin_.confirmed();
-  counts["policy changes unconfirmed"] = admin_.unconfirmed();
-  return counts;
+void PolicyLoad::report(Outcome&) {
+  counts_["policy changes"] = admin_.confirmed();
+  counts_["policy changes unconfirmed"] = admin_.unconfirmed();
+  std::erase_if(counts_, [](const auto& count) { return count.second == 0; });
 }
+
+const LoadType kPolicyLoad = {
+    .draw = draw_policies, .exclude = exclude_policies, .create = create_load<PolicyLoad>};
 
 }  // namespace kvorum::sim

@@ -11,8 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "base/prng.h"
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 #include "sim/loads/policy/policy_admin.h"
 #include "sim/loads/policy/policy_check.h"
@@ -22,19 +20,17 @@ namespace kvorum::sim {
 
 class PolicyLoad final : public Load {
  public:
-  explicit PolicyLoad(Caller& caller);
+  explicit PolicyLoad(World& world) : Load(world, "policy clients") {}
 
   void start() override;
-  void stop() override;
+  void on_faults_end() override;
   // Nothing is checked during a recovery, because it is not yet known what it loses.
-  void pause();
-  void resume(bool has_lost_entries);
-  // Checks the policies of a cluster that was restored from a backup, taken during `backup`.
-  void check_restored(Caller& restored, Period backup);
+  void on_disaster() override { ++pauses_; }
+  void on_recovered() override;
   // After the faults, every transition must end.
-  void check() override;
-
-  std::map<std::string, std::uint64_t> counts() const;
+  void check_last() override;
+  void check_restored(Caller& restored, const BackupFile& file) override;
+  void report(Outcome& outcome) override;
 
  private:
   struct Client {
@@ -60,7 +56,7 @@ class PolicyLoad final : public Load {
   };
 
   void connect(Client& client);
-  void prepare(Client& client, std::vector<Caller::Args> commands);
+  void set_up(Client& client, std::vector<Caller::Args> commands);
   void send_batch(Client& client);
   void send_request(Client& client);
   Caller::Args draw_ordered(PolicyRequest& request);
@@ -77,17 +73,13 @@ class PolicyLoad final : public Load {
   bool must_have_changes(NodeId node, bool leaderless) const;
   void fail(const char* invariant, const PolicyRequest& request, const std::string& what);
 
-  Caller& caller_;
-  Cluster& cluster_;
-  Prng random_;
-  PolicyAdmin admin_;
+  PolicyAdmin admin_{caller_};
   std::deque<Client> clients_;
   CounterHistory counters_;
   std::map<std::string, Written> written_;  // by key
   std::vector<std::string> written_keys_;   // in the order of their acknowledgement
   std::uint64_t next_key_ = 0;
   std::uint64_t pauses_ = 0;  // counts both the start and the end of one
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "sim/engine/chance.h"
+#include "sim/loads/cache/cache_load.h"
 #include "sim/loads/cluster/slot_map.h"
 
 namespace kvorum::sim {
@@ -16,6 +16,15 @@ constexpr std::uint32_t kPublishers = 2;
 constexpr Duration kPubSubPause = 100ms;  // mean
 constexpr const char* kCachedKey = "cached";
 constexpr std::uint64_t kIncrementsPerCounter = 2;
+
+void draw_subscribers(Options& options) {
+  options.subscribers = Draw(chance_of(options.seed, "pub/sub")).maybe(15, {2, 5});
+}
+
+void exclude_subscribers(Options& options) {
+  options.subscribers =
+      options.lose_majority_ms > 0 || evicts_any_key(options) ? 0 : options.subscribers;
+}
 
 }  // namespace
 
@@ -237,5 +246,8 @@ std::string PubSubLoad::lack_of(const Connection& conn) const {
   }
   return {};
 }
+
+const LoadType kPubSubLoad = {
+    .draw = draw_subscribers, .exclude = exclude_subscribers, .create = create_load<PubSubLoad>};
 
 }  // namespace kvorum::sim

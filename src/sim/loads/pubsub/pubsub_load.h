@@ -18,7 +18,6 @@
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 #include "wire/reply_parser.h"
 
@@ -26,10 +25,9 @@ namespace kvorum::sim {
 
 class PubSubLoad final : public Load {
  public:
-  explicit PubSubLoad(Cluster& cluster)
-      : cluster_(cluster),
-        options_(cluster.options()),
-        caller_(cluster, kFirstPubSubConn, port_of_main(options_)) {}
+  explicit PubSubLoad(World& world)
+      : Load(world, "",
+             world.new_caller(kFirstPubSubConn, port_of_main(world.cluster().options()))) {}
 
   void start() override;
   std::string unfinished() const override;
@@ -80,9 +78,6 @@ class PubSubLoad final : public Load {
   void check_refused(std::size_t number);
   std::string lack_of(const Connection& conn) const;
 
-  Cluster& cluster_;
-  const Options& options_;
-  Caller caller_;
   std::deque<Client> clients_;
   std::vector<Message> messages_;
   std::map<PartitionId, std::optional<std::size_t>> last_acknowledged_;

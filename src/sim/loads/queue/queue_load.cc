@@ -6,7 +6,7 @@
 #include <array>
 #include <utility>
 
-#include "sim/engine/chance.h"
+#include "sim/loads/cache/cache_load.h"
 #include "sim/loads/cluster/slot_map.h"
 
 namespace kvorum::sim {
@@ -19,6 +19,15 @@ constexpr std::array<std::uint64_t, 5> kBlockTimeoutsMs = {0, 0, 1, 50, 1000};
 constexpr std::array<ByteView, 12> kQueueErrors = {
     "UNKNOWN", "NOLEADER", "TIMEOUT", "LOADING",   "REFUSED", "DISKFULL",
     "BUSY",    "OOM",      "NOGROUP", "BUSYGROUP", "MOVED",   "CLUSTERDOWN"};
+
+void draw_consumers(Options& options) {
+  options.consumers = Draw(chance_of(options.seed, "queues")).maybe(15, {2, 6, 12});
+}
+
+void exclude_consumers(Options& options) {
+  options.consumers =
+      options.lose_majority_ms > 0 || evicts_any_key(options) ? 0 : options.consumers;
+}
 
 }  // namespace
 
@@ -162,5 +171,8 @@ void QueueLoad::record(Client& client, const std::vector<std::string>& jobs) {
     client.task = Task::kDone;
   }
 }
+
+const LoadType kQueueLoad = {
+    .draw = draw_consumers, .exclude = exclude_consumers, .create = create_load<QueueLoad>};
 
 }  // namespace kvorum::sim

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "model/history.h"
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 #include "sim/loads/queue/queue_commands.h"
 
@@ -18,10 +17,9 @@ namespace kvorum::sim {
 
 class QueueLoad final : public Load {
  public:
-  explicit QueueLoad(Cluster& cluster)
-      : cluster_(cluster),
-        options_(cluster.options()),
-        caller_(cluster, kFirstQueueConn, port_of_main(options_)) {}
+  explicit QueueLoad(World& world)
+      : Load(world, "",
+             world.new_caller(kFirstQueueConn, port_of_main(world.cluster().options()))) {}
 
   void start() override;
   std::string unfinished() const override;
@@ -49,9 +47,6 @@ class QueueLoad final : public Load {
   void finish(Client& client, const wire::Reply& reply);
   void record(Client& client, const std::vector<std::string>& jobs);
 
-  Cluster& cluster_;
-  const Options& options_;
-  Caller caller_;
   std::deque<Client> clients_;
   std::vector<HistoryRecord> history_;
   std::uint64_t next_job_ = 1;

@@ -8,10 +8,9 @@
 #include <set>
 #include <utility>
 
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 #include "sim/invariants/census.h"
-#include "sim/loads/cluster/cluster_request.h"
+#include "sim/loads/cache/cache_load.h"
 
 namespace kvorum::sim {
 namespace {
@@ -20,17 +19,14 @@ constexpr Duration kScopePause = 100ms;  // mean
 constexpr std::uint64_t kMaxScopePipeline = 4;
 constexpr std::uint64_t kMaxScopeOperations = 1000;
 
+void exclude_scope_clients(Options& options) {
+  options.scope_clients = evicts_any_key(options) ? 0 : options.scope_clients;
+}
+
 }  // namespace
 
-ScopeLoad::ScopeLoad(Caller& caller, const Loss& loss)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      loss_(loss),
-      random_(chance_of(cluster_.options().seed, "scope clients")),
-      tags_(cluster_list_keys(kScopedPartitions)) {}
-
 void ScopeLoad::start() {
-  for (std::int64_t i = 0; i < cluster_.options().scope_clients; ++i) {
+  for (std::int64_t i = 0; i < options_.scope_clients; ++i) {
     pause(clients_.emplace_back());
   }
 }
@@ -83,7 +79,7 @@ ScopeLoad::Operation ScopeLoad::generate() {
   }
   operation.has_receipt = operation.kind != Kind::kTransaction && operation.kind != Kind::kSize &&
                           operation.parts.size() > 1 && random_.chance(1, 5);
-  operation.min_keys = cluster_.options().lose_majority_ms == 0 ? acknowledged_markers_ : 0;
+  operation.min_keys = options_.lose_majority_ms == 0 ? acknowledged_markers_ : 0;
   return operation;
 }
 
@@ -303,5 +299,11 @@ void ScopeLoad::check() {
   expect_cross_slot({{"MGET", one, two}});
   expect_cross_slot({{"MULTI"}, {"DEL", one}, {"DEL", two}, {"EXEC"}});
 }
+
+void ScopeLoad::report(Outcome& outcome) {
+  std::ranges::move(history(), std::back_inserter(outcome.history));
+}
+
+const LoadType kScopeLoad = {.exclude = exclude_scope_clients, .create = create_load<ScopeLoad>};
 
 }  // namespace kvorum::sim

@@ -9,26 +9,23 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
-#include "sim/invariants/loss.h"
+#include "sim/loads/cluster/cluster_request.h"
 
 namespace kvorum::sim {
 
 class ScopeLoad final : public Load {
  public:
-  ScopeLoad(Caller& caller, const Loss& loss);
+  explicit ScopeLoad(World& world) : Load(world, "scope clients") {}
 
   void start() override;
   void on_faults_end() override { stop(); }
   std::string unfinished() const override;
   void check() override;
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
-  std::vector<HistoryRecord> history() const;
+  void report(Outcome& outcome) override;
 
  private:
   enum class Kind : std::uint8_t { kSet, kTransaction, kDelete, kGet, kCount, kSize };
@@ -60,20 +57,17 @@ class ScopeLoad final : public Load {
   void on_reply(Client& client, const Operation& operation, const wire::Reply& reply);
   bool fits(const Operation& operation, const wire::Reply& result) const;
   void record(const Client& client, const Operation& operation, const wire::Reply& result);
+  std::vector<HistoryRecord> history() const;
   void check_markers(const Target& target);
   void expect_cross_slot(std::vector<Caller::Args> commands);
 
-  Caller& caller_;
-  Cluster& cluster_;
-  const Loss& loss_;
-  Prng random_;
-  std::vector<std::string> tags_;  // by partition
+  const Loss& loss_ = world_.loss();
+  std::vector<std::string> tags_ = cluster_list_keys(kScopedPartitions);  // by partition
   std::deque<Client> clients_;
   std::vector<HistoryRecord> history_;
   std::uint64_t next_id_ = 1;
   std::uint32_t next_session_ = 3'000'000;
   std::int64_t acknowledged_markers_ = 0;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

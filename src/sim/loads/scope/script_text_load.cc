@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/sha1.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 
 namespace kvorum::sim {
@@ -17,15 +16,11 @@ std::string numbered_script(std::int64_t number) { return fmt::format("return {}
 
 }  // namespace
 
-ScriptTextLoad::ScriptTextLoad(Caller& caller)
-    : caller_(caller), random_(chance_of(caller.cluster().options().seed, "script texts")) {}
-
 void ScriptTextLoad::start() {
-  const auto& options = caller_.cluster().options();
-  if (options.catalog_clients > 0 || options.lose_majority_ms > 0) {
+  if (options_.catalog_clients > 0 || options_.lose_majority_ms > 0) {
     return;  // SCRIPT FLUSH and recoveries remove scripts
   }
-  for (std::int64_t i = 0; i < options.scope_clients; ++i) {
+  for (std::int64_t i = 0; i < options_.scope_clients; ++i) {
     pause(clients_.emplace_back());
   }
 }
@@ -41,7 +36,7 @@ std::string ScriptTextLoad::any_key() { return fmt::format("key{}", random_.belo
 
 void ScriptTextLoad::pause(Client& client) {
   const auto delay = 1ms + draw_exponential(random_, kScriptCallPause);
-  caller_.cluster().events().after(delay, [this, &client] {
+  cluster_.events().after(delay, [this, &client] {
     if (stopping_ || scripts_ >= kMaxSentScripts) {
       return caller_.close(client.conn);
     }
@@ -76,7 +71,7 @@ void ScriptTextLoad::call(Client& client) {
     if (is_unavailable(reply) || is_script_timeout(reply.text)) {
       client.has_lost_call = true;
     } else if (reply.is_error() || reply.integer != client.script) {
-      return caller_.cluster().fail(
+      return cluster_.fail(
           Failure::kSafety, "EVALSHA finds the script of an earlier EVAL",
           fmt::format("node {} answered a call of script {} with {}", client.node.value(),
                       client.script,
@@ -88,5 +83,7 @@ void ScriptTextLoad::call(Client& client) {
     pause(client);
   });
 }
+
+const LoadType kScriptTextLoad = {.create = create_load<ScriptTextLoad>};
 
 }  // namespace kvorum::sim

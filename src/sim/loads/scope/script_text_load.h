@@ -6,14 +6,13 @@
 #include <deque>
 #include <string>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
 
 class ScriptTextLoad final : public Load {
  public:
-  explicit ScriptTextLoad(Caller& caller);
+  explicit ScriptTextLoad(World& world) : Load(world, "script texts") {}
 
   void start() override;
   void on_faults_end() override { stop(); }
@@ -33,8 +32,6 @@ class ScriptTextLoad final : public Load {
   void call(Client& client);
   std::string any_key();
 
-  Caller& caller_;
-  Prng random_;
   std::deque<Client> clients_;
   std::int64_t scripts_ = 0;
   std::uint64_t calls_ = 0;  // that ran

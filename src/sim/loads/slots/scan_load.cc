@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "sim/engine/chance.h"
+#include "sim/drills/slot_drill.h"
 #include "sim/engine/errors.h"
 #include "sim/invariants/census.h"
 #include "sim/loads/cluster/cluster_request.h"
@@ -21,15 +21,22 @@ constexpr Duration kScanPause = 200ms;  // mean
 constexpr Duration kScanWriteTimeout = 200ms;
 constexpr Duration kScanProgressTimeout = 30s;
 
+// A recovery can undo a flush, and the other checks do not expect further keys and messages.
+void exclude_scan_clients(Options& options) {
+  if (options.lose_majority_ms > 0 || options.eviction > 0 || options.tenants != 0 ||
+      options.liveness != 0 || options.heal_history != 0 || ordered_partitions(options) == 0) {
+    options.scan_clients = 0;
+  }
+}
+
 }  // namespace
 
 void ScanLoad::start() {
-  const auto& options = cluster_.options();
-  tags_ = cluster_list_keys(ordered_partitions(options));
-  flushes_ = options.clients == 0 && may_flush(options);
+  tags_ = cluster_list_keys(ordered_partitions(options_));
+  flushes_ = options_.clients == 0 && may_flush(options_);
   for (const auto& [id, server] : cluster_.servers()) {
-    for (std::int64_t i = 0; i < options.scan_clients; ++i) {
-      clients_.push_back({id, chance_of(options.seed, "scan client", clients_.size())});
+    for (std::int64_t i = 0; i < options_.scan_clients; ++i) {
+      clients_.push_back({id, chance_of(options_.seed, "scan client", clients_.size())});
       next(clients_.back());
     }
   }
@@ -44,7 +51,7 @@ void ScanLoad::resume() {
 }
 
 bool ScanLoad::idle() const {
-  return clients_.empty() || cluster_.now() >= Instant(1ms * cluster_.options().faults_end_ms);
+  return clients_.empty() || cluster_.now() >= Instant(1ms * options_.faults_end_ms);
 }
 
 std::string ScanLoad::unfinished() const {
@@ -55,7 +62,7 @@ std::string ScanLoad::unfinished() const {
 }
 
 NodeId ScanLoad::leader_of(const std::string& key) const {
-  return cluster_.leader(partition_in_main(cluster_.options(), key)).value_or(NodeId(1));
+  return cluster_.leader(partition_in_main(options_, key)).value_or(NodeId(1));
 }
 
 void ScanLoad::next(Client& client) {
@@ -86,7 +93,7 @@ void ScanLoad::connect(Client& client) {
 }
 
 void ScanLoad::on_map(Client& client, const wire::Reply& reply) {
-  const auto map = SlotMap::parse(reply, cluster_.options().nodes);
+  const auto map = SlotMap::parse(reply, options_.nodes);
   if (!map) {
     return end_command(client, reply.is_error() ? reply.text : map.error().detail);
   }
@@ -232,8 +239,7 @@ std::string ScanLoad::compare_replicas() {
     keys[node].add(caller_, {node});
   }
   for (const auto node : cluster_.nodes_in_service()) {
-    const auto map =
-        SlotMap::parse(caller_.await({node}, {"CLUSTER", "SLOTS"}), cluster_.options().nodes);
+    const auto map = SlotMap::parse(caller_.await({node}, {"CLUSTER", "SLOTS"}), options_.nodes);
     if (!map) {
       return map.error().detail;
     }
@@ -246,5 +252,36 @@ std::string ScanLoad::compare_replicas() {
   }
   return {};
 }
+
+void ScanLoad::drill() { run_slot_drill(world_.caller(), *this, world_.load<ShardSubscribers>()); }
+
+Options draw_slots_run(std::uint64_t seed) {
+  Options options;
+  options.seed = seed;
+  Draw draw(chance_of(seed, "slot run"));
+  options.clients = 0;
+  options.keys = 1;
+  options.scan_clients = draw.of({1, 2});
+  options.cluster_clients = draw.maybe(15, {1});
+  options.partitions = draw.of({1, 2, 3, 4, 12});
+  options.placed = draw.maybe(50, {1, 2, 2});
+  options.forwarding = options.placed != 0 ? 1 : 0;  // else lists would rule out flushes
+  options.spares = draw.maybe(30, {1});
+  options.nodes = options.spares + draw.of({3, 4, 5}) + options.forwarding;
+  options.member_ms = options.spares > 0 ? 1'000 : 0;
+  options.request_timeout_ms = 1'000;
+  options.delay_mean_us = draw.of({100, 2'000});
+  options.disk_mean_us = draw.of({200, 5'000});
+  options.slice_us = draw.of({10, 2000});
+  options.vote_again_ms = 200;
+  draw_faults(draw, options);
+  options.stop_ms = draw.of({1'000, 3'000});
+  options.late_table_ms = options.placed != 0 ? draw.maybe(30, {2'000}) : 0;
+  options.faults_end_ms = 7'000;
+  draw_memory(draw, options);
+  return options;
+}
+
+const LoadType kScanLoad = {.exclude = exclude_scan_clients, .create = create_load<ScanLoad>};
 
 }  // namespace kvorum::sim

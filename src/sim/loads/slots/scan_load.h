@@ -7,25 +7,24 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
 
 class ScanLoad final : public Load {
  public:
-  explicit ScanLoad(Cluster& cluster) : cluster_(cluster) {}
+  explicit ScanLoad(World& world)
+      : Load(world, "", world.new_caller(kFirstScanConn, node::Door::kCluster)) {}
 
   void start() override;
   bool idle() const override;
   std::string unfinished() const override;
   void check() override;
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
+  void drill() override;
 
   // Continues after stop(). The clients now flush even if other loads have keys in `main`.
   void resume();
@@ -64,14 +63,11 @@ class ScanLoad final : public Load {
   std::string compare_replicas();
   std::string compare_tagged_scans();
 
-  Cluster& cluster_;
-  Caller caller_{cluster_, kFirstScanConn, node::Door::kCluster};
   std::vector<std::string> tags_;  // a hash tag for each partition
   std::deque<Client> clients_;
   std::set<const Client*> served_;
   bool flushes_ = false;
   std::uint64_t next_key_ = 0;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

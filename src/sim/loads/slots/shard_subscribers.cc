@@ -18,17 +18,17 @@ constexpr const char* kNodeTableInvariant = "the slot map signals its changes";
 }  // namespace
 
 void ShardSubscribers::start() {
-  if (cluster_.options().scan_clients == 0) {
+  if (options_.scan_clients == 0) {
     return;
   }
-  channels_ = cluster_list_keys(ordered_partitions(cluster_.options()));
+  channels_ = cluster_list_keys(ordered_partitions(options_));
   for (const auto& [id, server] : cluster_.servers()) {
     subscribers_.push_back({id});
   }
   tick();
 }
 
-void ShardSubscribers::on_iteration() {
+void ShardSubscribers::on_iteration(const Server&) {
   const auto& members = cluster_.members();
   for (const auto& subscriber : subscribers_) {
     const auto* member = members.find(subscriber.node);
@@ -123,7 +123,7 @@ void ShardSubscribers::on_push(Subscriber& subscriber, const wire::Reply& push) 
 }
 
 NodeId ShardSubscribers::leader_of(const std::string& channel) const {
-  return cluster_.leader(partition_in_main(cluster_.options(), channel)).value_or(NodeId(1));
+  return cluster_.leader(partition_in_main(options_, channel)).value_or(NodeId(1));
 }
 
 std::string ShardSubscribers::publish(const std::string& channel) {
@@ -190,5 +190,7 @@ std::string ShardSubscribers::try_delivery() {
   }
   return {};
 }
+
+const LoadType kShardSubscribers = {.create = create_load<ShardSubscribers>};
 
 }  // namespace kvorum::sim

@@ -7,12 +7,10 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
 #include "sim/engine/load.h"
 #include "sim/loads/slots/node_table.h"
 
@@ -20,13 +18,13 @@ namespace kvorum::sim {
 
 class ShardSubscribers final : public Load {
  public:
-  explicit ShardSubscribers(Cluster& cluster) : cluster_(cluster) {}
+  explicit ShardSubscribers(World& world)
+      : Load(world, "", world.new_caller(kFirstShardConn, node::Door::kCluster)) {}
 
   void start() override;
   void check() override;
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
 
-  void on_iteration();
+  void on_iteration(const Server& server) override;
   // Reconnects after check().
   void resume() { is_paused_ = false; }
   // These run the simulation.
@@ -53,14 +51,11 @@ class ShardSubscribers final : public Load {
   std::string compare_fail_flags() const;
   std::string try_delivery();
 
-  Cluster& cluster_;
-  Caller caller_{cluster_, kFirstShardConn, node::Door::kCluster};
   std::vector<std::string> channels_;
   std::deque<Subscriber> subscribers_;
   std::set<NodeId> inactive_;  // at some time, they were joining, leaving or removed
   bool is_paused_ = false;
   std::uint64_t next_message_ = 0;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

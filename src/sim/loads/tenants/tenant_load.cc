@@ -8,7 +8,6 @@
 
 #include "base/parse.h"
 #include "base/words.h"
-#include "sim/engine/chance.h"
 #include "sim/engine/errors.h"
 #include "sim/invariants/regular.h"
 #include "sim/loads/cache/cache_load.h"
@@ -23,6 +22,7 @@ constexpr std::uint64_t kDeletedTenantKeys = 8;
 constexpr std::uint64_t kLongKeysPerNode = 12;
 constexpr std::size_t kTenantValueBytes = 200;
 constexpr std::uint64_t kFirstTenantOnceId = 2'000'000;
+constexpr std::int64_t kMinKeyLimitKb = 64;  // empty partitions count too
 constexpr Duration kTenantPause = 50ms;
 constexpr Duration kAlterPause = 300ms;
 constexpr const char* kOomHasCause = "-OOM names a limit that applies";
@@ -32,14 +32,26 @@ std::string tenant_key(std::uint64_t number, std::size_t padding = 0) {
          std::string(padding, '_');
 }
 
-}  // namespace
+void adapt_to_tenants(Options& options) {
+  if (options.tenants == 0) {
+    options.key_limit_kb = 0;
+    return;
+  }
+  options.forwarding = options.placed != 0 ? 1 : options.forwarding;
+  options.lose_majority_ms = 0;
+  if (options.upgrade_ms > 0) {
+    options.eviction = 0;  // until the upgrade, the shared policy would apply to all tenants
+  }
+  if (options.key_limit_kb > 0) {
+    options.key_limit_kb = std::max(options.key_limit_kb, kMinKeyLimitKb);
+    options.clients = 0;  // they do not expect its errors
+    // These need leaderless keyspaces, for which the limit leaves no room.
+    options.free_clients = options.sweepers = options.merge_clients = options.expiry_keys = 0;
+    options.backup_ms = options.replace_ms = options.policy_ms = 0;
+  }
+}
 
-TenantLoad::TenantLoad(Caller& caller)
-    : caller_(caller),
-      cluster_(caller.cluster()),
-      options_(cluster_.options()),
-      random_(chance_of(options_.seed, "tenants")),
-      evicts_only_volatile_(random_.chance(1, 2)) {}
+}  // namespace
 
 void TenantLoad::prepare() {
   if (options_.tenants == 0) {
@@ -130,7 +142,7 @@ void TenantLoad::act(Client& client) {
   const auto next = [this, &client](const wire::Reply&) { act_later(client); };
   const auto kind = random_.below(10);
   if (stopping_) {
-    read_finally(client);
+    read_last_keys(client);
   } else if (kind < 3) {
     access(client.tenant, HistoryOp::kGet, random_.below(kTenantKeys), next);
   } else if (kind == 3) {
@@ -196,7 +208,7 @@ void TenantLoad::open_or_retry(Client& client) {
                on_reply);
 }
 
-void TenantLoad::read_finally(Client& client) {
+void TenantLoad::read_last_keys(Client& client) {
   const auto number = client.next_final_key;
   if (number >= kTenantKeys) {
     return;
@@ -275,5 +287,27 @@ void TenantLoad::check() {
     }
   }
 }
+
+Options draw_tenants_run(std::uint64_t seed) {
+  auto options = draw_placed_run(seed);
+  Draw draw(chance_of(seed, "tenant run"));
+  options.tenants = options.partitions = 1;
+  options.clients = options.subscribers = options.consumers = options.catalog_clients = 0;
+  options.lose_majority_ms = options.corrupt_ms = options.preview = 0;
+  options.forwarding = draw.maybe(60, {1});
+  if (options.forwarding == 0) {
+    options.placed = options.heal_ms = options.absence_ms = 0;
+    options.nodes = options.spares + 3;
+  }
+  options.key_limit_kb = draw.maybe(65, {64});
+  options.limited_nodes = draw.of({0, 1, 2});
+  options.upgrade_ms = draw.maybe(20, {2'000, 3'500});
+  options.backup_ms = draw.maybe(15, {1'500});
+  options.request_timeout_ms = draw.of({700, 1'000});  // the clients wait for one second
+  options.slice_us = draw.of({10, 2000});
+  return options;
+}
+
+const LoadType kTenantLoad = {.require = adapt_to_tenants, .create = create_load<TenantLoad>};
 
 }  // namespace kvorum::sim

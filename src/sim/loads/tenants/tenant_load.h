@@ -9,11 +9,10 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <string>
 #include <vector>
 
-#include "sim/engine/caller.h"
+#include "sim/drills/tenant_drill.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
@@ -24,17 +23,17 @@ inline constexpr const char* kQueueTenant = "queue";
 
 class TenantLoad final : public Load {
  public:
-  explicit TenantLoad(Caller& caller);
+  explicit TenantLoad(World& world) : Load(world, "tenants") {}
 
   // Creates the keyspaces. This runs the simulation.
-  void prepare();
+  void prepare() override;
   void start() override;
   bool idle() const override;
   // The clients read all their keys. They delete the long ones, because a full node accepts no
   // replica, so that a membership change could not finish.
   void on_faults_end() override { stop(); }
   void check() override;
-  void report(Outcome& outcome) override { outcome.counts.merge(counts_); }
+  void drill() override { counts_.merge(run_tenant_drill(caller_)); }
 
  private:
   struct Tenant {
@@ -57,20 +56,15 @@ class TenantLoad final : public Load {
   void act_later(Client& client);
   void write(Client& client, std::uint64_t number);
   void open_or_retry(Client& client);
-  void read_finally(Client& client);
+  void read_last_keys(Client& client);
   // `op` is kGet or kDelete.
   void access(Tenant& tenant, HistoryOp op, std::uint64_t number, const Caller::Done& done);
   void check_reply(const Tenant& tenant, const wire::Reply& reply);
   bool may_evict(const Tenant& tenant, ByteView key) const;
 
-  Caller& caller_;
-  Cluster& cluster_;
-  const Options& options_;
-  Prng random_;
-  bool evicts_only_volatile_;
+  bool evicts_only_volatile_ = random_.chance(1, 2);
   std::deque<Tenant> tenants_;
   std::deque<Client> clients_;
-  std::map<std::string, std::uint64_t> counts_;
 };
 
 }  // namespace kvorum::sim

@@ -4,14 +4,13 @@
 
 #include <string>
 
-#include "sim/engine/cluster.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
 
 class RollingUpgrade final : public Load {
  public:
-  explicit RollingUpgrade(Cluster& cluster) : cluster_(cluster) {}
+  explicit RollingUpgrade(World& world) : Load(world) {}
 
   void start() override;
   bool idle() const override { return !is_pending_; }
@@ -20,7 +19,6 @@ class RollingUpgrade final : public Load {
  private:
   void restart(NodeId node);
 
-  Cluster& cluster_;
   bool is_pending_ = false;
 };
 

@@ -1,4 +1,4 @@
-#include "sim/drills/rolling_upgrade.h"
+#include "sim/loads/upgrade/rolling_upgrade.h"
 
 #include <fmt/format.h>
 
@@ -14,7 +14,7 @@ constexpr Duration kUpgradePause = 200ms;
 }  // namespace
 
 void RollingUpgrade::start() {
-  if (const auto ms = cluster_.options().upgrade_ms; ms > 0) {
+  if (const auto ms = options_.upgrade_ms; ms > 0) {
     is_pending_ = true;
     cluster_.at(std::max(cluster_.now(), Instant(1ms * ms)), [this] { restart(NodeId(1)); });
   }
@@ -32,7 +32,7 @@ void RollingUpgrade::restart(NodeId node) {
 }
 
 std::string RollingUpgrade::unfinished() const {
-  if (cluster_.options().upgrade_ms == 0) {
+  if (options_.upgrade_ms == 0) {
     return {};
   }
   for (const auto& [id, server] : cluster_.servers()) {
@@ -42,5 +42,7 @@ std::string RollingUpgrade::unfinished() const {
   }
   return {};
 }
+
+const LoadType kRollingUpgrade = {.create = create_load<RollingUpgrade>};
 
 }  // namespace kvorum::sim
