@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <span>
 
+#include "model/command.h"
 #include "sim/engine/options.h"
 
 namespace kvorum::sim {

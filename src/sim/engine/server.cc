@@ -303,8 +303,7 @@ PeerHello Server::hello() const {
   hello.wall_ms = clock_.now(events_.now()).wall.value();
   node_->greet(hello);
   if (events_.now() < Instant(1ms * options_.upgrade_ms)) {
-    // The tenants' load checks that limits are refused until the upgrade.
-    hello.program = std::max(hello.version, node::kKeyspaceLimitsSince - 1);
+    hello.program = std::max(hello.version, static_cast<std::uint32_t>(options_.upgrade_from));
   }
   return hello;
 }

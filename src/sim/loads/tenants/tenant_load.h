@@ -51,6 +51,7 @@ class TenantLoad final : public Load {
   };
 
   Caller::Args with_limit(Caller::Args command, const Tenant& tenant);
+  bool lacks_limits() const;  // until the upgrade
   void alter_limit();
   void act(Client& client);
   void act_later(Client& client);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 #include "model/command.h"
 
@@ -13,10 +14,31 @@ constexpr Duration kUpgradePause = 200ms;
 
 }  // namespace
 
+// The cluster versions of the releases in docs/operating/upgrading.md, from 0.6.0 on.
+void draw_release(Options& options) {
+  options.upgrade_from = Draw(chance_of(options.seed, "release")).of({12, 12, 17});
+}
+
+Options draw_upgrade_run(std::uint64_t seed) {
+  Draw draw(chance_of(seed, "upgrade run"));
+  constexpr std::array kRuns = {draw_merge_run,     draw_placed_run, draw_forwarded_run,
+                                draw_forwarded_run, draw_audit_run,  draw_slots_run};
+  auto options = kRuns.at(seed % kRuns.size())(seed);
+  options.upgrade_ms = draw.of({2'000, 3'500});
+  draw_release(options);
+  return options;
+}
+
 void RollingUpgrade::start() {
   if (const auto ms = options_.upgrade_ms; ms > 0) {
     is_pending_ = true;
-    cluster_.at(std::max(cluster_.now(), Instant(1ms * ms)), [this] { restart(NodeId(1)); });
+    cluster_.at(std::max(cluster_.now(), Instant(1ms * ms)), [this] {
+      const auto& first = *cluster_.servers().at(NodeId(1));
+      if (first.running() && first.hello().version == options_.upgrade_from) {
+        ++counts_[fmt::format("upgrades from version {}", options_.upgrade_from)];
+      }
+      restart(NodeId(1));
+    });
   }
 }
 
@@ -43,6 +65,6 @@ std::string RollingUpgrade::unfinished() const {
   return {};
 }
 
-const LoadType kRollingUpgrade = {.create = create_load<RollingUpgrade>};
+const LoadType kRollingUpgrade = {.draw = draw_release, .create = create_load<RollingUpgrade>};
 
 }  // namespace kvorum::sim

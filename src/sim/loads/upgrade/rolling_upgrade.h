@@ -1,5 +1,5 @@
-// Until `upgrade_ms`, the nodes' handshakes offer only an earlier cluster version. This then
-// restarts the nodes in turn, after which all of them must reach the newest version.
+// Until `upgrade_ms`, the nodes' handshakes offer only the cluster version `upgrade_from`. This
+// then restarts the nodes in turn, after which all of them must reach the newest version.
 #pragma once
 
 #include <string>
@@ -7,6 +7,8 @@
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
+
+void draw_release(Options& options);  // sets `upgrade_from`
 
 class RollingUpgrade final : public Load {
  public:
