@@ -3,12 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 
 #include "sim/engine/chance.h"
+#include "sim/engine/client_loop.h"
 #include "sim/engine/draw.h"
 #include "sim/engine/world.h"
 #include "sim/sim.h"
@@ -61,6 +63,16 @@ class Load {
   virtual void check_restored(Caller& /*restored*/, const BackupFile&) {}
 
  protected:
+  // Takes the step at random times, `mean` apart on average, until the load stops.
+  void repeat(Duration mean, const std::function<void()>& step) {
+    cluster_.events().after(draw_exponential(random_, mean), [=, this] {
+      if (!stopping_) {
+        step();
+        repeat(mean, step);
+      }
+    });
+  }
+
   World& world_;
   Cluster& cluster_;
   const Options& options_;

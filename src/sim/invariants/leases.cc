@@ -53,18 +53,8 @@ void Leases::on_iteration(const Server& server) {
 
 void Leases::start() {
   if (options_.lease_fault_ms > 0) {
-    schedule_fault();
+    repeat(options_.lease_fault_ms * 1ms, [this] { inject_fault(); });
   }
-}
-
-void Leases::schedule_fault() {
-  const auto wait = draw_exponential(random_, options_.lease_fault_ms * 1ms);
-  cluster_.events().after(wait, [this] {
-    if (!stopping_) {
-      inject_fault();
-      schedule_fault();
-    }
-  });
 }
 
 void Leases::inject_fault() {

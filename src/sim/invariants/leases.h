@@ -21,7 +21,6 @@ class Leases final : public Load {
   void on_iteration(const Server& server) override;
 
  private:
-  void schedule_fault();
   void inject_fault();
   // Each lets another node become leader while the old one does not hear of it.
   void delay_replies(NodeId leader);

@@ -41,50 +41,45 @@ void Auditor::start() {
     return;
   }
   for (const auto& [node, server] : cluster_.servers()) {
-    connect(node);
+    connect(clients_.emplace_back(Client{node}));
   }
 }
 
 // There are no timeouts, because the first requests after a pause are the most likely to be stale.
-void Auditor::connect(NodeId node) {
-  if (stopping_) {
-    return;
-  }
-  const auto conn = caller_.open(node);
-  caller_.send(conn, {"KV.AUDIT", "START", fmt::to_string(options_.seed), "1"}, Caller::kNoTimeout,
-               [this, node, conn, sent = elapsed()](const wire::Reply& reply) {
-                 const Link link{node, conn, recordings_.size()};
-                 if (reply.is_error()) {
-                   return reconnect(link, reply);
-                 }
-                 recordings_.push_back({sent, {}});
-                 poll(link);
-               });
+void Auditor::connect(Client& client) {
+  const Caller::Args start{"KV.AUDIT", "START", fmt::to_string(options_.seed), "1"};
+  const auto done = [this, &client, sent = elapsed()](const auto&, const wire::Reply& reply) {
+    if (reply.is_error()) {
+      return reconnect(client, reply);
+    }
+    client.recording = recordings_.size();
+    recordings_.push_back({sent, {}});
+    poll(client);
+  };
+  clients_.connect(client, {start}, Caller::kNoTimeout, done);
 }
 
-void Auditor::poll(const Link& link) {
-  caller_.send(link.conn, {"KV.AUDIT", "READ"}, Caller::kNoTimeout,
-               [this, link, sent = elapsed()](const wire::Reply& reply) {
-                 if (reply.is_error()) {
-                   return reconnect(link, reply);
-                 }
-                 recordings_[link.recording].polls.push_back({sent, elapsed(), reply.text});
-                 if (stopping_) {
-                   return caller_.close(link.conn);
-                 }
-                 cluster_.events().after(kAuditPollInterval, [this, link] { poll(link); });
-               });
+void Auditor::poll(Client& client) {
+  const auto done = [this, &client, sent = elapsed()](const wire::Reply& reply) {
+    if (reply.is_error()) {
+      return reconnect(client, reply);
+    }
+    recordings_[client.recording].polls.push_back({sent, elapsed(), reply.text});
+    stopping_ ? clients_.disconnect(client) : clients_.wait(client, kAuditPollInterval);
+  };
+  caller_.send(client.conn, {"KV.AUDIT", "READ"}, Caller::kNoTimeout, done);
 }
 
-void Auditor::reconnect(const Link& link, const wire::Reply& error) {
+void Auditor::reconnect(Client& client, const wire::Reply& error) {
   const bool is_disconnected =
       has_code(error, ErrorCode::kIo) || has_code(error, ErrorCode::kUnknown);
   if (!is_disconnected && !has_code(error, ErrorCode::kLoading)) {
-    cluster_.fail(Failure::kSafety, "every loaded node can be audited",
-                  fmt::format("node {} answers KV.AUDIT with -{}", link.node.value(), error.text));
+    cluster_.fail(
+        Failure::kSafety, "every loaded node can be audited",
+        fmt::format("node {} answers KV.AUDIT with -{}", client.node.value(), error.text));
   }
-  caller_.close(link.conn);
-  cluster_.events().after(kBackOff, [this, node = link.node] { connect(node); });
+  clients_.disconnect(client);
+  clients_.wait(client, kBackOff);
 }
 
 std::string Auditor::unfinished() const { return caller_.idle() ? "" : "KV.AUDIT is not answered"; }

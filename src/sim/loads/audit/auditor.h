@@ -18,17 +18,21 @@ class Auditor final : public Load {
   void report(Outcome& outcome) override;
 
  private:
-  struct Link {
+  struct Client {
     NodeId node;
     std::uint64_t conn = 0;
     std::size_t recording = 0;
   };
 
-  void connect(NodeId node);
-  void poll(const Link& link);
-  void reconnect(const Link& link, const wire::Reply& error);
+  void step(Client& client) { client.conn == 0 ? connect(client) : poll(client); }
+  void connect(Client& client);
+  void poll(Client& client);
+  void reconnect(Client& client, const wire::Reply& error);
   Duration elapsed() const { return cluster_.now().time_since_epoch(); }
 
+  ClientLoop<Client> clients_{
+      caller_, [this](const Client& client) { return stopping_ && client.conn == 0; },
+      [this](Client& client) { step(client); }};
   std::vector<AuditRecording> recordings_;
 };
 

@@ -44,22 +44,14 @@ HistoryRecord BackupFile::as_read() const {
 
 void Backups::start() {
   copies_data(options_) && !evicts_any_key(options_) ? ledger_.start() : void();
-  options_.backup_ms > 0 ? wait() : void();
+  if (options_.backup_ms > 0) {
+    repeat(options_.backup_ms * 1ms, [this] { current_ ? void() : begin(); });
+  }
 }
 
 void Backups::on_faults_end() {
   stop();
   ledger_.stop();
-}
-
-void Backups::wait() {
-  const std::chrono::milliseconds mean(options_.backup_ms);
-  cluster_.events().after(draw_exponential(random_, mean), [this] {
-    if (!stopping_) {
-      current_ ? void() : begin();
-      wait();
-    }
-  });
 }
 
 void Backups::begin() {

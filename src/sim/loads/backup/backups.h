@@ -43,7 +43,6 @@ class Backups final : public Load {
   void take_last();  // without faults, a backup must succeed
   void check_ledger(const Ledger::Contents& contents);
   void check_restore(const BackupFile& file, const Ledger::Contents& surviving);
-  void wait();
   void begin();
   void on_piece(const wire::Reply& reply);
   Result<void> verify(BackupFile& file) const;

@@ -10,23 +10,19 @@ namespace {
 
 constexpr int kLedgerWriters = 3;
 constexpr int kHurriedWrites = 30;
-constexpr std::size_t kMaxEntries = 1500;
 constexpr Duration kLedgerPause = 100ms;
 
 }  // namespace
 
 void Ledger::start() {
   for (int i = 0; i < kLedgerWriters; ++i) {
-    write();
+    clients_.next(clients_.emplace_back());
   }
 }
 
 void Ledger::hurry() { hurried_ = kHurriedWrites; }
 
-void Ledger::write() {
-  if (stopping_ || entries_.size() >= kMaxEntries) {
-    return;
-  }
+void Ledger::write(Client& client) {
   const bool is_note = hurried_ == 0 && random_.chance(1, 5);
   auto& records = is_note ? notes_ : entries_;
   const auto index = records.size();
@@ -52,8 +48,7 @@ void Ledger::write() {
     }
     const bool hurries = hurried_ > 0 && !reply.is_error();
     hurried_ -= hurries ? 1 : 0;
-    cluster_.events().after(hurries ? Duration(1) : draw_exponential(random_, kLedgerPause),
-                            [this] { write(); });
+    clients_.wait(client, hurries ? Duration(1) : draw_exponential(random_, kLedgerPause));
   });
 }
 

@@ -35,9 +35,15 @@ class Ledger final : public Load {
   std::set<std::string> notes_before(Instant time) const;
 
  private:
-  void write();
+  static constexpr std::size_t kMaxEntries = 1500;
+  struct Client {};
+
+  void write(Client& client);
   std::set<std::string> read_placed(Caller& caller, NodeId node) const;
 
+  ClientLoop<Client> clients_{
+      caller_, [this](const Client&) { return stopping_ || entries_.size() >= kMaxEntries; },
+      [this](Client& client) { write(client); }};
   std::vector<HistoryRecord> entries_;
   std::vector<HistoryRecord> notes_;
   std::map<std::string, PartitionId> in_main_;

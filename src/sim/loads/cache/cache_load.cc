@@ -77,7 +77,7 @@ void CacheLoad::start() {
   }
   policy_ = kPolicyNames.at(bound_of(options_.eviction));
   for (std::size_t number = 0; number < kCacheClients; ++number) {
-    act(clients_.emplace_back(Client{number, next_once_id_++}));
+    clients_.next(clients_.emplace_back(Client{number, next_once_id_++}));
   }
   move_limit();
 }
@@ -107,11 +107,7 @@ void CacheLoad::move_limit() {
   });
 }
 
-void CacheLoad::act(Client& client) {
-  if (!stopping_) {
-    random_.chance(1, 4) ? use_once(client) : use_key(client);
-  }
-}
+void CacheLoad::act(Client& client) { random_.chance(1, 4) ? use_once(client) : use_key(client); }
 
 void CacheLoad::use_key(Client& client) {
   const bool expires = random_.chance(2, 3);
@@ -181,7 +177,7 @@ void CacheLoad::finish(Client& client, const wire::Reply& reply) {
   if (has_code(reply, ErrorCode::kOom)) {
     ++counts_["refused at maxmemory"];
   }
-  cluster_.events().after(draw_exponential(random_, kCachePause), [this, &client] { act(client); });
+  clients_.wait(client, draw_exponential(random_, kCachePause));
 }
 
 void CacheLoad::check_limit(NodeId node) {

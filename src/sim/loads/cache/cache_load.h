@@ -5,7 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <string>
 #include <vector>
@@ -50,7 +49,8 @@ class CacheLoad final : public Load {
 
   const Loss& loss_ = world_.loss();
   std::string policy_;
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{caller_, [this](const Client&) { return stopping_; },
+                              [this](Client& client) { act(client); }};
   std::vector<HistoryRecord> history_;
   std::uint64_t next_once_id_ = 1'000'000;
   bool checking_ = false;

@@ -50,7 +50,7 @@ Caller::Args call_command(std::size_t item, Prng& random) {
 void CatalogLoad::start() {
   options_.catalog_clients > 0 ? change() : void();
   for (std::int64_t i = 0; i < options_.catalog_clients; ++i) {
-    keep_calling();
+    clients_.next(clients_.emplace_back());
   }
 }
 
@@ -123,12 +123,9 @@ void CatalogLoad::on_changed(HistoryRecord record, const wire::Reply& reply, std
   cluster_.events().after(draw_exponential(random_, kChangePause), [this] { change(); });
 }
 
-void CatalogLoad::keep_calling() {
-  if (!stopping_) {
-    call(random_.below(kCatalogItems), [this] {
-      cluster_.events().after(draw_exponential(random_, kCallPause), [this] { keep_calling(); });
-    });
-  }
+void CatalogLoad::step(Client& client) {
+  call(random_.below(kCatalogItems),
+       [this, &client] { clients_.wait(client, draw_exponential(random_, kCallPause)); });
 }
 
 void CatalogLoad::call(std::size_t item, const std::function<void()>& then) {

@@ -23,15 +23,19 @@ class CatalogLoad final : public Load {
   void check_restored(Caller& restored, const BackupFile& file) override;
 
  private:
+  struct Client {};
+
   void change();
   void on_changed(HistoryRecord record, const wire::Reply& reply, std::size_t first,
                   std::size_t end);
-  void keep_calling();
+  void step(Client& client);
   void call(std::size_t item, const std::function<void()>& then);
   void on_called(std::size_t item, HistoryRecord record, const wire::Reply& reply);
   Target any_target();
 
   const Loss& loss_ = world_.loss();
+  ClientLoop<Client> clients_{caller_, [this](const Client&) { return stopping_; },
+                              [this](Client& client) { step(client); }};
   std::vector<HistoryRecord> history_;
   std::uint64_t next_version_ = 1;
   std::uint64_t changes_ = 0;

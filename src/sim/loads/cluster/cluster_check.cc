@@ -44,7 +44,7 @@ void ClusterLoad::check() {
 void ClusterLoad::check_pipeline(Client& client) {
   const auto error = repeat_at_rest(caller_, [&] {
     begin_pipeline(client, kLastPipelineDepth, true);
-    if (!caller_.run_until(kLastPipelineTimeout, [&] { return client.is_done; })) {
+    if (!caller_.run_until(kLastPipelineTimeout, [&] { return !clients_.is_running(client); })) {
       cluster_.fail(Failure::kLiveness, "not converged", unfinished());
     }
     return client.error;

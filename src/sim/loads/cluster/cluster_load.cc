@@ -43,17 +43,13 @@ void exclude_cluster_clients(Options& options) {
 void ClusterLoad::start() {
   lists_ = cluster_list_keys(ordered_partitions(options_));
   for (std::uint64_t i = 0; i < bound_of(options_.cluster_clients) && !lists_.empty(); ++i) {
-    clients_.push_back({chance_of(options_.seed, "cluster client", i), i % 2 == 1});
-    next(clients_.back());
+    step(clients_.emplace_back(Client{chance_of(options_.seed, "cluster client", i), i % 2 == 1}));
   }
   for (std::uint64_t i = 0; i < bound_of(options_.pipeline_clients) && !lists_.empty(); ++i) {
-    clients_.push_back(
-        {.random = chance_of(options_.seed, "pipeline client", i), .is_ordinary = true});
-    next(clients_.back());
+    step(clients_.emplace_back(
+        Client{.random = chance_of(options_.seed, "pipeline client", i), .is_ordinary = true}));
   }
 }
-
-bool ClusterLoad::idle() const { return std::ranges::all_of(clients_, &Client::is_done); }
 
 std::string ClusterLoad::unfinished() const {
   for (const auto& client : clients_) {
@@ -66,11 +62,12 @@ std::string ClusterLoad::unfinished() const {
   return {};
 }
 
-void ClusterLoad::next(Client& client) {
-  if (stopping_ || (client.pipelines++ == kPipelinesPerClient && !is_placed())) {
-    client.is_done = true;
-    return;
-  }
+bool ClusterLoad::is_finished(const Client& client) const {
+  return stopping_ || (client.pipelines == kPipelinesPerClient && !is_placed());
+}
+
+void ClusterLoad::step(Client& client) {
+  ++client.pipelines;
   auto& random = client.random;
   if (client.once_id.empty()) {
     open_once_id(client);
@@ -147,7 +144,7 @@ void ClusterLoad::begin_pipeline(Client& client, std::uint64_t depth, bool has_l
   }
   client.attempts = 0;
   client.error.clear();
-  client.is_done = false;
+  clients_.resume(client);
   refresh_map(client);
 }
 
@@ -300,18 +297,17 @@ bool ClusterLoad::on_error(Client& client, NodeId node, ClusterRequest& request)
 }
 
 void ClusterLoad::end_attempt(Client& client) {
-  auto& events = cluster_.events();
   if (!client.unsent.empty() && ++client.attempts < kPipelineAttempts) {
     const auto pause = client.needs_map ? kBackOff * client.attempts : Duration(1ms);
-    return events.after(draw_exponential(client.random, pause),
-                        [this, &client] { refresh_map(client); });
+    return cluster_.events().after(draw_exponential(client.random, pause),
+                                   [this, &client] { refresh_map(client); });
   }
   if (!std::exchange(client.unsent, {}).empty()) {
     client.error = client.error.empty() ? "no owner was found" : client.error;
     client.once_id.clear();  // it may have expired, or been lost in a recovery
   }
-  events.after(draw_exponential(client.random, is_placed() ? kPlacedPipelinePause : kPipelinePause),
-               [this, &client] { next(client); });
+  clients_.wait(
+      client, draw_exponential(client.random, is_placed() ? kPlacedPipelinePause : kPipelinePause));
 }
 
 void ClusterLoad::disconnect(Client& client) {

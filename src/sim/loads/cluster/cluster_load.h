@@ -27,7 +27,7 @@ class ClusterLoad final : public Load {
 
   Caller* caller_of_main() { return options_.forwarding != 0 ? &ordinary_ : &caller_; }
   void start() override;
-  bool idle() const override;
+  bool idle() const override { return clients_.idle(); }
   void on_faults_end() override { stopping_ = is_placed(); }
   std::string unfinished() const override;
   void check() override;
@@ -45,7 +45,6 @@ class ClusterLoad final : public Load {
     std::string once_id = {};  // empty: not opened
     std::uint64_t sequence = 0;
     int pipelines = 0;
-    bool is_done = false;
 
     // The current pipeline.
     std::vector<ClusterRequest> unsent = {};
@@ -57,7 +56,8 @@ class ClusterLoad final : public Load {
 
   bool is_placed() const { return options_.placed != 0; }
   Caller& caller_of(const Client& client) { return client.is_ordinary ? ordinary_ : caller_; }
-  void next(Client& client);
+  bool is_finished(const Client& client) const;
+  void step(Client& client);
   void open_once_id(Client& client);
   Kind any_kind(Client& client, const std::string& list, bool has_large_replies) const;
   void begin_pipeline(Client& client, std::uint64_t depth, bool has_large_replies);
@@ -83,7 +83,8 @@ class ClusterLoad final : public Load {
   const Loss& loss_ = world_.loss();
   std::vector<std::string> lists_;
   std::set<std::string> with_string_;  // lists whose partition has its constant string
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{caller_, [this](const Client& client) { return is_finished(client); },
+                              [this](Client& client) { step(client); }};
   std::map<std::string, std::vector<HistoryRecord>> histories_;  // by list
   std::uint64_t next_id_ = 1;
   std::uint64_t next_once_id_ = 3'000'000;

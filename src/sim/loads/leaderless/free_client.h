@@ -89,7 +89,6 @@ struct FreeLoad::Client {
   bool rebuffed = false;
   bool ends_session = false;  // what it has seen is not to be had
   bool armed = false;
-  bool idle = false;
 };
 
 }  // namespace kvorum::sim

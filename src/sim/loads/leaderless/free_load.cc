@@ -88,45 +88,36 @@ FreeLoad::FreeLoad(World& world, Acked acked, Answered answered)
       events_(cluster_.events()),
       trace_(cluster_.trace()),
       acked_(std::move(acked)),
-      answered_(std::move(answered)) {}
+      answered_(std::move(answered)),
+      clients_(
+          caller_,
+          [this](const Client&) { return stopping_ || issued_ >= options_.free_operations; },
+          [this](Client& client) { step(client); }) {}
 
 FreeLoad::~FreeLoad() = default;
 
 void FreeLoad::start() {
   for (std::int64_t i = 0; i < options_.free_clients + options_.sweepers; ++i) {
-    add_client(i, i >= options_.free_clients);
+    const bool sweeps = i >= options_.free_clients;
+    auto& client = clients_.emplace_back(options_, static_cast<std::uint32_t>(i), sweeps);
+    client.session = next_session_++;
+    pause(client);
   }
 }
 
-void FreeLoad::add_client(std::int64_t number, bool sweeps) {
-  auto client = std::make_unique<Client>(options_, static_cast<std::uint32_t>(number), sweeps);
-  client->session = next_session_++;
-  clients_.push_back(std::move(client));
-  pause(*clients_.back());
-}
-
-bool FreeLoad::idle() const {
-  return std::all_of(clients_.begin(), clients_.end(),
-                     [](const auto& client) { return client->idle; });
-}
+bool FreeLoad::idle() const { return clients_.idle(); }
 
 void FreeLoad::pause(Client& client) {
   auto wait = draw_exponential(client.pauses, std::chrono::microseconds(options_.free_think_us));
   if (std::exchange(client.rebuffed, false)) {
     wait += draw_exponential(client.pauses, kBackOff);
   }
-  events_.after(wait, [this, &client] { next(client); });
+  clients_.wait(client, wait);
 }
 
-void FreeLoad::next(Client& client) {
-  if (stopping_ || issued_ >= options_.free_operations) {
-    client.idle = true;
-    return;
-  }
+void FreeLoad::step(Client& client) {
   if (!reach(client)) {
-    events_.after(kReconnect + draw_exponential(client.moves, kReconnect),
-                  [this, &client] { next(client); });
-    return;
+    return clients_.wait(client, kReconnect + draw_exponential(client.moves, kReconnect));
   }
   if (!client.entered) {
     return enter(client);
@@ -441,10 +432,10 @@ void FreeLoad::lost(Client& client) {
 }
 
 std::vector<HistoryRecord> FreeLoad::take_history(const LostAt& lost_at) {
-  for (const auto& client : clients_) {
-    for (const auto& open : std::exchange(client->open, {})) {
+  for (auto& client : clients_) {
+    for (const auto& open : std::exchange(client.open, {})) {
       if (open->purpose == Purpose::kWork) {
-        record(*client, *open, nullptr);
+        record(client, *open, nullptr);
       }
     }
   }

@@ -120,8 +120,7 @@ class FreeLoad : public Load {
   void fail(const std::string& why) { cluster_.fail(Failure::kSafety, "replies", why); }
   void on_sent(std::uint64_t conn, ByteView bytes);
   void on_received(Client& client, ByteView bytes);
-  void add_client(std::int64_t number, bool sweeps);
-  void next(Client& client);
+  void step(Client& client);
   bool reach(Client& client);
   void enter(Client& client);
   void send(Client& client, std::vector<Request> requests);
@@ -147,7 +146,7 @@ class FreeLoad : public Load {
   Acked acked_;
   Answered answered_;
   std::function<void(const FreeRefusal&)> refused_;
-  std::vector<std::unique_ptr<Client>> clients_;
+  ClientLoop<Client> clients_;
   std::map<std::uint64_t, Line> lines_;
   std::vector<HistoryRecord> history_;
   std::map<std::size_t, Dot> dots_;  // by index in `history_`

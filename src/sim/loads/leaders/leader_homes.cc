@@ -168,17 +168,8 @@ bool LeaderHomes::is_enabled() const { return options_.home_ms > 0 && options_.z
 
 void LeaderHomes::start() {
   if (is_enabled()) {
-    schedule_change();
+    repeat(options_.home_ms * 1ms, [this] { change_preference(); });
   }
-}
-
-void LeaderHomes::schedule_change() {
-  cluster_.events().after(draw_exponential(random_, options_.home_ms * 1ms), [this] {
-    if (!stopping_) {
-      change_preference();
-      schedule_change();
-    }
-  });
 }
 
 // The cluster refuses some of these: for a leaderless keyspace, or with a zone that has no member.

@@ -19,7 +19,6 @@ class LeaderHomes final : public Load {
 
  private:
   bool is_enabled() const;
-  void schedule_change();
   void change_preference();
 
   std::uint64_t changes_ = 0;

@@ -97,22 +97,13 @@ void Operator::prepare() {
 
 void Operator::start() {
   if (options_.member_ms > 0) {
-    wait();
+    repeat(options_.member_ms * 1ms, [this] {
+      if (steps_.empty() && !paused_) {
+        plan();
+        steps_.empty() ? void() : send();
+      }
+    });
   }
-}
-
-void Operator::wait() {
-  const std::chrono::milliseconds mean(options_.member_ms);
-  cluster_.events().after(draw_exponential(random_, mean), [this] {
-    if (stopping_) {
-      return;
-    }
-    if (steps_.empty() && !paused_) {
-      plan();
-      steps_.empty() ? void() : send();
-    }
-    wait();
-  });
 }
 
 void Operator::pause() {

@@ -58,7 +58,6 @@ class Operator final : public Load {
     Caller::Args command() const;
   };
 
-  void wait();
   void plan();
   bool has_spare() const;
   void interrupt_later(NodeId leaving);

@@ -63,14 +63,12 @@ void MergeLoad::start() {
   auto random = chance_of(options_.seed, "merge keyspaces");
   const auto first = random.below(kMergeKeyspaces.size());
   for (std::uint64_t i = 0; i < bound_of(options_.merge_clients); ++i) {
-    clients_.push_back({chance_of(options_.seed, "merge client", i)});
-    auto& client = clients_.back();
+    auto& client = clients_.emplace_back(Client{chance_of(options_.seed, "merge client", i)});
     client.keyspace = kMergeKeyspaces[(first + (i % 4 == 3 ? 1 : 0)) % kMergeKeyspaces.size()];
     client.session_level = client.keyspace == kCausalMerges ? "causal"
                            : random.chance(1, 3)            ? "session"
                                                             : "";
     client.is_restricted = random.chance(1, 10);
-    ++running_;
     pause(client);
   }
 }
@@ -78,20 +76,14 @@ void MergeLoad::start() {
 // All clients wake at the same times, so that writes are concurrent also without faults.
 void MergeLoad::pause(Client& client) {
   const Duration period = std::chrono::milliseconds(options_.merge_round_ms);
-  cluster_.events().after(period - cluster_.now().time_since_epoch() % period, [this, &client] {
-    client.burst = 1 + client.random.below(kLongestBurst);
-    if (client.random.chance(1, 5)) {
-      disconnect(client);
-    }
-    next(client);
-  });
+  client.is_paused = true;
+  clients_.wait(client, period - cluster_.now().time_since_epoch() % period);
 }
 
-void MergeLoad::next(Client& client) {
-  if (stopping_ || !is_tracked() || issued_ >= options_.merge_operations) {
-    disconnect(client);
-    --running_;
-    return;
+void MergeLoad::step(Client& client) {
+  if (std::exchange(client.is_paused, false)) {
+    client.burst = 1 + client.random.below(kLongestBurst);
+    client.random.chance(1, 5) ? clients_.disconnect(client) : void();
   }
   if (client.burst == 0) {
     return pause(client);
@@ -110,7 +102,6 @@ void MergeLoad::next(Client& client) {
 
 void MergeLoad::connect(Client& client) {
   client.node = caller_.any_node(client.random);
-  client.conn = caller_.open(client.node);
   std::deque<Caller::Args> commands;
   if (client.is_restricted) {
     commands.push_back({"AUTH", kMergeUser, "any"});
@@ -119,18 +110,9 @@ void MergeLoad::connect(Client& client) {
   if (!client.token.empty()) {
     commands.push_back({"KV.SESSION", client.token});
   }
-  set_up(client, std::move(commands));
-}
-
-void MergeLoad::set_up(Client& client, std::deque<Caller::Args> commands) {
-  if (commands.empty()) {
-    return next(client);
-  }
-  const auto command = std::move(commands.front());
-  commands.pop_front();
-  const auto done = [this, &client, command, commands](const wire::Reply& reply) {
+  const auto done = [this, &client](const Caller::Args& command, const wire::Reply& reply) {
     if (!reply.is_error()) {
-      return set_up(client, commands);
+      return clients_.next(client);
     }
     const bool is_lost = has_code(reply, ErrorCode::kUnknown) || has_code(reply, ErrorCode::kIo);
     if (!is_lost && command.front() == "KV.SESSION") {
@@ -138,16 +120,14 @@ void MergeLoad::set_up(Client& client, std::deque<Caller::Args> commands) {
     } else if (!is_lost && !stopping_) {
       caller_.call({client.node}, create_command_for(command), [](const wire::Reply&) {});
     }
-    disconnect(client);
+    clients_.disconnect(client);
     pause(client);
   };
-  caller_.send(client.conn, command, timeout(), done);
+  clients_.connect(client, std::move(commands), timeout(), done);
 }
 
-void MergeLoad::disconnect(Client& client) { caller_.close(std::exchange(client.conn, 0)); }
-
 void MergeLoad::end_session(Client& client) {
-  disconnect(client);
+  clients_.disconnect(client);
   client.token.clear();
   client.known.clear();
   client.extremes = {};
@@ -261,12 +241,12 @@ void MergeLoad::send_extremes(Client& client) {
 
 void MergeLoad::save_session(Client& client) {
   if (client.session_level.empty() || client.conn == 0) {
-    return next(client);
+    return clients_.next(client);
   }
   caller_.send(client.conn, {"KV.SESSION"}, timeout(), [this, &client](const wire::Reply& token) {
     client.token = token.text;
     token.is_error() ? end_session(client) : void();
-    next(client);
+    clients_.next(client);
   });
 }
 
@@ -322,7 +302,7 @@ void MergeLoad::on_error(Client& client, const Request& request, const wire::Rep
   if (is(ErrorCode::kLost) || (is(ErrorCode::kStale) && client.random.chance(1, 4))) {
     end_session(client);
   }
-  disconnect(client);
+  clients_.disconnect(client);
 }
 
 void MergeLoad::on_written(Client& client, const Request& request, const wire::Reply& answer,

@@ -22,7 +22,7 @@ class MergeLoad final : public Load {
   explicit MergeLoad(World& world) : Load(world) {}
 
   void start() override;
-  bool idle() const override { return running_ == 0; }
+  bool idle() const override { return clients_.idle(); }
   void on_faults_end() override { stop(); }
   // The clients go on, but a quorum or a session may now miss writes.
   void on_disaster() override { has_guarantees_ = false; }
@@ -54,6 +54,7 @@ class MergeLoad final : public Load {
     std::uint64_t conn = 0;
     NodeId node = {};
     std::uint64_t burst = 0;  // requests until its next pause
+    bool is_paused = false;
     std::size_t slot = 0;
     std::string token = {};
     Knowledge known = {};  // by its session
@@ -77,10 +78,8 @@ class MergeLoad final : public Load {
 
   bool is_tracked() const { return options_.merge_clients > 0 && world_.tracks_versions(); }
   void pause(Client& client);
-  void next(Client& client);
+  void step(Client& client);
   void connect(Client& client);
-  void set_up(Client& client, std::deque<Caller::Args> commands);
-  void disconnect(Client& client);
   void end_session(Client& client);
   const Slot& slot_for(Client& client, const Keyspace& keyspace);
   void draw_level(Client& client, bool writes, Request& request) const;
@@ -100,13 +99,17 @@ class MergeLoad final : public Load {
   void check_histories();
   std::size_t most_replicas() const;
 
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{caller_,
+                              [this](const Client&) {
+                                return stopping_ || !is_tracked() ||
+                                       issued_ >= options_.merge_operations;
+                              },
+                              [this](Client& client) { step(client); }};
   std::deque<MergeHistory> keys_;
   MergeReplicas replicas_{cluster_, keys_};
   std::map<std::pair<std::string, std::size_t>, Slot> slots_;        // the keys in use, by keyspace
   std::map<std::pair<std::size_t, std::size_t>, Knowledge> causes_;  // by key and write
   std::int64_t issued_ = 0;
-  std::size_t running_ = 0;
   bool has_guarantees_ = true;
 };
 

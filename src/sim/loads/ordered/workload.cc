@@ -91,24 +91,28 @@ struct Workload::Client {
   std::deque<std::size_t> finals;
   bool reads_finally = false;
   bool armed = false;
-  bool idle = false;
   bool rebuffed = false;  // the last answers held an error
 };
 
 Workload::Workload(World& world)
-    : Load(world), events_(cluster_.events()), trace_(cluster_.trace()), maker_(options_) {}
+    : Load(world),
+      events_(cluster_.events()),
+      trace_(cluster_.trace()),
+      maker_(options_),
+      clients_(
+          caller_, [this](const Client& client) { return is_finished(client); },
+          [this](Client& client) { step(client); }) {}
 
 Workload::~Workload() = default;
 
 void Workload::start() {
   for (std::int64_t i = 0; i < options_.clients; ++i) {
-    auto client = std::make_unique<Client>(options_.seed, static_cast<std::uint32_t>(i));
-    client->session = fresh_session();
-    client->once = client->kinds.chance(bound_of(options_.once_percent), 100);
-    client->token = client->kinds.chance(bound_of(options_.token_percent), 100);
-    client->reader = client->kinds.chance(bound_of(options_.reader_percent), 100);
-    clients_.push_back(std::move(client));
-    pause(*clients_.back());
+    auto& client = clients_.emplace_back(options_.seed, static_cast<std::uint32_t>(i));
+    client.session = fresh_session();
+    client.once = client.kinds.chance(bound_of(options_.once_percent), 100);
+    client.token = client.kinds.chance(bound_of(options_.token_percent), 100);
+    client.reader = client.kinds.chance(bound_of(options_.reader_percent), 100);
+    pause(client);
   }
 }
 
@@ -116,15 +120,13 @@ void Workload::read_finally() {
   if (redirects_clients(options_)) {
     return;
   }
-  auto client =
-      std::make_unique<Client>(options_.seed, static_cast<std::uint32_t>(clients_.size()));
-  client->session = fresh_session();
-  client->reads_finally = true;
+  auto& client = clients_.emplace_back(options_.seed, static_cast<std::uint32_t>(clients_.size()));
+  client.session = fresh_session();
+  client.reads_finally = true;
   for (std::size_t key = 0; key < maker_.keys(); ++key) {
-    client->finals.push_back(key);
+    client.finals.push_back(key);
   }
-  clients_.push_back(std::move(client));
-  next(*clients_.back());
+  clients_.next(client);
 }
 
 void Workload::check_restored(Caller& restored, const BackupFile& file) {
@@ -139,10 +141,7 @@ void Workload::check_restored(Caller& restored, const BackupFile& file) {
   }
 }
 
-bool Workload::idle() const {
-  return std::all_of(clients_.begin(), clients_.end(),
-                     [](const auto& client) { return client->idle; });
-}
+bool Workload::idle() const { return clients_.idle(); }
 
 void Workload::pause(Client& client) {
   const auto think = client.reads_finally ? 0 : options_.think_us;
@@ -150,21 +149,17 @@ void Workload::pause(Client& client) {
   if (std::exchange(client.rebuffed, false)) {
     wait += draw_exponential(client.pauses, kBackOff);
   }
-  events_.after(wait, [this, &client] { next(client); });
+  clients_.wait(client, wait);
 }
 
-void Workload::next(Client& client) {
+bool Workload::is_finished(const Client& client) const {
   const bool more = client.reads_finally ? !client.finals.empty() : !stopping_ && !issued_all();
-  if (!more && !client.again) {
-    client.idle = true;
-    return;
-  }
-  if (!reach(client)) {
-    events_.after(kReconnect + draw_exponential(client.moves, kReconnect),
-                  [this, &client] { next(client); });
-    return;
-  }
-  begin(client);
+  return !more && !client.again;
+}
+
+void Workload::step(Client& client) {
+  reach(client) ? begin(client)
+                : clients_.wait(client, kReconnect + draw_exponential(client.moves, kReconnect));
 }
 
 // Whether the client has a connection now.
@@ -446,14 +441,14 @@ void Workload::finish(Client& client, Open& open, const wire::Reply* reply) {
 // What is still open has an unknown outcome.
 void Workload::report(Outcome& outcome) {
   for (auto& client : clients_) {
-    for (auto& waiting : std::exchange(client->waiting, {})) {
+    for (auto& waiting : std::exchange(client.waiting, {})) {
       if (waiting.purpose == Purpose::kLoad) {
-        finish(*client, waiting.open, nullptr);
+        finish(client, waiting.open, nullptr);
       }
     }
-    if (client->again) {
-      finish(*client, client->again->open, nullptr);
-      client->again.reset();
+    if (client.again) {
+      finish(client, client.again->open, nullptr);
+      client.again.reset();
     }
   }
   if (!evicts_any_key(options_)) {

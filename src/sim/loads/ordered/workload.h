@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <memory>
 #include <string>
 #include <vector>
 
@@ -36,7 +35,8 @@ class Workload final : public Load {
   void fail(const std::string& why) { cluster_.fail(Failure::kSafety, "replies", why); }
   bool issued_all() const { return issued_ >= static_cast<std::uint64_t>(options_.operations); }
   void on_received(Client& client, ByteView bytes);
-  void next(Client& client);
+  bool is_finished(const Client& client) const;
+  void step(Client& client);
   bool reach(Client& client);
   void begin(Client& client);
   void burst(Client& client, bool reads);
@@ -55,7 +55,7 @@ class Workload final : public Load {
   EventQueue& events_;
   Trace& trace_;
   RequestMaker maker_;
-  std::vector<std::unique_ptr<Client>> clients_;
+  ClientLoop<Client> clients_;
   std::vector<HistoryRecord> history_;
   std::vector<HistoryRecord> restored_reads_;
   std::uint64_t next_conn_ = 1;

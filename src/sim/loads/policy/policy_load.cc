@@ -59,7 +59,7 @@ void PolicyLoad::start() {
   }
   admin_.start();
   for (std::size_t i = 0; i < kPolicyClients; ++i) {
-    connect(clients_.emplace_back());
+    reconnect(clients_.emplace_back());
   }
 }
 
@@ -81,49 +81,40 @@ void PolicyLoad::on_recovered() {
   written_keys_.clear();
 }
 
+void PolicyLoad::reconnect(Client& client) {
+  clients_.disconnect(client);
+  clients_.wait(client, draw_exponential(random_, kPolicyClientPause));
+}
+
 void PolicyLoad::connect(Client& client) {
-  caller_.close(client.conn);
-  cluster_.events().after(draw_exponential(random_, kPolicyClientPause), [this, &client] {
-    if (stopping_) {
-      return;
-    }
-    client = {};
-    client.node = caller_.any_node(random_);
-    client.conn = caller_.open(client.node);
-    client.pauses = pauses_;
-    client.batches_left = 1 + random_.below(kMaxBatchesPerConnection);
-    auto& defaults = client.defaults;
-    defaults.leaderless = random_.chance(1, 2);
-    defaults.as_user = admin_.has_user() && random_.chance(1, 3);
-    std::vector<Caller::Args> commands;
-    if (random_.chance(1, 10)) {
-      defaults.named = LevelChoice{random_.chance(1, 2) ? "quorum" : "session", "connection"};
-      commands.push_back({"KV.LEVEL", defaults.named->level});
-    }
-    commands.push_back({"SELECT", defaults.leaderless ? kTunableKeyspace : kTieredKeyspace});
-    if (defaults.as_user) {
-      commands.push_back({"AUTH", kPolicyUser, "any"});
-    }
-    set_up(client, std::move(commands));
-  });
-}
-
-// Sends the commands one at a time, the last one first.
-void PolicyLoad::set_up(Client& client, std::vector<Caller::Args> commands) {
-  if (commands.empty()) {
-    return send_batch(client);
+  client = {};
+  client.node = caller_.any_node(random_);
+  client.pauses = pauses_;
+  client.batches_left = 1 + random_.below(kMaxBatchesPerConnection);
+  auto& defaults = client.defaults;
+  defaults.leaderless = random_.chance(1, 2);
+  defaults.as_user = admin_.has_user() && random_.chance(1, 3);
+  std::deque<Caller::Args> commands;
+  if (defaults.as_user) {
+    commands.push_back({"AUTH", kPolicyUser, "any"});
   }
-  const auto command = std::move(commands.back());
-  commands.pop_back();
-  caller_.send(client.conn, command, kPolicyClientTimeout,
-               [this, &client, commands](const wire::Reply& reply) {
-                 reply.is_error() ? connect(client) : set_up(client, commands);
-               });
+  commands.push_back({"SELECT", defaults.leaderless ? kTunableKeyspace : kTieredKeyspace});
+  if (random_.chance(1, 10)) {
+    defaults.named = LevelChoice{random_.chance(1, 2) ? "quorum" : "session", "connection"};
+    commands.push_back({"KV.LEVEL", defaults.named->level});
+  }
+  clients_.connect(client, std::move(commands), kPolicyClientTimeout,
+                   [this, &client](const Caller::Args&, const wire::Reply& reply) {
+                     reply.is_error() ? reconnect(client) : step(client);
+                   });
 }
 
-void PolicyLoad::send_batch(Client& client) {
-  if (stopping_ || client.batches_left == 0 || client.pauses != pauses_) {
+void PolicyLoad::step(Client& client) {
+  if (client.conn == 0) {
     return connect(client);
+  }
+  if (stopping_ || client.batches_left == 0 || client.pauses != pauses_) {
+    return reconnect(client);
   }
   --client.batches_left;
   client.unanswered = random_.chance(1, 3) ? 1 + random_.below(kMaxPolicyPipeline) : 1;
@@ -170,8 +161,7 @@ void PolicyLoad::send_request(Client& client) {
   const auto done = [this, &client, request, before = losses()](const wire::Reply& reply) {
     on_reply(client, request, before, reply);
     if (--client.unanswered == 0) {
-      cluster_.events().after(draw_exponential(random_, kPolicyClientPause),
-                              [this, &client] { send_batch(client); });
+      clients_.wait(client, draw_exponential(random_, kPolicyClientPause));
     }
   };
   caller_.send(client.conn, args, kPolicyClientTimeout, done);

@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -56,8 +55,8 @@ class PolicyLoad final : public Load {
   };
 
   void connect(Client& client);
-  void set_up(Client& client, std::vector<Caller::Args> commands);
-  void send_batch(Client& client);
+  void reconnect(Client& client);
+  void step(Client& client);
   void send_request(Client& client);
   Caller::Args draw_ordered(PolicyRequest& request);
   Caller::Args draw_leaderless(PolicyRequest& request);
@@ -74,7 +73,9 @@ class PolicyLoad final : public Load {
   void fail(const char* invariant, const PolicyRequest& request, const std::string& what);
 
   PolicyAdmin admin_{caller_};
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{
+      caller_, [this](const Client& client) { return stopping_ && client.conn == 0; },
+      [this](Client& client) { step(client); }};
   CounterHistory counters_;
   std::map<std::string, Written> written_;  // by key
   std::vector<std::string> written_keys_;   // in the order of their acknowledgement

@@ -31,14 +31,13 @@ void exclude_subscribers(Options& options) {
 void PubSubLoad::start() {
   const auto count = options_.subscribers == 0 ? 0 : kPublishers + bound_of(options_.subscribers);
   for (std::uint32_t i = 0; i < count; ++i) {
-    clients_.push_back({i < kPublishers, chance_of(options_.seed, "pub/sub client", i)});
-    act(clients_.back());
+    act(clients_.emplace_back(
+        Client{i < kPublishers, chance_of(options_.seed, "pub/sub client", i)}));
   }
 }
 
 void PubSubLoad::act(Client& client) {
-  cluster_.events().after(1ms + draw_exponential(client.random, kPubSubPause),
-                          [this, &client] { act(client); });
+  clients_.wait(client, 1ms + draw_exponential(client.random, kPubSubPause));
   const auto& conn = client.conn;
   if (!caller_.is_open(conn.id)) {
     const NodeId node(1 +

@@ -12,7 +12,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -78,7 +77,9 @@ class PubSubLoad final : public Load {
   void check_refused(std::size_t number);
   std::string lack_of(const Connection& conn) const;
 
-  std::deque<Client> clients_;
+  // They keep probing their connections after stop().
+  ClientLoop<Client> clients_{caller_, [](const Client&) { return false; },
+                              [this](Client& client) { act(client); }};
   std::vector<Message> messages_;
   std::map<PartitionId, std::optional<std::size_t>> last_acknowledged_;
   Counters counters_;  // the highest acknowledged values

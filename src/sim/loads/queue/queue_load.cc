@@ -37,21 +37,23 @@ void QueueLoad::start() {
   for (std::uint32_t i = 0; i < count; ++i) {
     const auto queue = i % kJobQueues;
     const auto kind = static_cast<JobQueue::Kind>((first_kind + queue) % JobQueue::kKinds);
-    clients_.push_back({i,
-                        {kind, fmt::format("{{queue{}}}", queue)},
-                        i < kJobQueues ? Task::kProduce : Task::kConsume,
-                        chance_of(options_.seed, "queue client", i)});
-    pause(clients_.back(), kConsumerPause);
+    pause(clients_.emplace_back(Client{i,
+                                       {kind, fmt::format("{{queue{}}}", queue)},
+                                       i < kJobQueues ? Task::kProduce : Task::kConsume,
+                                       chance_of(options_.seed, "queue client", i)}),
+          kConsumerPause);
   }
 }
 
 std::string QueueLoad::unfinished() const {
-  const auto client = std::find_if(clients_.rbegin(), clients_.rend(),
-                                   [](const Client& one) { return one.task != Task::kDone; });
-  return client == clients_.rend()
-             ? std::string()
-             : fmt::format("a client of node {} still waits for {}", client->node.value(),
-                           fmt::join(client->request, " "));
+  std::string why;  // of the last client, since producers wait for consumers
+  for (const auto& client : clients_) {
+    if (client.task != Task::kDone && clients_.is_running(client)) {
+      why = fmt::format("a client of node {} still waits for {}", client.node.value(),
+                        fmt::join(client.request, " "));
+    }
+  }
+  return why;
 }
 
 void QueueLoad::report(Outcome& outcome) {
@@ -60,22 +62,17 @@ void QueueLoad::report(Outcome& outcome) {
 }
 
 void QueueLoad::pause(Client& client, Duration mean) {
-  cluster_.events().after(Duration(1) + draw_exponential(client.random, mean),
-                          [this, &client] { send_next(client); });
+  clients_.wait(client, Duration(1) + draw_exponential(client.random, mean));
 }
 
 void QueueLoad::send_next(Client& client) {
   const auto consumes = [&](const Client& other) {
-    return other.task == Task::kConsume && other.queue.key == client.queue.key;
+    return other.task == Task::kConsume && clients_.is_running(other) &&
+           other.queue.key == client.queue.key;
   };
-  if (stopping_ && client.task == Task::kConsume) {
-    client.task = Task::kDone;
-  } else if (stopping_ && client.task == Task::kProduce &&
-             std::none_of(clients_.begin(), clients_.end(), consumes)) {
+  if (stopping_ && client.task == Task::kProduce &&
+      std::none_of(clients_.begin(), clients_.end(), consumes)) {
     client.task = Task::kDrain;
-  }
-  if (client.task == Task::kDone) {
-    return;
   }
   if (!caller_.is_open(client.conn) && !connect(client)) {
     return pause(client, kBackOff);

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <vector>
 
 #include "model/history.h"
@@ -47,7 +46,12 @@ class QueueLoad final : public Load {
   void finish(Client& client, const wire::Reply& reply);
   void record(Client& client, const std::vector<std::string>& jobs);
 
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{caller_,
+                              [this](const Client& client) {
+                                return client.task == Task::kDone ||
+                                       (stopping_ && client.task == Task::kConsume);
+                              },
+                              [this](Client& client) { send_next(client); }};
   std::vector<HistoryRecord> history_;
   std::uint64_t next_job_ = 1;
   std::uint64_t delivered_ = 0;

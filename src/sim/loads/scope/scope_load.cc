@@ -40,30 +40,27 @@ std::string ScopeLoad::unfinished() const {
   return {};
 }
 
+bool ScopeLoad::is_finished() const { return stopping_ || next_id_ > kMaxScopeOperations; }
+
+void ScopeLoad::step(Client& client) {
+  caller_.is_open(client.conn) && random_.chance(9, 10) ? send_pipeline(client) : connect(client);
+}
+
 void ScopeLoad::pause(Client& client) {
-  cluster_.events().after(1ms + draw_exponential(random_, kScopePause), [this, &client] {
-    if (stopping_ || next_id_ > kMaxScopeOperations) {
-      return caller_.close(client.conn);
-    }
-    caller_.is_open(client.conn) && random_.chance(9, 10) ? send_pipeline(client) : connect(client);
-  });
+  clients_.wait(client, 1ms + draw_exponential(random_, kScopePause));
 }
 
 void ScopeLoad::connect(Client& client) {
-  caller_.close(client.conn);
   client.node = caller_.any_node(random_);
-  client.conn = caller_.open(client.node);
   client.first_session = std::exchange(next_session_, next_session_ + kScopedPartitions);
-  caller_.send(
-      client.conn, {"SELECT", kScopedKeyspace}, 1s, [this, &client](const wire::Reply& reply) {
-        if (reply.is_error()) {
-          caller_.close(client.conn);
-        }
-        if (has_code(reply, ErrorCode::kGeneric)) {
-          caller_.call({client.node}, create_command(kScopedKeyspace), [](const wire::Reply&) {});
-        }
-        pause(client);
-      });
+  const auto on_selected = [this, &client](const Caller::Args&, const wire::Reply& reply) {
+    reply.is_error() ? clients_.disconnect(client) : void();
+    if (has_code(reply, ErrorCode::kGeneric)) {
+      caller_.call({client.node}, create_command(kScopedKeyspace), [](const wire::Reply&) {});
+    }
+    pause(client);
+  };
+  clients_.connect(client, {Caller::Args{"SELECT", kScopedKeyspace}}, 1s, on_selected);
 }
 
 ScopeLoad::Operation ScopeLoad::generate() {

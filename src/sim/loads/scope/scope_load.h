@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <string>
 #include <vector>
 
@@ -47,6 +46,8 @@ class ScopeLoad final : public Load {
     std::uint64_t unanswered = 0;
   };
 
+  bool is_finished() const;
+  void step(Client& client);
   void pause(Client& client);
   void connect(Client& client);
   Operation generate();
@@ -63,7 +64,8 @@ class ScopeLoad final : public Load {
 
   const Loss& loss_ = world_.loss();
   std::vector<std::string> tags_ = cluster_list_keys(kScopedPartitions);  // by partition
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{caller_, [this](const Client&) { return is_finished(); },
+                              [this](Client& client) { step(client); }};
   std::vector<HistoryRecord> history_;
   std::uint64_t next_id_ = 1;
   std::uint32_t next_session_ = 3'000'000;

@@ -34,33 +34,31 @@ void ScriptTextLoad::report(Outcome& outcome) {
 
 std::string ScriptTextLoad::any_key() { return fmt::format("key{}", random_.below(16)); }
 
+bool ScriptTextLoad::is_finished() const { return stopping_ || scripts_ >= kMaxSentScripts; }
+
+void ScriptTextLoad::step(Client& client) {
+  caller_.is_open(client.conn) && client.calls_left > 0 ? call(client) : send_text(client);
+}
+
 void ScriptTextLoad::pause(Client& client) {
-  const auto delay = 1ms + draw_exponential(random_, kScriptCallPause);
-  cluster_.events().after(delay, [this, &client] {
-    if (stopping_ || scripts_ >= kMaxSentScripts) {
-      return caller_.close(client.conn);
-    }
-    caller_.is_open(client.conn) && client.calls_left > 0 ? call(client) : send_text(client);
-  });
+  clients_.wait(client, 1ms + draw_exponential(random_, kScriptCallPause));
 }
 
 // ScopeLoad creates the keyspace.
 void ScriptTextLoad::send_text(Client& client) {
-  caller_.close(client.conn);
   client = {.node = caller_.any_node(random_)};
-  client.conn = caller_.open(client.node);
-  caller_.send(client.conn, {"SELECT", kScopedKeyspace}, 1s,
-               [this, &client](const wire::Reply& selected) {
-                 if (selected.is_error()) {
-                   return pause(client);
-                 }
-                 client.script = ++scripts_;
-                 caller_.send(client.conn, {"EVAL", numbered_script(client.script), "1", any_key()},
-                              1s, [this, &client](const wire::Reply& reply) {
-                                client.calls_left = reply.is_error() ? 0 : kCallsPerScript;
-                                pause(client);
-                              });
-               });
+  const auto on_selected = [this, &client](const Caller::Args&, const wire::Reply& selected) {
+    if (selected.is_error()) {
+      return pause(client);
+    }
+    client.script = ++scripts_;
+    caller_.send(client.conn, {"EVAL", numbered_script(client.script), "1", any_key()}, 1s,
+                 [this, &client](const wire::Reply& reply) {
+                   client.calls_left = reply.is_error() ? 0 : kCallsPerScript;
+                   pause(client);
+                 });
+  };
+  clients_.connect(client, {Caller::Args{"SELECT", kScopedKeyspace}}, 1s, on_selected);
 }
 
 void ScriptTextLoad::call(Client& client) {

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <string>
 
 #include "sim/engine/load.h"
@@ -27,12 +26,15 @@ class ScriptTextLoad final : public Load {
     bool has_lost_call = false;
   };
 
+  bool is_finished() const;
+  void step(Client& client);
   void pause(Client& client);
   void send_text(Client& client);
   void call(Client& client);
   std::string any_key();
 
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{caller_, [this](const Client&) { return is_finished(); },
+                              [this](Client& client) { step(client); }};
   std::int64_t scripts_ = 0;
   std::uint64_t calls_ = 0;  // that ran
   std::uint64_t calls_after_loss_ = 0;

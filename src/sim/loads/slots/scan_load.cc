@@ -36,8 +36,8 @@ void ScanLoad::start() {
   flushes_ = options_.clients == 0 && may_flush(options_);
   for (const auto& [id, server] : cluster_.servers()) {
     for (std::int64_t i = 0; i < options_.scan_clients; ++i) {
-      clients_.push_back({id, chance_of(options_.seed, "scan client", clients_.size())});
-      next(clients_.back());
+      step(clients_.emplace_back(
+          Client{id, chance_of(options_.seed, "scan client", clients_.size())}));
     }
   }
 }
@@ -46,7 +46,7 @@ void ScanLoad::resume() {
   stopping_ = false;
   flushes_ = true;
   for (auto& client : clients_) {
-    next(client);
+    clients_.next(client);
   }
 }
 
@@ -55,7 +55,8 @@ bool ScanLoad::idle() const {
 }
 
 std::string ScanLoad::unfinished() const {
-  const auto client = std::ranges::find_if(clients_, &Client::is_running);
+  const auto client = std::ranges::find_if(
+      clients_, [this](const Client& one) { return clients_.is_running(one); });
   return client == clients_.end()
              ? ""
              : fmt::format("node {} does not answer {}", client->node.value(), client->command);
@@ -65,11 +66,7 @@ NodeId ScanLoad::leader_of(const std::string& key) const {
   return cluster_.leader(partition_in_main(options_, key)).value_or(NodeId(1));
 }
 
-void ScanLoad::next(Client& client) {
-  client.is_running = !stopping_;
-  if (stopping_) {
-    return caller_.close(client.conn);
-  }
+void ScanLoad::step(Client& client) {
   if (caller_.is_open(client.conn) && client.error.empty() && !client.random.chance(1, 20)) {
     return write_keys(client);
   }
@@ -83,13 +80,12 @@ void ScanLoad::next(Client& client) {
 
 // Like many libraries, it loads the map on another connection.
 void ScanLoad::connect(Client& client) {
-  caller_.close(client.conn);
-  client.conn = caller_.open(client.node);
-  caller_.send(client.conn, {client.random.chance(1, 2) ? "READONLY" : "PING"}, Caller::kNoTimeout,
-               [this, &client](const wire::Reply&) {
-                 caller_.call({client.node}, {"CLUSTER", "SLOTS"},
-                              [this, &client](const wire::Reply& map) { on_map(client, map); });
-               });
+  const auto load_map = [this, &client](const Caller::Args&, const wire::Reply&) {
+    caller_.call({client.node}, {"CLUSTER", "SLOTS"},
+                 [this, &client](const wire::Reply& map) { on_map(client, map); });
+  };
+  const Caller::Args first{client.random.chance(1, 2) ? "READONLY" : "PING"};
+  clients_.connect(client, {first}, Caller::kNoTimeout, load_map);
 }
 
 void ScanLoad::on_map(Client& client, const wire::Reply& reply) {
@@ -185,8 +181,7 @@ void ScanLoad::require_at_most(const Client& client, std::int64_t existing) {
 
 void ScanLoad::end_command(Client& client, const std::string& error) {
   client.error = error;
-  cluster_.events().after(draw_exponential(client.random, kScanPause),
-                          [this, &client] { next(client); });
+  clients_.wait(client, draw_exponential(client.random, kScanPause));
 }
 
 void ScanLoad::await_progress() {

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <set>
 #include <string>
 #include <vector>
@@ -36,7 +35,6 @@ class ScanLoad final : public Load {
     NodeId node;
     Prng random;
     std::uint64_t conn = 0;
-    bool is_running = false;
     std::string error = {};  // of the last command
 
     // By its slot map.
@@ -51,7 +49,7 @@ class ScanLoad final : public Load {
   };
 
   NodeId leader_of(const std::string& key) const;
-  void next(Client& client);
+  void step(Client& client);
   void connect(Client& client);
   void on_map(Client& client, const wire::Reply& reply);
   void write_keys(Client& client);
@@ -64,7 +62,8 @@ class ScanLoad final : public Load {
   std::string compare_tagged_scans();
 
   std::vector<std::string> tags_;  // a hash tag for each partition
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{caller_, [this](const Client&) { return stopping_; },
+                              [this](Client& client) { step(client); }};
   std::set<const Client*> served_;
   bool flushes_ = false;
   std::uint64_t next_key_ = 0;

@@ -99,10 +99,9 @@ bool TenantLoad::lacks_limits() const {
   return begins_before(options_, node::kKeyspaceLimitsSince);
 }
 
-bool TenantLoad::idle() const {
-  return std::ranges::all_of(
-      clients_, [](const Client& client) { return client.next_final_key >= kTenantKeys; });
-}
+bool TenantLoad::has_read_all(const Client& client) { return client.next_final_key >= kTenantKeys; }
+
+bool TenantLoad::idle() const { return std::ranges::all_of(clients_, has_read_all); }
 
 Caller::Args TenantLoad::with_limit(Caller::Args command, const Tenant& tenant) {
   const bool is_cache = tenant.name == kCacheTenant;
@@ -160,8 +159,7 @@ void TenantLoad::act(Client& client) {
 }
 
 void TenantLoad::act_later(Client& client) {
-  cluster_.events().after(draw_exponential(random_, kTenantPause),
-                          [this, &client] { act(client); });
+  clients_.wait(client, draw_exponential(random_, kTenantPause));
 }
 
 void TenantLoad::write(Client& client, std::uint64_t number) {
@@ -215,9 +213,6 @@ void TenantLoad::open_or_retry(Client& client) {
 
 void TenantLoad::read_last_keys(Client& client) {
   const auto number = client.next_final_key;
-  if (number >= kTenantKeys) {
-    return;
-  }
   const auto next = [this, &client](const wire::Reply& reply) {
     client.next_final_key += reply.is_error() ? 0 : kClientsPerTenant;
     act_later(client);

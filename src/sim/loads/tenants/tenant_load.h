@@ -53,6 +53,7 @@ class TenantLoad final : public Load {
   Caller::Args with_limit(Caller::Args command, const Tenant& tenant);
   bool lacks_limits() const;  // until the upgrade
   void alter_limit();
+  static bool has_read_all(const Client& client);
   void act(Client& client);
   void act_later(Client& client);
   void write(Client& client, std::uint64_t number);
@@ -65,7 +66,9 @@ class TenantLoad final : public Load {
 
   bool evicts_only_volatile_ = random_.chance(1, 2);
   std::deque<Tenant> tenants_;
-  std::deque<Client> clients_;
+  ClientLoop<Client> clients_{
+      caller_, [this](const Client& client) { return stopping_ && has_read_all(client); },
+      [this](Client& client) { act(client); }};
 };
 
 }  // namespace kvorum::sim
