@@ -24,7 +24,7 @@ Options draw_upgrade_run(std::uint64_t seed) {
   constexpr std::array kRuns = {draw_merge_run,     draw_placed_run, draw_forwarded_run,
                                 draw_forwarded_run, draw_audit_run,  draw_slots_run};
   auto options = kRuns.at(seed % kRuns.size())(seed);
-  options.upgrade_ms = draw.of({2'000, 3'500});
+  options.upgrade_ms = draw.of({2'500, 4'500});
   draw_release(options);
   return options;
 }
@@ -43,6 +43,9 @@ void RollingUpgrade::start() {
 }
 
 void RollingUpgrade::restart(NodeId node) {
+  if (is_paused_) {
+    return cluster_.events().after(kUpgradePause, [this, node] { restart(node); });
+  }
   if (cluster_.running(node) && !cluster_.servers().at(node)->stopping()) {
     cluster_.kill(node);
     cluster_.start(node);

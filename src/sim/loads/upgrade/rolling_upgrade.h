@@ -17,11 +17,14 @@ class RollingUpgrade final : public Load {
   void start() override;
   bool idle() const override { return !is_pending_; }
   std::string unfinished() const override;
+  void on_disaster() override { is_paused_ = true; }  // a recovery expects no restarts
+  void on_recovered() override { is_paused_ = false; }
 
  private:
   void restart(NodeId node);
 
   bool is_pending_ = false;
+  bool is_paused_ = false;
 };
 
 }  // namespace kvorum::sim
