@@ -115,6 +115,14 @@ TEST(FeaturesTest, KeysAreEvictedOnlyWithAPolicy) {
   EXPECT_GT(counts["retries of executed writes"], 0U);
 }
 
+TEST(FeaturesTest, UpgradesStartFromTheChosenVersion) {
+  auto oldest = run_seeds(1, "upgrade_ms=1500 upgrade_from=12 merge_clients=2");
+  EXPECT_EQ(oldest["upgrades from version 12"], 1U);
+  auto latest = run_seeds(1, "upgrade_ms=1500 upgrade_from=17 tenants=1");
+  EXPECT_EQ(latest["upgrades from version 17"], 1U);
+  EXPECT_EQ(latest["limits before the upgrade"], 0U);  // counts refusals
+}
+
 TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
   auto counts = run_seeds(1, "tenants=1 key_limit_kb=64 upgrade_ms=1500 faults_end_ms=6000");
   for (const auto* name : {"limits before the upgrade", "limits altered", "tenant evictions seen",
