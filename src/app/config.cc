@@ -233,6 +233,7 @@ void read_settings(Section& top, ClusterConfig& config) {
     top.complain({"sentinel_name"},
                  "sentinel_name may contain only letters, digits, '.', '-' and '_'");
   }
+  top.flag("maint_notifications", config.maint_notifications);
   top.choice("log_level", is_log_level, "debug, info, warn, error", config.log_level);
   if (config.election_timeout_ms < 2 * config.heartbeat_ms) {
     top.complain({"election_timeout_ms", "heartbeat_ms"},
@@ -439,6 +440,7 @@ std::string format_config(const ClusterConfig& config) {
   if (config.sentinel_name != kDefaultSentinelName) {
     out += fmt::format("sentinel_name = \"{}\"\n", config.sentinel_name);
   }
+  out += config.maint_notifications ? "maint_notifications = true\n" : "";
   if (!config.tls_required) {
     out += "tls_required = false\n";
   }

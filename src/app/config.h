@@ -87,6 +87,7 @@ struct ClusterConfig {
   bool tls_required = true;      // false: plain text goes, too
   access::Quota address_limits;  // what one address may take of a node
   std::string sentinel_name = kDefaultSentinelName;
+  bool maint_notifications = false;
   std::string log_level = "info";
   std::vector<std::string> http_origins;  // of web pages that may use HTTP
   std::vector<NodeConfig> nodes;          // ascending ids

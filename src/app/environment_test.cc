@@ -68,6 +68,12 @@ TEST(EnvironmentVariables, OverrideKeysOfEveryType) {
   EXPECT_EQ(config->level, "sequential");
 }
 
+TEST(EnvironmentVariables, TurnOnMaintNotificationsAlsoForANodeThatJoins) {
+  EXPECT_FALSE(configure({}).value().maint_notifications);
+  const auto config = configure({"KVORUM_MAINT_NOTIFICATIONS=yes"}).value();
+  EXPECT_TRUE(parse_config(format_config(config), "c.toml").value().maint_notifications);
+}
+
 TEST(EnvironmentVariables, SetThePortsOfTheNode) {
   const Environment environment(Entries{"KVORUM_HTTP_PORT=80"});
   EXPECT_EQ(with_port_variables({}, environment)->http_port, 80);

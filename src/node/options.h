@@ -121,6 +121,7 @@ struct Options {
   std::uint16_t sentinel_port = 0;          // 0: none
   std::string sentinel_name;                // the master name that Sentinel clients ask for
   std::uint16_t redis_cluster_port = 0;     // as clients reach it; 0: none
+  bool maint_notifications = false;         // MOVING may name another node
   std::string zone;
   AnnouncedAddress announced;  // --announce
   // Called on the node's thread with the addresses of all nodes that announce one.

@@ -127,6 +127,7 @@ class RollingRestart(Audited, ClusterTest):
     extra = ("--databases", 2)
 
     def test_node_redis_keeps_its_database_subscriptions_and_cache(self):
+        self.cluster.ask(1, "CONFIG", "SET", "maint_notifications", "yes")
         ports = [str(self.cluster.port(node)) for node in (1, 2, 3)]
         done = subprocess.run(
             ["node", "rolling_restart.js", os.path.abspath(BINARY), self.cluster.data, *ports],

@@ -44,6 +44,7 @@ class StockClients(unittest.TestCase):
                               lambda node: self.cluster.signal(node, signal.SIGCONT))
 
     def test_moving_takes_node_redis_through_a_rolling_restart_without_an_error(self):
+        self.cluster.ask(1, "CONFIG", "SET", "maint_notifications", "yes")
         writer = self.start("node-redis", f"""
             import {{ createClient }} from "redis";
             const url = "redis://127.0.0.1:{self.cluster.port(1)}";

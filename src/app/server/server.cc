@@ -136,6 +136,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.redis_cluster_port = announced.redis_cluster_port;
   options.sentinel_port = self.sentinel_port;
   options.sentinel_name = config.sentinel_name;
+  options.maint_notifications = config.maint_notifications;
   return options;
 }
 

@@ -22,7 +22,26 @@ std::string login_name_of(const Session& session) {
   return session.login.user != nullptr ? std::string(session.login.user->name) : std::string();
 }
 
+Result<Bytes> normalize_maint_notifications(ByteView text) {
+  if (!same_word(text, "yes") && !same_word(text, "no") && !same_word(text, "default")) {
+    return fail(ErrorCode::kGeneric, "argument must be 'yes', 'no' or 'default'");
+  }
+  return Bytes(lower(text));
+}
+
 }  // namespace
+
+// It needs no cluster version: older nodes preserve the stored value, and ignore it.
+Settings::Definition Departure::setting() {
+  return {"maint_notifications",
+          Settings::Scope::kCluster,
+          "default",
+          normalize_maint_notifications,
+          [this](ByteView text) {
+            cluster_setting_ = text == "default" ? std::nullopt : std::optional(text == "yes");
+          },
+          [this] { return Bytes(sends_addresses() ? "yes" : "no"); }};
+}
 
 void Departure::configure(Session& session, Args args, ReplyWriter& reply) {
   if (args.size() < 3) {
@@ -98,7 +117,8 @@ void Departure::forget_redirect_targets() {
 void Departure::notify_listeners(NodeId target) {
   for (auto entry = listeners_.begin(); entry != listeners_.end();) {
     auto& session = sessions_.at(entry->first);
-    const bool stays = session.protocol != 3 || would_lose_state(session, entry->second);
+    const bool stays = (entry->second.wants_endpoint && !sends_addresses()) ||
+                       session.protocol != 3 || would_lose_state(session, entry->second);
     if (!stays && has_unsettled_state(session)) {
       ++entry;
       continue;

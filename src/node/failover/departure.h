@@ -1,14 +1,17 @@
 // The first phase of an orderly stop, during which the node still serves: another node becomes the
 // primary, and clients that sent CLIENT MAINT_NOTIFICATIONS are told to move, unless they would
-// lose state by it.
+// lose state by it. Clients keep the address in MOVING forever, so only the setting
+// maint_notifications lets the node send one.
 #pragma once
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
 #include "model/reply.h"
+#include "node/cluster/settings.h"
 #include "node/commands/arguments.h"
 #include "node/failover/monitor.h"
 #include "node/failover/primary.h"
@@ -32,6 +35,8 @@ class Departure {
         monitor_(monitor),
         primary_(primary) {}
 
+  // maint_notifications. Its value `default` stands for each node's own option.
+  Settings::Definition setting();
   // CLIENT MAINT_NOTIFICATIONS
   void configure(Session& session, Args args, ReplyWriter& reply);
   void on_disconnect(ConnId conn) {
@@ -56,6 +61,9 @@ class Departure {
     std::string user;
   };
 
+  bool sends_addresses() const {
+    return cluster_setting_.value_or(runtime_.options().maint_notifications);
+  }
   static bool would_lose_state(const Session& session, const Listener& listener);
   void forget_redirect_targets();
   // Leaves the listeners whose state is not settled yet.
@@ -68,6 +76,7 @@ class Departure {
   const Membership& membership_;
   const NodeMonitor& monitor_;
   const Primary& primary_;
+  std::optional<bool> cluster_setting_;
   std::map<ConnId, Listener> listeners_;  // not notified yet
   std::set<ConnId> notified_;
   WallMs sequence_;

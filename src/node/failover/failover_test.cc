@@ -241,6 +241,7 @@ TEST_F(FailoverTest, LimitsSubscriptions) {
 }
 
 TEST_F(FailoverTest, AStoppingPrimarySendsClientsToItsSuccessorAndWaitsForThem) {
+  options.maint_notifications = true;
   meta.set(Primary::kKey, "2 1");
   enable_notifications("internal-ip");
   bool done = false;
@@ -254,6 +255,16 @@ TEST_F(FailoverTest, AStoppingPrimarySendsClientsToItsSuccessorAndWaitsForThem) 
   EXPECT_TRUE(done);
 }
 
+TEST_F(FailoverTest, ByDefaultAClientThatWantsAnAddressIsNeitherMovedNorWaitedFor) {
+  enable_notifications("internal-ip");
+  session.transaction.state = Transaction::State::kOpen;
+  bool done = false;
+  departure.begin([&] { done = true; });
+  run(100ms);
+  EXPECT_TRUE(done);
+  EXPECT_THAT(replies(), ElementsAre("OK"));
+}
+
 TEST_F(FailoverTest, AClientThatStaysDoesNotPreventTheStop) {
   enable_notifications("none");
   bool done = false;
@@ -264,6 +275,7 @@ TEST_F(FailoverTest, AClientThatStaysDoesNotPreventTheStop) {
 }
 
 TEST_F(FailoverTest, AConnectionWithStateIsNeitherMovedNorWaitedFor) {
+  options.maint_notifications = true;
   const std::vector<std::function<void(Session&)>> changes = {
       [](Session& one) { one.keyspace = KeyspaceId(1); },
       [](Session& one) { one.read_level = Level{}; },

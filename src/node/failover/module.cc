@@ -33,6 +33,7 @@ FailoverModule::FailoverModule(const Deps& deps)
       departure_(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership, monitor_,
                  primary_) {
   deps.cluster.query_router.add(PeerOp::kNodeHeartbeat, *this);
+  deps.cluster.settings.define(departure_.setting());
   deps.dispatch.dispatcher.on_sentinel_port(std::bind_front(&SentinelPort::make_request, &port_));
   deps.dispatch.client_commands.on_maint_notifications(
       std::bind_front(&Departure::configure, &departure_));

@@ -182,7 +182,9 @@ TEST_F(WaitingRequestsTest, NothingRunsBehindAQuitThatFollowsASelect) {
 
 class MovingTest : public WaitingRequestsTest {
  protected:
-  void SetUp() override { start_with(3); }
+  void SetUp() override {
+    start_with(3, [](Options& options) { options.maint_notifications = true; });
+  }
   TestClient listening() {
     auto one = in("0", 1);
     one.ask("HELLO 3");
@@ -207,6 +209,28 @@ TEST_F(MovingTest, StateThatCrossesTheNotificationIsRefusedWithAllThatFollows) {
     EXPECT_THAT(clients[i].packet({"SET k v", lines[i], "SET k other"}),
                 ElementsAre("OK", StartsWith("-LOADING"), StartsWith("-LOADING")));
   }
+}
+
+TEST_F(MovingTest, ConfigSetAppliesToExistingConnectionsAtAllNodesAndSurvivesARestart) {
+  start_with(3);
+  const auto current = [this] { return cluster->ask(1, "CONFIG GET maint_notifications"); };
+  EXPECT_THAT(current(), HasSubstr("\"no\""));
+  EXPECT_THAT(cluster->ask(2, "CONFIG SET maint_notifications maybe"), StartsWith("-ERR"));
+  const auto client = listening();
+  ASSERT_EQ(cluster->ask(2, "CONFIG SET maint_notifications YES"), "OK");
+  begin_shutdown();
+  EXPECT_THAT(client.last(), HasSubstr("MOVING"));
+  restart_all();
+  EXPECT_THAT(current(), HasSubstr("\"yes\""));
+}
+
+TEST_F(MovingTest, ConfigSetOverridesTheOptionUntilItIsSetToDefault) {
+  const auto client = listening();
+  ASSERT_EQ(cluster->ask(2, "CONFIG SET maint_notifications no"), "OK");
+  begin_shutdown();
+  EXPECT_EQ(client.last(), "OK");
+  ASSERT_EQ(cluster->ask(2, "CONFIG SET maint_notifications default"), "OK");
+  EXPECT_THAT(cluster->ask(2, "CONFIG GET maint_notifications"), HasSubstr("\"yes\""));
 }
 
 TEST_F(MovingTest, AQueuedSelectPreventsTheNotification) {
