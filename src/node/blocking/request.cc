@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
 #include "kv/kept_reply.h"
 #include "node/ordered/streamed_reply.h"
 
@@ -22,6 +23,36 @@ class ConfirmedRead final : public OrderedRead {
   }
 };
 
+// Never replies, so no request behind it starts.
+class Disconnection final : public DataRequest {
+ public:
+  Disconnection(Sessions& sessions, const Terms& terms)
+      : DataRequest(Kind::kOther, Access::kNone, terms), sessions_(sessions) {}
+
+  bool ready(Session& session) override {
+    sessions_.connections().close_after_replies(session.id);
+    return false;
+  }
+  void reply(Session&) override { CHECK(false, "a request that is never ready replies"); }
+
+ private:
+  Sessions& sessions_;
+};
+
+bool closes_connection(const Session& session, ErrorCode code) {
+  return code == ErrorCode::kNoLeader && session.hosted == nullptr &&
+         !KVORUM_MUTANT(kBlockedClientGetsError);
+}
+
+// The log refuses a pop that has outlasted two leaders, so the error can also be its reply.
+bool closes_connection(const Session& session, const Waiter& waiter) {
+  if (waiter.error) {
+    return closes_connection(session, waiter.error->code);
+  }
+  return waiter.has_result() && kv::is_recorded_error(waiter.reply) &&
+         closes_connection(session, kv::recorded_error(waiter.reply).code);
+}
+
 }  // namespace
 
 Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms, Partition& target,
@@ -36,6 +67,16 @@ Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms, P
   return std::make_unique<BlockingRequest>(deps, terms, target,
                                            is_write(command.op) ? Access::kWrite : Access::kRead,
                                            std::move(*parsed));
+}
+
+Result<RequestPtr> BlockingRequest::refuse(const Deps& deps, const Session& session,
+                                           const Terms& terms, const Command& command,
+                                           const Error& error) {
+  const auto parsed = parse_blocking_command(command);
+  if (!parsed || *parsed == nullptr || !closes_connection(session, error.code)) {
+    return tl::unexpected(parsed ? error : parsed.error());
+  }
+  return std::make_unique<Disconnection>(deps.sessions, terms);
 }
 
 BlockingRequest::BlockingRequest(const Deps& deps, const Terms& terms, Partition& target,
@@ -137,6 +178,11 @@ bool BlockingRequest::ready(Session& session) {
     start_redirect(session);
     return false;
   }
+  closes_ = closes_ || (successor_ == nullptr && closes_connection(session, *waiter_));
+  if (closes_) {
+    deps_.sessions.connections().close_after_replies(session.id);
+    return false;
+  }
   if (successor_ == nullptr && waiter_->read != nullptr && reads != nullptr) {
     reads->outdated = true;
   }
@@ -152,6 +198,12 @@ bool BlockingRequest::ready(Session& session) {
              : waiter_->has_result() &&
                    deps_.sessions.has_memory(
                        session, std::min(waiter_->recorded_reply().size(), kReplyPartBytes));
+}
+
+std::optional<Error> BlockingRequest::cancel(Session& session) {
+  auto error = closes_ ? std::nullopt : successor_->cancel(session);
+  closes_ = closes_ || (error && closes_connection(session, error->code));
+  return closes_ ? std::nullopt : error;
 }
 
 std::size_t BlockingRequest::held_bytes() const {

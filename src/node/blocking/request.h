@@ -3,6 +3,9 @@
 // Only repetitions of a pop that seems to have elements for all are pipelined. Their results are
 // interchangeable: if one finds nothing, the later results move up, and the last request goes back
 // to not having started. So nothing has started behind a request that waits.
+//
+// In place of -NOLEADER, a client's connection is closed. Job libraries reconnect after that, but
+// some exit after an error that they do not know. The origin of a forwarded command gets the error.
 #pragma once
 
 #include <memory>
@@ -35,6 +38,10 @@ class BlockingRequest final : public DataRequest {
   // Null if the command does not wait with these arguments.
   static Result<RequestPtr> make(const Deps& deps, const Terms& terms, Partition& target,
                                  const Command& command);
+  // For a command that has no replica to wait at: the error, or a request that closes the
+  // connection in its turn.
+  static Result<RequestPtr> refuse(const Deps& deps, const Session& session, const Terms& terms,
+                                   const Command& command, const Error& error);
   BlockingRequest(const Deps& deps, const Terms& terms, Partition& target, Access its_access,
                   std::unique_ptr<BlockingCommand> command);
 
@@ -42,7 +49,7 @@ class BlockingRequest final : public DataRequest {
   Result<void> start(Session& session, const Command&) override;
   bool ready(Session& session) override;
   void reply(Session& session) override;
-  std::optional<Error> cancel(Session& session) override { return successor_->cancel(session); }
+  std::optional<Error> cancel(Session& session) override;
   bool is_streaming() const override { return successor_ != nullptr && successor_->is_streaming(); }
   std::size_t held_bytes() const override;
   void on_disconnect(Session& session) override;
@@ -77,6 +84,7 @@ class BlockingRequest final : public DataRequest {
   std::optional<Repeats> repeats_;
   Charge pipelined_charge_;
   bool starts_again_ = false;
+  bool closes_ = false;  // the connection, in place of a reply
   // Takes over from the waiter when XREAD has something to read, or when the reply is long.
   RequestPtr successor_;
 };

@@ -496,6 +496,9 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
       (keyspace.is_placed() || (target && covered))) {
     return make_script_change(session, terms);
   }
+  if (!target && may_block(command)) {
+    return BlockingRequest::refuse(deps_.blocking, session, terms, command, target.error());
+  }
   if (!target || !covered) {
     return tl::unexpected(target ? covered.error() : target.error());
   }

@@ -19,6 +19,15 @@ Request::Access access_of(Op op) {
 
 Error malformed_reply() { return {ErrorCode::kUnknown, "another node sent a malformed reply"}; }
 
+// Of a blocking command (blocking/request.h).
+bool ends_with_disconnect(ByteView reply) {
+  if (!kv::is_recorded_error(reply)) {
+    return false;
+  }
+  const auto code = kv::recorded_error(reply).code;
+  return code == ErrorCode::kMoved || code == ErrorCode::kNoLeader;
+}
+
 }  // namespace
 
 std::vector<PartitionId> covered_partitions(const KeyspaceTable& table, const Keyspace& keyspace,
@@ -183,8 +192,7 @@ bool ForwardedRequest::ready(Session& session) {
     first.result.type == ReplyHead::Type::kRedirect && !first.is_unwanted ? follow_redirect(session)
                                                                           : conclude(session);
   }
-  if (form_ == Form::kBlocking && has_failed_ &&
-      kv::recorded_error(reply_).code == ErrorCode::kMoved) {
+  if (form_ == Form::kBlocking && ends_with_disconnect(reply_)) {
     deps_.sessions.connections().close_after_replies(session.id);
     return false;
   }

@@ -53,6 +53,10 @@ struct BlockingTest : testing::Test {
                ? cluster.replies(client.node, client.conn).back()
                : "no reply";
   }
+  bool gets_closed(Client client) {
+    return cluster.run_until(
+        [&] { return cluster.node(client.node).connections->closed.contains(client.conn); });
+  }
   std::string ask(const std::string& line) { return cluster.ask(leader, line); }
   Node& node(std::uint32_t id) { return *cluster.node(id).node; }
   std::uint64_t log_size() { return node(leader).group(PartitionId(1))->last_index().value(); }
@@ -245,13 +249,52 @@ TEST_F(BlockingTest, RepeatedPopsGoBackInTheirOrder) {
 
 TEST_F(BlockingTest, AnUnknownPopIsReportedAsSuchAndPutBack) {
   ask("RPUSH q a");
-  const auto idle = block(follower, "BLPOP empty 0");
   EXPECT_THAT(reply(pop_and_isolate("BLPOP q 0.1")), StartsWith("-UNKNOWN"));
-  EXPECT_THAT(reply(idle), StartsWith("-NOLEADER"));
-  EXPECT_THAT(cluster.ask(follower, "BLPOP q 0.1"), StartsWith("-NOLEADER"));
   const auto next = block(leader, "BLPOP q 0");
   cluster.heal();
   EXPECT_EQ(reply(next), R"(["q" "a"])");
+}
+
+TEST_F(BlockingTest, WithoutALeaderEveryFormClosesItsConnectionAfterTheRequestTimeout) {
+  ask("XGROUP CREATE s g 0 MKSTREAM");
+  std::vector clients = {block(follower, "BLPOP q 0"),
+                         block(follower, "XREAD BLOCK 0 STREAMS s $")};
+  cluster.isolate(follower);
+  const auto began = cluster.now().mono;
+  for (const char* line : {"BLPOP q 0.1", "BRPOP q 1", "BLMPOP 0 1 q LEFT",
+                           "BLMOVE q r LEFT LEFT 0", "BRPOPLPUSH q r 0", "BZPOPMIN z 0",
+                           "BZPOPMAX z 0", "BZMPOP 0 1 z MIN", "XREAD BLOCK 0 STREAMS s $",
+                           "XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "KV.RECEIPT BLPOP q 0"}) {
+    clients.push_back(send(follower, line));
+  }
+  for (const auto client : clients) {
+    EXPECT_TRUE(gets_closed(client) && waits(client)) << client.conn.value();
+  }
+  EXPECT_LT(cluster.now().mono - began, 6s);
+}
+
+TEST_F(BlockingTest, TheConnectionClosesAfterEarlierRepliesAndRunsNoLaterCommand) {
+  cluster.isolate(follower);
+  const auto client = send(follower, "GET k");
+  for (const char* line : {"PING", "BLPOP q 0", "SET k v", "PING"}) {
+    cluster.send(follower, client.conn, words(line));
+  }
+  ASSERT_TRUE(gets_closed(client));
+  cluster.heal();
+  ask("RPUSH q a");
+  cluster.run_for(6s);
+  EXPECT_THAT(settled_replies(client), ElementsAre(StartsWith("-NOLEADER"), "PONG"));
+  node(follower).disconnect(client.conn);
+  EXPECT_EQ(cluster.ask(follower, "EXISTS k"), "0");
+  EXPECT_EQ(ask("LLEN q"), "1");
+}
+
+TEST_F(BlockingTest, FormsThatDoNotBlockStillGetNoLeader) {
+  cluster.isolate(follower);
+  cluster.run_for(2s);
+  EXPECT_THAT(cluster.ask(follower, "XREAD STREAMS s 0"), StartsWith("-NOLEADER"));
+  EXPECT_THAT(TestClient(cluster, follower, "main").packet({"MULTI", "BLPOP q 0", "EXEC"}),
+              ElementsAre("OK", "QUEUED", StartsWith("-NOLEADER")));
 }
 
 TEST_F(BlockingTest, WaitersSurviveASnapshot) {

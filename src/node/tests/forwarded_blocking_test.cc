@@ -36,6 +36,9 @@ class ForwardedBlockingTest : public ForwardingFixture {
   std::string unblock(const TestClient& waiting) {
     return cluster->ask(origin, fmt::format("CLIENT UNBLOCK {}", waiting.conn().value()));
   }
+  bool gets_closed(const TestClient& client, std::uint32_t at) {
+    return cluster->run_until([&] { return connections(at).closed.contains(client.conn()); });
+  }
   // A connection at the origin whose last blocking command has returned an element.
   TestClient busy_client() {
     auto busy = plain(origin);
@@ -156,14 +159,43 @@ TEST_F(ForwardedBlockingTest, AMovedReaderNeedsItsPermissionStill) {
   EXPECT_THAT(await(reader, 2), StartsWith("-NOPERM"));
 }
 
-TEST_F(ForwardedBlockingTest, WithoutAMajorityAWaiterFailsAfterAFreshRequestTimeout) {
+TEST_F(ForwardedBlockingTest, WithoutAMajorityAWaiterIsDisconnectedAfterAFreshRequestTimeout) {
   const auto waiting = blocked_in(origin, "BLPOP b 0");
   cluster->run_for(6s);
   const auto began = cluster->now().mono;
   cluster->crash(follower);
   cluster->crash(host);
-  EXPECT_THAT(await(waiting), StartsWith("-NOLEADER"));
+  EXPECT_TRUE(gets_closed(waiting, origin));
+  EXPECT_EQ(waiting.count(), 1U);
   EXPECT_GE(cluster->now().mono - began, 5s);
+}
+
+TEST_F(ForwardedBlockingTest, WithoutAReplicaTheConnectionClosesAfterEarlierReplies) {
+  for (const char* line : {"BLPOP b 1", "XREAD BLOCK 0 STREAMS b $"}) {
+    auto client = plain(origin);
+    lose_replicas();
+    for (const char* one : {"XREAD STREAMS b 0", line, "SET b v"}) {
+      client.send(one);
+    }
+    EXPECT_TRUE(gets_closed(client, origin)) << line;
+    regain_replicas();
+    cluster->run_for(2s);
+    EXPECT_THAT(cluster->replies(origin, client.conn()),
+                ElementsAre("OK", StartsWith("-NOLEADER")));
+    EXPECT_EQ(cluster->ask(origin, "EXISTS b"), "0");
+  }
+}
+
+TEST_F(ForwardedBlockingTest, TheClusterPortClosesTheConnectionToo) {
+  TestClient client(*cluster, host, "0", Door::kCluster);
+  client.send("BLPOP b 0");
+  cluster->run_for(200ms);
+  for (const auto at : holders(1)) {
+    cluster->cut(host, at);
+  }
+  EXPECT_TRUE(gets_closed(client, host));
+  cluster->run_for(6s);
+  EXPECT_EQ(client.count(), 1U) << client.last();
 }
 
 TEST_F(ForwardedBlockingTest, ASilentOriginTakesNoJobAndDelaysNoneForLong) {
