@@ -30,6 +30,7 @@ class LeaderLink {
   // The last sign of a leader, or the arrival of the first waiter.
   Instant heard() const { return heard_; }
   std::vector<WaiterId> waiters() const;
+  bool has_waiters() const { return !waiters_.empty(); }
   bool is_idle() const { return waiters_.empty() && reserved_.empty(); }
   Instant heartbeat_at() const { return is_idle() ? Instant::max() : heartbeat_at_; }
 

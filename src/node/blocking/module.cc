@@ -3,7 +3,8 @@
 namespace kvorum::node {
 
 BlockingModule::BlockingModule(const Deps& deps)
-    : scheduler(deps.runtime, deps.cluster.membership, deps.cluster.queries, deps.partitions),
+    : scheduler(deps.runtime, deps.cluster.membership, deps.cluster.peer_health,
+                deps.cluster.queries, deps.partitions),
       readers(deps.partitions),
       waiters({deps.runtime, deps.sessions, deps.ordered.groups, deps.auth.authorizer,
                deps.partitions, deps.ordered.quarantine, scheduler, readers}),

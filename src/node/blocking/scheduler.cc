@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/mutant.h"
 #include "node/blocking/commands.h"
 
 namespace kvorum::node {
@@ -23,6 +24,18 @@ void WaitScheduler::remove(PartitionId partition, WaiterId id) {
 std::size_t WaitScheduler::reserved(PartitionId partition, const WaitSource& source) const {
   const auto link = links_.find(partition);
   return link == links_.end() ? 0 : link->second.reserved(source);
+}
+
+// This node must reach a voter that could lead.
+bool WaitScheduler::awaits_link_repair(const Partition& partition, Duration overdue) const {
+  const auto& voters = partition.raft().config().voters;
+  const auto could_lead = [&](NodeId candidate) {
+    const auto is_linked = [&](NodeId node) { return health_.are_linked(candidate, node); };
+    return is_linked(runtime_.self()) &&
+           2 * std::ranges::count_if(voters, is_linked) > std::ssize(voters);
+  };
+  return overdue < kLinkRepairTime && std::ranges::any_of(voters, could_lead) &&
+         !KVORUM_MUTANT(kNoWaitForLinkRepair);
 }
 
 bool WaitScheduler::on_query(const Query& query) {
@@ -94,7 +107,9 @@ bool WaitScheduler::drain_link(PartitionId id, LeaderLink& link) {
     return false;
   }
   const auto now = runtime_.now().mono;
-  if (now - link.heard() >= std::max(runtime_.options().request_timeout, kWaitLease) ||
+  const auto overdue =
+      now - link.heard() - std::max(runtime_.options().request_timeout, kWaitLease);
+  if ((overdue >= 0s && link.has_waiters() && !awaits_link_repair(*partition, overdue)) ||
       partition->integrity().quarantined()) {
     for (const auto waiter : link.waiters()) {
       events_.stranded.push_back(waiter);

@@ -10,6 +10,7 @@
 #include "node/blocking/messages.h"
 #include "node/blocking/wait_queue.h"
 #include "node/cluster/membership.h"
+#include "node/cluster/peer_health.h"
 #include "node/cluster/queries.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
@@ -24,13 +25,24 @@ class WaitScheduler final : public KeyObserver {
     std::vector<WaiterId> stranded;  // no leader answers, or the replica is quarantined
   };
 
-  WaitScheduler(Runtime& runtime, const Membership& membership, Queries& queries,
-                Partitions& partitions)
-      : runtime_(runtime), membership_(membership), queries_(queries), partitions_(partitions) {}
+  // A leader takes up to 6 s to notice that it has lost a learner, and to transfer the leadership
+  // (docs/internals/leaders.md). That may never succeed, so the wait for it has a limit.
+  static constexpr Duration kLinkRepairTime = 10s;
+
+  WaitScheduler(Runtime& runtime, const Membership& membership, const PeerHealth& health,
+                Queries& queries, Partitions& partitions)
+      : runtime_(runtime),
+        membership_(membership),
+        health_(health),
+        queries_(queries),
+        partitions_(partitions) {}
 
   void add(PartitionId partition, WaiterId id, const Demand& demand, Instant arrived);
   void remove(PartitionId partition, WaiterId id);
   std::size_t reserved(PartitionId partition, const WaitSource& source) const;
+  // Whether a waiter goes on waiting, although it has been without a leader for this much longer
+  // than its timeout.
+  bool awaits_link_repair(const Partition& partition, Duration overdue) const;
 
   // Returns whether the query was a WaitMessage.
   bool on_query(const Query& query);
@@ -53,6 +65,7 @@ class WaitScheduler final : public KeyObserver {
 
   Runtime& runtime_;
   const Membership& membership_;
+  const PeerHealth& health_;
   Queries& queries_;
   Partitions& partitions_;
   std::map<PartitionId, LeaderLink> links_;

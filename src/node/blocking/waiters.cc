@@ -239,6 +239,7 @@ void Waiters::inspect_confirmed() {
 
 void Waiters::inspect(Waiter& waiter, Partition& partition) {
   using Readiness = BlockingCommand::Readiness;
+  waiter.overdue_since.reset();
   const auto readiness = waiter.command->inspect(partition);
   const auto log_time = [&] { return partition.clock().at(deps_.runtime.now().mono); };
   if (waiter.origin != nullptr && readiness == Readiness::kEmpty) {
@@ -384,9 +385,9 @@ void Waiters::on_timer(Waiter& waiter) {
   } else if (waiter.replica->progress().recent()) {
     waiter.phase == Waiter::Phase::kConfirming ? confirm(waiter)
                                                : enter(waiter, waiter.phase, request_deadline());
-  } else if (waiter.phase == Waiter::Phase::kConfirming && may_skip_read_index(waiter)) {
-    block(waiter);
-  } else if (waiter.phase == Waiter::Phase::kConfirming || (waiter.conn && withdraw(waiter))) {
+  } else if (waiter.phase == Waiter::Phase::kConfirming) {
+    on_unconfirmed(waiter);
+  } else if (waiter.conn && withdraw(waiter)) {
     finish(waiter, unavailable(waiter));
   } else if (const auto progress = waiter.replica->progress_of(outbox_owner(waiter))) {
     enter(waiter, waiter.phase, *progress + deps_.runtime.options().request_timeout);
@@ -394,6 +395,21 @@ void Waiters::on_timer(Waiter& waiter) {
     waiter.error = Error{ErrorCode::kUnknown, {}};
     deps_.runtime.wake(waiter.conn);
     enter(waiter, waiter.phase, request_deadline());
+  }
+}
+
+// The origin of a forwarded command can try another replica, so its host does not wait longer.
+void Waiters::on_unconfirmed(Waiter& waiter) {
+  const auto now = deps_.runtime.now().mono;
+  const auto since = waiter.overdue_since.value_or(now);
+  if (may_skip_read_index(waiter)) {
+    block(waiter);
+  } else if (waiter.origin == nullptr && deps_.quarantine.check(waiter.partition) &&
+             deps_.scheduler.awaits_link_repair(*waiter.replica, now - since)) {
+    waiter.overdue_since = since;
+    confirm(waiter);
+  } else {
+    finish(waiter, unavailable(waiter));
   }
 }
 

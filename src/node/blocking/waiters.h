@@ -52,8 +52,9 @@ struct Waiter {
 
   Phase phase = Phase::kConfirming;
   Instant timer = Instant::max();
-  std::uint64_t barrier = 0;  // its ReadIndex round
-  std::uint64_t seals = 0;    // Outbox::seals() when its pop was added
+  std::optional<Instant> overdue_since;  // when its unconfirmed ReadIndex round first timed out
+  std::uint64_t barrier = 0;             // its ReadIndex round
+  std::uint64_t seals = 0;               // Outbox::seals() when its pop was added
   bool saw_empty = false;     // at some time after its arrival, so nil is a linearizable reply
   Index missed_at;            // of its last pop that found nothing
   bool is_suspended = false;  // out of the leader's queue, because its origin is silent
@@ -136,6 +137,7 @@ class Waiters final : public WriteListener {
   bool withdraw(const Waiter& waiter);
   void on_written(Waiter& waiter);
   void on_timer(Waiter& waiter);
+  void on_unconfirmed(Waiter& waiter);
   void finish(Waiter& waiter, std::optional<Error> error = std::nullopt);
   void put_back(Waiter& waiter);
   void erase(Waiter& waiter);

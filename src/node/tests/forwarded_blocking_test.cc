@@ -115,6 +115,18 @@ TEST_F(ForwardedBlockingTest, AWaiterLeavesAHostThatIsCutOffFromTheOtherReplicas
   EXPECT_EQ(await(waiting), kJob);
 }
 
+TEST_F(ForwardedBlockingTest, AWaiterWhoseNodeLosesOnlyTheLeaderGoesOnWaiting) {
+  const auto waiting = blocked_in(origin, "BLPOP b 0");
+  auto polling = plain(origin);
+  cluster->cut(origin, host);
+  polling.send("BRPOP {b}other 1");
+  EXPECT_EQ(await(polling), "nil");
+  cluster->run_for(20s);
+  cluster->ask(host, "RPUSH b x");
+  EXPECT_EQ(await(waiting), kJob);
+  EXPECT_THAT(connections(origin).closed, IsEmpty());
+}
+
 TEST_F(ForwardedBlockingTest, AHostWithoutALeaderDoesNotPopFromItsOutdatedReplica) {
   ASSERT_EQ(cluster->ask(host, "RPUSH b x"), "1");
   cluster->run_for(200ms);

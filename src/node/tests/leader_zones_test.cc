@@ -207,5 +207,48 @@ TEST_F(LeaderZones, ALearnerGetsALeaderThatItReaches) {
   expect_rest();
 }
 
+// The leader repairs a link only once its connection is down, which a mere cut does not report.
+class IdleLearner : public LeaderZones {
+ protected:
+  void SetUp() override {
+    partitions = 1;
+    start_in_zones(6, 3);
+    learner = group(1, 1)->config().learners.at(0).value();
+    while (workers.size() < 3) {
+      workers.emplace_back(*cluster, learner, "main");
+    }
+    workers[0].send("BLPOP q 0");
+    cluster->run_for(200ms);
+    former = leader(1);
+    cluster->cut(learner, former);
+    workers[1].send("BRPOP other 1");
+    workers[2].send("XREAD BLOCK 1000 STREAMS s $");
+  }
+  const std::set<ConnId>& closed() { return cluster->node(learner).connections->closed; }
+
+  std::uint32_t learner = 0;
+  std::uint32_t former = 0;
+  std::vector<TestClient> workers;
+};
+
+TEST_F(IdleLearner, WorkersWaitBeyondTheRequestTimeoutForALeaderThatTheirNodeReaches) {
+  cluster->run_for(6s);
+  break_link(learner, former);
+  cluster->run_for(15s);
+  ASSERT_EQ(cluster->ask(former, "RPUSH q a"), "1");
+  cluster->run_for(1s);
+  EXPECT_EQ(workers[0].last(), R"(["q" "a"])");
+  EXPECT_EQ(workers[1].last(), "nil");
+  EXPECT_EQ(workers[2].last(), "nil");
+  EXPECT_THAT(closed(), testing::IsEmpty());
+}
+
+TEST_F(IdleLearner, WorkersAreDisconnectedIfNoLeadershipTransferFollows) {
+  cluster->run_for(14s);
+  EXPECT_THAT(closed(), testing::IsEmpty());
+  cluster->run_for(2s);
+  EXPECT_EQ(closed().size(), workers.size());
+}
+
 }  // namespace
 }  // namespace kvorum::node::leader_zones_test
