@@ -165,6 +165,10 @@ inline constexpr Corner kCommonCorners[] = {
     {"queues",
      "clients=1 operations=60 think_us=100000 consumers=6 subscribers=3 duplicate_ppm=50000 "
      "loss_ppm=10000 crash_ms=1000 cut_ms=500 fault_for_ms=500 faults_end_ms=6000"},
+    // Outages outlast the request timeout of blocked consumers.
+    {"stranded-consumers",
+     "clients=1 operations=10 think_us=100000 consumers=6 request_timeout_ms=500 crash_ms=1000 "
+     "cut_ms=500 fault_for_ms=3000 faults_end_ms=6000"},
     // Owners change, and writes time out, under the pipelines of cluster clients.
     {"cluster-clients",
      "partitions=6 clients=1 operations=50 think_us=50000 cluster_clients=3 request_timeout_ms=300 "
@@ -250,6 +254,9 @@ inline constexpr Corner kCommonCorners[] = {
      "think_us=150000 home_ms=500 zone_ms=3000 fault_for_ms=500 faults_end_ms=7000"},
     // A link stays broken, often between a learner and a leader.
     {"learner-link", "nodes=8 partitions=3 clients=1 operations=10 liveness=1 broken_link=1"},
+    // Its repair takes longer than the request timeout.
+    {"learner-consumers",
+     "nodes=8 clients=1 operations=10 request_timeout_ms=2000 liveness=1 broken_link=1"},
     // A leader crashes twice, loses a link, and then is far away.
     {"leader-probes",
      "zones=3 partitions=3 clients=1 operations=10 heartbeat_ms=100 leader_probes=1"},

@@ -32,6 +32,15 @@ class Faults(ClusterTest):
         """How many messages the first rule at the node was applied to."""
         return int(self.fault(node, "status")[0].split(": ")[1].split()[0])
 
+    def test_a_blocked_client_without_a_leader_gets_earlier_replies_and_is_disconnected(self):
+        with self.cluster.connect(3) as worker:
+            self.fault(1, "cut 3 *")
+            worker.send_raw(b"PING\r\nBRPOP jobs 0\r\nSET later 1\r\n")
+            self.assertEqual(worker.read(), "PONG")
+            self.assertRaisesRegex(OSError, "connection closed", worker.read)
+        self.fault(1, "heal")
+        self.assertEqual(wait_for(lambda: self.cluster.ask(3, "MGET", "later"), "a read"), [None])
+
     def test_a_leader_that_is_cut_off_loses_its_place_and_its_word(self):
         old = self.cluster.leader()
         rest = self.others(old)

@@ -69,6 +69,24 @@ class Protocol(unittest.TestCase):
         self.assertEqual(self.cluster.primary(), new)
         self.assertEqual(events.ask("UNSUBSCRIBE"), ["unsubscribe", "+switch-master", 0])
 
+    def test_moving_names_another_node_only_with_the_setting(self):
+        def pushed_at_stop(node, endpoint_type):
+            self.cluster.primary()
+            with self.cluster.connect(node) as client:
+                client.send("HELLO", 3)
+                client.send("CLIENT", "MAINT_NOTIFICATIONS", "ON",
+                            "moving-endpoint-type", endpoint_type)
+                self.assertIn(b"+OK\r\n", client.file)
+                self.cluster.terminate(node)
+                pushed = client.file.read()
+            self.cluster.revive(node)
+            return pushed
+
+        self.assertEqual(pushed_at_stop(1, "internal-ip"), b"")
+        self.assertRegex(pushed_at_stop(2, "none"), rb"(?s)MOVING.*\r\n_\r\n$")
+        wait_for(lambda: self.cluster.ask(3, "CONFIG", "SET", "maint_notifications", "yes"), "OK")
+        self.assertRegex(pushed_at_stop(3, "internal-ip"), rb"(?s)MOVING.*127\.0\.0\.1:\d+\r\n$")
+
     def test_a_node_starts_although_its_sentinel_port_is_taken(self):
         self.cluster.stop()
         with socket.create_server(("127.0.0.1", self.cluster.sentinel_port(1))):

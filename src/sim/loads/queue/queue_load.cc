@@ -122,8 +122,10 @@ void QueueLoad::finish(Client& client, const wire::Reply& reply) {
   const auto jobs = ok ? jobs_in(reply) : std::vector<std::string>();
   const bool dequeues =
       !client.creates_group && (client.task == Task::kConsume || client.task == Task::kDrain);
+  // Every dequeue is a blocking command, which loses its connection instead.
+  const bool is_forbidden = dequeues && code == "NOLEADER";
   if (ok ? dequeues && jobs.size() != (reply.is_nil() ? 0 : 1)
-         : std::find(kQueueErrors.begin(), kQueueErrors.end(), code) == kQueueErrors.end()) {
+         : is_forbidden || std::ranges::count(kQueueErrors, code) == 0) {
     return cluster_.fail(
         Failure::kSafety, "replies",
         fmt::format("unexpected reply to {} {}", fmt::join(client.request, " "), error));
