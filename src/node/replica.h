@@ -162,7 +162,7 @@ class Replica final : public Node {
   TransferQueue transfers_{runtime_};
   PlacementModule placement_{{runtime_, sessions_, pipeline_, disk_, memory_, partitions_, cluster_,
                               ordered_, transfers_, cluster_port_, members_, eviction_.limit,
-                              eviction_.counter}};
+                              eviction_.counter, pubsub_.relayed}};
   ScanScheduler scans_{runtime_, partitions_};
   std::uint64_t next_ticket_ = 1;
   Timer sweep_{runtime_.timers(), [this] { sweep(); }};

@@ -21,6 +21,12 @@ Bytes pack(Args words) {
   return packed;
 }
 
+ByteView unpack_first(ByteView packed) {
+  Reader reader(packed);
+  reader.varint();
+  return reader.bytes();
+}
+
 std::vector<ByteView> unpack(ByteView packed) {
   Reader reader(packed);
   std::vector<ByteView> args;

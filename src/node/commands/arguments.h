@@ -23,6 +23,7 @@ inline constexpr ByteView kRedacted = "(redacted)";  // recorded in place of a p
 Bytes pack(Args words);
 // The result borrows from `packed`.
 std::vector<ByteView> unpack(ByteView packed);
+ByteView unpack_first(ByteView packed);
 // Decodes a command that this node encoded itself. The result borrows from `encoded`.
 Command decoded(ByteView encoded);
 Bytes encoded(const Command& command);

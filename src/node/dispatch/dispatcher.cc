@@ -21,15 +21,19 @@ tl::unexpected<Error> data_in_monitor() {
 
 }  // namespace
 
-void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
+void Dispatcher::dispatch(Session& session, Args args, Instant arrived, Pending* deferred) {
   Pending pending{.request = nullptr,
                   .arrived = arrived,
                   .charge = {*session.account, MemoryKind::kRequests, request_bytes(args)}};
+  if (deferred != nullptr) {
+    pending.upcoming = std::move(deferred->upcoming);
+  }
   const Invocation call(args);
   if (session.settings > 0) {
     pending.request = std::make_unique<Deferred>(args);
     pending.is_once = call.is_once_write();
-    return defer(session, std::move(pending));
+    deps_.pubsub.on_parsed(session, args, pending);
+    return session.queue.push_back(std::move(pending));
   }
   const auto word = session.transaction.is_open() ? transaction_word(call) : ByteView();
   if (auto admitted = admit(session, call, !word.empty(), pending); !admitted) {
@@ -41,11 +45,6 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   }
 }
 
-void Dispatcher::defer(Session& session, Pending&& pending) {
-  session.queue.push_back(std::move(pending));
-  deps_.pubsub.on_deferred(session);
-}
-
 void Dispatcher::refuse_request(Session& session, const Invocation& call, Error error, bool is_exec,
                                 Pending& pending) {
   const auto args = call.args();
@@ -53,6 +52,7 @@ void Dispatcher::refuse_request(Session& session, const Invocation& call, Error 
     note_command(session, find_command(args[0]), args, pending);
   }
   pending.rejected = true;
+  pending.upcoming.reset();
   const auto* executed = is_exec ? &deps_.transactions.discard(session) : nullptr;
   if (session.transaction.is_open()) {
     session.transaction.note_refused(args);
@@ -73,10 +73,11 @@ void Dispatcher::reject(Session& session, const Error& error, bool close, Instan
 void Dispatcher::readmit(Session& session, Pending&& pending) {
   if (const auto* deferred = pending.as<Deferred>()) {
     if (session.settings > 0) {  // behind the next one; its arguments need no copying
-      return defer(session, std::move(pending));
+      deps_.pubsub.on_deferred_again(session, pending);
+      return session.queue.push_back(std::move(pending));
     }
     deps_.batch.end();  // the metadata may have changed in this iteration
-    return dispatch(session, deferred->args(), pending.arrived);
+    return dispatch(session, deferred->args(), pending.arrived, &pending);
   }
   if (session.settings == 0) {  // else it comes here again, and MULTI may not have been parsed yet
     session.transaction.refuse();
@@ -149,6 +150,7 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
         pending.request = std::move(request);
         pending.setting = true;
         pending.is_once = call.is_once_write();
+        deps_.pubsub.on_parsed(session, args, pending);
         ++session.settings;
         enqueue(session, pending, {});
       });
@@ -341,6 +343,10 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command,
     if (auto prepared = deps_.pubsub.prepare(session, command, **request); !prepared) {
       return prepared;
     }
+    if (auto barrier = deps_.pubsub.barrier_for(session, **request)) {
+      Pending gate{std::move(barrier), pending.arrived};
+      enqueue(session, gate, {});
+    }
   }
   deps_.builder.complete(session, command, request->get());
   if (is_script(command)) {  // it may have got its text
@@ -403,6 +409,7 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, Args args
     return enqueue(session, pending, {});
   }
   pending.request = std::move(*request);
+  deps_.pubsub.on_parsed(session, args, pending);
   // The commands that are pipelined behind such a change get their levels after it.
   const bool changes_policy = pending.request->kind == Request::Kind::kMetadataChange &&
                               (handler == Handler::kKvPolicy ||

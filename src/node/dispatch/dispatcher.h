@@ -76,14 +76,14 @@ class Dispatcher {
   void on_sentinel_port(PortHandler handler) { sentinel_port_ = std::move(handler); }
   void set_observer(AdmissionObserver* observer) { observer_ = observer; }  // null: none
 
-  void dispatch(Session& session, Args args, Instant arrived);
+  // `deferred`: where the arguments have waited behind a setting, or null.
+  void dispatch(Session& session, Args args, Instant arrived, Pending* deferred = nullptr);
   // Queues the error for a request that the protocol parser refused.
   void reject(Session& session, const Error& error, bool close, Instant arrived);
   // For a request that waited behind a setting.
   void readmit(Session& session, Pending&& pending);
 
  private:
-  void defer(Session& session, Pending&& pending);
   // During a pause, a long script, at the memory limit or behind a slow disk: the request that
   // holds the command, or null.
   Result<RequestPtr> hold(const Session& session, const Invocation& call);

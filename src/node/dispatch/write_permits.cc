@@ -32,7 +32,7 @@ constexpr Duration kDistantAfter = 10s;
 class WritePermits::Gate final : public Request {
  public:
   Gate(WritePermits& owner, std::size_t bytes, std::vector<NodeId> nodes)
-      : Request(Kind::kWriteGate), owner_(owner), bytes_(bytes), nodes_(std::move(nodes)) {
+      : Request(Kind::kGate), owner_(owner), bytes_(bytes), nodes_(std::move(nodes)) {
     timeout = 2 * owner.deps_.runtime.options().request_timeout;
   }
 

@@ -221,6 +221,9 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
                                                    id().value(), raft::to_string(raft().role()),
                                                    raft().term().value(), raft().leader().value()));
   }
+  if (read_index_.has_rounds() && !effects_.apply.empty()) {
+    read_index_.note_answers(effects_);
+  }
   apply();
   if (!is_locked()) {
     check_integrity(out, batch, now);

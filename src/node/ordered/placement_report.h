@@ -51,7 +51,8 @@ struct PlacementReport {
   std::uint64_t disk_room = UINT64_MAX;
   std::map<PartitionId, GroupReport> led;
   std::map<PartitionId, std::uint64_t> arriving;  // with the bytes received
-  // Arriving replicas that have not applied their log, and leaving ones with unanswered writes.
+  // Arriving replicas that have not applied their log, and leaving ones with unanswered writes or
+  // unrelayed messages.
   std::vector<PartitionId> unready;
   // The keys that this process has evicted as each partition's leader; empty before
   // kForwardingSince.

@@ -38,6 +38,12 @@ bool ReadIndex::is_within(Duration bound, Instant now) {
   return true;
 }
 
+bool ReadIndex::ends_before(std::uint64_t round, Index index) const {
+  return std::ranges::any_of(waiting_, [&](const Round& one) {
+    return one.tag >= round && one.index && *one.index < index;
+  });
+}
+
 void ReadIndex::on_applied(Index applied_index) {
   std::erase_if(index_waiters_, [&](const IndexWaiter& waiter) {
     const bool reached = waiter.index <= applied_index;
@@ -79,13 +85,17 @@ void ReadIndex::on_answer(const raft::ReadReady& read) {
   }
 }
 
+void ReadIndex::note_answers(const raft::Output& effects) {
+  for (const auto& read : effects.reads) {
+    on_answer(read);
+  }
+}
+
 void ReadIndex::finish_rounds(const raft::Output& effects, Index applied_index) {
   if (waiting_.empty()) {
     return;
   }
-  for (const auto& read : effects.reads) {
-    on_answer(read);
-  }
+  note_answers(effects);
   for (const auto tag : effects.failed_reads) {
     must_retry_ = must_retry_ || (tag == last_started_ && !is_answered_);
   }

@@ -33,6 +33,8 @@ class ReadIndex {
   // half that age, so that steady readers never wait.
   bool is_within(Duration bound, Instant now);
   std::uint64_t confirmed() const { return confirmed_; }
+  // Whether the leader has answered this unconfirmed round, or a later one, with a lower index.
+  bool ends_before(std::uint64_t round, Index index) const;
   bool is_confirmed_by_lease() const { return confirmed_by_lease_; }
   // The applied state has every write acknowledged before this time.
   Instant confirmed_as_of() const { return confirmed_as_of_; }
@@ -45,6 +47,8 @@ class ReadIndex {
     return barrier_open_ && runtime_.now().mono >= overlap_.next_start();
   }
   void start_rounds(RaftGroup& group, Now now);
+  // For ends_before(), before the entries that came with these answers are applied.
+  void note_answers(const raft::Output& effects);
   // Takes Raft's results, and wakes the reads whose index is applied.
   void finish_rounds(const raft::Output& effects, Index applied_index);
   void end_iteration() {

@@ -31,7 +31,7 @@ PlacementModule::PlacementModule(const Deps& deps)
       members_(deps.members),
       fences_(deps.partitions, deps.ordered.script_directory),
       retirement_({deps.runtime, deps.sessions, deps.pipeline, deps.partitions,
-                   deps.ordered.lifecycle, deps.transfers, deps.port}),
+                   deps.ordered.lifecycle, deps.transfers, deps.port, deps.relayed}),
       reporter_({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                  deps.ordered.groups, retirement_, deps.limit, deps.evictions}) {
   auto& cluster = deps.cluster;

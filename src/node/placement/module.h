@@ -25,6 +25,7 @@ class PlacementModule {
     const MembersModule& members;
     const MemoryLimit& limit;
     EvictionCounter& evictions;
+    RelayedLogs& relayed;
   };
 
   explicit PlacementModule(const Deps& deps);

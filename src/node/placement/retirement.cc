@@ -27,6 +27,7 @@ void Retirement::advance(const Keyspace& keyspace, store::Batch& batch) {
                               KVORUM_MUTANT(kStaleDeletion));
     if (is_released && release_requests(id) && (!partition->has_writes() || is_overdue(id)) &&
         !partition->is_locked() && !partition->is_fetching() && !deps_.transfers.is_reading(id)) {
+      deps_.relayed.before_deletion(*partition);
       deps_.lifecycle.delete_replica(*partition, batch);
       deps_.transfers.close_cursors(id);
       retiring_.erase(id);
@@ -42,8 +43,8 @@ void Retirement::advance(const Keyspace& keyspace, store::Batch& batch) {
 }
 
 bool Retirement::is_draining(const Partition& partition) const {
-  return partition.residence() == Residence::kLeaving && partition.has_writes() &&
-         !is_overdue(partition.id());
+  return partition.residence() == Residence::kLeaving &&
+         (partition.has_writes() || deps_.relayed.needs(partition)) && !is_overdue(partition.id());
 }
 
 void Retirement::redirect_blocked() const {

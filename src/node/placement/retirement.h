@@ -6,6 +6,7 @@
 
 #include "node/ordered/lifecycle.h"
 #include "node/ordered/transfer_queue.h"
+#include "node/pubsub/relayed_logs.h"
 #include "node/session/pipeline.h"
 #include "node/slots/cluster_port.h"
 
@@ -21,6 +22,7 @@ class Retirement {
     PartitionLifecycle& lifecycle;
     TransferQueue& transfers;
     const ClusterPort& port;
+    RelayedLogs& relayed;
   };
 
   explicit Retirement(const Deps& deps) : deps_(deps) {}

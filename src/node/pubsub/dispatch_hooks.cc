@@ -1,9 +1,11 @@
 #include "node/pubsub/dispatch_hooks.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/mutant.h"
 #include "model/keys.h"
 #include "model/meta.h"
 #include "node/session/immediate.h"
@@ -41,7 +43,78 @@ void add_read_keys(const Command& command, std::vector<ByteView>& keys) {
   }
 }
 
+// Null for any command but SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
+const SubscribeForm* subscribing_form(ByteView command) {
+  const auto* const spec = find_command(command);
+  for (const auto& form : kSubscribeForms) {
+    if (spec != nullptr && spec->handler == form.handler && form.subscribes) {
+      return &form;
+    }
+  }
+  return nullptr;
+}
+
+// A read at a weaker level may miss any write, so waiting would not help it.
+bool sees_acknowledged_writes(const Request& request) {
+  if (request.access != Request::Access::kRead || !request.level_class) {
+    return false;
+  }
+  const auto level = request.level_class->kind;
+  return level == LevelKind::kLinearizable || level == LevelKind::kLease ||
+         level == LevelKind::kQuorum || level == LevelKind::kAll;
+}
+
 }  // namespace
+
+// The dispatcher authorizes the command in its turn. The check here only keeps a client from
+// drawing the messages of forbidden channels to this node.
+void PubSubHooks::on_parsed(Session& session, Args args, Pending& pending) {
+  const auto* const form = pending.upcoming == nullptr ? subscribing_form(args[0]) : nullptr;
+  const auto names = args.subspan(1);
+  if (form == nullptr || session.door == Door::kSentinel || !deps_.version.allows(kPubSubSince) ||
+      !std::ranges::all_of(names, [&](ByteView name) {
+        return Subscriptions::is_authorized(session, form->kind, name);
+      })) {
+    return;
+  }
+  const auto& deps = deps_.requests;
+  pending.upcoming =
+      deps.local.upcoming().add(session, form->kind, names, deps.partitions, pending.arrived);
+  if (pending.upcoming != nullptr) {
+    pending.upcoming->ticket = deps.relay.ticket();
+    pending.upcoming->incidents = deps.relay.incidents();
+  }
+}
+
+void PubSubHooks::on_deferred_again(Session& session, Pending& pending) {
+  const auto& deferred = *pending.as<Deferred>();
+  if (pending.upcoming == nullptr && subscribing_form(deferred.name()) != nullptr) {
+    on_parsed(session, deferred.args(), pending);
+  }
+}
+
+// The reads of other users and hosts are not ordered behind the subscription, and do not wait.
+RequestPtr PubSubHooks::barrier_for(Session& session, const Request& request) {
+  auto& upcoming = deps_.requests.local.upcoming();
+  const auto* const last = !upcoming.empty() && sees_acknowledged_writes(request)
+                               ? upcoming.last_of_client(session)
+                               : nullptr;
+  if (last == nullptr || last->number() <= session.pubsub.awaited_subscription) {
+    return nullptr;
+  }
+  const auto* const replica =
+      request.partition ? deps_.requests.partitions.find(*request.partition) : nullptr;
+  const bool needs_round = replica != nullptr && !RelayedLogs::covers(*replica) &&
+                           replica->raft().leader() && !last->start.is_reached(replica->id());
+  if ((!needs_round && deps_.requests.relay.is_settled(last->ticket)) ||
+      KVORUM_MUTANT(kOvertakenSubscription)) {
+    upcoming.on_read(session, last->number());
+    return nullptr;
+  }
+  session.pubsub.awaited_subscription = last->number();
+  return std::make_unique<SubscriptionBarrier>(deps_.requests, *last,
+                                               needs_round ? request.partition : std::nullopt);
+}
 
 Result<RequestPtr> PubSubHooks::intercept(Session& session, const Parsed& parsed, Args args,
                                           bool wrapped) {
@@ -144,7 +217,7 @@ void PubSubHooks::on_replied(const Session& session, const Request& request) {
   if (logged.reports_misses() && !outdated && request.access == Request::Access::kRead) {
     for (const auto key : keys) {
       if (machine.version_of(key) == Version()) {
-        logged.on_miss(partition->id(), key);
+        logged.on_miss(session.id, partition->id(), key);
       }
     }
   }

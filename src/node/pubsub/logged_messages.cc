@@ -27,16 +27,17 @@ void LoggedMessages::each_notification(PartitionId partition, const kv::KeyEvent
 }
 
 void LoggedMessages::tick(Instant now) {
-  upcoming_.tick();
+  local_.upcoming().each([now](UpcomingSubscription& one) { one.start.update(now); });
   for (auto& [conn, start] : early_) {
     start.update(now);
   }
   std::erase_if(early_, [](const auto& entry) { return entry.second.is_reached(); });
 }
 
-void LoggedMessages::on_miss(PartitionId partition, ByteView key) {
+void LoggedMessages::on_miss(ConnId reader, PartitionId partition, ByteView key) {
   each_notification(partition, {kMissEvents, "keymiss", key}, [&](const Publication& message) {
     relay_.publish(message);
+    local_.hold(message, {true, reader});
     enqueue(message, true);
   });
 }
@@ -70,8 +71,8 @@ bool LoggedMessages::has_delivered(PartitionId id, Index index) const {
 }
 
 bool LoggedMessages::observes(PartitionId partition) const {
-  return partition != kMetaPartition && (local_.clients() > 0 || !upcoming_.empty() ||
-                                         relay_.has_subscribers() || writes_.contains(partition));
+  return partition != kMetaPartition &&
+         (!local_.empty() || relay_.has_subscribers() || writes_.contains(partition));
 }
 
 void LoggedMessages::on_publish(PartitionId partition, ByteView channel, ByteView payload,
@@ -128,8 +129,9 @@ void LoggedMessages::add(PartitionId partition, const Publication& message) {
   }
   const auto index = replica->machine().applied();
   relay_.on_logged(message, partition, index);
-  if (!upcoming_.empty()) {
-    upcoming_.on_message(partition, message, slots_.owns_applied_entry(partition));
+  if (!local_.upcoming().empty()) {
+    local_.hold(message, {slots_.owns_applied_entry(partition), replica->applier().writer(),
+                          partition, index});
   }
   if (local_.count(message) == 0) {
     return;

@@ -15,7 +15,6 @@
 #include "node/pubsub/relayed_logs.h"
 #include "node/pubsub/subscription_start.h"
 #include "node/pubsub/subscriptions.h"
-#include "node/pubsub/upcoming_subscriptions.h"
 
 namespace kvorum::node {
 
@@ -37,25 +36,19 @@ class LoggedMessages final : public KeyObserver {
         relay_(deps.relay),
         relayed_(deps.relayed),
         slots_(deps.slots),
-        upcoming_(deps.partitions, deps.local),
         pending_(std::move(pending)) {}
-
-  UpcomingSubscriptions& upcoming() { return upcoming_; }
 
   // The connection has subscribed before this node reached `start`. If a message for it comes up
   // until then, nobody knows whether it is due, so the connection is closed.
   void on_early_subscription(ConnId conn, SubscriptionStart start) {
     early_.insert_or_assign(conn, std::move(start));
   }
-  void on_disconnect(ConnId conn) {
-    early_.erase(conn);
-    upcoming_.forget(conn);
-  }
+  void on_disconnect(ConnId conn) { early_.erase(conn); }
   void tick(Instant now);
   void configure(EventClasses classes) { classes_ = classes; }
   bool reports_misses() const { return is_enabled(kMissEvents); }
   // Only the node that served the read knows of it, so this event goes through the relay.
-  void on_miss(PartitionId partition, ByteView key);
+  void on_miss(ConnId reader, PartitionId partition, ByteView key);
   void flush();
   bool has_pending() const { return !pending_.empty() || relayed_.has_pending(); }
   // Call it after flush().
@@ -85,7 +78,6 @@ class LoggedMessages final : public KeyObserver {
   Relay& relay_;
   RelayedLogs& relayed_;
   const SlotMap& slots_;
-  UpcomingSubscriptions upcoming_;
   EventClasses classes_ = 0;
   std::map<ConnId, SubscriptionStart> early_;
   std::set<ConnId> in_doubt_;                      // of those, with a message in pending_

@@ -53,7 +53,7 @@ PubSubModule::PubSubModule(const Deps& deps)
 void PubSubModule::on_disconnect(Session& session) {
   subscriptions.remove_all(session);
   logged.on_disconnect(session.id);
-  if (subscriptions.clients() == 0) {
+  if (subscriptions.empty()) {
     relayed.release_all();
   }
   tracking.disable(session);

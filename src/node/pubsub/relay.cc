@@ -26,7 +26,7 @@ void Relay::on_members() {
       auto& peer = peers_[node];
       // It may have been a member long before this node heard of it.
       peer.skipped = has_published_;
-      peer.unannounced = local_.clients() > 0;
+      peer.unannounced = !local_.empty();
       runtime_.iteration() == 1 || membership_.is_up(node) ? resume(peer) : give_up(peer);
     }
   }
@@ -116,11 +116,15 @@ RelayRecord Relay::tracking_record() const {
   return {.type = RecordType::kTracking, .number = static_cast<std::uint64_t>(tracking_)};
 }
 
-Relay::Ticket Relay::wait(ConnId conn) {
-  if (waiters_.empty() || waiters_.back() != std::pair(ticket_, conn)) {
-    waiters_.emplace_back(ticket_, conn);
+Relay::Ticket Relay::wait(ConnId conn, Ticket ticket) {
+  if (waiters_.empty() || waiters_.back().first < ticket) {
+    waiters_.emplace_back(ticket, conn);
+  } else if (waiters_.back() != std::pair(ticket, conn)) {
+    waiters_.emplace(
+        std::ranges::upper_bound(waiters_, ticket, {}, &std::pair<Ticket, ConnId>::first), ticket,
+        conn);
   }
-  return ticket_;
+  return ticket;
 }
 
 bool Relay::is_settled(Ticket ticket) const {
@@ -318,11 +322,9 @@ void Relay::resume(Peer& peer) {
   const bool late = std::exchange(peer.unannounced, false);
   batch.has_subscriptions |= late;
   encode(tracking_record(), batch.records);
-  for (const auto kind : kTopicKinds) {
-    for (const auto& [name, entry] : local_.table().of(kind)) {
-      encode(RelayRecord{RecordType::kCount, kind, name, {}, entry.value.size()}, batch.records);
-    }
-  }
+  local_.each_count([&batch](TopicKind kind, ByteView name, std::size_t subscribers) {
+    encode(RelayRecord{RecordType::kCount, kind, name, {}, subscribers}, batch.records);
+  });
   if (late) {
     peer.late_announcement = peer.sender.first() + peer.sender.unacknowledged().size() - 1;
     peer.sender.close();  // the peer may hold messages back until we acknowledge its own
@@ -372,7 +374,7 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
         if (record.type == RecordType::kLogged) {
           on_logged_record_(record);
         } else {
-          local_.deliver({record.kind, record.name, record.payload}, false);
+          local_.hold_and_deliver({record.kind, record.name, record.payload}, {});
         }
         break;
       case RecordType::kCount:
@@ -395,7 +397,7 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
         on_tracking(peer, record.number);
         break;
       case RecordType::kBarrier:
-        if (local_.clients() > 0 &&
+        if (!local_.empty() &&
             !has_delivered_(PartitionId(record.partition), Index(record.number))) {
           if (!are_logs_stuck_()) {
             return records;

@@ -73,7 +73,10 @@ class Relay {
 
   // The ticket is settled, and the connection woken, when the reachable peers have acknowledged
   // everything that is queued now, except progress reports and changes.
-  Ticket wait(ConnId conn);
+  Ticket wait(ConnId conn) { return wait(conn, ticket_); }
+  // The same in two steps.
+  Ticket ticket() const { return ticket_; }
+  Ticket wait(ConnId conn, Ticket ticket);
   bool is_settled(Ticket ticket) const;
   bool is_congested() const;
   // Whether a reachable peer has subscribers or tracking clients.
@@ -174,8 +177,8 @@ class Relay {
   std::uint64_t incidents_ = 0;
   std::size_t backlog_bytes_ = 0;
   const std::size_t max_backlog_bytes_ = backlog_limit(runtime_.options().memory_budget);
-  Ticket ticket_ = 1;  // of this iteration
-  std::deque<std::pair<Ticket, ConnId>> waiters_;
+  Ticket ticket_ = 1;                              // of this iteration
+  std::deque<std::pair<Ticket, ConnId>> waiters_;  // by ticket
 };
 
 }  // namespace kvorum::node

@@ -28,7 +28,7 @@ RelayedLogs::Source& RelayedLogs::follow(const Partition& partition) {
   if (is_first && covers(partition)) {  // nothing is known of the entries that it had applied
     source = {term, term, RecentChannels({term, partition.machine().applied()})};
   }
-  source.is_covered = covers(partition);
+  source.is_covered = source.is_covered || covers(partition) || is_arriving(partition);
   if (partition.raft().role() == raft::Role::kLeader) {
     const bool is_new = source.led.insert(partition.raft().term()).second;
     if (is_new &&
@@ -58,7 +58,7 @@ RelayedLogs::Source& RelayedLogs::follow(const Partition& partition) {
 
 void RelayedLogs::add(const Partition& partition, const Publication& message) {
   auto& source = follow(partition);
-  if (local_.count(message) == 0 && !relay_.is_wanted(message)) {
+  if (!local_.wants(message) && !relay_.is_wanted(message)) {
     return;
   }
   source.with_messages = source.applied;
@@ -74,7 +74,7 @@ void RelayedLogs::queue(RelayRecord record, PartitionId id, Term term) {
   record.term = term.value();
   relay_.send_logged(record);
   const bool is_message = record.type == RelayRecord::Type::kLogged;
-  if (is_message && local_.count({record.kind, record.name, record.payload}) == 0) {
+  if (is_message && !local_.wants({record.kind, record.name, record.payload})) {
     return;
   }
   if (is_message && pending_.is_full()) {
@@ -104,7 +104,7 @@ void RelayedLogs::tick() {
       const auto& partition = *partitions_.find(id);
       report_progress(partition, follow(partition));
     }
-    if (source.recent.memory_bytes() > 0 && local_.clients() == 0 && !relay_.has_subscribers()) {
+    if (source.recent.memory_bytes() > 0 && local_.empty() && !relay_.has_subscribers()) {
       const auto& machine = partitions_.find(id)->machine();
       source.recent = RecentChannels({machine.applied_term(), machine.applied()});
     }
@@ -119,7 +119,7 @@ void RelayedLogs::report_progress(const Partition& partition, Source& source) {
   const auto now = runtime_.now().mono;
   const bool is_due = source.reported < applied || now >= source.repeat_at;
   if (source.relays && is_due && is_between_entries(partition) &&
-      version_.allows(kRelayHandoverSince) && (local_.clients() > 0 || relay_.has_subscribers())) {
+      version_.allows(kRelayHandoverSince) && (!local_.empty() || relay_.has_subscribers())) {
     source.reported = applied;
     source.repeat_at = now + kProgressRepeatInterval;
     queue({.type = RelayRecord::Type::kProgress, .number = applied.value()}, partition.id(),
@@ -133,6 +133,22 @@ bool RelayedLogs::is_handing_over() const {
            return partition != nullptr && partition->raft().role() != raft::Role::kLeader &&
                   !entry.second.led.empty();
          });
+}
+
+bool RelayedLogs::needs(const Partition& partition) const {
+  const auto found = sources_.find(partition.id());
+  if (found == sources_.end()) {
+    return !covers(partition);
+  }
+  const auto& source = found->second;
+  return !(source.is_covered || covers(partition)) ||
+         (!source.led.empty() && *source.led.rbegin() >= partition.machine().applied_term());
+}
+
+void RelayedLogs::before_deletion(const Partition& partition) {
+  if (sources_.contains(partition.id())) {
+    report_progress(partition, follow(partition));
+  }
 }
 
 void RelayedLogs::release_all() {
@@ -170,7 +186,7 @@ void RelayedLogs::receive(const RelayRecord& record, bool is_own) {
 
 void RelayedLogs::receive_message(Stream& stream, const RelayRecord& record, bool is_own) {
   const Publication message{record.kind, record.name, record.payload};
-  if (local_.count(message) == 0) {
+  if (!local_.wants(message)) {
     return;
   }
   const auto* replica = partitions_.find(PartitionId(record.partition));
@@ -183,7 +199,7 @@ void RelayedLogs::receive_message(Stream& stream, const RelayRecord& record, boo
     encode(record, records);
     held_.add(records.size() - before);
   } else {
-    local_.deliver(message, is_own);
+    local_.hold_and_deliver(message, {is_own});
   }
 }
 
@@ -202,7 +218,7 @@ RelayedLogs::Gap RelayedLogs::gap_before(const HeldTerm& held, const Stream& str
   }
   Gap gap;
   held.recent->each([&](const Publication& channel, LogPosition last) {
-    if (!stream.has_received(last) && local_.count(channel) > 0) {
+    if (!stream.has_received(last) && local_.wants(channel)) {
       gap.channels.push_back(channel);
     }
   });
@@ -213,7 +229,7 @@ void RelayedLogs::release(Stream& stream) {
   while (!stream.held.empty()) {
     const auto& [term, held] = *stream.held.begin();
     const auto gap = gap_before(held, stream);
-    if ((gap.is_unlimited || !gap.channels.empty()) && local_.clients() > 0 &&
+    if ((gap.is_unlimited || !gap.channels.empty()) && !local_.empty() &&
         runtime_.now().mono < held.deadline && held_.bytes() < kMaxHeldBytes) {
       return;
     }
@@ -222,7 +238,7 @@ void RelayedLogs::release(Stream& stream) {
                      : local_.disconnect_receivers(gap.channels, kReason);
     RelayRecord record;
     for (Reader reader(held.records); !gap.is_unlimited && decode(reader, record);) {
-      local_.deliver({record.kind, record.name, record.payload}, held.is_own);
+      local_.hold_and_deliver({record.kind, record.name, record.payload}, {held.is_own});
     }
     held_.subtract(held.records.size());
     stream.ended = std::max(stream.ended, held.has_ended ? term : term.prev());

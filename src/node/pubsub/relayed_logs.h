@@ -33,11 +33,16 @@ class RelayedLogs {
   }
   // Before each drain of a partition.
   void observe(const Partition& partition) {
-    if (partition.raft().config().placement != 0) {
+    if (partition.raft().config().placement != 0 || is_arriving(partition)) {
       follow(partition);
     }
   }
   void add(const Partition& partition, const Publication& message);
+  // Whether deleting the replica now could cost subscribers a message: it has not applied all
+  // entries of the terms that this node led, or all that nobody relays.
+  bool needs(const Partition& partition) const;
+  // Ends the replica's last term if it can, and otherwise reports how far that has been relayed.
+  void before_deletion(const Partition& partition);
   // The replica has skipped entries, or is deleted. It can end none of its terms. Returns whether
   // all of those entries are relayed.
   bool forget(PartitionId id) {
@@ -60,8 +65,8 @@ class RelayedLogs {
     Index reported = {};  // by the last kProgress
     Instant repeat_at = {};
     std::set<Term> led = {};
-    bool is_covered = false;
-    bool relays = false;  // the term `applied`
+    bool is_covered = false;  // this node's subscribers need none of its remaining entries
+    bool relays = false;      // the term `applied`
   };
   struct HeldTerm {
     Term awaited;
@@ -84,6 +89,9 @@ class RelayedLogs {
     std::vector<Publication> channels = {};
   };
 
+  static bool is_arriving(const Partition& partition) {
+    return partition.residence() == Residence::kArriving;
+  }
   Source& follow(const Partition& partition);
   void report_progress(const Partition& partition, Source& source);
   void queue(RelayRecord record, PartitionId id, Term term);

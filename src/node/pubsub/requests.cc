@@ -15,7 +15,8 @@ Result<void> PublishRequest::start(Session& session, const Command& command) {
                             command.args[1]};
   deps_.logged.flush();
   const auto sent = deps_.relay.publish(message);
-  receivers_ = static_cast<std::int64_t>(sent.subscribers + deps_.local.deliver(message, true));
+  receivers_ = static_cast<std::int64_t>(sent.subscribers +
+                                         deps_.local.hold_and_deliver(message, {true, session.id}));
   ticket_ = sent.queued ? deps_.relay.wait(session.id) : 0;
   return {};
 }
@@ -24,6 +25,37 @@ Result<void> PublishBarrier::start(Session& session, const Command&) {
   relay_.send_barriers();
   ticket_ = relay_.wait(session.id);
   return {};
+}
+
+SubscriptionBarrier::SubscriptionBarrier(const PubSubDeps& deps, const UpcomingSubscription& last,
+                                         std::optional<PartitionId> in_log)
+    : Request(Kind::kGate),
+      deps_(deps),
+      number_(last.number()),
+      ticket_(last.ticket),
+      in_log_(in_log) {
+  timeout = in_log ? SubscribeRequest::kCatchUpTimeout : kNoTimeout;
+}
+
+// A round of its own wakes this connection, and confirms the subscription's earlier one.
+Result<void> SubscriptionBarrier::start(Session& session, const Command&) {
+  deps_.relay.wait(session.id, ticket_);
+  if (auto* const replica = in_log_ ? deps_.partitions.find(*in_log_) : nullptr) {
+    round_ = replica->read_index().request(session.id, deps_.runtime.now().mono);
+  }
+  return {};
+}
+
+bool SubscriptionBarrier::ready(Session&) {
+  auto* const replica = in_log_ ? deps_.partitions.find(*in_log_) : nullptr;
+  return deps_.relay.is_settled(ticket_) &&
+         (replica == nullptr || replica->read_index().confirmed() >= round_);
+}
+
+std::optional<Error> SubscriptionBarrier::cancel(Session&) {
+  in_log_.reset();
+  timeout = kNoTimeout;
+  return std::nullopt;
 }
 
 SubscribeRequest::SubscribeRequest(const PubSubDeps& deps, const SubscribeForm& form, Args args)
@@ -35,15 +67,17 @@ SubscribeRequest::SubscribeRequest(const PubSubDeps& deps, const SubscribeForm& 
 }
 
 Result<void> SubscribeRequest::start(Session& session, const Command&) {
-  start_ = deps_.logged.upcoming().begin(session, form_, names_);
-  if (start_) {
+  upcoming_ = session.queue.front().upcoming;
+  if (upcoming_ != nullptr) {
+    start_ = {upcoming_, &upcoming_->start};
     return {};
   }
   // Only a subscription needs certainty. Its end waits for the messages that this node knows of.
   if (form_.subscribes || deps_.partitions.any([](const Partition& partition) {
         return partition.lag() > 0 || partition.machine().applied() < partition.raft().last_index();
       })) {
-    start_.emplace(deps_.partitions, session.id, deps_.runtime.now().mono);
+    start_ =
+        std::make_shared<SubscriptionStart>(deps_.partitions, session.id, deps_.runtime.now().mono);
   }
   return {};
 }
@@ -52,18 +86,19 @@ bool SubscribeRequest::ready(Session& session) {
   if (ticket_ == 0 && has_caught_up()) {
     change(session);
     if (form_.subscribes && start_ && !start_->is_reached()) {
-      deps_.logged.on_early_subscription(session.id, std::move(*start_));
+      deps_.logged.on_early_subscription(session.id, *start_);
     }
-    incidents_ = deps_.relay.incidents();
+    incidents_ = upcoming_ != nullptr ? upcoming_->incidents : deps_.relay.incidents();
     ticket_ = deps_.relay.wait(session.id);
     timeout = kNoTimeout;
-    deps_.logged.upcoming().deliver(session);
+    if (upcoming_ != nullptr && admitted_) {
+      deps_.local.deliver_held(*upcoming_);
+    }
   }
   return ticket_ != 0 && deps_.relay.is_settled(ticket_);
 }
 
 void SubscribeRequest::reply(Session& session) {
-  deps_.logged.upcoming().end(session.id);
   if (!admitted_) {
     return deps_.sessions.reply(session).error(admitted_.error());
   }
@@ -106,6 +141,9 @@ bool SubscribeRequest::has_caught_up() {
 
 void SubscribeRequest::change(Session& session) {
   deps_.logged.flush();
+  if (upcoming_ != nullptr && upcoming_->owner == nullptr) {
+    return;  // it has lost a message, and its connection is being closed
+  }
   admitted_ =
       form_.subscribes ? deps_.local.check_room(session, form_.kind, names_) : Result<void>();
   if (!admitted_) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -13,6 +14,19 @@
 #include "node/session/request.h"
 
 namespace kvorum::node {
+
+struct SubscribeForm {
+  Handler handler;
+  TopicKind kind;
+  bool subscribes;
+};
+inline constexpr SubscribeForm kSubscribeForms[] = {
+    {Handler::kSubscribe, TopicKind::kChannel, true},
+    {Handler::kUnsubscribe, TopicKind::kChannel, false},
+    {Handler::kPSubscribe, TopicKind::kPattern, true},
+    {Handler::kPUnsubscribe, TopicKind::kPattern, false},
+    {Handler::kSSubscribe, TopicKind::kShard, true},
+    {Handler::kSUnsubscribe, TopicKind::kShard, false}};
 
 // Shared by all of these requests, which it outlives.
 struct PubSubDeps {
@@ -48,7 +62,9 @@ class PublishRequest final : public Request {
 // publish in different partitions, because other nodes apply those in any order.
 class PublishBarrier final : public Request {
  public:
-  explicit PublishBarrier(Relay& relay) : relay_(relay) { timeout = kNoTimeout; }
+  explicit PublishBarrier(Relay& relay) : Request(Kind::kGate), relay_(relay) {
+    timeout = kNoTimeout;
+  }
   Result<void> start(Session& session, const Command&) override;
   bool ready(Session&) override { return relay_.is_settled(ticket_); }
   void reply(Session&) override {}
@@ -56,6 +72,28 @@ class PublishBarrier final : public Request {
  private:
   Relay& relay_;
   Relay::Ticket ticket_ = 0;
+};
+
+// Has no reply either. It keeps a read behind the upcoming subscriptions of its client, until these
+// get the message of every write that the read can miss: the peers know of them, and this node has
+// reached their start in the log of the read's partition.
+class SubscriptionBarrier final : public Request {
+ public:
+  // Without `in_log`, it waits only for the peers.
+  SubscriptionBarrier(const PubSubDeps& deps, const UpcomingSubscription& last,
+                      std::optional<PartitionId> in_log);
+  Result<void> start(Session& session, const Command&) override;
+  bool ready(Session&) override;
+  void reply(Session& session) override { deps_.local.upcoming().on_read(session, number_); }
+  // Stops waiting for the log. The relay has its own timeout.
+  std::optional<Error> cancel(Session&) override;
+
+ private:
+  const PubSubDeps& deps_;
+  std::uint64_t number_;
+  Relay::Ticket ticket_;
+  std::optional<PartitionId> in_log_;
+  std::uint64_t round_ = 0;
 };
 
 // All forms of SUBSCRIBE and UNSUBSCRIBE. It lets the logs catch up, so that earlier messages count
@@ -84,10 +122,11 @@ class SubscribeRequest final : public Request {
   SubscribeForm form_;
   Bytes command_name_;
   std::vector<Bytes> names_;
-  std::vector<std::int64_t> counts_;  // after each name
-  std::optional<SubscriptionStart> start_;
+  std::vector<std::int64_t> counts_;                // after each name
+  std::shared_ptr<UpcomingSubscription> upcoming_;  // null unless it holds messages
+  std::shared_ptr<SubscriptionStart> start_;
   bool timed_out_ = false;
-  std::uint64_t incidents_ = 0;  // Relay::incidents() at the change
+  std::uint64_t incidents_ = 0;  // Relay::incidents() before its first message
   Relay::Ticket ticket_ = 0;
   Result<void> admitted_;
 };

@@ -34,6 +34,12 @@ bool SubscriptionStart::is_reached() const {
                                             [this](auto round) { return is_reached(round.first); });
 }
 
+bool SubscriptionStart::precedes(PartitionId id, Index index) const {
+  const auto round = rounds_.find(id);
+  return is_reached(id) || (round != rounds_.end() &&
+                            partitions_->find(id)->read_index().ends_before(round->second, index));
+}
+
 bool SubscriptionStart::is_catching_up() const {
   return std::any_of(rounds_.begin(), rounds_.end(), [this](auto round) {
     const auto* partition = partitions_->find(round.first);

@@ -19,6 +19,8 @@ class SubscriptionStart {
   void update(Instant now);
   bool is_reached(PartitionId id) const;
   bool is_reached() const;
+  // Whether the entry that the replica is applying was not acknowledged before the subscription.
+  bool precedes(PartitionId id, Index index) const;
   // Whether a partition that has a leader is still behind.
   bool is_catching_up() const;
 

@@ -48,6 +48,38 @@ std::size_t Subscriptions::count(const Publication& message) const {
   return total;
 }
 
+bool Subscriptions::wants(const Publication& message) const {
+  bool is_upcoming = false;
+  upcoming_.table().match(message, [&](TopicKind, ByteView, const auto&) { is_upcoming = true; });
+  return is_upcoming || count(message) > 0;
+}
+
+void Subscriptions::each_count(
+    const std::function<void(TopicKind, ByteView name, std::size_t)>& visit) const {
+  for (const auto kind : kTopicKinds) {
+    for (const auto& [name, entry] : table_.of(kind)) {
+      visit(kind, name, entry.value.size());
+    }
+    for (const auto& [name, entry] : upcoming_.table().of(kind)) {
+      if (table_.find(kind, name) == nullptr) {
+        visit(kind, name, 1);
+      }
+    }
+  }
+}
+
+std::size_t Subscriptions::announced_count(TopicKind kind, ByteView name) const {
+  const auto* const receivers = table_.find(kind, name);
+  return std::max<std::size_t>(receivers != nullptr ? receivers->size() : 0,
+                               upcoming_.table().find(kind, name) != nullptr ? 1 : 0);
+}
+
+void Subscriptions::on_upcoming_change(TopicKind kind, ByteView name, bool added) {
+  if (const auto announced = announced_count(kind, name); added || announced == 0) {
+    on_change_(kind, name, announced, added);
+  }
+}
+
 // Every node has a copy of all names and cannot refuse those of its peers. So together they get
 // only half of the client memory.
 Result<void> Subscriptions::check_room(const Session& session, TopicKind kind,
@@ -112,7 +144,7 @@ void Subscriptions::remove(Session& session, TopicKind kind, const Bytes& name) 
   auto& receivers = table_.find_or_add(kind, name);
   const auto erased = std::erase(receivers, &session);
   CHECK_EQ(erased, 1U);
-  on_change_(kind, name, receivers.size(), false);
+  on_change_(kind, name, announced_count(kind, name), false);
   if (receivers.empty()) {
     name_bytes_ -= name.size() + kNameOverheadBytes;
     table_.erase(kind, name);
@@ -136,6 +168,27 @@ std::size_t Subscriptions::deliver(const Publication& message, bool is_own) {
     total += deliver_to(subscribers, kind, name, message, is_own);
   });
   return total;
+}
+
+void Subscriptions::hold(const Publication& message, MessageOrigin origin) {
+  if (upcoming_.empty()) {
+    return;
+  }
+  if (const auto* const lane =
+          is_lane(origin.publisher) ? sessions_.find(origin.publisher) : nullptr) {
+    origin.publisher = lane->lane->connection().id;
+  }
+  disconnect(upcoming_.hold(message, origin), "too many messages waited for their confirmation");
+}
+
+void Subscriptions::deliver_held(UpcomingSubscription& upcoming) {
+  for (const auto& [name, message] : upcoming.held) {
+    if (has(upcoming.session.id, upcoming.kind, *name)) {
+      deliver_to({&upcoming.session}, upcoming.kind, *name,
+                 {message->kind, message->channel, message->payload}, message->is_own);
+    }
+  }
+  upcoming_.stop_holding(upcoming);
 }
 
 std::size_t Subscriptions::deliver_to(const std::vector<Session*>& subscribers, TopicKind kind,
@@ -162,24 +215,69 @@ std::size_t Subscriptions::deliver_to(const std::vector<Session*>& subscribers, 
   return receivers.size();
 }
 
-void Subscriptions::disconnect_all(ByteView reason) {
-  disconnect_if(reason, [](const Subscriber& one) { return one.confirmed; });
+std::set<ConnId> Subscriptions::expecting() const {
+  std::set<ConnId> conns;
+  for (const auto& [conn, subscriber] : subscribers_) {
+    if (subscriber.confirmed) {
+      conns.insert(conns.end(), conn);
+    }
+  }
+  upcoming_.each([&](const UpcomingSubscription& one) {
+    if (one.has_begun()) {
+      conns.insert(one.session.id);
+    }
+  });
+  return conns;
 }
 
+void Subscriptions::disconnect_all(ByteView reason) { disconnect(expecting(), reason); }
+
 void Subscriptions::disconnect_receivers(std::span<const Publication> messages, ByteView reason) {
-  std::set<const Session*> receivers;
+  std::set<ConnId> receivers;
   for (const auto& message : messages) {
     table_.match(message, [&](TopicKind, ByteView, const auto& list) {
-      receivers.insert(list.begin(), list.end());
+      for (const auto* const session : list) {
+        receivers.insert(session->id);
+      }
+    });
+    upcoming_.table().match(message, [&](TopicKind, ByteView, const auto& waiting) {
+      for (const auto& [number, one] : waiting) {
+        receivers.insert(one->session.id);
+      }
     });
   }
-  disconnect_if(reason, [&](const Subscriber& one) {
-    return one.confirmed && receivers.contains(one.session);
-  });
+  if (!receivers.empty()) {
+    const auto all = expecting();
+    std::erase_if(receivers, [&all](ConnId conn) { return !all.contains(conn); });
+    disconnect(receivers, reason);
+  }
 }
 
 void Subscriptions::disconnect(const std::set<ConnId>& conns, ByteView reason) {
-  disconnect_if(reason, [&](const Subscriber& one) { return conns.contains(one.session->id); });
+  if (conns.empty()) {
+    return;
+  }
+  std::set<ConnId> selected;
+  upcoming_.each([&](UpcomingSubscription& one) {
+    if (conns.contains(one.session.id)) {
+      selected.insert(one.session.id);
+      upcoming_.abandon(one);
+    }
+  });
+  for (const auto conn : conns) {
+    if (const auto found = subscribers_.find(conn); found != subscribers_.end()) {
+      selected.insert(conn);
+      remove_all(*found->second.session);
+    }
+  }
+  for (const auto conn : selected) {
+    sessions_.connections().cut(conn);
+  }
+  if (!selected.empty()) {
+    disconnections_ += selected.size();
+    runtime_.log(LogLevel::kWarn,
+                 fmt::format("disconnected {} subscriber(s): {}", selected.size(), reason));
+  }
 }
 
 void Subscriptions::disconnect_unauthorized() {
@@ -211,21 +309,13 @@ bool Subscriptions::is_authorized(const Session& session, TopicKind kind, ByteVi
 
 void Subscriptions::disconnect_if(ByteView reason,
                                   const std::function<bool(const Subscriber&)>& matches) {
-  std::vector<Session*> selected;
+  std::set<ConnId> selected;
   for (const auto& [conn, subscriber] : subscribers_) {
     if (matches(subscriber)) {
-      selected.push_back(subscriber.session);
+      selected.insert(conn);
     }
   }
-  for (auto* session : selected) {
-    remove_all(*session);
-    sessions_.connections().cut(session->id);
-  }
-  if (!selected.empty()) {
-    disconnections_ += selected.size();
-    runtime_.log(LogLevel::kWarn,
-                 fmt::format("disconnected {} subscriber(s): {}", selected.size(), reason));
-  }
+  disconnect(selected, reason);
 }
 
 }  // namespace kvorum::node

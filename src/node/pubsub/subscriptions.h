@@ -12,6 +12,7 @@
 
 #include "node/cluster/metadata.h"
 #include "node/pubsub/topics.h"
+#include "node/pubsub/upcoming_subscriptions.h"
 #include "node/runtime.h"
 #include "node/session/pipeline.h"
 #include "node/session/sessions.h"
@@ -40,11 +41,18 @@ class Subscriptions {
   void on_change(OnChange callback) { on_change_ = std::move(callback); }
 
   const Table& table() const { return table_; }
+  UpcomingSubscriptions& upcoming() { return upcoming_; }
   std::size_t clients() const { return subscribers_.size(); }
   std::uint64_t disconnections() const { return disconnections_; }
   std::vector<Bytes> names_of(const Session& session, TopicKind kind) const;
   bool has(ConnId conn, TopicKind kind, ByteView name) const;
   std::size_t count(const Publication& message) const;
+
+  // These three include the upcoming subscriptions.
+  bool empty() const { return subscribers_.empty() && upcoming_.empty(); }
+  bool wants(const Publication& message) const;
+  // Reports what the peers are told about each name.
+  void each_count(const std::function<void(TopicKind, ByteView name, std::size_t)>& visit) const;
 
   static bool is_authorized(const Session& session, TopicKind kind, ByteView name);
   Result<void> check_room(const Session& session, TopicKind kind,
@@ -63,11 +71,17 @@ class Subscriptions {
   // Cluster clients subscribe at every master, so they get it only if it `is_own`: from this node's
   // partitions or clients.
   std::size_t deliver(const Publication& message, bool is_own);
-  // The same for some subscribers of one matching name.
-  std::size_t deliver_to(const std::vector<Session*>& subscribers, TopicKind kind, ByteView name,
-                         const Publication& message, bool is_own);
+  // Keeps the message for the upcoming subscriptions.
+  void hold(const Publication& message, MessageOrigin origin);
+  std::size_t hold_and_deliver(const Publication& message, const MessageOrigin& origin) {
+    hold(message, origin);
+    return deliver(message, origin.is_own);
+  }
+  // After add() for each of its names.
+  void deliver_held(UpcomingSubscription& upcoming);
 
-  // Disconnects the confirmed subscribers, because they may have missed messages.
+  // Disconnects the subscribers that are confirmed or have begun, because they may have missed
+  // messages.
   void disconnect_all(ByteView reason);
   // The same for those that subscribe to one of these messages.
   void disconnect_receivers(std::span<const Publication> messages, ByteView reason);
@@ -83,6 +97,13 @@ class Subscriptions {
     Charge charge;
   };
 
+  // The upcoming subscriptions count as one subscriber if the name has no other.
+  std::size_t announced_count(TopicKind kind, ByteView name) const;
+  void on_upcoming_change(TopicKind kind, ByteView name, bool added);
+  std::size_t deliver_to(const std::vector<Session*>& subscribers, TopicKind kind, ByteView name,
+                         const Publication& message, bool is_own);
+  // The connections that expect every message.
+  std::set<ConnId> expecting() const;
   void disconnect_if(ByteView reason, const std::function<bool(const Subscriber&)>& matches);
 
   Runtime& runtime_;
@@ -94,6 +115,8 @@ class Subscriptions {
   Table table_;
   Charge table_charge_{sessions_.memory().shared(), MemoryKind::kSubscriptions};
   std::map<ConnId, Subscriber> subscribers_;
+  UpcomingSubscriptions upcoming_{std::bind_front(&Subscriptions::on_upcoming_change, this),
+                                  std::bind_front(&Subscriptions::has, this)};
   std::set<ConnId> new_shard_subscribers_;
   std::size_t name_bytes_ = 0;
   std::uint64_t disconnections_ = 0;

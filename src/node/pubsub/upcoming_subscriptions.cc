@@ -1,175 +1,176 @@
 #include "node/pubsub/upcoming_subscriptions.h"
 
+#include <algorithm>
 #include <iterator>
-#include <utility>
 
-#include "node/commands/command_table.h"
-#include "node/session/immediate.h"
+#include "base/address.h"
 
 namespace kvorum::node {
 namespace {
 
-const SubscribeForm* subscribe_form_of(Args args) {
-  const auto* const spec = find_command(args[0]);
-  for (const auto& form : kSubscribeForms) {
-    if (spec != nullptr && spec->handler == form.handler) {
-      return &form;
+UpcomingSubscription::Key upcoming_key(const Session& session, std::uint64_t number) {
+  const auto* const user = session.login.user;
+  return {user != nullptr ? user->name : Bytes(), Bytes(split_host_port(session.address).host),
+          number};
+}
+
+bool is_same_client(const UpcomingSubscription::Key& a, const UpcomingSubscription::Key& b) {
+  return std::get<0>(a) == std::get<0>(b) && std::get<1>(a) == std::get<1>(b);
+}
+
+std::size_t held_message_bytes(ByteView name, ByteView channel, ByteView payload) {
+  return sizeof(UpcomingSubscription::Held) + sizeof(UpcomingSubscription::Message) + name.size() +
+         channel.size() + payload.size();
+}
+
+void drop_held(UpcomingSubscription& upcoming, const std::set<Bytes>& names) {
+  std::erase_if(upcoming.held, [&](const UpcomingSubscription::Held& held) {
+    const bool matches = names.contains(*held.name);
+    if (matches) {
+      upcoming.held_charge.subtract(
+          held_message_bytes(*held.name, held.message->channel, held.message->payload));
     }
-  }
-  return nullptr;
+    return matches;
+  });
 }
 
 }  // namespace
 
-std::optional<SubscriptionStart> UpcomingSubscriptions::begin(Session& session,
-                                                              const SubscribeForm& form,
-                                                              const std::vector<Bytes>& names) {
-  const auto arrived = session.queue.front().arrived;
-  const auto is_expected = [&](const Upcoming& first) {
-    return first.form.handler == form.handler && first.arrived == arrived && first.names == names;
-  };
-  if (const auto found = queues_.find(session.id);
-      found == queues_.end() || !is_expected(found->second.front())) {
-    forget(session.id);
-    if (!add(session, form, std::vector<ByteView>(names.begin(), names.end()), arrived)) {
-      return std::nullopt;
-    }
-  }
-  auto& first = queues_.at(session.id).front();
-  first.has_begun = true;
-  on_deferred(session);
-  return first.start;
-}
-
-// Any other command ends the sequence, because it may publish or change the permissions.
-void UpcomingSubscriptions::on_deferred(Session& session) {
-  const auto found = queues_.find(session.id);
-  if (found == queues_.end() || !found->second.front().has_begun) {
-    return;
-  }
-  while (found->second.size() < session.queue.size()) {
-    const auto& next = session.queue[found->second.size()];
-    const auto* const deferred = next.as<Deferred>();
-    if (deferred == nullptr) {
-      return;
-    }
-    const auto args = deferred->args();
-    const auto* const form = subscribe_form_of(args);
-    if (form == nullptr || !add(session, *form, Args(args).subspan(1), next.arrived)) {
-      return;
-    }
+UpcomingSubscription::~UpcomingSubscription() {
+  if (owner != nullptr) {
+    owner->abandon(*this);
   }
 }
 
-bool UpcomingSubscriptions::add(Session& session, const SubscribeForm& form, Args names,
-                                Instant arrived) {
-  constexpr auto kLinkBytes = kTreeNodeBytes<std::pair<ConnId, Upcoming*>>;
-  const auto rounds =
-      static_cast<std::size_t>(std::distance(partitions_.begin(), partitions_.end()));
-  auto bytes = kTreeNodeBytes<Upcoming> + rounds * kLinkBytes;
+// The sessions outlive this module.
+UpcomingSubscriptions::~UpcomingSubscriptions() {
+  for (const auto& [key, upcoming] : all_) {
+    upcoming->owner = nullptr;
+  }
+}
+
+void UpcomingSubscriptions::each(const Visit& visit) const {
+  for (auto next = all_.begin(); next != all_.end();) {
+    visit(*(next++)->second);  // it may abandon this one
+  }
+}
+
+std::shared_ptr<UpcomingSubscription> UpcomingSubscriptions::add(Session& session, TopicKind kind,
+                                                                 Args names, Partitions& partitions,
+                                                                 Instant now) {
+  constexpr auto kLinkBytes = kTreeNodeBytes<std::pair<std::uint64_t, void*>>;
+  const auto limit = std::min(kMaxNameBytes, session.account->memory().limit() / 8);
+  const auto rounds = static_cast<std::size_t>(std::distance(partitions.begin(), partitions.end()));
+  auto bytes = sizeof(UpcomingSubscription) + kTreeNodeBytes<decltype(all_)::value_type> +
+               rounds * kLinkBytes;
   for (const auto name : names) {
-    bytes += sizeof(Bytes) + string_bytes(name.size()) + kLinkBytes;
-    if (bytes > kMaxBytes) {
-      return false;
+    bytes += kTreeNodeBytes<Bytes> + string_bytes(name.size()) + kLinkBytes;
+    if (name_bytes_ + bytes > limit) {  // before a long pattern is compiled
+      return nullptr;
     }
-    bytes += decltype(table_)::entry_bytes(form.kind, name);
+    bytes += Table::entry_bytes(kind, name);
   }
   // The subscription itself needs its memory while this copy still exists.
-  const auto& memory = session.account->memory();
-  if (memory.used(MemoryKind::kRequests) + bytes > memory.limit() / 8 ||
-      !session.account->fits(2 * bytes)) {
-    return false;
+  if (name_bytes_ + bytes > limit || !session.account->has_room(2 * bytes)) {
+    return nullptr;
   }
-  auto& added = queues_[session.id].emplace_back(
-      Upcoming{&session, form, std::vector<Bytes>(names.begin(), names.end()), arrived,
-               Charge(*session.account, MemoryKind::kRequests, bytes)});
-  if (form.subscribes) {
-    added.start.emplace(partitions_, session.id, arrived);
-    for (const auto name : names) {
-      table_.find_or_add(form.kind, name).emplace(session.id, &added);
+  auto added = std::make_shared<UpcomingSubscription>(
+      session, kind, SubscriptionStart(partitions, session.id, now));
+  added->owner = this;
+  added->key = upcoming_key(session, ++last_number_);
+  added->names_charge.set(bytes);
+  name_bytes_ += bytes;
+  all_.emplace(added->key, added.get());
+  for (const auto name : names) {
+    if (added->names.emplace(name).second) {
+      table_.find_or_add(kind, name).emplace(last_number_, added.get());
+      on_change_(kind, name, true);
     }
   }
-  return true;
+  return added;
 }
 
-void UpcomingSubscriptions::on_message(PartitionId partition, const Publication& message,
-                                       bool is_own) {
-  std::vector<ConnId> full;
+std::set<ConnId> UpcomingSubscriptions::hold(const Publication& message,
+                                             const MessageOrigin& origin) {
+  std::set<ConnId> full;
+  std::shared_ptr<const UpcomingSubscription::Message> copy;
   table_.match(message, [&](TopicKind kind, ByteView name, const auto& waiting) {
-    const auto bytes = sizeof(Held) + name.size() + message.channel.size() + message.payload.size();
-    ConnId previous;  // only the first command of a connection with this name gets the message
-    for (const auto& [conn, upcoming] : waiting) {
-      if (std::exchange(previous, conn) == conn || !upcoming->start->is_reached(partition) ||
-          local_.has(conn, kind, name)) {
+    const auto bytes = held_message_bytes(name, message.channel, message.payload);
+    for (const auto& [number, upcoming] : waiting) {
+      // What the connection itself publishes now precedes the subscription in its pipeline.
+      const auto conn = upcoming->session.id;
+      if (conn == origin.publisher || is_subscribed_(conn, kind, name) ||
+          (origin.index && !upcoming->start.precedes(origin.partition, origin.index))) {
         continue;
       }
-      if (upcoming->charge.bytes() + bytes > kMaxBytes ||
-          !upcoming->session->account->fits(bytes)) {
-        full.push_back(conn);
+      if (upcoming->held_charge.bytes() + bytes > kMaxHeldBytes) {
+        full.insert(conn);
         continue;
       }
-      upcoming->charge.add(bytes);
-      upcoming->held.push_back(
-          {Bytes(name), message.kind, Bytes(message.channel), Bytes(message.payload), is_own});
+      if (copy == nullptr) {
+        copy = std::make_shared<UpcomingSubscription::Message>(UpcomingSubscription::Message{
+            message.kind, Bytes(message.channel), Bytes(message.payload), origin.is_own});
+      }
+      upcoming->held_charge.add(bytes);  // at its full size, because each receiver gets a copy
+      upcoming->held.push_back({&*upcoming->names.find(Bytes(name)), copy});
+      upcoming->has_messages = true;
     }
   });
-  for (const auto conn : full) {
-    forget(conn);
-  }
+  return full;
 }
 
-void UpcomingSubscriptions::deliver(Session& session) {
-  const auto found = queues_.find(session.id);
-  if (found == queues_.end()) {
-    return;
-  }
-  auto& first = found->second.front();
-  const auto kind = first.form.kind;
-  stop_holding(first);
-  for (const auto& held : std::exchange(first.held, {})) {
-    if (local_.has(session.id, kind, held.name)) {
-      local_.deliver_to({&session}, kind, held.name, {held.kind, held.channel, held.payload},
-                        held.is_own);
+// The connection's later commands with the same names hold these messages too, in case this one is
+// refused.
+void UpcomingSubscriptions::stop_holding(UpcomingSubscription& upcoming) {
+  if (!upcoming.held.empty()) {
+    std::map<std::uint64_t, UpcomingSubscription*> later;
+    for (const auto& name : upcoming.names) {
+      for (const auto& [number, other] : *table_.find(upcoming.kind, name)) {
+        if (other != &upcoming && &other->session == &upcoming.session) {
+          later.emplace(number, other);
+        }
+      }
+    }
+    for (const auto& [number, other] : later) {
+      drop_held(*other, upcoming.names);
     }
   }
+  erase_names(upcoming);
 }
 
-void UpcomingSubscriptions::end(ConnId conn) {
-  if (const auto found = queues_.find(conn); found != queues_.end()) {
-    stop_holding(found->second.front());
-    found->second.pop_front();
-    if (found->second.empty()) {
-      queues_.erase(found);
-    }
-  }
+void UpcomingSubscriptions::abandon(UpcomingSubscription& upcoming) {
+  erase_names(upcoming);
+  all_.erase(upcoming.key);
+  upcoming.owner = nullptr;
 }
 
-void UpcomingSubscriptions::forget(ConnId conn) {
-  while (queues_.contains(conn)) {
-    end(conn);
-  }
-}
-
-// A command that has not begun although it is first was refused.
-void UpcomingSubscriptions::tick() {
-  for (auto next = queues_.begin(); next != queues_.end();) {
-    const auto& [conn, queue] = *next++;
-    if (!queue.front().has_begun) {
-      forget(conn);
-    }
-  }
-}
-
-void UpcomingSubscriptions::stop_holding(Upcoming& upcoming) {
-  if (!std::exchange(upcoming.start, std::nullopt)) {
-    return;
-  }
-  for (const auto& name : upcoming.names) {
-    auto& waiting = table_.find_or_add(upcoming.form.kind, name);
-    waiting.erase(waiting.lower_bound(upcoming.session->id));  // it is its connection's oldest
+void UpcomingSubscriptions::erase_names(UpcomingSubscription& upcoming) {
+  upcoming.held = {};
+  upcoming.held_charge.set(0);
+  for (const auto& name : std::exchange(upcoming.names, {})) {
+    auto& waiting = table_.find_or_add(upcoming.kind, name);
+    waiting.erase(upcoming.number());
     if (waiting.empty()) {
-      table_.erase(upcoming.form.kind, name);
+      table_.erase(upcoming.kind, name);
+      on_change_(upcoming.kind, name, false);
     }
+  }
+  name_bytes_ -= upcoming.names_charge.bytes();
+  upcoming.names_charge.set(0);
+}
+
+UpcomingSubscription* UpcomingSubscriptions::last_of_client(const Session& session,
+                                                            std::uint64_t through) const {
+  const auto key = upcoming_key(session, through);
+  auto found = all_.upper_bound(key);
+  return found != all_.begin() && is_same_client((--found)->first, key) ? found->second : nullptr;
+}
+
+void UpcomingSubscriptions::on_read(const Session& session, std::uint64_t through) {
+  for (auto* upcoming = last_of_client(session, through);
+       upcoming != nullptr && !upcoming->precedes_read;
+       upcoming = last_of_client(session, upcoming->number() - 1)) {
+    upcoming->precedes_read = true;
   }
 }
 

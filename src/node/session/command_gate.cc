@@ -27,8 +27,10 @@ class CommandGate::HeldCommand final : public Request {
   }
   bool is_blocked() const override { return !gate_.on_timeout_; }
   void reply(Session& session) override {
-    session.queue.insert(session.queue.begin() + 1,
-                         Pending{std::move(command_), gate_.runtime_.now().mono});
+    Pending next{.request = std::move(command_),
+                 .arrived = gate_.runtime_.now().mono,
+                 .upcoming = std::move(session.queue.front().upcoming)};
+    session.queue.insert(session.queue.begin() + 1, std::move(next));
   }
   std::optional<Error> cancel(Session& session) override {
     const auto args = command_->args();

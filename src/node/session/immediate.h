@@ -58,6 +58,7 @@ class Deferred final : public Request {
  public:
   static constexpr Kind kKind = Kind::kDeferred;
   explicit Deferred(Args args) : Request(kKind), packed_(pack(args)) {}
+  ByteView name() const { return unpack_first(packed_); }
   std::vector<ByteView> args() const { return unpack(packed_); }
   void reply(Session&) override;
 

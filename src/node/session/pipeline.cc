@@ -176,7 +176,7 @@ void Pipeline::cancel_overdue() {
 
 void Pipeline::close_with(Session& session, const Error& error) {
   for (auto i = session.started; i < session.queue.size(); ++i) {
-    if (auto& pending = session.queue[i]; pending.request->kind != Request::Kind::kWriteGate) {
+    if (auto& pending = session.queue[i]; pending.request->kind != Request::Kind::kGate) {
       pending.request = std::make_unique<Refusal>(sessions_, pending.failure(error));
     }
   }

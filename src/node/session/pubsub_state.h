@@ -52,6 +52,7 @@ struct PubSubState {
   std::array<std::uint32_t, 3> subscriptions{};  // channels, patterns, shard channels
   TrackingMode tracking;
   std::optional<PartitionId> published_in;  // by its last transaction or script, possibly
+  std::uint64_t awaited_subscription = 0;   // by its last SubscriptionBarrier
 
   bool is_subscribed() const {
     return (subscriptions[0] | subscriptions[1] | subscriptions[2]) != 0;

@@ -22,6 +22,7 @@
 namespace kvorum::node {
 
 class Request;
+struct UpcomingSubscription;
 
 // Follows one request to its reply, which may be an error.
 class ReplyProbe {
@@ -50,7 +51,7 @@ class Request {
     kForwardedBlocking,
     kForwarded,
     kLeaderless,
-    kWriteGate,  // has no reply
+    kGate,  // has no reply
     kMetadataChange
   };
   enum class Access : std::uint8_t { kNone, kRead, kWrite };
@@ -189,6 +190,8 @@ struct Pending {
   bool rejected = false;                     // before it could run
   bool is_once = false;                      // a numbered KV.ONCE write
   std::unique_ptr<ReplyFilter> filter = {};  // needs Session::has_filters
+  // Of a SUBSCRIBE, also while it is deferred.
+  std::shared_ptr<UpcomingSubscription> upcoming = {};
 
   // Replaces the request by one that carries on its work.
   void continue_with(RequestPtr successor) {

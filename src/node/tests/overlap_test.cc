@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include "node/commands/short_replies.h"
-#include "node/pubsub/upcoming_subscriptions.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node::overlap_test {
@@ -121,13 +120,6 @@ TEST_F(DistantFollower, ARefusedSubscriptionGetsNoHeldMessage) {
   ASSERT_EQ(cluster.ask(2, "ACL SETUSER default resetchannels &? &result"), "OK");
   EXPECT_THAT(messages_after_read({"SUBSCRIBE result secret", "SUBSCRIBE z"}, "result new"),
               ElementsAre(HasSubstr("NOPERM"), HasSubstr("subscribe")));
-}
-
-TEST_F(DistantFollower, HeldMessagesAreLimited) {
-  EXPECT_THAT(messages_after_read({"SUBSCRIBE result"},
-                                  "result " + std::string(UpcomingSubscriptions::kMaxBytes, 'x'))
-                  .size(),
-              1U);
 }
 
 }  // namespace kvorum::node::overlap_test

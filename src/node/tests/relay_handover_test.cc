@@ -135,6 +135,45 @@ TEST_F(RelayHandoverTest, InAnOlderClusterACrashAfterAnyMessageDisconnectsAll) {
   }
 }
 
+TEST_F(RelayHandoverTest, AReplicaStaysUntilItHasRelayedTheMessagesOfItsTerm) {
+  const auto news = subscribe("news");
+  const auto leaving = leader(1);
+  const auto others = holders(1);
+  auto publisher = plain(leaving);
+  cluster->deaf.emplace(NodeId(leaving), PartitionId(1));  // so the next leader commits the entry
+  publisher.send("EVAL redis.call('publish','news','1') 1 b");
+  ASSERT_TRUE(cluster->run_until([&] {
+    return std::ranges::any_of(others, [&](std::uint32_t at) {
+      return at != leaving && group(at, 1)->role() == raft::Role::kLeader;
+    });
+  }));
+  ASSERT_EQ(cluster->ask(origin, fmt::format("KV.MEMBERS REMOVE {} FORCE", leaving)), "OK");
+  cluster->run_for(1500ms);
+  EXPECT_NE(group(leaving, 1), nullptr);
+  cluster->deaf.clear();
+  settle();
+  publish("news", 2);
+  cluster->run_for(3s);
+  EXPECT_FALSE(is_closed(news));
+  EXPECT_EQ(received(news), "12");
+}
+
+TEST_F(RelayHandoverTest, AReplicaStaysUntilItHasDeliveredTheMessagesFromBeforeThePlacement) {
+  start(6);  // the same placement follows, without `origin`
+  const auto news = subscribe("news");
+  ASSERT_EQ(plain(origin % 6 + 1).ask("KV.LEAD"), "OK");
+  cluster->run_for(200ms);
+  cluster->deaf.emplace(NodeId(origin), PartitionId(1));
+  publish("news", 1);
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE ALTER main replicas=3"), "OK");
+  cluster->run_for(1500ms);
+  cluster->deaf.clear();
+  settle();
+  ASSERT_EQ(group(origin, 1), nullptr);
+  EXPECT_FALSE(is_closed(news));
+  EXPECT_EQ(received(news), "1");
+}
+
 TEST(RecentChannels, KeepsEveryChannelAfterTheForgottenPosition) {
   constexpr std::uint64_t kMessages = 2000;
   RecentChannels recent;
