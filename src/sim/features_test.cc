@@ -80,6 +80,14 @@ TEST(FeaturesTest, NodesWithoutAReplicaServeAllClients) {
   }
 }
 
+TEST(FeaturesTest, ASubscriberGetsTheResultThatItsReadMissed) {
+  EXPECT_GT(run_seeds(1, "corner=awaited-results")["results awaited"], 0U);
+}
+
+TEST(FeaturesTest, MovingReplicasDisconnectNoSubscriber) {
+  EXPECT_GT(run_seeds(1, "corner=moving-messages")["replicas deleted"], 0U);
+}
+
 TEST(FeaturesTest, DividedWritesAreInterruptedByFaults) {
   auto counts = run_seeds(2, "corner=partition-scope");
   EXPECT_GT(counts["divided commands"], 0U);

@@ -31,6 +31,7 @@ inline constexpr Duration kBackOff = 50ms;  // after an error
 // that enabling one kind does not change the delays of the others.
 inline constexpr std::uint64_t kFirstFeatureConn = std::uint64_t{1} << 28;
 inline constexpr std::uint64_t kFirstPubSubConn = std::uint64_t{1} << 29;
+inline constexpr std::uint64_t kFirstResultConn = std::uint64_t{3} << 28;
 inline constexpr std::uint64_t kFirstQueueConn = std::uint64_t{1} << 30;
 inline constexpr std::uint64_t kFirstClusterConn = std::uint64_t{1} << 31;
 inline constexpr std::uint64_t kFirstLeaderlessConn = std::uint64_t{1} << 32;

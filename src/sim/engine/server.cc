@@ -11,6 +11,7 @@
 #include "node/leaderless/stored_records.h"
 #include "node/version.h"
 #include "sim/engine/chance.h"
+#include "sim/engine/cluster.h"
 
 namespace kvorum::sim {
 namespace {
@@ -466,7 +467,10 @@ void Server::feed(Input& input, Now now) {
     if (opened->door == node::Door::kCluster || options_.forwarding != 0) {
       conns_.at(opened->conn)->account = memory().open_account();
     }
-    node_->connect(opened->conn, "client", opened->door, now);
+    // A read waits for the new subscriptions of its host, which a liveness run must not time.
+    const auto id = opened->conn.value();
+    const bool is_apart = options_.liveness != 0 && id >= kFirstPubSubConn && id < kFirstResultConn;
+    node_->connect(opened->conn, is_apart ? "subscriber" : "client", opened->door, now);
   } else if (const auto* room = std::get_if<Room>(&input)) {
     if (conns_.contains(room->conn)) {
       conns_.at(room->conn)->awaits_room = false;

@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "sim/loads/cache/cache_load.h"
 #include "sim/loads/cluster/slot_map.h"
+#include "sim/loads/membership/operator.h"
 
 namespace kvorum::sim {
 namespace {
@@ -40,6 +41,7 @@ void PubSubLoad::act(Client& client) {
   clients_.wait(client, 1ms + draw_exponential(client.random, kPubSubPause));
   const auto& conn = client.conn;
   if (!caller_.is_open(conn.id)) {
+    check_disconnection(conn);
     const NodeId node(1 +
                       static_cast<std::uint32_t>(client.random.below(bound_of(options_.nodes))));
     return stopping_ ? void() : connect(client, node);
@@ -196,6 +198,19 @@ void PubSubLoad::on_subscriber_reply(Connection& conn, const wire::Reply& reply)
 void PubSubLoad::check_refused(std::size_t number) {
   if (messages_[number].refused && messages_[number].delivered) {
     fail(fmt::format("message {} was refused and delivered", number));
+  }
+}
+
+void PubSubLoad::check_disconnection(const Connection& conn) {
+  if (options_.steady_subscribers == 0 || !conn.first || stopping_) {
+    return;
+  }
+  const auto& changes = world_.load<Operator>().counts();
+  if (!changes.contains("members destroyed") &&
+      !changes.contains("members destroyed during a removal") &&
+      has_node(cluster_.members().in_state(MemberState::kActive), conn.node)) {
+    fail(fmt::format("node {} disconnected a subscriber although no node has failed",
+                     conn.node.value()));
   }
 }
 

@@ -7,6 +7,8 @@
 // With placement, a logged message may be late. But it must follow the earlier ones of its
 // partition without a gap, also for a subscriber that is disconnected afterwards.
 //
+// With `steady_subscribers`, the moves of replicas must disconnect no subscriber.
+//
 // With forwarding, a new counter follows after a few increments, so that no later write repairs a
 // missed invalidation. Subscribers also increment what they read, which overtakes their reply.
 #pragma once
@@ -75,6 +77,7 @@ class PubSubLoad final : public Load {
   void on_push(Connection& conn, const wire::Reply& push);
   void fail(const std::string& why) { cluster_.fail(Failure::kSafety, "pub/sub", why); }
   void check_refused(std::size_t number);
+  void check_disconnection(const Connection& conn);
   std::string lack_of(const Connection& conn) const;
 
   // They keep probing their connections after stop().
