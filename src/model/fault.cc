@@ -18,6 +18,8 @@ constexpr DurationRules kFaultTimeRules{.resolution = std::chrono::microseconds(
                                         .max = std::chrono::hours(24)};
 // Earlier releases read the number before the unit into 32 bits.
 constexpr Duration kMaxInMicroseconds = std::chrono::microseconds(UINT32_MAX);
+constexpr SizeRules kBandwidthBits{
+    .min = 100'000, .max = 100'000'000'000, .round_down = true, .redis_units = true};
 
 enum Takes : std::uint8_t {
   kNoNodes = 0,
@@ -43,6 +45,7 @@ constexpr Shape kShapes[] = {
     {"hold", Verb::kRule, FaultKind::kHold, kNodes | kOneway | kFor},
     {"delay", Verb::kRule, FaultKind::kDelay, kNodes | kTime | kOneway | kSeed | kFor},
     {"drop", Verb::kRule, FaultKind::kDrop, kNodes | kChance | kOneway | kSeed | kFor},
+    {"bandwidth", Verb::kRule, FaultKind::kBandwidth, kNodes | kOneway | kFor},
     {"disk", Verb::kRule, FaultKind::kDisk, kOneNode | kTime | kFor},
     {"clock", Verb::kRule, FaultKind::kClock, kOneNode | kTime | kFor},
     {"rate", Verb::kRule, FaultKind::kRate, kOneNode},
@@ -92,6 +95,9 @@ class FaultParser {
     }
     if (shape->kind == FaultKind::kRate) {
       command_.percent = rate();
+    }
+    if (shape->kind == FaultKind::kBandwidth) {
+      command_.kbit = bandwidth();
     }
     while (!words_.empty() && !error_) {
       option(shape->takes);
@@ -181,6 +187,19 @@ class FaultParser {
     return percent;
   }
 
+  // The units are those of tc(8): powers of 1000 bits per second.
+  std::uint32_t bandwidth() {
+    const auto word = next("a bandwidth");
+    const bool has_unit =
+        word.ends_with("kbit") || word.ends_with("mbit") || word.ends_with("gbit");
+    const auto amount = has_unit ? word.substr(0, word.size() - ByteView("bit").size()) : "";
+    const auto bits = parse_size(amount, kBandwidthBits).value_or(0);
+    if (bits == 0) {
+      complain("'{}' is not a bandwidth such as 10mbit, from 100kbit to 100gbit", word);
+    }
+    return static_cast<std::uint32_t>(bits / 1000);
+  }
+
   void option(std::uint8_t takes) {
     const auto word = next("an option");
     const bool delays = (takes & kTime) != 0 && (takes & kOneNode) == 0;
@@ -243,6 +262,13 @@ class FaultParser {
 };
 
 }  // namespace
+
+std::string format_bandwidth(std::uint32_t kbit) {
+  if (kbit % 1'000'000 == 0) {
+    return fmt::format("{}gbit", kbit / 1'000'000);
+  }
+  return kbit % 1000 == 0 ? fmt::format("{}mbit", kbit / 1000) : fmt::format("{}kbit", kbit);
+}
 
 std::size_t count_fault_nodes(ByteView subcommand) {
   const auto name = lower(subcommand.substr(0, kLongestWord));

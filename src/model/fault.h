@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -14,11 +15,12 @@
 namespace kvorum {
 
 enum class FaultKind : std::uint8_t {
-  kCut,    // the link is closed, and refused until healed
-  kMute,   // cut ... oneway: the link is up, but nothing said one way arrives
-  kHold,   // messages wait, in order, for their release
-  kDelay,  // messages arrive later
-  kDrop,   // messages are lost by chance
+  kCut,        // the link is closed, and refused until healed
+  kMute,       // cut ... oneway: the link is up, but nothing said one way arrives
+  kHold,       // messages wait, in order, for their release
+  kDelay,      // messages arrive later
+  kDrop,       // messages are lost by chance
+  kBandwidth,  // the sender is limited to a rate
   // Of a node, not of a link: a and b are the same.
   kDisk,   // each batch of writes takes longer
   kClock,  // its wall clock is ahead, or behind
@@ -41,6 +43,7 @@ struct FaultCommand {
   Duration jitter{};                 // drawn evenly from [delay - jitter, delay + jitter]
   bool unordered = false;            // later messages may overtake
   std::uint32_t percent = 0;
+  std::uint32_t kbit = 0;  // kBandwidth: thousands of bits per second
   std::optional<std::uint64_t> seed;
   Duration lasts{};  // 0: until healed
   // The arguments for other nodes, with durations in a spelling that every release accepts.
@@ -56,6 +59,14 @@ struct FaultCommand {
 // The words behind KV.FAULT, in any case. The error names the word that is wrong.
 Result<FaultCommand> parse_fault(std::span<const ByteView> words, std::span<const NodeId> members,
                                  ByteView error_prefix = "KV.FAULT: ");
+
+// "10mbit", in the largest unit that needs no fraction.
+std::string format_bandwidth(std::uint32_t kbit);
+
+// The time for which so many bytes occupy a link.
+constexpr Duration transmission_time(std::size_t bytes, std::uint32_t kbit) {
+  return Duration(8ms) * static_cast<std::int64_t>(bytes) / kbit;
+}
 
 // How many of the arguments after a subcommand can be nodes.
 std::size_t count_fault_nodes(ByteView subcommand);

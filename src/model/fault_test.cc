@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "model/node_zones.h"
+
 namespace kvorum {
 namespace {
 
@@ -64,6 +66,43 @@ TEST(Fault, OtherNodesGetDurationsInAReleasedSpelling) {
   EXPECT_EQ(parse("clock 2 -1h")->text, "clock 2 -3600s");
 }
 
+TEST(Fault, ABandwidthCountsBitsInPowersOf1000) {
+  EXPECT_EQ(parse("bandwidth 1 2 100kbit")->kbit, 100u);
+  EXPECT_EQ(parse("BANDWIDTH 1 2 1.5Mbit oneway for 2s")->kbit, 1500u);
+  EXPECT_EQ(parse("bandwidth 1 2 100gbit")->kbit, 100'000'000u);
+  EXPECT_EQ(format_bandwidth(1500), "1500kbit");
+  EXPECT_EQ(format_bandwidth(10'000), "10mbit");
+  EXPECT_EQ(format_bandwidth(2'000'000), "2gbit");
+  EXPECT_EQ(transmission_time(1'250'000, 10'000), 1s);
+  for (const std::string bad :
+       {"1000000", "10mb", "10mbps", "mbit", "99kbit", "101gbit", "-1mbit"}) {
+    EXPECT_EQ(parse("bandwidth 1 2 " + bad).error().detail,
+              "KV.FAULT: '" + bad + "' is not a bandwidth such as 10mbit, from 100kbit to 100gbit");
+  }
+}
+
+TEST(Fault, EachDirectionOfABandwidthLimitIsACommand) {
+  using Texts = std::vector<Bytes>;
+  const auto expand = [](const std::vector<ByteView>& args) {
+    const NodeZones zones{{NodeId(1), "eu"}, {NodeId(2), "eu"}, {NodeId(3), "us"}};
+    const auto expanded = expand_fault(args, zones);
+    Texts texts;
+    for (const auto& command : expanded->commands) {
+      texts.push_back(command.text);
+    }
+    return texts;
+  };
+  EXPECT_EQ(expand({"bandwidth", "eu", "eu", "1000kbit", "for", "1m"}),
+            (Texts{"bandwidth 1 2 1mbit oneway for 60s", "bandwidth 2 1 1mbit oneway for 60s"}));
+  const Texts to_third{"bandwidth 1 3 1mbit oneway", "bandwidth 2 3 1mbit oneway"};
+  EXPECT_EQ(expand({"bandwidth", "*", "3", "1mbit", "oneway"}), to_third);
+  EXPECT_EQ(expand({"bandwidth", "eu", "us", "1mbit", "oneway"}), to_third);
+  EXPECT_EQ(expand({"bandwidth", "3", "*", "1mbit"}).size(), 4u);
+  const std::vector<ByteView> alone{"bandwidth", "1", "*", "1mbit"};
+  EXPECT_EQ(expand_fault(alone, {{NodeId(1), ""}}).error().detail,
+            "KV.FAULT: a single node has no links");
+}
+
 TEST(Fault, WhatIsWrongIsNamed) {
   const std::pair<const char*, const char*> cases[] = {
       {"", "the subcommand is missing"},
@@ -98,6 +137,8 @@ TEST(Fault, WhatIsWrongIsNamed) {
       {"delay 1 2 5ms seed x", "'x' is not a seed: use a number from 0 to 2^64 - 1"},
       {"drop 1 2 101%", "'101%' is not a probability such as 20%, up to 100%"},
       {"drop 1 2 20", "'20' is not a probability such as 20%, up to 100%"},
+      {"bandwidth 1 2", "a bandwidth is missing"},
+      {"bandwidth 1 2 1mbit seed 3", "unknown argument 'seed'"},
       {"cut 1 2 for", "the duration is missing"},
       {"cut 1 2 for 0s", "the duration of a rule must be greater than 0"},
       {"cut 1 2 for 1s oneway", "'for' and its duration must come last"},

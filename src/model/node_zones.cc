@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/shown_text.h"
+#include "base/units.h"
 #include "model/members.h"
 
 namespace kvorum {
@@ -34,6 +35,42 @@ class FaultExpander {
   }
 
   Result<ExpandedFault> expand() const {
+    auto expanded = expand_zones();
+    if (!expanded || expanded->commands.front().kind != FaultKind::kBandwidth) {
+      return expanded;
+    }
+    for (const auto& command : std::exchange(expanded->commands, {})) {
+      add_directions(command, expanded->commands);
+    }
+    if (expanded->commands.empty()) {
+      return fail(ErrorCode::kGeneric, "a single node has no links");
+    }
+    return expanded;
+  }
+
+ private:
+  using Ids = std::vector<std::string>;
+
+  // Only a sender can limit its bandwidth, so each direction needs a command of its own.
+  void add_directions(const FaultCommand& command, std::vector<FaultCommand>& commands) const {
+    for (const auto from : members_) {
+      for (const auto to : members_) {
+        const bool is_forward = from == command.a || to == command.b;
+        if (from == to || !command.covers(from, to) || (command.oneway && !is_forward)) {
+          continue;
+        }
+        FaultCommand& one = commands.emplace_back(command);
+        one.a = from;
+        one.b = to;
+        one.oneway = true;
+        one.text = fmt::format("bandwidth {} {} {} oneway", from.value(), to.value(),
+                               format_bandwidth(command.kbit));
+        one.text += command.lasts > Duration() ? " for " + format_duration(command.lasts) : "";
+      }
+    }
+  }
+
+  Result<ExpandedFault> expand_zones() const {
     if (std::ranges::none_of(ends_, can_name_zone)) {
       return parse_with({}).map([](const FaultCommand& one) { return ExpandedFault{{one}}; });
     }
@@ -48,9 +85,6 @@ class FaultExpander {
     }
     return expanded;
   }
-
- private:
-  using Ids = std::vector<std::string>;
 
   // Parses the command with `ids` in place of its first nodes.
   Result<FaultCommand> parse_with(const Ids& ids) const {

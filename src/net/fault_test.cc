@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "net/link_faults.h"
 #include "net/test_node.h"
 
 namespace kvorum::net {
@@ -148,6 +149,36 @@ TEST_F(Fault, AShorterDelayDoesNotOvertake) {
   one_.call({"SEND", "2", "second"});
   const Bytes want = "message 1 5 first, message 1 5 second";
   EXPECT_EQ(ask_until(two_, {"RECEIVED"}, want), want);
+}
+
+// At that rate, the long message takes over five minutes.
+TEST_F(Fault, ABandwidthLimitQueuesMessagesUntilItIsHealed) {
+  fault("bandwidth 1 2 100kbit oneway");
+  const Bytes text(4 << 20, 'x');
+  one_.call({"SEND", "2", text});
+  const auto back = from_two();
+  EXPECT_EQ(ask_until(one_, {"RECEIVED"}, back), back);
+  EXPECT_EQ(two_.text({"RECEIVED"}).size(), 0u);
+  fault("heal 1 2");
+  const auto there = "message 1 5 " + text;
+  EXPECT_TRUE(ask_until(two_, {"RECEIVED"}, there) == there);
+}
+
+TEST(Throttle, PausesForTheTimeOfWhatWasSent) {
+  node::FaultRule rule;
+  rule.kbit = 8000;
+  rule.use = std::make_shared<node::FaultUse>(0, 0);
+  Throttle throttle;
+  throttle.set(&rule);
+  const Instant now(1000s);
+  throttle.on_sent(100'000, now);
+  EXPECT_EQ(throttle.pause(now), 90ms) << "an idle link has saved 10 ms";
+  throttle.on_sent(100'000, now + 95ms);
+  throttle.set(&rule);
+  EXPECT_EQ(throttle.pause(now), 190ms) << "neither a late timer nor another rule changes the rate";
+  EXPECT_EQ(rule.use->messages, 200'000u);
+  throttle.set(nullptr);
+  EXPECT_FALSE(throttle.active());
 }
 
 TEST_F(Fault, CommandsReachACutNode) {

@@ -63,10 +63,11 @@ bool FaultLine::lost(const node::FaultRule& rule, std::size_t bytes) {
       }
       return false;
     case FaultKind::kCut:
+    case FaultKind::kBandwidth:
     case FaultKind::kDisk:
     case FaultKind::kClock:
     case FaultKind::kRate:
-      return false;  // a cut link's connections are closed; the others are of no link
+      return false;  // a cut link's connections are closed; the others lose nothing
   }
   ++rule.use->messages;
   return true;
@@ -126,11 +127,39 @@ void FaultLine::arm() {
   });
 }
 
+void Throttle::set(const node::FaultRule* rule) {
+  auto use = rule != nullptr ? rule->use : nullptr;
+  if (use != use_) {
+    use_ = std::move(use);
+    kbit_ = rule != nullptr ? rule->kbit : 0;
+    busy_until_ = Instant();
+  }
+}
+
+// Two milliseconds of data, but at least one TLS record: OpenSSL refuses to repeat a blocked write
+// with fewer bytes.
+std::size_t Throttle::step_bytes() const {
+  constexpr std::size_t kTlsRecordBytes = std::size_t{16} << 10;
+  return std::max<std::size_t>(kbit_ / 4, kTlsRecordBytes);
+}
+
+// An idle link saves up a little time, which makes up for timers that fire late.
+void Throttle::on_sent(std::size_t bytes, Instant now) {
+  constexpr Duration kMaxCredit = 10ms;
+  use_->messages += bytes;
+  busy_until_ = std::max(busy_until_, now - kMaxCredit) + transmission_time(bytes, kbit_);
+}
+
 void LinkFaults::set(NodeId peer, const std::vector<node::FaultRule>& rules) {
   std::vector<node::FaultRule> out, in;
+  const node::FaultRule* bandwidth = nullptr;
   active_ = cut_ = false;
   for (const auto& rule : rules) {
     if (rule.peer != peer) {
+      continue;
+    }
+    if (rule.kind == FaultKind::kBandwidth) {
+      bandwidth = rule.out ? &rule : bandwidth;
       continue;
     }
     active_ = true;
@@ -142,6 +171,7 @@ void LinkFaults::set(NodeId peer, const std::vector<node::FaultRule>& rules) {
       in.push_back(rule);
     }
   }
+  throttle_.set(bandwidth);
   out_.set(std::move(out));
   in_.set(std::move(in));
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <vector>
 
 #include "net/loop.h"
@@ -52,6 +53,25 @@ class FaultLine {
   bool overfull_ = false;  // told that messages are dropped
 };
 
+// Limits the rate at which a link writes to its socket. Messages then wait in the link's own queue,
+// as they do when the network is slow.
+class Throttle {
+ public:
+  // Null: no limit.
+  void set(const node::FaultRule* rule);
+  bool active() const { return use_ != nullptr; }
+  // How much the link may write at once.
+  std::size_t step_bytes() const;
+  // How long it must wait before its next write; not positive if it need not.
+  Duration pause(Instant now) const { return busy_until_ - now; }
+  void on_sent(std::size_t bytes, Instant now);
+
+ private:
+  std::uint32_t kbit_ = 0;
+  std::shared_ptr<node::FaultUse> use_;
+  Instant busy_until_;
+};
+
 // Both directions.
 class LinkFaults {
  public:
@@ -60,16 +80,19 @@ class LinkFaults {
   // Takes the rules about this peer out of all.
   void set(NodeId peer, const std::vector<node::FaultRule>& rules);
 
+  // Whether a rule acts on whole messages. The throttle acts on bytes.
   bool active() const { return active_; }
   bool cut() const { return cut_; }
   FaultLine& out() { return out_; }
   FaultLine& in() { return in_; }
+  Throttle& throttle() { return throttle_; }
 
  private:
   bool active_ = false;
   bool cut_ = false;
   FaultLine out_;
   FaultLine in_;
+  Throttle throttle_;
 };
 
 }  // namespace kvorum::net

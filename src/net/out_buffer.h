@@ -70,9 +70,9 @@ class OutBuffer {
     return std::exchange(bytes_, {});
   }
 
-  // Sends what the socket takes at once. `tls`: on that socket; null: none.
-  Sent send(int socket, TlsStream* tls) {
-    return advance(unsent() == 0 ? 0 : send_some(socket, tls, rest()));
+  // Sends what the socket takes at once, up to `limit`. `tls`: on that socket; null: none.
+  Sent send(int socket, TlsStream* tls, std::size_t limit = SIZE_MAX) {
+    return advance(unsent() == 0 ? 0 : send_some(socket, tls, rest().substr(0, limit)));
   }
   Sent send(Transport& transport) { return advance(unsent() == 0 ? 0 : transport.send(rest())); }
 

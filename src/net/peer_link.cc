@@ -86,6 +86,8 @@ void PeerLink::set_faults(const std::vector<node::FaultRule>& rules) {
     fall("cut by KV.FAULT");
   } else if (was_cut && !faults_.cut()) {
     nudge();
+  } else if (is_up()) {
+    timer_.cancel();  // a pause of the throttle ends early, and flush() applies the new rules
   }
 }
 
@@ -358,14 +360,39 @@ void PeerLink::report_backlog(bool has_backlog) {
   }
 }
 
+bool PeerLink::waits_for_throttle() {
+  const auto pause = faults_.throttle().pause(Loop::now().mono);
+  if (pause <= Duration()) {
+    return false;
+  }
+  writing_ = true;
+  timer_.expires_after(pause);
+  timer_.async_wait([this, attempt = attempt_](const ErrorOf&) {
+    if (attempt == attempt_) {
+      writing_ = false;
+      flush();
+    }
+  });
+  return true;
+}
+
 void PeerLink::flush() {
   queue_heartbeats();
   if (writing_ || out_.unsent() == 0 || state_ < State::kGreeting) {
     return;
   }
+  Throttle& throttle = faults_.throttle();
+  const bool is_throttled = throttle.active() && is_up();
+  if (is_throttled && waits_for_throttle()) {
+    return;
+  }
   const auto before = out_.sent_bytes();
-  const auto sent = out_.send(channel_.socket().native_handle(), channel_.tls());
+  const auto sent = out_.send(channel_.socket().native_handle(), channel_.tls(),
+                              is_throttled ? throttle.step_bytes() : SIZE_MAX);
   const auto taken = out_.sent_bytes() - before;
+  if (is_throttled) {
+    throttle.on_sent(taken, Loop::now().mono);
+  }
   node_->add_peer_bytes(taken);
   report_backlog(sent == OutBuffer::Sent::kSome);
   switch (sent) {

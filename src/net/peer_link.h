@@ -90,6 +90,7 @@ class PeerLink {
   bool may_queue();
   void queue_heartbeats();
   bool sends_in_parts(const Bytes& payload) const;
+  bool waits_for_throttle();
   void tell_moving();
   void report_backlog(bool has_backlog);
 
@@ -107,7 +108,7 @@ class PeerLink {
   std::uint64_t attempt_ = 0;  // handlers of an older one do nothing
   Channel channel_;
   Dialer dialer_;
-  Timer timer_;  // until the next attempt, or the end of this one's patience
+  Timer timer_;  // until the next attempt, this one's timeout, or the throttle's pause ends
   wire::FrameParser parser_{wire::kMaxHelloBytes};
   PeerQueue out_;
   wire::HeartbeatBatch heartbeats_;  // of this turn, not yet in out_

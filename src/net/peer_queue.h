@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <utility>
 
@@ -54,9 +55,11 @@ class PeerQueue {
 
   // Sends what the socket takes at once, but not much more than kTurnBytes: the rest of the node
   // waits meanwhile. kSome: go on when the socket takes more.
-  OutBuffer::Sent send(int socket, TlsStream* tls) {
-    for (const auto until = sent_bytes_ + kTurnBytes; sent_bytes_ < until;) {
-      const auto sent = part_bytes_ > 0 ? send_part(socket, tls) : send_frames(socket, tls);
+  // With a `step`, it sends about that much at most.
+  OutBuffer::Sent send(int socket, TlsStream* tls, std::size_t step = SIZE_MAX) {
+    for (const auto until = sent_bytes_ + std::min(step, kTurnBytes); sent_bytes_ < until;) {
+      const auto sent = part_bytes_ > 0 && now_.unsent() <= step ? send_part(socket, tls, step)
+                                                                 : send_frames(socket, tls, step);
       if (sent != OutBuffer::Sent::kAll || !take_next()) {
         return sent;
       }
@@ -123,19 +126,20 @@ class PeerQueue {
     wire::encode_part_head(first.rest.substr(0, part_bytes_), first.payload->size(), now_.bytes());
   }
 
-  OutBuffer::Sent send_frames(int socket, TlsStream* tls) {
+  OutBuffer::Sent send_frames(int socket, TlsStream* tls, std::size_t step) {
     const auto waited = now_.unsent();
-    const auto sent = now_.send(socket, tls);
+    const auto sent = now_.send(socket, tls, step);
     sent_bytes_ += waited - now_.unsent();
     return sent;
   }
 
   // The chunk's frames follow its last part directly.
-  OutBuffer::Sent send_part(int socket, TlsStream* tls) {
+  OutBuffer::Sent send_part(int socket, TlsStream* tls, std::size_t step) {
     auto& first = later_.front();
-    const auto frames = part_bytes_ == first.rest.size() ? ByteView(first.frames) : ByteView();
-    const auto count =
-        send_some(socket, tls, Pieces{now_.rest(), first.rest.substr(0, part_bytes_), frames});
+    const auto part = first.rest.substr(0, std::min(part_bytes_, step));
+    const auto frames =
+        part.size() == first.rest.size() ? ByteView(first.frames).substr(0, step) : ByteView();
+    const auto count = send_some(socket, tls, Pieces{now_.rest(), part, frames});
     if (!count) {
       return OutBuffer::Sent::kBroken;
     }

@@ -27,6 +27,9 @@ std::string amounts(const FaultRule& rule) {
   if (rule.kind == FaultKind::kDrop || rule.kind == FaultKind::kRate) {
     text += fmt::format(" {}%", rule.percent);
   }
+  if (rule.kind == FaultKind::kBandwidth) {
+    text += ' ' + format_bandwidth(rule.kbit);
+  }
   if (rule.kind == FaultKind::kDrop || rule.jitter > Duration()) {
     text += fmt::format(" seed {}", rule.seed);
   }
@@ -46,6 +49,8 @@ std::pair<ByteView, ByteView> words_of(FaultKind kind) {
       return {"delay", "delayed"};
     case FaultKind::kDrop:
       return {"drop", "dropped"};
+    case FaultKind::kBandwidth:
+      return {"bandwidth", "bytes sent"};
     case FaultKind::kDisk:
       return {"disk", ""};
     case FaultKind::kClock:
@@ -113,6 +118,7 @@ void FaultTable::apply_to(NodeId peer, const FaultCommand& command, std::uint64_
   rule.jitter = command.jitter;
   rule.unordered = command.unordered;
   rule.percent = command.percent;
+  rule.kbit = command.kbit;
   rule.seed = command.seed.value_or(default_seed);
   rule.until = command.lasts == Duration() ? Instant::max() : now + command.lasts;
   rule.use = std::make_shared<FaultUse>(rule.seed, rule.seed ^ kOtherWay);

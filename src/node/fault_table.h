@@ -19,7 +19,7 @@ struct FaultUse {
   FaultUse(std::uint64_t out_seed, std::uint64_t in_seed) : prng{Prng(out_seed), Prng(in_seed)} {}
 
   std::array<Prng, 2> prng;    // of what this node sends, and of what it hears
-  std::uint64_t messages = 0;  // that the rule was applied to
+  std::uint64_t messages = 0;  // that the rule was applied to; with kBandwidth, bytes
   std::uint64_t overflow = 0;  // that were dropped because too many waited
 };
 
@@ -34,6 +34,7 @@ struct FaultRule {
   Duration jitter{};
   bool unordered = false;
   std::uint32_t percent = 0;
+  std::uint32_t kbit = 0;
   std::uint64_t seed = 0;
   Instant until = Instant::max();
   std::shared_ptr<FaultUse> use;

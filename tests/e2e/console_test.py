@@ -193,6 +193,17 @@ class Console(ConsoleTest):
         self.click("#partitions summary")
         self.shoot("delay")
 
+    def test_a_bandwidth_limit_outlasts_a_new_delay_and_is_healed(self):
+        limits = ["bandwidth 1 2 10mbit oneway", "bandwidth 2 1 10mbit oneway"]
+        self.open()
+        self.fault("1 2", "#limit")
+        self.expect("#faults code", *limits)
+        self.click("#delay")
+        self.expect("#faults code", *limits, "delay 1 2 50ms")
+        self.shoot("bandwidth")
+        self.click("#heal")
+        wait_for(lambda: self.texts("#faults code") == [], "the rules to be removed")
+
     def test_stored_text_stays_text_and_nothing_else_is_requested(self):
         self.cluster.ask(1, "SET", MARKUP, MARKUP + "\u202e")
         self.cluster.ask(1, "SET", "binary", b"\xff\x00" * 5000)

@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import tempfile
+import time
 import unittest
 
 from harness import BINARY, ClusterTest, Connection, RespError, free_base_port, wait_for
@@ -96,6 +97,31 @@ class Faults(ClusterTest):
             wait_for(lambda: self.cluster.ask(node, "SET", "end", node) == "OK", "a write")
         self.wait_equal()
 
+    def test_a_bandwidth_limit_is_kept_by_each_sender_and_slows_its_data(self):
+        leader = self.cluster.leader()
+        slow, third = self.others(leader)
+        self.assertEqual(self.fault(third, f"bandwidth * {slow} 8mbit"), "OK")
+        self.assertRegex(self.fault(leader, "status")[0],
+                         rf"^bandwidth {leader} {slow} 8mbit oneway: \d+ bytes sent$")
+        self.assertEqual([len(self.fault(node, "status")) for node in (leader, third, slow)],
+                         [1, 1, 2])
+        value = os.urandom(500_000).hex()
+        began = time.monotonic()
+        wait_for(lambda: self.cluster.ask(leader, "SET", "k", value) == "OK", "a write")
+        wait_for(lambda: self.cluster.ask(slow, "KV.AT", "prefix", "GET", "k") == value, "its copy")
+        self.assertGreater(time.monotonic() - began, 0.9)
+        self.assertGreater(self.messages(leader) + self.messages(third), len(value))
+        self.assertEqual(self.fault(third, f"heal {slow} *"), "OK")
+        self.assertEqual([self.fault(node, "status") for node in (1, 2, 3)], [[], [], []])
+        self.wait_equal()
+
+    def test_a_bandwidth_limit_skips_a_sender_that_is_down(self):
+        self.cluster.kill(2)
+        self.assertEqual(self.fault(1, "bandwidth 2 3 1mbit"), "OK")
+        self.assertEqual(self.fault(3, "status"), ["bandwidth 3 2 1mbit oneway: 0 bytes sent"])
+        with self.assertRaisesRegex(RespError, "^ERR .*node 2 was not reached"):
+            self.fault(1, "bandwidth 2 3 1mbit oneway")
+
     def test_a_node_that_does_not_reach_the_leader_is_served(self):
         leader = self.cluster.leader()
         victim, bridge = self.others(leader)
@@ -116,7 +142,8 @@ class Faults(ClusterTest):
         self.assertEqual(self.fault(3, "status"), [])
 
     def test_bad_input_is_one_error_and_changes_nothing(self):
-        for words in ("explode 1 2", "cut 1 9", "cut 2 2", "drop 1 2 101%", "delay 1 2 soon"):
+        for words in ("explode 1 2", "cut 1 9", "cut 2 2", "drop 1 2 101%", "delay 1 2 soon",
+                      "bandwidth 1 2 10"):
             with self.assertRaisesRegex(RespError, "^ERR KV.FAULT: "):
                 self.fault(1, words)
         self.assertEqual(self.fault(1, "status"), [])

@@ -149,10 +149,10 @@ function hint(cluster) {
     return "A single node has no links.";
   }
   if (!cluster.fault_injection) {
-    return "Start the nodes with --faults to cut and delay links here.";
+    return "Start the nodes with --faults to cut and slow down links here.";
   }
   return selected ? `Link between nodes ${selected.replace(" ", " and ")}`
-    : "Select a link to cut, delay or heal it.";
+    : "Select a link to cut, delay, limit or heal it.";
 }
 
 /** @type {(cluster: Cluster) => void} */
@@ -202,7 +202,14 @@ export function bindLinks() {
   byId("heal").addEventListener("click", () => inject(`heal ${selected}`));
   byId("link-form").addEventListener("submit", (event) => {
     event.preventDefault();
-    inject(`heal ${selected}`, `delay ${selected} ${fieldsOf("link-form").ms.valueAsNumber}ms`);
+    const [a, b] = selected.split(" ").map(Number);
+    const limits = rulesOf(shown, a, b).filter(([kind]) => kind === "bandwidth");
+    inject(`heal ${selected}`, `delay ${selected} ${fieldsOf("link-form").ms.valueAsNumber}ms`,
+      ...limits.map((words) => words.join(" ")));
+  });
+  byId("bandwidth-form").addEventListener("submit", (event) => {
+    event.preventDefault();
+    inject(`bandwidth ${selected} ${fieldsOf("bandwidth-form").mbit.valueAsNumber}mbit`);
   });
   byId("faults").addEventListener("click", ({ target }) => {
     if (/** @type {Element} */ (target).id === "heal-all") {

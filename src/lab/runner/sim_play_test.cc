@@ -322,6 +322,18 @@ TEST(SimPlay, RulesEndWhenTheirTimeIsOver) {
   }
 }
 
+TEST(SimPlay, AWriteTakesTheTimeOfItsBytesUntilABandwidthLimitIsHealed) {
+  Scenario scenario;
+  scenario.level = level(LevelKind::kAll);
+  const std::string value(2000, 'x');
+  scenario.clients = {client(
+      0, 1, {links("bandwidth 1 2 100kbit"), put("a", value), links("heal 1 2"), put("b", value)})};
+  const auto record = played(scenario);
+  ASSERT_EQ(record.history.size(), 2u);
+  EXPECT_GE(record.history[0].end_ns - record.history[0].start_ns, 160'000'000);
+  EXPECT_LT(record.history[1].end_ns - record.history[1].start_ns, 100'000'000);
+}
+
 TEST(SimPlay, BothEndsOfACutLinkKnowAtOnceAndItHeals) {
   Scenario scenario;
   scenario.level = level(LevelKind::kAll);

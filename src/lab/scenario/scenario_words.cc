@@ -118,7 +118,7 @@ constexpr Word kVerbs[] = {
     {"kill", "kill"},       {"stop", "stop"}, {"restart", "restart"}, {"pause", "pause"},
     {"resume", "resume"},   {"cut", "cut"},   {"hold", "hold"},       {"delay", "delay"},
     {"drop", "drop"},       {"disk", "disk"}, {"clock", "clock"},     {"rate", "rate"},
-    {"release", "release"}, {"heal", "heal"}, {"reset", "reset"},
+    {"release", "release"}, {"heal", "heal"}, {"reset", "reset"},     {"bandwidth", "bandwidth"},
 };
 
 constexpr WordList kFieldLists[] = {

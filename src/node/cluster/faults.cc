@@ -76,7 +76,9 @@ void Faults::start(ConnId conn, Open& open, std::size_t index, Now now) {
     return;
   }
   Call call{conn, index, command.a, command.b};
-  if (open.names_zone ? command.b < command.a : !command.a || command.b == self_) {
+  if (command.kind == FaultKind::kBandwidth) {
+    call.fallback = NodeId();  // only the sender can apply it
+  } else if (open.names_zone ? command.b < command.a : !command.a || command.b == self_) {
     std::swap(call.to, call.fallback);
   }
   send(open, call, now);
@@ -122,8 +124,9 @@ void Faults::finish(ConnId conn, ReplyWriter& reply, Now now) {
   if (open.error && open.has_set_rule) {
     ByteView why = open.error->detail;
     why.remove_suffix(why.ends_with(kNoRuleSet) ? kNoRuleSet.size() : 0);
-    return reply.error(Error{ErrorCode::kUnknown,
-                             fmt::format("the rule may cover only a part of the zone: {}", why)});
+    const auto* part = open.names_zone ? "a part of the zone" : "some directions";
+    return reply.error(
+        Error{ErrorCode::kUnknown, fmt::format("the rule may cover only {}: {}", part, why)});
   }
   if (const auto& error = open.error ? open.error : open.skipped; error && !open.has_set_rule) {
     return reply.error(*error);

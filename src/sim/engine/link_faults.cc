@@ -78,7 +78,8 @@ void LinkFaults::send(NodeId from, NodeId to, Bytes frames) {
   }
   const auto* const hold = find(from, to, FaultKind::kHold);
   const auto* const delay = find(from, to, FaultKind::kDelay);
-  if (hold == nullptr && delay == nullptr) {
+  const auto* const bandwidth = find(from, to, FaultKind::kBandwidth);
+  if (hold == nullptr && delay == nullptr && bandwidth == nullptr) {
     return pass_(from, to, std::move(frames));
   }
   for (const auto* const rule : {hold, delay}) {
@@ -87,13 +88,19 @@ void LinkFaults::send(NodeId from, NodeId to, Bytes frames) {
     }
   }
   auto& line = lines_[{from, to}];
-  const auto at = due(line, delay, way);
+  auto sent = events_.now();
+  if (bandwidth != nullptr) {
+    sent = std::max(sent, line.busy_until) + transmission_time(frames.size(), bandwidth->kbit);
+    line.busy_until = sent;
+  }
+  const auto at = due(line, sent, delay, way);
   line.kept.emplace(at, std::move(frames));
   events_.at(at, [this, from, to] { let_go(from, to); });
 }
 
-Instant LinkFaults::due(Line& line, const node::FaultRule* delay, std::size_t way) const {
-  auto at = events_.now();
+Instant LinkFaults::due(Line& line, Instant sent, const node::FaultRule* delay,
+                        std::size_t way) const {
+  auto at = sent;
   if (delay != nullptr) {
     const auto spread = static_cast<std::uint64_t>(2 * delay->jitter.count() + 1);
     at += delay->delay - delay->jitter + Duration(delay->use->prng[way].below(spread));
@@ -110,7 +117,8 @@ void LinkFaults::let_go(NodeId from, NodeId to) {
   if (found == lines_.end() || find(from, to, FaultKind::kHold) != nullptr) {
     return;
   }
-  const bool delayed = find(from, to, FaultKind::kDelay) != nullptr;
+  const bool delayed = find(from, to, FaultKind::kDelay) != nullptr ||
+                       find(from, to, FaultKind::kBandwidth) != nullptr;
   auto& kept = found->second.kept;
   while (!kept.empty() && (!delayed || kept.begin()->first <= events_.now())) {
     pass_(from, to, std::move(kept.extract(kept.begin()).mapped()));

@@ -36,10 +36,11 @@ class LinkFaults {
   struct Line {
     std::multimap<Instant, Bytes> kept;
     Instant last_due{};
+    Instant busy_until{};  // under a bandwidth rule
   };
 
   const node::FaultRule* find(NodeId from, NodeId to, FaultKind kind) const;
-  Instant due(Line& line, const node::FaultRule* delay, std::size_t way) const;
+  Instant due(Line& line, Instant sent, const node::FaultRule* delay, std::size_t way) const;
   void let_go(NodeId from, NodeId to);
   void let_all_go();
   void look_over();  // after the rules changed
