@@ -313,6 +313,21 @@ TEST(NetworkTest, DistanceAndBandwidthDelayPacketsUntilTheFaultsEnd) {
   EXPECT_EQ(two.hosts.packets, 3);
 }
 
+TEST(NetworkTest, ALinkWithAFullQueueLosesPackets) {
+  TwoNodes two;
+  two.options.bandwidth_kb = 64 << 10;
+  two.network.apply_distances();
+  two.network.send(two.a, two.b, Bytes(65 << 20, 'x'));
+  two.network.send(two.a, two.b, "lost");
+  two.run(100ms);
+  EXPECT_TRUE(two.network.has_queue());
+  two.network.send(two.a, two.b, "kept");
+  two.run(1s);
+  EXPECT_FALSE(two.network.has_queue());
+  EXPECT_EQ(two.hosts.packets, 2);
+  EXPECT_EQ(two.network.sent_bytes(two.a, two.b), (65 << 20) + 4);
+}
+
 TEST(OptionsTest, OnlyNodesInDifferentZonesAreDistant) {
   Options options;
   options.zones = 3;

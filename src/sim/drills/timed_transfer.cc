@@ -64,6 +64,7 @@ class TimedTransfer {
         partition_(cluster_.partition_of(keyspace_, "")) {}
 
   void snapshot();
+  void catch_up();
   void move();
   void backup();
   void leaderless_backup();
@@ -77,6 +78,8 @@ class TimedTransfer {
   NodeId farthest_from_leader(bool votes) const;
   void fill(const std::string& keyspace);
   void measure_round_trips();
+  Index applied(NodeId node) const;
+  NodeId restart_behind();
   void download(const std::string& filled);
   bool place(std::size_t replicas);
   bool place_and_fill();
@@ -169,7 +172,9 @@ void TimedTransfer::measure(Kind kind, NodeId node,
   cluster_.network().take_longest_queue();
   std::optional<std::string> error;
   caller_.run_until(operation.extra_time + kTransferTimeout, [&] {
-    caller_.send_all(conn, reads, kTransferTimeout, ignore);
+    if (kind != Kind::kCatchUp) {  // an idle leader sends its longest appends
+      caller_.send_all(conn, reads, kTransferTimeout, ignore);
+    }
     caller_.run_for(kBulkReadPause);
     error = outcome();
     return error.has_value();
@@ -181,20 +186,46 @@ void TimedTransfer::measure(Kind kind, NodeId node,
   check_.finish(std::move(operation), error.value_or("no end"));
   cluster_.network().calm();
   caller_.close(conn);
+  // Duplicates, and the rest of a failed transfer, must not delay what is timed next.
+  if (kind == Kind::kCatchUp || error != "") {
+    caller_.run_until(kTransferTimeout, [this] { return !cluster_.network().has_queue(); });
+    caller_.run_for(kTransferReportTime);
+  }
+}
+
+Index TimedTransfer::applied(NodeId node) const {
+  const auto& server = *cluster_.servers().at(node);
+  return server.running() ? server.node().machine(partition_)->applied() : Index();
+}
+
+// Returns a follower that has just started, and has missed all the data.
+NodeId TimedTransfer::restart_behind() {
+  measure_round_trips();
+  const auto receiver = farthest_from_leader(true);
+  cluster_.kill(receiver);
+  fill(keyspace_);
+  cluster_.start(receiver);
+  return receiver;
 }
 
 void TimedTransfer::snapshot() {
-  measure_round_trips();
-  const auto receiver = farthest_from_leader(true);
-  const auto applied = [this](NodeId node) {
-    const auto& server = *cluster_.servers().at(node);
-    return server.running() ? server.node().machine(partition_)->applied() : Index();
-  };
-  cluster_.kill(receiver);
-  fill(keyspace_);
-  const auto target = applied(leader());
-  cluster_.start(receiver);
-  measure(Kind::kSnapshot, receiver, [&] {
+  const auto receiver = restart_behind();
+  measure(Kind::kSnapshot, receiver, [&, target = applied(leader())] {
+    return applied(receiver) >= target ? std::optional(std::string()) : std::nullopt;
+  });
+}
+
+void TimedTransfer::catch_up() {
+  const auto receiver = restart_behind();
+  const auto sender = leader();
+  const auto target = applied(sender);
+  const auto size = (keys_ * kBulkValueKb) << 10;
+  const Network& network = cluster_.network();
+  const auto before = network.sent_bytes(sender, receiver);
+  measure(Kind::kCatchUp, receiver, [&]() -> std::optional<std::string> {
+    if (const auto sent = network.sent_bytes(sender, receiver) - before; sent > 2 * size) {
+      return fmt::format("{}: {} sent for a log of {}", kTooManyBytes, sent, size);
+    }
     return applied(receiver) >= target ? std::optional(std::string()) : std::nullopt;
   });
 }
@@ -283,6 +314,8 @@ void time_transfer(Caller& caller, ProgressCheck& check, const std::string& keys
   switch (static_cast<Transfer>(check.options().transfer)) {
     case Transfer::kSnapshot:
       return transfer.snapshot();
+    case Transfer::kCatchUp:
+      return transfer.catch_up();
     case Transfer::kMove:
       return transfer.move();
     case Transfer::kBackup:

@@ -1,4 +1,4 @@
-// Limits the time of a snapshot, a replica move or a backup by its size.
+// Limits the time of a snapshot, a catch-up from the log, a replica move or a backup by its size.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,18 @@
 namespace kvorum::sim {
 
 // The values of the option `transfer`.
-enum class Transfer : std::uint8_t { kNone, kSnapshot, kMove, kBackup, kValue, kLeaderlessBackup };
+enum class Transfer : std::uint8_t {
+  kNone,
+  kSnapshot,
+  kMove,
+  kBackup,
+  kValue,
+  kLeaderlessBackup,
+  kCatchUp
+};
+
+// Begins the error of a catch-up that sends over twice its size.
+inline constexpr const char* kTooManyBytes = "too many bytes";
 
 // Fills the keyspace, which is ordered, not placed and has one partition, and transfers it while
 // its leader serves reads. The cluster must be healthy and the network calm, as they are

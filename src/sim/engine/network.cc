@@ -11,7 +11,8 @@ constexpr Duration kRetry = 20ms;  // between attempts to connect
 // A sender notices a dead connection after a while, as with TCP's time-outs.
 constexpr Duration kNoticeMin = 100ms;
 constexpr Duration kNoticeMean = 500ms;
-constexpr std::int64_t kSocketBytes = 256 << 10;  // unsent, as in net/socket.cc
+constexpr std::int64_t kSocketBytes = 256 << 10;    // unsent, as in net/socket.cc
+constexpr std::int64_t kLinkQueueBytes = 64 << 20;  // as net::ServerOptions::peer_queue_bytes
 
 using std::chrono::microseconds;
 
@@ -60,6 +61,15 @@ void Network::apply_distances() {
   }
 }
 
+std::int64_t Network::queued_bytes(const Link& link) const {
+  return std::max(link.busy_until - events_.now(), Duration()) / 1ms * link.bytes_per_second / 1000;
+}
+
+bool Network::has_queue() const {
+  return std::ranges::any_of(
+      links_, [this](const auto& item) { return item.second.busy_until > events_.now(); });
+}
+
 // A packet waits for the earlier ones, occupies the link according to its size, and then travels.
 Duration Network::travel_time(Link& link, std::size_t bytes) {
   if (calm_) {
@@ -67,8 +77,7 @@ Duration Network::travel_time(Link& link, std::size_t bytes) {
   }
   link.busy_until = std::max(link.busy_until, events_.now());
   if (link.bytes_per_second > 0) {
-    const auto queued = (link.busy_until - events_.now()) / 1ms * link.bytes_per_second / 1000;
-    longest_queue_bytes_ = std::max(longest_queue_bytes_, queued);
+    longest_queue_bytes_ = std::max(longest_queue_bytes_, queued_bytes(link));
     link.busy_until += Duration(1s) * static_cast<std::int64_t>(bytes) / link.bytes_per_second;
   }
   return link.busy_until - events_.now() + link.distance;
@@ -99,10 +108,12 @@ void Network::transmit(NodeId from, NodeId to, Bytes frames) {
   auto& link = links_.at({from, to});
   const auto takes =
       delay(link.delays);  // also of a packet that is lost: the next one's is the same
-  if (chance(link.losses, options_.loss_ppm) || is_cut(from, to)) {
+  if (chance(link.losses, options_.loss_ppm) || is_cut(from, to) ||
+      queued_bytes(link) > kLinkQueueBytes) {
     ++lost_;
     return;
   }
+  link.sent_bytes += std::ssize(frames);
   if (chance(link.damages, options_.damage_ppm) && !frames.empty()) {
     auto& byte = frames[link.damages.below(frames.size())];
     byte = static_cast<char>(byte ^ (1 << link.damages.below(8)));

@@ -63,6 +63,10 @@ class Network {
 
   // The most bytes that a packet has had to wait for since the last call.
   std::int64_t take_longest_queue() { return std::exchange(longest_queue_bytes_, 0); }
+  // Of the packets that the link has accepted.
+  std::int64_t sent_bytes(NodeId from, NodeId to) const { return links_.at({from, to}).sent_bytes; }
+  // Whether a packet still waits for its link.
+  bool has_queue() const;
   std::uint64_t packets() const { return packets_; }
   std::uint64_t lost() const { return lost_; }
 
@@ -79,10 +83,12 @@ class Network {
     Duration distance{};                // one way
     std::int64_t bytes_per_second = 0;  // 0: no limit
     Instant busy_until{};               // with the packets that it has accepted
+    std::int64_t sent_bytes = 0;
     bool has_backlog = false;
     Prng delays, losses, duplicates, disorder, damages, dials, notices;
   };
 
+  std::int64_t queued_bytes(const Link& link) const;
   void update_backlog(NodeId from, NodeId to);
   void try_link(NodeId from, NodeId to);
   void break_link(NodeId from, NodeId to, bool tell);

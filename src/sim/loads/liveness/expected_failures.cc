@@ -5,10 +5,37 @@
 #include <algorithm>
 #include <array>
 
+#include "raft/raft.h"
+#include "sim/drills/timed_transfer.h"
+
 namespace kvorum::sim {
 namespace {
 
-constexpr std::array<ExpectedFailure, 0> kExpectedFailures = {};
+// Whether one append occupies a link for longer than the election timeout.
+bool has_slow_links(const Options& options) {
+  const auto append_kb = static_cast<std::int64_t>(raft::Options().append_bytes >> 10);
+  return options.bandwidth_kb != 0 && 1000 * append_kb / options.bandwidth_kb > options.election_ms;
+}
+
+// Without a memory budget, the leader has the log in memory and asks what has arrived.
+bool is_log_resent(const TimedOperation& operation, const ProgressCheck& check) {
+  return operation.kind == TimedOperation::Kind::kCatchUp && has_slow_links(check.options()) &&
+         operation.error.starts_with(kTooManyBytes) && check.options().memory_budget != 0;
+}
+
+bool is_long_write_interrupted(const TimedOperation& operation, const ProgressCheck& check) {
+  return operation.kind == TimedOperation::Kind::kValue && has_slow_links(check.options()) &&
+         (operation.error.starts_with("UNKNOWN") || operation.error.starts_with("NOLEADER"));
+}
+
+constexpr std::array kExpectedFailures = {
+    ExpectedFailure{"log resent over a slow link",
+                    "Over a slow link, a follower may never catch up from the log", 1,
+                    is_log_resent},
+    ExpectedFailure{"long writes over a slow link",
+                    "Over a slow link, large writes can cause elections", 1,
+                    is_long_write_interrupted},
+};
 
 }  // namespace
 

@@ -20,8 +20,24 @@ constexpr Duration kSettlingTime = 10s;
 constexpr Duration kMeasuringTime = 4s;
 
 void adapt_to_transfer(Options& options) {
-  if (options.transfer > static_cast<std::int64_t>(Transfer::kSnapshot)) {
+  const auto transfer = static_cast<Transfer>(options.transfer);
+  if (transfer > Transfer::kSnapshot && transfer != Transfer::kCatchUp) {
     options.forwarding = 1;  // these transfers place a keyspace
+  }
+}
+
+void draw_slow_links(Options& options) {
+  constexpr std::int64_t kTenMbitInKb = 1220;
+  Draw draw(chance_of(options.seed, "slow links"));
+  const auto bandwidth_kb = draw.maybe(25, {kTenMbitInKb, kTenMbitInKb, 10 * kTenMbitInKb});
+  if (bandwidth_kb == 0) {
+    return;
+  }
+  options.bandwidth_kb = bandwidth_kb;
+  if (options.transfer == 0 && draw.maybe(65, {1}) != 0) {
+    options.transfer = static_cast<std::int64_t>(Transfer::kCatchUp);
+    options.transfer_kb = 8 << 10;
+    options.memory_budget = draw.maybe(75, {16 << 20});  // most of the log is then only on disk
   }
 }
 
@@ -110,6 +126,7 @@ Options draw_liveness_run(std::uint64_t seed) {
     options.log_keep_kb = 256;  // less than the data, so that a replica needs a snapshot
     options.zones = static_cast<Transfer>(options.transfer) == Transfer::kMove ? 0 : options.zones;
   }
+  draw_slow_links(options);
   // Other clients check safety meanwhile.
   options.clients = 3;
   options.operations = 100;

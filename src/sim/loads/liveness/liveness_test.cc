@@ -69,6 +69,18 @@ TEST(LivenessTest, ATimedSnapshotIsNotReplacedByTheLog) {
   EXPECT_GT(outcome.counts["snapshots"], 0U);
 }
 
+TEST(LivenessTest, ACatchUpFromTheDiskOverAFastLinkSendsTheLogOnce) {
+  auto options = three_nodes();
+  options.transfer = static_cast<std::int64_t>(Transfer::kCatchUp);
+  options.transfer_kb = 8 << 10;
+  options.memory_budget = 16 << 20;
+  options.bandwidth_kb = 12'200;
+  auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_EQ(outcome.counts["timed catch-up"], 1U);
+  EXPECT_EQ(outcome.counts["snapshots"], 0U);
+}
+
 TEST(LivenessTest, EveryExpectedFailureIsAKnownIssue) {
   std::ifstream file("docs/known-issues.md");
   const std::string text(std::istreambuf_iterator<char>(file), {});

@@ -16,8 +16,9 @@ namespace {
 
 constexpr Duration kLocalWork = 25ms;  // disks, batching, and the network within a zone
 
-constexpr std::array kOperationNames = {"read", "write",    "publish", "message", "idle wait",
-                                        "job",  "snapshot", "move",    "backup",  "value"};
+constexpr std::array kOperationNames = {"read",      "write", "publish",  "message",
+                                        "idle wait", "job",   "snapshot", "move",
+                                        "backup",    "value", "catch-up"};
 
 const char* operation_name(TimedOperation::Kind kind) {
   return kOperationNames.at(static_cast<std::size_t>(kind));

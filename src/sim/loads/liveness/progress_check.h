@@ -24,13 +24,14 @@ struct TimedOperation {
     kMove,
     kBackup,
     kValue,  // a long one, written or read through a node without a replica
+    kCatchUp,
   };
 
   bool has_replica() const { return has_node(replicas, node); }
   std::size_t majority() const { return replicas.size() / 2 + 1; }
 
   Kind kind = Kind::kRead;
-  NodeId node;  // of the client, or the receiver of a snapshot
+  NodeId node;  // of the client, or the receiver of a snapshot or a catch-up
   Instant start;
   std::string level = {};
 
