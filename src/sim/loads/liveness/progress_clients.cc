@@ -127,12 +127,22 @@ void ProgressClients::call(const TimedOperation& operation, const Caller::Args& 
   const auto finish = [=, this](const wire::Reply& reply) {
     if (is_checked) {
       --open_calls_;
-      check_.finish(operation, error_in(reply));
+      auto timed = operation;
+      timed.round_trips += may_ask_again(operation, args.back()) ? 1 : 0;
+      check_.finish(std::move(timed), error_in(reply));
     }
     done ? done(reply) : void();
   };
   caller_.call({operation.node, operation.keyspace.empty() ? "main" : operation.keyspace}, args,
                finish, kTimedReplyTimeout);
+}
+
+// A leaderless read of two replicas starts again if a write reaches its own replica meanwhile.
+bool ProgressClients::may_ask_again(const TimedOperation& operation, const std::string& key) const {
+  const auto write = written_at_.find({operation.keyspace, key});
+  return operation.is_leaderless && operation.kind == Kind::kRead && operation.quorum == 2 &&
+         write != written_at_.end() &&
+         write->second + check_.longest_round_trip() >= operation.start;
 }
 
 void ProgressClients::send_request(NodeId node) {
@@ -148,6 +158,9 @@ void ProgressClients::send_request(NodeId node) {
   operation.level = cost.level;
   operation.quorum = quorum_of(1, cost.share, operation.replicas.size());
   operation.round_trips = cost.round_trips;
+  if (cost.kind == Kind::kWrite) {
+    written_at_[{keyspace.name, key}] = cluster_.now();
+  }
   call(operation, cost.kind == Kind::kWrite ? Caller::Args{"KV.AT", cost.level, "SET", key, "v"}
                                             : Caller::Args{"KV.AT", cost.level, "GET", key});
 }

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "sim/engine/caller.h"
 #include "sim/loads/liveness/progress_check.h"
@@ -52,6 +53,7 @@ class ProgressClients {
   // Sends the command on a connection of its own.
   void call(const TimedOperation& operation, const Caller::Args& args,
             const Caller::Done& done = nullptr);
+  bool may_ask_again(const TimedOperation& operation, const std::string& key) const;
   bool is_waiting() const;
   void close_waiters();
 
@@ -64,6 +66,8 @@ class ProgressClients {
   Phase phase_ = Phase::kHealthy;
   std::deque<Consumer> consumers_;
   std::map<NodeId, Subscriber> subscribers_;
+  // When the last write began, by keyspace and key.
+  std::map<std::pair<std::string, std::string>, Instant> written_at_;
   std::uint64_t messages_ = 0;
   std::uint64_t open_calls_ = 0;
 };
