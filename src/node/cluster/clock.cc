@@ -112,12 +112,17 @@ void ClusterClock::check_skew() {
   const auto ahead_of = [&](const std::vector<NodeId>& nodes) {
     return now.wall - walls_.of_most(nodes, now).value_or(now.wall);
   };
-  auto ahead = ahead_of(metadata_.voters());
   // A follower may know the other followers' clocks only from handshakes, which may have been late.
-  if (const auto& raft = meta_.raft(); raft.leader() && raft.leader() != runtime_.self()) {
-    const auto of_leader = ahead_of({raft.leader()});
-    ahead = std::abs(of_leader) < std::abs(ahead) / 2 ? of_leader : ahead;
+  // So it believes that its clock is right if that agrees with the leader's.
+  constexpr std::int64_t kAgreementMs = 100;
+  const auto leader = meta_.raft().leader();
+  if (!leader) {
+    return;
   }
+  const auto of_leader = ahead_of({leader});
+  const auto ahead = leader != runtime_.self() && std::abs(of_leader) <= kAgreementMs
+                         ? of_leader
+                         : ahead_of(metadata_.voters());
   const bool off = std::abs(ahead) > runtime_.options().max_clock_skew_ms;
   if (off && !skewed_) {
     runtime_.log(LogLevel::kWarn,

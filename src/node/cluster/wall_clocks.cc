@@ -11,7 +11,7 @@ namespace {
 
 // An interval is the tightest of the last one or two periods, so a step back is forgotten by then.
 constexpr Duration kIntervalPeriod = 1s;
-constexpr int kMaxPeriodsKept = 30;
+constexpr int kMaxBaselinePeriods = 30;
 constexpr Duration kReadingResolution = 1ms;
 constexpr Duration kMaxRoundTrip = 3600s;  // so that a peer's invalid probe causes no overflow
 
@@ -26,6 +26,11 @@ Duration since_epoch(WallMs time) {
 void WallClocks::Interval::tighten(const Interval& other) {
   lowest = std::max(lowest, other.lowest);
   width = std::min(width, other.width);
+}
+
+bool WallClocks::Interval::overlaps(const Interval& other) const {
+  return lowest <= other.lowest + other.width + kReadingResolution &&
+         other.lowest <= lowest + width + kReadingResolution;
 }
 
 void WallClocks::on_handshake(NodeId node, WallMs wall, Instant now) {
@@ -52,27 +57,24 @@ void WallClocks::on_round_trip(NodeId node, Duration round_trip, Instant now) {
   if (!reading) {
     return;
   }
-  // The link's delay may have changed between the two round trips that surround the reading.
-  const Interval sample{*reading, std::max(before, round_trip)};
-  if (std::exchange(peer.has_reconnected, false)) {
-    peer.previous.tighten(peer.current);
-    peer.begin_period(sample, now);
-  } else if (now - peer.period_began >= kIntervalPeriod) {
-    peer.begin_period(peer.current, now);
+  const bool has_reconnected = std::exchange(peer.has_reconnected, false);
+  if (has_reconnected || now - peer.period_began >= kIntervalPeriod) {
+    peer.begin_period(now);
   }
-  peer.current.tighten(sample);
+  if (has_reconnected) {
+    peer.previous = {};
+  }
+  // The link's delay may have changed between the two round trips that surround the reading.
+  peer.current.tighten({*reading, std::max(before, round_trip)});
 }
 
-// Congestion says nothing new about the clock, and would let a wrong clock pass for a delay. A much
-// tighter interval is therefore kept for a while, unless `latest` contradicts it.
-void WallClocks::Peer::begin_period(Interval latest, Instant now) {
-  const bool keeps_previous =
-      previous.width < latest.width / 2 - kReadingResolution &&
-      latest.lowest <= previous.lowest + previous.width + kReadingResolution &&
-      previous.lowest <= latest.lowest + latest.width && periods_kept < kMaxPeriodsKept;
-  periods_kept = keeps_previous ? periods_kept + 1 : 0;
-  previous = keeps_previous ? previous : latest;
-  current = {};
+void WallClocks::Peer::begin_period(Instant now) {
+  if (current.width <= baseline.width || !baseline.overlaps(current) ||
+      ++baseline_periods > kMaxBaselinePeriods) {
+    baseline = current;
+    baseline_periods = 0;
+  }
+  previous = std::exchange(current, {});
   period_began = now;
 }
 
@@ -82,12 +84,23 @@ void WallClocks::keep_only(const std::vector<NodeId>& nodes) {
   }
 }
 
+WallClocks::Interval WallClocks::recent_interval(const Peer& peer) const {
+  auto recent = peer.previous;
+  recent.tighten(peer.current);
+  recent.lowest = std::max(recent.lowest, peer.newest.value_or(Duration::min()));
+  if (recent.width == Duration::max()) {
+    recent.width = peer.round_trip.value_or(assumed_round_trip_);
+  }
+  return recent;
+}
+
+// Congestion says nothing new about the clock, and would let a wrong clock pass for a delay. The
+// baseline therefore counts while it is much tighter, unless recent readings contradict it.
 WallClocks::Interval WallClocks::interval(const Peer& peer) const {
-  auto tightest = peer.previous;
-  tightest.tighten(peer.current);
-  tightest.lowest = std::max(tightest.lowest, peer.newest.value_or(Duration::min()));
-  if (tightest.width == Duration::max()) {
-    tightest.width = peer.round_trip.value_or(assumed_round_trip_);
+  auto tightest = recent_interval(peer);
+  if (peer.baseline.width < tightest.width / 2 - kReadingResolution &&
+      peer.baseline.overlaps(tightest)) {
+    tightest.tighten(peer.baseline);
   }
   tightest.width += kReadingResolution;
   return tightest;
@@ -120,7 +133,7 @@ WallClocks::Age WallClocks::age(NodeId node, WallMs wall, Now now) const {
   const auto sent = since_epoch(wall);
   const auto age = std::max(estimate(found->second, now) - sent, Duration());
   const auto limit = std::max(now.mono.time_since_epoch() + offset - sent + width, age);
-  return {age / 1ms, limit / 1ms, age > width};
+  return {age / 1ms, limit / 1ms, age > recent_interval(found->second).width + kReadingResolution};
 }
 
 std::optional<WallMs> WallClocks::of_most(const std::vector<NodeId>& nodes, Now now) const {

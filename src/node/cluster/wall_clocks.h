@@ -52,19 +52,22 @@ class WallClocks {
     Duration width = Duration::max();
 
     void tighten(const Interval& other);
+    bool overlaps(const Interval& other) const;
   };
   struct Peer {
-    Interval previous;  // of an earlier period than `current`
+    Interval previous;  // of the period before `current`
     Interval current;
     Instant period_began;
     std::optional<Duration> newest;  // the highest reading since the last round trip
     std::optional<Duration> round_trip;
     bool has_reconnected = false;
-    int periods_kept = 0;  // in which `previous` has stayed the same
+    Interval baseline;  // the tightest of many periods
+    int baseline_periods = 0;
 
-    void begin_period(Interval latest, Instant now);
+    void begin_period(Instant now);
   };
 
+  Interval recent_interval(const Peer& peer) const;
   Interval interval(const Peer& peer) const;
   // Returns the time since the Unix epoch.
   Duration estimate(const Peer& peer, Now now) const;

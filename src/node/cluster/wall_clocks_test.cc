@@ -143,6 +143,19 @@ TEST(WallClocks, QueuedProbesDoNotMakeAWrongClockPassForADelay) {
   }
 }
 
+TEST(WallClocks, AQueueThatGrowsSlowlyCostsAtMostTheUncongestedRoundTrip) {
+  Link link{.inbound = 20ms, .outbound = 20ms, .own_error_ms = 600'000};
+  link.run_for(3s);
+  for (int second = 0; second < 25; ++second) {
+    link.outbound += 30ms;
+    link.run_for(1s);
+    ASSERT_LE(std::abs(link.error_ms()), 40) << second;
+  }
+  link.inbound = 500ms;
+  link.run_for(50ms);
+  EXPECT_FALSE(link.age().is_stale);
+}
+
 TEST(WallClocks, AFormerMemberIsForgotten) {
   Link link{.inbound = 2s};
   link.run_for(1s);
