@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "model/keys.h"
 #include "model/meta.h"
+#include "node/commands/rights.h"
 #include "node/session/immediate.h"
 
 namespace kvorum::node {
@@ -54,6 +55,18 @@ const SubscribeForm* subscribing_form(ByteView command) {
   return nullptr;
 }
 
+bool may_run_command(const Session& session, Args args) {
+  const auto* const user = session.login.user;
+  const auto place = catalog_place(*find_command(args[0]), args);
+  return user != nullptr && std::ranges::any_of(user->selectors, [&](const auto& selector) {
+           return selector.may_run(place, args);
+         });
+}
+
+bool is_of_user(const UpcomingSubscription& upcoming, const Session& session) {
+  return session.login.user != nullptr && session.login.user->name == std::get<0>(upcoming.key);
+}
+
 // A read at a weaker level may miss any write, so waiting would not help it.
 bool sees_acknowledged_writes(const Request& request) {
   if (request.access != Request::Access::kRead || !request.level_class) {
@@ -67,12 +80,15 @@ bool sees_acknowledged_writes(const Request& request) {
 }  // namespace
 
 // The dispatcher authorizes the command in its turn. The check here only keeps a client from
-// drawing the messages of forbidden channels to this node.
+// drawing forbidden messages to this node, and from using up the room for names.
 void PubSubHooks::on_parsed(Session& session, Args args, Pending& pending) {
+  if (pending.upcoming != nullptr && !is_of_user(*pending.upcoming, session)) {
+    pending.upcoming = nullptr;  // a login ahead of it has changed whose reads must wait for it
+  }
   const auto* const form = pending.upcoming == nullptr ? subscribing_form(args[0]) : nullptr;
   const auto names = args.subspan(1);
   if (form == nullptr || session.door == Door::kSentinel || !deps_.version.allows(kPubSubSince) ||
-      !std::ranges::all_of(names, [&](ByteView name) {
+      !may_run_command(session, args) || !std::ranges::all_of(names, [&](ByteView name) {
         return Subscriptions::is_authorized(session, form->kind, name);
       })) {
     return;
@@ -88,7 +104,8 @@ void PubSubHooks::on_parsed(Session& session, Args args, Pending& pending) {
 
 void PubSubHooks::on_deferred_again(Session& session, Pending& pending) {
   const auto& deferred = *pending.as<Deferred>();
-  if (pending.upcoming == nullptr && subscribing_form(deferred.name()) != nullptr) {
+  if (pending.upcoming != nullptr ? !is_of_user(*pending.upcoming, session)
+                                  : subscribing_form(deferred.name()) != nullptr) {
     on_parsed(session, deferred.args(), pending);
   }
 }

@@ -95,6 +95,25 @@ TEST_F(UpcomingSubscriptionTest, WeakReadsWritesAndOtherUsersDoNotWaitForTheAnno
   EXPECT_EQ(await(waiting), "\"1\"");
 }
 
+TEST_F(UpcomingSubscriptionTest, ASubscriptionBehindALoginBelongsToTheNewUser) {
+  ASSERT_EQ(cluster->ask(origin, "ACL SETUSER other on >secret ~* &* +@all"), "OK");
+  auto other = plain(origin);
+  ASSERT_EQ(other.ask("AUTH other secret"), "OK");
+  cluster->delays[{NodeId(origin), NodeId(bystander())}] = 1s;
+  subscribe(origin, {"HELLO 3", "GET b", "AUTH other secret", "SUBSCRIBE result"});
+  cluster->run_for(100ms);
+  const auto before = cluster->now().mono;
+  EXPECT_EQ(other.ask("GET b"), "nil");
+  EXPECT_GT(cluster->now().mono - before, 500ms);
+}
+
+TEST_F(UpcomingSubscriptionTest, AUserWhoMayNotSubscribeAnnouncesNothing) {
+  ASSERT_EQ(cluster->ask(origin, "ACL SETUSER default -subscribe"), "OK");
+  subscribe(origin, {"BLPOP queue 0", "SELECT 0", "SUBSCRIBE result"});
+  cluster->run_for(1s);
+  EXPECT_EQ(plain(bystander()).ask("PUBLISH result done"), "0");
+}
+
 TEST_F(UpcomingSubscriptionTest, ANodeThatMissedTheAnnouncementAndPublishedDisconnects) {
   const auto far = bystander();
   cluster->cut(origin, far);
