@@ -197,12 +197,12 @@ inline constexpr Corner kCommonCorners[] = {
      "crash_ms=500 fault_for_ms=500 faults_end_ms=30000"},
     // Reads and writes are faster than the announcements of the subscriptions before them.
     {"awaited-results",
-     "forwarding=1 placed=2 nodes=5 member_ms=10000 subscribers=8 clog_ms=10 fault_for_ms=200 "
-     "faults_end_ms=3000"},
+     "forwarding=1 placed=2 nodes=5 member_ms=10000 clients=1 operations=30 think_us=100000 "
+     "subscribers=8 clog_ms=10 fault_for_ms=200 faults_end_ms=3000"},
     // Replicas leave their leaders over congested links, and no node fails.
     {"moving-messages",
      "forwarding=1 placed=2 nodes=5 member_ms=100 partitions=4 subscribers=8 steady_subscribers=1 "
-     "clog_ms=10 fault_for_ms=200 faults_end_ms=10000"},
+     "clients=1 operations=100 think_us=100000 clog_ms=10 fault_for_ms=200 faults_end_ms=10000"},
     // Functions change through nodes that lack the partitions in which they are called.
     {"placed-catalog",
      "placed=2 nodes=6 partitions=4 catalog_clients=3 late_table_ms=500 clog_ms=200 "

@@ -119,10 +119,13 @@ RequestPtr PubSubHooks::barrier_for(Session& session, const Request& request) {
   if (last == nullptr || last->number() <= session.pubsub.awaited_subscription) {
     return nullptr;
   }
-  const auto* const replica =
-      request.partition ? deps_.requests.partitions.find(*request.partition) : nullptr;
+  // A forwarded read does not show how far this node has applied the log.
+  const auto id =
+      request.is_forwarded() ? std::optional(request.receipt().partition) : request.partition;
+  const auto* const replica = id ? deps_.requests.partitions.find(*id) : nullptr;
   const bool needs_round = replica != nullptr && !RelayedLogs::covers(*replica) &&
-                           replica->raft().leader() && !last->start.is_reached(replica->id());
+                           (request.is_forwarded() || replica->raft().leader()) &&
+                           !last->start.is_reached(*id);
   if ((!needs_round && deps_.requests.relay.is_settled(last->ticket)) ||
       KVORUM_MUTANT(kOvertakenSubscription)) {
     upcoming.on_read(session, last->number());
@@ -130,7 +133,7 @@ RequestPtr PubSubHooks::barrier_for(Session& session, const Request& request) {
   }
   session.pubsub.awaited_subscription = last->number();
   return std::make_unique<SubscriptionBarrier>(deps_.requests, *last,
-                                               needs_round ? request.partition : std::nullopt);
+                                               needs_round ? id : std::nullopt);
 }
 
 Result<RequestPtr> PubSubHooks::intercept(Session& session, const Parsed& parsed, Args args,

@@ -1,6 +1,7 @@
 #include "node/pubsub/requests.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/ascii.h"
 #include "model/calls.h"
@@ -52,7 +53,21 @@ bool SubscriptionBarrier::ready(Session&) {
          (replica == nullptr || replica->read_index().confirmed() >= round_);
 }
 
-std::optional<Error> SubscriptionBarrier::cancel(Session&) {
+std::optional<Error> SubscriptionBarrier::cancel(Session& session) {
+  // A local read waits for the log by itself. Another host may answer from an earlier entry than
+  // the one at which a subscription begins to hold messages.
+  if (in_log_ && session.queue.size() > 1 && session.queue[1].request->is_forwarded()) {
+    const auto& upcoming = deps_.local.upcoming();
+    std::set<ConnId> in_doubt;
+    for (const auto* one = upcoming.last_of_client(session, number_); one != nullptr;
+         one = upcoming.last_of_client(session, one->number() - 1)) {
+      if (!one->names.empty() && !one->start.is_reached(*in_log_)) {
+        in_doubt.insert(one->session.id);
+      }
+    }
+    deps_.local.disconnect(in_doubt,
+                           "a read overtook their subscriptions at a node that is behind");
+  }
   in_log_.reset();
   timeout = kNoTimeout;
   return std::nullopt;

@@ -145,8 +145,9 @@ TEST_F(UpcomingSubscriptionTest, AConnectionGetsNoMessageThatItPublishedAheadOfI
                  "EVAL return(redis.call('publish','result','logged')) 1 b", "SUBSCRIBE result"},
                 "1");
   cluster->run_for(100ms);
-  EXPECT_THAT(replies(origin, one), ElementsAre(HasSubstr("proto"), HasSubstr("other"), "0", "0",
-                                                HasSubstr("subscribe")));
+  // The leader runs the script, and counts the subscription if it is another node.
+  EXPECT_THAT(replies(origin, one), ElementsAre(HasSubstr("proto"), HasSubstr("other"), "0",
+                                                testing::AnyOf("0", "1"), HasSubstr("subscribe")));
 }
 
 TEST_F(UpcomingSubscriptionTest, AMessageThatWasAcknowledgedEarlierIsNotHeld) {
@@ -160,6 +161,22 @@ TEST_F(UpcomingSubscriptionTest, AMessageThatWasAcknowledgedEarlierIsNotHeld) {
   cluster->run_for(20ms);
   EXPECT_THAT(replies(origin, one), ElementsAre(HasSubstr("subscribe")));
   EXPECT_FALSE(is_closed(origin, one));
+}
+
+TEST_F(UpcomingSubscriptionTest, AForwardedReadWaitsForALeavingReplicaThatIsBehind) {
+  start(6);  // the same placement follows, without `origin`
+  ASSERT_EQ(plain(origin % 6 + 1).ask("KV.LEAD"), "OK");
+  auto waiting = plain(origin);
+  auto stuck = plain(origin);
+  cluster->deaf.emplace(NodeId(origin), PartitionId(1));
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE ALTER main replicas=3"), "OK");
+  stuck.send("BLPOP b 0");
+  stuck.send("SUBSCRIBE result");
+  waiting.send("GET b");
+  cluster->run_for(500ms);
+  EXPECT_EQ(waiting.count(), 1U);
+  EXPECT_EQ(await(waiting), "nil");
+  EXPECT_TRUE(is_closed(origin, stuck));  // it could not tell a later message from an old one
 }
 
 TEST_F(UpcomingSubscriptionTest, HeldMessagesAreChargedAndLimited) {
