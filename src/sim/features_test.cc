@@ -123,12 +123,14 @@ TEST(FeaturesTest, KeysAreEvictedOnlyWithAPolicy) {
   EXPECT_GT(counts["retries of executed writes"], 0U);
 }
 
+// The clients stop writing before the upgrade, and limits need version 17.
 TEST(FeaturesTest, UpgradesStartFromTheChosenVersion) {
-  auto oldest = run_seeds(1, "upgrade_ms=1500 upgrade_from=12 merge_clients=2");
+  auto oldest = run_seeds(1, "upgrade_ms=6000 upgrade_from=12 tenants=1");
   EXPECT_EQ(oldest["upgrades from version 12"], 1U);
-  auto latest = run_seeds(1, "upgrade_ms=1500 upgrade_from=17 tenants=1");
+  EXPECT_EQ(oldest["refused at an own limit"], 0U);
+  auto latest = run_seeds(1, "upgrade_ms=6000 upgrade_from=17 tenants=1");
   EXPECT_EQ(latest["upgrades from version 17"], 1U);
-  EXPECT_EQ(latest["limits before the upgrade"], 0U);  // counts refusals
+  EXPECT_GT(latest["refused at an own limit"], 0U);
 }
 
 TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {

@@ -84,7 +84,7 @@ void ProgressClients::connect_waiters() {
 void ProgressClients::start_requests() {
   phase_ = Phase::kSettling;
   for (const auto node : check_.core()) {
-    send_next(node);
+    pause(senders_.emplace_back(node));
   }
 }
 
@@ -104,20 +104,20 @@ void ProgressClients::measure(Duration duration) {
   close_waiters();
 }
 
-void ProgressClients::send_next(NodeId node) {
-  cluster_.events().after(draw_exponential(random_, kTimedRequestPause), [this, node] {
-    if (phase_ > Phase::kMeasuring) {
-      return;
+void ProgressClients::pause(NodeId& node) {
+  senders_.wait(node, draw_exponential(random_, kTimedRequestPause));
+}
+
+// A sender does not wait for replies, so that a slow request delays no other.
+void ProgressClients::send_next(NodeId& node) {
+  if (!caller_.is_open(subscribers_[node].conn)) {
+    if (phase_ == Phase::kMeasuring) {
+      check_.finish({Kind::kMessage, node, cluster_.now()}, "a closed connection");
     }
-    if (!caller_.is_open(subscribers_[node].conn)) {
-      if (phase_ == Phase::kMeasuring) {
-        check_.finish({Kind::kMessage, node, cluster_.now()}, "a closed connection");
-      }
-      subscribe(node);
-    }
-    random_.chance(1, 10) ? publish(node) : send_request(node);
-    send_next(node);
-  });
+    subscribe(node);
+  }
+  random_.chance(1, 10) ? publish(node) : send_request(node);
+  pause(node);
 }
 
 void ProgressClients::call(const TimedOperation& operation, const Caller::Args& args,

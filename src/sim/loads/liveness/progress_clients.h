@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "sim/engine/caller.h"
+#include "sim/engine/client_loop.h"
 #include "sim/loads/liveness/progress_check.h"
 #include "sim/loads/queue/queue_commands.h"
 
@@ -44,7 +44,8 @@ class ProgressClients {
     std::map<std::string, TimedOperation> awaited;  // by message
   };
 
-  void send_next(NodeId node);
+  void pause(NodeId& node);
+  void send_next(NodeId& node);
   void send_request(NodeId node);
   void publish(NodeId node);
   void subscribe(NodeId node);
@@ -64,6 +65,8 @@ class ProgressClients {
   ProgressCheck& check_;
   Prng random_;
   Phase phase_ = Phase::kHealthy;
+  ClientLoop<NodeId> senders_{caller_, [this](NodeId) { return phase_ > Phase::kMeasuring; },
+                              [this](NodeId& node) { send_next(node); }};
   std::deque<Consumer> consumers_;
   std::map<NodeId, Subscriber> subscribers_;
   // When the last write began, by keyspace and key.
