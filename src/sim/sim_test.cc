@@ -313,6 +313,28 @@ TEST(NetworkTest, DistanceAndBandwidthDelayPacketsUntilTheFaultsEnd) {
   EXPECT_EQ(two.hosts.packets, 3);
 }
 
+TEST(NetworkTest, QueuedPacketsDoNotKeepABandwidthLimitThatHasEnded) {
+  for (const bool is_replaced : {false, true}) {
+    TwoNodes two;
+    const auto fault = [&two](const std::vector<ByteView>& args) {
+      two.network.fault(*parse_fault(args, std::vector{two.a, two.b}));
+    };
+    fault({"delay", "1", "2", "1ms"});
+    fault({"bandwidth", "1", "2", "100kbit", "for", is_replaced ? "1h" : "1s"});
+    const Bytes packet(125'000, 'x');  // occupies the link for 10 s
+    two.network.send(two.a, two.b, packet);
+    two.network.send(two.a, two.b, "second");
+    two.run(999ms);
+    EXPECT_EQ(two.hosts.packets, 0);
+    if (is_replaced) {
+      fault({"bandwidth", "1", "2", "1gbit"});
+    }
+    two.network.send(two.a, two.b, "third");
+    two.run(20ms);
+    EXPECT_TRUE(two.hosts.arrived == packet + "secondthird") << is_replaced;
+  }
+}
+
 TEST(NetworkTest, ALinkWithAFullQueueLosesPackets) {
   TwoNodes two;
   two.options.bandwidth_kb = 64 << 10;

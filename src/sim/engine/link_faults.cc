@@ -78,9 +78,8 @@ void LinkFaults::send(NodeId from, NodeId to, Bytes frames) {
   }
   const auto* const hold = find(from, to, FaultKind::kHold);
   const auto* const delay = find(from, to, FaultKind::kDelay);
-  const auto* const bandwidth = find(from, to, FaultKind::kBandwidth);
-  if (hold == nullptr && delay == nullptr && bandwidth == nullptr) {
-    return pass_(from, to, std::move(frames));
+  if (hold == nullptr && delay == nullptr) {
+    return throttle(from, to, std::move(frames));
   }
   for (const auto* const rule : {hold, delay}) {
     if (rule != nullptr) {
@@ -88,19 +87,13 @@ void LinkFaults::send(NodeId from, NodeId to, Bytes frames) {
     }
   }
   auto& line = lines_[{from, to}];
-  auto sent = events_.now();
-  if (bandwidth != nullptr) {
-    sent = std::max(sent, line.busy_until) + transmission_time(frames.size(), bandwidth->kbit);
-    line.busy_until = sent;
-  }
-  const auto at = due(line, sent, delay, way);
+  const auto at = due(line, delay, way);
   line.kept.emplace(at, std::move(frames));
   events_.at(at, [this, from, to] { let_go(from, to); });
 }
 
-Instant LinkFaults::due(Line& line, Instant sent, const node::FaultRule* delay,
-                        std::size_t way) const {
-  auto at = sent;
+Instant LinkFaults::due(Line& line, const node::FaultRule* delay, std::size_t way) const {
+  auto at = events_.now();
   if (delay != nullptr) {
     const auto spread = static_cast<std::uint64_t>(2 * delay->jitter.count() + 1);
     at += delay->delay - delay->jitter + Duration(delay->use->prng[way].below(spread));
@@ -117,18 +110,53 @@ void LinkFaults::let_go(NodeId from, NodeId to) {
   if (found == lines_.end() || find(from, to, FaultKind::kHold) != nullptr) {
     return;
   }
-  const bool delayed = find(from, to, FaultKind::kDelay) != nullptr ||
-                       find(from, to, FaultKind::kBandwidth) != nullptr;
+  const bool delayed = find(from, to, FaultKind::kDelay) != nullptr;
   auto& kept = found->second.kept;
   while (!kept.empty() && (!delayed || kept.begin()->first <= events_.now())) {
-    pass_(from, to, std::move(kept.extract(kept.begin()).mapped()));
+    throttle(from, to, std::move(kept.extract(kept.begin()).mapped()));
   }
   if (kept.empty() && !delayed) {
     lines_.erase(found);
   }
 }
 
+void LinkFaults::throttle(NodeId from, NodeId to, Bytes frames) {
+  if (find(from, to, FaultKind::kBandwidth) == nullptr) {
+    return pass_(from, to, std::move(frames));
+  }
+  const auto [found, was_idle] = throttles_.try_emplace({from, to});
+  found->second.queue.push_back(std::move(frames));
+  if (was_idle) {
+    found->second.started = events_.now();
+    drain(from, to);
+  }
+}
+
+// The current rule decides when a transmission ends, so a change also applies to queued packets.
+void LinkFaults::drain(NodeId from, NodeId to) {
+  const auto found = throttles_.find({from, to});
+  if (found == throttles_.end()) {
+    return;
+  }
+  const auto* const rule = find(from, to, FaultKind::kBandwidth);
+  for (auto& [queue, started] = found->second; !queue.empty(); queue.pop_front()) {
+    const auto end =
+        rule == nullptr ? started : started + transmission_time(queue.front().size(), rule->kbit);
+    if (end > events_.now()) {
+      events_.at(end, [this, from, to] { drain(from, to); });
+      return;
+    }
+    started = events_.now();
+    pass_(from, to, std::move(queue.front()));
+  }
+  throttles_.erase(found);
+}
+
 void LinkFaults::let_all_go() {
+  for (auto next = throttles_.begin(); next != throttles_.end();) {
+    const auto [from, to] = (next++)->first;  // drain() may erase it
+    drain(from, to);
+  }
   std::vector<std::pair<NodeId, NodeId>> links;
   for (const auto& [link, line] : lines_) {
     links.push_back(link);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <utility>
@@ -29,19 +30,28 @@ class LinkFaults {
   // Passes the packet on now, later or never.
   void send(NodeId from, NodeId to, Bytes frames);
   // The connection broke: what waits is lost with it.
-  void broken(NodeId from, NodeId to) { lines_.erase({from, to}); }
+  void broken(NodeId from, NodeId to) {
+    lines_.erase({from, to});
+    throttles_.erase({from, to});
+  }
 
  private:
   // Packets one way, by when they are due.
   struct Line {
     std::multimap<Instant, Bytes> kept;
     Instant last_due{};
-    Instant busy_until{};  // under a bandwidth rule
+  };
+  // Packets that have passed the other rules, and wait for a bandwidth limit.
+  struct Throttle {
+    std::deque<Bytes> queue;
+    Instant started{};  // the transmission of the first one
   };
 
   const node::FaultRule* find(NodeId from, NodeId to, FaultKind kind) const;
-  Instant due(Line& line, Instant sent, const node::FaultRule* delay, std::size_t way) const;
+  Instant due(Line& line, const node::FaultRule* delay, std::size_t way) const;
   void let_go(NodeId from, NodeId to);
+  void throttle(NodeId from, NodeId to, Bytes frames);
+  void drain(NodeId from, NodeId to);
   void let_all_go();
   void look_over();  // after the rules changed
 
@@ -52,6 +62,7 @@ class LinkFaults {
   // The rules of each link stand in the table of its lower end, so that each is in force once.
   std::map<NodeId, node::FaultTable> tables_;
   std::map<std::pair<NodeId, NodeId>, Line> lines_;
+  std::map<std::pair<NodeId, NodeId>, Throttle> throttles_;  // none has an empty queue
 };
 
 }  // namespace kvorum::sim
