@@ -199,7 +199,11 @@ void Faults::settle_rule(Open& open, const Call& call, const FaultAnswer& answer
                        fmt::format("node {} did not answer ({}): the rule may be in force there",
                                    call.to.value(), answer.why)};
   } else if (answer.kind == FaultAnswer::Kind::kRefused) {
-    open.error = open.error.value_or(generic(answer.why));
+    const bool is_old = answer.why.ends_with("unknown argument 'bandwidth'");
+    open.error = open.error.value_or(
+        generic(is_old ? fmt::format("KV.FAULT: node {} runs a release without bandwidth limits",
+                                     call.to.value())
+                       : answer.why));
   } else if (call.fallback && call.fallback != call.to) {
     send(open, {call.conn, call.command, call.fallback, NodeId()}, now);
   } else {
