@@ -79,7 +79,7 @@ class TimedTransfer {
   void fill(const std::string& keyspace);
   void measure_round_trips();
   Index applied(NodeId node) const;
-  NodeId restart_behind();
+  std::optional<NodeId> restart_behind();
   void download(const std::string& filled);
   bool place(std::size_t replicas);
   bool place_and_fill();
@@ -170,6 +170,7 @@ void TimedTransfer::measure(Kind kind, NodeId node,
   caller_.send(conn, {"SELECT", keyspace_}, kTransferTimeout, ignore);
   cluster_.network().resume();
   cluster_.network().take_longest_queue();
+  const auto elections = cluster_.watch().elections();
   std::optional<std::string> error;
   caller_.run_until(operation.extra_time + kTransferTimeout, [&] {
     if (kind != Kind::kCatchUp) {  // an idle leader sends its longest appends
@@ -183,12 +184,16 @@ void TimedTransfer::measure(Kind kind, NodeId node,
       kind == Kind::kSnapshot && queued > kMaxSnapshotQueueBytes) {
     error = fmt::format("a packet waited behind {} bytes", queued);
   }
+  operation.elections = cluster_.watch().elections() - elections;
+  const bool has_failed = error != "" || cluster_.now() - operation.start > check_.limit(operation);
   check_.finish(std::move(operation), error.value_or("no end"));
   cluster_.network().calm();
   caller_.close(conn);
   // Duplicates, and the rest of a failed transfer, must not delay what is timed next.
-  if (kind == Kind::kCatchUp || error != "") {
-    caller_.run_until(kTransferTimeout, [this] { return !cluster_.network().has_queue(); });
+  if (kind == Kind::kCatchUp || has_failed) {
+    caller_.run_until(kTransferTimeout, [this] {
+      return !cluster_.network().has_queue() && cluster_.leader(partition_);
+    });
     caller_.run_for(kTransferReportTime);
   }
 }
@@ -198,8 +203,12 @@ Index TimedTransfer::applied(NodeId node) const {
   return server.running() ? server.node().machine(partition_)->applied() : Index();
 }
 
-// Returns a follower that has just started, and has missed all the data.
-NodeId TimedTransfer::restart_behind() {
+// Returns a follower that has just started, and has missed all the data. Returns nothing if the
+// other nodes would be no majority.
+std::optional<NodeId> TimedTransfer::restart_behind() {
+  if (cluster_.nodes_in_service().size() < 3) {
+    return std::nullopt;
+  }
   measure_round_trips();
   const auto receiver = farthest_from_leader(true);
   cluster_.kill(receiver);
@@ -210,13 +219,20 @@ NodeId TimedTransfer::restart_behind() {
 
 void TimedTransfer::snapshot() {
   const auto receiver = restart_behind();
-  measure(Kind::kSnapshot, receiver, [&, target = applied(leader())] {
-    return applied(receiver) >= target ? std::optional(std::string()) : std::nullopt;
+  if (!receiver) {
+    return;
+  }
+  measure(Kind::kSnapshot, *receiver, [&, target = applied(leader())] {
+    return applied(*receiver) >= target ? std::optional(std::string()) : std::nullopt;
   });
 }
 
 void TimedTransfer::catch_up() {
-  const auto receiver = restart_behind();
+  const auto restarted = restart_behind();
+  if (!restarted) {
+    return;
+  }
+  const auto receiver = *restarted;
   const auto sender = leader();
   const auto target = applied(sender);
   const auto size = (keys_ * kBulkValueKb) << 10;
@@ -299,9 +315,9 @@ void TimedTransfer::values() {
     const auto conn = caller_.open(origin);
     caller_.send_all(conn, pipeline, kTransferTimeout, [&](const wire::Reply& reply) {
       --missing;
-      error = reply.is_error() ? reply.text : error;
+      error = reply.is_error() && error.empty() ? reply.text : error;
     });
-    measure(Kind::kValue, origin,
+    measure(command.front() == "SET" ? Kind::kValueWrite : Kind::kValueRead, origin,
             [&] { return missing == 0 ? std::optional(error) : std::nullopt; });
     caller_.close(conn);
   }

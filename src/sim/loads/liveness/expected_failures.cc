@@ -23,18 +23,22 @@ bool is_log_resent(const TimedOperation& operation, const ProgressCheck& check) 
          operation.error.starts_with(kTooManyBytes) && check.options().memory_budget != 0;
 }
 
+// After an election, the values fail or are late.
 bool is_long_write_interrupted(const TimedOperation& operation, const ProgressCheck& check) {
-  return operation.kind == TimedOperation::Kind::kValue && has_slow_links(check.options()) &&
-         (operation.error.starts_with("UNKNOWN") || operation.error.starts_with("NOLEADER"));
+  return operation.kind == TimedOperation::Kind::kValueWrite && has_slow_links(check.options()) &&
+         operation.elections > 0 &&
+         (operation.error.empty() || operation.error.starts_with("UNKNOWN") ||
+          operation.error.starts_with("NOLEADER"));
 }
 
 constexpr std::array kExpectedFailures = {
     ExpectedFailure{"log resent over a slow link",
-                    "Over a slow link, a follower may never catch up from the log", 1,
+                    "Over a slow link, a follower may never catch up from the log",
+                    "corner=distant-values bandwidth_kb=1220 transfer=6 memory_budget=16mb",
                     is_log_resent},
-    ExpectedFailure{"long writes over a slow link",
-                    "Over a slow link, large writes can cause elections", 1,
-                    is_long_write_interrupted},
+    ExpectedFailure{
+        "long writes over a slow link", "Over a slow link, large writes can cause elections",
+        "corner=distant-values bandwidth_kb=1220 transfer_kb=2048", is_long_write_interrupted},
 };
 
 }  // namespace

@@ -2,7 +2,6 @@
 // docs/known-issues.md. Once a fault is fixed, liveness_test.cc fails until its row is deleted.
 #pragma once
 
-#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -14,7 +13,7 @@ namespace kvorum::sim {
 struct ExpectedFailure {
   std::string_view name;
   std::string_view known_issue;  // how its entry begins
-  std::uint64_t witness;         // a seed of load=liveness that shows it
+  std::string_view witness;      // arguments of --set with which almost any seed shows it
   // As narrow as the cause allows, so that it hides no other fault.
   bool (*matches)(const TimedOperation& operation, const ProgressCheck& check);
 };

@@ -3,7 +3,7 @@
 
 #include <fstream>
 #include <iterator>
-#include <map>
+#include <sstream>
 #include <string>
 
 #include "sim/drills/timed_transfer.h"
@@ -15,7 +15,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-constexpr std::uint64_t kSearchedSeeds = 200;
+constexpr std::uint64_t kSearchedSeeds = 5;
 
 Options three_nodes() {
   Options options;
@@ -81,6 +81,15 @@ TEST(LivenessTest, ACatchUpFromTheDiskOverAFastLinkSendsTheLogOnce) {
   EXPECT_EQ(outcome.counts["snapshots"], 0U);
 }
 
+TEST(LivenessTest, ASingleNodeHasNoCatchUpToTime) {
+  auto options = three_nodes();
+  options.nodes = 1;
+  options.transfer = static_cast<std::int64_t>(Transfer::kCatchUp);
+  auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_EQ(outcome.counts["timed catch-up"], 0U);
+}
+
 TEST(LivenessTest, EveryExpectedFailureIsAKnownIssue) {
   std::ifstream file("docs/known-issues.md");
   const std::string text(std::istreambuf_iterator<char>(file), {});
@@ -90,19 +99,16 @@ TEST(LivenessTest, EveryExpectedFailureIsAKnownIssue) {
   }
 }
 
-// Any change to the server's timing changes the runs, so other seeds may stand in for a witness.
 TEST(LivenessTest, EveryExpectedFailureStillOccurs) {
-  std::map<std::uint64_t, Outcome> outcomes;
   for (const auto& failure : expected_failures()) {
-    const auto shows = [&](std::uint64_t seed) {
-      if (!outcomes.contains(seed)) {
-        outcomes[seed] = run(draw_liveness_run(seed));
-      }
-      return outcomes[seed].counts.contains(count_name(failure));
-    };
-    bool is_shown = shows(failure.witness);
+    bool is_shown = false;
     for (std::uint64_t seed = 1; seed <= kSearchedSeeds && !is_shown; ++seed) {
-      is_shown = shows(seed);
+      auto options = draw(seed);
+      std::istringstream settings{std::string(failure.witness)};
+      for (std::string setting; settings >> setting;) {
+        ASSERT_TRUE(set(options, setting)) << setting;
+      }
+      is_shown = run(options).counts.contains(count_name(failure));
     }
     EXPECT_TRUE(is_shown) << "'" << failure.name << "' no longer occurs. Delete its row in "
                           << "expected_failures.cc, and its entry in docs/known-issues.md";

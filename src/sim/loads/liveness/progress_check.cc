@@ -16,9 +16,9 @@ namespace {
 
 constexpr Duration kLocalWork = 25ms;  // disks, batching, and the network within a zone
 
-constexpr std::array kOperationNames = {"read",      "write", "publish",  "message",
-                                        "idle wait", "job",   "snapshot", "move",
-                                        "backup",    "value", "catch-up"};
+constexpr std::array kOperationNames = {"read",      "write",       "publish",    "message",
+                                        "idle wait", "job",         "snapshot",   "move",
+                                        "backup",    "value write", "value read", "catch-up"};
 
 const char* operation_name(TimedOperation::Kind kind) {
   return kOperationNames.at(static_cast<std::size_t>(kind));
@@ -102,16 +102,17 @@ Duration ProgressCheck::limit(const TimedOperation& operation) const {
       operation.is_leaderless && operation.kind == TimedOperation::Kind::kRead
           ? std::max(operation.round_trips, 1) * distance(operation, operation.quorum)
           : operation.round_trips * longest_round_trip() + forwarding_time(operation);
-  // An ordered request may wait for the next batch.
-  const auto batching = operation.is_leaderless ? Duration()
-                                                : operation.round_trips * longest_round_trip() /
-                                                      node::Overlap::kMaxInFlight;
   // The pub/sub load runs scripts. The writes behind one wait with it for the previous commit.
   const bool follows_scripts = options().subscribers > 0 && operation.keyspace == "main" &&
                                (operation.kind == TimedOperation::Kind::kWrite ||
                                 operation.kind == TimedOperation::Kind::kJob);
-  return network + batching + (follows_scripts ? longest_round_trip() : Duration()) +
-         operation.extra_time + kLocalWork;
+  const auto script = follows_scripts ? longest_round_trip() : Duration();
+  // An ordered request may wait for the next batch, and so may the script ahead of it.
+  const auto batching =
+      operation.is_leaderless
+          ? Duration()
+          : (operation.round_trips * longest_round_trip() + script) / node::Overlap::kMaxInFlight;
+  return network + script + batching + operation.extra_time + kLocalWork;
 }
 
 Duration ProgressCheck::forwarding_time(const TimedOperation& operation) const {

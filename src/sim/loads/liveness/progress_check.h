@@ -23,7 +23,8 @@ struct TimedOperation {
     kSnapshot,
     kMove,
     kBackup,
-    kValue,  // a long one, written or read through a node without a replica
+    kValueWrite,  // of long values, through a node without a replica
+    kValueRead,
     kCatchUp,
   };
 
@@ -48,6 +49,7 @@ struct TimedOperation {
 
   Duration took = {};
   std::string error = {};
+  std::uint64_t elections = 0;  // during a transfer, in any partition
 };
 
 class ProgressCheck {
