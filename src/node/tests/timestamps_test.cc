@@ -116,7 +116,7 @@ TEST_P(Timestamps, AKeyLivesAsLongAsItsTtlAtAFarNode) {
 
 TEST_P(Timestamps, DelaysAreReportedAsPossibleErrorAndNotAsSkew) {
   set_delays(kAsymmetric);
-  cluster.run_for(20s);
+  cluster.run_for(60s);  // until the short round trips are forgotten
   const auto leader = meta_leader(1);
   for (std::uint32_t node = 1; node <= kNodes; ++node) {
     EXPECT_THAT(cluster.node(node).notes, testing::Not(testing::HasSubstr("clock skew")));
