@@ -113,16 +113,16 @@ void ClusterClock::check_skew() {
     return now.wall - walls_.of_most(nodes, now).value_or(now.wall);
   };
   // A follower may know the other followers' clocks only from handshakes, which may have been late.
-  // So it believes that its clock is right if that agrees with the leader's.
-  constexpr std::int64_t kAgreementMs = 100;
+  // So it believes that its clock is right if that is near the leader's, and raises no new warning
+  // while there is no leader.
   const auto leader = meta_.raft().leader();
-  if (!leader) {
+  if (!leader && !skewed_) {
     return;
   }
   const auto of_leader = ahead_of({leader});
-  const auto ahead = leader != runtime_.self() && std::abs(of_leader) <= kAgreementMs
-                         ? of_leader
-                         : ahead_of(metadata_.voters());
+  const bool is_near_leader = leader && leader != runtime_.self() &&
+                              std::abs(of_leader) <= runtime_.options().max_clock_skew_ms / 2;
+  const auto ahead = is_near_leader ? of_leader : ahead_of(metadata_.voters());
   const bool off = std::abs(ahead) > runtime_.options().max_clock_skew_ms;
   if (off && !skewed_) {
     runtime_.log(LogLevel::kWarn,

@@ -116,7 +116,7 @@ RequestPtr PubSubHooks::barrier_for(Session& session, const Request& request) {
   const auto* const last = !upcoming.empty() && sees_acknowledged_writes(request)
                                ? upcoming.last_of_client(session)
                                : nullptr;
-  if (last == nullptr || last->number() <= session.pubsub.awaited_subscription) {
+  if (last == nullptr) {
     return nullptr;
   }
   // A forwarded read does not show how far this node has applied the log.
@@ -126,6 +126,10 @@ RequestPtr PubSubHooks::barrier_for(Session& session, const Request& request) {
   const bool needs_round = replica != nullptr && !RelayedLogs::covers(*replica) &&
                            (request.is_forwarded() || replica->raft().leader()) &&
                            !last->start.is_reached(*id);
+  if (last->number() <= session.pubsub.awaited_subscription &&
+      !(needs_round && request.is_forwarded())) {
+    return nullptr;
+  }
   if ((!needs_round && deps_.requests.relay.is_settled(last->ticket)) ||
       KVORUM_MUTANT(kOvertakenSubscription)) {
     upcoming.on_read(session, last->number());
