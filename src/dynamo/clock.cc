@@ -72,6 +72,12 @@ bool Clock::passed_floor() const {
   return self_.now.wall >= floor_.wall() || self_.now.mono >= floor_until_;
 }
 
+// After a crash, latest_ is the bound on disk, which is seconds ahead. A session would take it to
+// another node, and its write there would win over later ones.
+HybridTime Clock::latest() const {
+  return passed_floor() ? latest_ : std::max(merged_, HybridTime::at(self_.now.wall));
+}
+
 bool Clock::can_stamp() const {
   return counter_ + 1 < durable_.counter && next() < durable_.stamp && passed_floor() &&
          !waits_for_cluster_time();
@@ -106,6 +112,7 @@ std::uint64_t Clock::number_write() {
 void Clock::note(HybridTime stamp) {
   if (stamp.wall() - self_.now.wall <= self_.options.max_clock_skew_ms) {
     latest_ = std::max(latest_, stamp);
+    merged_ = std::max(merged_, stamp);
   }
 }
 

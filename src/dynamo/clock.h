@@ -18,7 +18,7 @@ class Clock {
   std::uint64_t counter() const { return counter_; }    // the last one issued
   std::uint64_t earlier() const { return earlier_; }    // the last one issued before this life
   std::uint64_t last_dot() const { return last_dot_; }  // the last one that is a version's
-  HybridTime latest() const { return latest_; }         // the last stamp issued or merged
+  HybridTime latest() const;                            // the last stamp issued or merged
 
   // Whether a write can go on. Else bounds on disk are waited for, or time: until wake_at().
   bool can_stamp() const;
@@ -54,6 +54,7 @@ class Clock {
   const std::uint64_t earlier_;
   std::uint64_t last_dot_;
   HybridTime latest_;
+  HybridTime merged_ = {};     // since the start
   const HybridTime floor_;     // earlier lives may have issued up to here
   const Instant floor_until_;  // ... which is waited for no longer than this
   const Instant own_clock_from_;

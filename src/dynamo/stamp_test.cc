@@ -70,6 +70,14 @@ TEST(Stamps, QuickCrashesMakeNobodyWaitLongerThanOne) {
   EXPECT_EQ(cluster.put_now(1, "k", "now"), "now");
 }
 
+TEST(Stamps, ASessionDoesNotLearnTheBoundThatACrashLeftOnDisk) {
+  Cluster cluster({});
+  cluster.put_now(1, "k", "v");
+  cluster.crash(1);
+  cluster.start(1);
+  EXPECT_EQ(cluster.core(1).clock().wall(), cluster.now(1).wall);
+}
+
 TEST(Stamps, AnOrderlyStopMakesNobodyWait) {
   Cluster cluster({});
   for (int life = 0; life < 3; ++life) {
