@@ -241,7 +241,9 @@ TEST(Deletes, WhatExpiredGoesLikeATombstoneAndExpiryChangesNoFingerprint) {
 TEST(Deletes, WhatExpiredStaysForThePossibleErrorOfTheClock) {
   Cluster cluster(quick());
   cluster.run_for(2s);
-  cluster.core(2).set_clock_error(60'000);
+  for (const unsigned id : {1, 2, 3}) {
+    cluster.core(id).set_clock_error(60'000);
+  }
   WriteRequest request;
   request.key = "k";
   request.value = "v";

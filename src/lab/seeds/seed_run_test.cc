@@ -142,7 +142,7 @@ TEST(SeedRun, TheReplayCommandSaysWhatDiffersFromTheDraw) {
   EXPECT_EQ(replay_command(options), "kvorum sim --seed 7");
   options.loss_ppm = 77;
   options.keys = 99;
-  EXPECT_EQ(replay_command(options), "kvorum sim --seed 7 --set keys=99 --set loss_ppm=77");
+  EXPECT_EQ(replay_command(options), "kvorum sim --seed 7 --set loss_ppm=77 --set keys=99");
 }
 
 TEST(SeedRun, OptionsGoThroughAFile) {
