@@ -38,6 +38,12 @@ void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now
   if (age.is_stale) {
     // The age is real after a backlog, and not after a step of the sender's wall clock. The log
     // time is between the two results.
+    if (!clock.runs()) {
+      // Its own time is only a guess, which must not make up an age of hours.
+      constexpr Duration kMaxFirstAge = 10s;
+      const auto most = std::min(now.mono - runtime_.started(), kMaxFirstAge);
+      reading = std::min(reading, sent + most / 1ms);
+    }
     const auto own = clock.known() ? clock.at(now.mono) : now.wall;
     reading = std::clamp(own, sent, reading);
     if (reading == own && clock.runs()) {

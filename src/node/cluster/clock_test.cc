@@ -50,6 +50,12 @@ TEST_F(ClusterClockTest, AStaleMessageStillProvesThatItsLogTimeWasReached) {
   EXPECT_EQ(ahead_ms(), 59'000);
 }
 
+TEST_F(ClusterClockTest, AFirstReadingIsNoOlderThanTheProcess) {
+  log_clock = LogClock();
+  receive(kDelayMs, -3'600'000, -3'600'000);
+  EXPECT_LT(ahead_ms(), -3'597'000);
+}
+
 TEST_F(ClusterClockTest, PeersMayBeOffByTheirRoundTrips) {
   EXPECT_EQ(cluster.clock.error_to_peers_ms(), 4 * kDelayMs);
 }
