@@ -52,8 +52,8 @@ TEST_F(ClusterClockTest, AStaleMessageStillProvesThatItsLogTimeWasReached) {
 
 TEST_F(ClusterClockTest, AFirstReadingIsNoOlderThanTheProcess) {
   log_clock = LogClock();
-  receive(kDelayMs, -3'600'000, -3'600'000);
-  EXPECT_LT(ahead_ms(), -3'597'000);
+  receive(kDelayMs, -600'000, -600'000);
+  EXPECT_LT(ahead_ms(), -597'000);
 }
 
 TEST_F(ClusterClockTest, PeersMayBeOffByTheirRoundTrips) {
