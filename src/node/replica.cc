@@ -85,6 +85,10 @@ Replica::Replica(Options options, Connections& connections, Now now)
   sweep_.set(now.mono);
   monitor_.set(now.mono);
   if (options_.observer != nullptr) {
+    if (auto* const keys = options_.observer->attach(*this, cluster_.metadata)) {
+      ordered_.partition_deps.observers.push_back(keys);
+    }
+    dispatch_.dispatcher.set_tracer(options_.observer);
     options_.observer->on_start();
   }
 }

@@ -35,6 +35,9 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived, Pending*
     deps_.pubsub.on_parsed(session, args, pending);
     return session.queue.push_back(std::move(pending));
   }
+  if (tracer_ != nullptr) [[unlikely]] {
+    pending.trace = tracer_->on_request(session, args);
+  }
   const auto word = session.transaction.is_open() ? transaction_word(call) : ByteView();
   if (auto admitted = admit(session, call, !word.empty(), pending); !admitted) {
     refuse_request(session, call, std::move(admitted.error()), word == "EXEC", pending);

@@ -24,6 +24,7 @@
 #include "node/dispatch/write_permits.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/coordinator.h"
+#include "node/observer.h"
 #include "node/pubsub/dispatch_hooks.h"
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
@@ -75,6 +76,7 @@ class Dispatcher {
   explicit Dispatcher(const Deps& deps) : deps_(deps) {}
   void on_sentinel_port(PortHandler handler) { sentinel_port_ = std::move(handler); }
   void set_observer(AdmissionObserver* observer) { observer_ = observer; }  // null: none
+  void set_tracer(Observer* tracer) { tracer_ = tracer; }
 
   // `deferred`: where the arguments have waited behind a setting, or null.
   void dispatch(Session& session, Args args, Instant arrived, Pending* deferred = nullptr);
@@ -117,6 +119,7 @@ class Dispatcher {
   Deps deps_;
   PortHandler sentinel_port_;
   AdmissionObserver* observer_ = nullptr;
+  Observer* tracer_ = nullptr;
   ArgumentBlocks argument_blocks_;
 };
 

@@ -16,6 +16,7 @@
 #include "node/client_memory.h"
 #include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
+#include "node/request_trace.h"
 #include "node/session/block_pool.h"
 #include "node/session/reply_filter.h"
 
@@ -192,6 +193,7 @@ struct Pending {
   std::unique_ptr<ReplyFilter> filter = {};  // needs Session::has_filters
   // Of a SUBSCRIBE, also while it is deferred.
   std::shared_ptr<UpcomingSubscription> upcoming = {};
+  std::unique_ptr<RequestTrace> trace = {};  // from Observer::on_request()
 
   // Replaces the request by one that carries on its work.
   void continue_with(RequestPtr successor) {

@@ -14,6 +14,10 @@ void Statistics::on_finished(const Session& session, const Pending& pending) {
   }
   const auto errors = sessions_.connections().error_replies();
   const bool failed = std::exchange(error_replies_, errors) < errors;
+  if (pending.trace != nullptr) [[unlikely]] {
+    const auto last = sessions_.connections().figures().errors.last;
+    pending.trace->on_replied(session, pending, failed ? std::optional(last) : std::nullopt);
+  }
   if (pending.row != nullptr && pending.rejected) {
     commands_.on_rejected(*pending.row);
   } else if (pending.row != nullptr) {
