@@ -21,6 +21,7 @@
 #include "base/parse.h"
 #include "base/units.h"
 #include "base/utf8.h"
+#include "model/level_table.h"
 
 namespace kvorum::app {
 namespace {
@@ -128,7 +129,7 @@ void read_main(Section& top, std::size_t nodes, ClusterConfig& config) {
   text("conditions", words.conditions);
   text("durability", words.durability);
   config.level = words.level.value_or(config.level);
-  auto main = describe_main(words, nodes);
+  auto main = describe_main(without_implied_quorums(words, nodes), nodes);
   if (!main) {
     return top.complain({"level", "n", "w", "r", "conflict", "conditions", "durability"},
                         main.error().detail);
@@ -323,6 +324,17 @@ std::string explain(std::string_view line, const std::string& what) {
 }
 
 }  // namespace
+
+MainWords without_implied_quorums(MainWords main, std::size_t nodes) {
+  if (const auto level = parse_main_level(main.level.value_or("")); level && is_ordered(*level)) {
+    const auto majority = nodes / 2 + 1;
+    const auto read_replicas = is_linearizable(*level) ? majority : 1;
+    if (main.w.value_or(0) <= majority && main.r.value_or(0) <= read_replicas) {
+      main.w = main.r = std::nullopt;
+    }
+  }
+  return main;
+}
 
 const NodeConfig* ClusterConfig::find(NodeId id) const {
   const auto at = std::find_if(nodes.begin(), nodes.end(),

@@ -104,6 +104,11 @@ bool is_store(const std::string& word);      // rocks, mem
 // Whether a value of `requirepass` is '#' and a hash.
 bool is_hashed_password(const std::string& text);
 
+// Drops the W and R that an ordered level meets anyway: it writes to a majority, and a linearizable
+// read consults one. Without a level they are still an error, since a leaderless keyspace was
+// probably meant.
+MainWords without_implied_quorums(MainWords main, std::size_t nodes);
+
 // Errors are one line and name file, line and key: "cluster.toml:12: unknown key 'prot' in
 // [[node]]". Or they name the variable of `environment` that overrides the key. Unless the nodes
 // are those that bootstrap the cluster, the replica counts need not fit their number.

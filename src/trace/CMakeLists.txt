@@ -1,3 +1,3 @@
 kvorum_library(trace
-  DEPS base model wire raft dynamo kv node)
+  DEPS base text model wire raft dynamo kv node)
 kvorum_warm(kvorum_trace)

@@ -132,20 +132,8 @@ void describe_vote(const raft::Message& message, Event& event) {
 }
 
 void describe_rows(const dynamo::Message& message, Event& event) {
-  constexpr std::pair<dynamo::Purpose, const char*> kNames[] = {
-      {dynamo::kForWrite, "Replicate"},
-      {dynamo::kForReadRepair, "Read repair"},
-      {dynamo::kForHint, "Hinted handoff"},
-      {dynamo::kForAntiEntropy, "Anti-entropy push"},
-      {dynamo::kForStaleSender, "Tombstone repair"}};
-  std::vector<const char*> names;
-  for (const auto& [purpose, name] : kNames) {
-    if ((message.purposes & purpose) != 0) {
-      names.push_back(name);
-    }
-  }
   label(event, message.purposes == dynamo::kForWrite ? Topic::kReplication : Topic::kRepair,
-        fmt::to_string(fmt::join(names, " + ")),
+        purposes_text(message.purposes),
         message.hint ? fmt::format("as a hint for node {}", message.hint_for.value()) : "");
 }
 
@@ -313,6 +301,40 @@ void describe(const dynamo::Message& message, bool merges, Event& event) {
       break;
   }
   append_records(message, merges, event);
+}
+
+std::string purposes_text(std::uint8_t purposes) {
+  constexpr std::pair<dynamo::Purpose, const char*> kNames[] = {
+      {dynamo::kForWrite, "Replicate"},
+      {dynamo::kForReadRepair, "Read repair"},
+      {dynamo::kForHint, "Hinted handoff"},
+      {dynamo::kForAntiEntropy, "Anti-entropy push"},
+      {dynamo::kForStaleSender, "Tombstone repair"}};
+  std::vector<const char*> names;
+  for (const auto& [purpose, name] : kNames) {
+    if ((purposes & purpose) != 0) {
+      names.push_back(name);
+    }
+  }
+  return fmt::to_string(fmt::join(names, " + "));
+}
+
+std::string version_text(const Dot& dot) {
+  return fmt::format("n{}:{}", dot.replica.node.value(), dot.counter);
+}
+
+std::string clock_text(const dynamo::Context& clock) {
+  std::vector<std::string> entries;
+  for (const auto& [replica, counter] : clock.seen()) {
+    const auto is_same_node = [node = replica.node](const dynamo::Context::Seen& other) {
+      return other.replica.node == node;
+    };
+    entries.push_back(std::ranges::count_if(clock.seen(), is_same_node) == 1
+                          ? version_text({replica, counter})
+                          : fmt::format("n{}.{:04x}:{}", replica.node.value(),
+                                        replica.incarnation.value() & 0xffff, counter));
+  }
+  return fmt::format("{{{}}}", fmt::join(entries, ","));
 }
 
 std::string clipped(ByteView text) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include "dynamo/message.h"
@@ -25,6 +26,13 @@ void describe(const raft::Message& message, Announced& announced, Event& event);
 void describe(const Forward& forward, Event& event);
 // `merges`: the message is about a keyspace with conflict=merge.
 void describe(const dynamo::Message& message, bool merges, Event& event);
+
+// "Read repair + Hinted handoff", for a set of dynamo::Purpose.
+std::string purposes_text(std::uint8_t purposes);
+// "n1:7", without the incarnation.
+std::string version_text(const Dot& dot);
+// "{n1:7,n2:3}". Two incarnations of a node get the last digits of their ids: "n1.00ab:7".
+std::string clock_text(const dynamo::Context& clock);
 
 // Keeps both ends of a text that is longer than kMaxTextBytes.
 std::string clipped(ByteView text);

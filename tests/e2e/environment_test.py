@@ -62,6 +62,16 @@ class Environment(ServersTest):
                 self.assertFalse(os.path.exists(self.path("node1")))
         self.assertIn("--data", run("server", "--help", env={"KVORUM_NODE": "first"}).stdout)
 
+    def test_an_ordered_level_accepts_the_quorums_that_it_meets(self):
+        self.configure(["127.0.0.1"] * 3)
+        quorums = {"KVORUM_LEVEL": "linearizability", "KVORUM_W": "2", "KVORUM_R": "2"}
+        done = run("server", env=self.variables(**{**quorums, "KVORUM_W": "3"}), check=False)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("is ordered", done.stderr)
+        for node in (1, 2, 3):
+            self.launch(node, **self.variables(node, **quorums))
+        self.wait_for_writes()
+
     def test_only_unknown_and_unusable_variables_warn(self):
         self.configure(["127.0.0.1"])
         self.start(1, **SERVICE_LINKS, KVORUM_NODE="ignored", KVORUM_OPTIONS="--faults",

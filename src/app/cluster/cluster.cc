@@ -60,9 +60,9 @@ void add_main(CLI::App* start, MainWords& main) {
 }
 
 void add_links(CLI::App* start, StartOptions& options) {
-  auto* links = start->add_option(
-      "--links", options.links,
-      "A delay file: a list of servers, or a matrix of delays (docs/reference/older-systems.md)");
+  auto* links = start->add_option("--links", options.links,
+                                  "A delay file: a list of servers, or a matrix of delays "
+                                  "(docs/getting-started/course-systems.md)");
   links->excludes("--nodes")->excludes("--base-port");
   add_delay_unit(start, options.links_unit)->needs(links);
 }
@@ -94,6 +94,9 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
       ->check(CLI::Range(1u, kMostDatabases));
   start->add_flag("--detach", options.detach,
                   "Return once the cluster serves requests, instead of running until Ctrl-C");
+  start->add_flag("--verbose", options.verbose,
+                  "Have the nodes log each request, replicated write, conflict and repair. Without "
+                  "--detach, their logs also appear here");
   start->add_option("--store", options.store, "rocks (on disk, the default) or mem (for trials)")
       ->check(CLI::IsMember({"rocks", "mem"}));
   add_memory_budget(start, options.memory_budget_bytes);

@@ -24,6 +24,7 @@ namespace fs = std::filesystem;
 
 constexpr std::streamoff kLogTail = 4096;
 constexpr const char* kZonesFile = "zones.txt";
+constexpr const char* kVerboseMarker = "verbose";
 
 void erase_node_table(std::string& text, NodeId node) {
   constexpr std::string_view kHeader = "\n[[node]]";
@@ -190,6 +191,16 @@ std::optional<Process> ClusterDir::find(NodeId node) const {
   return Process::find(pid, {"--data", data_path(node)});
 }
 
+Result<void> ClusterDir::set_verbose(bool verbose) const {
+  if (verbose) {
+    return replace_file((root_ / kVerboseMarker).string(), "");
+  }
+  std::error_code error;
+  fs::remove(root_ / kVerboseMarker, error);
+  return error ? fail(ErrorCode::kIo, "{}: {}", (root_ / kVerboseMarker).string(), error.message())
+               : Result<void>();
+}
+
 Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string& join) const {
   std::vector<std::string> command = {
       own_path(), "server",      "--node", std::to_string(node.value()),
@@ -207,6 +218,9 @@ Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string&
   }
   if (traces_) {
     command.insert(command.end(), {"--trace", trace_path(node)});
+  }
+  if (std::error_code unreadable; fs::exists(root_ / kVerboseMarker, unreadable)) {
+    command.push_back("--verbose");
   }
   if (!join.empty()) {
     command.insert(command.end(), {"--join", join});

@@ -26,6 +26,8 @@ class ClusterDir {
   std::string trace_path(NodeId node) const { return file(node, ".trace").string(); }
   // Servers that start from now on record their events there.
   void enable_traces() { traces_ = true; }
+  // Whether servers get --verbose, also those that later commands start.
+  Result<void> set_verbose(bool verbose) const;
   bool has_config() const {
     std::error_code unreadable;
     return std::filesystem::exists(config_path(), unreadable);

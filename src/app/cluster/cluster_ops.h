@@ -33,6 +33,7 @@ struct StartOptions {
   PerProtocol<bool> speaks{};                         // beside Redis' and HTTP
   PerDiscoveryPort<std::uint16_t> discovery_ports{};  // the first one to try; 0: none
   bool detach = false;
+  bool verbose = false;
 };
 
 Result<ClusterConfig> new_config(const StartOptions& options);

@@ -15,6 +15,7 @@
 #include "app/cluster/cluster_ops.h"
 #include "app/cluster/cluster_run.h"
 #include "app/cluster/cluster_zones.h"
+#include "app/cluster/log_follower.h"
 #include "app/draw.h"
 #include "app/members/admin.h"
 #include "app/verbs.h"
@@ -31,6 +32,7 @@ constexpr std::uint32_t kDefaultBasePort = 7001;
 constexpr std::uint32_t kPeerOffset = 1000;
 constexpr std::uint32_t kHttpOffset = 2000;
 constexpr Duration kWatchInterval = 500ms;
+constexpr Duration kFollowInterval = 100ms;
 constexpr Duration kPolicyRetryInterval = 100ms;
 
 // The password that --requirepass asks for, as the configuration has it; empty: it does not.
@@ -130,20 +132,6 @@ Result<void> check_has_ports(const StartOptions& options, const ClusterConfig& c
   return {};
 }
 
-// Drops the -W and -R that an ordered level meets anyway: it writes to a majority, and a
-// linearizable read consults one. Without --level they are still an error, since a leaderless
-// keyspace was probably meant.
-MainWords without_implied_quorums(MainWords main, std::size_t nodes) {
-  if (const auto level = parse_main_level(main.level.value_or("")); level && is_ordered(*level)) {
-    const auto majority = nodes / 2 + 1;
-    const auto read_replicas = is_linearizable(*level) ? majority : 1;
-    if (main.w.value_or(0) <= majority && main.r.value_or(0) <= read_replicas) {
-      main.w = main.r = std::nullopt;
-    }
-  }
-  return main;
-}
-
 std::string list_ids(const std::vector<Member>& members) {
   std::string out = members.size() == 1 ? "node " : "nodes ";
   for (std::size_t i = 0; i < members.size(); ++i) {
@@ -167,7 +155,8 @@ Result<void> set_session_policy(const NodeConfig& node) {
   }
 }
 
-void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool detach) {
+void print_summary(const ClusterDir& dir, const ClusterConfig& config,
+                   const StartOptions& options) {
   const auto first = address_flags(config.nodes[0].host, config.nodes[0].resp_port);
   // The file has the authority's certificate, too.
   const auto tls = tls_flags(config.tls_ca.empty() ? config.tls : config.tls_ca);
@@ -206,14 +195,22 @@ void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool deta
                join_host_port(node.host, node.http_port));
   }
   fmt::print("Look:   {} cluster status{}\n", program, data);
-  fmt::print("Stop:   {}{} cluster stop{}\n", detach ? "" : "Ctrl-C, or ", program, data);
+  if (options.verbose && options.detach) {
+    fmt::print("Watch:  tail -f {}/node*.log\n", shell_word(dir.shown()));
+  }
+  fmt::print("Stop:   {}{} cluster stop{}\n", options.detach ? "" : "Ctrl-C, or ", program, data);
   std::fflush(stdout);
 }
 
-// Until a signal asks us to stop, or no node is left.
-int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member> members) {
+// Until a signal asks us to stop, or no node is left. `logs` may be null.
+int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member> members,
+         LogFollower* logs) {
   while (true) {
-    const int number = held_signal(kWatchInterval);
+    const int number = held_signal(logs != nullptr ? kFollowInterval : kWatchInterval);
+    const auto current = dir.config().value_or(config);
+    if (logs != nullptr) {
+      logs->print_new_lines(current);
+    }
     for (auto& member : members) {
       if (!member.process.wait(Duration(0))) {
         continue;
@@ -223,7 +220,7 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
       std::fflush(stdout);
     }
     std::erase_if(members, [](const Member& member) { return member.process.wait(Duration(0)); });
-    auto now = running(dir, dir.config().value_or(config));
+    auto now = running(dir, current);
     if (number != 0) {
       fmt::print("stopping {} nodes\n", now.size());
       stop_all(now);
@@ -423,7 +420,8 @@ int cluster_start(const StartOptions& options) {
       return complain(kFailed, *taken);
     }
   }
-  if (const auto locked = dir.lock(true); !locked) {
+  if (const auto locked = dir.lock(true).and_then([&] { return dir.set_verbose(options.verbose); });
+      !locked) {
     return complain(kFailed, locked.error().detail);
   }
   if (!exists) {
@@ -451,8 +449,11 @@ int cluster_start(const StartOptions& options) {
     fmt::print("links between nodes are delayed as {} specifies\n",
                options.links.empty() ? delays_path(dir).string() : options.links);
   }
-  print_summary(dir, served, options.detach);
-  return options.detach ? kOk : stay(dir, *config, std::move(*members));
+  LogFollower logs(dir, *config);
+  print_summary(dir, served, options);
+  return options.detach
+             ? kOk
+             : stay(dir, *config, std::move(*members), options.verbose ? &logs : nullptr);
 }
 
 }  // namespace kvorum::app

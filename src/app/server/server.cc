@@ -38,6 +38,7 @@
 #include "app/server/peer_list.h"
 #include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
+#include "app/server/queued_log.h"
 #include "app/server/server_flags.h"
 #include "app/server/trace_file.h"
 #include "app/trust.h"
@@ -53,17 +54,31 @@
 #include "node/node.h"
 #include "node/resources/memory_plan.h"
 #include "store/store.h"
+#include "trace/activity_log.h"
 
 namespace kvorum::app {
 namespace {
 
-void set_up_log(const std::string& level) {
+constexpr Duration kLogFlushTimeout = 1s;
+
+// Without a sink, each line is written to stderr at once.
+void set_up_log(const std::string& level, const spdlog::sink_ptr& sink = nullptr) {
   spdlog::drop("kvorum");
-  auto log = spdlog::stderr_color_mt("kvorum");
+  auto log = sink != nullptr ? std::make_shared<spdlog::logger>("kvorum", sink)
+                             : spdlog::stderr_color_mt("kvorum");
   log->set_pattern("%Y-%m-%dT%H:%M:%S.%e %^%l%$ %v");
   log->set_level(spdlog::level::from_str(level));
   log->flush_on(spdlog::level::trace);
   spdlog::set_default_logger(std::move(log));
+}
+
+// The lines of --verbose appear at every log level.
+trace::ActivityLog::Print activity_printer() {
+  auto log = spdlog::default_logger()->clone(QueuedLog::kActivityLogger);
+  log->set_level(std::min(log->level(), spdlog::level::info));
+  return [log](node::LogLevel level, const std::string& line) {
+    log->log(level == node::LogLevel::kDebug ? spdlog::level::debug : spdlog::level::info, line);
+  };
 }
 
 // Before anything is written. The server binds again: somebody may come in between.
@@ -299,7 +314,10 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   if (!trace) {
     return tl::unexpected(trace.error());
   }
-  options.observer = *trace ? &(*trace)->observer() : nullptr;
+  trace::ActivityLog activity(self.id, activity_printer());
+  const node::Charge log_memory((*server)->memory().shared(), node::MemoryKind::kOutput,
+                                flags.verbose ? QueuedLog::kMemoryBytes : 0);
+  options.observer = *trace ? &(*trace)->observer() : flags.verbose ? &activity : nullptr;
   auto node = node::Node::open(options, **store, **server, net::Loop::now());
   if (!node) {
     return tl::unexpected(std::move(node.error()));
@@ -421,7 +439,9 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   if (const auto free = check_ports(flags, self); !free) {
     return complain(kFailed, free.error().detail);
   }
-  set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level);
+  // With --verbose, all lines are queued: a full pipe would otherwise block the ordinary ones.
+  const auto queue = flags.verbose ? QueuedLog::start(STDERR_FILENO) : nullptr;
+  set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level, queue);
   drop_taken_discovery_ports(self, flags.bind, flags.config);
   const auto announced = parse_announcement(flags.announce, self);
   if (!announced) {
@@ -433,13 +453,18 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   }
   const MemoryTrimmer trimmer(config->memory_share);
   const auto ended = serve(flags, *config, self, shared, joiner);
+  if (ended) {
+    spdlog::info("node {} has stopped", self.id.value());
+  }
+  if (queue != nullptr) {
+    queue->stop(kLogFlushTimeout);
+  }
   if (!ended) {
     spdlog::shutdown();
     const auto& error = ended.error();
     return complain(exit_code_of_failed_start(error),
                     error.detail.empty() ? default_text(error.code) : error.detail);
   }
-  spdlog::info("node {} has stopped", self.id.value());
   return *ended == 0 ? kOk : kFailed;
 }
 

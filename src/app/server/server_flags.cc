@@ -133,6 +133,8 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
       ->add_option("--log-level", flags.log_level,
                    "debug, info, warn or error; overrides the configuration")
       ->check(CLI::IsMember({"debug", "info", "warn", "error"}));
+  server->add_flag("--verbose", flags.verbose,
+                   "Log each request, replicated write, conflict and repair, with keys and values");
   server->footer(
       "Each flag, and each key of cluster.toml, is also an environment variable: KVORUM_DATA, "
       "KVORUM_MAX_VALUE_BYTES. A flag overrides its variable, which overrides the file.");

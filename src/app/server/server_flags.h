@@ -38,6 +38,7 @@ struct ServerFlags {
   bool init = false;
   std::vector<std::uint32_t> without;
   bool faults = false;
+  bool verbose = false;
   bool preview = false;
   std::string trace;
   JoinFlags join;
