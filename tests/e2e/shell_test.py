@@ -198,6 +198,15 @@ class Output(ShellTest):
             self.assertRegex(self.cli(1, command)[1][0], r"^1\) ")
         self.assertEqual(self.cli(1, "dump", "--table", "--json")[0], 2)
 
+    def test_search_compares_vector_clocks_but_only_in_its_table(self):
+        self.cli(1, "put k v all", "-n", "fast")
+        for command in ("search k", "KV.SEARCH k VECTORS"):
+            self.assertRegex("\n".join(self.cli(2, command, "-n", "fast", "--table")[1]),
+                             r"\nNODE +VECTOR CLOCK +COMPARED(\n\d +\{n1:\d+\} +equal){3}$")
+        self.assertEqual(self.cli(2, "search k", "-n", "fast")[1],
+                         self.cli(2, "KV.SEARCH k", "-n", "fast")[1])
+        self.assertNotIn("VECTOR", "".join(self.cli(1, "put k v\nsearch k", "--table")[1]))
+
     def test_maps_are_tables_and_lists_are_not(self):
         def table(command):
             return self.cli(1, command, "--table")[1]

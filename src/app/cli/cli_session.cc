@@ -96,6 +96,10 @@ LineResult CliSession::run_remote(std::span<const ByteView> args, const std::str
   const auto reply = send_recorded(args);
   const Style style{.colour = options_.colour, .lines = answers_text(args)};
   const auto result = tell(reply, where, [&] {
+    if (options_.tables && args.size() == 3 && same_word(args[0], "KV.SEARCH") &&
+        reply->type == wire::Reply::Type::kArray) {
+      return format_search_table(*reply);
+    }
     const auto table = options_.tables ? format_map_table(args, *reply) : std::nullopt;
     return table ? *table : format_reply(*reply, style);
   });
@@ -142,6 +146,14 @@ Result<wire::Reply> CliSession::carry_out(const Plan& plan) {
   }
   if (!plan.check.empty() && !sender_.in_transaction()) {
     return check_and_write(plan);
+  }
+  // Only the table has vector clocks. An older server refuses the argument.
+  if (plan.word == Word::kSearch && options_.tables && !options_.json &&
+      !sender_.in_transaction()) {
+    auto reply = send({"KV.SEARCH", plan.key, "VECTORS"});
+    if (!reply || !reply->is_error() || !reply->text.starts_with("ERR")) {
+      return reply;
+    }
   }
   auto reply = send(plan.command);
   if (reply && !reply->is_error() && plan.word == Word::kShowAll) {

@@ -4,27 +4,11 @@
 
 #include <span>
 
-#include "base/parse.h"
+#include "app/cli/shell_clocks.h"
 #include "dynamo/version.h"
 
 namespace kvorum::app {
 namespace {
-
-// The reverse of to_string(): "n2:00000000000000ab:7".
-std::optional<Dot> parse_dot(ByteView text) {
-  const auto first = text.find(':');
-  const auto last = text.rfind(':');
-  if (!text.starts_with('n') || first == last) {
-    return std::nullopt;
-  }
-  const auto node = parse_number<NodeId::rep>(text.substr(1, first - 1));
-  const auto disk = parse_number<std::uint64_t>(text.substr(first + 1, last - first - 1), 16);
-  const auto counter = parse_number<std::uint64_t>(text.substr(last + 1));
-  if (!node || !disk || !counter) {
-    return std::nullopt;
-  }
-  return Dot{{NodeId(*node), Incarnation(*disk)}, *counter};
-}
 
 // What the replicas report of one key.
 struct ReplicaSurvey {
@@ -42,11 +26,7 @@ struct ReplicaSurvey {
     const auto deadline = row[2].integer;
     found = found || (row[3].text == "live" && (deadline < 0 || deadline > now.value()));
     merges = merges || row.size() > 5;
-    for (const auto& entry : row[4].elements) {
-      if (const auto dot = parse_dot(entry.text)) {
-        versions.add(*dot);
-      }
-    }
+    versions.merge(parse_vector_clock(row[4]));
   }
 };
 

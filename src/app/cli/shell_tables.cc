@@ -7,6 +7,7 @@
 #include <span>
 #include <vector>
 
+#include "app/cli/shell_clocks.h"
 #include "base/shown_text.h"
 #include "text/table.h"
 
@@ -100,7 +101,11 @@ std::string format_search_table(const wire::Reply& reply) {
                         std::span(node.elements).subspan(1));
     }
   }
-  return reply.elements.empty() ? "(no node has the key)" : table.text();
+  if (reply.elements.empty()) {
+    return "(no node has the key)";
+  }
+  const auto clocks = format_clock_table(reply);
+  return clocks.empty() ? table.text() : table.text() + "\n\n" + clocks;
 }
 
 std::string format_dump_table(const wire::Reply& reply) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "app/cli/cli_words.h"
+#include "app/cli/shell_clocks.h"
 #include "app/cli/shell_replies.h"
 #include "app/cli/shell_tables.h"
 #include "app/cli/shell_words.h"
@@ -195,6 +196,28 @@ TEST(ShellTables, SearchHasALinePerNodeAndSibling) {
             "1     n2:1     never    (deleted)\n"
             "2     -        -        (nil)\n"
             "3     -        -        (down)");
+}
+
+TEST(ShellTables, SearchComparesVectorClocks) {
+  const auto replica = [](std::int64_t node, const char* state, const char* seen) {
+    const auto clock = array({bulk("n1:00000000000000aa:1"), bulk(seen)});
+    return array({integer(node), array({bulk("x"), bulk(seen), integer(-1), bulk(state), clock})});
+  };
+  const auto without_key = array({integer(3)});
+  EXPECT_EQ(format_clock_table(array({replica(1, "live", "n1:00000000000000bb:5"),
+                                      replica(2, "live", "n2:00000000000000cc:2"), without_key,
+                                      array({integer(4), bulk("down")})})),
+            "NODE  VECTOR CLOCK           COMPARED\n"
+            "1     {n1.00aa:1,n1.00bb:5}  concurrent with 2; ahead of 3\n"
+            "2     {n1:1,n2:2}            concurrent with 1; ahead of 3\n"
+            "3     {}                     behind 1, 2");
+  // Node 3 may have removed its tombstone already.
+  EXPECT_EQ(
+      format_clock_table(array({replica(1, "deleted", "n2:00000000000000cc:2"),
+                                replica(2, "deleted", "n2:00000000000000cc:2"), without_key})),
+      "NODE  VECTOR CLOCK  COMPARED\n"
+      "1     {n1:1,n2:2}   equal\n"
+      "2     {n1:1,n2:2}   equal");
 }
 
 TEST(ShellTables, DumpEscapesValuesAndShowsDeadlines) {

@@ -18,7 +18,7 @@ constexpr WordSpec kWords[] = {
     {Word::kUpdate, "update", "key value [level]", "Sets a key that exists", 2, 3},
     {Word::kDelete, "delete", "key [level]", "Deletes a key that exists", 1, 2},
     {Word::kShowAll, "show-all", "", "Lists the pairs that this node holds", 0, 0},
-    {Word::kSearch, "search", "key", "Shows the value of a key on each node (KV.SEARCH)", 1, 1},
+    {Word::kSearch, "search", "key", "Compares a key on all its replicas (KV.SEARCH)", 1, 1},
     {Word::kWhere, "where", "key", "Shows the nodes that store a key (KV.WHERE)", 1, 1},
     {Word::kDump, "dump", "", "Lists this node's keys with their versions (KV.DUMP)", 0, 0},
     {Word::kDelay, "delay", "milliseconds", "Waits before running the next command", 1, 1},
