@@ -9,6 +9,7 @@ import {
 } from "./dom.js";
 import { approveDelete, approveWrite } from "./key_write.js";
 import { bindKeyspaceField, levelsOf, showKeyspaceField } from "./keyspace_field.js";
+import { receiptOf } from "./receipt_view.js";
 import { isOnOpenTab, saveInUrl, savedInUrl } from "./tabs.js";
 import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 
@@ -219,12 +220,17 @@ export async function inspect() {
 
 // `key` is bytes.
 /** @type {(keyspace: string, key: string) => void} */
-export function openKey(keyspace, key) {
+export function showKey(keyspace, key) {
   keyFields.keyspace.value = keyspace;
   keyFields.key.value = formatName(key);
   showKeyForms(cluster);
   clearReplicas();
   inspect();
+}
+
+/** @type {(keyspace: string, key: string) => void} */
+export function openKey(keyspace, key) {
+  showKey(keyspace, key);
   byId("inspector").scrollIntoView({ block: "nearest" });
 }
 
@@ -244,17 +250,10 @@ function outcomeOf(method, response) {
   return response.status === 300 ? ["warn", "siblings", body] : ["good", "OK", body];
 }
 
-/** @type {(response: Partial<ApiResponse>) => HTMLElement} */
-function receiptOf(response) {
-  const fields = response.headers?.get("Kvorum-Receipt")?.split("; ") ?? [];
-  return html("p.fields", fields.map((field) => {
-    const [, name, value] = field.match(/^([^=]*)=?(.*)$/);
-    return html("span", html("small", `${name} `), name === "version" ? versionOf(value) : value);
-  }));
-}
-
-/** @type {(method: string) => Promise<void>} */
-async function request(method) {
+// With `parameters` for its query, a write needs no approval. Returns null if it is cancelled, and
+// an ApiError if the node does not respond.
+/** @type {(method: string, parameters?: Record<string, string>) => Promise<?ApiResponse>} */
+async function request(method, parameters) {
   const { keyspace, key } = target();
   const { level: { value: chosen }, custom, via, value } = requestFields;
   const level = chosen === "other" ? custom.value.trim() : chosen;
@@ -266,10 +265,11 @@ async function request(method) {
   byId("receipts").children[MAX_RECEIPTS]?.remove();
   const base = directNodes(cluster).get(Number(via.value)) ?? "";
   const body = method === "PUT" ? value.value : null;
-  const approved = method === "PUT" ? await approveWrite(base, { keyspace, key })
-    : method === "DELETE" ? approveDelete({ keyspace, key }) : {};
+  const approved = parameters ?? (method === "PUT" ? await approveWrite(base, { keyspace, key })
+    : method === "DELETE" ? approveDelete({ keyspace, key }) : {});
   if (!approved) {
-    return item.replaceChildren(html("h3", title, badge("", "cancelled")));
+    item.replaceChildren(html("h3", title, badge("", "cancelled")));
+    return null;
   }
   const start = performance.now();
   const response = await send(base,
@@ -282,7 +282,34 @@ async function request(method) {
   }
   const [tone, outcome, content] = outcomeOf(method, response);
   item.replaceChildren(html("h3", title, elapsed, badge(tone, outcome)),
-    html("div", content), receiptOf(response));
+    html("div", content), ...receiptOf(response, method !== "GET"));
+  return response;
+}
+
+// Fills in the forms, and sends the request. Throws if the node does not respond.
+/**
+ * @param {string} method
+ * @param {{keyspace: string, key: string, node: number, level: string, value: string}} fields
+ * @param {Record<string, string>} parameters
+ * @returns {Promise<ApiResponse>}
+ */
+export async function requestInInspector(method, fields, parameters) {
+  const { keyspace, key, node, level, value } = fields;
+  if (target().keyspace !== utf8(keyspace) || target().key !== key) {
+    showKey(keyspace, key);
+  }
+  const isListed = [...requestFields.level.options].some((option) => option.value === level);
+  requestFields.level.value = isListed ? level : "other";
+  requestFields.custom.value = isListed ? "" : level;
+  requestFields.via.value = String(node);
+  requestFields.value.value = value;
+  showKeyForms(cluster);
+  const response = await request(method, parameters);
+  inspect();
+  if (response instanceof Error) {
+    throw response;
+  }
+  return response;
 }
 
 // `latest` is null if the user may not see the cluster; the inspector still works then.

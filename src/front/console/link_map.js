@@ -2,7 +2,9 @@
 // selected link.
 
 import { call } from "./api.js";
-import { byId, duration, fieldsOf, html, render, row, setOptions, svg, table } from "./dom.js";
+import {
+  byId, duration, fieldsOf, html, onButton, render, row, setOptions, svg, table,
+} from "./dom.js";
 import { namedFirst } from "./keyspace_field.js";
 
 /** @typedef {{node: ClusterNode, x: number, y: number}} Point */
@@ -155,6 +157,16 @@ function hint(cluster) {
     : "Select a link to cut, delay, limit or heal it.";
 }
 
+/** @type {(cluster: Cluster, node: ClusterNode) => HTMLElement} */
+function isolationButton(cluster, { id }) {
+  const isIsolated = cluster.nodes.every((other) => other.id === id ||
+    rulesOf(cluster, id, other.id).some((rule) => rule[0] === "cut" && !rule.includes("oneway")));
+  const [name, fault] = isIsolated ? ["Reconnect", "heal"] : ["Isolate", "cut"];
+  return html("button", {
+    type: "button", "data-fault": `${fault} ${id} *`, "aria-label": `${name} node ${id}`,
+  }, `${name} ${id}`);
+}
+
 /** @type {(cluster: Cluster) => void} */
 export function showLinks(cluster) {
   shown = cluster;
@@ -164,6 +176,8 @@ export function showLinks(cluster) {
   const fitsMap = cluster.nodes.length <= MAX_NODES_ON_MAP;
   render(byId("link-unit"), "round-trip time", !fitsMap && " in ms");
   render(byId("map"), (fitsMap ? drawMap : linkTable)(cluster, leadersOf(cluster)));
+  render(byId("isolation"), cluster.fault_injection && cluster.nodes.length > 1 &&
+    cluster.nodes.map((node) => isolationButton(cluster, node)));
   render(byId("link-title"), hint(cluster));
   byId("link-form").hidden = !cluster.fault_injection || !selected;
   render(byId("faults"), cluster.faults.length > 0 && [
@@ -171,12 +185,15 @@ export function showLinks(cluster) {
     html("button", { id: "heal-all", type: "button" }, "Heal all")]);
 }
 
+/** @type {(body: string) => Promise<void>} */
+export const sendFault = (body) => call("", "v1/faults", { method: "POST", body });
+
 // Rules at the two ends of a link add up, so a new delay begins by removing the old rules.
 /** @type {(...commands: string[]) => Promise<void>} */
 async function inject(...commands) {
   try {
     for (const body of commands) {
-      await call("", "v1/faults", { method: "POST", body });
+      await sendFault(body);
     }
     render(byId("fault-error"));
   } catch (error) {
@@ -198,6 +215,7 @@ export function bindLinks() {
   keyspaceChoice.addEventListener("change", () => showLinks(shown));
   byId("map").addEventListener("click", select);
   byId("map").addEventListener("keydown", select);
+  onButton("isolation", ({ fault }) => inject(fault));
   byId("cut").addEventListener("click", () => inject(`cut ${selected}`));
   byId("heal").addEventListener("click", () => inject(`heal ${selected}`));
   byId("link-form").addEventListener("submit", (event) => {

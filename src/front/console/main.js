@@ -6,6 +6,7 @@ import { bindBrowser, resetBrowser, showBrowser, showBrowserForm } from "./brows
 import { consoleLink, showNodes, showPlacement } from "./cluster_view.js";
 import { byId, fieldsOf, html, render } from "./dom.js";
 import { bindEvents, eventPoller, resetEvents } from "./event_view.js";
+import { bindExperiments, showExperiments } from "./experiment_view.js";
 import { showOverview, toneOf } from "./health_view.js";
 import { bindInspector, inspect, resetInspector, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
@@ -91,6 +92,7 @@ function showCluster(cluster) {
   showOverview(cluster);
   showNodes(cluster);
   showPlacement(cluster);
+  showExperiments(cluster);
   showLinks(cluster);
   showStaleness(cluster);
   showResources(cluster);
@@ -189,6 +191,7 @@ byId("account").addEventListener("click", () => {
   }
 });
 bindEvents();
+bindExperiments();
 bindLinks();
 bindStaleness();
 bindAdvice();

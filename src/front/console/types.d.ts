@@ -32,6 +32,8 @@ interface Keyspace {
   first_partition: number;
   partitions: number;
   replicas?: number;  // if it is placed
+  n?: number;  // if it is leaderless, like the next
+  w?: number;
 }
 
 // The lists of nodes are ids joined by "+", or "-" for none.

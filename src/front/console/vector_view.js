@@ -24,6 +24,10 @@ const vectorOf = (replica) => new Map((replica.vector ?? []).map((version) => {
 /** @type {(a: Vector, b: Vector) => boolean} */
 const covers = (a, b) => [...b].every(([writer, counter]) => (a.get(writer) ?? 0n) >= counter);
 
+/** @type {(a: Replica, b: Replica) => boolean} */
+export const areConcurrent = (a, b) =>
+  !covers(vectorOf(a), vectorOf(b)) && !covers(vectorOf(b), vectorOf(a));
+
 /** @type {(own: Vector, all: [number, Vector][]) => Content} */
 function comparison(own, all) {
   /** @type {(tone: string, text: string, isCovered: boolean, isCovering: boolean) => Content} */

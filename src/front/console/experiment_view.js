@@ -1,0 +1,155 @@
+// Leads through a guided experiment. Its requests go through the key inspector, which shows them.
+
+import { call, directNodes } from "./api.js";
+import { queryOf, utf8 } from "./bytes.js";
+import { byId, html, onButton, render, sentence } from "./dom.js";
+import { EXPERIMENTS } from "./experiments.js";
+import { requestInInspector, showKey } from "./key_view.js";
+import { namedFirst } from "./keyspace_field.js";
+import { sendFault } from "./link_map.js";
+import { areConcurrent } from "./vector_view.js";
+
+/** @import { Bench, Step } from "./experiments.js" */
+/**
+ * @typedef {object} Run
+ * @property {string} name
+ * @property {Bench} bench
+ * @property {Step[]} steps
+ * @property {string[]} results  of the steps that have succeeded
+ */
+
+const MIN_REPLICAS = 3;
+const KEY_TTL_MS = "3600000";
+/** @type {Record<string, string>} */
+const FAILURES = { next: "The step did not go as expected", end: "Some links are still cut" };
+
+/** @type {?Cluster} */
+let cluster = null;
+/** @type {?Run} */
+let run = null;
+let isBusy = false;
+let problem = "";
+
+// Why no experiment can start now, or "".
+function obstacle() {
+  if (cluster.nodes.length < MIN_REPLICAS) {
+    return "The experiments need three nodes.";
+  }
+  if (!cluster.fault_injection) {
+    return "The experiments need nodes that run with `--faults`.";
+  }
+  if (directNodes(cluster).size === 0) {
+    return "The experiments need direct access to the other nodes, without a proxy or tunnel.";
+  }
+  return cluster.faults.length > 0 ? "Heal all links to start an experiment." : "";
+}
+
+/** @type {(keyspace: string, key: string) => Promise<Bench>} */
+async function prepareBench(keyspace, key) {
+  const bases = new Map([[cluster.home, ""], ...directNodes(cluster)]);
+  /** @type {(node: number) => Promise<Replica[]>} */
+  const replicasAt = async (node) =>
+    (await call(bases.get(node), `v1/replicas/?${queryOf({ keyspace: utf8(keyspace), key })}`))
+      .replicas;
+  const replicas = await replicasAt(cluster.home);
+  if (replicas.length < MIN_REPLICAS ||
+      replicas.some(({ node, error }) => error || !bases.has(node))) {
+    throw new Error(`it needs at least three replicas in ${keyspace}, and all must be up`);
+  }
+  const isolated = new Set();
+  return {
+    nodes: replicas.map(({ node }) => node).sort((a, b) => a - b),
+    isolate: async (...nodes) => {
+      for (const node of nodes) {
+        isolated.add(node);
+        await sendFault(`cut ${node} *`);
+      }
+    },
+    reconnect: async () => {
+      for (const node of isolated) {
+        await sendFault(`heal ${node} *`);
+        isolated.delete(node);
+      }
+    },
+    read: (node, level) => requestInInspector("GET", { keyspace, key, node, level, value: "" }, {}),
+    write: (node, level, value) =>
+      requestInInspector("PUT", { keyspace, key, node, level, value }, { ttl_ms: KEY_TTL_MS }),
+    areConcurrent: async (...nodes) => {
+      const [a, b] = await Promise.all(nodes.map(async (id) =>
+        (await replicasAt(id)).find(({ node }) => node === id)));
+      return areConcurrent(a, b);
+    },
+  };
+}
+
+/** @type {(name: string) => Promise<void>} */
+async function start(name) {
+  const { fits, needs, steps } = EXPERIMENTS[name];
+  const keyspace = namedFirst(cluster.keyspaces).find(fits);
+  if (!keyspace) {
+    throw new Error(`it needs ${needs}`);
+  }
+  // A new key, so that nobody's data is replaced.
+  const key = `experiment:${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
+  const bench = await prepareBench(keyspace.name, key);
+  showKey(keyspace.name, key);
+  run = { name, bench, steps: steps(bench), results: [] };
+}
+
+/** @type {(current: Run) => Promise<void>} */
+async function advance({ steps, results }) {
+  results.push(await steps[results.length].run());
+}
+
+/** @type {(current: Run) => Promise<void>} */
+async function end({ bench }) {
+  try {
+    await bench.reconnect();
+  } finally {
+    run = null;
+  }
+}
+
+/** @type {(action: string, text: string, isPrimary?: boolean) => HTMLElement} */
+const button = (action, text, isPrimary) => html(isPrimary ? "button.primary" : "button",
+  { type: "button", "data-action": action, "aria-disabled": String(isBusy) }, text);
+
+function draw() {
+  const done = run?.results.length;
+  const isComplete = done === run?.steps.length;
+  const hindrance = run ? "" : obstacle();
+  render(byId("experiment-name"), run && EXPERIMENTS[run.name].title);
+  render(byId("experiment-hint"), !run && sentence(hindrance ||
+    "Each one isolates nodes of this cluster, a step at a time, and writes a key of its own."));
+  render(byId("experiment-steps"), run?.steps.map(({ text }, i) =>
+    html(i < done ? "li.done" : i === done ? "li.next" : "li", html("p", sentence(text)),
+      html("p.outcome", run.results[i]))));
+  render(byId("experiment-error"), problem);
+  render(byId("experiment-buttons"), run
+    ? [!isComplete && button("next", isBusy ? "Running…" : `Run step ${done + 1}`, true),
+      button("end", isComplete ? "Close" : "Stop and reconnect")]
+    : !hindrance && Object.entries(EXPERIMENTS).map(([name, { title }]) => button(name, title)));
+}
+
+/** @type {(latest: Cluster) => void} */
+export function showExperiments(latest) {
+  cluster = latest;
+  draw();
+}
+
+export function bindExperiments() {
+  onButton("experiment-buttons", async ({ action }) => {
+    if (isBusy) {
+      return;
+    }
+    [isBusy, problem] = [true, ""];
+    draw();
+    try {
+      await (action === "next" ? advance(run) : action === "end" ? end(run) : start(action));
+    } catch (error) {
+      problem = `${FAILURES[action] ?? "The experiment cannot start"}: ${error.message}.`;
+    }
+    isBusy = false;
+    draw();
+  });
+}

@@ -1,0 +1,89 @@
+"""The console's guided experiments, its buttons that isolate a node, and its receipts."""
+# Test group: processes
+
+import unittest
+
+from console_harness import ConsoleTest
+from harness import wait_for
+
+NEXT = "#experiment-buttons [data-action=next][aria-disabled=false]"
+
+
+class Experiments(ConsoleTest):
+    def begin(self, name):
+        self.open()
+        self.click(f"[data-action={name}]")
+
+    def steps(self, *outcomes):
+        for outcome in outcomes:
+            self.click(NEXT)
+            self.expect("#experiment-steps .done:not(:has(+ .done)) .outcome", outcome)
+
+    def assert_healed(self):
+        self.expect("#faults code")
+        self.expect("#experiment-buttons button", "A stale read", "A conflict", "A lost majority")
+
+    def test_a_stale_read(self):
+        self.begin("stale-read")
+        self.steps("on every replica", "links are cut", "node 3 is behind", '^"old". .* stale')
+        self.expect("#replicas .value", "new", "old")
+        self.expect("#receipts li:first-child .meaning", "^Node 3 read one replica")
+        self.shoot("experiment-stale-read")
+        self.steps("^NOQUORUM", '^"new"')
+        self.click("[data-action=end]")
+        self.assert_healed()
+
+    def test_a_conflict(self):
+        self.begin("conflict")
+        self.steps("links are cut", "does not hear", "Both sides", "concurrent")
+        self.expect("#vectors .badge", *["concurrent with"] * 3)
+        self.shoot("experiment-conflict")
+        self.steps('^"coffee"')
+        self.expect("#conflicts .value", "tea")
+        self.expect("#receipts li:first-child .meaning", "^Node 1 compared 3 replicas")
+        self.shoot("experiment-conflict-resolved")
+
+    def test_a_lost_majority(self):
+        self.begin("lost-majority")
+        self.steps("links are cut", "2 of 3 nodes are a majority")
+        self.expect("#receipts li:first-child .meaning", r"index \d+ of the log.* 2 replicas")
+        self.steps("No majority", "^(NOLEADER|UNKNOWN).* not acknowledged", "^(NOLEADER|TIMEOUT)",
+                   '^"first"')
+        self.expect("#health", "unavailable")
+        self.expect("#receipts li:first-child .meaning", "^Node 1 read its own replica")
+        self.shoot("experiment-lost-majority")
+        self.steps('^"(first|second)". There is a leader')
+        self.expect("#receipts li:first-child .meaning", "confirmed with a majority")
+
+    def test_a_step_with_another_result_says_so_and_stopping_reconnects(self):
+        self.begin("stale-read")
+        self.steps("on every replica", "links are cut", "node 3 is behind")
+        key = self.find("#key-form [name=key]").get_attribute("value")
+        with self.cluster.connect(3) as connection:
+            connection.ask("SELECT", "fast")
+            connection.ask("SET", key, "other")
+        self.click(NEXT)
+        self.expect("#experiment-error", 'did not go as expected: the reply was "other"')
+        self.expect(NEXT, "Run step 4")
+        self.click("[data-action=end]")
+        self.assert_healed()
+
+    def test_an_experiment_names_the_keyspace_that_it_lacks(self):
+        wait_for(lambda: self.cluster.ask(1, "KV.KEYSPACE", "DROP", "fast"), "the drop")
+        self.begin("conflict")
+        self.expect("#experiment-error", "cannot start: it needs a leaderless keyspace")
+
+    def test_one_click_isolates_a_node_and_one_reconnects_it(self):
+        self.open()
+        self.shoot("experiments")
+        self.click("#isolation button:nth-child(2)")
+        self.expect("#map .link text", "cut", "ms", "cut")
+        self.expect("#isolation button", "Isolate 1", "Reconnect 2", "Isolate 3")
+        self.expect("#experiment-hint", "Heal all links")
+        self.click("#isolation button:nth-child(2)")
+        self.assert_healed()
+        self.expect("#map .link text", "ms", "ms", "ms")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
