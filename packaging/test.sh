@@ -53,6 +53,9 @@ until_says OK 7001 set greeting hello
 : other users cannot read the data
 test "$(stat -c %a /var/lib/kvorum)" = 750
 
+: a demonstration needs nothing but the package
+kvorum demo sequential
+
 : the documentation is there
 cd /usr/share/doc/kvorum
 ls README.md docs/operating/installation.md scenarios/linearizable.json copyright changelog.gz \

@@ -1,12 +1,23 @@
 # The program, and its parts as libraries so that tests reach them. The partial program of
 # `./dev up` lacks the subcommands of these directories, apart from their *_flags.cc.
-kvorum_glob(instruments audit/*.cc bench/*.cc check/*.cc import/*.cc run/*.cc sim/*.cc)
+kvorum_glob(instruments audit/*.cc bench/*.cc check/*.cc demo/*demo.cc demo/narrator.cc
+            import/*.cc run/*.cc sim/*.cc)
 list(FILTER instruments EXCLUDE REGEX "_(flags|test)[.]cc$")
 kvorum_glob(partial partial/*.cc)
 
 find_package(spdlog REQUIRED)
 find_package(ZLIB REQUIRED)
 configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
+
+# The scenarios of `kvorum demo` become the rows of a table in a header.
+set(rows "")
+foreach(name sequential-not-linearizable three-levels)
+  set(file ${CMAKE_SOURCE_DIR}/scenarios/${name}.json)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(READ ${file} text)
+  string(APPEND rows "    {\"${name}\", R\"json(${text})json\"},\n")
+endforeach()
+configure_file(demo/demo_scenarios.h.in generated/app/demo/demo_scenarios.h @ONLY)
 
 kvorum_library(app
   EXCLUDE main.cc ${instruments} ${partial}

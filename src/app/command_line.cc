@@ -32,6 +32,7 @@ int run_command_line(int argc, char** argv) {
   add_restore_verb(app, exit_code);
   add_import_verb(app, exit_code);
   add_export_verb(app, exit_code);
+  add_demo_verb(app, exit_code);
   add_run_verb(app, exit_code);
   add_check_verb(app, exit_code);
   add_sim_verb(app, exit_code);

@@ -1,5 +1,6 @@
 // The forms of an older system, which a quiz website is written against
-// (docs/reference/older-systems.md): PUT /put, GET or POST /get and /get-prefix, DELETE /delete.
+// (docs/getting-started/course-systems.md): PUT /put, GET or POST /get and /get-prefix,
+// DELETE /delete.
 #include <algorithm>
 
 #include "base/ascii.h"

@@ -20,7 +20,7 @@ import command_line  # noqa: E402
 
 # In each list, an example may depend on the earlier ones.
 OFFLINE = ["init", "check", "completion", "help"]
-EXPERIMENTS = ["run", "sim"]
+EXPERIMENTS = ["demo", "run", "sim"]
 CLIENTS = ["", "ready", "cli", "advise", "members", "members list", "members can-stop", "backup",
            "restore", "export", "import", "bench", "status"]
 LOCAL_CLUSTER = ["cluster start", "cluster status", "cluster kill", "cluster restart",

@@ -98,6 +98,8 @@ REMOVALS = (
     ("lease-slow-clock", "leases", level("linearizable"), "NO   linearizable is violated"),
     ("sequential-not-linearizable", "local reads", level("linearizable"),
      "NO   linearizable is violated"),
+    ("three-levels", "local reads", level("linearizable"), "NO   linearizable is violated"),
+    ("three-levels", "one order of writes", level("eventual"), "NO   sequential holds"),
     ("store-buffering", "one order of writes", level("eventual"),
      "NO   never client 0 read b = 0"),
     ("two-writers-two-readers", "one order of writes", with_local_writes, "NO   sequential holds"),

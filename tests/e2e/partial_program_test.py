@@ -55,7 +55,7 @@ class Clone(unittest.TestCase):
         return port
 
     def test_help_completion_and_usage_errors_need_no_build(self):
-        subcommands = ("audit", "bench", "check", "cli", "import", "run", "sim")
+        subcommands = ("audit", "bench", "check", "cli", "demo", "import", "run", "sim")
         for args in (["--help"], ["completion", "bash"], ["completion", "zsh"],
                      ["sim", "--sede", "1"], *([name, "--help"] for name in subcommands)):
             with self.subTest(args):
@@ -90,6 +90,7 @@ class Clone(unittest.TestCase):
                 ["import", "dump.rdb", "-p", port, "--replace"],
                 ["bench", "-p", port, "--requests", 10, "--warm-up", 0, "--clients", 1],
                 ["sim", "--seed", 1, "--set", "operations=10"],
+                ["demo", "sequential"],
                 ["run", f"{ROOT}/scenarios/shopping-cart.json", "--sim", "--repeat", 1]), 1):
             with self.subTest(args[0]):
                 self.install_partial()

@@ -72,7 +72,7 @@ class CourseFormats(unittest.TestCase):
             "1234": str(visualizer.getsockname()[1])}))
         for path in pathlib.Path(samples).iterdir():
             path.write_text(reader.replaced(path.read_text()))
-        self.assertGreater(reader.follow("reference/older-systems.md"), 40)
+        self.assertGreater(reader.follow("getting-started/course-systems.md"), 40)
         self.assertRegex(visualizer.recv(1024), b"^START,")
 
 

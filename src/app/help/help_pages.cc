@@ -81,6 +81,10 @@ constexpr HelpPage kHelpPages[] = {
      "kvorum import monday.backup -p 7001 --only-db 0 --map-db 0=9\n"
      "kvorum import redis://127.0.0.1:6379 --data ./kvorum-data --replace --verify"},
     {"kvorum export", "kvorum export dump.rdb -p 7001"},
+    {"kvorum demo",
+     "kvorum demo\n"
+     "kvorum demo read-repair",
+     "0 every outcome occurred, 1 one did not, 2 bad input"},
     {"kvorum run",
      "kvorum run scenarios/linearizable.json\n"
      "kvorum run scenarios/store-buffering.json --sim --seed 7 --level linearizable --json\n"

@@ -5,6 +5,7 @@
 #include "app/check/check_flags.h"
 #include "app/cli/shell_recorder.h"
 #include "app/cluster/cluster_links.h"
+#include "app/demo/demos.h"
 #include "app/import/import_flags.h"
 #include "app/partial/complete_program.h"
 #include "app/run/run_flags.h"
@@ -17,6 +18,8 @@ int run_audit(AuditFlags& /*flags*/) { restart_as_complete_program("kvorum audit
 int run_bench(const BenchFlags& /*flags*/) { restart_as_complete_program("kvorum bench"); }
 
 int check_files(const CheckFlags& /*flags*/) { restart_as_complete_program("kvorum check"); }
+
+int run_demo(const Demo& /*demo*/) { restart_as_complete_program("kvorum demo"); }
 
 int run_import(ImportFlags& /*flags*/) { restart_as_complete_program("kvorum import"); }
 

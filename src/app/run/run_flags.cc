@@ -16,7 +16,7 @@ namespace {
 void add_run_output_flags(CLI::App* run, RunFlags& flags) {
   run->add_option("--feed", flags.feed,
                   "Send the servers' logs to HOST:PORT as UDP datagrams, for a visualizer "
-                  "(docs/reference/older-systems.md)");
+                  "(docs/getting-started/course-systems.md)");
   auto* quiet = run->add_flag("--quiet", flags.quiet, "Print only the verdict");
   auto* verbose =
       run->add_flag("--verbose", flags.verbose, "Print each request and reply, also on a terminal")
@@ -61,9 +61,9 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   run->add_option("--repeat", flags->repeat,
                   "Number of runs, each with the next seed (default 1, or 10 with --compare --sim)")
       ->check(CLI::Range(1u, 1'000'000u));
-  run->add_option(
-      "--links", flags->links,
-      "A delay file: a list of servers, or a matrix of delays (docs/reference/older-systems.md)");
+  run->add_option("--links", flags->links,
+                  "A delay file: a list of servers, or a matrix of delays "
+                  "(docs/getting-started/course-systems.md)");
   add_delay_unit(run, flags->unit);
   add_duration_flag(
       run, "--budget", kTimeLimitRules, [flags](Duration budget) { flags->budget = budget; },
