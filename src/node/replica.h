@@ -151,7 +151,7 @@ class Replica final : public Node {
   EvictionModule eviction_;
   AdvisorModule advisor_;
   ForwardingModule forwarding_{{runtime_, sessions_, pipeline_, disk_, memory_, partitions_,
-                                cluster_, auth_.authorizer, ordered_.groups, eviction_.access}};
+                                cluster_, auth_.authorizer, ordered_.groups}};
   DispatchModule dispatch_;
   AuditModule audit_{{runtime_, sessions_, partitions_, cluster_, members_, dispatch_.dispatcher},
                      handlers_,

@@ -3,6 +3,7 @@
 
 import json
 import os
+import threading
 import unittest
 import urllib.request
 
@@ -15,6 +16,9 @@ class Advise(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(3)
         self.addCleanup(self.cluster.destroy)
+        for key in ("cache:0", ODD_PREFIX + b"k", *(f"{prefix}:1" for prefix in "abcde")):
+            self.cluster.ask(1, "SET", key, "x")
+        threading.Event().wait(2.5)  # reads just after a write look like those of sessions
         wait_for(lambda: self.cluster.ask(1, "KV.ADVISE", "RESET") == "OK", "the advisor")
         self.follower = 2 if self.cluster.leader() != 2 else 1
         with self.cluster.connect(self.follower) as client:
@@ -35,7 +39,8 @@ class Advise(unittest.TestCase):
         text = self.advise("--all").stdout
         self.assertRegex(text, r"Observed 121 requests in \d+ s on 3 of 3 nodes")
         self.assertRegex(text, r"main +cache: +linearizable +40 +0 +0 +40 +0.00% \(up to 8.77%\)")
-        self.assertIn("try: KV.POLICY SET main cache: bounded:1s\n  risk: unknown without", text)
+        self.assertIn("if these keys are a cache,\n  try: KV.POLICY SET main cache: bounded:1s\n"
+                      "  risk: unknown without", text)
         self.assertIn("keep the current level\n  warning: these keys are used as locks", text)
         self.assertNotIn("safe", text)
         url = f"http://127.0.0.1:{self.cluster.base + 2000}/v1/advice"
@@ -57,7 +62,7 @@ class Advise(unittest.TestCase):
             return self.advise("--all").stdout.count("try: ") == 7
         wait_for(has_enough_samples, "seven suggestions")
         text = self.advise().stdout
-        self.assertRegex(text, r"^Set 5 policies to save [\d.]+% .* 2 more would save")
+        self.assertRegex(text, r"^If the keys below are a cache, 5 policies would save .* 2 more")
         self.assertEqual(text.count("try: "), 5)
 
     def test_the_key_browser_and_the_import_are_not_traffic(self):

@@ -359,12 +359,15 @@ class Console(ConsoleTest):
             for _ in range(40):
                 client.ask("GET", "page:1")
             client.ask("SET", "page:1", "x")
+            client.ask("GET", "page:1")
             client.ask("SET", "lock:1", "me", "NX")
             client.ask("GET", "other")
         self.open()
         self.click("#tabs [data-tab=policies]")
-        self.expect("#advice .answer", "^Set 1 policy to save")
-        self.expect("#advice .suggestion h3", "page:.*try bounded:1s", "lock:.*keep its level")
+        self.expect("#advice .answer", "^If the keys below are a cache, 1 policy would save")
+        self.expect("#advice .badge.good")
+        self.expect("#advice .suggestion h3", "page:.*if a cache, try bounded:1s",
+                    "lock:.*keep its level")
         self.expect("#advice-report .suggestion", "Risk: .* missed a new key")
         self.expect("#advice-rest .suggestion", "used as locks")
         self.expect("#advice .warn")

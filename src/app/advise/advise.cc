@@ -79,7 +79,9 @@ void print_advice_entry(const wire::Reply& row) {
     fmt::print("\n  keep the current level\n");
   } else {
     fmt::print(
-        "\n  try: {}\n  risk: {}\n  stale reads: {}\n  evidence: {}\n", advice_text(row, "command"),
+        "\n  if these keys are a cache,\n  try: {}\n  risk: {}\n  stale reads: {}\n  evidence: "
+        "{}\n",
+        advice_text(row, "command"),
         advice_text(row, "risk", "this node's release does not recognize tokens and sessions"),
         advice_text(row, "stale"), advice_text(row, "evidence"));
   }

@@ -86,11 +86,11 @@ function entry(row) {
   return html("article.tile.suggestion",
     html("h3", row.keyspace, prefixOf(row),
       html("small", `${(row.wait_share_ppm / 1e4).toFixed(1)}% of the waiting time`),
-      row.command ? badge("good", `try ${row.suggested_level}`)
+      row.command ? badge("", `if a cache, try ${row.suggested_level}`)
         : isAtRisk(row) ? badge("warn", "check its level")
           : badge("", row.unknown ? "cannot tell" : "keep its level")),
     row.command && [
-      html("p", html("code", row.command), " ", html("button", {
+      html("p", "If these keys are a cache: ", html("code", row.command), " ", html("button", {
         type: "button", "data-keyspace": row.keyspace, "data-prefix": row.prefix ?? "",
         "data-level": row.suggested_level,
       }, "Use this")),

@@ -35,6 +35,12 @@ bool stores_value(const Command& command) {
   return is_write(command.op) && std::ranges::count(kOps, command.op) == 0;
 }
 
+// A client of a protocol without passwords can neither send EXISTS nor choose a level.
+bool is_protocol_probe(const Session& session, const Command& command, const Request& request) {
+  return command.op == Op::kExists && !takes_passwords(session.door) && request.level_class &&
+         request.level_class->kind == LevelKind::kEventual;
+}
+
 bool is_django_page(ByteView key) {
   return key.substr(0, KeyPrefix::kMaxBytes).find("views.decorators.cache.cache_") !=
          ByteView::npos;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "model/command.h"
+#include "node/session/session.h"
 
 namespace kvorum::node {
 
@@ -13,6 +14,9 @@ bool inspects_key(const Command& command);
 
 // Whether it is a write that does more than delete a key or change its TTL.
 bool stores_value(const Command& command);
+
+// Whether it is the local read with which the memcached front end learns the keyspace's type.
+bool is_protocol_probe(const Session& session, const Command& command, const Request& request);
 
 // Django's cache_page writes two keys after a miss of either: a page and its list of headers.
 bool is_django_page(ByteView key);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/shown_text.h"
+#include "model/provided_level.h"
 #include "node/advisor/write_pattern.h"
 
 namespace kvorum::node {
@@ -46,6 +47,7 @@ struct CoveredKeys {
   std::uint64_t recent_percent = 0;  // the highest of any prefix with enough reads
   bool has_tokens = false;
   bool has_unknown_writes = false;
+  bool has_unfound_keys = false;  // some prefix is written and read, but no read finds its key
 };
 
 CoveredKeys keys_under_prefix(const Observations::Rows& rows, ByteView prefix,
@@ -61,6 +63,8 @@ CoveredKeys keys_under_prefix(const Observations::Rows& rows, ByteView prefix,
     covered.has_tokens = covered.has_tokens || pattern.has_tokens;
     covered.has_unknown_writes = covered.has_unknown_writes || pattern.is_unknown;
     covered.writes += counts.writes;
+    covered.has_unfound_keys = covered.has_unfound_keys ||
+                               (counts.writes > 0 && counts.samples > 0 && counts.found_reads == 0);
     if (counts.found_reads >= kMinFoundReads) {
       covered.recent_percent =
           std::max(covered.recent_percent, 100 * counts.recent_reads / counts.found_reads);
@@ -126,6 +130,12 @@ std::string missing_evidence(const PrefixCounts& counts, const CoveredKeys& cove
     return "only some requests were sampled, and they do not show that writes follow misses; "
            "observe for longer, or reset the advisor after a bulk load";
   }
+  if (counts.found_reads == 0 || covered.has_unfound_keys) {
+    return fmt::format(
+        "no sampled read {}found its key, so the application may rely on a key's absence, as with "
+        "a list of revoked tokens",
+        counts.found_reads == 0 ? "" : "under one of the longer prefixes ");
+  }
   return may_hide_risks(rows, gaps) ? "the table of prefixes is full, and may hide tokens" : "";
 }
 
@@ -138,7 +148,7 @@ std::string risk_sentence(const PrefixCounts& counts) {
   };
   return fmt::format(
       "by {} samples, {} of local reads would have missed a new key, {} returned an old value, and "
-      "{} found a deleted key",
+      "{} found a deleted key; during a network partition or a burst of writes, far more can",
       counts.samples, share(counts.missed_reads),
       share(counts.stale_reads - counts.missed_reads - counts.deleted_reads),
       share(counts.deleted_reads));
@@ -156,12 +166,25 @@ void warn_of_counts(const PrefixCounts& counts, std::vector<std::string>& warnin
   }
 }
 
-ByteView level_to_try(const Keyspace& keyspace, const PrefixCounts& counts) {
+// A level without W inherits that of the user or the keyspace, but not that of the policy or the
+// keyspace's level that it replaces.
+std::string local_reads_with_same_w(const Keyspace& keyspace, ByteView prefix) {
+  const auto* const policy = prefix.empty() ? nullptr : keyspace.prefixes.match(prefix);
+  if (!prefix.empty() &&
+      (policy == nullptr || (names_one_count(policy->level) && policy->level.w == 0))) {
+    return "r=1";
+  }
+  const auto met = policy != nullptr ? provided_leaderless(keyspace, policy->level)
+                                     : provided_by_default(keyspace);
+  return met ? fmt::format("w={},r=1", met->w) : "";
+}
+
+std::string level_to_try(const Keyspace& keyspace, ByteView prefix, const PrefixCounts& counts) {
   if (counts.saved_us == 0) {
     return "";
   }
   if (keyspace.leaderless()) {
-    return keyspace.conflict == Conflict::kLexical ? "eventual" : "session";
+    return local_reads_with_same_w(keyspace, prefix);
   }
   // Bounded reads wait unless the bound is several times as long as a ReadIndex round.
   constexpr std::uint64_t kSlowRoundUs = 200'000;
@@ -169,7 +192,7 @@ ByteView level_to_try(const Keyspace& keyspace, const PrefixCounts& counts) {
 }
 
 void suggest_level(const Keyspace& keyspace, const CoveredKeys& covered, Advice& advice) {
-  advice.level = level_to_try(keyspace, advice.counts);
+  advice.level = level_to_try(keyspace, advice.prefix, advice.counts);
   if (advice.level.empty()) {
     return;
   }
@@ -177,8 +200,8 @@ void suggest_level(const Keyspace& keyspace, const CoveredKeys& covered, Advice&
                                    : "unknown without writes: a local read can miss a new key, "
                                      "return an old value or find a deleted key";
   advice.evidence = fmt::format(
-      "no token, read-modify-write cycle, lock, counter or queue was seen, and {}% of the reads "
-      "came within a second after a write",
+      "some reads found their key, and {}% of the reads came within a second after a write; the "
+      "traffic cannot show whether a stale read is harmless",
       covered.recent_percent);
   if (covered.writes == 0) {
     advice.warnings.emplace_back("no write was sampled, so it is unknown how these keys change");
@@ -196,12 +219,8 @@ void suggest_level(const Keyspace& keyspace, const CoveredKeys& covered, Advice&
         "some clients choose their own level, which a policy does not change");
   }
   if (keyspace.leaderless()) {
-    advice.warnings.emplace_back("the level also applies to writes, which may get a smaller W");
-  }
-  if (advice.level == "session") {
     advice.warnings.emplace_back(
-        "without KV.SESSION tokens, the level holds within one connection; across a pool, reads "
-        "can be stale without a bound");
+        "writes keep their W, but a read of one replica can be stale without a time limit");
   }
 }
 

@@ -22,7 +22,7 @@ struct Advice {
   std::string stale_text;       // that share with its uncertainty, for people
   std::string level;            // to try; empty if there is none
   std::string command;          // that sets it
-  std::string evidence;         // why that level seems harmless
+  std::string evidence;         // what the suggestion rests on
   std::string risk;             // one sentence: what reads at that level would have returned
   std::string unknown;          // why the advisor cannot tell, if so
   std::vector<std::string> warnings;

@@ -58,6 +58,7 @@ void reply_advice_row(ReplyWriter& reply, const RankedAdvice& row) {
       {"stale", advice.stale_text},
       {"suggested_level", advice.level},
       {"command", advice.command},
+      {"condition", advice.command.empty() ? "" : "if these keys are a cache"},
       {"evidence", advice.evidence},
       {"risk", advice.risk},
       {"unknown", advice.unknown}};

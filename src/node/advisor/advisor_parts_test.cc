@@ -31,6 +31,7 @@ std::string letters(std::size_t number) {
 void add_fresh_samples(Observations& seen, ByteView key, std::uint64_t samples = 100) {
   auto& row = seen.row(kMain, key);
   row.reads = row.compared_reads = row.samples = row.saved_us = row.writes = samples;
+  row.found_reads = samples;
 }
 
 Advice advice_for(const Observations& seen, ByteView prefix,
@@ -239,13 +240,14 @@ TEST(AdvisorSummary, CoversTheFiveSuggestionsThatSaveMost) {
   rank_advice(rows);
   EXPECT_EQ(rows[1].advice.prefix, letters(7) + ":");
   EXPECT_EQ(rows[1].wait_share_ppm, 70'000U);
-  EXPECT_EQ(summarize_advice(rows),
-            "Set 5 policies to save 25.0% of the time that reads wait (2.500 s so far). 2 more "
-            "would save another 3.0%.");
+  EXPECT_EQ(
+      summarize_advice(rows),
+      "If the keys below are a cache, 5 policies would save 25.0% of the time that reads wait "
+      "(2.500 s so far). 2 more would save another 3.0%.");
   rows.resize(1);
   EXPECT_THAT(summarize_advice(rows), HasSubstr("cannot tell"));
   rows[0].advice.unknown.clear();
-  EXPECT_THAT(summarize_advice(rows), HasSubstr("no safe gain"));
+  EXPECT_THAT(summarize_advice(rows), HasSubstr("supports no suggestion"));
 }
 
 TEST(AdvisorAdvice, StatesItsUncertainty) {
@@ -262,15 +264,27 @@ TEST(AdvisorAdvice, StatesItsUncertainty) {
   EXPECT_EQ(advice_for(seen, "b:").stale_text, "10.00% (up to 17.44%)");
 }
 
-TEST(AdvisorAdvice, SuggestsOnlyLevelsThatTheKeyspaceProvides) {
+TEST(AdvisorAdvice, KeepsTheWOfTheLevelThatItReplaces) {
   Observations seen;
   add_fresh_samples(seen, "a:1");
+  add_fresh_samples(seen, "other");
   auto keyspace = main_keyspace();
   keyspace.core = Core::kLeaderless;
-  EXPECT_EQ(advice_for(seen, "a:", keyspace).level, "session");
-  EXPECT_THAT(advice_for(seen, "a:", keyspace).warnings, Contains(HasSubstr("one connection")));
-  keyspace.conflict = Conflict::kLexical;
-  EXPECT_EQ(advice_for(seen, "a:", keyspace).level, "eventual");
+  keyspace.level = parse_level("quorum").value();
+  EXPECT_EQ(advice_for(seen, "a:", keyspace).level, "r=1");
+  EXPECT_EQ(advice_for(seen, "", keyspace).level, "w=2,r=1");
+}
+
+TEST(AdvisorAdvice, SuggestsNothingThatCoversKeysWhichNoReadFinds) {
+  Observations seen;
+  add_fresh_samples(seen, "app:1");
+  EXPECT_EQ(advice_for(seen, "app:").level, "bounded:1s");
+  add_fresh_samples(seen, "app:revoked:1");
+  seen.row(kMain, "app:revoked:1").found_reads = 0;
+  for (const auto* prefix : {"app:", "app:revoked:"}) {
+    EXPECT_EQ(advice_for(seen, prefix).command, "");
+    EXPECT_THAT(advice_for(seen, prefix).unknown, HasSubstr("found its key"));
+  }
 }
 
 TEST(AdvisorAdvice, APrefixNeedsPermissionToReadAllOfItsKeys) {

@@ -13,6 +13,7 @@
 #include "model/transaction.h"
 #include "node/advisor/access_kinds.h"
 #include "node/commands/arguments.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -159,6 +160,12 @@ Sampler::Sampler(const Deps& deps)
       keys_(deps.partitions, deps.cluster, deps.leaderless),
       followed_(keys_, observations_) {}
 
+// Nodes before cluster version 18 set the flag only while eviction is on.
+bool Sampler::is_from_no_touch_client(const Command& command) const {
+  return deps_.cluster.version.allows(kStoredDigestsSince) &&
+         !cmd::spec_of(command).has(cmd::kNoTouch);
+}
+
 void Sampler::note_uses(const Session& session, const Command& command) {
   // Without conditions, a merging keyspace serves everything alike at every level.
   const auto* keyspace = deps_.cluster.keyspaces.of(session);
@@ -252,7 +259,8 @@ void Sampler::match_with_reads(const Session& session, const Command& command) {
 void Sampler::sample_read(SampleRate& rate, const Session& session, const Command& command,
                           Request& request) {
   const auto [key, stores, keys, weight, keyspace] = take_sample(rate, session, command);
-  if (keyspace == nullptr || !has_level_of_policy(command, request)) {
+  if (keyspace == nullptr || !has_level_of_policy(command, request) ||
+      is_protocol_probe(session, command, request)) {
     return;
   }
   const bool is_leaderless = keyspace->leaderless();

@@ -38,8 +38,11 @@ class Sampler {
   }
   // The same for a request that was forwarded to this node. Its origin counts it, but only this
   // node can compare it with a replica.
-  void on_hosted_command(const Session& lane, const Command& command, Request& request) {
-    observe(hosted_, lane, command, request);
+  void on_hosted_command(const Session& lane, const Command& command, Request& request,
+                         bool touches) {
+    if (touches || !is_from_no_touch_client(command)) {
+      observe(hosted_, lane, command, request);
+    }
   }
 
   // About once a second.
@@ -49,6 +52,9 @@ class Sampler {
 
  private:
   class Comparison;
+  // For a forwarded command without CallHead::kTouches.
+  bool is_from_no_touch_client(const Command& command) const;
+
   // Writes have their own rate, so that many reads do not hide a few writes.
   struct Rates {
     explicit Rates(std::uint64_t seed) : reads(seed), writes(~seed) {}

@@ -59,11 +59,13 @@ std::string summarize_advice(const std::vector<RankedAdvice>& rows) {
         unknown == 1 ? "1 prefix" : fmt::format("{} prefixes", unknown));
   }
   if (top.count == 0) {
-    return "Keep the current levels: the traffic so far shows no safe gain from a weaker one.";
+    return "Keep the current levels: the traffic so far supports no suggestion.";
   }
-  auto text = fmt::format("Set {} to save {:.1f}% of the time that reads wait ({:.3f} s so far).",
-                          top.count == 1 ? "1 policy" : fmt::format("{} policies", top.count),
-                          top.percent(), top.seconds());
+  auto text = fmt::format(
+      "If the keys below are a cache, {} would save {:.1f}% of the time that reads wait "
+      "({:.3f} s so far).",
+      top.count == 1 ? "1 policy" : fmt::format("{} policies", top.count), top.percent(),
+      top.seconds());
   if (others.count > 0) {
     text += fmt::format(" {} more would save another {:.1f}%.", others.count, others.percent());
   }

@@ -28,7 +28,7 @@ Result<RequestPtr> ReplicaAdmission::admit(Session& lane, Command& command, cons
                                            bool touches) {
   auto routed = route(lane, command, terms, touches);
   if (routed && *routed != nullptr) {
-    deps_.sampler.on_hosted_command(lane, command, **routed);
+    deps_.sampler.on_hosted_command(lane, command, **routed, touches);
   }
   if (routed || !is_once(command.op)) {
     return routed;

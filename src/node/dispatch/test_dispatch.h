@@ -21,7 +21,7 @@ struct DispatchFixture : QueryFixture {
   EvictionModule eviction{{runtime, partitions, cluster, ordered}};
   AdvisorModule advisor{{runtime, sessions, handlers, partitions, cluster, leaderless}};
   ForwardingModule forwarding{{runtime, sessions, pipeline, disk, memory, partitions, cluster,
-                               auth.authorizer, ordered.groups, eviction.access}};
+                               auth.authorizer, ordered.groups}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, memory, partitions, cluster,
                            auth, ordered, scripts, blocking, leaderless, query, pubsub, eviction,
                            advisor.sampler, cluster_port, forwarding}};

@@ -151,8 +151,9 @@ void ForwardedRequest::submit_remote(Session& session, Pending& pending, const C
     saved_command.empty() ? encode(command, call.command) : call.command.swap(saved_command);
   }
   pending.charge.add(calls_.size() * sizeof(LaneCall));
-  const bool touches = deps_.access.is_on() && pending.brief.spec != nullptr &&
-                       AccessTracker::touches(session, *pending.brief.spec);
+  // Also without eviction, because the host's advisor needs it.
+  const bool touches =
+      pending.brief.spec != nullptr && AccessTracker::touches(session, *pending.brief.spec);
   const auto& met = terms_.met;
   for (auto& call : calls_) {
     call.head = {

@@ -1,6 +1,7 @@
 // A data command that runs in lanes: in one, or divided among several.
 #pragma once
 
+#include <algorithm>
 #include <boost/container/small_vector.hpp>
 #include <memory>
 #include <optional>
@@ -34,7 +35,6 @@ class ForwardedRequest final : public DataRequest {
     const MemoryBudget& memory;
     const ClusterModule& cluster;
     Authorizer& authorizer;
-    const AccessTracker& access;
     LaneTable<LocalLane>& local;
     LaneTable<RemoteLane>& remote;
   };
@@ -48,6 +48,12 @@ class ForwardedRequest final : public DataRequest {
   static void divert(const Deps& deps, Session& connection, Pending& pending);
   // Limits Form::kEverywhere to these partitions.
   void restrict_to(std::span<const PartitionId> only);
+  bool is_divided_by_keys() const { return form_ == Form::kByKeys; }
+  // After the reply: that of the call to this partition, or null.
+  const ReplyHead* result_in(PartitionId id) const {
+    const auto call = std::ranges::find(calls_, id, &LaneCall::partition);
+    return call != calls_.end() && call->is_done ? &call->result : nullptr;
+  }
 
   bool may_follow(Session& session, const Request&) override {
     return is_pipelined() && session.started_in == pipeline_id() &&

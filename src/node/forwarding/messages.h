@@ -16,7 +16,7 @@ namespace kvorum::node {
 // from kLaneBoundsSince the session's lower bound in the partition.
 struct CallHead {
   enum Flag : std::uint8_t {
-    kTouches = 1,   // eviction counts it as a use of its keys
+    kTouches = 1,   // eviction and the advisor count it as a use of its keys
     kUnblocks = 2,  // not a call: in place of a command, the recorded reply for the blocked one
     kHasOtherHosts = 4,  // the host may answer with kRefused
     // From kConfirmedPopsSince on, which replaces kUnblocks.

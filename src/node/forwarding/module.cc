@@ -11,7 +11,7 @@ ForwardingModule::ForwardingModule(const Deps& deps)
       hosted({deps.runtime, deps.sessions, deps.pipeline, deps.cluster, deps.partitions,
               deps.groups, deps.disk}),
       requests{deps.runtime,    deps.sessions, deps.memory, deps.cluster,
-               deps.authorizer, deps.access,   local,       remote} {}
+               deps.authorizer, local,         remote} {}
 
 void ForwardingModule::tick() {
   hosts.tick();

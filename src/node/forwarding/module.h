@@ -19,7 +19,6 @@ class ForwardingModule {
     ClusterModule& cluster;
     Authorizer& authorizer;
     const GroupDirectory& groups;
-    const AccessTracker& access;
   };
 
   explicit ForwardingModule(const Deps& deps);

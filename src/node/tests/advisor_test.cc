@@ -159,7 +159,35 @@ TEST_F(Advisor, SuggestsALevelForACacheThatIsFilledAfterAMiss) {
   cluster.run_for(2s);
   read_often("page:100");
   EXPECT_THAT(row("page:"), AllOf(HasSubstr("page: bounded:1s"), HasSubstr("and 0% of the reads")));
-  EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"), HasSubstr("Set 1 policy to save 100.0%"));
+  EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"),
+              HasSubstr("are a cache, 1 policy would save 100.0%"));
+  EXPECT_THAT(row("page:"), HasSubstr(R"("condition" "if these keys are a cache")"));
+}
+
+TEST_F(Advisor, SuggestsNothingForAListOfRevokedTokens) {
+  repeat({"GET revoked:#", "SET revoked:# 1"});
+  EXPECT_THAT(row("revoked:"), objects("no sampled read found its key"));
+}
+
+TEST_F(Advisor, ItsLeaderlessSuggestionKeepsTheW) {
+  ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE CREATE q leaderless"), "OK");
+  ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE ALTER q level=quorum"), "OK");
+  ASSERT_EQ(cluster.ask(leader, "KV.POLICY SET q all: all"), "OK");
+  cluster.run_for(5s);
+  TestClient client(cluster, follower, "q");
+  client.packet({"SET page:1 x", "SET all:1 x"});
+  cluster.run_for(3s);
+  for (const auto& [prefix, level, w] : {std::tuple("page:", "r=1", 2), {"all:", "w=3,r=1", 3}}) {
+    for (int i = 0; i < 40; ++i) {
+      client.ask(fmt::format("GET {}1", prefix));
+    }
+    const auto command = fmt::format("KV.POLICY SET q {} {}", prefix, level);
+    EXPECT_THAT(row(prefix), HasSubstr(command));
+    ASSERT_EQ(client.ask(command), "OK");
+    cluster.run_for(5s);
+    EXPECT_THAT(client.ask(fmt::format("KV.RECEIPT SET {}1 y", prefix)),
+                HasSubstr(fmt::format(R"("met" "w={},r=1")", w)));
+  }
 }
 
 TEST_F(Advisor, SuggestsNothingForKeysThatAreReadJustAfterAWriteThroughAnotherNode) {
@@ -326,7 +354,7 @@ TEST_F(Advisor, IgnoresKeyBrowsersAndConnectionsWithNoTouch) {
 
 TEST_F(Advisor, ItsCommandMakesTheReadsLocal) {
   TestClient client(cluster, follower, "main");
-  read_often("cache:1");
+  load_and_read("cache:1");
   EXPECT_THAT(row("cache:"), HasSubstr("KV.POLICY SET main cache: bounded:1s"));
   ASSERT_EQ(client.ask("KV.POLICY SET main cache: bounded:1s"), "OK");
   cluster.run_for(100ms);
@@ -418,6 +446,14 @@ TEST_F(AdvisorWithoutReplica, JudgesForwardedRequestsAndCountsThemOnce) {
   EXPECT_THAT(row_in(report, "page:"),
               AllOf(HasSubstr("page: bounded:1s"),
                     HasSubstr(R"("reads" 41 "local_reads" 0 "writes" 1 "samples" 41)")));
+}
+
+TEST_F(AdvisorWithoutReplica, IgnoresForwardedRequestsAfterNoTouch) {
+  plain(origin).packet({"CLIENT NO-TOUCH ON", "SET import:{b} x", "GET import:{b}"});
+  plain(origin).ask("GET page:{b}");
+  const auto report = cluster->ask(origin, "KV.ADVISE");
+  EXPECT_EQ(row_in(report, "import:"), "");
+  EXPECT_THAT(row_in(report, "page:"), HasSubstr(R"("samples" 1)"));
 }
 
 TEST_F(AdvisorWithoutReplica, FindsALeaderlessReadModifyWriteAtEveryNode) {
