@@ -130,6 +130,17 @@ class Page(Report):
                                       r"k = b \[(n1:\d+)\] node \d applies k = a \[\2, \1\]")
         self.assertLessEqual(self.driver.execute_script("return document.body.scrollWidth"), 360)
 
+    def test_a_comparison_says_that_clients_move_only_if_they_do(self):
+        path, out = os.path.join(self.dir, "scenario.json"), os.path.dirname(self.page)
+        for pool in (False, True):
+            with open(path, "w", encoding="utf-8") as file:
+                json.dump({"pool": pool, "clients": [{"requests": [put("x", 1), put("x", 2)]}],
+                           "faults": [{"do": "delay 1 2 10ms"}]}, file)
+            run("run", path, "--sim", "--repeat", 1, "--compare=linearizable", "--out", out)
+            self.driver.get(f"file://{out}/comparison.html")
+            self.assertEqual(self.find("#clients-move").is_displayed(), pool)
+            self.assertIn("delayed messages", self.text("#faults-tried"))
+
     def test_idle_time_does_not_squeeze_the_operations(self):
         self.open({"clients": [{"requests": [put("x", 1), {"type": "sleep", "ms": 5000},
                                              put("x", 2)]}]})

@@ -237,7 +237,7 @@ class Levels(Run):
                 done = self.play(scenario, "--compare=eventual,session,all", "--repeat", 1, *flags)
                 self.assertRegex(done.stdout, "eventual +broken +[12] of 2 posts were missing")
                 self.assertRegex(done.stdout, r"session +broken .*\n  session\+tokens +kept ")
-                self.assertIn("in this run without session tokens: all\n", done.stdout)
+                self.assertIn("in this run without session tokens: all (no network", done.stdout)
                 self.assertIn("\nNO   invariant kept",
                               read(self.out, "eventual-violates-invariant", "verdict.txt"))
         done = self.play(scenario, "--level", "eventual", "--sim")
@@ -257,8 +257,25 @@ class Levels(Run):
                                     ("quorum", False, "kept")])
             self.assertEqual((result["weakest"], result["notes"]), (["quorum"], []))
         result, rows = compare("lock", "sequential")
-        self.assertEqual(rows, [("sequential", False, "kept")])
-        self.assertIn("connection pool", result["clients"][-1])
+        self.assertEqual([row[:2] for row in rows],
+                         [("sequential", False), ("sequential+tokens", True)])
+        self.assertIn("as from a pool", result["clients"][0])
+
+    def test_a_comparison_reports_never_like_an_invariant(self):
+        scenario = {"pool": True, "initial": {"x": 0}, "delays": [{"ms": 300}],
+                    "clients": [{"requests": [{"type": "put", "key": "x", "value": 1},
+                                              {"type": "get", "key": "x"}]}],
+                    "expect": {"never": [{"client0": "x=0"}]}}
+        for flags in ((), ("--sim",)):
+            with self.subTest(flags=flags):
+                done = self.play(scenario, "--compare=eventual,all", "--repeat", 1, "--json",
+                                 *flags)
+                result = json.loads(done.stdout)
+                self.assertEqual([one["invariant"]["state"] for one in result["levels"]],
+                                 ["broken", "kept"])
+                self.assertEqual((result["weakest"], result["faults_tried"]), (["all"], []))
+                self.assertIn("\nNO   never client 0 read x = 0",
+                              read(self.out, "eventual-violates-invariant", "verdict.txt"))
 
     def test_a_single_run_says_that_it_passes_tokens(self):
         scenario = {"workload": {"application": "cart", "clients": 1, "operations": 3}}
@@ -279,7 +296,7 @@ class Levels(Run):
         self.assertEqual([line.split()[:2] for line in summary.splitlines()],
                          [["level", "conflict"], ["eventual+conflict=merge", "merge"],
                           ["eventual+conflict=lww", "lww"], ["linearizable", "-"]])
-        self.assertIn("invariant in this run: eventual+conflict=merge\n", done.stdout)
+        self.assertIn("invariant in this run: eventual+conflict=merge (", done.stdout)
         self.assertIn("\nnote: eventual+conflict=merge ran only once: ", done.stdout)
         self.assertIn('"weakest":["eventual+conflict=merge"]', read(self.out, "comparison.html"))
 
@@ -288,7 +305,7 @@ class Levels(Run):
                                     ({"repeat": 3}, ("--repeat", 2), "all 2 runs")):
             with self.subTest(fields=fields, flags=flags):
                 done = self.play({**self.COUNTER, **fields}, "--compare=one", "--sim", *flags)
-                self.assertIn(f"kept the invariant in {runs}: one+conflict=merge\n", done.stdout)
+                self.assertIn(f"kept the invariant in {runs}: one+conflict=merge (", done.stdout)
 
     def test_a_run_without_reads_is_checked_on_its_final_values_or_is_undecided(self):
         self.play({"clients": [PUT]}, "--sim")

@@ -16,6 +16,7 @@
 #include "base/shown_text.h"
 #include "client/client.h"
 #include "lab/analysis/expect.h"
+#include "lab/applications/application.h"
 #include "lab/comparison/comparison.h"
 #include "lab/runner/client_sessions.h"
 #include "lab/runner/play.h"
@@ -143,8 +144,7 @@ Result<void> check_run(lab::RunRecord record, const CompareOptions& options,
     return {};
   }
   record.verdict = own;
-  record.scenario.expect.invariant = true;
-  record.expected.push_back(lab::expect_invariant(record, true));
+  lab::expect_compared_invariant(record);
   return keep_violation(record, lab::kInvariantName, options.folder, result);
 }
 
@@ -251,9 +251,16 @@ Result<ComparisonPlan> plan_comparison(const lab::Scenario& scenario, const std:
     return tl::unexpected(variants.error());
   }
   ComparisonPlan plan;
+  const auto& expect = scenario.expect;
+  if (!expect.final.empty() || !expect.conflicts.empty() || !expect.once.empty()) {
+    plan.skipped.emplace_back("A comparison does not check `final`, `conflicts` or `once`.");
+  }
+  const auto* application = lab::application_of(scenario);
   for (const auto& variant : *variants) {
     auto applied = lab::apply_variant(scenario, variant);
     if (applied) {
+      // Otherwise a level that holds only within one connection could be the weakest.
+      applied->pool = scenario.pool.value_or(application != nullptr && !application->moves);
       if (delay > Duration()) {
         put_delay(delay, *applied);
       }

@@ -108,7 +108,9 @@ std::string comparison_json(const lab::Comparison& comparison, std::uint64_t see
   json.end_array();
   if (comparison.results.front().invariant) {
     write_strings_member("weakest", lab::weakest_that_kept_invariant(comparison.results), json);
+    json.member("untested", lab::untested_conditions(comparison));
   }
+  write_strings_member("faults_tried", lab::faults_tried(comparison.results), json);
   write_strings_member("clients", lab::describe_clients(comparison), json);
   write_strings_member("notes", lab::comparison_notes(comparison), json);
   json.end_object();

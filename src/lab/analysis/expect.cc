@@ -102,6 +102,11 @@ Expected expect_invariant(const RunRecord& record, bool should_hold) {
   return out;
 }
 
+Expected expect_never(const RunRecord& record, const std::vector<Sighting>& sightings) {
+  const bool seen = was_seen(record, sightings);
+  return {"never " + describe(sightings), !seen, false, seen ? "it was observed" : ""};
+}
+
 check::History history_of(const RunRecord& record) {
   check::History history;
   history.source = "history.jsonl";
@@ -191,9 +196,7 @@ void judge(const check::History& history, std::chrono::nanoseconds budget, RunRe
     }
   }
   for (const auto& sightings : expect.never) {
-    const bool seen = was_seen(record, sightings);
-    record.expected.push_back(
-        {"never " + describe(sightings), !seen, false, seen ? "it was observed" : ""});
+    record.expected.push_back(expect_never(record, sightings));
   }
 }
 

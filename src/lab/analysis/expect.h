@@ -23,6 +23,8 @@ check::Verdict check_model(const RunRecord& record, const check::History& histor
 // The scenario must have an application workload.
 Expected expect_invariant(const RunRecord& record, bool should_hold);
 
+Expected expect_never(const RunRecord& record, const std::vector<Sighting>& sightings);
+
 // Fills in the verdict and what was expected. The judge may take `budget` for each model.
 void judge(const check::History& history, std::chrono::nanoseconds budget, RunRecord& record);
 

@@ -8,8 +8,8 @@
 
 #include "check/report/page.h"
 #include "lab/analysis/latency.h"
-#include "lab/applications/application.h"
 #include "lab/comparison_html.h"
+#include "lab/runner/client_sessions.h"
 #include "lab/scenario/json_reader.h"
 #include "text/table.h"
 
@@ -140,9 +140,11 @@ std::string comparison_page(const Comparison& comparison) {
       {"stall", ns_to_ms(stall_threshold(scenario).count())},
       {"results", results},
   };
-  if (const auto* application = application_of(scenario)) {
-    json["invariant"] = application->invariant;
-    json["clients_move"] = application->moves;
+  json["faults_tried"] = describe_faults(comparison.results);
+  json["clients_move"] = reconnects_of(scenario) >= Reconnects::kEachRound;
+  if (comparison.results.front().invariant) {
+    json["invariant"] = describe_invariant(scenario);
+    json["untested"] = untested_conditions(comparison);
     json["weakest"] = weakest_that_kept_invariant(comparison.results);
   }
   return check::filled(kComparisonPage, json.dump(-1, ' ', false, Json::error_handler_t::replace));

@@ -36,6 +36,12 @@ std::string comparison_table(const std::vector<LevelRow>& rows, const std::strin
 std::vector<std::vector<std::string>> detail_rows(const std::vector<LevelResult>& results);
 // How the clients connect, and whether they pass session tokens, a sentence each.
 std::vector<std::string> describe_clients(const Comparison& comparison);
+// The kinds of fault that each of the weakest levels met, or without those, that any level met.
+std::vector<std::string> faults_tried(const std::vector<LevelResult>& results);
+// "none", or a list that says so if it has no network partition.
+std::string describe_faults(const std::vector<LevelResult>& results);
+// What the choice of the weakest levels does not cover; may be empty.
+std::string untested_conditions(const Comparison& comparison);
 // What limits the comparison, a sentence each.
 std::vector<std::string> comparison_notes(const Comparison& comparison);
 // The invariant, a summary with one line per level, costs and details. The kept runs are listed as

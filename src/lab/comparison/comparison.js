@@ -46,7 +46,9 @@
  * @property {{level: string, model: string, folder: string, seed: string}[]} kept
  * @property {string} [invariant]
  * @property {string[]} [weakest]
- * @property {boolean} [clients_move] to the next node after each round
+ * @property {string} [untested] what the choice of the weakest levels does not cover
+ * @property {string} faults_tried
+ * @property {boolean} clients_move to the next node after each round or request
  */
 /** @type {Comparison} */
 const comparison = data;
@@ -144,6 +146,7 @@ function showApplication() {
   $("weakest").textContent = count === 0 ? `No level is known to have kept it in ${scope}.`
     : `Weakest ${count === 1 ? "level" : "levels"} that kept it in ${scope}: `;
   add($("weakest"), "b", comparison.weakest.join(", "));
+  if (comparison.untested) add($("weakest"), "span", ` (${comparison.untested})`, "untested");
   if (count > 0) {
     add($("weakest"), "small", `${count > 1 ? "None of them is weaker than another. " : ""}` +
         "A level that kept it here may break it with other timings or faults.");
@@ -261,6 +264,7 @@ say($("title"), `${comparison.name}: consistency levels compared`);
 say($("conditions"), comparison.conditions.replace(`${comparison.name}: `, ""));
 if (comparison.invariant) showApplication();
 for (const sentence of comparison.clients) add($("clients"), "li", sentence);
+say($("faults-tried"), `Faults tried: ${comparison.faults_tried}.`);
 showSummary();
 showDetails();
 setUpCharts();

@@ -106,7 +106,10 @@ TEST(Comparison, NamesEachWeakestLevelThatKeptTheInvariant) {
       "linearizable,all,quorum,w=3,r=1,eventual");
   const auto text = comparison_text(comparison, "");
   EXPECT_THAT(text, ContainsRegex("eventual +broken +3 of 3 posts were missing"));
-  EXPECT_THAT(text, HasSubstr("kept the invariant in this run: quorum, w=3,r=1\n"));
+  EXPECT_THAT(
+      text,
+      HasSubstr(
+          "kept the invariant in this run: quorum, w=3,r=1 (no network partition was tried)\n"));
   const auto page = comparison_page(comparison);
   EXPECT_THAT(page, HasSubstr(R"("weakest":["quorum","w=3,r=1"])"));
   EXPECT_THAT(page, HasSubstr(R"("name":"\u003c/script>")"));
@@ -123,11 +126,41 @@ TEST(Comparison, DoesNotRecommendALevelThatNeedsSessionTokens) {
         fmt::format("{0},{0}+tokens,linearizable", level).c_str());
     const auto text = comparison_text(comparison, "");
     EXPECT_THAT(text, ContainsRegex(fmt::format("  {0} +broken .*\n  {0}.tokens +kept ", level)));
-    EXPECT_THAT(text, HasSubstr("in this run without session tokens: linearizable\n"));
+    EXPECT_THAT(text, HasSubstr("in this run without session tokens: linearizable ("));
     EXPECT_STREQ(comparison.results[0].verdict(), "ok") << comparison.results[0].why;
     EXPECT_THAT(comparison_page(comparison), HasSubstr(R"("weakest":["linearizable"])"));
     EXPECT_THAT(comparison_page(comparison), HasSubstr("pass a KV.SESSION token"));
   }
+}
+
+TEST(Comparison, ChecksTheScenariosOwnNeverAndNamesItsFaults) {
+  const auto comparison = compare_simulated(R"({"initial": {"x": 0}, "clients": [
+      {"node": 1, "requests": [{"type": "fault", "do": "cut 3 * for 500ms"},
+                               {"type": "put", "key": "x", "value": 1}]},
+      {"node": 3, "requests": [{"type": "await", "client": 0, "requests": 1},
+                               {"type": "get", "key": "x"}]}],
+      "expect": {"never": [{"client1": "x=0"}]}})",
+                                            "eventual,linearizable");
+  const auto text = comparison_text(comparison, "");
+  EXPECT_THAT(text, HasSubstr("invariant: never client 1 read x = 0\n"));
+  EXPECT_THAT(text, ContainsRegex("eventual +broken +1 of 1 runs"));
+  EXPECT_THAT(text, HasSubstr("in this run: linearizable\n"));
+  EXPECT_THAT(text, HasSubstr("faults tried: network partitions\n"));
+  EXPECT_STREQ(comparison.results[0].verdict(), "ok");
+}
+
+TEST(Comparison, APoolBreaksWhatHoldsOnlyWithinAConnection) {
+  const auto text_with = [](bool pool) {
+    const auto scenario = fmt::format(R"({{"pool": {}, "initial": {{"x": 0}},
+        "delays": [{{"ms": 20}}], "expect": {{"never": [{{"client0": "x=0"}}]}},
+        "clients": [{{"requests": [{{"type": "put", "key": "x", "value": 1}},
+                                   {{"type": "get", "key": "x"}}]}}]}})",
+                                      pool);
+    return comparison_text(compare_simulated(scenario, "session,linearizable"), "");
+  };
+  EXPECT_THAT(text_with(false),
+              HasSubstr(": session (no network partition or connection pool was tried)\n"));
+  EXPECT_THAT(text_with(true), HasSubstr(": linearizable (no network partition was tried)\n"));
 }
 
 TEST(Comparison, AReadThatIsRetriedAtAnotherNodeBelongsToTheNewSession) {

@@ -3,10 +3,10 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 
 #include "base/shown_text.h"
 #include "lab/analysis/latency.h"
-#include "lab/applications/application.h"
 #include "lab/comparison/comparison.h"
 #include "lab/runner/client_sessions.h"
 #include "text/table.h"
@@ -114,8 +114,8 @@ std::string zones_text(const std::vector<LevelResult>& results) {
   return "\nmedian latency and worst wait in each zone:\n" + indented_table(rows);
 }
 
-std::string invariant_text(const Application& application,
-                           const std::vector<LevelResult>& results) {
+std::string invariant_text(const Comparison& comparison) {
+  const auto& results = comparison.results;
   TextRows rows;
   rows.reserve(results.size());
   for (const auto& result : results) {
@@ -128,16 +128,20 @@ std::string invariant_text(const Application& application,
   if (std::ranges::any_of(results, &LevelResult::session_tokens)) {
     runs += " without session tokens";
   }
+  const auto untested = untested_conditions(comparison);
   return fmt::format(
-      "\ninvariant: {}\n{}\n{}", application.invariant,
+      "\ninvariant: {}\n{}{}\n{}", describe_invariant(comparison.scenario),
       weakest.empty() ? "no level is known to have kept the invariant in " + runs
                       : fmt::format("weakest level{} that kept the invariant in {}: {}",
                                     weakest.size() == 1 ? "" : "s", runs, fmt::join(weakest, ", ")),
-      indented_table(rows));
+      untested.empty() ? "" : fmt::format(" ({})", untested), indented_table(rows));
 }
 
 const char* reconnects_text(Reconnects reconnects) {
   switch (reconnects) {
+    case Reconnects::kEachRequest:
+      return "Each request takes a new connection to the next node, as from a pool behind a load "
+             "balancer.";
     case Reconnects::kEachRound:
       return "Each client connects to the next node in every round, as behind a load balancer.";
     case Reconnects::kOnMove:
@@ -151,8 +155,8 @@ const char* reconnects_text(Reconnects reconnects) {
 }
 
 std::string answer_text(const Comparison& comparison) {
-  const auto* application = application_of(comparison.scenario);
-  auto text = application != nullptr ? invariant_text(*application, comparison.results) : "";
+  auto text = comparison.results.front().invariant ? invariant_text(comparison) : "";
+  text += fmt::format("\nfaults tried: {}\n", describe_faults(comparison.results));
   text += fmt::format("\nclients:\n  {}\n", fmt::join(describe_clients(comparison), "\n  "));
   text += summary_text(comparison.results) + zones_text(comparison.results);
   if (const auto notes = comparison_notes(comparison); !notes.empty()) {
@@ -213,12 +217,50 @@ std::vector<std::string> describe_clients(const Comparison& comparison) {
   } else {
     sentences.emplace_back("Like an ordinary Redis client, it passes no session token.");
   }
-  if (reconnects != Reconnects::kEachRound &&
+  if (reconnects < Reconnects::kEachRound &&
       std::ranges::any_of(results, is_per_session, &LevelResult::level)) {
     sentences.emplace_back(
-        "With a connection pool, the guarantees of session, causal and sequential need tokens.");
+        "With a connection pool (the field `pool`), session, causal and sequential need tokens.");
   }
   return sentences;
+}
+
+std::vector<std::string> faults_tried(const std::vector<LevelResult>& results) {
+  const auto weakest = weakest_that_kept_invariant(results);
+  std::set<std::string> kinds;
+  for (const auto& result : results) {
+    kinds.insert(result.faults.begin(), result.faults.end());
+  }
+  for (const auto& result : results) {
+    if (std::ranges::count(weakest, result.name()) > 0) {
+      std::erase_if(kinds, [&result](const auto& kind) { return !result.faults.contains(kind); });
+    }
+  }
+  return {kinds.begin(), kinds.end()};
+}
+
+std::string describe_faults(const std::vector<LevelResult>& results) {
+  const auto kinds = faults_tried(results);
+  const bool has_partition = std::ranges::count(kinds, kPartitionFaults) > 0;
+  return fmt::format("{}{}{}", kinds.empty() ? "none" : "", fmt::join(kinds, ", "),
+                     has_partition ? "" : "; a weak level may behave worse in a network partition");
+}
+
+std::string untested_conditions(const Comparison& comparison) {
+  const auto& results = comparison.results;
+  const auto weakest = weakest_that_kept_invariant(results);
+  const auto relies_on_connection = [&weakest](const LevelResult& result) {
+    return is_per_session(result.level) && std::ranges::count(weakest, result.name()) > 0;
+  };
+  std::vector<const char*> missing;
+  if (!weakest.empty() && std::ranges::count(faults_tried(results), kPartitionFaults) == 0) {
+    missing.push_back("network partition");
+  }
+  if (reconnects_of(comparison.scenario) < Reconnects::kEachRound &&
+      std::ranges::any_of(results, relies_on_connection)) {
+    missing.push_back("connection pool");
+  }
+  return missing.empty() ? "" : fmt::format("no {} was tried", fmt::join(missing, " or "));
 }
 
 std::vector<std::string> comparison_notes(const Comparison& comparison) {

@@ -1,10 +1,14 @@
 #include "lab/comparison/level_result.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <variant>
 
 #include "lab/analysis/latency.h"
+#include "lab/applications/application.h"
 #include "lab/runner/requests.h"
+#include "lab/scenario/scenario_words.h"
 #include "lab/scenario/variant.h"
 #include "model/level_table.h"
 
@@ -29,6 +33,46 @@ void add_latencies(const RunRecord& record, LevelResult& result) {
   }
 }
 
+std::optional<InvariantResult> check_compared_invariant(const RunRecord& record) {
+  auto result = check_invariant(record);
+  const auto& forbidden = record.scenario.forbidden;
+  if (forbidden.empty()) {
+    return result;
+  }
+  if (!result) {
+    result.emplace();
+  }
+  if (result->refused_command.empty()) {
+    result->refused_command = refused_command(record, keys_of(record.scenario));
+  }
+  const bool is_seen = std::ranges::any_of(
+      forbidden, [&record](const auto& sightings) { return was_seen(record, sightings); });
+  const bool is_tested = std::ranges::any_of(record.history, [](const HistoryRecord& request) {
+    return !request.final && request.ended == Ended::kOk;
+  });
+  result->findings.push_back(
+      {"runs had an outcome that `never` forbids", is_seen ? 1U : 0U, is_tested ? 1U : 0U});
+  return result;
+}
+
+// A span is named by its KV.FAULT arguments, or as in "node 2 killed".
+void add_fault_kinds(const RunRecord& record, LevelResult& result) {
+  constexpr std::pair<std::string_view, const char*> kKinds[] = {
+      {"cut", kPartitionFaults},  {"hold", "held messages"},         {"delay", "delayed messages"},
+      {"drop", "lost messages"},  {"bandwidth", "bandwidth limits"}, {"disk", "slow disks"},
+      {"clock", "clock offsets"}, {"rate", "slow clocks"},           {"killed", "crashes"},
+      {"stopped", "shutdowns"},   {"frozen", "paused nodes"}};
+  for (const auto& fault : record.faults) {
+    const auto words = split_words(fault.text);
+    for (const auto& [word, kind] : kKinds) {
+      if (fault.from_ns < record.took_ns && !words.empty() &&
+          word == (words.front() == "node" ? words.back() : words.front())) {
+        result.faults.insert(kind);
+      }
+    }
+  }
+}
+
 void add_verdict(const RunRecord& record, LevelResult& result) {
   result.model = check::to_string(record.verdict.model);
   const auto outcome = result_of(record);
@@ -41,7 +85,7 @@ void add_verdict(const RunRecord& record, LevelResult& result) {
   if (result.refused_command.empty()) {
     result.refused_command = refused_command(record, keys_of(record.scenario));
   }
-  if (const auto invariant = check_invariant(record)) {
+  if (const auto invariant = check_compared_invariant(record)) {
     if (!result.invariant) {
       result.invariant.emplace();
     }
@@ -100,6 +144,28 @@ const char* LevelResult::verdict() const {
   return result == PlayResult::kMet ? "ok" : "undecided";
 }
 
+std::string describe_invariant(const Scenario& scenario) {
+  std::vector<std::string> parts;
+  if (const auto* application = application_of(scenario)) {
+    parts.emplace_back(application->invariant);
+  }
+  for (const auto& sightings : scenario.forbidden) {
+    parts.push_back("never " + describe(sightings));
+  }
+  return fmt::format("{}", fmt::join(parts, "; "));
+}
+
+void expect_compared_invariant(RunRecord& record) {
+  if (application_of(record.scenario) != nullptr) {
+    record.scenario.expect.invariant = true;
+    record.expected.push_back(expect_invariant(record, true));
+  }
+  record.scenario.expect.never = record.scenario.forbidden;
+  for (const auto& sightings : record.scenario.forbidden) {
+    record.expected.push_back(expect_never(record, sightings));
+  }
+}
+
 std::vector<check::Verdict> add_run(const RunRecord& record, std::chrono::nanoseconds budget,
                                     LevelResult& result) {
   if (result.side.tally.plays == 0) {
@@ -109,6 +175,7 @@ std::vector<check::Verdict> add_run(const RunRecord& record, std::chrono::nanose
   add_latencies(record, result);
   add_zone_latencies(record, result.zones);
   add_verdict(record, result);
+  add_fault_kinds(record, result);
   result.cost.messages += record.cost.messages;
   result.cost.syncs += record.cost.syncs;
   result.missed_faults += count_missed_faults(record);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -50,6 +51,7 @@ struct LevelResult {
   std::string why;  // if the result is not kMet
   std::string refused_command;
   std::optional<InvariantResult> invariant;
+  std::set<std::string> faults;   // the kinds that occurred while the clients ran
   std::size_t missed_faults = 0;  // due after the clients had finished
   RunTimeline timeline;
   std::vector<KeptViolation> violations;
@@ -59,6 +61,13 @@ struct LevelResult {
   // "ok", "violated", "undecided" or "refused".
   const char* verdict() const;
 };
+
+inline constexpr const char* kPartitionFaults = "network partitions";
+
+// The application's invariant and the outcomes that the scenario forbids. Empty if it has neither.
+std::string describe_invariant(const Scenario& scenario);
+// Adds them to the expectations of a run that is kept because it breaks one.
+void expect_compared_invariant(RunRecord& record);
 
 // `record` has been checked. Returns the violations of the compared models.
 std::vector<check::Verdict> add_run(const RunRecord& record, std::chrono::nanoseconds budget,

@@ -13,6 +13,9 @@
 namespace kvorum::lab {
 
 Reconnects reconnects_of(const Scenario& scenario) {
+  if (scenario.pool.value_or(false)) {
+    return Reconnects::kEachRequest;
+  }
   if (const auto* application = application_of(scenario);
       application != nullptr && application->moves) {
     return Reconnects::kEachRound;

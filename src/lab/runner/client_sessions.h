@@ -10,10 +10,11 @@
 namespace kvorum::lab {
 
 enum class Reconnects : std::uint8_t {
-  kNever,      // unless a request times out
-  kOnFailure,  // a fault stops or freezes a node
-  kOnMove,     // a client has a `move` step
-  kEachRound,  // of the application
+  kNever,        // unless a request times out
+  kOnFailure,    // a fault stops or freezes a node
+  kOnMove,       // a client has a `move` step
+  kEachRound,    // of the application
+  kEachRequest,  // with a pool
 };
 // The last of these that applies to any client.
 Reconnects reconnects_of(const Scenario& scenario);

@@ -20,8 +20,15 @@ class StepSource {
   std::optional<Step> next(const HistoryRecord& last);
 
  private:
+  std::optional<Step> next_own(const HistoryRecord& last);
+
   std::span<const Step> script_;
   std::unique_ptr<ApplicationClient> application_;
+  // For a pool.
+  std::uint32_t pool_nodes_;  // 0 without one
+  NodeId node_;
+  bool is_connection_used_ = false;
+  std::optional<Step> waiting_;  // the request behind the move that was returned last
 };
 
 }  // namespace kvorum::lab

@@ -36,6 +36,8 @@ bool has_other_levels(const Scenario& scenario) {
 Scenario at_level(Scenario scenario, const Level& level) {
   const bool ordered = is_ordered(default_level_for(level));
   scenario.level = level;
+  auto& never = scenario.expect.never;
+  scenario.forbidden.insert(scenario.forbidden.end(), never.begin(), never.end());
   scenario.expect = {};
   scenario.until_quiet = true;
   scenario.w = scenario.r = std::nullopt;

@@ -221,6 +221,9 @@ void read_file(const Object& file, bool older, Scenario& scenario) {
   }
   read_delays(file, scenario);
   file.flag("fifo", scenario.fifo);
+  if (file.find("pool") != nullptr) {
+    file.flag("pool", scenario.pool.emplace());
+  }
   read_clients(file, scenario);
   if (const auto* workload = file.find("workload")) {
     const Object object(*workload, file.path_of("workload"), words_of("workload"), problem);

@@ -155,6 +155,10 @@ struct Scenario {
   bool local_write = false;
   // Whether a client continues its session on a new connection. Only comparisons turn this off.
   bool session_tokens = true;
+  // Each request takes a new connection to the next node. Empty: the file does not say.
+  std::optional<bool> pool;
+  // What at_level() took from `expect.never`. A comparison reports it like an invariant.
+  std::vector<std::vector<Sighting>> forbidden;
   bool until_quiet = false;  // wait for equal replicas at the end; always so with `final`
   Expectations expect;
   std::uint32_t repeat = 1;

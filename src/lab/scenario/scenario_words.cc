@@ -32,6 +32,7 @@ constexpr Word kScenarioFields[] = {
     {"initial", "initial"},
     {"delays", "delays"},
     {"fifo", "fifo"},
+    {"pool", "pool"},
     {"clients", "clients"},
     {"workload", "workload"},
     {"faults", "faults"},
