@@ -9,9 +9,9 @@
 namespace kvorum {
 namespace {
 
-constexpr std::uint8_t kAuditFormat = 1;
 constexpr char kAuditRequestTag = 'r';
 constexpr char kAuditChangeTag = 'c';
+constexpr char kAuditContextTag = 'x';
 
 // Each of these lists the fields once, for both directions.
 void audit_head_fields(auto& batch, auto visit) {
@@ -20,15 +20,25 @@ void audit_head_fields(auto& batch, auto visit) {
   for (auto& count : batch.counts.unchecked) {
     visit(count);
   }
+  if (batch.format == AuditFormat::kDetailed) {
+    for (auto& count : batch.counts.seen_by_class.values) {
+      visit(count);
+    }
+  }
 }
 
-void audit_request_fields(auto& request, auto visit) {
+void audit_request_fields(auto& request, AuditFormat format, auto visit) {
   auto& level = request.level;
   visit(request.session, request.began, request.ended, request.after_poll, request.began_us,
         request.ended_us, request.is_write, request.is_leaderless, level.kind, level.bound_ms,
         level.bound_versions, level.w, level.r, level.sloppy, request.epoch, request.partition,
         request.position, request.tiebreak, request.quorum, request.replicas, request.key,
         request.keyspace, request.prefix);
+  if (format == AuditFormat::kDetailed) {
+    visit(request.key_name, request.client, request.sample_class, request.has_several_keys,
+          request.lineage, request.is_miss, request.is_synced, request.lifetime_ms,
+          request.is_merged, request.dots);
+  }
 }
 
 void audit_change_fields(auto& change, auto visit) {
@@ -38,6 +48,12 @@ void audit_change_fields(auto& change, auto visit) {
 struct AuditFieldWriter {
   void operator()(const auto&... fields) const { (put(fields), ...); }
   void put(const std::string& text) const { put_bytes(out, text); }
+  void put(const std::vector<AuditDot>& dots) const {
+    put_varint(out, dots.size());
+    for (const auto& dot : dots) {
+      (*this)(dot.replica, dot.counter);
+    }
+  }
   void put(const auto& number) const { put_fixed(out, number); }
 
   Bytes& out;
@@ -51,6 +67,18 @@ struct AuditFieldReader {
     kind = reader.fixed<LevelKind>();
     if (kind > LevelKind::kLease) {
       reader.fail();
+    }
+  }
+  void get(SampleClass& which) const {
+    which = reader.fixed<SampleClass>();
+    if (which > SampleClass::kWeak) {
+      reader.fail();
+    }
+  }
+  void get(std::vector<AuditDot>& dots) const {
+    for (auto left = reader.varint(); left > 0 && reader.ok(); --left) {
+      auto& dot = dots.emplace_back();
+      (*this)(dot.replica, dot.counter);
     }
   }
   template <class Tag, class Rep>
@@ -83,10 +111,13 @@ std::uint64_t audit_hash(std::uint64_t seed, ByteView key) {
 
 Bytes encode_audit_batch(const AuditBatch& batch) {
   Bytes out;
-  put_fixed(out, kAuditFormat);
+  put_fixed(out, batch.format);
   audit_head_fields(batch, AuditFieldWriter{out});
   for (const auto& request : batch.requests) {
-    append_audit_record(request, out);
+    append_audit_record(request, batch.format, out);
+  }
+  for (const auto& write : batch.context_writes) {
+    append_audit_record(write, out);
   }
   for (const auto& change : batch.changes) {
     append_audit_record(change, out);
@@ -94,9 +125,14 @@ Bytes encode_audit_batch(const AuditBatch& batch) {
   return out;
 }
 
-void append_audit_record(const AuditRequest& request, Bytes& out) {
+void append_audit_record(const AuditRequest& request, AuditFormat format, Bytes& out) {
   out.push_back(kAuditRequestTag);
-  audit_request_fields(request, AuditFieldWriter{out});
+  audit_request_fields(request, format, AuditFieldWriter{out});
+}
+
+void append_audit_record(const AuditContextWrite& write, Bytes& out) {
+  out.push_back(kAuditContextTag);
+  put_fixed(out, write.key);
 }
 
 void append_audit_record(const AuditChange& change, Bytes& out) {
@@ -106,17 +142,20 @@ void append_audit_record(const AuditChange& change, Bytes& out) {
 
 Result<AuditBatch> decode_audit_batch(ByteView bytes) {
   Reader reader(bytes);
-  if (const auto format = reader.fixed<std::uint8_t>(); reader.ok() && format != kAuditFormat) {
+  AuditBatch batch{.format = reader.fixed<AuditFormat>()};
+  if (reader.ok() && batch.format != AuditFormat::kFirstKey &&
+      batch.format != AuditFormat::kDetailed) {
     return fail(ErrorCode::kGeneric,
-                "the audit records have format {}, but this program reads format {}", format,
-                kAuditFormat);
+                "the audit records have format {}, which this program cannot read",
+                static_cast<int>(batch.format));
   }
-  AuditBatch batch;
   audit_head_fields(batch, AuditFieldReader{reader});
   while (!reader.rest().empty()) {
     const auto tag = reader.fixed<char>();
     if (tag == kAuditRequestTag) {
-      audit_request_fields(batch.requests.emplace_back(), AuditFieldReader{reader});
+      audit_request_fields(batch.requests.emplace_back(), batch.format, AuditFieldReader{reader});
+    } else if (tag == kAuditContextTag) {
+      batch.context_writes.push_back({reader.fixed<std::uint64_t>()});
     } else if (tag == kAuditChangeTag) {
       audit_change_fields(batch.changes.emplace_back(), AuditFieldReader{reader});
     } else {

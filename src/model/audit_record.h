@@ -2,6 +2,8 @@
 //
 //   KV.AUDIT START seed N [prefix]   +OK. Records 1 of N keys that start with the prefix, until the
 //                                    connection closes. Sent again, it starts over.
+//   KV.AUDIT START seed N,N,N [prefix]  The same in the format kDetailed, with one N for each
+//                                    SampleClass. Sent again, it only changes the sample.
 //   KV.AUDIT READ                    A bulk string: the AuditBatch since the previous READ.
 //
 // Both are polls: START has number 0, and the first READ number 1.
@@ -20,7 +22,38 @@
 
 namespace kvorum {
 
-// A request that has a position in one partition.
+// The tool chooses the format, so that different releases of the tool and the nodes work together.
+enum class AuditFormat : std::uint8_t { kFirstKey = 1, kDetailed };
+
+// Each class has its own sample, so that many weak reads do not displace the requests that can
+// prove a violation.
+enum class SampleClass : std::uint8_t {
+  kStrong,  // writes, key changes, and reads at `linearizable` or of several replicas
+  kLease,
+  kWeak,
+};
+template <class Value>
+struct BySampleClass {
+  Value& operator[](SampleClass which) { return values[static_cast<std::size_t>(which)]; }
+  const Value& operator[](SampleClass which) const {
+    return values[static_cast<std::size_t>(which)];
+  }
+  friend bool operator==(const BySampleClass&, const BySampleClass&) = default;
+
+  std::array<Value, 3> values = {};
+};
+inline constexpr std::array kSampleClasses{SampleClass::kStrong, SampleClass::kLease,
+                                           SampleClass::kWeak};
+
+// An entry of a version vector.
+struct AuditDot {
+  std::uint64_t replica = 0;  // a hash
+  std::uint64_t counter = 0;
+
+  friend bool operator==(const AuditDot&, const AuditDot&) = default;
+};
+
+// A request that has a position in one partition. With kDetailed, each sampled key has a record.
 struct AuditRequest {
   std::uint64_t session = 0;  // unique within one recording of one node
   // From one counter of that recording: A ended before B began if A.ended < B.began.
@@ -44,9 +77,24 @@ struct AuditRequest {
   std::uint8_t quorum = 0;
   std::uint8_t replicas = 0;
 
-  std::uint64_t key = 0;      // audit_hash() of its first key with the audit's prefix; 0: no keys
+  std::uint64_t key = 0;      // audit_hash(); 0: no keys
   std::string keyspace = {};  // its name
   std::string prefix = {};    // of that key, as the advisor chooses it; may be empty
+
+  // The rest is only in the format kDetailed.
+  static constexpr std::size_t kMaxNameBytes = 128;
+  std::string key_name = {};  // these two are cut off at kMaxNameBytes
+  std::string client = {};
+  SampleClass sample_class = SampleClass::kWeak;
+  bool has_several_keys = false;  // its other records have the same `began`
+  // Leaderless only. Unlike the epoch, the lineage stays the same when a replica restarts.
+  std::uint64_t lineage = 0;
+  bool is_miss = false;           // a read that found no version, not even a tombstone
+  bool is_synced = false;         // a write that W replicas had on disk before its reply
+  std::int32_t lifetime_ms = -1;  // of what a write left: 0 after a deletion, -1 without a TTL
+  // With conflict=merge there is no position, but a write's own dot or a read's version vector.
+  bool is_merged = false;
+  std::vector<AuditDot> dots = {};
 
   friend bool operator==(const AuditRequest&, const AuditRequest&) = default;
 };
@@ -60,6 +108,13 @@ struct AuditChange {
   std::uint64_t at_us = 0;  // when this node applied it
 
   friend bool operator==(const AuditChange&, const AuditChange&) = default;
+};
+
+// A write with KV.CONTEXT has arrived for this key, whatever its outcome will be.
+struct AuditContextWrite {
+  std::uint64_t key = 0;
+
+  friend bool operator==(const AuditContextWrite&, const AuditContextWrite&) = default;
 };
 
 // Why a sampled request has no record. The numbers are part of the format.
@@ -86,6 +141,7 @@ struct AuditCounts {
   std::uint64_t dropped = 0;  // requests, for lack of memory
   std::uint64_t dropped_changes = 0;
   std::array<std::uint64_t, kUncheckedReasons> unchecked = {};
+  BySampleClass<std::uint64_t> seen_by_class = {};  // only in the format kDetailed
 
   friend bool operator==(const AuditCounts&, const AuditCounts&) = default;
 };
@@ -97,6 +153,8 @@ struct AuditBatch {
   AuditCounts counts = {};
   std::vector<AuditRequest> requests = {};  // in the order of their ends
   std::vector<AuditChange> changes = {};
+  AuditFormat format = AuditFormat::kFirstKey;
+  std::vector<AuditContextWrite> context_writes = {};  // only in the format kDetailed
 
   friend bool operator==(const AuditBatch&, const AuditBatch&) = default;
 };
@@ -106,7 +164,8 @@ std::uint64_t audit_hash(std::uint64_t seed, ByteView key);
 
 Bytes encode_audit_batch(const AuditBatch& batch);
 // An encoded batch may be continued with further records.
-void append_audit_record(const AuditRequest& request, Bytes& out);
+void append_audit_record(const AuditRequest& request, AuditFormat format, Bytes& out);
+void append_audit_record(const AuditContextWrite& write, Bytes& out);
 void append_audit_record(const AuditChange& change, Bytes& out);
 Result<AuditBatch> decode_audit_batch(ByteView bytes);
 

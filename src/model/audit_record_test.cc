@@ -19,6 +19,23 @@ TEST(AuditBatches, KeepEveryField) {
   EXPECT_EQ(decode_audit_batch(encode_audit_batch(example())).value(), example());
 }
 
+TEST(AuditBatches, KeepTheDetailsOnlyInTheDetailedFormat) {
+  auto batch = example();
+  auto& request = batch.requests[0];
+  request.key_name = "user:1";
+  request.client = "id=1";
+  request.sample_class = SampleClass::kLease;
+  request.has_several_keys = request.is_miss = request.is_synced = request.is_merged = true;
+  request.lineage = 18;
+  request.lifetime_ms = 19;
+  request.dots = {{20, 21}};
+  batch.counts.seen_by_class = {{22, 23, 24}};
+  EXPECT_EQ(encode_audit_batch(batch), encode_audit_batch(example()));
+  batch.format = AuditFormat::kDetailed;
+  batch.context_writes = {{25}};
+  EXPECT_EQ(decode_audit_batch(encode_audit_batch(batch)).value(), batch);
+}
+
 TEST(AuditBatches, CanEndOnlyBetweenRecords) {
   const auto bytes = encode_audit_batch(example());
   int accepted = 0;
@@ -30,9 +47,9 @@ TEST(AuditBatches, CanEndOnlyBetweenRecords) {
 }
 
 TEST(AuditBatches, OfAnotherFormatAreRefused) {
-  const auto batch = decode_audit_batch("\x02");
+  const auto batch = decode_audit_batch("\x03");
   ASSERT_FALSE(batch);
-  EXPECT_THAT(batch.error().detail, testing::HasSubstr("have format 2"));
+  EXPECT_THAT(batch.error().detail, testing::HasSubstr("have format 3"));
 }
 
 }  // namespace kvorum::audit_record_test

@@ -3,6 +3,7 @@
 
 import json
 import random
+import shutil
 import signal
 import subprocess
 import threading
@@ -89,6 +90,16 @@ class Members(ClusterTest):
         write_and_read(self.cluster)
         self.cluster.stop()
         self.assertIn("incomplete: no node was being recorded", audit.finish(3))
+
+    def test_a_gap_names_another_cluster_that_took_the_addresses(self):
+        audit = Audit(self, self.cluster, "--json")
+        self.cluster.stop()
+        shutil.rmtree(self.cluster.data)
+        self.cluster.start()
+        for node in (1, 2, 3):
+            audit.await_log(f"{self.cluster.port(node)} is in another cluster")
+        for gap in audit.finish(3)["gaps"]:
+            self.assertIn("recovered or restored", gap["reason"])
 
     def test_the_others_are_polled_while_a_node_is_frozen(self):
         audit = Audit(self, self.cluster, "--json")

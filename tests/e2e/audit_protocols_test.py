@@ -30,6 +30,14 @@ class Protocols(ClusterTest):
             rows = [row for row in report["rows"] if row["prefix"] == prefix]
             self.assertEqual(sum(row["checked"] for row in rows), 6, report)
 
+    def test_the_probe_before_an_increment_is_not_a_weak_read_of_the_application(self):
+        audit = Audit(self, self.cluster, *ALL_KEYS, "--json")
+        address = ("127.0.0.1", self.cluster.port(1) + MEMCACHED)
+        with contextlib.closing(Client(address, default_noreply=False)) as cache:
+            cache.set("count:1", b"1")
+            self.assertEqual(cache.incr("count:1", 1), 2)
+        self.assertEqual({row["level"] for row in audit.finish(0)["rows"]}, {"linearizable"})
+
 
 if __name__ == "__main__":
     unittest.main()

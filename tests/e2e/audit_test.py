@@ -53,7 +53,7 @@ class Healthy(command_line_test.InDirectory):
         file = self.dir / "saved.audit"
         audit = Audit(self, self.cluster, "--out", file)
         write_and_read(self.cluster)
-        self.assertRegex(audit.finish(0), "^no violation in 60 requests")
+        self.assertRegex(audit.finish(0), r"^no violation in \d\d compared requests, of 60 checked")
         self.assertIn("item:", file.read_text())
         self.assertNotRegex(file.read_text(), "secret|item:1")
         again = json.loads(run("check", "--model", "positions", "--json", file).stdout)
@@ -75,6 +75,22 @@ class Healthy(command_line_test.InDirectory):
             client.ask("SELECT", "merged")
             client.ask("INCR", "visits")
         self.assertEqual(audit.finish(3)["unchecked"], {"conflict_rule": 1})
+
+    def test_weak_traffic_alone_says_why_the_result_is_unknown(self):
+        audit = Audit(self, self.cluster)
+        self.cluster.ask(1, "KV.AT", "prefix", "GET", "item:1")
+        self.assertRegex(audit.finish(3), r"^unknown: .* of its level \(prefix\)")
+
+    def test_a_key_that_is_written_with_a_context_is_unchecked(self):
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "lww", "leaderless")
+        audit = Audit(self, self.cluster, "--json")
+        with self.cluster.connect(1) as client:
+            client.ask("SELECT", "lww")
+            client.ask("SET", "k", 1)
+            receipt = client.ask("KV.RECEIPT")
+            context = dict(zip(receipt[::2], receipt[1::2]))["context"]
+            client.ask("KV.CONTEXT", context, "SET", "k", 2)
+        self.assertEqual(audit.finish(3)["unchecked"], {"context": 2})
 
     def test_a_second_audit_is_refused_and_the_first_goes_on(self):
         audit = Audit(self, self.cluster, "--json")
@@ -116,7 +132,7 @@ class Faulty(ClusterTest):
         self.cluster.kill(3)
         audit = Audit(self, self.cluster)
         write_and_read(self.cluster, (1, 2))
-        self.assertRegex(audit.finish(3), "(?s)^no violation in 40 requests.*node 3")
+        self.assertRegex(audit.finish(3), "(?s)^no violation in .* of 40 checked.*node 3")
         self.assertIn("incomplete: node 3 was never recorded", audit.log())
 
     def read_at_a_deposed_leader(self, level):
@@ -136,12 +152,19 @@ class Faulty(ClusterTest):
                 return None
 
     def test_a_slow_clock_violates_lease(self):
-        audit = Audit(self, self.cluster, *ALL_KEYS)
+        file = os.path.join(self.cluster.data, "saved.audit")
+        audit = Audit(self, self.cluster, *ALL_KEYS, "--out", file)
         wait_for(lambda: self.read_at_a_deposed_leader("lease") == "old", "a stale read")
         report = audit.finish(1)
         self.assertRegex(report, "^1 violation in ")
-        for part in ("stock:", "lease", "node 1", "node 2"):
+        for part in ("read at lease, keyspace main, key stock:1", "node 2",
+                     "likely cause: the clock of node 1"):
             self.assertIn(part, report)
+        self.assertRegex(report, r"\d\d:\d\d:\d\d\.\d{3} UTC, node 1, client id=\d+ addr=127")
+        again = run("check", "--model", "positions", file, check=False).stdout
+        self.assertIn(" UTC, node 1, session ", again)
+        with open(file) as saved:
+            self.assertNotRegex(saved.read(), "stock:1|addr=")
 
     def test_a_slow_clock_does_not_violate_linearizable(self):
         audit = Audit(self, self.cluster, *ALL_KEYS)

@@ -363,7 +363,7 @@ class Positions(Check):
     def test_ok_needs_a_comparable_pair(self):
         good = self.write("good", "".join(line for line in self.lines if "lease" not in line))
         done = self.check("-m", "positions", good)
-        self.assertIn("no violation in 3 requests", done.stdout)
+        self.assertIn("no violation in 1 compared request, of 3 checked", done.stdout)
         self.assertIn("the audit wrote 5 records, but the file has 4", done.stdout)
         for count in (1, 2):
             short = self.write("short", "".join(self.lines[:count]))

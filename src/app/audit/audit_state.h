@@ -18,6 +18,7 @@ namespace kvorum::app {
 struct AuditedNode {
   std::optional<Error> problem;  // why it is not being recorded
   bool was_recorded = false;
+  bool had_older_release = false;
 };
 
 struct AuditState {
@@ -31,13 +32,13 @@ struct AuditState {
   NodeId entry_node;  // the one that the command line named
   client::Endpoint entry;
 
-  std::atomic<std::uint64_t> sample = 1;
   std::atomic<bool> is_ending = false;
 
   std::mutex mutex;                     // for the rest
   std::set<Formation> formations;       // each recovery gives the cluster a new one
   MemberTable members;                  // the newest list that any node has returned
   std::map<NodeId, AuditedNode> nodes;  // from the end of the first attempt to record each
+  BySampleClass<std::uint64_t> sample;
   check::positions::History history;
 };
 

@@ -24,7 +24,9 @@ class Auditor {
       : options_(options), first_members_(members) {
     state_.seed = draw();
     state_.prefix = coverage().prefix = options.prefix;
-    state_.sample = coverage().sample = options.sample.value_or(1);
+    state_.sample.values.fill(options.sample.value_or(1));
+    sparsest_ = state_.sample;
+    coverage().started_ms = std::chrono::system_clock::now().time_since_epoch() / 1ms;
     state_.formations = {members.formation};
     state_.entry_node = members.node;
     state_.entry = entry;
@@ -47,6 +49,11 @@ class Auditor {
     }
     if (!shortfall_) {
       shortfall_ = missed_nodes();
+    }
+    const auto [least, most] = std::ranges::minmax(sparsest_.values);
+    coverage().sample = most;
+    if (least != most) {
+      coverage().class_samples = sparsest_;
     }
     add_notes();
     return RecordedAudit{std::move(state_.history), shortfall_};
@@ -94,6 +101,14 @@ class Auditor {
         notes.push_back(fmt::format("node {} was removed", poller.first.value()));
       }
     }
+    for (const auto& [id, node] : state_.nodes) {
+      if (node.had_older_release) {
+        notes.push_back(fmt::format(
+            "node {} ran an older release, so only the first key of its requests was followed, "
+            "with the sample of weak reads, and lost writes were not checked",
+            id.value()));
+      }
+    }
     if (!options_.sample && coverage().sample > 1) {
       notes.push_back(fmt::format("the sample followed the traffic, between all keys and 1 in {}",
                                   coverage().sample));
@@ -113,18 +128,20 @@ class Auditor {
       }
       collect_news();
     }
-    const auto records = state_.history.records();
+    const auto records = state_.history.records() + state_.history.context_keys.size();
     if (records >= kRecordLimit) {
       shortfall_ = fmt::format("it stopped at the limit of {} records; use --sample or --prefix",
                                with_commas(kRecordLimit));
       return false;
     }
     if (!options_.sample) {
-      state_.sample = sampler_.update({state_.now(), coverage().seen, records});
-      coverage().sample = std::max<std::uint64_t>(coverage().sample, state_.sample);
+      state_.sample = sampler_.update(state_.now(), state_.history.traffic);
+      for (const auto which : kSampleClasses) {
+        sparsest_[which] = std::max(sparsest_[which], state_.sample[which]);
+      }
     }
     auto text =
-        fmt::format("recorded {} of {} requests", with_commas(state_.history.requests.size()),
+        fmt::format("recorded {} of {} requests", with_commas(state_.history.recorded_requests),
                     with_commas(coverage().seen));
     lock.unlock();
     progress_.set_text(std::move(text));
@@ -175,7 +192,8 @@ class Auditor {
   const AuditOptions& options_;
   const MemberTable& first_members_;
   AuditState state_;
-  AuditSampler sampler_;
+  ClassSampler sampler_;
+  BySampleClass<std::uint64_t> sparsest_;
   std::map<NodeId, std::thread> pollers_;
   std::optional<std::string> shortfall_;
 

@@ -1,5 +1,7 @@
 #include "app/audit/node_poller.h"
 
+#include <fmt/format.h>
+
 #include <thread>
 #include <utility>
 #include <vector>
@@ -24,7 +26,7 @@ class NodePoller {
       if (done || endpoints().empty()) {
         break;
       }
-      open_gap(done.error());
+      open_gap(done.error(), std::exchange(is_foreign_, false));
       pause(done.error().code == ErrorCode::kIo ? kReconnectPause : kRefusalPause);
     } while (!state_.is_ending);
     const std::lock_guard lock(state_.mutex);
@@ -63,15 +65,20 @@ class NodePoller {
   Result<void> connect() {
     std::optional<Error> first_error;
     for (const auto& endpoint : endpoints()) {
+      const bool was_foreign = is_foreign_;
       auto connected =
           client::Connection::open(endpoint, kShortTimeout).and_then([this](auto connection) {
             connection_ = std::move(connection);
             return verify_node();
           });
       if (connected) {
+        is_foreign_ = false;
         return connected;
       }
-      first_error = first_error.value_or(connected.error());
+      // A node that answers says more than an address that does not.
+      if (!first_error || (is_foreign_ && !was_foreign)) {
+        first_error = connected.error();
+      }
     }
     return tl::unexpected(first_error.value_or(Error{ErrorCode::kIo, "it was removed"}));
   }
@@ -111,6 +118,7 @@ class NodePoller {
         return fail(code, "{}", client::explain_error(*reply));
       }
     }
+    was_rejected_ = reply->text.starts_with("ERR");
     return fail(ErrorCode::kIo, "{}", reply->text);
   }
 
@@ -126,6 +134,7 @@ class NodePoller {
       if (table.node == node_ && state_.formations.contains(table.formation)) {
         return {};
       }
+      is_foreign_ = true;
       return fail(ErrorCode::kIo, "{} is {}", to_string(connection_->endpoint()),
                   table.node != node_ ? "another node"
                                       : "in another cluster, or was recovered or restored");
@@ -141,19 +150,36 @@ class NodePoller {
     }
   }
 
-  Result<void> start() {
-    sample_ = state_.sample;
+  BySampleClass<std::uint64_t> wanted_sample() const {
+    const std::lock_guard lock(state_.mutex);
+    return state_.sample;
+  }
+
+  Result<void> send_sample() {
+    sample_ = wanted_sample();
     const auto seed = std::to_string(state_.seed);
-    const auto sample = std::to_string(sample_);
+    const auto sample = is_detailed_ ? fmt::to_string(fmt::join(sample_.values, ","))
+                                     : fmt::to_string(sample_[SampleClass::kWeak]);
     std::vector<ByteView> args{"KV.AUDIT", "START", seed, sample};
     if (!state_.prefix.empty()) {
       args.emplace_back(state_.prefix);
     }
+    return call(args).map([](const wire::Reply&) {});
+  }
+
+  // A node of release 0.7.0 rejects a sample for each class.
+  Result<void> start() {
     collector_.emplace(state_.history, state_.now());
-    return call(args).map([this](const wire::Reply&) {
+    was_rejected_ = false;
+    auto started = send_sample();
+    if (!started && was_rejected_ && std::exchange(is_detailed_, false)) {
+      started = send_sample();
+    }
+    return started.map([this] {
       const std::lock_guard lock(state_.mutex);
       add_gap();
-      state_.nodes[node_] = {.problem = std::nullopt, .was_recorded = true};
+      auto& node = state_.nodes[node_];
+      node = {std::nullopt, true, node.had_older_release || !is_detailed_};
       recorded_until_ = state_.now();
     });
   }
@@ -172,6 +198,7 @@ class NodePoller {
 
   // Succeeds when it has read everything up to the end of the audit.
   Result<void> record() {
+    is_detailed_ = true;
     auto step = start();
     while (step) {
       std::this_thread::sleep_for(recorded_until_ + kReadInterval - state_.now());
@@ -180,8 +207,8 @@ class NodePoller {
       if (!step || is_last) {
         break;
       }
-      if (sample_ != state_.sample) {
-        step = start();
+      if (sample_ != wanted_sample()) {
+        step = is_detailed_ ? send_sample() : start();
       } else if (state_.now() - members_read_at_ >= kMembersInterval) {
         step = read_members().map([this](const MemberTable& table) { share_members(table); });
       }
@@ -189,11 +216,11 @@ class NodePoller {
     return step;
   }
 
-  // A gap keeps its first cause, unless the node returns and refuses the audit.
-  void open_gap(const Error& cause) {
+  // A gap keeps its first cause, unless the node returns, and refuses the audit or is not the same.
+  void open_gap(const Error& cause, bool is_foreign) {
     const std::lock_guard lock(state_.mutex);
     auto& problem = state_.nodes[node_].problem;
-    if (!problem || cause.code != ErrorCode::kIo) {
+    if (!problem || is_foreign || cause.code != ErrorCode::kIo) {
       problem = cause;
     }
   }
@@ -211,7 +238,10 @@ class NodePoller {
   NodeId node_;
   Duration recorded_until_;
   Duration members_read_at_{};
-  std::uint64_t sample_ = 1;
+  BySampleClass<std::uint64_t> sample_;
+  bool is_detailed_ = true;    // the format of the current recording
+  bool was_rejected_ = false;  // a command got -ERR
+  bool is_foreign_ = false;    // another node or cluster answered the last attempt to connect
   std::optional<client::Connection> connection_;
   std::optional<check::positions::Collector> collector_;
 };

@@ -8,13 +8,12 @@ namespace {
 
 constexpr std::uint64_t kSparsestSample = std::uint64_t{1} << 20;
 
-std::uint64_t record_budget(Duration time) {
-  return 1 + static_cast<std::uint64_t>(time / 1ms) * AuditSampler::kRecordsPerSecond / 1000;
-}
-
 }  // namespace
 
-std::uint64_t AuditSampler::update(const Totals& now) {
+std::uint64_t AuditSampler::update(const Totals& now, std::uint64_t per_second) {
+  const auto record_budget = [per_second](Duration time) {
+    return 1 + static_cast<std::uint64_t>(time / 1ms) * per_second / 1000;
+  };
   const auto window = now.time - window_start_.time;
   const auto records = now.records - window_start_.records;
   const bool too_many = records > 2 * record_budget(std::max<Duration>(window, 1s));
@@ -32,6 +31,25 @@ std::uint64_t AuditSampler::update(const Totals& now) {
   }
   window_start_ = now;
   return sample_;
+}
+
+BySampleClass<std::uint64_t> ClassSampler::update(
+    Duration time, const BySampleClass<check::positions::Traffic>& traffic) {
+  constexpr auto kBusyPerSecond = AuditSampler::kRecordsPerSecond / 10;
+  const auto busy = std::ranges::count_if(traffic.values, [time](const auto& one) {
+    return one.records > kBusyPerSecond * static_cast<std::uint64_t>(1 + time / 1s);
+  });
+  const auto per_second = AuditSampler::kRecordsPerSecond /
+                          std::max<std::uint64_t>(static_cast<std::uint64_t>(busy), 1);
+  BySampleClass<std::uint64_t> samples;
+  for (const auto which : kSampleClasses) {
+    samples[which] = samplers_[which].update(
+        {time, traffic[which].requests, traffic[which].records}, per_second);
+  }
+  // A read is found stale only if the writes of its key are recorded.
+  auto& weak = samples[SampleClass::kWeak];
+  weak = std::max(weak, samples[SampleClass::kStrong]);
+  return samples;
 }
 
 }  // namespace kvorum::app

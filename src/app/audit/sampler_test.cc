@@ -42,5 +42,28 @@ TEST_F(AuditSampling, OneHotKeyIsRecordedPartOfTheTime) {
   EXPECT_LE(rate, 4000U);
 }
 
+TEST(AuditClassSampling, WeakReadsDoNotDisplaceWritesOrLeaseReads) {
+  ClassSampler sampler;
+  BySampleClass<check::positions::Traffic> traffic;
+  BySampleClass<std::uint64_t> samples{{1, 1, 1}};
+  Duration time = {};
+  const auto run = [&](const BySampleClass<std::uint64_t>& per_tick) {
+    for (int tick = 0; tick < 600; ++tick) {
+      for (const auto which : kSampleClasses) {
+        traffic[which].requests += per_tick[which];
+        traffic[which].records += per_tick[which] / samples[which];
+      }
+      samples = sampler.update(time += 50ms, traffic);
+    }
+  };
+  run({{20, 1, 1500}});
+  EXPECT_EQ(samples[SampleClass::kStrong], 1U);
+  EXPECT_GE(samples[SampleClass::kWeak], 8U);
+  run({{10'000, 1, 1}});
+  EXPECT_GE(samples[SampleClass::kStrong], 64U);
+  EXPECT_EQ(samples[SampleClass::kWeak], samples[SampleClass::kStrong]);
+  EXPECT_EQ(samples[SampleClass::kLease], 1U);
+}
+
 }  // namespace
 }  // namespace kvorum::app

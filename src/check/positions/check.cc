@@ -1,12 +1,13 @@
 #include "check/positions/check.h"
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <functional>
-#include <numeric>
 #include <optional>
 #include <set>
 #include <span>
 
+#include "check/positions/leaderless.h"
 #include "check/positions/order.h"
 #include "check/positions/witnesses.h"
 
@@ -39,10 +40,44 @@ bool advances_session(const Group& group) {
   return group.is_leaderless() || follows_session(group);
 }
 
-bool quorums_overlap(const Group& write, const Group& read) {
-  return write.is_write && write.replicas == read.replicas &&
-         write.quorum + read.quorum > read.replicas;
-}
+// Adds records to tallies so that a request with several keys counts once in each.
+class RequestCounter {
+ public:
+  // `tally` is any number that identifies the count or the tally.
+  bool is_new(const Request& request, std::uint32_t tally) {
+    return mark(request, tally, kChecked);
+  }
+
+  // Returns whether it is a further violation.
+  bool add(const Request& request, const RequestResult& result, bool is_keyless_weak_read,
+           std::uint32_t number, Tally& tally) {
+    const auto count = [&](bool applies, Mark what, std::uint64_t& sum) {
+      const bool counts = applies && mark(request, number, what);
+      sum += counts ? 1 : 0;
+      return counts;
+    };
+    count(true, kChecked, tally.checked);
+    count(result.is_compared, kCompared, tally.compared);
+    count(result.is_stale, kStale, tally.stale);
+    tally.max_age = std::max(tally.max_age, result.age);
+    tally.stale_unchecked += is_keyless_weak_read ? 1 : 0;
+    return count(result.missed != kNoRequest, kViolation, tally.violations);
+  }
+
+ private:
+  enum Mark : std::uint8_t { kChecked = 1, kCompared = 2, kStale = 4, kViolation = 8 };
+
+  bool mark(const Request& request, std::uint32_t tally, Mark what) {
+    if (!request.has_several_keys) {
+      return true;
+    }
+    auto& marks = marks_[{request.recording, tally, request.start_event}];
+    return (std::exchange(marks, static_cast<std::uint8_t>(marks | what)) & what) == 0;
+  }
+
+  boost::unordered_flat_map<std::tuple<std::uint32_t, std::uint32_t, std::uint64_t>, std::uint8_t>
+      marks_;
+};
 
 class Checker {
  public:
@@ -52,26 +87,42 @@ class Checker {
   }
 
   Findings run() && {
-    std::vector<RequestId> ids(results_.size());
-    std::iota(ids.begin(), ids.end(), 0U);
+    std::vector<RequestId> positioned;
+    std::vector<RequestId> leaderless;
+    for (RequestId id = 0; id < results_.size(); ++id) {
+      if (history_.requests[id].has_position() && !has_context(id)) {
+        positioned.push_back(id);
+      }
+      if (history_.group_of(id).is_leaderless() && !has_context(id)) {
+        leaderless.push_back(id);
+      }
+    }
     const auto scope_of = [this](const Request& request) {
       const bool per_key = history_.partitions[request.partition].is_leaderless;
       return std::pair(request.partition, per_key ? request.key : 0);
     };
-    split(ids, scope_of, [this](Ids scope) { check_scope(scope); });
+    split(positioned, scope_of, [this](Ids scope) { check_scope(scope); });
+    const auto lineage_of = [this](const Request& request) {
+      const auto& partition = history_.partitions[request.partition];
+      return std::tuple(request.key, partition.id,
+                        partition.lineage != 0 ? partition.lineage : partition.epoch);
+    };
+    split(leaderless, lineage_of, [this](Ids key) {
+      find_lost_writes(history_, key, results_, findings_.losses);
+      count_stale_leaderless_reads(history_, key, results_);
+    });
     summarize();
     return std::move(findings_);
   }
 
  private:
-  struct RequestResult {
-    RequestId missed = kNoRequest;  // the earlier request of its violation
-    Rule rule = Rule::kRealTime;
-    bool is_compared = false;
-    bool needs_witness = false;
-
-    bool is_unwitnessed() const { return needs_witness && missed == kNoRequest; }
-  };
+  // A write with KV.CONTEXT can replace a version with a higher timestamp, and then lose to an
+  // older one.
+  bool has_context(RequestId id) const {
+    const auto& request = history_.requests[id];
+    return history_.group_of(id).is_leaderless() && !request.is_merged &&
+           history_.context_keys.contains(request.key);
+  }
 
   // Sorts `ids` by a key, and visits each run of equal keys.
   template <class Key, class Visit>
@@ -117,7 +168,9 @@ class Checker {
         }
       });
     });
-    count_stale_reads();
+    if (!is_leaderless_) {
+      count_stale_reads();
+    }
   }
 
   void check_across_sessions(Ids ids, Clock clock) {
@@ -189,35 +242,29 @@ class Checker {
   }
 
   void count_stale_reads() {
-    const auto counts = [this](const Group& group) { return !is_leaderless_ || group.is_write; };
-    const HighWaterMark mark(history_, sorted_ends(scope_, Clock::kEstimate, counts));
+    const HighWaterMark mark(history_, sorted_ends(scope_, Clock::kEstimate, any_group));
     for (const auto id : scope_) {
       const auto& read = history_.requests[id];
       const auto& group = history_.groups[read.group];
-      if (group.is_write || read.key == 0 || results_[id].is_unwitnessed()) {
+      if (group.is_write || read.key == 0) {
         continue;
       }
       const auto start = start_of(read, Clock::kEstimate);
       auto highest = mark.before(start);
       // Where a stale read would be a violation, an estimate is not enough.
-      if (highest == kNoRequest || follows_real_time(group) ||
-          quorums_overlap(history_.group_of(highest), group) || !is_below(history_, id, highest)) {
+      if (highest == kNoRequest || follows_real_time(group) || !is_below(history_, id, highest)) {
         highest = results_[id].missed;
       }
       const auto change = highest == kNoRequest ? std::nullopt : next_change(read);
       if (change && *change <= history_.requests[highest].position) {
-        auto& tally = findings_.groups[read.group];
-        ++tally.stale;
-        tally.max_age = std::max(tally.max_age, Duration(start - mark.reached(*change)));
+        results_[id].is_stale = true;
+        results_[id].age = std::max(Duration(), Duration(start - mark.reached(*change)));
       }
     }
   }
 
   // The lowest position at which the read's key differed from what it returned.
   std::optional<std::uint64_t> next_change(const Request& read) const {
-    if (is_leaderless_) {
-      return read.position + 1;
-    }
     std::optional<std::uint64_t> first;
     for (const auto key : {read.key, std::uint64_t{0}}) {
       const auto next = std::upper_bound(changes_.begin(), changes_.end(),
@@ -230,32 +277,30 @@ class Checker {
   }
 
   void summarize() {
+    // The groups have the lower numbers.
+    enum Count : std::uint32_t { kTotal = UINT32_MAX - 3, kRecorded, kWithContext, kUnwitnessed };
+    RequestCounter counter;
     for (RequestId id = 0; id < results_.size(); ++id) {
+      const auto& request = history_.requests[id];
+      const auto& group = history_.groups[request.group];
       const auto& result = results_[id];
-      if (result.is_unwitnessed()) {
-        ++findings_.unwitnessed;
-        continue;
-      }
-      auto& tally = findings_.groups[history_.requests[id].group];
-      ++tally.checked;
-      tally.compared += result.is_compared ? 1 : 0;
-      if (result.missed != kNoRequest) {
-        ++tally.violations;
-        findings_.violations.push_back({result.missed, id, result.rule});
+      findings_.recorded += counter.is_new(request, kRecorded) ? 1 : 0;
+      if (has_context(id)) {
+        findings_.with_context += counter.is_new(request, kWithContext) ? 1 : 0;
+      } else if (result.is_unwitnessed()) {
+        findings_.unwitnessed += counter.is_new(request, kUnwitnessed) ? 1 : 0;
+      } else {
+        const bool is_keyless = request.key == 0 && !follows_real_time(group);
+        counter.add(request, result, is_keyless, request.group, findings_.groups[request.group]);
+        if (counter.add(request, result, is_keyless, kTotal, findings_.total)) {
+          findings_.violations.push_back({result.missed, id, result.rule});
+        }
       }
     }
     std::ranges::stable_sort(findings_.violations, {}, [this](const Violation& violation) {
       return history_.requests[violation.later].end;
     });
-    auto& total = findings_.total;
-    for (const auto& tally : findings_.groups) {
-      total.checked += tally.checked;
-      total.compared += tally.compared;
-      total.violations += tally.violations;
-      total.stale += tally.stale;
-      total.max_age = std::max(total.max_age, tally.max_age);
-    }
-    if (total.compared > 0) {
+    if (const auto& total = findings_.total; total.compared > 0) {
       findings_.answer = total.violations > 0 ? Answer::kViolation : Answer::kOk;
     }
   }

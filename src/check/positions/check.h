@@ -10,7 +10,7 @@
 
 namespace kvorum::check::positions {
 
-enum class Rule : std::uint8_t { kRealTime, kBounded, kSession, kQuorum };
+enum class Rule : std::uint8_t { kRealTime, kBounded, kSession, kQuorum, kDurability };
 
 struct Violation {
   std::uint32_t earlier = 0;  // indices into History::requests
@@ -25,12 +25,26 @@ struct Tally {
   // Estimates.
   std::uint64_t stale = 0;
   Duration max_age = {};
+  std::uint64_t stale_unchecked = 0;  // weak reads that name no key
+};
+
+// Acknowledged leaderless writes that a read with an overlapping quorum did not find after the
+// restart of a replica.
+struct Losses {
+  std::uint64_t permitted = 0;  // they were acknowledged before they were synced
+  std::uint64_t forbidden = 0;  // they were synced, and the read returned an older version
+  std::uint64_t suspected = 0;  // they were synced, but an unrecorded deletion may explain the miss
+  // Last writes of their keys before a gap in the recording, which no such read has followed.
+  std::uint64_t unverified = 0;
 };
 
 struct Findings {
   Answer answer = Answer::kUnknown;  // unknown: nothing was compared
   Tally total;
-  std::uint64_t unwitnessed = 0;      // leaderless reads that may be violations; not in the tallies
+  std::uint64_t unwitnessed = 0;   // leaderless reads that may be violations; not in the tallies
+  std::uint64_t with_context = 0;  // requests for History::context_keys; not in them either
+  std::uint64_t recorded = 0;      // requests, each once however many keys it has
+  Losses losses;
   std::vector<Tally> groups;          // parallel to History::groups
   std::vector<Violation> violations;  // one for each request that breaks a rule, by its end
 };

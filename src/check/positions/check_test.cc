@@ -7,6 +7,8 @@
 
 #include "base/prng.h"
 #include "base/test_size.h"
+#include "check/positions/file.h"
+#include "check/positions/report.h"
 
 namespace kvorum::check::positions {
 namespace {
@@ -96,6 +98,108 @@ TEST_F(Positions, QuorumViolationNeedsAWitness) {
   EXPECT_EQ(check(history_).unwitnessed, 0U);
 }
 
+TEST_F(Positions, ARequestWithSeveralKeysCountsOnce) {
+  write(0, 5);
+  history_.changes = {{0, 8, 5}, {0, 9, 5}};
+  auto& first = read(10, 4, "lease");
+  first.has_several_keys = true;
+  for (const auto key : {8U, 9U}) {
+    history_.requests.emplace_back(first).key = key;
+  }
+  EXPECT_EQ(total().checked, 2U);
+  EXPECT_EQ(total().stale, 1U);
+  EXPECT_EQ(check(history_).violations.size(), 1U);
+}
+
+TEST_F(Positions, TheStalenessOfAReadWithoutAKeyIsUnchecked) {
+  read(0, 4, "prefix").key = 0;
+  read(0, 4, "linearizable").key = 0;
+  EXPECT_EQ(total().stale_unchecked, 1U);
+}
+
+TEST_F(Positions, AMissIsStaleUnlessADeletionOrExpiryExplainsItAndNeverAViolation) {
+  read(0, 0, "r=2").is_miss = true;
+  auto& set = write(10, 200, "w=2");
+  read(20, 0, "r=1").is_miss = true;
+  read(200, 0, "r=2").is_miss = true;
+  EXPECT_EQ(total().stale, 2U);
+  EXPECT_EQ(total().violations, 0U);
+  set.lifetime_ms = 100;
+  EXPECT_EQ(total().stale, 1U);
+  set.lifetime_ms = -1;
+  write(19, 300, "w=1").lifetime_ms = 0;
+  EXPECT_EQ(total().stale, 0U);
+}
+
+TEST_F(Positions, AMergedReadIsStaleIfItLacksTheWriteOfAnyReplica) {
+  write(0, 0, "w=1").is_merged = true;
+  write(0, 0, "w=1").is_merged = true;
+  read(10, 0, "r=1").is_merged = true;
+  history_.dots = {{0, {{1, 5}}}, {1, {{2, 7}}}, {2, {{1, 5}, {2, 7}}}};
+  EXPECT_EQ(total().stale, 0U);
+  history_.dots[2] = {{1, 9}, {2, 6}};
+  EXPECT_EQ(total().stale, 1U);
+}
+
+TEST_F(Positions, AKeyThatIsWrittenWithAContextIsUnchecked) {
+  write(0, 100, "w=2");
+  write(10, 200, "w=2");
+  read(20, 100, "r=2");
+  EXPECT_EQ(answer(), Answer::kViolation);
+  history_.context_keys = {7};
+  EXPECT_EQ(answer(), Answer::kUnknown);
+  EXPECT_EQ(check(history_).with_context, 3U);
+}
+
+class LostWrites : public Positions {
+ protected:
+  Request& in_epoch(Request& request, std::uint64_t epoch, std::uint64_t lineage = 1) {
+    request.partition = history_.partitions.add({epoch, {}, true, lineage});
+    request.is_miss = request.position == 0;
+    return request;
+  }
+  // Also from a saved file.
+  std::array<std::uint64_t, 4> losses() const {
+    std::string file;
+    write_history(history_, [&file](auto piece) { file += piece; });
+    const auto saved = parse_history(file, "f").value();
+    EXPECT_EQ(report_json(saved, check(saved)), report_json(history_, check(history_)));
+    const auto found = check(history_).losses;
+    return {found.permitted, found.forbidden, found.suspected, found.unverified};
+  }
+  using Counts = std::array<std::uint64_t, 4>;
+};
+
+TEST_F(LostWrites, AreAViolationOnlyIfTheyWereSyncedAndAnOlderVersionReturned) {
+  auto& lost = in_epoch(write(10, 200, "w=2"), 1);
+  auto& later = in_epoch(read(20, 0, "r=2"), 2);
+  EXPECT_EQ(losses(), (Counts{1, 0, 0, 0}));
+  EXPECT_EQ(answer(), Answer::kOk);
+  lost.is_synced = true;
+  EXPECT_EQ(losses(), (Counts{0, 0, 1, 0}));
+  later.position = 100;
+  in_epoch(later, 2);
+  EXPECT_EQ(answer(), Answer::kOk);
+  in_epoch(write(0, 100, "w=2"), 1);
+  EXPECT_EQ(losses(), (Counts{0, 1, 0, 0}));
+  EXPECT_EQ(answer(), Answer::kViolation);
+  in_epoch(read(30, 200, "r=1"), 2);
+  EXPECT_EQ(losses(), Counts{});
+}
+
+TEST_F(LostWrites, ExcludeFlushesExpiryAndReadsOfTooFewReplicas) {
+  auto& set = in_epoch(write(10, 200, "w=2"), 1);
+  in_epoch(read(20, 0, "r=1"), 2);
+  in_epoch(read(20, 0, "r=2"), 3, 2);
+  EXPECT_EQ(losses(), Counts{});
+  history_.coverage.gaps.push_back({NodeId(1), 12ms, 15ms, "down"});
+  EXPECT_EQ(losses(), (Counts{0, 0, 0, 1}));
+  in_epoch(read(30, 0, "r=2"), 2);
+  EXPECT_EQ(losses(), (Counts{1, 0, 0, 0}));
+  set.lifetime_ms = 15;
+  EXPECT_EQ(losses(), Counts{});
+}
+
 // Small ranges give many ties. The clocks are independent, so that neither hides the other.
 History random_audit(Prng& prng) {
   constexpr std::array kOrdered{"linearizable", "lease",       "sequential",
@@ -164,6 +268,8 @@ struct AllPairs {
       case Rule::kQuorum:
         return before(a, b) && first.is_write && !second.is_write &&
                first.replicas == second.replicas && first.quorum + second.quorum > first.replicas;
+      case Rule::kDurability:  // these audits have no lineages
+        break;
     }
     return false;
   }

@@ -61,7 +61,8 @@ bool is_plausible(const AuditRequest& record, std::uint64_t poll) {
   const bool has_replicas = record.replicas > 0 && record.replicas <= Keyspace::kMaxReplicas &&
                             record.quorum <= record.replicas;
   return record.after_poll < poll && record.began <= record.ended &&
-         (!record.is_leaderless || (has_replicas && record.key != 0));
+         (record.is_leaderless ? has_replicas && record.key != 0
+                               : !record.is_miss && !record.is_merged);
 }
 
 }  // namespace
@@ -86,7 +87,10 @@ Result<void> Collector::add(const AuditBatch& batch, Duration sent, Duration rec
     const auto partition = history_->partitions.add({change.epoch, change.partition});
     history_->changes.insert({partition, change.key, change.index.value()});
   }
-  add_counts(batch.counts);
+  for (const auto& write : batch.context_writes) {
+    history_->context_keys.insert(write.key);
+  }
+  add_counts(batch);
   return {};
 }
 
@@ -120,6 +124,13 @@ void Collector::add_request(const AuditRequest& record, Duration received, Durat
   const auto likely_start = std::clamp(node_time(record.began_us) + offset, start, received);
   const auto likely_end = std::clamp(node_time(record.ended_us) + offset, likely_start, received);
   const bool has_tiebreak = record.is_write && !record.is_leaderless;
+  if (!record.dots.empty()) {
+    history_->dots[static_cast<std::uint32_t>(history_->requests.size())] = record.dots;
+  }
+  history_->names.add_key(record.key, record.key_name);
+  history_->names.add_client({*recording_, record.session}, record.client);
+  ++history_->traffic[record.sample_class].records;
+  history_->recorded_requests += std::exchange(last_began_, record.began) != record.began ? 1 : 0;
   history_->requests.push_back({
       .start = start,
       .end = received,
@@ -129,15 +140,33 @@ void Collector::add_request(const AuditRequest& record, Duration received, Durat
       .key = record.key,
       .position = record.position,
       .tiebreak = has_tiebreak ? static_cast<std::uint32_t>(record.tiebreak) : 0,
-      .partition = history_->partitions.add({record.epoch, record.partition, record.is_leaderless}),
+      .partition = history_->partitions.add(
+          {record.epoch, record.partition, record.is_leaderless, record.lineage}),
       .recording = *recording_,
       .group = add_group(record, *history_),
       .start_slack_us = slack_us(likely_start - start),
       .end_slack_us = slack_us(received - likely_end),
+      .lifetime_ms = record.lifetime_ms,
+      .has_several_keys = record.has_several_keys,
+      .is_miss = record.is_miss,
+      .is_synced = record.is_synced,
+      .is_merged = record.is_merged,
   });
 }
 
-void Collector::add_counts(const AuditCounts& totals) {
+void Collector::add_counts(const AuditBatch& batch) {
+  const auto& totals = batch.counts;
+  auto& traffic = history_->traffic;
+  // A node with the earlier format has one sample, which is that of weak reads.
+  if (batch.format == AuditFormat::kDetailed) {
+    for (const auto which : kSampleClasses) {
+      traffic[which].requests += totals.seen_by_class[which] - counts_.seen_by_class[which];
+    }
+    traffic[SampleClass::kStrong].records += batch.changes.size() + batch.context_writes.size();
+  } else {
+    traffic[SampleClass::kWeak].requests += totals.seen - counts_.seen;
+    traffic[SampleClass::kWeak].records += batch.changes.size();
+  }
   auto& coverage = history_->coverage;
   coverage.seen += totals.seen - counts_.seen;
   coverage.dropped += totals.dropped - counts_.dropped;

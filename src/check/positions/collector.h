@@ -34,13 +34,14 @@ class Collector {
   Duration sent_no_later_than(std::uint64_t poll) const;
   Duration clock_offset() const;
   void add_request(const AuditRequest& record, Duration received, Duration offset);
-  void add_counts(const AuditCounts& totals);
+  void add_counts(const AuditBatch& batch);
 
   History* history_;
   Duration started_;
   std::optional<std::uint32_t> recording_;
   std::deque<Poll> polls_;
   AuditCounts counts_;
+  std::optional<std::uint64_t> last_began_;  // the records of one request are adjacent
 };
 
 }  // namespace kvorum::check::positions

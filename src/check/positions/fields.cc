@@ -107,6 +107,14 @@ std::uint64_t Fields::hash(std::string_view name) const {
   return value.value_or(0);
 }
 
+bool Fields::flag(std::string_view name) const {
+  bool is_set = false;
+  if (const auto value = find(name); value && value->get(is_set) != simdjson::SUCCESS) {
+    reject(name, "true or false");
+  }
+  return is_set;
+}
+
 std::string_view Fields::text(std::string_view name) const {
   std::string_view out;
   if (const auto value = find(name); value && value->get(out)) {

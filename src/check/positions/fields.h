@@ -33,6 +33,7 @@ class Fields {
   std::pair<std::uint64_t, std::uint64_t> pair(std::string_view name, std::uint64_t max) const;
   std::pair<std::uint64_t, std::uint32_t> position() const;
   std::uint64_t hash(std::string_view name) const;
+  bool flag(std::string_view name) const;
   std::string_view text(std::string_view name) const;
   std::vector<Element> list(std::string_view name) const;
 

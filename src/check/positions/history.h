@@ -4,18 +4,23 @@
 
 #include <algorithm>
 #include <boost/container_hash/hash.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
 #include <compare>
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "check/positions/names.h"
 #include "check/positions/prefix_table.h"
+#include "model/audit_record.h"
 #include "model/level.h"
 
 namespace kvorum::check::positions {
@@ -44,6 +49,8 @@ struct Partition {
   std::uint64_t epoch = 0;
   PartitionId id = {};
   bool is_leaderless = false;
+  // Leaderless: the same for all epochs between which replicas have only restarted. 0: unknown.
+  std::uint64_t lineage = 0;
 
   friend auto operator<=>(const Partition&, const Partition&) = default;
 };
@@ -74,6 +81,7 @@ struct Group {
   friend bool operator<(const Group& a, const Group& b) { return a.fields() < b.fields(); }
 };
 
+// A request with several sampled keys has one of these for each.
 struct Request {
   // By the auditor's clock, it began after `start` and ended before `end`.
   Duration start = {};
@@ -94,11 +102,18 @@ struct Request {
   // How far inside its interval it probably ran. No verdict depends on these.
   std::uint32_t start_slack_us = 0;
   std::uint32_t end_slack_us = 0;
+  // As in AuditRequest.
+  std::int32_t lifetime_ms = -1;
+  bool has_several_keys = false;
+  bool is_miss = false;
+  bool is_synced = false;
+  bool is_merged = false;
 
+  bool has_position() const { return !is_miss && !is_merged; }
   Duration estimated_start() const { return start + std::chrono::microseconds(start_slack_us); }
   Duration estimated_end() const { return end - std::chrono::microseconds(end_slack_us); }
 };
-static_assert(sizeof(Request) == 80, "the reference states the memory of an audit");
+static_assert(sizeof(Request) == 88, "the reference states the memory of an audit");
 
 // A key of an ordered partition changed at this index.
 struct Change {
@@ -123,7 +138,10 @@ struct Gap {
 // What an audit recorded, and what it missed.
 struct Coverage {
   Duration duration = {};
-  std::uint64_t sample = 1;  // one of so many keys
+  std::int64_t started_ms = 0;  // since 1970, by the auditor's clock; 0: unknown
+  std::uint64_t sample = 1;     // one of so many keys
+  // If that applied only to weak reads, or only to the requests of another class.
+  std::optional<BySampleClass<std::uint64_t>> class_samples = {};
   std::string prefix = {};
   std::uint64_t seen = 0;     // requests, sampled or not
   std::uint64_t dropped = 0;  // requests
@@ -133,14 +151,26 @@ struct Coverage {
   std::vector<std::string> notes = {};
 };
 
+// Since the start of the audit.
+struct Traffic {
+  std::uint64_t requests = 0;  // sampled or not
+  std::uint64_t records = 0;
+};
+
 struct History {
   std::deque<Request> requests;  // in any order
   boost::unordered_flat_set<Change> changes;
   Numbered<Partition> partitions;
   Numbered<Recording> recordings;
   Numbered<Group> groups;
-  PrefixTable prefixes;  // shared by the collectors
+  PrefixTable prefixes;                                                  // shared by the collectors
+  boost::unordered_flat_map<std::uint32_t, std::vector<AuditDot>> dots;  // by merged request
+  std::set<std::uint64_t> context_keys;  // that were written with KV.CONTEXT
   Coverage coverage;
+  // These are not saved.
+  Names names;
+  BySampleClass<Traffic> traffic;
+  std::uint64_t recorded_requests = 0;
 
   const Group& group_of(std::uint32_t request) const { return groups[requests[request].group]; }
   std::size_t records() const { return requests.size() + changes.size(); }

@@ -24,6 +24,16 @@ void write_members(const Coverage& coverage, JsonWriter& json) {
     json.member("reason", gap.reason).end_object();
   }
   json.end_array().key("notes").array_of(coverage.notes);
+  if (coverage.started_ms != 0) {
+    json.member("started_ms", coverage.started_ms);
+  }
+  if (coverage.class_samples) {
+    json.key("class_samples").begin_object();
+    for (const auto which : kSampleClasses) {
+      json.member(kSampleClassNames[which], (*coverage.class_samples)[which]);
+    }
+    json.end_object();
+  }
 }
 
 void write_members(const Group& group, JsonWriter& json) {
@@ -43,12 +53,30 @@ void write_members(const History& history, const Request& request, JsonWriter& j
   const auto& recording = history.recordings[request.recording];
   write_members(history.groups[request.group], json);
   json.member("key", fmt::format("{:x}", request.key));
-  write_members(history.partitions[request.partition], json);
+  const auto& partition = history.partitions[request.partition];
+  // Earlier releases would take the 0 for a position. In an epoch of its own, it proves nothing.
+  write_members(request.has_position() ? partition : Partition{0, partition.id}, json);
   json.member("position", position_text(request)).member("node", recording.node.value());
   json.member("recording", recording.number).member("session", request.session);
   json.key("time_ns").array(request.start.count(), request.end.count());
   json.key("events").array(request.start_event, request.end_event);
   json.key("slack_us").array(request.start_slack_us, request.end_slack_us);
+  if (partition.lineage != 0) {
+    json.member("lineage", fmt::format("{:x}", partition.lineage));
+  }
+  if (!request.has_position()) {
+    json.member("replica_epoch", fmt::format("{:x}", partition.epoch));
+  }
+  if (request.lifetime_ms >= 0) {
+    json.member("lifetime_ms", request.lifetime_ms);
+  }
+  for (const auto& [name, is_set] :
+       {std::pair("several_keys", request.has_several_keys), std::pair("miss", request.is_miss),
+        std::pair("synced", request.is_synced), std::pair("merged", request.is_merged)}) {
+    if (is_set) {
+      json.member(name, true);
+    }
+  }
 }
 
 }  // namespace kvorum::check::positions

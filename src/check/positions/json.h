@@ -10,6 +10,8 @@ namespace kvorum::check::positions {
 
 inline constexpr std::uint32_t kFileVersion = 1;
 
+inline constexpr BySampleClass<const char*> kSampleClassNames{{"strong", "lease", "weak"}};
+
 // "12", or "12:3" with a tiebreak. A string, because timestamps do not fit into a double.
 std::string position_text(const Request& request);
 

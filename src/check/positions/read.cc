@@ -11,6 +11,8 @@
 namespace kvorum::check::positions {
 namespace {
 
+constexpr std::int64_t kLatestStartMs = 7'258'118'400'000;  // the year 2200
+
 class FileReader {
  public:
   explicit FileReader(const Source& source) : source_(source) {}
@@ -100,12 +102,24 @@ class FileReader {
       }
       coverage.notes.push_back(from_utf8(note));
     }
+    coverage.started_ms = fields.number("started_ms", kLatestStartMs);
+    if (const auto object = fields.find("class_samples")) {
+      const Fields samples(*object, problem_);
+      coverage.class_samples.emplace();
+      for (const auto which : kSampleClasses) {
+        (*coverage.class_samples)[which] = samples.number<std::uint64_t>(kSampleClassNames[which]);
+      }
+    }
+    for (const auto& object : fields.list("context_keys")) {
+      history_.context_keys.insert(Fields(object, problem_).hash("key"));
+    }
   }
 
   std::uint32_t read_partition(const Fields& fields, bool is_leaderless) {
-    return history_.partitions.add({fields.hash("epoch"),
-                                    PartitionId(fields.number<PartitionId::rep>("partition")),
-                                    is_leaderless});
+    return history_.partitions.add(
+        {fields.hash(fields.has("replica_epoch") ? "replica_epoch" : "epoch"),
+         PartitionId(fields.number<PartitionId::rep>("partition")), is_leaderless,
+         is_leaderless ? fields.hash("lineage") : 0});
   }
 
   static Group read_group(const Fields& fields, bool is_write) {
@@ -147,6 +161,11 @@ class FileReader {
     if (group.is_leaderless() && key == 0) {
       fields.reject("key", "set in a leaderless request");
     }
+    for (const auto& object : fields.list("dots")) {
+      const Fields dot(object, problem_);
+      history_.dots[static_cast<std::uint32_t>(history_.requests.size())].push_back(
+          {dot.hash("replica"), dot.number<std::uint64_t>("counter")});
+    }
     history_.requests.push_back({
         .start = Duration(start),
         .end = Duration(end),
@@ -162,6 +181,11 @@ class FileReader {
         .group = history_.groups.add(group),
         .start_slack_us = static_cast<std::uint32_t>(start_slack),
         .end_slack_us = static_cast<std::uint32_t>(end_slack),
+        .lifetime_ms = fields.has("lifetime_ms") ? fields.number<std::int32_t>("lifetime_ms") : -1,
+        .has_several_keys = fields.flag("several_keys"),
+        .is_miss = group.is_leaderless() && !group.is_write && fields.flag("miss"),
+        .is_synced = fields.flag("synced"),
+        .is_merged = group.is_leaderless() && fields.flag("merged"),
     });
   }
 

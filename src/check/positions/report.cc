@@ -8,6 +8,7 @@
 #include <set>
 
 #include "base/shown_text.h"
+#include "check/positions/explain.h"
 #include "check/positions/json.h"
 #include "text/counts.h"
 #include "text/table.h"
@@ -25,11 +26,12 @@ struct RuleText {
 };
 
 RuleText rule_text(Rule rule) {
-  constexpr std::array<RuleText, 4> kTexts{{
+  constexpr std::array<RuleText, 5> kTexts{{
       {"real_time", "that ended before it began"},
       {"bounded", "that ended longer ago than the bound"},
       {"session", "that came earlier in its session"},
       {"quorum", "that an overlapping quorum had acknowledged"},
+      {"durability", "that was synced before a restart"},
   }};
   return kTexts[static_cast<std::size_t>(rule)];
 }
@@ -52,6 +54,9 @@ Coverage coverage_of(const History& history, const Findings& findings) {
   auto coverage = history.coverage;
   if (findings.unwitnessed > 0) {
     coverage.unchecked["no_witness"] += findings.unwitnessed;
+  }
+  if (findings.with_context > 0) {
+    coverage.unchecked["context"] += findings.with_context;
   }
   return coverage;
 }
@@ -84,22 +89,8 @@ std::vector<Violation> examples_of(const History& history, const Findings& findi
   return examples;
 }
 
-std::string summary(const Findings& findings) {
-  const auto& total = findings.total;
-  const auto requests = counted(total.checked, "request");
-  if (findings.answer != Answer::kUnknown) {
-    return fmt::format(
-        "{} in {}", total.violations == 0 ? "no violation" : counted(total.violations, "violation"),
-        requests);
-  }
-  return total.checked == 0
-             ? "no request that can be checked was recorded"
-             : fmt::format("{} recorded, but no level promises an order between two of them",
-                           requests);
-}
-
 std::vector<std::string> table_row(const Group& group, const Tally& tally) {
-  std::string stale = group.is_write ? "-" : "0";
+  std::string stale = group.is_write || tally.stale_unchecked == tally.checked ? "-" : "0";
   std::string age = "-";
   if (tally.stale > 0) {
     const auto share = static_cast<double>(tally.stale) / static_cast<double>(tally.checked);
@@ -112,7 +103,7 @@ std::vector<std::string> table_row(const Group& group, const Tally& tally) {
           level_text(group),
           fmt::to_string(tally.checked),
           fmt::to_string(tally.compared),
-          fmt::to_string(tally.violations),
+          tally.compared == 0 ? "-" : fmt::to_string(tally.violations),
           stale,
           age};
 }
@@ -134,28 +125,46 @@ std::string table_text(const History& history, const Findings& findings) {
   return out + "Stale reads and their ages are estimates.\n";
 }
 
+std::string_view client_of(const History& history, const Request& request) {
+  return history.names.client({request.recording, request.session});
+}
+
 std::string request_text(const History& history, std::string_view label, std::uint32_t id) {
   const auto& request = history.requests[id];
   const auto& group = history.group_of(id);
+  const auto key = history.names.key(request.key);
+  const auto client = client_of(history, request);
+  const auto time = time_of_day(history.coverage, request);
   return fmt::format(
-      "  {:<9}{} at {}, keyspace {}, prefix {}, key hash {:x}\n"
-      "           position {} of partition {}, node {}, session {}, "
-      "within {:.3f}..{:.3f} s, events {}..{}\n",
-      label, op_name(group), level_text(group), kvorum::shown(group.keyspace), prefix_text(group),
-      request.key, position_text(request), history.partitions[request.partition].id.value(),
-      history.recordings[request.recording].node.value(), request.session,
+      "  {:<9}{} at {}, keyspace {}, {}\n"
+      "           {}node {}, {}\n"
+      "           position {} of partition {}, within {:.3f}..{:.3f} s, events {}..{}\n",
+      label, op_name(group), level_text(group), kvorum::shown(group.keyspace),
+      key.empty() ? fmt::format("prefix {}, key hash {:x}", prefix_text(group), request.key)
+                  : "key " + printable(key),
+      time.empty() ? "" : time + ", ", history.recordings[request.recording].node.value(),
+      client.empty() ? fmt::format("session {}", request.session) : "client " + printable(client),
+      position_text(request), history.partitions[request.partition].id.value(),
       in_seconds(request.start), in_seconds(request.end), request.start_event, request.end_event);
 }
 
-std::string coverage_text(const Coverage& coverage) {
-  auto out = fmt::format(
-      "recorded: {}{} for {:.1f} s, out of {}\n",
-      coverage.sample == 1 ? "all keys" : fmt::format("1 in {} keys", coverage.sample),
-      coverage.prefix.empty() ? ""
-                              : fmt::format(" with the prefix {}", kvorum::shown(coverage.prefix)),
-      in_seconds(coverage.duration), counted(coverage.seen, "request"));
+std::string coverage_text(const Coverage& coverage, const Findings& findings) {
+  auto out = fmt::format("recorded: {}{} for {:.1f} s, out of {}\n", describe_sample(coverage),
+                         coverage.prefix.empty()
+                             ? ""
+                             : fmt::format(" with the prefix {}", kvorum::shown(coverage.prefix)),
+                         in_seconds(coverage.duration), counted(coverage.seen, "request"));
+  for (const auto& line : describe_losses(findings.losses)) {
+    out += line + '\n';
+  }
   for (const auto& [reason, count] : coverage.unchecked) {
-    out += fmt::format("unchecked: {} ({})\n", counted(count, "request"), printable(reason));
+    const auto text = explain_unchecked(reason);
+    out += fmt::format("unchecked: {} {}{}({})\n", counted(count, "request"), text,
+                       text.empty() ? "" : " ", printable(reason));
+  }
+  if (findings.total.stale_unchecked > 0) {
+    out += fmt::format("unchecked: the staleness of {} without a declared key\n",
+                       counted(findings.total.stale_unchecked, "weak read"));
   }
   if (coverage.dropped > 0 || coverage.dropped_changes > 0) {
     out += fmt::format(
@@ -181,15 +190,28 @@ void write_tally(const Tally& tally, JsonWriter& json) {
   json.member("checked", tally.checked).member("compared", tally.compared);
   json.member("violations", tally.violations).member("stale", tally.stale);
   json.key("max_age_ms").value(in_ms(tally.max_age), 3);
+  json.member("stale_unchecked", tally.stale_unchecked);
+}
+
+void write_example_request(const History& history, const Request& request, JsonWriter& json) {
+  write_members(history, request, json.begin_object());
+  const auto time = time_of_day(history.coverage, request);
+  for (const auto& [name, text] : {std::pair("key_name", history.names.key(request.key)),
+                                   std::pair("client", client_of(history, request)),
+                                   std::pair("time", std::string_view(time))}) {
+    if (!text.empty()) {
+      json.member(name, text);
+    }
+  }
+  json.end_object();
 }
 
 void write_example(const History& history, const Violation& example, JsonWriter& json) {
   json.begin_object().member("rule", rule_text(example.rule).name);
-  json.member("sentence", describe(history, example)).key("earlier").begin_object();
-  write_members(history, history.requests[example.earlier], json);
-  json.end_object().key("later").begin_object();
-  write_members(history, history.requests[example.later], json);
-  json.end_object().end_object();
+  json.member("sentence", describe(history, example));
+  write_example_request(history, history.requests[example.earlier], json.key("earlier"));
+  write_example_request(history, history.requests[example.later], json.key("later"));
+  json.member("cause", likely_cause(history, example)).end_object();
 }
 
 }  // namespace
@@ -207,16 +229,17 @@ std::string describe(const History& history, const Violation& violation) {
 
 std::string report_text(const History& history, const Findings& findings) {
   auto out = fmt::format("{}{}\n\n", findings.answer == Answer::kUnknown ? "unknown: " : "",
-                         summary(findings));
+                         summary(history, findings));
   if (!history.requests.empty()) {
     out += table_text(history, findings) + '\n';
   }
   for (const auto& example : examples_of(history, findings)) {
-    out += fmt::format("{}\n{}{}\n", describe(history, example),
-                       request_text(history, "earlier", example.earlier),
-                       request_text(history, "later", example.later));
+    out +=
+        fmt::format("{}\n{}{}  likely cause: {}\n\n", describe(history, example),
+                    request_text(history, "earlier", example.earlier),
+                    request_text(history, "later", example.later), likely_cause(history, example));
   }
-  return out + coverage_text(coverage_of(history, findings));
+  return out + coverage_text(coverage_of(history, findings), findings);
 }
 
 std::string report_json(const History& history, const Findings& findings, std::string_view file) {
@@ -230,9 +253,13 @@ std::string report_json(const History& history, const Findings& findings, std::s
   if (findings.answer == Answer::kUnknown) {
     json.member("reason", "unsupported");
   }
-  json.member("detail", summary(findings)).member("ops", history.requests.size());
+  json.member("detail", summary(history, findings)).member("ops", findings.recorded);
   write_tally(findings.total, json);
   write_members(coverage_of(history, findings), json);
+  const auto& losses = findings.losses;
+  json.key("lost_writes").begin_object().member("permitted", losses.permitted);
+  json.member("forbidden", losses.forbidden).member("suspected", losses.suspected);
+  json.member("unverified", losses.unverified).end_object();
   json.key("rows").begin_array();
   for (const auto number : listed_groups(history, findings, history.groups.size())) {
     const auto& group = history.groups[number];

@@ -6,6 +6,18 @@
 #include "check/positions/json.h"
 
 namespace kvorum::check::positions {
+namespace {
+
+void write_dots(const std::vector<AuditDot>& dots, JsonWriter& json) {
+  json.key("dots").begin_array();
+  for (const auto& dot : dots) {
+    json.begin_object().member("replica", fmt::format("{:x}", dot.replica));
+    json.member("counter", fmt::to_string(dot.counter)).end_object();
+  }
+  json.end_array();
+}
+
+}  // namespace
 
 void write_history(const History& history, const std::function<void(std::string_view)>& sink) {
   constexpr std::size_t kPieceBytes = 1 << 16;
@@ -24,9 +36,21 @@ void write_history(const History& history, const std::function<void(std::string_
     json.member("format", kAuditFormat).member("version", kFileVersion);
     json.member("records", history.records());
     write_members(history.coverage, json);
+    if (!history.context_keys.empty()) {
+      json.key("context_keys").begin_array();
+      for (const auto key : history.context_keys) {
+        json.begin_object().member("key", fmt::format("{:x}", key)).end_object();
+      }
+      json.end_array();
+    }
   });
-  for (const auto& request : history.requests) {
-    add_line([&](JsonWriter& json) { write_members(history, request, json); });
+  for (std::uint32_t id = 0; id < history.requests.size(); ++id) {
+    add_line([&](JsonWriter& json) {
+      write_members(history, history.requests[id], json);
+      if (const auto dots = history.dots.find(id); dots != history.dots.end()) {
+        write_dots(dots->second, json);
+      }
+    });
   }
   for (const auto& change : history.sorted_changes()) {
     add_line([&](JsonWriter& json) {

@@ -55,6 +55,9 @@ SeedAudit check_audit(const std::vector<sim::AuditRecording>& recordings) {
   audit.counts = {{"audit records", findings.total.checked},
                   {"audit stale reads", findings.total.stale},
                   {"audit unwitnessed", findings.unwitnessed},
+                  {"audit lost writes", findings.losses.permitted},
+                  {"audit suspected losses", findings.losses.suspected},
+                  {"unaudited context", findings.with_context},
                   {"audit drops", history.coverage.dropped}};
   for (std::uint32_t i = 0; i < history.groups.size(); ++i) {
     audit.counts[count_name_of(history.groups[i])] += findings.groups[i].compared;

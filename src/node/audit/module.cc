@@ -1,5 +1,6 @@
 #include "node/audit/module.h"
 
+#include <algorithm>
 #include <functional>
 
 #include "base/parse.h"
@@ -11,6 +12,19 @@ namespace {
 constexpr std::size_t kMaxAuditPrefixBytes = 4096;
 // An audit that was not read for so long may be replaced by any other.
 constexpr Duration kAuditAbandonedAfter = 60s;
+
+// "N", or "N,N,N" for the detailed format.
+bool parse_sample_rates(ByteView text, AuditSample& sample) {
+  const auto commas = std::ranges::count(text, ',');
+  sample.format = commas == 0 ? AuditFormat::kFirstKey : AuditFormat::kDetailed;
+  for (auto& one_in : sample.one_in.values) {
+    const auto comma = text.find(',');
+    one_in = parse_number<std::uint64_t>(text.substr(0, comma)).value_or(0);
+    text.remove_prefix(comma == ByteView::npos ? 0 : comma + 1);
+  }
+  return (commas == 0 || commas + 1 == std::ssize(kSampleClasses)) &&
+         std::ranges::count(sample.one_in.values, 0U) == 0;
+}
 
 }  // namespace
 
@@ -46,27 +60,34 @@ void AuditModule::run(const Session& session, Args args, ReplyWriter& reply) {
 
 Result<void> AuditModule::start(const Session& session, Args args) {
   const auto seed = parse_number<std::uint64_t>(args[2]);
-  const auto one_in = parse_number<std::uint64_t>(args[3]).value_or(0);
   const auto prefix = args.size() > 4 ? args[4] : ByteView();
   if (!seed) {
     return fail(ErrorCode::kGeneric, "the seed must be an unsigned 64-bit integer");
   }
-  if (one_in == 0) {
+  AuditSample sample;
+  if (!parse_sample_rates(args[3], sample)) {
     return fail(ErrorCode::kGeneric, "N must be a positive integer: one of N keys is recorded");
   }
   if (prefix.size() > kMaxAuditPrefixBytes) {
     return fail(ErrorCode::kGeneric, "the prefix is longer than {} bytes", kMaxAuditPrefixBytes);
   }
   // The same seed comes from a tool that has lost its connection.
-  const auto* const running = recorder_.recording();
+  auto* const running = recorder_.recording();
   if (auditor_ && auditor_ != session.id && running->sample.seed != *seed &&
       running->since_last_poll() < kAuditAbandonedAfter) {
     return fail(ErrorCode::kRefused,
                 "another audit is running on this node; wait for its end, or use CLIENT KILL ID {}",
                 auditor_->value());
   }
+  if (auditor_ == session.id && sample.is_detailed() && running->sample.is_detailed() &&
+      running->sample.seed == *seed && running->sample.prefix == prefix) {
+    running->sample.one_in = sample.one_in;
+    return {};
+  }
+  sample.seed = *seed;
+  sample.prefix = prefix;
   auditor_ = session.id;
-  recorder_.start({*seed, one_in, Bytes(prefix)});
+  recorder_.start(std::move(sample));
   return {};
 }
 

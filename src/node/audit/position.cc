@@ -3,22 +3,39 @@
 #include "model/calls.h"
 #include "model/keys.h"
 #include "node/dispatch/key_spread.h"
+#include "node/forwarding/forwarded_request.h"
 
 namespace kvorum::node {
 namespace {
 
 std::optional<Unchecked> foresee_leaderless(const Keyspace& keyspace, const Command& command,
-                                            const Request& request) {
-  if (keyspace.conflict != Conflict::kLww) {
+                                            const Request& request, bool follows_all_keys) {
+  if (keyspace.conflict != Conflict::kLww &&
+      (keyspace.conflict != Conflict::kMerge || !follows_all_keys)) {
     return Unchecked::kConflictRule;
   }
   std::size_t keys = 0;
   each_key(command, [&keys](ByteView) { ++keys; });
-  if (keys != 1) {
+  if (keys == 0 || (keys > 1 && !follows_all_keys)) {
     return Unchecked::kSeveralKeys;
   }
   return request.kind == Request::Kind::kLeaderless ? std::nullopt
                                                     : std::optional(Unchecked::kNoPosition);
+}
+
+// Null unless the request has a call for each partition of its keys.
+const ForwardedRequest* as_divided(const Request& request) {
+  const auto* const forwarded = request.kind == Request::Kind::kForwarded
+                                    ? static_cast<const ForwardedRequest*>(&request)
+                                    : nullptr;
+  return forwarded != nullptr && forwarded->is_divided_by_keys() ? forwarded : nullptr;
+}
+
+std::optional<Unchecked> why_not_served(const Receipt& receipt) {
+  if (receipt.outcome == Outcome::kUnknown) {
+    return Unchecked::kUnknownOutcome;
+  }
+  return receipt.path == Path::kNone ? std::optional(Unchecked::kFailed) : std::nullopt;
 }
 
 bool spans_partitions(const Keyspace& keyspace, const Command& command, const Request& request) {
@@ -61,11 +78,13 @@ bool reaches_unnamed_keys(const Command& command) {
 }
 
 std::optional<Unchecked> foresee_unchecked(const Keyspace& keyspace, const Command& command,
-                                           const Request& request) {
+                                           const Request& request, bool follows_all_keys) {
   if (keyspace.leaderless()) {
-    return foresee_leaderless(keyspace, command, request);
+    return foresee_leaderless(keyspace, command, request, follows_all_keys);
   }
-  if (spans_partitions(keyspace, command, request)) {
+  const bool has_parts =
+      follows_all_keys && as_divided(request) != nullptr && command.op != Op::kWatch;
+  if (!has_parts && spans_partitions(keyspace, command, request)) {
     return Unchecked::kSeveralPartitions;
   }
   return fills_ordered_receipt(command, request) ? std::nullopt
@@ -73,13 +92,10 @@ std::optional<Unchecked> foresee_unchecked(const Keyspace& keyspace, const Comma
 }
 
 std::optional<Unchecked> fill_position(const Session& session, const Request& request,
-                                       AuditRequest& record) {
+                                       PartitionId of_key, AuditRequest& record) {
   const auto& receipt = session.receipt;
-  if (receipt.outcome == Outcome::kUnknown) {
-    return Unchecked::kUnknownOutcome;
-  }
-  if (receipt.path == Path::kNone) {
-    return Unchecked::kFailed;
+  if (const auto reason = why_not_served(receipt)) {
+    return reason;
   }
   record.level = receipt.met;
   record.partition = receipt.partition;
@@ -91,10 +107,44 @@ std::optional<Unchecked> fill_position(const Session& session, const Request& re
     record.replicas = found.replicas;
     return found.stamp != 0 ? std::nullopt : std::optional(why_no_stamp(receipt, record.is_write));
   }
+  if (const auto* const divided = as_divided(request)) {
+    const auto* const result = divided->result_in(of_key);
+    if (result == nullptr || result->path == Path::kNone) {
+      return Unchecked::kNoPosition;
+    }
+    record.partition = of_key;
+    record.position = result->index;
+    record.tiebreak = record.is_write ? Version{result->version}.position() : 0;
+    return std::nullopt;
+  }
   // A pop that timed out was never logged, but a ReadIndex round has shown its keys to be empty.
   record.is_write = record.is_write && receipt.path == Path::kLog;
   record.position = receipt.index.value();
   record.tiebreak = record.is_write ? receipt.version.position() : 0;
+  return std::nullopt;
+}
+
+std::optional<Unchecked> fill_version(const Receipt& receipt, FollowedKey& key,
+                                      AuditRequest& record) {
+  if (const auto reason = why_not_served(receipt)) {
+    return reason;
+  }
+  auto& version = key.version;
+  if (!version || (version->is_write && version->position.stamp == 0 && !record.is_merged)) {
+    return why_no_stamp(receipt, true);
+  }
+  const auto& position = version->position;
+  record.is_write = version->is_write;
+  record.level = version->level;
+  record.partition = key.partition;
+  record.position = position.stamp;
+  record.epoch ^= position.epoch;
+  record.quorum = position.quorum;
+  record.replicas = position.replicas;
+  record.is_miss = position.stamp == 0 && !record.is_merged;
+  record.is_synced = record.is_write && receipt.durable;
+  record.lifetime_ms = version->lifetime_ms;
+  record.dots = std::move(version->dots);
   return std::nullopt;
 }
 

@@ -6,6 +6,7 @@
 #include "model/audit_record.h"
 #include "model/command.h"
 #include "model/keyspace.h"
+#include "node/leaderless/followed_keys.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
 
@@ -16,10 +17,15 @@ bool reaches_unnamed_keys(const Command& command);
 
 // Why a request that has just been routed will have no position, if that is known already.
 std::optional<Unchecked> foresee_unchecked(const Keyspace& keyspace, const Command& command,
-                                           const Request& request);
+                                           const Request& request, bool follows_all_keys);
 
 // Right after the reply of any other request: completes the record, or returns why it cannot.
+// `of_key` is the partition of the record's key.
 std::optional<Unchecked> fill_position(const Session& session, const Request& request,
-                                       AuditRequest& record);
+                                       PartitionId of_key, AuditRequest& record);
+
+// The same for one key of a leaderless request that has followed its keys.
+std::optional<Unchecked> fill_version(const Receipt& receipt, FollowedKey& key,
+                                      AuditRequest& record);
 
 }  // namespace kvorum::node

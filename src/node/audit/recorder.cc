@@ -1,36 +1,114 @@
 #include "node/audit/recorder.h"
 
+#include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <utility>
 
 #include "base/checksum.h"
 #include "model/keys.h"
 #include "model/status/node_status.h"
+#include "node/advisor/access_kinds.h"
 #include "node/advisor/key_prefix.h"
 #include "node/audit/position.h"
+#include "node/forwarding/forwarded_request.h"
+#include "node/leaderless/operation.h"
 #include "node/ordered/partition.h"
 #include "node/version.h"
 
 namespace kvorum::node {
+namespace {
+
+SampleClass sample_class_of(const Request& request) {
+  if (!request.level_class || request.level_class->write) {
+    return SampleClass::kStrong;
+  }
+  if (request.kind == LeaderlessOperation::kKind) {
+    const auto replies = static_cast<const DataRequest&>(request).terms().met.r;
+    return replies > 1 ? SampleClass::kStrong : SampleClass::kWeak;
+  }
+  switch (request.level_class->kind) {
+    case LevelKind::kLease:
+      return SampleClass::kLease;
+    case LevelKind::kLinearizable:
+    case LevelKind::kQuorum:
+    case LevelKind::kAll:
+      return SampleClass::kStrong;
+    default:
+      return SampleClass::kWeak;
+  }
+}
+
+// With the names of CLIENT LIST.
+std::string describe_audited_client(const Session& session) {
+  const auto* const user = session.login.user;
+  auto text = fmt::format("id={} addr={}{}{}{}{}", session.id.value(), session.address,
+                          user != nullptr ? " user=" : "",
+                          user != nullptr ? ByteView(user->name) : ByteView(),
+                          session.name.empty() ? "" : " name=", session.name);
+  text.resize(std::min(text.size(), AuditRequest::kMaxNameBytes));
+  return text;
+}
+
+// A flush, a move or a recovery can remove acknowledged writes without any fault.
+std::uint64_t lineage_of(const Keyspace& keyspace, std::uint64_t cluster_epoch) {
+  Bytes state;
+  put_varint(state, keyspace.generation.value());
+  put_varint(state, keyspace.placement.number);
+  return audit_hash(cluster_epoch, state);
+}
+
+// Without a key, it has one entry with the hash 0.
+FollowedKeys list_followed_keys(const AuditSample& sample, const Keyspace& keyspace,
+                                std::span<const ByteView> keys) {
+  FollowedKeys followed{sample.seed, {}};
+  followed.keys.reserve(keys.size());
+  for (const auto key : keys) {
+    followed.keys.push_back({audit_hash(sample.seed, key), keyspace.partition_of(slot_of(key)),
+                             std::string(key.substr(0, AuditRequest::kMaxNameBytes)),
+                             std::string(prefix_of_key(key).text)});
+  }
+  std::ranges::sort(followed.keys, {}, &FollowedKey::hash);
+  const auto is_same = [](const FollowedKey& a, const FollowedKey& b) { return a.hash == b.hash; };
+  followed.keys.erase(std::unique(followed.keys.begin(), followed.keys.end(), is_same),
+                      followed.keys.end());
+  if (keys.empty()) {
+    followed.keys.emplace_back();
+  }
+  return followed;
+}
+
+}  // namespace
 
 // Stands in front of the probe that another module has given the request.
 class AuditRecorder::Probe final : public ReplyProbe {
  public:
-  static std::size_t bytes_for(const AuditRequest& record) {
-    return block_bytes(sizeof(Probe)) + string_bytes(record.keyspace.size()) +
-           string_bytes(record.prefix.size());
+  static std::size_t bytes_for(const Keyspace& keyspace, std::span<const ByteView> keys) {
+    auto bytes = block_bytes(sizeof(Probe)) + string_bytes(keyspace.name.size()) +
+                 block_bytes(std::max<std::size_t>(keys.size(), 1) * sizeof(FollowedKey));
+    for (const auto key : keys) {  // its name and its prefix
+      bytes += 2 * string_bytes(std::min(key.size(), AuditRequest::kMaxNameBytes));
+    }
+    return bytes;
   }
 
-  Probe(AuditRecorder& recorder, Request& request, AuditRequest record)
+  Probe(AuditRecorder& recorder, Request& request, AuditRequest record, FollowedKeys followed,
+        std::size_t bytes)
       : recorder_(recorder),
         recording_(recorder.recording_),
         request_(&request),
         inner_(std::move(request.probe)),
-        record_(std::move(record)) {}
+        record_(std::move(record)),
+        followed_(std::move(followed)),
+        bytes_(bytes) {
+    if (request.kind == LeaderlessOperation::kKind && recorder.recording_->sample.is_detailed()) {
+      static_cast<LeaderlessOperation&>(request).follow(followed_);
+    }
+  }
 
   // Without a reply, the client has left, or an error has taken the request's place.
   ~Probe() override {
     if (const auto recording = recording_.lock()) {
-      recording->release(bytes_for(record_));
+      recording->release(bytes_);
       recording->skip(record_.is_write ? Unchecked::kUnknownOutcome : Unchecked::kFailed);
     }
   }
@@ -52,8 +130,8 @@ class AuditRecorder::Probe final : public ReplyProbe {
       inner_->on_replied(session);
     }
     if (const auto recording = std::exchange(recording_, {}).lock()) {
-      recording->release(bytes_for(record_));
-      recorder_.finish(session, *request_, record_);
+      recording->release(bytes_);
+      recorder_.finish(session, *request_, record_, followed_);
     }
   }
 
@@ -62,7 +140,9 @@ class AuditRecorder::Probe final : public ReplyProbe {
   std::weak_ptr<AuditRecording> recording_;
   const Request* request_;
   std::unique_ptr<ReplyProbe> inner_;
-  AuditRequest record_;
+  AuditRequest record_;  // what its keys have in common
+  FollowedKeys followed_;
+  std::size_t bytes_;
 };
 
 void AuditRecorder::start(AuditSample sample) {
@@ -76,19 +156,20 @@ void AuditRecorder::stop() {
   recording_.reset();
 }
 
-inline void AuditRecorder::admit_key(const Session& session, const Command& command,
-                                     Request& request, ByteView key) {
+inline void AuditRecorder::count_seen(SampleClass which) {
   ++recording_->counts.seen;
-  if (const auto hash = recording_->sample.pick(key); hash != 0) [[unlikely]] {
-    follow(session, command, request, key, hash);
-  }
+  ++recording_->counts.seen_by_class[which];
 }
 
 void AuditRecorder::on_admitted(const Session& session, const Command& command, Request& request) {
-  if ((command.op == Op::kGet || command.op == Op::kSet) && recording_->sample.prefix.empty()) {
-    return admit_key(session, command, request, command.args[0]);
+  if ((command.op != Op::kGet && command.op != Op::kSet) || !recording_->sample.prefix.empty()) {
+    return admit_any(session, command, request);
   }
-  admit_any(session, command, request);
+  const auto which = sample_class_of(request);
+  count_seen(which);
+  if (const ByteView key = command.args[0]; recording_->sample.pick(key, which) != 0) [[unlikely]] {
+    follow(session, command, request, {&key, 1});
+  }
 }
 
 [[gnu::noinline]] void AuditRecorder::admit_any(const Session& session, const Command& command,
@@ -96,77 +177,139 @@ void AuditRecorder::on_admitted(const Session& session, const Command& command, 
   if (is_once(command.op)) {
     return admit_any(session, decoded(command.args[0]), request);
   }
+  if (is_protocol_probe(session, command, request)) {
+    return;
+  }
   const auto& sample = recording_->sample;
-  std::optional<ByteView> first;
+  const auto which = sample_class_of(request);
+  bool is_covered = false;
+  boost::container::small_vector<ByteView, 4> keys;
   each_key(command, [&](ByteView key) {
-    if (!first && sample.covers(key)) {
-      first = key;
+    if (sample.covers(key) && (!std::exchange(is_covered, true) || sample.is_detailed()) &&
+        sample.pick(key, which) != 0) {
+      keys.push_back(key);
     }
   });
-  if (first) {
-    admit_key(session, command, request, *first);
-  } else if (sample.prefix.empty() && reaches_unnamed_keys(command)) {
-    ++recording_->counts.seen;
-    if (++keyless_requests_ % sample.one_in == 0) {
-      follow(session, command, request, {}, 0);
-    }
+  const bool is_keyless = !is_covered && sample.prefix.empty() && reaches_unnamed_keys(command);
+  if (is_covered || is_keyless) {
+    count_seen(which);
   }
+  if (!keys.empty() || (is_keyless && ++keyless_requests_ % sample.one_in[which] == 0)) {
+    follow(session, command, request, {keys.data(), keys.size()});
+  }
+}
+
+std::optional<Unchecked> AuditRecorder::foresee(const Keyspace& keyspace, const Command& command,
+                                                const Request& request) const {
+  const auto& version = deps_.cluster.version;
+  // Before lanes had bounds, the parts of a divided command did not keep the session's order.
+  const bool follows_all_keys = recording_->sample.is_detailed() &&
+                                (keyspace.leaderless() || version.allows(kLaneBoundsSince));
+  if (const auto reason = foresee_unchecked(keyspace, command, request, follows_all_keys)) {
+    return reason;
+  }
+  // An older host reports an index even if the wait was ended before it had read.
+  if (request.kind == Request::Kind::kForwardedBlocking && !version.allows(kConfirmedPopsSince)) {
+    return Unchecked::kNoPosition;
+  }
+  return epoch() ? std::nullopt : std::optional(Unchecked::kRecovery);
 }
 
 [[gnu::noinline]] void AuditRecorder::follow(const Session& session, const Command& command,
-                                             Request& request, ByteView key, std::uint64_t hash) {
+                                             Request& request, std::span<const ByteView> keys) {
   const auto* const keyspace = deps_.cluster.keyspaces.of(session);
-  if (keyspace == nullptr || key == status::kProbeKey) {
+  const auto& sample = recording_->sample;
+  const auto which = sample_class_of(request);
+  if (keyspace == nullptr || (!keys.empty() && keys.front() == status::kProbeKey)) {
     --recording_->counts.seen;
+    --recording_->counts.seen_by_class[which];
     return;
   }
-  if (const auto reason = foresee_unchecked(*keyspace, command, request)) {
+  const bool is_write = request.access == Request::Access::kWrite;
+  if (sample.is_detailed() && is_write && keyspace->conflict == Conflict::kLww &&
+      request.kind == LeaderlessOperation::kKind &&
+      static_cast<const LeaderlessOperation&>(request).has_context()) {
+    for (const auto key : keys) {
+      recording_->add(AuditContextWrite{audit_hash(sample.seed, key)});
+    }
+  }
+  if (const auto reason = foresee(*keyspace, command, request)) {
     return recording_->skip(*reason);
   }
-  // An older host reports an index even if the wait was ended before it had read.
-  if (request.kind == Request::Kind::kForwardedBlocking &&
-      !deps_.cluster.version.allows(kConfirmedPopsSince)) {
-    return recording_->skip(Unchecked::kNoPosition);
-  }
-  const auto current = epoch();
-  if (!current) {
-    return recording_->skip(Unchecked::kRecovery);
-  }
-  AuditRequest record{
-      .is_write = request.access == Request::Access::kWrite,
-      .is_leaderless = keyspace->leaderless(),
-      .epoch = *current,
-      .partition = command.op == Op::kWatch ? keyspace->partition_of(slot_of(key)) : PartitionId(),
-      .key = hash,
-      .keyspace = keyspace->name,
-      .prefix = std::string(prefix_of_key(key).text)};
-  if (!recording_->reserve(Probe::bytes_for(record))) {
+  const auto bytes = Probe::bytes_for(*keyspace, keys);
+  if (!recording_->reserve(bytes)) {
     ++recording_->counts.dropped;
     return;
   }
+  auto followed = list_followed_keys(sample, *keyspace, keys);
+  const auto current = epoch().value_or(0);
+  AuditRequest record{
+      .is_write = is_write,
+      .is_leaderless = keyspace->leaderless(),
+      .epoch = current,
+      .partition = command.op == Op::kWatch ? followed.keys.front().partition : PartitionId(),
+      .keyspace = keyspace->name,
+      .sample_class = which,
+      .has_several_keys = followed.keys.size() > 1,
+      .lineage = keyspace->leaderless() ? lineage_of(*keyspace, current) : 0,
+      .is_merged = keyspace->leaderless() && keyspace->conflict == Conflict::kMerge};
   recording_->begin(record);
-  request.probe = std::make_unique<Probe>(*this, request, std::move(record));
+  request.probe =
+      std::make_unique<Probe>(*this, request, std::move(record), std::move(followed), bytes);
 }
 
-void AuditRecorder::finish(const Session& session, const Request& request, AuditRequest& record) {
+void AuditRecorder::finish(const Session& session, const Request& request, AuditRequest& record,
+                           FollowedKeys& followed) {
   if (epoch() != record.epoch) {
     return recording_->skip(Unchecked::kRecovery);
   }
+  std::optional<Unchecked> unchecked;
+  bool is_dropped = false;
+  for (auto& key : followed.keys) {
+    auto one = record;
+    if (const auto reason = locate(session, request, key, one)) {
+      unchecked = reason;
+      continue;
+    }
+    if (record.ended == 0) {
+      recording_->end(record);
+      // Not at its arrival, when a KV.SESSION may still have been queued ahead of it.
+      if (session.audit_number == 0) {
+        deps_.sessions.at(session.id).audit_number = ++last_session_;
+      }
+      record.client = recording_->sample.is_detailed() ? describe_audited_client(session) : "";
+      one.client = record.client;
+    }
+    one.ended = record.ended;
+    one.ended_us = record.ended_us;
+    one.session = session.audit_number;
+    one.key = key.hash;
+    one.key_name = std::move(key.name);
+    one.prefix = std::move(key.prefix);
+    is_dropped = !recording_->add(one) || is_dropped;
+  }
+  recording_->counts.dropped += is_dropped ? 1 : 0;
+  // With conflict=merge, the records serve only to count stale reads.
+  if (unchecked || record.is_merged) {
+    recording_->skip(unchecked.value_or(Unchecked::kConflictRule));
+  }
+}
+
+std::optional<Unchecked> AuditRecorder::locate(const Session& session, const Request& request,
+                                               FollowedKey& key, AuditRequest& record) const {
+  if (record.is_leaderless && recording_->sample.is_detailed()) {
+    return fill_version(session.receipt, key, record);
+  }
   const auto watched = record.partition;
-  if (const auto reason = fill_position(session, request, record)) {
-    return recording_->skip(*reason);
+  if (const auto reason = fill_position(session, request, key.partition, record)) {
+    return reason;
   }
   // A local WATCH has just read all partitions, but its receipt describes the first.
   if (watched && !request.is_forwarded() && !record.is_leaderless) {
     record.partition = watched;
     record.position = deps_.partitions.find(watched)->machine().applied().value();
   }
-  // Not at its arrival, when a KV.SESSION may still have been queued ahead of it.
-  if (session.audit_number == 0) {
-    deps_.sessions.at(session.id).audit_number = ++last_session_;
-  }
-  record.session = session.audit_number;
-  recording_->end(record);
+  return std::nullopt;
 }
 
 // The other replicas would only repeat the leader's records.
@@ -180,7 +323,8 @@ bool AuditRecorder::observes(PartitionId partition) const {
 
 void AuditRecorder::on_key_changed(PartitionId partition, ByteView key) {
   if (recording_ != nullptr && recording_->sample.covers(key)) {
-    if (const auto hash = recording_->sample.pick(key); hash != 0) [[unlikely]] {
+    if (const auto hash = recording_->sample.pick(key, SampleClass::kStrong); hash != 0)
+        [[unlikely]] {
       add_change(partition, hash);
     }
   }
@@ -189,7 +333,7 @@ void AuditRecorder::on_key_changed(PartitionId partition, ByteView key) {
 [[gnu::noinline]] void AuditRecorder::add_change(PartitionId partition, std::uint64_t hash) {
   const auto* const replica = deps_.partitions.find(partition);
   if (const auto current = epoch(); current && recording_ != nullptr && replica != nullptr) {
-    recording_->add({*current, partition, replica->machine().applied(), hash});
+    recording_->add(AuditChange{*current, partition, replica->machine().applied(), hash});
   }
 }
 

@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 
 #include "node/audit/recording.h"
 #include "node/cluster/module.h"
 #include "node/dispatch/dispatcher.h"
+#include "node/leaderless/followed_keys.h"
 #include "node/members/module.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
@@ -48,10 +50,17 @@ class AuditRecorder final : public AdmissionObserver, public KeyObserver {
   class Probe;
 
   void admit_any(const Session& session, const Command& command, Request& request);
-  void admit_key(const Session& session, const Command& command, Request& request, ByteView key);
-  void follow(const Session& session, const Command& command, Request& request, ByteView key,
-              std::uint64_t hash);
-  void finish(const Session& session, const Request& request, AuditRequest& record);
+  void count_seen(SampleClass which);
+  // `keys` is empty if the command names none.
+  void follow(const Session& session, const Command& command, Request& request,
+              std::span<const ByteView> keys);
+  std::optional<Unchecked> foresee(const Keyspace& keyspace, const Command& command,
+                                   const Request& request) const;
+  void finish(const Session& session, const Request& request, AuditRequest& record,
+              FollowedKeys& followed);
+  // Completes the record for one key, or returns why it cannot.
+  std::optional<Unchecked> locate(const Session& session, const Request& request, FollowedKey& key,
+                                  AuditRequest& record) const;
   void add_change(PartitionId partition, std::uint64_t hash);
   // Nothing during a recovery, which lowers the indexes before it changes the id.
   std::optional<std::uint64_t> epoch() const;

@@ -28,9 +28,9 @@ bool AuditRecording::reserve(std::size_t bytes) {
   return true;
 }
 
-bool AuditRecording::append(const auto& record) {
+bool AuditRecording::append(const auto&... record) {
   encoded_.clear();
-  append_audit_record(record, encoded_);
+  append_audit_record(record..., encoded_);
   if (chunks_.empty() || chunks_.back().size() + encoded_.size() >= kAuditChunkBytes) {
     if (!reserve(kAuditChunkBytes)) {
       return false;
@@ -50,7 +50,12 @@ void AuditRecording::begin(AuditRequest& request) {
 void AuditRecording::end(AuditRequest& request) {
   request.ended = ++events_;
   request.ended_us = elapsed_us();
-  counts.dropped += append(request) ? 0 : 1;
+}
+
+bool AuditRecording::add(const AuditRequest& request) { return append(request, sample.format); }
+
+void AuditRecording::add(const AuditContextWrite& write) {
+  counts.dropped_changes += append(write) ? 0 : 1;
 }
 
 void AuditRecording::add(AuditChange change) {
@@ -62,8 +67,11 @@ void AuditRecording::add(AuditChange change) {
 
 Bytes AuditRecording::take_batch() {
   polled_at_ = runtime_.now().mono;
-  auto batch = encode_audit_batch(
-      {.node = runtime_.self(), .poll = ++polls_, .at_us = elapsed_us(), .counts = counts});
+  auto batch = encode_audit_batch({.node = runtime_.self(),
+                                   .poll = ++polls_,
+                                   .at_us = elapsed_us(),
+                                   .counts = counts,
+                                   .format = sample.format});
   const auto held = chunks_.size() * kAuditChunkBytes;
   batch.reserve(batch.size() + held);
   for (const auto& chunk : chunks_) {

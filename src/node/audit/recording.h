@@ -13,14 +13,16 @@ namespace kvorum::node {
 
 struct AuditSample {
   std::uint64_t seed = 0;
-  std::uint64_t one_in = 1;
+  BySampleClass<std::uint64_t> one_in;
   Bytes prefix;
+  AuditFormat format = AuditFormat::kFirstKey;
 
+  bool is_detailed() const { return format == AuditFormat::kDetailed; }
   bool covers(ByteView key) const { return prefix.empty() || key.starts_with(prefix); }
   // 0 if the key is not sampled.
-  std::uint64_t pick(ByteView key) const {
+  std::uint64_t pick(ByteView key, SampleClass which) const {
     const auto hash = audit_hash(seed, key);
-    return hash % one_in == 0 ? hash : 0;
+    return hash % one_in[which] == 0 ? hash : 0;
   }
 };
 
@@ -39,17 +41,21 @@ class AuditRecording {
   void begin(AuditRequest& request);
   void end(AuditRequest& request);
   void add(AuditChange change);
+
+  // For each key of a request that has ended. False if the record does not fit.
+  bool add(const AuditRequest& request);
+  void add(const AuditContextWrite& write);
   void skip(Unchecked reason) { ++counts.unchecked[static_cast<std::size_t>(reason)]; }
 
   // Answers a poll.
   Bytes take_batch();
   Duration since_last_poll() const { return runtime_.now().mono - polled_at_; }
 
-  const AuditSample sample;
+  AuditSample sample;  // only `one_in` changes
   AuditCounts counts;
 
  private:
-  bool append(const auto& record);
+  bool append(const auto&... record);
   std::uint64_t elapsed_us() const;
 
   const Runtime& runtime_;

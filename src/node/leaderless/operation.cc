@@ -162,6 +162,11 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
     if (is_local()) {
       return {};
     }
+  }
+  if (followed_ != nullptr) [[unlikely]] {
+    locate_followed_keys(command);
+  }
+  if (terms_.has_blocks) {
     id_ = requests.begin(session.id, keyspace, blocks_->blocks(), writes(), counts(session), now,
                          counts_of);
   } else {
@@ -307,17 +312,26 @@ std::optional<Error> LeaderlessOperation::on_keyspace_dropped(Session&, bool sta
 }
 
 LwwPosition LeaderlessOperation::lww_position(const Session& session) const {
-  const auto* keyspace = deps_.keyspaces.of(session);
-  const auto epoch = deps_.leaderless.core().epoch(terms_.partition);
-  const bool is_in_one_epoch = epoch && handshakes_ == deps_.leaderless.handshakes() &&
-                               table_version_ == deps_.leaderless.table().version;
-  if (keyspace == nullptr || !is_in_one_epoch || session.receipt.stand_ins ||
-      session.receipt.refilling) {
+  auto position = position_in(session, terms_.partition, terms_, writes());
+  if (position.replicas == 0 || session.receipt.stand_ins || session.receipt.refilling) {
     return {};
   }
-  const auto& met = terms_.met;
-  const auto quorum = quorum_of(writes() ? met.w : met.r, share_in(terms_), keyspace->n);
-  return {stamp_.packed, *epoch, static_cast<std::uint8_t>(met.sloppy ? 0 : quorum), keyspace->n};
+  position.stamp = stamp_.packed;
+  return position;
+}
+
+LwwPosition LeaderlessOperation::position_in(const Session& session, PartitionId partition,
+                                             const Terms& terms, bool is_write) const {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  const auto epoch = deps_.leaderless.core().epoch(partition);
+  const bool is_in_one_epoch = epoch && handshakes_ == deps_.leaderless.handshakes() &&
+                               table_version_ == deps_.leaderless.table().version;
+  if (keyspace == nullptr || !is_in_one_epoch) {
+    return {};
+  }
+  const auto& met = terms.met;
+  const auto quorum = quorum_of(is_write ? met.w : met.r, share_in(terms), keyspace->n);
+  return {0, *epoch, static_cast<std::uint8_t>(met.sloppy ? 0 : quorum), keyspace->n};
 }
 
 Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) const {
@@ -373,6 +387,9 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   receipt.tag = live.newest == nullptr ? 0 : live.newest->tag;
   hit = live.count > 0;
   stamp_ = winning_stamp(*row);
+  if (followed_ != nullptr) [[unlikely]] {
+    note_version(session, *row, {}, followed_->keys.front());
+  }
   if (keeps_siblings(deps_.keyspaces.of(session))) {
     session.leaderless.context =
         dynamo::context_of_read(*row, returns_whole_values(command.op), now);
@@ -454,6 +471,9 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
   receipt.dot = receipt.wrote ? result.dot : live.newest == nullptr ? Dot{} : live.newest->dot;
   receipt.tag = writes() || live.newest == nullptr ? 0 : live.newest->tag;
   stamp_ = winning_stamp(result.row);
+  if (followed_ != nullptr) [[unlikely]] {
+    note_versions(session, results);
+  }
   receipt.replicas = 255;
   session.leaderless.waited_for.clear();
   for (const auto& one : results) {  // of several keys: what all of them got

@@ -16,6 +16,7 @@
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/version_gate.h"
 #include "node/leaderless/fencing.h"
+#include "node/leaderless/followed_keys.h"
 #include "node/leaderless/key_blocks.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/session_tokens.h"
@@ -84,6 +85,9 @@ class LeaderlessOperation final : public DataRequest {
   LwwPosition lww_position(const Session& session) const override;
 
   std::uint64_t id() const { return id_; }
+  bool has_context() const { return seen_.has_value(); }
+  // Before it starts. It fills in the keys' versions when it replies.
+  void follow(FollowedKeys& keys) { followed_ = &keys; }
 
  private:
   // A read of large values waits until it is first in its queue, and client memory has room.
@@ -112,6 +116,13 @@ class LeaderlessOperation final : public DataRequest {
   bool query_at_once(Session& session, const Command& command);  // ... with conflict=merge
   bool write_at_once(Session& session, const Command& command);
   void fill_receipt(Session& session, std::span<const dynamo::Result> results, bool fsynced);
+  // Without a stamp. Empty if the partition's epoch may have changed since the request arrived.
+  LwwPosition position_in(const Session& session, PartitionId partition, const Terms& terms,
+                          bool is_write) const;
+  void locate_followed_keys(const Command& command);
+  void note_versions(const Session& session, std::span<const dynamo::Result> results);
+  void note_version(const Session& session, const dynamo::Row& row, const Dot& written,
+                    FollowedKey& key) const;
 
   const Deps& deps_;
   std::uint64_t id_ = 0;                                            // in CoreRequests
@@ -123,6 +134,7 @@ class LeaderlessOperation final : public DataRequest {
   std::unique_ptr<KeyLevels> mixed_;
   std::unique_ptr<KeyBlocks> blocks_;
   std::unique_ptr<LargeRead> large_read_;
+  FollowedKeys* followed_ = nullptr;  // belongs to the request's probe
 };
 
 }  // namespace kvorum::node

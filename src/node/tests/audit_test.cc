@@ -255,6 +255,62 @@ TEST_F(AuditRecords, OfLeaderlessKeyspaces) {
   EXPECT_EQ(batch.requests[1].quorum, 2);
 }
 
+// The key's record, of which there must be one.
+AuditRequest record_of(const AuditBatch& batch, ByteView key) {
+  EXPECT_EQ(std::ranges::count(batch.requests, key, &AuditRequest::key_name), 1) << key;
+  const auto found = std::ranges::find(batch.requests, key, &AuditRequest::key_name);
+  return found != batch.requests.end() ? *found : AuditRequest();
+}
+
+TEST_F(AuditRecords, InDetailFollowEachKeyAndNameTheClient) {
+  Auditor auditor(cluster, leader, "1,1,1");
+  client().packet({"CLIENT SETNAME shop", "MGET a:1 b:1 a:1"});
+  const auto batch = auditor.read();
+  ASSERT_EQ(outline(batch), "rr");
+  EXPECT_EQ(batch.counts.seen, 1U);
+  const auto second = record_of(batch, "b:1");
+  EXPECT_EQ(second.prefix, "b:");
+  EXPECT_TRUE(second.has_several_keys);
+  EXPECT_EQ(second.began, record_of(batch, "a:1").began);
+  EXPECT_THAT(second.client, AllOf(StartsWith("id="), HasSubstr("user=default name=shop")));
+}
+
+TEST_F(AuditRecords, EachClassHasItsOwnSampleWhichChangesWithoutARestart) {
+  Auditor auditor(cluster, leader, "1,1,1000000007");
+  const std::vector<std::string> lines{"SET k v", "KV.AT lease GET k", "KV.AT prefix GET k"};
+  client().packet(lines);
+  EXPECT_EQ(outline(auditor.read()), "wr");
+  ASSERT_EQ(auditor.ask("KV.AUDIT START 7 1000000007,1,1"), "OK");
+  client().packet(lines);
+  const auto batch = auditor.read();
+  EXPECT_EQ(outline(batch), "rr");
+  EXPECT_EQ(batch.poll, 2U);
+  EXPECT_THAT(batch.counts.seen_by_class.values, ElementsAre(2, 2, 2));
+}
+
+TEST_F(AuditRecords, InDetailHaveTheVersionOfEachLeaderlessKey) {
+  admin("KV.KEYSPACE CREATE lww leaderless conflict=lww durability=fsync");
+  cluster.run_for(3s);
+  Auditor auditor(cluster, leader, "1,1,1");
+  auto user = client("lww");
+  user.packet({"KV.AT all MSET a 1 b 2", "KV.AT all SET t v PX 60000", "KV.AT all DEL d"});
+  const auto writes = auditor.read();
+  ASSERT_EQ(outline(writes), "wwww");
+  EXPECT_TRUE(record_of(writes, "a").is_synced);
+  EXPECT_EQ(record_of(writes, "a").lifetime_ms, -1);
+  EXPECT_GT(record_of(writes, "t").lifetime_ms, 50'000);
+  EXPECT_EQ(record_of(writes, "d").lifetime_ms, 0);
+  user.ask("MGET b t none a b");
+  const auto reads = auditor.read();
+  for (const auto* key : {"a", "b", "t"}) {
+    EXPECT_EQ(record_of(reads, key).position, record_of(writes, key).position) << key;
+    EXPECT_EQ(record_of(reads, key).epoch, record_of(writes, key).epoch) << key;
+  }
+  EXPECT_TRUE(record_of(reads, "none").is_miss);
+  user.packet({"FLUSHDB", "GET a"});
+  EXPECT_NE(record_of(auditor.read(), "a").lineage, record_of(reads, "a").lineage);
+}
+
 TEST_F(AuditRecords, AreDroppedWhenTheirMemoryIsFull) {
   constexpr std::size_t kMiB = std::size_t{1} << 20;
   const std::vector lines(25'000, fmt::format("KV.AT prefix GET {0}:{0}:1", std::string(40, 'p')));
@@ -300,8 +356,9 @@ TEST_F(AuditRecords, ANodeHasOneAuditAtATime) {
 }
 
 TEST_F(AuditRecords, BadArgumentsAreRefused) {
-  for (const std::string rest : {"START", "START 1", "START x 1", "START 1 0", "START 1 -1",
-                                 "START 1 1 p q", "READ 1", "STOP"}) {
+  for (const std::string rest :
+       {"START", "START 1", "START x 1", "START 1 0", "START 1 -1", "START 1 1,1", "START 1 1,0,1",
+        "START 1 1,1,1,1", "START 1 1,1,", "START 1 1 p q", "READ 1", "STOP"}) {
     EXPECT_THAT(cluster.ask(leader, "KV.AUDIT " + rest), StartsWith("-ERR")) << rest;
   }
   EXPECT_THAT(cluster.ask(leader, "KV.AUDIT START 1 1 " + std::string(5000, 'p')),
@@ -345,6 +402,22 @@ TEST_F(PlacedAuditRecords, ARequestNeedsOnePartition) {
     ASSERT_EQ(outline(batch), "rw several_partitions=5");
     EXPECT_EQ(batch.requests[0].partition, PartitionId(1));
     EXPECT_EQ(batch.requests[1].partition, PartitionId(4));  // the script was redirected
+  }
+}
+
+TEST_F(PlacedAuditRecords, InDetailADividedCommandHasAPositionInEachPartition) {
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE ALTER main scope=partition"), "OK");
+  cluster->run_for(1s);
+  for (const auto at : {origin, leader(1)}) {
+    Auditor auditor(*cluster, at, "1,1,1");
+    plain(at).ask("MSET a 1 b 2");
+    const auto writes = auditor.read();
+    plain(at).ask("MGET a b");
+    const auto reads = auditor.read();
+    for (const auto& [key, partition] : {std::pair("a", 4U), {"b", 1U}}) {
+      EXPECT_EQ(record_of(reads, key).partition, PartitionId(partition));
+      EXPECT_EQ(record_of(reads, key).position, record_of(writes, key).position);
+    }
   }
 }
 

@@ -47,7 +47,7 @@ void Auditor::start() {
 
 // There are no timeouts, because the first requests after a pause are the most likely to be stale.
 void Auditor::connect(Client& client) {
-  const Caller::Args start{"KV.AUDIT", "START", fmt::to_string(options_.seed), "1"};
+  const Caller::Args start{"KV.AUDIT", "START", fmt::to_string(options_.seed), "1,1,1"};
   const auto done = [this, &client, sent = elapsed()](const auto&, const wire::Reply& reply) {
     if (reply.is_error()) {
       return reconnect(client, reply);
