@@ -53,10 +53,11 @@ TEST(Availability, AClientWaitsFromItsFirstFailureUntilItsNextAnswer) {
 
 Comparison compare_simulated(const std::string& text, const char* list) {
   Comparison comparison;
-  comparison.scenario = parse_scenario(text, "</script>").value();
+  const auto parsed = parse_scenario(text, "</script>").value();
   const auto variants = parse_variants(list).value();
   for (const auto& variant : variants) {
-    auto scenario = apply_variant(comparison.scenario, variant).value();
+    auto scenario = apply_variant(parsed, variant).value();
+    comparison.scenario = scenario;
     scenario.session_tokens = variant.tokens;
     auto& result = comparison.results.emplace_back();
     result.side.system = variant.name + (variant.tokens ? kTokensSuffix : "");
