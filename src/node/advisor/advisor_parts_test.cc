@@ -175,7 +175,8 @@ TEST(AdvisorAdvice, TheRiskNamesEachKindOfStaleRead) {
   const auto sent = Observations::decode(seen.encode(kFormat), kFormat).value();
   EXPECT_EQ(advice_for(sent, "page:").risk,
             "by 100000 samples, 2% of local reads would have missed a new key, 0.5% returned an "
-            "old value, and 0.01% found a deleted key");
+            "old value, and 0.01% found a deleted key; during a network partition or a burst of "
+            "writes, far more can");
 }
 
 TEST(AdvisorAdvice, ATokenPreventsTheSuggestionsThatMayCoverIt) {

@@ -307,7 +307,9 @@ TEST_F(AuditRecords, InDetailHaveTheVersionOfEachLeaderlessKey) {
     EXPECT_EQ(record_of(reads, key).epoch, record_of(writes, key).epoch) << key;
   }
   EXPECT_TRUE(record_of(reads, "none").is_miss);
-  user.packet({"FLUSHDB", "GET a"});
+  user.ask("FLUSHDB");
+  cluster.run_for(1s);
+  user.ask("GET a");
   EXPECT_NE(record_of(auditor.read(), "a").lineage, record_of(reads, "a").lineage);
 }
 
