@@ -120,7 +120,10 @@ struct Message {
   ReachedTime reached;  // kReadDone; the node sets and reads it (node/cluster/clock.h)
   // kRead, kSync and their answers: the sender's. The receiving node advances its clock to it.
   std::optional<TimeRange> time;
-  std::uint8_t purposes = 0;  // for message traces; not sent
+  std::uint8_t purposes = 0;  // for message traces and the link's queue; not sent
+
+  // No client waits for it.
+  bool is_bulk() const { return purposes == kForAntiEntropy || purposes == kForHint; }
 
   friend bool operator==(const Message&, const Message&) = default;
 };

@@ -43,6 +43,7 @@ struct PeerHello {
   AnnouncedAddress announced;   // the sender's, for clients
   std::uint64_t key_memory_limit = 0;    // 0: none, or an older program
   std::uint16_t redis_cluster_port = 0;  // as clients reach it; 0: none
+  bool answers_marks = false;            // and reads any frame in parts (wire/peer.h)
 };
 
 }  // namespace kvorum

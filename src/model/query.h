@@ -20,6 +20,7 @@ struct Query {
   KeyspaceId keyspace;
   std::vector<PartitionId> partitions;  // those to look at
   Bytes command;                        // encoded (model/command.h)
+  bool is_bulk = false;                 // a chunk of a repair or a backup; not sent
 
   friend bool operator==(const Query&, const Query&) = default;
 };

@@ -76,6 +76,8 @@ struct Message {
   bool by_lease = false;
   // kAppendReply, kHeartbeatReply: the follower serves local reads, and wants each commit at once.
   bool wants_commits = false;
+  // A snapshot chunk, or entries that were committed without their receiver. Not sent.
+  bool is_bulk = false;
   // kHeartbeat: the leader's clock, if it asks for a lease; the reply echoes it as its promise
   // (raft/lease.h). Otherwise zero.
   Instant sent_at;

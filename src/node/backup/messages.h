@@ -35,7 +35,7 @@ struct BackupMessage {
                               static_cast<std::int64_t>(type),
                               static_cast<std::int64_t>(number),
                               {body}};
-    return {from, to, 0, KeyspaceId(), partitions, command.encode()};
+    return {from, to, 0, KeyspaceId(), partitions, command.encode(), type == Type::kPiece};
   }
 
   // The result borrows from the query, and has at least one partition.

@@ -15,7 +15,8 @@ Query to_query(const IntegrityMessage& message, NodeId self, PartitionId partiti
   put_varint(header, message.chunk);
   put_varint(header, message.last ? 1 : 0);
   const PeerCommand command{.op = PeerOp::kIntegrity, .args = {header, message.data}};
-  return {self, message.peer, 0, KeyspaceId(), {partition}, command.encode()};
+  const bool is_bulk = message.type == IntegrityMessage::Type::kChunk;
+  return {self, message.peer, 0, KeyspaceId(), {partition}, command.encode(), is_bulk};
 }
 
 std::optional<IntegrityMessage> integrity_message(const Query& query) {
