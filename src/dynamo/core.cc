@@ -59,6 +59,11 @@ void Core::set_disk_state(DiskState state) {
 }
 
 void Core::set_ranking(PeerRanking ranking) { impl_->self.ranking = std::move(ranking); }
+void Core::set_move_slowdown(int factor) { impl_->rounds.set_move_slowdown(factor); }
+void Core::moving(NodeId peer, Now now) {
+  impl_->at(now).rounds.moving(peer);
+  impl_->hints.moving(peer);
+}
 void Core::set_clock_error(std::int64_t error_ms) { impl_->self.clock.set_error(error_ms); }
 void Core::set_clock_source(ClockSource source, Now now) {
   const auto before = std::exchange(impl_->self.clock_source, source);

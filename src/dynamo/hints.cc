@@ -159,6 +159,7 @@ void Hints::send(NodeId node) {
   }
   if (message) {
     flight.id = message->id = self_.timers.new_id();
+    flight.sent = self_.now.mono;
     flight.deadline = self_.now.mono + self_.options.request_timeout;
     self_.outbox.send(std::move(*message));
   }
@@ -170,7 +171,7 @@ void Hints::on_rows_done(NodeId node, std::uint64_t id) {
     return;
   }
   const auto keys = std::move(flight->second.keys);
-  const auto sent = flight->second.deadline - self_.options.request_timeout;
+  const auto sent = flight->second.sent;
   flight->second = {};
   flight->second.round_trip = self_.now.mono - sent;
   for (const Key& key : keys) {
@@ -180,6 +181,12 @@ void Hints::on_rows_done(NodeId node, std::uint64_t id) {
     }
   }
   send(node);
+}
+
+void Hints::moving(NodeId node) {
+  if (const auto flight = flights_.find(node); flight != flights_.end()) {
+    flight->second.deadline = self_.now.mono + self_.options.request_timeout;
+  }
 }
 
 void Hints::forget(NodeId node, const Key& key) {

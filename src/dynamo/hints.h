@@ -28,6 +28,7 @@ class Hints {
   // The next of them, if the node is up and has acknowledged the last.
   void send(NodeId node);
   void on_rows_done(NodeId node, std::uint64_t id);
+  void moving(NodeId node);  // see Core::moving()
   void expire();
   Instant wake_at() const;
 
@@ -41,6 +42,7 @@ class Hints {
   using Key = std::pair<PartitionId, Bytes>;
   struct Flight {  // to one node
     std::uint64_t id = 0;
+    Instant sent;
     Instant deadline;
     std::vector<Key> keys;
     Duration round_trip{};  // of the flight before it

@@ -341,6 +341,7 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
 void Core::Impl::on_prints(Partition& partition, const Message& message) {
   Message answer = partition.make(MessageType::kPrintsDone, message.from);
   answer.id = message.id;
+  answer.purposes = message.keys.empty() ? kForAntiEntropy : 0;
   if (!message.keys.empty() && message.keys.size() != message.prints.size()) {
     return;
   }

@@ -79,10 +79,11 @@ void Outbox::attach_frontier() {
   }
   const Frontier& own = self_.frontiers.own();
   for (Message& message : now_) {
-    if (std::exchange(receivers_[message.to].frontier, own.counter) != own.counter ||
-        !message.cover.empty()) {
+    auto& told = receivers_[message.to].frontier;
+    if (told != own.counter || !message.cover.empty()) {
       message.frontiers.push_back(own);
     }
+    told = message.is_bulk() ? told : own.counter;  // later messages can overtake bulk data
   }
 }
 

@@ -14,6 +14,11 @@ namespace {
 constexpr std::size_t kSums = 4096;  // in one message
 constexpr auto kBurst = 10ms;        // of its budget that a round may be ahead
 constexpr int kMaxFailures = 5;      // doublings of the wait
+// A round keeps as many steps in flight as its peer answers in a round trip plus this time.
+constexpr Duration kStepQueueTime = 100ms;
+// It has at most two, and one more for each such part of the round trip.
+constexpr Duration kTimePerStep = 25ms;
+constexpr std::size_t kMaxSteps = 6;
 
 Range part_of(Range range, int part) {
   return {static_cast<std::uint8_t>(range.level + 1),
@@ -75,9 +80,10 @@ bool Rounds::may_begin(const Partition& partition, NodeId peer) const {
 }
 
 Rounds::Round* Rounds::find(const Message& answer) {
-  const auto at = rounds_.find(answer.id);
-  return at != rounds_.end() && at->second.peer == answer.from && at->second.waits ? &at->second
-                                                                                   : nullptr;
+  const auto at = std::ranges::find_if(rounds_, [&](const auto& item) {
+    return item.second.peer == answer.from && item.second.steps.contains(answer.id);
+  });
+  return at != rounds_.end() ? &at->second : nullptr;
 }
 
 void Rounds::run() {
@@ -89,7 +95,7 @@ void Rounds::run() {
     Round& round = rounds_.at(id);
     if (round.deadline <= self_.now.mono) {
       end(id, false);
-    } else if (!round.waits && !round.cold) {
+    } else if (round.throttled) {
       advance(round);
     }
   }
@@ -141,62 +147,116 @@ void Rounds::begin(Partition& partition, NodeId peer) {
   advance(round);
 }
 
-// The next message, when the last one is answered and the budget allows.
+// Sends the next steps, as far as the window and the budget allow.
 void Rounds::advance(Round& round) {
   Partition* partition = partitions_.find(round.partition);
   if (partition == nullptr || partition->config.generation != round.generation ||
       !partition->pairs.contains(round.peer)) {
     return end(round.id, false);
   }
-  if (paid_until_ > self_.now.mono + kBurst) {
-    round.deadline = paid_until_ + self_.options.request_timeout;
-    return;
-  }
-  Message message = partition->make(MessageType::kSync, round.peer);
-  if (!round.sums.empty()) {
-    for (const Range range : round.sums) {
-      message.sums.emplace_back(range, partition->table.sum(range));
+  const auto has_work = [&round] {
+    return !round.sums.empty() || !round.pushes.empty() || !round.pulls.empty() ||
+           !round.lists.empty();
+  };
+  round.throttled = false;
+  while (has_work() && !round.cold && may_send(round)) {
+    if (paid_until_ > self_.now.mono + kBurst) {
+      round.throttled = true;
+      if (round.steps.empty()) {
+        round.deadline = paid_until_ + self_.options.request_timeout;
+      }
+      return;
     }
-    round.sums.clear();
+    send_step(*partition, round);
+  }
+  if (!has_work() && round.steps.empty()) {
+    end(round.id, true);
+  }
+}
+
+// The rounds with one peer share its link, but each may always have one step in flight.
+bool Rounds::may_send(const Round& round) const {
+  return round.steps.empty() ||
+         (steps_to(round.peer) < round.window && !KVORUM_MUTANT(kOneStepInFlight));
+}
+
+std::size_t Rounds::steps_to(NodeId peer) const {
+  std::size_t steps = 0;
+  for (const auto& [id, round] : rounds_) {
+    steps += round.peer == peer ? round.steps.size() : 0;
+  }
+  return steps;
+}
+
+void Rounds::send_step(Partition& partition, Round& round) {
+  Message message = partition.make(MessageType::kSync, round.peer);
+  if (!round.sums.empty()) {
+    for (const Range range : std::exchange(round.sums, {})) {
+      message.sums.emplace_back(range, partition.table.sum(range));
+    }
   } else if (!round.pushes.empty()) {
     message.type = MessageType::kRows;
     message.purposes = kForAntiEntropy;
-    take_pushes(*partition, round, message);
+    take_pushes(partition, round, message);
     if (round.cold) {
       return;
     }
   } else if (!round.pulls.empty()) {
     message.type = MessageType::kPrints;
-    round.asked = std::min(round.pulls.size(), kStepRows * step_scale(round));
-    const auto end = round.pulls.begin() + static_cast<std::ptrdiff_t>(round.asked);
+    message.purposes = kForAntiEntropy;
+    const auto count = std::min(round.pulls.size(), kStepRows * step_scale(round));
+    const auto end = round.pulls.begin() + static_cast<std::ptrdiff_t>(count);
     message.prints.assign(round.pulls.begin(), end);
     round.pulls.erase(round.pulls.begin(), end);
-    partition->kind().add_contexts(*partition, message);
-  } else if (!round.lists.empty()) {
+    partition.kind().add_contexts(partition, message);
+  } else {
     const auto leaves = kStepPrints * step_scale(round) / round.leaf_prints;
     const auto count =
         std::min(round.lists.size(), std::clamp<std::size_t>(leaves, 1, kListRanges));
-    message.ranges.assign(round.lists.begin(),
-                          round.lists.begin() + static_cast<std::ptrdiff_t>(count));
-  } else {
-    return end(round.id, true);
+    const auto end = round.lists.begin() + static_cast<std::ptrdiff_t>(count);
+    message.ranges.assign(round.lists.begin(), end);
+    round.lists.erase(round.lists.begin(), end);
   }
   if (message.type == MessageType::kSync) {
-    message.known = partition->stable.stored();
-    message.cut = partition->stable.cut();
-    message.cover = partition->cover.all();
+    message.known = partition.stable.stored();
+    message.cut = partition.stable.cut();
+    message.cover = partition.cover.all();
     message.time = self_.time_to_send();  // a new replica must know the confirmed deadlines
   }
-  // A number of its own, so that an earlier answer that comes again is not taken for this one's.
-  auto entry = rounds_.extract(round.id);
-  entry.key() = round.id = message.id = self_.timers.new_id();
-  rounds_.insert(std::move(entry));
-  round.waits = true;
-  round.sent = self_.now.mono;
-  round.deadline = self_.now.mono + self_.options.request_timeout;
+  message.id = self_.timers.new_id();
+  if (round.steps.empty()) {
+    round.deadline = self_.now.mono + self_.options.request_timeout;
+  }
+  round.steps.emplace(message.id, Step{self_.now.mono, steps_to(round.peer) + 1,
+                                       message.prints.size(), message.ranges});
   self_.stats.sync_bytes_sent += size_of(message);
   spend(round, size_of(message));
   self_.outbox.send(std::move(message));
+}
+
+// Answers mostly arrive in order. One that overtakes does not extend the wait for a lost one.
+Rounds::Step Rounds::take_step(Round& round, const Message& answer) {
+  const auto now = self_.now.mono;
+  if (round.steps.begin()->first == answer.id) {
+    round.deadline = now + self_.options.request_timeout;
+  }
+  auto step = std::move(round.steps.extract(answer.id).mapped());
+  const auto took = std::max<Duration>(now - step.sent, Duration(1));
+  round.round_trip = std::min(round.round_trip, took);
+  const auto delivered =
+      static_cast<std::int64_t>(step.in_flight) * (round.round_trip + kStepQueueTime) / took;
+  round.window =
+      std::min({static_cast<std::size_t>(delivered + 2),
+                static_cast<std::size_t>(round.round_trip / kTimePerStep + 2), kMaxSteps});
+  return step;
+}
+
+void Rounds::moving(NodeId peer) {
+  for (auto& [id, round] : rounds_) {
+    if (round.peer == peer) {
+      round.deadline = std::max(round.deadline, self_.now.mono + self_.options.request_timeout);
+    }
+  }
 }
 
 std::size_t Rounds::step_scale(const Round& round) {
@@ -239,8 +299,8 @@ void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
 // Bytes of a round of ours, either way.
 void Rounds::spend(const Round& round, std::size_t bytes) {
   const auto& options = self_.options;
-  const auto rate =
-      std::max<std::size_t>(round.moves ? options.move_bytes_per_s : options.sync_bytes_per_s, 1);
+  const auto rate = std::max<std::size_t>(
+      round.moves ? options.move_bytes_per_s / move_slowdown_ : options.sync_bytes_per_s, 1);
   paid_until_ = std::max(paid_until_, self_.now.mono) + Duration(1s) / rate * bytes;
 }
 
@@ -365,8 +425,7 @@ void Rounds::on_sync_done(const Message& message) {
     round->copied = message.copied;
   }
   partition.stable.hear(message);
-  round->waits = false;
-  round->round_trip = std::min<Duration>(round->round_trip, self_.now.mono - round->sent);
+  const auto asked = take_step(*round, message).ranges;
   spend(*round, size_of(message));
   for (const auto& [range, sum] : message.sums) {
     if (!Table::has(range) || partition.table.sum(range) == sum) {
@@ -385,13 +444,14 @@ void Rounds::on_sync_done(const Message& message) {
                                       partition.table.rows() / kLeaves);
   }
   const auto theirs = combine(message.prints);
+  const auto [unlisted, surplus] = std::ranges::mismatch(asked, message.ranges);
+  if (surplus != message.ranges.end()) {
+    return end(round->id, false);  // not what was asked
+  }
   for (const Range range : message.ranges) {
-    if (round->lists.empty() || round->lists.front() != range) {
-      return end(round->id, false);  // not what was asked
-    }
-    round->lists.pop_front();
     compare_list(partition, range, theirs, *round);
   }
+  round->lists.insert(round->lists.begin(), unlisted, asked.end());
   advance(*round);
 }
 
@@ -437,7 +497,7 @@ void Rounds::resume(PartitionId partition) {
 bool Rounds::on_rows_done(const Message& message) {
   Round* round = find(message);
   if (round != nullptr) {
-    round->waits = false;
+    take_step(*round, message);
     advance(*round);
   }
   return round != nullptr;
@@ -454,15 +514,14 @@ bool Rounds::on_prints_done(const Message& message) {
 Instant Rounds::wake_at() const {
   Instant wake = next_at_;
   for (const auto& [id, round] : rounds_) {
-    wake =
-        std::min({wake, round.deadline, round.waits || round.cold ? Instant::max() : paid_until_});
+    wake = std::min({wake, round.deadline, round.throttled ? paid_until_ : Instant::max()});
   }
   return wake;
 }
 
 void Rounds::pull(const Message& message, Round& round) {
   Partition& partition = *partitions_.find(message.partition);
-  if (message.prints.size() >= round.asked) {
+  if (message.prints.size() >= round.steps.at(message.id).asked) {
     spend(round, size_of(message));
     return end(round.id, false);
   }
@@ -483,7 +542,7 @@ void Rounds::pull(const Message& message, Round& round) {
     return partition.fetches.park(message);
   }
   spend(round, size_of(message));
-  round.waits = false;
+  take_step(round, message);
   std::move(pushes.begin(), pushes.end(), std::back_inserter(round.pushes));
   round.pulls.insert(round.pulls.begin(), message.prints.begin(), message.prints.end());
   advance(round);

@@ -11,6 +11,8 @@
 //   prints that it lacks or differ    ->
 //                                     <-  the rows
 //   rows that the other one lacks     ->
+//
+// Each request and its answer are a step. The sums go one step at a time, and the others overlap.
 #pragma once
 
 #include <cstddef>
@@ -44,9 +46,17 @@ class Rounds {
   // False: it answers no round.
   bool on_rows_done(const Message& message);
   bool on_prints_done(const Message& message);
+  void moving(NodeId peer);  // see Core::moving()
+  void set_move_slowdown(int factor) { move_slowdown_ = static_cast<std::size_t>(factor); }
   Instant wake_at() const;
 
  private:
+  struct Step {
+    Instant sent;
+    std::size_t in_flight = 0;  // steps to the same peer, with this one
+    std::size_t asked = 0;      // prints, of a pull
+    std::vector<Range> ranges;  // to be listed
+  };
   struct Round {
     std::uint64_t id = 0;
     PartitionId partition;
@@ -54,11 +64,12 @@ class Rounds {
     NodeId peer;
     Instant begun;
     Instant deadline;
-    Instant sent;                           // its last message
+    std::map<std::uint64_t, Step> steps;    // unanswered, by the id of their message
     Duration round_trip = Duration::max();  // the shortest so far
+    std::size_t window = 1;                 // the steps that the peer may have to answer
     std::size_t leaf_prints = kListPrints;  // in a leaf, by the last list; assumed large at first
-    bool waits = false;                     // for an answer; else for the throttle
-    bool cold = false;                      // ... or for values that are on the disk alone
+    bool cold = false;                      // it waits for values that are on the disk alone
+    bool throttled = false;
     bool answered = false;
     bool differed = false;
     Incarnation incarnation;  // of the peer, with what it knew when the round began
@@ -74,7 +85,6 @@ class Rounds {
     std::deque<Range> lists;
     std::deque<KeyPrint> pulls;
     std::deque<std::pair<Bytes, Bytes>> pushes;  // key, row; empty: as it stands when it is sent
-    std::size_t asked = 0;                       // prints, of the pull that is under way
   };
   struct Shown {  // what the other side had when the round began
     Instant begun;
@@ -89,6 +99,10 @@ class Rounds {
   void begin_due();
   void begin(Partition& partition, NodeId peer);
   void advance(Round& round);
+  bool may_send(const Round& round) const;
+  std::size_t steps_to(NodeId peer) const;
+  void send_step(Partition& partition, Round& round);
+  Step take_step(Round& round, const Message& answer);
   static std::size_t step_scale(const Round& round);
   void take_pushes(Partition& partition, Round& round, Message& message);
   void end(std::uint64_t id, bool finished);
@@ -106,6 +120,7 @@ class Rounds {
   std::set<Start> starts_;  // begin_due() drops those that are obsolete
   Instant next_at_;         // when a round may begin
   Instant paid_until_;      // up to when anti-entropy has used its bytes
+  std::size_t move_slowdown_ = 1;
 };
 
 }  // namespace kvorum::dynamo

@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "net/out_buffer.h"
 #include "net/socket.h"
 #include "net/tls.h"
 
@@ -42,14 +43,9 @@ class Channel {
     read(tls_, buffer, std::move(handler));
   }
 
-  // What fits at once.
-  void write_some(ByteView bytes) {
-    ErrorOf ignored;
-    if (tls_ == nullptr) {
-      socket_.write_some(asio::buffer(bytes.data(), bytes.size()), ignored);
-    } else {
-      tls_->send(bytes.data(), bytes.size());
-    }
+  // What fits at once. Returns whether that was all.
+  bool write_some(ByteView bytes) {
+    return send_some(socket_.native_handle(), tls_.get(), bytes) == bytes.size();
   }
 
   // Why TLS ended the connection; the error's own text if it did not.

@@ -60,6 +60,7 @@ class Throttle {
   // Null: no limit.
   void set(const node::FaultRule* rule);
   bool active() const { return use_ != nullptr; }
+  std::uint32_t kbit() const { return kbit_; }  // 0: no limit
   // How much the link may write at once.
   std::size_t step_bytes() const;
   // How long it must wait before its next write; not positive if it need not.

@@ -35,10 +35,20 @@ class Loop {
 
   // Monotonic time goes on while the machine sleeps: log time and leases run by it. Asio's timers
   // do not, so they are set with expires_after().
+  //
+  // Nodes derive the age of a message from the difference of the two clocks. If that has changed,
+  // the thread may have been preempted between its readings, so they are repeated.
   static Now now() {
-    const auto wall = std::chrono::system_clock::now().time_since_epoch() + skew_.load();
-    return {is_scaled_ ? scaled_time() : boot_time(),
-            WallMs(std::chrono::duration_cast<std::chrono::milliseconds>(wall).count())};
+    static thread_local Duration usual_difference{};
+    while (true) {
+      const auto wall = std::chrono::system_clock::now().time_since_epoch();
+      const auto mono = boot_time();
+      const auto difference = wall - mono.time_since_epoch();
+      const auto change = difference - std::exchange(usual_difference, difference);
+      if (std::chrono::abs(change) <= kMaxReadingGap) [[likely]] {
+        return {is_scaled_ ? scaled_time(mono) : mono, WallMs((wall + skew_.load()) / 1ms)};
+      }
+    }
   }
   // The process's wall clock is so much ahead from now on (KV.FAULT clock).
   static void skew(Duration ahead) { skew_ = ahead; }
@@ -57,12 +67,13 @@ class Loop {
     clock_gettime(CLOCK_BOOTTIME, &time);
     return Instant(std::chrono::seconds(time.tv_sec) + Duration(time.tv_nsec));
   }
-  [[gnu::cold]] static Instant scaled_time() {
+  [[gnu::cold]] static Instant scaled_time(Instant mono) {
     const std::scoped_lock lock(scaled_mutex_);
-    return scaled_.at(boot_time());
+    return scaled_.at(mono);
   }
 
   static constexpr int kOneThread = 1;
+  static constexpr Duration kMaxReadingGap = std::chrono::microseconds(200);
   static inline std::atomic<Duration> skew_ = Duration();
   static inline std::atomic<bool> is_scaled_ = false;
   static inline std::mutex scaled_mutex_;

@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <bit>
 #include <string>
 
 #include "base/address.h"
@@ -81,7 +82,11 @@ void PeerLink::part() {
 
 void PeerLink::set_faults(const std::vector<node::FaultRule>& rules) {
   const bool was_cut = faults_.cut();
+  const auto kbit = faults_.throttle().kbit();
   faults_.set(peer_.node, rules);
+  if (faults_.throttle().kbit() != kbit) {
+    out_.waiting().window().forget_rate();
+  }
   if (faults_.cut() && state_ != State::kWaiting) {
     fall("cut by KV.FAULT");
   } else if (was_cut && !faults_.cut()) {
@@ -136,7 +141,11 @@ void PeerLink::greet() {
   out_.clear();
   writing_ = false;
   overfull_ = false;
-  wire::encode_hello(self_(), out_.place(true));
+  unsent_limit_ = kMaxPeerUnsentBytes;
+  out_.add(wire::kUrgentRoute, [this](Bytes& out) {
+    wire::encode_hello(self_(), out);
+    return true;
+  });
   read();
   flush();
 }
@@ -152,7 +161,7 @@ void PeerLink::read() {
 
 void PeerLink::on_read(std::size_t count) {
   if (state_ == State::kUp) {
-    return fall("the peer sent data on a send-only link");
+    return on_answers({buffer_.data(), count});
   }
   parser_.feed({buffer_.data(), count});
   const auto frame = parser_.next();
@@ -170,6 +179,29 @@ void PeerLink::on_read(std::size_t count) {
   on_hello(*hello);
 }
 
+void PeerLink::on_answers(ByteView answers) {
+  const auto now = Loop::now().mono;
+  for (const char answer : answers) {
+    if (!out_.waiting().on_answer(answer == static_cast<char>(wire::MarkAnswer::kLate), now)) {
+      return fall("the peer sent data on a send-only link");
+    }
+  }
+  limit_unsent();
+  read();
+  flush();
+}
+
+// Urgent frames cannot overtake what the kernel holds. Powers of two save system calls.
+void PeerLink::limit_unsent() {
+  constexpr Duration kUnsentTime = 20ms;
+  const auto wanted = out_.waiting().window().bytes_in(kUnsentTime).value_or(kMaxPeerUnsentBytes);
+  const auto limit =
+      std::bit_ceil(std::clamp(wanted, wire::DeliveryWindow::kMinPieceBytes, kMaxPeerUnsentBytes));
+  if (std::exchange(unsent_limit_, limit) != limit) {
+    set_unsent_limit(channel_.socket(), limit);
+  }
+}
+
 void PeerLink::on_hello(const PeerHello& hello) {
   if (const auto why = meet(options_, *node_, hello, loop_); !why.empty()) {
     return fall(why);
@@ -180,6 +212,7 @@ void PeerLink::on_hello(const PeerHello& hello) {
   state_ = State::kUp;
   plain_next_ = false;
   incarnation_ = hello.incarnation;
+  out_.waiting().reset(hello.answers_marks);
   reads_parts_ = hello.program >= wire::kPartsSince;
   reads_row_parts_ = hello.program >= wire::kRowPartsSince;
   reads_batches_ = hello.program >= wire::kHeartbeatBatchesSince;
@@ -203,7 +236,7 @@ void PeerLink::fall(const std::string& why) {
   channel_.close();
   dialer_.cancel();
   out_.clear();
-  report_backlog(false);
+  report_state();
   faults_.out().clear();
   next_address_ = was_up ? 0 : (next_address_ + 1) % addresses_.size();
   if (!retired_ && (was_up || log_limit_.allow(Loop::now().mono))) {
@@ -248,31 +281,37 @@ bool PeerLink::sends_in_parts(const Bytes& payload) const {
   return payload.size() > kMaxShortPayloadBytes && is_up() && reads_parts_ && !faults_.active();
 }
 
-// What stands behind `start` is the new message: it goes on if no fault keeps it.
 template <class Encode>
-void PeerLink::queue(const char* what, bool urgent, Encode encode) {
-  if (state_ != State::kUp || (!urgent && !may_queue())) {
+void PeerLink::queue(const char* what, wire::Route route, Encode encode) {
+  if (state_ != State::kUp || (route.priority != wire::Priority::kUrgent && !may_queue())) {
     return;
   }
-  auto& bytes = out_.place(urgent);
-  const auto start = bytes.size();
-  if (!encode(bytes)) {
+  Bytes frame;
+  if (!(faults_.active() ? encode(frame) : out_.add(route, encode))) {
     return spdlog::error("a {} to node {} is dropped: it exceeds the maximum frame size", what,
                          peer_.node.value());
   }
-  if (!faults_.active()) {
-    return;
+  if (faults_.active()) {
+    const auto size = frame.size();
+    faults_.out().take(size, [this, route, frame = std::move(frame)] {
+      out_.add(route, [&frame](Bytes& out) {
+        out.append(frame);
+        return true;
+      });
+    });
   }
-  auto frame = bytes.substr(start);
-  bytes.resize(start);
-  const auto size = frame.size();
-  faults_.out().take(
-      size, [this, urgent, frame = std::move(frame)] { out_.place(urgent).append(frame); });
+}
+
+template <class Encode>
+void PeerLink::queue_in_parts(wire::Route route, SharedBytes payload, Encode encode) {
+  if (may_queue()) {
+    out_.add(route, encode, std::move(payload));
+  }
 }
 
 void PeerLink::queue_heartbeats() {
   if (!heartbeats_.empty()) {
-    queue("batch of heartbeats", true, [this](Bytes& out) {
+    queue("batch of heartbeats", wire::kUrgentRoute, [this](Bytes& out) {
       heartbeats_.encode(out);
       return true;
     });
@@ -280,40 +319,34 @@ void PeerLink::queue_heartbeats() {
   }
 }
 
-// What keeps leaders in office and elects them goes ahead of entries and rows. It says nothing that
-// rests on their order.
 void PeerLink::send(PartitionId partition, const raft::Message& message) {
   if (reads_batches_ && heartbeats_.add(partition, message)) {
     return;
   }
   queue_heartbeats();
+  const auto route = wire::route_of(partition, message);
   if (!message.entries.empty() && sends_in_parts(*message.entries.back().payload)) {
-    if (may_queue()) {
-      auto bare = message;
-      auto& out = out_.place_after(bare.entries.back().replace_payload(share({})));
-      CHECK(wire::encode_message(partition, bare, out));
-    }
-    return;
+    auto bare = message;
+    return queue_in_parts(route, bare.entries.back().replace_payload(share({})),
+                          [&](Bytes& out) { return wire::encode_message(partition, bare, out); });
   }
-  const bool urgent =
-      message.type != raft::MessageType::kAppend && message.type != raft::MessageType::kSnapshot;
-  queue("message", urgent,
+  queue("message", route,
         [&](Bytes& out) { return wire::encode_message(partition, message, out); });
 }
 
 void PeerLink::send(const Forward& forward) {
+  const auto route = wire::route_of(forward);
   if (sends_in_parts(*forward.runs)) {
-    if (may_queue()) {
-      auto bare = forward;
-      auto& out = out_.place_after(std::exchange(bare.runs, share({})));
-      CHECK(wire::encode_forward(bare, out));
-    }
-    return;
+    auto bare = forward;
+    return queue_in_parts(route, std::exchange(bare.runs, share({})),
+                          [&](Bytes& out) { return wire::encode_forward(bare, out); });
   }
-  queue("batch of commands", false, [&](Bytes& out) { return wire::encode_forward(forward, out); });
+  queue("batch of commands", route, [&](Bytes& out) { return wire::encode_forward(forward, out); });
 }
 
 void PeerLink::send(dynamo::Message& message, SharedPayloads& payloads) {
+  const auto route = wire::route_of(message);
+  const auto encode = [&](Bytes& out) { return wire::encode_dynamo(message, out); };
   if (message.rows.bytes().size() > wire::kPartBytes) {
     // Repair is repeated later, and often carries what is in the queue already.
     const bool is_awaited = message.type == dynamo::MessageType::kReadDone ||
@@ -323,38 +356,38 @@ void PeerLink::send(dynamo::Message& message, SharedPayloads& payloads) {
     }
     if (reads_row_parts_ && sends_in_parts(message.rows.bytes()) &&
         message.rows.size() <= wire::kMaxDynamoItems) {
-      auto rows = payloads.intern(message.rows.take_bytes());
-      if (Bytes frame; may_queue() && wire::encode_dynamo(message, frame)) {
-        out_.place_after(std::move(rows)).append(frame);
-      }
-      return;
+      return queue_in_parts(route, payloads.intern(message.rows.take_bytes()), encode);
     }
   }
-  queue("message", false, [&](Bytes& out) { return wire::encode_dynamo(message, out); });
+  queue("message", route, encode);
 }
 
 void PeerLink::send(const Query& query) {
-  queue("question", false, [&](Bytes& out) { return wire::encode_query(query, out); });
+  queue("question", wire::route_of(query),
+        [&](Bytes& out) { return wire::encode_query(query, out); });
 }
 
 void PeerLink::send(const Answer& answer) {
-  queue("answer", false, [&](Bytes& out) { return wire::encode_answer(answer, out); });
+  queue("answer", wire::route_of(answer),
+        [&](Bytes& out) { return wire::encode_answer(answer, out); });
 }
 
 void PeerLink::tell_moving() {
   const auto now = Loop::now();
-  if (chunk_ != out_.chunk()) {
-    chunk_ = out_.chunk();
+  if (const auto number = out_.waiting().frame_number(); frame_number_ != number) {
+    frame_number_ = number;
     moving_.begin(now.mono);
   } else if (moving_.due(now.mono)) {
     node_->moving(peer_.node, moving_.since(), now);
   }
 }
 
-void PeerLink::report_backlog(bool has_backlog) {
-  if (std::exchange(has_backlog_, has_backlog) != has_backlog) {
-    node_->set_backlog(peer_.node, has_backlog);
-    if (!has_backlog) {
+void PeerLink::report_state() {
+  const auto state = out_.waiting().state();
+  if (const auto before = std::exchange(reported_, state); state != before) {
+    node_->set_link_state(peer_.node, state);
+    if (state.has_backlog < before.has_backlog ||
+        state.has_bulk_backlog() < before.has_bulk_backlog()) {
       loop_.schedule_turn();
     }
   }
@@ -378,34 +411,36 @@ bool PeerLink::waits_for_throttle() {
 
 void PeerLink::flush() {
   queue_heartbeats();
-  if (writing_ || out_.unsent() == 0 || state_ < State::kGreeting) {
-    return;
+  if (!writing_ && out_.unsent() > 0 && state_ >= State::kGreeting) {
+    write();
   }
+  report_state();
+}
+
+void PeerLink::write() {
   Throttle& throttle = faults_.throttle();
   const bool is_throttled = throttle.active() && is_up();
   if (is_throttled && waits_for_throttle()) {
     return;
   }
   const auto before = out_.sent_bytes();
-  const auto sent = out_.send(channel_.socket().native_handle(), channel_.tls(),
+  const auto now = is_throttled || out_.waiting().bytes() > 0 ? Loop::now().mono : Instant();
+  const auto sent = out_.send(channel_.socket().native_handle(), channel_.tls(), now,
                               is_throttled ? throttle.step_bytes() : SIZE_MAX);
   const auto taken = out_.sent_bytes() - before;
   if (is_throttled) {
-    throttle.on_sent(taken, Loop::now().mono);
+    throttle.on_sent(taken, now);
   }
   node_->add_peer_bytes(taken);
-  report_backlog(sent == OutBuffer::Sent::kSome);
-  switch (sent) {
-    case OutBuffer::Sent::kAll:
-      overfull_ = false;
-      return;
-    case OutBuffer::Sent::kBroken:
-      return fall("sending failed");
-    case OutBuffer::Sent::kSome:
-      break;
+  if (sent == OutBuffer::Sent::kBroken) {
+    return fall("sending failed");
   }
-  if (taken > 0) {
+  if (taken > 0 && (sent == OutBuffer::Sent::kSome || out_.waiting().is_in_payload())) {
     tell_moving();
+  }
+  overfull_ = overfull_ && out_.unsent() > 0;
+  if (sent == OutBuffer::Sent::kAll) {
+    return;
   }
   writing_ = true;
   channel_.socket().async_wait(Socket::wait_write,

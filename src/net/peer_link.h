@@ -81,18 +81,24 @@ class PeerLink {
   void greet();
   void read();
   void on_read(std::size_t count);
+  void on_answers(ByteView answers);
+  void limit_unsent();
   void on_hello(const PeerHello& hello);
   void fall(const std::string& why);
   void redial_later();
   // `encode` appends a frame; false: it is too long.
   template <class Encode>
-  void queue(const char* what, bool urgent, Encode encode);
+  void queue(const char* what, wire::Route route, Encode encode);
+  // The same, for a frame that owns this payload.
+  template <class Encode>
+  void queue_in_parts(wire::Route route, SharedBytes payload, Encode encode);
   bool may_queue();
   void queue_heartbeats();
   bool sends_in_parts(const Bytes& payload) const;
+  void write();
   bool waits_for_throttle();
   void tell_moving();
-  void report_backlog(bool has_backlog);
+  void report_state();
 
   Loop& loop_;
   const ServerOptions& options_;
@@ -113,14 +119,15 @@ class PeerLink {
   PeerQueue out_;
   wire::HeartbeatBatch heartbeats_;  // of this turn, not yet in out_
   Moving moving_;
-  std::size_t chunk_ = 0;  // of out_, that moving_ is about
+  std::uint64_t frame_number_ = 0;  // of out_, that moving_ is about
+  LinkState reported_;              // to the node
+  std::size_t unsent_limit_ = 0;    // of the socket
   LinkFaults faults_;
   bool plain_next_ = false;   // the peer may speak no TLS yet
   bool reads_parts_ = false;  // the peer does
   bool reads_row_parts_ = false;
   bool reads_batches_ = false;  // of heartbeats
   bool writing_ = false;        // waiting until the socket takes more
-  bool has_backlog_ = false;    // as the node knows it
   bool overfull_ = false;       // told once per link that messages are dropped
   std::optional<Incarnation> incarnation_;
 

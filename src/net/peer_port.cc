@@ -115,10 +115,23 @@ void PeerSession::on_read(ByteView bytes) {
     begins = begins || !parser_.has_parts();
   }
   parser_.keep();
+  if (!answer_marks()) {
+    return refuse("the peer does not read the answers to its marks");
+  }
   if (parser_.buffered() > 0 || parser_.has_parts()) {
     tell_moving(begins);
   }
   read();
+}
+
+bool PeerSession::answer_marks() {
+  const auto marks = parser_.take_marks();
+  if (marks == 0 || !node_) {
+    return true;
+  }
+  const bool is_late = port_.node().is_late(Loop::now());
+  const auto answer = is_late ? wire::MarkAnswer::kLate : wire::MarkAnswer::kOnTime;
+  return channel_.write_some(Bytes(marks, static_cast<char>(answer)));
 }
 
 void PeerSession::tell_moving(bool begins) {

@@ -44,6 +44,8 @@ class PeerSession : public std::enable_shared_from_this<PeerSession> {
   // False: the connection was closed.
   bool on_frame(wire::Frame& frame, std::size_t bytes);
   void deliver(wire::Frame frame);
+  // False: the socket has not taken all answers.
+  bool answer_marks();
   void tell_moving(bool begins);
   bool is_known() const;
   bool on_fault(const FaultFrame& frame);

@@ -18,12 +18,29 @@ void append_part(ByteView part, std::size_t payload_bytes, Bytes& out) {
   out += part;
 }
 
+constexpr wire::Route kShortRoute{wire::Priority::kShort, 1};
+constexpr wire::Route kLongRoute{wire::Priority::kLong, 1};
+
+void add(PeerQueue& queue, wire::Route route, ByteView frame, SharedBytes payload = nullptr) {
+  const auto append = [frame](Bytes& out) {
+    out += frame;
+    return true;
+  };
+  queue.add(route, append, std::move(payload));
+}
+
+Bytes forward_frame(Bytes runs) {
+  Bytes frame;
+  wire::encode_forward({PartitionId(1), NodeId(1), NodeId(2), share(std::move(runs))}, frame);
+  return frame;
+}
+
 // Sends until nothing waits; what came out at the other end.
 Bytes send_all(PeerQueue& queue, const std::array<int, 2>& ends) {
   Bytes out;
   std::array<char, 65536> buffer;
   for (auto sent = OutBuffer::Sent::kSome; sent != OutBuffer::Sent::kAll;) {
-    sent = queue.send(ends[0], nullptr);
+    sent = queue.send(ends[0], nullptr, Instant());
     EXPECT_NE(sent, OutBuffer::Sent::kBroken);
     for (ssize_t count = 1; count > 0;) {
       count = ::recv(ends[1], buffer.data(), buffer.size(), MSG_DONTWAIT);
@@ -37,15 +54,15 @@ TEST(PeerQueue, UrgentFramesGoAheadOfThoseThatHaveNotBegun) {
   std::array<int, 2> ends{};
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
   PeerQueue queue;
-  queue.place(false).append("first ");
-  queue.place(true).append("second ");
+  add(queue, kShortRoute, "first ");
+  add(queue, wire::kUrgentRoute, "second ");
   const Bytes longest(3'000'000, 'a'), next(1'000'000, 'b');
-  queue.place(false).append(longest);
-  EXPECT_EQ(queue.send(ends[0], nullptr), OutBuffer::Sent::kSome);
-  queue.place(false).append(next);
-  queue.place(false).append("last");
-  queue.place(true).append("urgent");
-  queue.place(true).append(" too");
+  add(queue, kShortRoute, longest);
+  EXPECT_EQ(queue.send(ends[0], nullptr, Instant()), OutBuffer::Sent::kSome);
+  add(queue, kShortRoute, next);
+  add(queue, kShortRoute, "last");
+  add(queue, wire::kUrgentRoute, "urgent");
+  add(queue, wire::kUrgentRoute, " too");
   EXPECT_GT(queue.unsent(), next.size());
   EXPECT_TRUE(send_all(queue, ends) == "first second " + longest + "urgent too" + next + "last");
   EXPECT_EQ(queue.unsent(), 0u);
@@ -58,17 +75,15 @@ TEST(PeerQueue, HeartbeatPassesLongPayloadThatHasBegun) {
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
   PeerQueue queue;
   const auto payload = share(Bytes(5 * wire::kPartBytes, 'a') + "end");
-  const auto forward = [](Bytes runs) {
-    return Forward{PartitionId(1), NodeId(1), NodeId(2), share(std::move(runs))};
-  };
-  wire::encode_forward(forward(""), queue.place_after(payload));
-  wire::encode_forward(forward("next"), queue.place(false));
+  add(queue, kLongRoute, forward_frame(""), payload);
+  add(queue, kShortRoute, forward_frame("next"));
   while (queue.sent_bytes() == 0) {
-    queue.send(ends[0], nullptr);
+    queue.send(ends[0], nullptr, Instant());
   }
   raft::Message heartbeat;
   heartbeat.type = raft::MessageType::kHeartbeat;
-  wire::encode_message(PartitionId(2), heartbeat, queue.place(true));
+  queue.add(wire::kUrgentRoute,
+            [&](Bytes& out) { return wire::encode_message(PartitionId(2), heartbeat, out); });
   const auto stream = send_all(queue, ends);
   EXPECT_EQ(queue.unsent(), 0U);
   EXPECT_EQ(queue.sent_bytes(), stream.size());
@@ -87,9 +102,9 @@ TEST(PeerQueue, OneVeryLongPayloadIsNoBacklog) {
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
   PeerQueue queue;
   const auto payload = share(Bytes(kMaxEntryBytes + 1, 'a'));
-  queue.place_after(payload).append("frame");
+  add(queue, kLongRoute, "frame", payload);
   EXPECT_EQ(queue.backlog(), 5U);
-  queue.place_after(payload).append("frame");
+  add(queue, kLongRoute, "frame", payload);
   EXPECT_EQ(queue.backlog(), payload->size() + 10);
   send_all(queue, ends);
   EXPECT_EQ(queue.backlog(), 0U);
@@ -157,9 +172,9 @@ TEST(PeerQueue, PayloadsSurviveShortWrites) {
     in_parts = !in_parts;
     payload.resize(1 + prng.below(in_parts ? 2 * wire::kPartBytes : 20'000));
     std::ranges::generate(payload, [&] { return static_cast<char>(prng.next()); });
-    wire::encode_forward({PartitionId(1), NodeId(1), NodeId(2), share(in_parts ? "" : payload)},
-                         in_parts ? queue.place_after(share(payload)) : queue.place(false));
-    queue.send(ends[0], nullptr);
+    in_parts ? add(queue, kLongRoute, forward_frame(""), share(payload))
+             : add(queue, kShortRoute, forward_frame(payload));
+    queue.send(ends[0], nullptr, Instant());
   }
   const auto stream = send_all(queue, ends);
   EXPECT_EQ(queue.unsent(), 0U);

@@ -130,6 +130,7 @@ PeerHello Server::Impl::hello() const {
   hello.incarnation = options_.incarnation;
   hello.wall_ms = Loop::now().wall.value();
   hello.max_value_bytes = options_.requests.bulk_bytes;
+  hello.answers_marks = true;
   node_->greet(hello);
   return hello;
 }

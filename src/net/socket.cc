@@ -25,8 +25,6 @@ constexpr int kProbeSeconds = 1;
 constexpr int kProbes = 3;
 constexpr int kPeerSilenceMs =
     3000;  // sent bytes that stay unacknowledged for so long break a link
-// A longer backlog stays in PeerQueue, where heartbeats overtake it and transfers can see it.
-constexpr int kPeerUnsentBytes = 256 << 10;
 
 // A socket whose other end is gone refuses options; reading or writing tells soon enough.
 void set_options(Socket& socket, int idle_seconds) {
@@ -47,7 +45,12 @@ void set_peer_options(Socket& socket) {
   set_options(socket, kPeerIdleSeconds);
   ErrorOf ignored;
   socket.set_option(UserTimeout(kPeerSilenceMs), ignored);
-  socket.set_option(UnsentLimit(kPeerUnsentBytes), ignored);
+  set_unsent_limit(socket, kMaxPeerUnsentBytes);
+}
+
+void set_unsent_limit(Socket& socket, std::size_t bytes) {
+  ErrorOf ignored;
+  socket.set_option(UnsentLimit(static_cast<int>(bytes)), ignored);
 }
 
 NativeSocket::NativeSocket(Socket socket) : handle_(-1) {

@@ -29,6 +29,10 @@ using Timer = asio::basic_waitable_timer<std::chrono::steady_clock,
 void set_client_options(Socket& socket);
 // The same, but a vanished peer is found within seconds.
 void set_peer_options(Socket& socket);
+// The kernel takes no more while it has so many bytes that it could not send yet. A longer backlog
+// stays in PeerQueue, where heartbeats overtake it.
+inline constexpr std::size_t kMaxPeerUnsentBytes = std::size_t{256} << 10;
+void set_unsent_limit(Socket& socket, std::size_t bytes);
 
 // "127.0.0.1:4711"; empty if the connection is gone. Both ends of a Unix socket are "PATH:0". They
 // take a native handle.

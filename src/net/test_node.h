@@ -68,7 +68,12 @@ class TestNode final : public node::Node {
   bool has_failed() const override { return has_failed_; }
   bool idle() const override { return waiting_.empty(); }
   void add_peer_bytes(std::size_t sent) override { peer_bytes_ += sent; }
-  void set_backlog(NodeId, bool has_backlog) override { backlogs_ += has_backlog ? '+' : '-'; }
+  void set_link_state(NodeId, const LinkState& state) override {
+    if (state.has_backlog != backlogs_.ends_with('+')) {
+      backlogs_ += state.has_backlog ? '+' : '-';
+    }
+  }
+  bool is_late(Now) override { return false; }
 
  private:
   struct Waiting {

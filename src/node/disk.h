@@ -59,7 +59,7 @@ struct CursorJob {
   std::shared_ptr<store::RowCursor> cursor = nullptr;
   std::optional<kv::ExportLimits> as_rdb = std::nullopt;  // reads the keys as RDB records instead
   std::size_t max_bytes = kTransferChunkBytes;
-  NodeId peer = {};                            // set if the cursor is for a snapshot
+  NodeId peer = {};                            // the receiver of a snapshot, or this node
   std::shared_ptr<ScanCheck> check = nullptr;  // needed to read
 };
 struct IngestJob {  // on a Disk of its own, so that it delays no other job

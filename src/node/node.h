@@ -21,6 +21,7 @@
 #include "dynamo/message.h"
 #include "model/forward.h"
 #include "model/level.h"
+#include "model/link_state.h"
 #include "model/query.h"
 #include "model/reply.h"
 #include "node/disk.h"
@@ -120,8 +121,9 @@ class Node {
   virtual void check_schedule() const {}
 
   virtual void add_peer_bytes(std::size_t sent) = 0;  // to other nodes, as frames, for INFO
-  // Whether messages to the peer are waiting for its socket. Bulk transfers pause meanwhile.
-  virtual void set_backlog(NodeId peer, bool has_backlog) = 0;
+  virtual void set_link_state(NodeId peer, const LinkState& state) = 0;
+  // For a peer that is sending much: whether this node's clients wait for its event loop.
+  virtual bool is_late(Now now) = 0;
 };
 
 }  // namespace kvorum::node

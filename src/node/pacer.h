@@ -1,7 +1,9 @@
 // Limits the rate of bulk transfers while the node serves clients: snapshots, catch-up from the
 // log, repair and backups. A node without load transfers large chunks without pauses.
+// Transfers slow down further while the event loop of this node or of their receiver is late.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -13,14 +15,18 @@
 namespace kvorum::node {
 
 // Each receiver has its own rate. A peer receives at least kCatchUpFactor times the bytes that are
-// appended to the logs meanwhile, so pacing never keeps it from catching up.
+// appended to the logs meanwhile, or half of that while it is slowed down, so pacing never keeps it
+// from catching up.
 class Pacer final : public raft::CatchUpPace {
  public:
   static constexpr NodeId kBackup{};  // as a receiver; it has nothing to catch up with
   static constexpr std::size_t kSmallChunkBytes = std::size_t{32} << 10;
   static constexpr Duration kPause = 2ms;  // for each kSmallChunkBytes
   static constexpr std::size_t kCatchUpFactor = 4;
-  static constexpr std::int64_t kBusyEvents = 20;  // requests and log writes in one interval
+  static constexpr std::int64_t kBusyEvents = 20;   // requests and log writes in one interval
+  static constexpr Duration kSampleInterval = 5ms;  // of on_timer_delay()
+  static constexpr Duration kLateDelay = 1ms;       // as the mean of an interval
+  static constexpr int kMaxSlowdown = 16;
 
   void on_request() { ++events_; }
   // A request that belongs to a transfer is not load.
@@ -29,6 +35,15 @@ class Pacer final : public raft::CatchUpPace {
   // Decides whether the node counts as busy until the next call, 100 ms later.
   void end_interval(Instant now);
   bool is_busy() const { return busy_; }
+
+  // The event loop's delay is measured only around transfers, from or to this node.
+  bool needs_samples(Instant now) const { return busy_ && now < sample_until_; }
+  void on_timer_delay(Duration delay);
+  // Whether this node was busy and late in the last interval. Asking keeps the measurement going.
+  bool is_late(Instant now);
+  void set_peer_late(NodeId peer, bool is_late);
+  // The factor on the pauses of the receiver that is slowed down most.
+  int worst_slowdown() const;
 
   // When the receiver's next chunk may be read, and how large it may be.
   Instant ready_at(NodeId receiver) const;
@@ -48,10 +63,27 @@ class Pacer final : public raft::CatchUpPace {
     std::size_t unpaid = 0;  // bytes of the last chunk beyond the credit; as much ends the pause
   };
 
+  // Doubles after each late interval, and recovers by one step after each other.
+  struct Slowdown {
+    bool is_late = false;
+    int factor = 1;
+
+    void end_interval() {
+      factor = is_late ? std::min(2 * factor, kMaxSlowdown) : std::max(factor - 1, 1);
+    }
+  };
+
   std::size_t credit(NodeId receiver) const;
+  int slowdown(NodeId receiver) const;
+  bool is_paced(NodeId receiver) const { return busy_ || slowdown(receiver) > 1; }
 
   std::int64_t events_ = 0;
   bool busy_ = false;
+  Instant sample_until_ = Instant::min();
+  Duration delays_{};  // the sum of this interval's samples
+  std::int64_t samples_ = 0;
+  Slowdown own_;
+  std::map<NodeId, Slowdown> peers_;  // that were late recently
   std::uint64_t move_rate_ = 0;
   std::map<NodeId, Receiver> receivers_;  // of recent chunks
 };

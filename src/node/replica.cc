@@ -131,6 +131,9 @@ Result<void> Replica::restore(const store::Store& store) {
 
 void Replica::tick(Now now) {
   runtime_.set_now(now);
+  if (pace_sample_.is_pending() && pace_sample_.is_due(now.mono)) {
+    runtime_.pacer().on_timer_delay(now.mono - pace_sample_.at());
+  }
   runtime_.timers().fire_due(now.mono);
   // These follow the leadership of group 0, which any tick may have changed.
   cluster_.bootstrap.tick();
@@ -157,6 +160,7 @@ void Replica::sweep() {
   dispatch_.permits.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
+  leaderless_.replica.set_move_slowdown(runtime_.pacer().worst_slowdown());
   scans_.begin_round();
   if (forwarding_.hosted.is_stopping()) {
     ordered_.leadership.transfer_all();  // a transfer can fail, and a balancer can return a group
@@ -232,6 +236,9 @@ void Replica::drain(Output& out, Now now) {
   cluster_.membership.drain(out);
   dispatch_.permits.drain();
   // Sleep.
+  if (!pace_sample_.is_pending() && runtime_.pacer().needs_samples(now.mono)) {
+    pace_sample_.set(now.mono + Pacer::kSampleInterval);
+  }
   partitions_.end_iteration();
   statistics_.end_iteration(out);
   runtime_.drain(out);

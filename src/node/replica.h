@@ -105,9 +105,8 @@ class Replica final : public Node {
   Term reported_term(PartitionId id) const override;
   void check_schedule() const override;
   void add_peer_bytes(std::size_t sent) override { statistics_.on_peer_bytes(sent); }
-  void set_backlog(NodeId peer, bool has_backlog) override {
-    runtime_.windows().set_backlog(peer, has_backlog && !KVORUM_MUTANT(kIgnoredBacklog));
-  }
+  void set_link_state(NodeId peer, const LinkState& state) override;
+  bool is_late(Now now) override { return runtime_.pacer().is_late(now.mono); }
 
  private:
   // The node-wide periodic work: every 100 ms, and every second.
@@ -166,6 +165,7 @@ class Replica final : public Node {
   ScanScheduler scans_{runtime_, partitions_};
   std::uint64_t next_ticket_ = 1;
   Timer sweep_{runtime_.timers(), [this] { sweep(); }};
+  Timer pace_sample_{runtime_.timers()};  // its delay shows whether the event loop is late
   Timer monitor_{runtime_.timers(), [this] { monitor(); }};
 };
 

@@ -126,11 +126,19 @@ void Replica::peer_down(NodeId peer, Now now) {
   }
 }
 
+void Replica::set_link_state(NodeId peer, const LinkState& state) {
+  if (!KVORUM_MUTANT(kIgnoredBacklog)) {
+    runtime_.windows().set_link_state(peer, state);
+  }
+  runtime_.pacer().set_peer_late(peer, state.is_peer_late);
+}
+
 void Replica::moving(NodeId peer, Instant since, Now now) {
   runtime_.set_now(now);
   for (const auto& [id, partition] : partitions_) {
     partition->moving(peer, since, now);
   }
+  leaderless_.replica.moving(peer, cluster_.clock.now());
   failover_.on_transfer(peer);
   forwarding_.links.on_transfer(peer);
 }
@@ -223,7 +231,11 @@ void Replica::step(DiskDone done, Now now) {
     query_.server.retry_held();
     backup_.on_fetched();
   } else if (auto* read = std::get_if<CursorDone>(&done)) {
-    if (read->job.peer) {
+    if (read->job.peer == runtime_.self()) {
+      if (auto* partition = partitions_.find(read->job.partition)) {
+        partition->step(std::move(*read));
+      }
+    } else if (read->job.peer) {
       if (const auto* source = partitions_.find(read->job.partition);
           source != nullptr && read->job.cursor != nullptr) {
         read->job.check = source->check_for(*read->job.cursor);

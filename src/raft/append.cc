@@ -1,6 +1,7 @@
 // Replication (Raft paper, 5.3): the leader's sending and the follower's accepting of entries.
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "raft/core.h"
 
 namespace kvorum::raft {
@@ -158,11 +159,15 @@ Index Raft::Core::agree_at_most(Index index, Term term, Index floor) const {
 
 // A follower that lacks committed entries receives a limited amount in each iteration, so that its
 // return does not stall the leader. While entries commit without it, Options::pace applies too. If
-// they do not, it may be needed, and gets all it can take.
+// they do not, it may be needed, and gets all that its link carries.
 void Raft::Core::replicate(Peer& peer) {
   const bool lags = peer.next <= log_.commit();
-  const bool is_paced = lags && options_.pace != nullptr && now_.mono < committing_until_ &&
-                        log_.term_at(peer.next.prev()).has_value();
+  const bool is_in_memory = lags && log_.term_at(peer.next.prev()).has_value();
+  if (is_in_memory && !peer.inflight.empty() && options_.windows != nullptr &&
+      options_.windows->link_state(peer.node).has_bulk_backlog()) {
+    return;
+  }
+  const bool is_paced = is_in_memory && options_.pace != nullptr && now_.mono < committing_until_;
   auto budget = lags ? options_.catch_up_bytes + 2 * log_.uncommitted_bytes() : SIZE_MAX;
   if (is_paced) {
     budget = options_.pace->allowance(peer.node, budget, now_.mono);
@@ -263,6 +268,8 @@ void Raft::Core::step(Loaded loaded, Now now) {
 void Raft::Core::send_append(Peer& peer, Message message, std::size_t bytes) {
   const Index last = message.entries.back().index;
   message.commit = log_.commit();
+  message.is_bulk = message.log_index < log_.commit();
+  peer.last_sent = {last, message.entries.back().term};
   peer.commit_told = std::max(peer.commit_told, std::min(last, message.commit));
   peer.sent(last, bytes);
   if (message.log_index < peer.paced_through) {
@@ -421,7 +428,9 @@ bool Raft::Core::ask_what_came(Peer& peer) {
 }
 
 bool Raft::Core::send_empty_append(Peer& peer, Index behind) {
-  const auto term = log_.term_at(behind);
+  const bool is_last_sent =
+      peer.last_sent && peer.last_sent->index == behind && !KVORUM_MUTANT(kSlowAckIsLoss);
+  const auto term = is_last_sent ? peer.last_sent->term : log_.term_at(behind);
   if (!term) {
     return false;
   }

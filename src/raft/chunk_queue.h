@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <utility>
 
 #include "raft/transfer_windows.h"
@@ -30,11 +31,22 @@ class ChunkQueue {
   bool may_read() const { return empty() || (!has_unsent() && share_.has_room()); }
   bool may_send() const { return has_unsent() && (next_ == oldest_ || !share_.has_backlog()); }
 
+  // For a timeout: whether chunks may still be in the link's queue, so that none is known to be
+  // lost. What others queue after the first call does not prolong that.
+  bool waits_for_link() {
+    const auto link = share_.link_state();
+    queued_through_ = queued_through_.value_or(link.bulk_queued);
+    return link.bulk_sent < *queued_through_;
+  }
+
   void push(Chunk chunk) {
     share_.set(share_.bytes() + chunk.data.size());
     chunks_.push_back(std::move(chunk));
   }
-  const Chunk& take_unsent() { return at(next_++); }
+  const Chunk& take_unsent() {
+    queued_through_.reset();
+    return at(next_++);
+  }
   void acknowledge_before(std::uint64_t number) {
     for (; !empty() && oldest_ < number; ++oldest_) {
       share_.set(share_.bytes() - chunks_.front().data.size());
@@ -49,6 +61,7 @@ class ChunkQueue {
   std::deque<Chunk> chunks_;
   std::uint64_t oldest_ = 0;
   std::uint64_t next_ = 0;
+  std::optional<std::uint64_t> queued_through_;  // LinkState::bulk_queued after the last chunk
 };
 
 }  // namespace kvorum::raft

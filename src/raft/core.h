@@ -60,6 +60,7 @@ class Raft::Core {
     log_.trim(max_bytes);
     return log_.bytes();
   }
+  void set_loading(bool is_loading) { is_loading_ = is_loading; }
   void set_tracing(bool on) { tracing_ = on; }
   void enable_leases() { lease_.enable(); }
   Role role() const { return role_; }
@@ -274,6 +275,7 @@ class Raft::Core {
   std::optional<Term> refused_term_;    // its leader contradicts what is committed here
   std::optional<Incoming> incoming_;
   std::optional<Install> install_;
+  bool is_loading_ = false;
 
   // The turn's effects.
   std::vector<Message> send_now_;

@@ -74,12 +74,15 @@ Instant Raft::Core::next_startup_election() const {
 }
 
 void Raft::Core::on_election_timeout() {
-  if (can_stand() && !(KVORUM_MUTANT(kNoFailover) && leader_)) {
+  if (can_stand() && !is_loading_ && !(KVORUM_MUTANT(kNoFailover) && leader_)) {
     become_pre_candidate();
     return;
   }
   trace("hears no leader");
   become_follower(term_, NodeId());
+  if (is_loading_) {
+    return arm_election_timer();
+  }
   election_at_ = Instant::max();  // until a leader speaks up there is nothing to wait for
 }
 
@@ -285,7 +288,7 @@ void Raft::Core::on_vote_reply(const Message& message) {
 
 // Thesis, 3.10: the leader asked for it, so nobody needs to be spared and no pre-vote is held.
 void Raft::Core::on_timeout_now(const Message& message) {
-  if (role_ == Role::kFollower && leader_ == message.from && can_stand()) {
+  if (role_ == Role::kFollower && leader_ == message.from && can_stand() && !is_loading_) {
     trace("is asked to take over by n{}", message.from.value());
     become_candidate(true);
   }
@@ -314,7 +317,7 @@ Instant Raft::Core::quorum_lost_at() const {
 
 void Raft::Core::stand(Now now) {
   now_ = now;
-  if (role_ == Role::kFollower && !leader_ && can_stand() && !has_promised()) {
+  if (role_ == Role::kFollower && !leader_ && can_stand() && !is_loading_ && !has_promised()) {
     become_pre_candidate();
   }
 }

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "raft/chunk_queue.h"
+#include "raft/log.h"
 #include "raft/raft.h"
 
 namespace kvorum::raft {
@@ -55,7 +56,6 @@ struct SnapshotSend {
   ChunkQueue<SnapshotChunk> chunks;
   bool reading = false;   // the next chunk is asked of the host
   bool has_last = false;  // all chunks have been read
-  Instant sent_at;        // of the last chunk
   // So many chunks existed at the last rewind. Their rejections cause no other before a timeout.
   std::uint64_t read_at_rewind = 0;
 };
@@ -79,8 +79,9 @@ struct Peer {
 
   NodeId node;
   PeerState state = PeerState::kProbe;
-  Index match;  // highest index known to be on its disk and equal to ours
-  Index next;   // the next to send; stays while a probe of it is out
+  Index match;                        // highest index known to be on its disk and equal to ours
+  Index next;                         // the next to send; stays while a probe of it is out
+  std::optional<Position> last_sent;  // also if that entry is only on the disk
   Inflight inflight;
   bool probe_sent = false;
   Index probe_last;                // of the probe that is out

@@ -66,6 +66,7 @@ void Raft::lease_barrier(std::uint64_t tag, Now now) { core_->lease_barrier(tag,
 void Raft::enable_leases() { core_->enable_leases(); }
 bool Raft::has_lease(Instant now) const { return core_->has_lease(now); }
 void Raft::transfer(NodeId target, Now now) { core_->transfer(target, now); }
+void Raft::set_loading(bool is_loading) { core_->set_loading(is_loading); }
 void Raft::stand(Now now) { core_->stand(now); }
 void Raft::skip(Term term, Now now) { core_->skip(term, now); }
 void Raft::take_over(const Config& config, Term term, Now now) {

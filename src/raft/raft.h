@@ -224,6 +224,9 @@ class Raft {
   // `now` must have been read after the request arrived.
   bool has_lease(Instant now) const;
 
+  // While the host loads its state machine, this node votes and accepts entries. It does not stand
+  // for election, and ignores snapshots.
+  void set_loading(bool is_loading);
   // Stands for election now, if nobody leads and it may.
   void stand(Now now);
   // Votes in no term up to this one: a disk that was lost may have held such a vote.

@@ -16,6 +16,7 @@ Message with_chunk(Message message, const SnapshotSend& stream, const SnapshotCh
   message.chunk = chunk.chunk;
   message.last_chunk = chunk.last;
   message.data = chunk.data;
+  message.is_bulk = true;
   return message;
 }
 
@@ -42,11 +43,9 @@ void Raft::Core::advance_snapshot(Peer& peer) {
   SnapshotSend& stream = *peer.snapshot;
   auto& chunks = stream.chunks;
   Duration pause = kBacklogPoll;
-  const bool has_waited = now_.mono >= stream.sent_at + TransferWindows::kMaxBacklogWait;
-  if ((has_waited ? chunks.has_unsent() : chunks.may_send()) && now_.mono >= peer.paused_until) {
+  if (chunks.may_send() && now_.mono >= peer.paused_until) {
     const auto& chunk = chunks.take_unsent();
     send(with_chunk(make(MessageType::kSnapshot, peer.node), stream, chunk));
-    stream.sent_at = now_.mono;
     pace_move(peer, chunk.data.size());
     pause = std::chrono::milliseconds(1 + chunk.data.size() / TransferWindows::kBytesPerMs);
   }
@@ -68,9 +67,13 @@ void Raft::Core::advance_snapshot(Peer& peer) {
 // either acknowledges all of it or reports a gap.
 void Raft::Core::retry_snapshot(Peer& peer) {
   SnapshotSend& stream = *peer.snapshot;
-  const auto& chunks = stream.chunks;
+  auto& chunks = stream.chunks;
   if (chunks.empty() && !stream.reading) {
     return begin_snapshot(peer);
+  }
+  if (chunks.waits_for_link()) {
+    peer.retry_wait = Duration::zero();
+    return arm_retry(peer);
   }
   const auto resend = [&](std::uint64_t number) {
     trace("sends chunk {} to n{} again", number, peer.node.value());
@@ -176,7 +179,7 @@ void Raft::Core::step(const Compacted& compacted) { log_.compacted_to(compacted.
 
 void Raft::Core::on_snapshot(const Message& message) {
   const SnapshotMeta& meta = message.snapshot;
-  if (install_) {
+  if (install_ || is_loading_) {
     return;  // one at a time: the leader sends it again
   }
   if (meta.index <= log_.commit() || log_.term_at(meta.index) == meta.term) {

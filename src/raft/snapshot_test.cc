@@ -113,17 +113,34 @@ TEST_F(SnapshotWindow, ADeadFollowerReleasesItsWindow) {
 }
 
 TEST_F(SnapshotWindow, ABacklogLeavesOneChunkInFlight) {
-  windows.set_backlog(kFollower, true);
+  windows.set_link_state(kFollower, {.bulk_queued = 1});
   cluster.node(3).disk_paused = true;
   begin();
   EXPECT_THAT(sent, ElementsAre(0));
   finish();
 }
 
-TEST_F(SnapshotWindow, ALostChunkIsRepeatedDespiteABacklog) {
-  windows.set_backlog(kFollower, true);
+TEST_F(SnapshotWindow, AChunkIsRepeatedOnlyOnceTheLinkHasSentIt) {
+  windows.set_link_state(kFollower, {.bulk_queued = 10});
   lost = {{MessageType::kSnapshot, 0}};
   begin();
+  cluster.run_for(2s);
+  EXPECT_EQ(std::ranges::count(sent, 0U), 1);
+  windows.set_link_state(kFollower, {.bulk_queued = 20, .bulk_sent = 10});
+  finish();
+}
+
+TEST_F(SnapshotWindow, ALoadingFollowerIgnoresSnapshotsAndDoesNotCampaign) {
+  cluster.raft(3).set_loading(true);
+  begin();
+  EXPECT_NE(cluster.node(3).machine.digest, cluster.node(1).machine.digest);
+  cluster.isolate(3);
+  cluster.run_for(2s);
+  EXPECT_EQ(cluster.raft(3).role(), Role::kFollower);
+  cluster.raft(3).set_loading(false);
+  cluster.run_for(1s);
+  EXPECT_EQ(cluster.raft(3).role(), Role::kPreCandidate);
+  cluster.heal();
   finish();
 }
 

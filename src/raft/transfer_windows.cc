@@ -17,7 +17,7 @@ void TransferWindows::Share::set(std::size_t bytes) {
 
 bool TransferWindows::Share::has_room() const {
   return windows_ != nullptr && windows_->held_bytes_ < windows_->limit_ &&
-         windows_->link(peer_).held_bytes < windows_->bytes(peer_) &&
+         windows_->link(peer_).held_bytes < std::max(windows_->bytes(peer_), kMinSendBytes) &&
          !KVORUM_MUTANT(kOneChunkInFlight);
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "model/link_state.h"
 
 namespace kvorum::raft {
 
@@ -17,10 +18,9 @@ class TransferWindows {
   static constexpr std::size_t kMaxBytes = std::size_t{4} << 20;
   // A window holds one round trip at this rate.
   static constexpr std::size_t kBytesPerMs = std::size_t{32} << 10;
-  // A nearer peer has no window, so a transfer waits for each acknowledgement.
-  static constexpr Duration kMinRoundTrip = 2ms;
-  // A transfer yields to a backlog for at most this long, so that other traffic cannot starve it.
-  static constexpr Duration kMaxBacklogWait = 250ms;
+  static constexpr Duration kMinRoundTrip = 2ms;  // a nearer peer's round trip counts as none
+  // What a sender may have in flight at any distance.
+  static constexpr std::size_t kMinSendBytes = std::size_t{256} << 10;
 
   // The bytes that one transfer holds. Without a peer, they count only towards the total.
   class Share {
@@ -34,7 +34,11 @@ class TransferWindows {
     std::size_t bytes() const { return bytes_; }
     void set(std::size_t bytes);
     bool has_room() const;
-    bool has_backlog() const { return windows_ != nullptr && windows_->has_backlog(peer_); }
+    bool has_backlog() const { return link_state().has_bulk_backlog(); }
+    // Without a window, it is that of an idle link.
+    LinkState link_state() const {
+      return windows_ != nullptr ? windows_->link_state(peer_) : LinkState();
+    }
 
    private:
     TransferWindows* windows_;
@@ -47,9 +51,8 @@ class TransferWindows {
   // Zero until it has been measured.
   Duration round_trip(NodeId peer) const { return link(peer).round_trip; }
   void set_round_trip(NodeId peer, Duration time) { links_[peer].round_trip = time; }
-  // Whether messages to the peer are waiting for its socket.
-  bool has_backlog(NodeId peer) const { return link(peer).has_backlog; }
-  void set_backlog(NodeId peer, bool has_backlog) { links_[peer].has_backlog = has_backlog; }
+  LinkState link_state(NodeId peer) const { return link(peer).state; }
+  void set_link_state(NodeId peer, const LinkState& state) { links_[peer].state = state; }
 
   // Of all shares together.
   std::size_t held_bytes() const { return held_bytes_; }
@@ -60,7 +63,7 @@ class TransferWindows {
   struct Link {
     Duration round_trip{};
     std::size_t held_bytes = 0;
-    bool has_backlog = false;
+    LinkState state;
   };
 
   Link link(NodeId peer) const;

@@ -363,6 +363,18 @@ inline constexpr Corner kCommonCorners[] = {
     {"distant-snapshot",
      "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
      "transfer=1 transfer_kb=4096 log_keep_kb=256 bandwidth_kb=4096"},
+    {"slow-catch-up",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=3 distance_ms=150 "
+     "transfer=6 transfer_kb=8192 memory_budget=16mb bandwidth_kb=400"},
+    {"slow-write",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=3 distance_ms=150 "
+     "transfer=8 transfer_kb=10240 max_value_kb=5120 bandwidth_kb=1220"},
+    {"overloaded-snapshot",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=3 "
+     "transfer=9 transfer_kb=8192 log_keep_kb=256"},
+    {"distant-leaderless-move",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
+     "transfer=7 transfer_kb=32768"},
     {"distant-backup",
      "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
      "transfer=3"},

@@ -339,15 +339,17 @@ TEST(NetworkTest, ALinkWithAFullQueueLosesPackets) {
   TwoNodes two;
   two.options.bandwidth_kb = 64 << 10;
   two.network.apply_distances();
-  two.network.send(two.a, two.b, Bytes(65 << 20, 'x'));
+  two.network.send(two.a, two.b, Bytes(66 << 20, 'x'), {wire::Priority::kLong});
+  two.network.send(two.a, two.b, Bytes(66 << 20, 'x'), {wire::Priority::kLong});
   two.network.send(two.a, two.b, "lost");
   two.run(100ms);
   EXPECT_TRUE(two.network.has_queue());
+  two.run(3s);
   two.network.send(two.a, two.b, "kept");
   two.run(1s);
   EXPECT_FALSE(two.network.has_queue());
-  EXPECT_EQ(two.hosts.packets, 2);
-  EXPECT_EQ(two.network.sent_bytes(two.a, two.b), (65 << 20) + 4);
+  EXPECT_TRUE(two.hosts.arrived.ends_with("xkept"));
+  EXPECT_EQ(two.network.sent_bytes(two.a, two.b), std::ssize(two.hosts.arrived));
 }
 
 TEST(OptionsTest, OnlyNodesInDifferentZonesAreDistant) {
@@ -443,7 +445,7 @@ struct OneServer final : ServerHost {
     return group != nullptr && group->role() == raft::Role::kLeader && group->commit();
   }
   void on_turn(NodeId, const node::Output&) override {}
-  void send(NodeId, NodeId, Bytes) override {}
+  void send(NodeId, NodeId, Bytes, wire::Route) override {}
   void reset(NodeId, NodeId) override {}
   void reply(ConnId, Bytes) override {}
   void hang_up(ConnId conn) override { hung_up.push_back(conn); }

@@ -188,6 +188,7 @@ Result<Frame> get_hello(const pb::Head& head, ByteView body) {
   out.backup = hello.backup();
   out.key_memory_limit = hello.key_memory_limit();
   out.redis_cluster_port = static_cast<std::uint16_t>(hello.redis_cluster_port());
+  out.answers_marks = hello.answers_marks();
   out.disk_marks = hello.disk_marks();
   out.namesake = Incarnation(hello.namesake());
   out.address = {hello.host(), static_cast<std::uint16_t>(hello.client_port()),
@@ -246,6 +247,31 @@ Result<Frame> decode_frame(const pb::Head& head, ByteView body) {
     default:
       return fail(ErrorCode::kProtocol, "unknown frame kind {}", static_cast<int>(head.kind()));
   }
+}
+
+// `bytes` is what follows the prefix. Returns the body.
+Result<ByteView> decode_head(ByteView bytes, pb::Head& head) {
+  Reader reader(bytes);
+  const auto version = reader.fixed<std::uint8_t>();
+  if (version != kFrameVersion) {
+    return fail(ErrorCode::kFormat,
+                "the peer sends frames of version {}, and this node supports {}", version,
+                kFrameVersion);
+  }
+  const auto head_bytes = reader.take(reader.fixed<std::uint32_t>());
+  if (!reader.ok() ||
+      !head.ParseFromArray(head_bytes.data(), static_cast<int>(head_bytes.size()))) {
+    return fail(ErrorCode::kProtocol, "malformed frame head");
+  }
+  return reader.rest();
+}
+
+void encode_empty_frame(pb::Kind kind, Bytes& out) {
+  pb::Head head;
+  head.set_kind(kind);
+  const auto start = out.size();
+  CHECK(begin_frame(head, 0, out));
+  seal(start, out);
 }
 
 }  // namespace
@@ -329,6 +355,7 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   fields.set_announced_http_port(hello.announced.http_port);
   fields.set_key_memory_limit(hello.key_memory_limit);
   fields.set_redis_cluster_port(hello.redis_cluster_port);
+  fields.set_answers_marks(hello.answers_marks);
   fields.set_format(kPeerFormat);
   fields.set_max_value_bytes(hello.max_value_bytes);
   const auto start = out.size();
@@ -344,6 +371,9 @@ void encode_part_head(ByteView part, std::size_t payload_bytes, Bytes& out) {
   CHECK(begin_frame(head, part.size(), out));
   seal(start, out, part);
 }
+
+void encode_wrapper(Bytes& out) { encode_empty_frame(pb::KIND_WRAPPER, out); }
+void encode_mark(Bytes& out) { encode_empty_frame(pb::KIND_MARK, out); }
 
 Result<void> FrameParser::add_part(ByteView part, std::size_t payload_bytes) {
   // A transaction is forwarded as one run, which may be longer than any frame.
@@ -379,32 +409,44 @@ Result<void> FrameParser::attach_payload(Frame& frame) {
   return {};
 }
 
+// The checksums of the parts have covered the wrapped frame.
+Result<std::optional<Frame>> FrameParser::unwrap() {
+  const auto wrapped = std::exchange(payload_, {});
+  payload_bytes_ = 0;
+  if (wrapped.size() < kFramePrefixBytes + kFixedBytes) {
+    return fail(ErrorCode::kProtocol, "a wrapper without a frame");
+  }
+  pb::Head head;
+  return decode_head(ByteView(wrapped).substr(kFramePrefixBytes), head)
+      .and_then([&head](ByteView body) { return decode_frame(head, body); })
+      .map([](Frame frame) { return std::optional(std::move(frame)); });
+}
+
 // `bytes` is what follows the prefix, its checksum verified.
 Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
-  Reader reader(bytes);
-  const auto version = reader.fixed<std::uint8_t>();
-  if (version != kFrameVersion) {
-    return fail(ErrorCode::kFormat,
-                "the peer sends frames of version {}, and this node supports {}", version,
-                kFrameVersion);
-  }
-  const auto head_bytes = reader.take(reader.fixed<std::uint32_t>());
   pb::Head head;
-  if (!reader.ok() ||
-      !head.ParseFromArray(head_bytes.data(), static_cast<int>(head_bytes.size()))) {
-    return fail(ErrorCode::kProtocol, "malformed frame head");
+  const auto body = decode_head(bytes, head);
+  if (!body) {
+    return tl::unexpected(body.error());
   }
   if (head.kind() == pb::KIND_PART) {
-    return add_part(reader.rest(), head.payload_bytes()).map([] { return std::optional<Frame>(); });
+    return add_part(*body, head.payload_bytes()).map([] { return std::optional<Frame>(); });
   }
   const bool has_payload = has_parts() && payload_.size() == payload_bytes_;
   if (head.kind() == pb::KIND_HEARTBEATS && !has_payload) {
     return heartbeats_
         .decode(NodeId(head.from()), NodeId(head.to()), WallMs(head.wall_ms()),
-                head.has_send_times(), reader.rest())
+                head.has_send_times(), *body)
         .map([] { return std::optional<Frame>(); });
   }
-  auto frame = decode_frame(head, reader.rest());
+  if (head.kind() == pb::KIND_MARK && !has_payload) {
+    ++marks_;
+    return std::optional<Frame>();
+  }
+  if (head.kind() == pb::KIND_WRAPPER && has_payload) {
+    return unwrap();
+  }
+  auto frame = decode_frame(head, *body);
   if (!frame) {
     return tl::unexpected(frame.error());
   }

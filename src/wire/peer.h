@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <variant>
 
 #include "base/bytes.h"
@@ -54,6 +55,12 @@ inline constexpr std::uint32_t kRowPartsSince = 17;
 // Appends the frame without `part` itself, which has to follow it.
 void encode_part_head(ByteView part, std::size_t payload_bytes, Bytes& out);
 
+// These two need PeerHello::answers_marks. A wrapper owns a payload that is itself one frame. The
+// receiver of a mark sends one MarkAnswer back over the same connection.
+void encode_wrapper(Bytes& out);
+void encode_mark(Bytes& out);
+enum class MarkAnswer : char { kOnTime, kLate };  // the receiver's event loop
+
 struct PeerMessage {
   PartitionId partition;
   raft::Message message;
@@ -75,6 +82,7 @@ class FrameParser {
     payload_ = {};
     payload_bytes_ = 0;
     heartbeats_.clear();
+    marks_ = 0;
   }
 
   // Appends bytes, borrowed until keep().
@@ -90,16 +98,21 @@ class FrameParser {
   std::size_t buffered() const { return buffer_.rest().size(); }
   std::size_t part_bytes() const { return payload_.size(); }
   bool has_parts() const { return payload_bytes_ > 0; }
+  // How many marks next() has passed since the last call.
+  std::size_t take_marks() { return std::exchange(marks_, 0); }
 
  private:
-  // Empty for a part, and for a batch of heartbeats, whose messages next() returns one by one.
+  // Empty for a part or a mark, and for a batch of heartbeats, whose messages next() returns one by
+  // one.
   Result<std::optional<Frame>> decode(ByteView bytes);
   Result<void> add_part(ByteView part, std::size_t payload_bytes);
   Result<void> attach_payload(Frame& frame);
+  Result<std::optional<Frame>> unwrap();
 
   HeartbeatBatch heartbeats_;
   Bytes payload_;
   std::size_t payload_bytes_ = 0;  // once it is complete
+  std::size_t marks_ = 0;
   std::size_t max_frame_bytes_;
   StreamBuffer buffer_;
   std::optional<Error> error_;

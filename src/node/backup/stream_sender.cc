@@ -59,7 +59,7 @@ void StreamSender::on_credit(const StreamCredit& credit) {
   credit_ = credit;
   credit_.limit_bytes = limit;
   pieces_.acknowledge_before(credit.received);
-  if (credit.resends && credit.received == pieces_.oldest()) {
+  if (credit.resends && credit.received == pieces_.oldest() && !pieces_.waits_for_link()) {
     pieces_.rewind();
   }
 }

@@ -177,7 +177,7 @@ bool WritePermits::is_behind() const {
          deps_.coordinator.throttles() ||
          (options.memory_budget != 0 && deps_.memory.used() > data_limit + allowed) ||
          std::ranges::any_of(deps_.cluster.membership.nodes(), [this](NodeId node) {
-           return deps_.runtime.windows().has_backlog(node) && !is_absent(node) &&
+           return deps_.runtime.windows().link_state(node).has_backlog && !is_absent(node) &&
                   !is_distant(node);
          });
 }

@@ -348,8 +348,8 @@ void Integrity::start_repair(const kv::Machine& machine, Instant now) {
   // Transfer ids must differ from those of earlier repairs and earlier runs of this node.
   Prng ids(deps_.runtime.options().seed +
            static_cast<std::uint64_t>(now.time_since_epoch().count()));
-  target_.emplace(RepairTarget::Setup{partition_, deps_.runtime.options().kv, incoming_,
-                                      machine.applied(), std::move(sources), ids.next()});
+  target_.emplace(RepairTarget::Setup{partition_, incoming_, machine.applied(), std::move(sources),
+                                      ids.next()});
 }
 
 void Integrity::end_quarantine(std::deque<Entry>& committed, store::Batch& batch) {
@@ -374,8 +374,7 @@ void Integrity::write_chunks(store::Batch& batch, Instant now) {
     if (!deps_.disk.reserve(chunk.data.size())) {
       continue;
     }
-    const bool cold = deps_.memory.available_to(partition_) == 0;
-    if (const auto loaded = target_->on_chunk(chunk, cold, batch, now); !loaded) {
+    if (const auto loaded = target_->on_chunk(chunk, batch, now); !loaded) {
       note(LogLevel::kError, fmt::format("rejected the checkpoint of node {}: {}",
                                          chunk.peer.value(), loaded.error().detail));
     }

@@ -14,7 +14,7 @@
 #include "node/ordered/repair_source.h"
 #include "node/ordered/repair_target.h"
 #include "node/ordered/replica_health.h"
-#include "node/resources/memory_budget.h"
+#include "node/resources/disk_budget.h"
 
 namespace kvorum::node {
 
@@ -25,7 +25,6 @@ class Integrity {
   struct Deps {
     Runtime& runtime;
     DiskBudget& disk;
-    const MemoryBudget& memory;
     const Membership& membership;
     const VersionGate& version;
   };
@@ -62,6 +61,8 @@ class Integrity {
 
   void on_message(IntegrityMessage message, Instant now);
   void on_chunk_read(raft::SnapshotChunk chunk) { source_.on_read(std::move(chunk)); }
+  // A long message from that node is making progress.
+  void on_transfer(NodeId node, Instant now) { target_ ? target_->on_transfer(node, now) : void(); }
   void on_fetched(const kv::Machine& machine, const FetchDone& done);
   // True: take a checkpoint before applying the next entry.
   bool on_applied(const Entry& entry, const kv::Machine& machine, Instant now);

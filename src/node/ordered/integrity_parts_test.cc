@@ -127,19 +127,20 @@ class StateTransfer : public ::testing::Test {
   CheckpointDigests written_;
   DigestTally tally_{kSecond};
   RepairSource source_{kv::kTestPartition};
-  RepairTarget target_{{kv::kTestPartition, {}, Generation(2), Index(), {kSecond, kThird}}};
+  RepairTarget target_{{kv::kTestPartition, Generation(2), Index(), {kSecond, kThird}}};
   store::Batch batch_;
 };
 
 TEST_F(StateTransfer, WaitsForVerificationAndForTheLocalLog) {
   EXPECT_TRUE(run_source().empty());
-  ASSERT_TRUE(target_.on_chunk(verified_chunk(), false, batch_, kStart));
+  ASSERT_TRUE(target_.on_chunk(verified_chunk(), batch_, kStart));
   EXPECT_FALSE(target_.is_ready());
   commit(1);
   commit(2);
   ASSERT_TRUE(target_.is_ready());
   const auto repaired = target_.take();
-  EXPECT_EQ(repaired.machine->get("k"), "value");
+  EXPECT_EQ(repaired.checkpoint.digests.state, digest_);
+  EXPECT_EQ(repaired.checkpoint.record.generation, Generation(2));
   ASSERT_EQ(repaired.backlog.size(), 1U);
   EXPECT_EQ(repaired.backlog.front().index, Index(2));
 }
@@ -148,7 +149,7 @@ TEST_F(StateTransfer, ADamagedCheckpointIsRejectedAndTheNextPeerAsked) {
   auto chunk = verified_chunk();
   chunk.data[chunk.data.find("value")] ^= 1;
   commit(1);
-  EXPECT_FALSE(target_.on_chunk(chunk, false, batch_, kStart));
+  EXPECT_FALSE(target_.on_chunk(chunk, batch_, kStart));
   EXPECT_FALSE(target_.is_ready());
   EXPECT_EQ(target_.next_request(kStart + RepairTarget::kSourceTimeout).value().peer, kThird);
 }
@@ -157,11 +158,11 @@ TEST_F(StateTransfer, AFullBacklogIsDroppedBeforeTheTransfer) {
   commit(1);
   commit(2, RepairTarget::kMaxBacklogBytes);
   EXPECT_FALSE(target_.is_full());
-  EXPECT_FALSE(target_.on_chunk(verified_chunk(), false, batch_, kStart)) << "entry 2 is gone";
+  EXPECT_FALSE(target_.on_chunk(verified_chunk(), batch_, kStart)) << "entry 2 is gone";
 }
 
 TEST_F(StateTransfer, AFullBacklogPausesReplicationDuringTheTransfer) {
-  ASSERT_TRUE(target_.on_chunk(verified_chunk(), false, batch_, kStart));
+  ASSERT_TRUE(target_.on_chunk(verified_chunk(), batch_, kStart));
   commit(1);
   commit(2, RepairTarget::kMaxBacklogBytes);
   EXPECT_TRUE(target_.is_full());

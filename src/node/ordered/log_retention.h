@@ -28,6 +28,8 @@ class LogRetention {
   void on_checkpoint() {
     marks_.push_back({state_.machine->applied(), state_.machine->applied_term(), log_bytes_});
   }
+  // Until on_state_replaced(), the log is not truncated.
+  void on_log_replaced() { marks_.clear(); }
   void on_state_replaced() {
     marks_.clear();
     on_checkpoint();

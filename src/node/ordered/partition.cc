@@ -53,8 +53,8 @@ Partition::Partition(PartitionId id, const Deps& deps)
       applier_({state_, proposer_, cold_, worker_, evaluator_.long_replies(), deps.listener,
                 deps.runtime, deps.marker_gate, events_}),
       checkpointer_(deps.runtime, deps.disk, deps.memory, state_, on_timer()),
-      snapshots_(deps.runtime, deps.memory, state_),
-      integrity_(id, {deps.runtime, deps.disk, deps.memory, deps.membership, deps.version}),
+      snapshots_(deps.runtime, state_),
+      integrity_(id, {deps.runtime, deps.disk, deps.membership, deps.version}),
       log_(group_, state_, checkpointer_, snapshots_, integrity_) {}
 
 void Partition::abandon_work() {
@@ -75,7 +75,7 @@ Result<void> Partition::open(const store::Store& store, const raft::Config& fall
       .and_then([&] { return load_log(store, id(), restored); })
       .and_then([&] { return checkpointer_.open(store); })
       .and_then([&] {
-        group_.open(std::move(restored), std::bind_front(&SnapshotReceiver::load, &snapshots_),
+        group_.open(std::move(restored), std::bind_front(&SnapshotReceiver::verify, &snapshots_),
                     now);
         wake();
         return integrity_.open(store, now.mono);
@@ -83,6 +83,10 @@ Result<void> Partition::open(const store::Store& store, const raft::Config& fall
 }
 
 void Partition::discard_keys() {
+  if (loader_) {
+    deps_.memory.discard(loader_->take());
+    loader_.reset();
+  }
   if (!is_locked()) {
     auto empty = std::make_unique<kv::Machine>(id(), deps_.runtime.options().kv);
     deps_.memory.discard(std::exchange(state_.machine, std::move(empty)));
@@ -117,8 +121,20 @@ bool Partition::waits_at_marker(std::uint64_t id) const {
 void Partition::step(const raft::Message& message, Now now) {
   wake();
   group_.observe(message, now);
-  if (message.entries.empty() || (integrity_.accepts_entries() && !checkpointer_.is_overrun())) {
+  if (message.entries.empty() || accepts_entries()) {
     group_.raft().step(message, group_.log_now(now));
+  }
+}
+
+bool Partition::accepts_entries() const {
+  return loader_ ? loader_->accepts_entries()
+                 : integrity_.accepts_entries() && !checkpointer_.is_overrun();
+}
+
+void Partition::step(CursorDone done) {
+  if (loader_) {
+    wake();
+    loader_->on_read(std::move(done));
   }
 }
 
@@ -145,7 +161,7 @@ void Partition::fetched(FetchDone done) {
   if (done.job.id == BackgroundScan::kFetchId) {
     scanned_ = std::move(done);
   } else {
-    cold_.on_fetched(std::move(done), snapshots_.is_installing());
+    cold_.on_fetched(std::move(done), is_replacing_state());
   }
   restore_fetched();
 }
@@ -162,6 +178,7 @@ void Partition::restore_fetched() {
 void Partition::moving(NodeId peer, Instant since, Now now) {
   group_.raft().moving(peer, since, group_.log_now(now));
   proposer_.on_transfer(peer, now);
+  integrity_.on_transfer(peer, now.mono);
 }
 
 void Partition::persisted(std::uint64_t ticket, Now now) {
@@ -207,15 +224,9 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
     lease_index_.start_rounds(group_, now);
   }
   group_.drain(effects_, now);
-  if (std::any_of(effects_.snapshot_writes.begin(), effects_.snapshot_writes.end(),
-                  [](const raft::SnapshotWrite& write) { return write.last; })) {
-    worker_.finish();
-    if (auto* const writer = checkpointer_.writer()) {  // it must not overwrite the snapshot
-      log_.add_checkpoint(writer->abandon(batch));
-    }
-  }
-  install_new_state();  // before the next snapshot, whose first chunk may be among the effects
+  install_new_state(out, batch);
   log_.collect(effects_, out, batch, now);
+  group_.raft().set_loading(is_replacing_state());
   if (effects_.role_changed) {
     deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: {} in term {}, leader {}",
                                                    id().value(), raft::to_string(raft().role()),
@@ -241,8 +252,9 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   }
   checkpoint(out, batch, now);
   raft_timer_.set(effects_.wake_at);
-  has_more_ =
-      !is_locked() && (state_.machine->free_some() || applier_.has_work() || cold_.has_arrived());
+  has_more_ = loader_ ? loader_->has_work()
+                      : !is_locked() && (state_.machine->free_some() || applier_.has_work() ||
+                                         cold_.has_arrived());
   paused_ = applier_.is_paused();
   pause_.set(paused_ ? applier_.paused_until() : Instant::max());
   const auto is_awaited_marker = [&](const Entry& entry) {
@@ -312,12 +324,13 @@ void Partition::ingested(const IngestDone& done) {
 }
 
 std::uint64_t Partition::logical_bytes() const {
-  return std::max<std::uint64_t>(machine().table().logical_bytes(), snapshots_.logical_bytes());
+  return std::max<std::uint64_t>((loader_ ? loader_->machine() : machine()).table().logical_bytes(),
+                                 snapshots_.received_bytes());
 }
 
 std::size_t Partition::memory_bytes() const {
   return machine().memory_bytes() + machine().scripts().cached_bytes() + integrity_.memory_bytes() +
-         snapshots_.memory_bytes();
+         (loader_ ? loader_->memory_bytes() : 0);
 }
 
 void Partition::fetch(Output& out) {
@@ -328,7 +341,7 @@ void Partition::fetch(Output& out) {
       !cold_.is_partly_restored() && !deps_.disk.is_low() && !deps_.disk.queue().is_overdue() &&
       crowds_memory(machine(), memory, deps_.runtime.options().memory_budget);
   // While a snapshot is installed, the disk is dropping the current generation.
-  if (snapshots_.is_installing() || awaits_checkpoint) {
+  if (is_replacing_state() || awaits_checkpoint) {
     return cold_.pause();
   }
   const auto before = memory.work().used();
@@ -345,9 +358,8 @@ bool Partition::evict(std::size_t rows) {
   // The entry may have to wait for the next iteration, and would then miss its values again.
   const bool is_awaited =
       cold_.blocks_apply() || (cold_.has_fetched_for_entry() && !integrity_.quarantined());
-  const bool more = id() != kMetaPartition && written && !snapshots_.is_installing() &&
-                    !is_awaited && !cold_.is_partly_restored() && !is_locked() &&
-                    state_.machine->evict(rows);
+  const bool more = id() != kMetaPartition && written && !is_replacing_state() && !is_awaited &&
+                    !cold_.is_partly_restored() && !is_locked() && state_.machine->evict(rows);
   recorded_.set(memory_bytes());
   return more;
 }
@@ -398,24 +410,46 @@ void Partition::propose_expiry(Now now) {
   }
 }
 
-void Partition::install_new_state() {
-  if (const auto& installed = effects_.installed) {
+void Partition::install_new_state(Output& out, store::Batch& batch) {
+  if (std::ranges::any_of(effects_.snapshot_writes, &raft::SnapshotWrite::last)) {
+    CHECK(!loader_, "Raft ignores snapshots during a load");
     worker_.finish();
-    state_.config = installed->config;
+    if (auto* const writer = checkpointer_.writer()) {  // it must not overwrite the snapshot
+      log_.add_checkpoint(writer->abandon(batch));
+    }
+  } else if (const auto& installed = effects_.installed) {
     deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: installed a snapshot at index {}",
                                                    id().value(), installed->index.value()));
-    replace_state(snapshots_.take(installed->index), {});
-  }
-  if (auto repaired = integrity_.take_repaired()) {
     worker_.finish();
-    CHECK(raft::decode(repaired->record.config, state_.config), "the repair has validated it");
-    replace_state(std::move(repaired->machine), std::move(repaired->backlog));
+    state_.config = installed->config;
+    begin_load(snapshots_.take(installed->index), {}, out);
+  } else if (auto repaired = integrity_.take_repaired()) {
+    worker_.finish();
+    CHECK(raft::decode(repaired->checkpoint.record.config, state_.config),
+          "the repair has validated it");
+    begin_load(std::move(repaired->checkpoint), std::move(repaired->backlog), out);
+  }
+  if (loader_) {
+    loader_->advance(out);
+    if (loader_->is_done()) {
+      finish_load();
+    }
   }
 }
 
-void Partition::replace_state(std::unique_ptr<kv::Machine> machine, std::deque<Entry> backlog) {
-  deps_.memory.discard(std::exchange(state_.machine, std::move(machine)));
+void Partition::begin_load(CopiedCheckpoint checkpoint, std::deque<Entry> backlog, Output& out) {
+  if (id() != kMetaPartition && !KVORUM_MUTANT(kReadWhileLoading)) {
+    worker_.lock_for_load();
+  }
   applier_.backlog() = std::move(backlog);
+  checkpointer_.retention().on_log_replaced();
+  loader_.emplace(deps_.runtime, deps_.memory, state_, std::move(checkpoint), out);
+}
+
+void Partition::finish_load() {
+  worker_.finish();
+  deps_.memory.discard(std::exchange(state_.machine, loader_->take()));
+  loader_.reset();
   integrity_.on_state_replaced();
   cold_.on_state_replaced();
   read_index_.on_applied(state_.machine->applied());
@@ -442,8 +476,11 @@ void Partition::apply() {
   if (!effects_.apply.empty() && effects_.apply.back().type == EntryType::kPart) {
     progress_.on_part_committed();
   }
+  if (loader_) {
+    std::ranges::for_each(effects_.apply, [this](const Entry& one) { loader_->on_committed(one); });
+  }
   applier_.on_committed(effects_.apply);
-  if (!applier_.has_work() || integrity_.quarantined() || !worker_.is_free()) {
+  if (loader_ || !applier_.has_work() || integrity_.quarantined() || !worker_.is_free()) {
     return;
   }
   state_.machine->set_listener(events_.listener());

@@ -30,6 +30,7 @@
 #include "node/ordered/read_index.h"
 #include "node/ordered/read_prefetcher.h"
 #include "node/ordered/snapshot_receiver.h"
+#include "node/ordered/state_loader.h"
 #include "node/ordered/write_listener.h"
 #include "node/outbox.h"
 #include "node/output.h"
@@ -133,7 +134,7 @@ class Partition {
   // Committed entries that are not applied, as far as this node knows.
   std::uint64_t lag() const { return group_.known_commit().value() - machine().applied().value(); }
   // It lacks so much of the log, or of a snapshot, that clients should use another node.
-  bool is_catching_up() const { return group_.is_catching_up() || snapshots_.is_installing(); }
+  bool is_catching_up() const { return group_.is_catching_up() || is_replacing_state(); }
   // The timeout of a committed write counts from the last progress in applying. Returns that time
   // if the owner's first write is committed and has not timed out by this rule.
   std::optional<Instant> progress_of(ConnId owner);
@@ -159,6 +160,7 @@ class Partition {
     mutable_raft().step(std::move(done.loaded), group_.log_now(now));
   }
   void step(SnapshotDone done, Now now);
+  void step(CursorDone done);
   void fetched(FetchDone done);
   void ingested(const IngestDone& done);
   void moving(NodeId peer, Instant since, Now now);
@@ -208,9 +210,13 @@ class Partition {
   bool has_key_due_by(Instant time) const;
   // Keys expire by log time, which only an entry advances.
   void propose_expiry(Now now);
+  // The disk has another state than the memory, or is about to.
+  bool is_replacing_state() const { return snapshots_.is_installing() || loader_.has_value(); }
+  bool accepts_entries() const;
   // From a finished snapshot or repair.
-  void install_new_state();
-  void replace_state(std::unique_ptr<kv::Machine> machine, std::deque<Entry> backlog);
+  void install_new_state(Output& out, store::Batch& batch);
+  void begin_load(CopiedCheckpoint checkpoint, std::deque<Entry> backlog, Output& out);
+  void finish_load();
   void propose(Output& out, Now now);
   void propose_marker(Now now);
   void restore_fetched();
@@ -242,6 +248,7 @@ class Partition {
   SnapshotReceiver snapshots_;
   Integrity integrity_;
   LogWriter log_;
+  std::optional<StateLoader> loader_;
   std::optional<FetchDone> scanned_;    // waits for the lock
   raft::Output effects_;                // reused by each drain()
   std::optional<BackupMarker> marker_;  // waits for the end of an evaluation

@@ -157,8 +157,8 @@ struct PartitionTest : ClusterFixture {
     ASSERT_EQ(partition->raft().role(), raft::Role::kLeader);
   }
   // Runs for longer than an election takes.
-  void run(bool disk_completes = true) {
-    for (int i = 0; i < 20; ++i) {
+  void run(bool disk_completes = true, int iterations = 20) {
+    for (int i = 0; i < iterations; ++i) {
       elapse(options.heartbeat);
       runtime.timers().fire_due(now().mono);
       store::Batch batch;
@@ -167,6 +167,18 @@ struct PartitionTest : ClusterFixture {
       partition->log().ticketed(++ticket);
       if (disk_completes) {
         partition->log().persisted(ticket, now());
+        read_cursors();
+      }
+    }
+  }
+  void read_cursors() {
+    std::vector<DiskDone> done;
+    for (auto* jobs : {&out.disk, &out.fetches}) {
+      Disk(*storage).run(std::exchange(*jobs, {}), done);
+    }
+    for (auto& one : done) {
+      if (auto* read = std::get_if<CursorDone>(&one)) {
+        partition->step(std::move(*read));
       }
     }
   }
@@ -257,7 +269,7 @@ struct PartitionSnapshotTest : PartitionTest {
     return data;
   }
   // Node 2 sends these chunks as the leader of a new term. Returns which ones were rejected.
-  std::vector<bool> transfer(const std::vector<Bytes>& chunks) {
+  std::vector<bool> transfer(const std::vector<Bytes>& chunks, int iterations = 20) {
     raft::Message message;
     message.type = raft::MessageType::kSnapshot;
     message.from = NodeId(2);
@@ -271,7 +283,7 @@ struct PartitionSnapshotTest : PartitionTest {
       ++message.chunk;
     }
     out.messages.clear();
-    run();
+    run(true, iterations);
     std::vector<bool> rejected(chunks.size());
     for (const auto& sent : out.messages) {
       if (sent.message.type == raft::MessageType::kSnapshotReply && sent.message.reject) {
@@ -298,6 +310,34 @@ TEST_F(PartitionSnapshotTest, RejectsMalformedChunksAndAcceptsTheNextTransfer) {
   EXPECT_EQ(partition->machine().get("k"), "a");
 
   EXPECT_THAT(transfer({chunk(), chunk()}), ElementsAre(false, false));
+  EXPECT_EQ(partition->machine().applied(), kIndex);
+  EXPECT_FALSE(partition->machine().get("k"));
+}
+
+TEST_F(PartitionSnapshotTest, FreesTheOldKeysAndStaysLockedUntilTheNewOnesAreLoaded) {
+  append("a");
+  run();
+  const auto before = partition->machine().applied();
+  transfer({chunk()}, 1);
+  EXPECT_EQ(partition->machine().get("k"), "a") << "until the switch is on disk";
+  run(false, 2);
+  EXPECT_TRUE(partition->is_locked());
+  EXPECT_TRUE(partition->is_catching_up());
+  EXPECT_EQ(partition->machine().table().size(), 0U);
+  EXPECT_EQ(partition->machine().applied(), before);
+  run();
+  EXPECT_FALSE(partition->is_locked());
+  EXPECT_EQ(partition->machine().applied(), kIndex);
+}
+
+TEST_F(PartitionSnapshotTest, RestartsWithTheNewStateAfterACrashDuringTheLoad) {
+  append("a");
+  run();
+  transfer({chunk()}, 1);
+  run(false, 2);
+  ASSERT_TRUE(partition->is_locked());
+  partition.emplace(PartitionId(1), deps);
+  ASSERT_TRUE(partition->open(*storage, config(), now()));
   EXPECT_EQ(partition->machine().applied(), kIndex);
   EXPECT_FALSE(partition->machine().get("k"));
 }

@@ -17,7 +17,8 @@ void RepairSource::on_request(const IntegrityMessage& request, Instant now,
   auto& transfer = transfers_.try_emplace(request.peer, windows, request.peer).first->second;
   transfer.id = request.transfer;
   transfer.expires = now + kIdleTimeout;
-  if (request.chunk == transfer.chunks.oldest()) {  // the target has waited in vain
+  // The target has waited in vain.
+  if (request.chunk == transfer.chunks.oldest() && !transfer.chunks.waits_for_link()) {
     transfer.chunks.rewind();
   }
   transfer.chunks.acknowledge_before(request.chunk);

@@ -3,11 +3,11 @@
 #pragma once
 
 #include <deque>
-#include <memory>
 #include <optional>
 #include <vector>
 
 #include "kv/machine.h"
+#include "node/ordered/checkpoint_copy.h"
 #include "node/ordered/integrity_message.h"
 
 namespace kvorum::node {
@@ -20,15 +20,13 @@ class RepairTarget {
 
   struct Setup {
     PartitionId partition;
-    kv::Options kv;
     Generation generation;        // receives the copy
     Index applied;                // of the damaged state
     std::vector<NodeId> sources;  // in the order in which they are asked
     std::uint64_t first_transfer = 0;
   };
   struct Repaired {
-    std::unique_ptr<kv::Machine> machine;
-    kv::Machine::Record record;
+    CopiedCheckpoint checkpoint;
     std::deque<Entry> backlog;  // committed entries after the checkpoint
   };
 
@@ -41,27 +39,27 @@ class RepairTarget {
   // Forgets what it has copied, and asks this node next.
   void restart(NodeId source);
 
-  // Adds the chunk's writes to `batch`. `cold`: values stay on disk. An error ends this transfer;
-  // the next peer is asked after the timeout.
-  Result<void> on_chunk(const IntegrityMessage& message, bool cold, store::Batch& batch,
-                        Instant now);
+  // Adds the chunk's writes to `batch`. An error ends this transfer; the next peer is asked after
+  // the timeout.
+  Result<void> on_chunk(const IntegrityMessage& message, store::Batch& batch, Instant now);
+  // A long message from that node is making progress.
+  void on_transfer(NodeId node, Instant now);
   std::optional<IntegrityMessage> next_request(Instant now);
 
   // The copy is whole and verified, and this replica's log has reached its index.
-  bool is_ready() const { return complete_ && backlog_base_ == state_.record.applied; }
-  const kv::Machine::Record& record() const { return state_.record; }
+  bool is_ready() const { return complete_ && backlog_base_ == record().applied; }
+  const kv::Machine::Record& record() const { return state_.checkpoint.record; }
   NodeId source() const { return source_; }
   Repaired take() { return std::move(state_); }
-  std::size_t memory_bytes() const {
-    return backlog_bytes_ + (state_.machine ? state_.machine->memory_bytes() : 0);
-  }
+  std::size_t memory_bytes() const { return backlog_bytes_; }
 
  private:
-  Result<void> load(const IntegrityMessage& message, bool cold, store::Batch& batch);
+  Result<void> load(const IntegrityMessage& message, store::Batch& batch);
   void trim_backlog();
 
   Setup setup_;
   Repaired state_;
+  std::optional<CheckpointCopy> copy_;  // from the first chunk on
   Index backlog_base_;  // the entry before the backlog: no older checkpoint is of use
   std::size_t backlog_bytes_ = 0;
   NodeId source_;  // 0: no transfer is running

@@ -8,7 +8,8 @@
 namespace kvorum::node {
 namespace {
 
-constexpr Duration kMaxTransferRest = 4ms;
+// Of one peer. The link's backlog shows only once they have ended.
+constexpr std::size_t kMaxReadsInProgress = 4;
 
 PartitionId transferred_partition(const DiskJob& job) {
   const auto* const snapshot = std::get_if<SnapshotJob>(&job);
@@ -45,13 +46,7 @@ void TransferQueue::add(DiskJob job, Output& out) {
   if (opens) {
     out.disk.emplace_back(CursorJob{.partition = snapshot->partition, .peer = peer});
   }
-  // A paced transfer rests for as long as its last chunk took, so it slows down on loaded machines.
-  // With a window, that time would mostly be a wait for the link.
-  auto& queue = queues_[peer];
-  const auto now = runtime_.now().mono;
-  const auto took =
-      runtime_.windows().bytes(peer) > 0 ? Duration() : now - std::min(now, queue.released_at);
-  queue.jobs.push_back({std::move(job), opens, now + std::min(took, kMaxTransferRest)});
+  queues_[peer].jobs.push_back({std::move(job), opens});
 }
 
 void TransferQueue::on_opened(CursorJob opened) {
@@ -100,19 +95,16 @@ Instant TransferQueue::release(NodeId peer, Queue& queue, Output& out) {
     auto& job = jobs.front().job;
     auto* const snapshot = std::get_if<SnapshotJob>(&job);
     if (snapshot == nullptr || snapshot->request.chunk != SnapshotJob::kClose) {
-      if (const auto until = jobs.front().rested_at + raft::TransferWindows::kMaxBacklogWait;
-          now < until && runtime_.windows().has_backlog(peer)) {
-        return until;
+      if (queue.grants.size() >= kMaxReadsInProgress ||
+          runtime_.windows().link_state(peer).has_bulk_backlog()) {
+        break;  // the end of either starts an iteration
       }
-      if (const auto paced_to = pacer.ready_at(peer); paced_to != Instant::min()) {
-        if (const auto ready_at = std::max(paced_to, jobs.front().rested_at); now < ready_at) {
-          return ready_at;
-        }
+      if (const auto ready_at = pacer.ready_at(peer); now < ready_at) {
+        return ready_at;
       }
-      queue.released_at = now;
       auto& bytes =
           snapshot != nullptr ? snapshot->max_bytes : std::get<LoadJob>(job).request.max_bytes;
-      bytes = pacer.chunk_bytes(peer, bytes);
+      bytes = pacer.chunk_bytes(peer, std::min(bytes, kTransferChunkBytes));
       queue.grants.emplace_back(transferred_partition(job), bytes);
       pacer.on_chunk(peer, bytes, now);
     }

@@ -1,5 +1,5 @@
 // Passes the partitions' reads for other nodes (log entries, snapshots, repair) to the reading
-// thread, at the Pacer's rate and not while the peer's socket has a backlog. Reads for one peer
+// thread, at the Pacer's rate and not while bulk data waits for the peer's link. Reads for one peer
 // keep their order, which Raft relies on.
 //
 // Only the cursor of a snapshot is opened on the writing thread, so that it sees a known
@@ -33,11 +33,9 @@ class TransferQueue {
   struct Waiting {
     DiskJob job;           // a LoadJob or a SnapshotJob
     bool opening = false;  // waits for its cursor
-    Instant rested_at = Instant::min();
   };
   struct Queue {
     std::deque<Waiting> jobs;
-    Instant released_at = Instant::max();  // of the last job
     // The reads in progress, which end in order, with their byte limits.
     std::deque<std::pair<PartitionId, std::size_t>> grants;
   };

@@ -37,7 +37,7 @@ struct TransferQueueTest : RuntimeFixture {
 
 TEST_F(TransferQueueTest, AnIdleNodeReadsLargeChunksWithoutPauses) {
   EXPECT_EQ(drain({load(), load()}), 2U);
-  EXPECT_EQ(loaded_bytes(), kLoadBytes);
+  EXPECT_EQ(loaded_bytes(), kTransferChunkBytes);
   EXPECT_TRUE(out.disk.empty());
 }
 
@@ -52,13 +52,31 @@ TEST_F(TransferQueueTest, ABusyNodePausesBetweenSmallChunksForEachPeer) {
   EXPECT_EQ(runtime.timers().next(), Instant::max());
 }
 
-TEST_F(TransferQueueTest, ABusyNodeRestsForAsLongAsTheLastChunkTook) {
+TEST_F(TransferQueueTest, ALateLoopDoublesThePausesUpToALimitAndRecoversGradually) {
+  auto& pacer = runtime.pacer();
+  for (const int factor : {2, 4, 8, 16, 16}) {
+    pacer.on_timer_delay(2 * Pacer::kLateDelay);
+    make_busy();
+    EXPECT_TRUE(pacer.is_late(now().mono));
+    pacer.on_chunk(kPeer, Pacer::kSmallChunkBytes, now().mono);
+    EXPECT_EQ(pacer.ready_at(kPeer), now().mono + factor * Pacer::kPause);
+  }
+  pacer.on_timer_delay(Pacer::kLateDelay / 2);
   make_busy();
-  EXPECT_EQ(drain({load()}), 1U);
-  elapse(3ms);
-  EXPECT_EQ(drain({load()}), 0U);
-  EXPECT_EQ(runtime.timers().next(), now().mono + 3ms);
-  elapse(3ms);
+  EXPECT_FALSE(pacer.is_late(now().mono));
+  EXPECT_EQ(pacer.worst_slowdown(), 15);
+}
+
+TEST_F(TransferQueueTest, ALateReceiverSlowsOnlyItsOwnTransfers) {
+  runtime.pacer().set_peer_late(kPeer, true);
+  runtime.pacer().end_interval(now().mono);
+  EXPECT_EQ(drain({load(), load(), load(NodeId(3)), load(NodeId(3))}), 3U);
+  EXPECT_EQ(runtime.timers().next(), now().mono + 2 * Pacer::kPause);
+}
+
+TEST_F(TransferQueueTest, OnlyAFewReadsOfOnePeerAreInProgress) {
+  EXPECT_EQ(drain(std::vector(5, load())), 4U);
+  queue.on_read(kPeer, 1);
   EXPECT_EQ(drain(), 1U);
 }
 
@@ -86,12 +104,10 @@ TEST_F(TransferQueueTest, AnOversizedChunkIsPaidForWithTimeOrWithCredit) {
   EXPECT_EQ(drain(), 1U);
 }
 
-TEST_F(TransferQueueTest, ABacklogDelaysReadsForALimitedTime) {
-  runtime.windows().set_backlog(kPeer, true);
+TEST_F(TransferQueueTest, ReadsWaitForTheLinksBulkDataButNotForItsOtherMessages) {
+  runtime.windows().set_link_state(kPeer, {.bulk_queued = 1});
   EXPECT_EQ(drain({load(), load(NodeId(3))}), 1U);
-  elapse(raft::TransferWindows::kMaxBacklogWait);
-  EXPECT_EQ(drain({load()}), 1U);
-  runtime.windows().set_backlog(kPeer, false);
+  runtime.windows().set_link_state(kPeer, {.has_backlog = true, .bulk_queued = 1, .bulk_sent = 1});
   EXPECT_EQ(drain(), 1U);
 }
 

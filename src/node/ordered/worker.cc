@@ -70,11 +70,21 @@ void Worker::start(Task task, std::function<void()> work) {
   task_ = task;
   started_ = runtime_.now().mono;
   before_ = state_.machine->summary();
-  yielded_ = cancelled_ = holds_memory_ = false;
+  yielded_ = cancelled_ = is_finishing_ = holds_memory_ = false;
   state_.machine->set_memory_limits(runtime_.options().kv);
   // Every module reads group 0 at any time, so it is never locked.
   const auto slice = state_.id == kMetaPartition ? Duration::max() : runtime_.options().work_slice;
   end_slice(fiber_.start(std::move(work), slice.count()));
+}
+
+void Worker::lock_for_load() {
+  start(Task::kLoad, [this] {
+    waits_for_disk_ = true;
+    while (!is_finishing_) {
+      Fiber::suspend();
+    }
+    waits_for_disk_ = false;
+  });
 }
 
 void Worker::resume() {
@@ -85,7 +95,7 @@ void Worker::resume() {
 }
 
 void Worker::finish() {
-  cancelled_ = true;
+  cancelled_ = is_finishing_ = true;
   while (is_busy()) {
     state_.machine->unlock();
     end_slice(fiber_.resume());

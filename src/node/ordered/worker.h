@@ -20,7 +20,7 @@ namespace kvorum::node {
 
 class Worker final : public kv::Supervisor {
  public:
-  enum class Task : std::uint8_t { kApply, kEvaluate, kRead, kRestore, kCheckpoint };
+  enum class Task : std::uint8_t { kApply, kEvaluate, kRead, kRestore, kCheckpoint, kLoad };
 
   Worker(Runtime& runtime, AppliedState& state, ColdFetcher& cold, WorkMemory& memory)
       : runtime_(runtime),
@@ -47,6 +47,8 @@ class Worker final : public kv::Supervisor {
 
   // Runs the first slice. The worker must not be busy.
   void start(Task task, std::function<void()> work);
+  // Starts a task that only keeps the keys locked until finish().
+  void lock_for_load();
   // Runs the next slice, unless one has run in this iteration.
   void resume();
   // Makes the task end early: its scripts stop, and it gets no more cold data.
@@ -130,6 +132,7 @@ class Worker final : public kv::Supervisor {
   bool yielded_ = false;
   bool holds_memory_ = false;  // it is a long read
   bool cancelled_ = false;
+  bool is_finishing_ = false;
   bool waits_for_disk_ = false;
   ReadTask* restartable_ = nullptr;  // a read that ends instead of waiting for the disk
   RunningCommand command_;

@@ -106,7 +106,7 @@ TEST_F(WritePermitsTest, ADistantNodeNeitherGivesNorTakesPermits) {
     cluster_.delays[{distant, other}] = cluster_.delays[{other, distant}] = 100ms;
   }
   cluster_.run_for(15s);
-  cluster_.node(leader_).node->set_backlog(distant, true);
+  cluster_.node(leader_).node->set_link_state(distant, {.has_backlog = true});
   cluster_.intercept = [distant](const Query& query) {
     EXPECT_FALSE(is_permit(query) && (query.from == distant || query.to == distant));
     return false;
@@ -114,7 +114,7 @@ TEST_F(WritePermitsTest, ADistantNodeNeitherGivesNorTakesPermits) {
   const auto began = cluster_.now().mono;
   EXPECT_EQ(cluster_.ask(leader_, large_), "OK");
   EXPECT_LT(cluster_.now().mono - began, 100ms);
-  cluster_.node(leader_).node->set_backlog(distant, false);
+  cluster_.node(leader_).node->set_link_state(distant, {});
   EXPECT_EQ(cluster_.ask(follower_, large_), "OK");
 }
 

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "dynamo/core.h"
 #include "kv/machine.h"
 #include "model/meta.h"
 #include "model/partitions.h"
@@ -32,8 +33,13 @@ constexpr Duration kTransferReportTime = 1s;
 constexpr std::int64_t kRequiredKbPerSecond = 8 << 10;
 
 constexpr Duration kRoundTripMeasuringTime = 3s;
-// Other messages wait behind at most this much of a snapshot.
-constexpr std::int64_t kMaxSnapshotQueueBytes = 1 << 20;
+// A transfer adds at most this to the requests of other databases, and to the wait of any packet.
+constexpr Duration kMaxDisturbance = 250ms;
+constexpr const char* kNeighbourKeyspace = "neighbour";
+constexpr std::uint64_t kMaxQueuedSnapshotBytes = 1 << 20;
+// Every iteration of an overloaded leader takes 2 ms or more. Its snapshot must then be slower.
+constexpr std::int64_t kOverloadFactor = 400;
+constexpr std::int64_t kOverloadedKbPerSecond = 2 << 10;
 constexpr std::int64_t kLongValueKb = 256;
 // Unless a leader changes, a backup's first attempt at a cut must succeed.
 constexpr int kCutRoundTrips = 4;
@@ -63,12 +69,15 @@ class TimedTransfer {
         keyspace_(std::move(keyspace)),
         partition_(cluster_.partition_of(keyspace_, "")) {}
 
-  void snapshot();
-  void catch_up();
+  // A follower catches up by a snapshot, or from the log.
+  void measure_follower(TimedOperation::Kind kind);
   void move();
   void backup();
   void leaderless_backup();
   void values();
+  void leaderless_move();
+  void long_write();
+  void overloaded_snapshot();
 
  private:
   using Kind = TimedOperation::Kind;
@@ -80,6 +89,10 @@ class TimedTransfer {
   void measure_round_trips();
   Index applied(NodeId node) const;
   std::optional<NodeId> restart_behind();
+  void create_neighbour();
+  void write_to_neighbour(NodeId node);
+  std::string disturbance(Kind kind, NodeId node, std::uint64_t elections);
+  void fill_leaderless(const Caller::Args& options);
   void download(const std::string& filled);
   bool place(std::size_t replicas);
   bool place_and_fill();
@@ -94,6 +107,8 @@ class TimedTransfer {
   std::string keyspace_;
   PartitionId partition_;
   std::int64_t keys_ = 0;
+  bool is_neighbour_served_ = false;
+  bool is_writing_to_neighbour_ = false;
 };
 
 std::vector<std::optional<NodeId>> TimedTransfer::all_leaders() const {
@@ -156,6 +171,54 @@ bool TimedTransfer::place_and_fill() {
   return is_placed;
 }
 
+// It has the same leader, so its log crosses the same links.
+void TimedTransfer::create_neighbour() {
+  caller_.insist({leader()}, create_command(kNeighbourKeyspace));
+  caller_.run_for(kTransferReportTime);
+  caller_.insist({leader(), kNeighbourKeyspace}, {"KV.LEAD"});
+}
+
+// One write at a time. The first only shows that a restarted node is back.
+void TimedTransfer::write_to_neighbour(NodeId node) {
+  const auto* const neighbour = cluster_.table().find(ByteView(kNeighbourKeyspace));
+  if (neighbour == nullptr || std::exchange(is_writing_to_neighbour_, true)) {
+    return;
+  }
+  auto write = check_.begin(Kind::kWrite, node, *neighbour, "key");
+  write.round_trips = 2;
+  write.extra_time = kMaxDisturbance;
+  caller_.call(
+      {node, kNeighbourKeyspace}, {"SET", "key", "value"},
+      [this, write](const wire::Reply& reply) {
+        is_writing_to_neighbour_ = false;
+        if (is_neighbour_served_) {
+          check_.finish(write, reply.is_error() ? reply.text : "");
+        }
+        is_neighbour_served_ = is_neighbour_served_ || !reply.is_error();
+      },
+      kTransferTimeout);
+}
+
+// Since the last call; empty: none.
+std::string TimedTransfer::disturbance(Kind kind, NodeId node, std::uint64_t elections) {
+  std::string error;
+  for (const auto from : cluster_.nodes_in_service()) {
+    if (from == node) {
+      continue;
+    }
+    auto& link = cluster_.network().slow_link(from, node);
+    if (const auto wait = link.take_longest_wait(); wait > kMaxDisturbance) {
+      error = fmt::format("a packet waited {} ms for its link", wait / 1ms);
+    }
+    if (const auto queued = link.take_most_bulk();
+        kind == Kind::kSnapshot && queued > kMaxQueuedSnapshotBytes) {
+      error = fmt::format("{} bytes waited for a link", queued);
+    }
+  }
+  const bool keeps_leaders = kind != Kind::kMove && kind != Kind::kBackup;
+  return keeps_leaders && cluster_.watch().elections() > elections ? "an election" : error;
+}
+
 void TimedTransfer::measure(Kind kind, NodeId node,
                             const std::function<std::optional<std::string>()>& outcome) {
   auto operation = check_.begin(kind, node, *cluster_.table().find(ByteView(keyspace_)), "");
@@ -169,24 +232,24 @@ void TimedTransfer::measure(Kind kind, NodeId node,
   const std::vector<Caller::Args> reads(kBulkReads, {"KV.AT", "prefix", "GET", "absent"});
   caller_.send(conn, {"SELECT", keyspace_}, kTransferTimeout, ignore);
   cluster_.network().resume();
-  cluster_.network().take_longest_queue();
   const auto elections = cluster_.watch().elections();
+  disturbance(kind, node, elections);
   std::optional<std::string> error;
   caller_.run_until(operation.extra_time + kTransferTimeout, [&] {
     if (kind != Kind::kCatchUp) {  // an idle leader sends its longest appends
       caller_.send_all(conn, reads, kTransferTimeout, ignore);
     }
+    write_to_neighbour(node);
     caller_.run_for(kBulkReadPause);
     error = outcome();
     return error.has_value();
   });
-  if (const auto queued = cluster_.network().take_longest_queue();
-      kind == Kind::kSnapshot && queued > kMaxSnapshotQueueBytes) {
-    error = fmt::format("a packet waited behind {} bytes", queued);
+  if (auto disturbed = disturbance(kind, node, elections); !disturbed.empty()) {
+    error = std::move(disturbed);
   }
-  operation.elections = cluster_.watch().elections() - elections;
   const bool has_failed = error != "" || cluster_.now() - operation.start > check_.limit(operation);
   check_.finish(std::move(operation), error.value_or("no end"));
+  caller_.run_until(kTransferTimeout, [this] { return !is_writing_to_neighbour_; });
   cluster_.network().calm();
   caller_.close(conn);
   // Duplicates, and the rest of a failed transfer, must not delay what is timed next.
@@ -209,6 +272,7 @@ std::optional<NodeId> TimedTransfer::restart_behind() {
   if (cluster_.nodes_in_service().size() < 3) {
     return std::nullopt;
   }
+  create_neighbour();
   measure_round_trips();
   const auto receiver = farthest_from_leader(true);
   cluster_.kill(receiver);
@@ -217,17 +281,7 @@ std::optional<NodeId> TimedTransfer::restart_behind() {
   return receiver;
 }
 
-void TimedTransfer::snapshot() {
-  const auto receiver = restart_behind();
-  if (!receiver) {
-    return;
-  }
-  measure(Kind::kSnapshot, *receiver, [&, target = applied(leader())] {
-    return applied(*receiver) >= target ? std::optional(std::string()) : std::nullopt;
-  });
-}
-
-void TimedTransfer::catch_up() {
+void TimedTransfer::measure_follower(Kind kind) {
   const auto restarted = restart_behind();
   if (!restarted) {
     return;
@@ -238,11 +292,76 @@ void TimedTransfer::catch_up() {
   const auto size = (keys_ * kBulkValueKb) << 10;
   const Network& network = cluster_.network();
   const auto before = network.sent_bytes(sender, receiver);
-  measure(Kind::kCatchUp, receiver, [&]() -> std::optional<std::string> {
-    if (const auto sent = network.sent_bytes(sender, receiver) - before; sent > 2 * size) {
-      return fmt::format("{}: {} sent for a log of {}", kTooManyBytes, sent, size);
+  const auto start = cluster_.now();
+  measure(kind, receiver, [&]() -> std::optional<std::string> {
+    constexpr std::int64_t kOtherBytesPerSecond = 64 << 10;  // heartbeats, probes and other clients
+    const auto limit = size * 6 / 5 + kOtherBytesPerSecond * (cluster_.now() - start) / 1s;
+    if (const auto sent = network.sent_bytes(sender, receiver) - before; sent > limit) {
+      return fmt::format("too many bytes: {} sent for {}", sent, size);
     }
     return applied(receiver) >= target ? std::optional(std::string()) : std::nullopt;
+  });
+}
+
+void TimedTransfer::overloaded_snapshot() {
+  const auto receiver = restart_behind();
+  if (!receiver) {
+    return;
+  }
+  auto& sender = *cluster_.servers().at(leader());
+  const auto target = applied(leader());
+  const auto conn = caller_.open(leader());
+  const auto start = cluster_.now();
+  auto operation =
+      check_.begin(Kind::kSnapshot, *receiver, *cluster_.table().find(ByteView(keyspace_)), "");
+  operation.extra_time = kTransferTimeout;
+  sender.slow(kOverloadFactor);
+  const bool has_ended = caller_.run_until(kTransferTimeout, [&] {
+    caller_.send(conn, {"PING"}, kTransferTimeout, [](const wire::Reply&) {});
+    caller_.run_for(1ms);
+    return applied(*receiver) >= target;
+  });
+  sender.slow(1);
+  caller_.close(conn);
+  const bool is_slowed =
+      cluster_.now() - start >= Duration(1s) * options_.transfer_kb / kOverloadedKbPerSecond;
+  check_.finish(std::move(operation), !has_ended ? "no end" : is_slowed ? "" : "no slowdown");
+}
+
+// Through a follower, so that the value crosses its link in both directions.
+void TimedTransfer::long_write() {
+  create_neighbour();
+  measure_round_trips();
+  const auto origin = farthest_from_leader(true);
+  const auto value_kb = std::min(options_.transfer_kb / 2, options_.max_value_kb);
+  std::optional<std::string> outcome;
+  caller_.call(
+      {origin, keyspace_},
+      {"SET", "long", std::string(static_cast<std::size_t>(value_kb) << 10, 'v')},
+      [&](const wire::Reply& reply) { outcome = reply.is_error() ? reply.text : ""; },
+      kTransferTimeout);
+  measure(Kind::kValueWrite, origin, [&outcome] { return outcome; });
+  caller_.run_until(kTransferTimeout, [&outcome] { return outcome.has_value(); });
+}
+
+void TimedTransfer::leaderless_move() {
+  const auto replicas = cluster_.nodes_in_service().size();
+  if (replicas < 2) {
+    return;
+  }
+  create_neighbour();
+  fill_leaderless({"partitions=1", fmt::format("n={}", replicas - 1)});
+  const auto bulk = *cluster_.table().find(ByteView("bulk"));
+  const auto holders = bulk.replicas(bulk.first_partition, cluster_.nodes_in_service());
+  const auto receiver = std::ranges::min(cluster_.nodes_in_service(), {},
+                                         [&](NodeId node) { return has_node(holders, node); });
+  cluster_.network().resume();
+  caller_.insist({leader()}, {"KV.KEYSPACE", "ALTER", "bulk", fmt::format("n={}", replicas)});
+  measure(Kind::kMove, receiver, [&, id = bulk.first_partition] {
+    const auto* const table = cluster_.servers().at(receiver)->node().leaderless()->table(id);
+    return table != nullptr && std::cmp_greater_equal(table->rows(), keys_)
+               ? std::optional(std::string())
+               : std::nullopt;
   });
 }
 
@@ -263,13 +382,19 @@ void TimedTransfer::backup() {
   download(keyspace_);
 }
 
-void TimedTransfer::leaderless_backup() {
-  caller_.insist({leader()}, {"KV.KEYSPACE", "CREATE", "bulk", "leaderless", "partitions=2"});
+void TimedTransfer::fill_leaderless(const Caller::Args& options) {
+  Caller::Args create{"KV.KEYSPACE", "CREATE", "bulk", "leaderless"};
+  create.insert(create.end(), options.begin(), options.end());
+  caller_.insist({leader()}, create);
   caller_.run_for(kTransferReportTime);
   // Each step of a move would start the cut again.
   caller_.run_until(kTransferTimeout, [this] { return !node::is_changing(cluster_.table()); });
   fill("bulk");
   measure_round_trips();
+}
+
+void TimedTransfer::leaderless_backup() {
+  fill_leaderless({"partitions=2"});
   download("bulk");
 }
 
@@ -329,9 +454,9 @@ void time_transfer(Caller& caller, ProgressCheck& check, const std::string& keys
   TimedTransfer transfer(caller, check, keyspace);
   switch (static_cast<Transfer>(check.options().transfer)) {
     case Transfer::kSnapshot:
-      return transfer.snapshot();
+      return transfer.measure_follower(TimedOperation::Kind::kSnapshot);
     case Transfer::kCatchUp:
-      return transfer.catch_up();
+      return transfer.measure_follower(TimedOperation::Kind::kCatchUp);
     case Transfer::kMove:
       return transfer.move();
     case Transfer::kBackup:
@@ -340,6 +465,12 @@ void time_transfer(Caller& caller, ProgressCheck& check, const std::string& keys
       return transfer.values();
     case Transfer::kLeaderlessBackup:
       return transfer.leaderless_backup();
+    case Transfer::kLeaderlessMove:
+      return transfer.leaderless_move();
+    case Transfer::kLongWrite:
+      return transfer.long_write();
+    case Transfer::kOverloadedSnapshot:
+      return transfer.overloaded_snapshot();
     case Transfer::kNone:
       return;
   }

@@ -1,4 +1,5 @@
 // Limits the time of a snapshot, a catch-up from the log, a replica move or a backup by its size.
+// It must not disturb other databases, nor cause an election.
 #pragma once
 
 #include <cstdint>
@@ -16,11 +17,11 @@ enum class Transfer : std::uint8_t {
   kBackup,
   kValue,
   kLeaderlessBackup,
-  kCatchUp
+  kCatchUp,
+  kLeaderlessMove,
+  kLongWrite,
+  kOverloadedSnapshot
 };
-
-// Begins the error of a catch-up that sends over twice its size.
-inline constexpr const char* kTooManyBytes = "too many bytes";
 
 // Fills the keyspace, which is ordered, not placed and has one partition, and transfers it while
 // its leader serves reads. The cluster must be healthy and the network calm, as they are

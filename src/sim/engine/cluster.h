@@ -141,17 +141,22 @@ class Cluster final : private Hosts, private ServerHost {
     servers_.at(node)->connected(peer, std::move(hello));
   }
   void disconnected(NodeId node, NodeId peer) override { servers_.at(node)->disconnected(peer); }
-  void backlog(NodeId node, NodeId peer, bool has_backlog) override {
-    servers_.at(node)->backlog(peer, has_backlog);
+  void link_state(NodeId node, NodeId peer, const LinkState& state) override {
+    servers_.at(node)->link_state(peer, state);
   }
+  void moving(NodeId node, NodeId peer, Instant since) override {
+    servers_.at(node)->moving(peer, since);
+  }
+  bool is_late(NodeId node) override { return servers_.at(node)->is_late(); }
   void packet(NodeId from, NodeId to, Bytes frames) override {
     servers_.at(to)->packet(from, std::move(frames));
   }
 
   // ServerHost
   void on_turn(NodeId node, const node::Output& out) override;
-  void send(NodeId from, NodeId to, Bytes frames) override {
-    network_.send(from, to, std::move(frames));
+  bool is_slow(NodeId from, NodeId to) const override { return network_.is_slow(from, to); }
+  void send(NodeId from, NodeId to, Bytes frames, wire::Route route) override {
+    network_.send(from, to, std::move(frames), route);
   }
   void reset(NodeId from, NodeId to) override { network_.reset(from, to); }
   void reply(ConnId conn, Bytes bytes) override;

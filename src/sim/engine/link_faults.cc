@@ -6,8 +6,12 @@
 
 namespace kvorum::sim {
 
-LinkFaults::LinkFaults(EventQueue& events, std::uint32_t nodes, std::uint64_t seed, Pass pass)
-    : events_(events), pass_(std::move(pass)), seeds_(chance_of(seed, "fault rules")) {
+LinkFaults::LinkFaults(EventQueue& events, std::uint32_t nodes, std::uint64_t seed, Pass pass,
+                       std::function<void()> on_change)
+    : events_(events),
+      pass_(std::move(pass)),
+      on_change_(std::move(on_change)),
+      seeds_(chance_of(seed, "fault rules")) {
   for (std::uint32_t lower = 1; lower < nodes; ++lower) {
     std::vector<NodeId> ends;
     for (auto id = lower; id <= nodes; ++id) {
@@ -79,7 +83,7 @@ void LinkFaults::send(NodeId from, NodeId to, Bytes frames) {
   const auto* const hold = find(from, to, FaultKind::kHold);
   const auto* const delay = find(from, to, FaultKind::kDelay);
   if (hold == nullptr && delay == nullptr) {
-    return throttle(from, to, std::move(frames));
+    return pass_(from, to, std::move(frames));
   }
   for (const auto* const rule : {hold, delay}) {
     if (rule != nullptr) {
@@ -113,50 +117,20 @@ void LinkFaults::let_go(NodeId from, NodeId to) {
   const bool delayed = find(from, to, FaultKind::kDelay) != nullptr;
   auto& kept = found->second.kept;
   while (!kept.empty() && (!delayed || kept.begin()->first <= events_.now())) {
-    throttle(from, to, std::move(kept.extract(kept.begin()).mapped()));
+    pass_(from, to, std::move(kept.extract(kept.begin()).mapped()));
   }
   if (kept.empty() && !delayed) {
     lines_.erase(found);
   }
 }
 
-void LinkFaults::throttle(NodeId from, NodeId to, Bytes frames) {
-  if (find(from, to, FaultKind::kBandwidth) == nullptr) {
-    return pass_(from, to, std::move(frames));
-  }
-  const auto [found, was_idle] = throttles_.try_emplace({from, to});
-  found->second.queue.push_back(std::move(frames));
-  if (was_idle) {
-    found->second.started = events_.now();
-    drain(from, to);
-  }
-}
-
-// The current rule decides when a transmission ends, so a change also applies to queued packets.
-void LinkFaults::drain(NodeId from, NodeId to) {
-  const auto found = throttles_.find({from, to});
-  if (found == throttles_.end()) {
-    return;
-  }
+std::int64_t LinkFaults::bytes_per_second(NodeId from, NodeId to) const {
   const auto* const rule = find(from, to, FaultKind::kBandwidth);
-  for (auto& [queue, started] = found->second; !queue.empty(); queue.pop_front()) {
-    const auto end =
-        rule == nullptr ? started : started + transmission_time(queue.front().size(), rule->kbit);
-    if (end > events_.now()) {
-      events_.at(end, [this, from, to] { drain(from, to); });
-      return;
-    }
-    started = events_.now();
-    pass_(from, to, std::move(queue.front()));
-  }
-  throttles_.erase(found);
+  return rule != nullptr ? std::int64_t{rule->kbit} * 1000 / 8 : 0;
 }
 
 void LinkFaults::let_all_go() {
-  for (auto next = throttles_.begin(); next != throttles_.end();) {
-    const auto [from, to] = (next++)->first;  // drain() may erase it
-    drain(from, to);
-  }
+  on_change_();
   std::vector<std::pair<NodeId, NodeId>> links;
   for (const auto& [link, line] : lines_) {
     links.push_back(link);

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <utility>
@@ -21,7 +20,9 @@ class LinkFaults {
   // On its way, as it would be without rules.
   using Pass = std::function<void(NodeId from, NodeId to, Bytes frames)>;
 
-  LinkFaults(EventQueue& events, std::uint32_t nodes, std::uint64_t seed, Pass pass);
+  // `on_change` follows each change of the rules.
+  LinkFaults(EventQueue& events, std::uint32_t nodes, std::uint64_t seed, Pass pass,
+             std::function<void()> on_change);
 
   // In force at once. What no rule keeps any more is passed on, in order.
   void apply(const FaultCommand& command);
@@ -30,10 +31,9 @@ class LinkFaults {
   // Passes the packet on now, later or never.
   void send(NodeId from, NodeId to, Bytes frames);
   // The connection broke: what waits is lost with it.
-  void broken(NodeId from, NodeId to) {
-    lines_.erase({from, to});
-    throttles_.erase({from, to});
-  }
+  void broken(NodeId from, NodeId to) { lines_.erase({from, to}); }
+  // The limit of a bandwidth rule; 0: none.
+  std::int64_t bytes_per_second(NodeId from, NodeId to) const;
 
  private:
   // Packets one way, by when they are due.
@@ -41,28 +41,21 @@ class LinkFaults {
     std::multimap<Instant, Bytes> kept;
     Instant last_due{};
   };
-  // Packets that have passed the other rules, and wait for a bandwidth limit.
-  struct Throttle {
-    std::deque<Bytes> queue;
-    Instant started{};  // the transmission of the first one
-  };
 
   const node::FaultRule* find(NodeId from, NodeId to, FaultKind kind) const;
   Instant due(Line& line, const node::FaultRule* delay, std::size_t way) const;
   void let_go(NodeId from, NodeId to);
-  void throttle(NodeId from, NodeId to, Bytes frames);
-  void drain(NodeId from, NodeId to);
   void let_all_go();
   void look_over();  // after the rules changed
 
   EventQueue& events_;
   Pass pass_;
+  std::function<void()> on_change_;
   Prng seeds_;           // of rules that name none
   bool active_ = false;  // there is a rule
   // The rules of each link stand in the table of its lower end, so that each is in force once.
   std::map<NodeId, node::FaultTable> tables_;
   std::map<std::pair<NodeId, NodeId>, Line> lines_;
-  std::map<std::pair<NodeId, NodeId>, Throttle> throttles_;  // none has an empty queue
 };
 
 }  // namespace kvorum::sim

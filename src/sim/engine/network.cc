@@ -11,8 +11,6 @@ constexpr Duration kRetry = 20ms;  // between attempts to connect
 // A sender notices a dead connection after a while, as with TCP's time-outs.
 constexpr Duration kNoticeMin = 100ms;
 constexpr Duration kNoticeMean = 500ms;
-constexpr std::int64_t kSocketBytes = 256 << 10;    // unsent, as in net/socket.cc
-constexpr std::int64_t kLinkQueueBytes = 64 << 20;  // as net::ServerOptions::peer_queue_bytes
 
 using std::chrono::microseconds;
 
@@ -37,11 +35,14 @@ Network::Network(EventQueue& events, Hosts& hosts, const Options& options)
       options_(options),
       faults_(
           events, static_cast<std::uint32_t>(options.nodes), options.seed,
-          [this](NodeId from, NodeId to, Bytes frames) { transmit(from, to, std::move(frames)); }) {
+          [this](NodeId from, NodeId to, Bytes frames) { transmit(from, to, std::move(frames)); },
+          [this] { update_rates(); }) {
   for (std::uint32_t a = 1; a <= options.nodes; ++a) {
     for (std::uint32_t b = 1; b <= options.nodes; ++b) {
       if (a != b) {
-        links_.try_emplace({NodeId(a), NodeId(b)}, options.seed, NodeId(a), NodeId(b));
+        const NodeId from(a), to(b);
+        auto& link = links_.try_emplace({from, to}, options.seed, from, to).first->second;
+        link.slow = std::make_unique<SlowLink>(events, hooks_of(from, to));
       }
     }
   }
@@ -59,47 +60,62 @@ void Network::apply_distances() {
       link.bytes_per_second = options_.bandwidth_kb << 10;
     }
   }
+  update_rates();
 }
 
-std::int64_t Network::queued_bytes(const Link& link) const {
-  return std::max(link.busy_until - events_.now(), Duration()) / 1ms * link.bytes_per_second / 1000;
+void Network::update_rates() {
+  for (auto& [ends, link] : links_) {
+    const auto own = calm_ ? 0 : link.bytes_per_second;
+    const auto ruled = faults_.bytes_per_second(ends.first, ends.second);
+    link.slow->set_rate(own == 0 || ruled == 0 ? own + ruled : std::min(own, ruled));
+  }
+}
+
+SlowLink::Hooks Network::hooks_of(NodeId from, NodeId to) {
+  const auto after_trip = [this, from, to](NodeId sender, NodeId receiver) {
+    return [=, this](std::function<void()> then) {
+      const auto& way = links_.at({sender, receiver});
+      const auto takes = microseconds(options_.delay_min_us) + way.clogged + travel_time(way);
+      events_.after(takes, [=, this, epoch = links_.at({from, to}).epoch] {
+        if (links_.at({from, to}).epoch == epoch) {
+          then();
+        }
+      });
+    };
+  };
+  return {.pass = [=, this](Bytes frames) { faults_.send(from, to, std::move(frames)); },
+          .on_arrival = after_trip(from, to),
+          .on_return = after_trip(to, from),
+          .is_receiver_late = [=, this] { return hosts_.is_late(to); },
+          .moving =
+              [=, this](Instant since) {
+                if (!is_cut(from, to)) {
+                  hosts_.moving(from, to, since);
+                  hosts_.moving(to, from, since);
+                }
+              },
+          .report = [=, this](const LinkState& state) { hosts_.link_state(from, to, state); }};
 }
 
 bool Network::has_queue() const {
-  return std::ranges::any_of(
-      links_, [this](const auto& item) { return item.second.busy_until > events_.now(); });
+  return std::ranges::any_of(links_,
+                             [](const auto& item) { return !item.second.slow->is_empty(); });
 }
 
-// A packet waits for the earlier ones, occupies the link according to its size, and then travels.
-Duration Network::travel_time(Link& link, std::size_t bytes) {
-  if (calm_) {
-    return {};
-  }
-  link.busy_until = std::max(link.busy_until, events_.now());
-  if (link.bytes_per_second > 0) {
-    longest_queue_bytes_ = std::max(longest_queue_bytes_, queued_bytes(link));
-    link.busy_until += Duration(1s) * static_cast<std::int64_t>(bytes) / link.bytes_per_second;
-  }
-  return link.busy_until - events_.now() + link.distance;
-}
-
-void Network::update_backlog(NodeId from, NodeId to) {
-  auto& link = links_.at({from, to});
-  const auto room_at = link.busy_until - Duration(1s) * kSocketBytes / link.bytes_per_second;
-  const bool has_backlog = events_.now() < room_at;
-  if (std::exchange(link.has_backlog, has_backlog) != has_backlog) {
-    events_.at(events_.now(),
-               [this, from, to, has_backlog] { hosts_.backlog(from, to, has_backlog); });
-  }
-  if (has_backlog) {
-    events_.at(room_at, [this, from, to] { update_backlog(from, to); });
-  }
-}
-
-void Network::send(NodeId from, NodeId to, Bytes frames) {
+bool Network::is_slow(NodeId from, NodeId to) const {
   const auto found = links_.find({from, to});
-  if (found != links_.end() && found->second.up) {
+  return found != links_.end() && found->second.slow->is_active();
+}
+
+void Network::send(NodeId from, NodeId to, Bytes frames, wire::Route route) {
+  const auto found = links_.find({from, to});
+  if (found == links_.end() || !found->second.up) {
+    return;
+  }
+  if (auto& slow = *found->second.slow; !slow.is_active()) {
     faults_.send(from, to, std::move(frames));
+  } else if (!slow.send(route, frames)) {
+    ++lost_;
   }
 }
 
@@ -108,8 +124,7 @@ void Network::transmit(NodeId from, NodeId to, Bytes frames) {
   auto& link = links_.at({from, to});
   const auto takes =
       delay(link.delays);  // also of a packet that is lost: the next one's is the same
-  if (chance(link.losses, options_.loss_ppm) || is_cut(from, to) ||
-      queued_bytes(link) > kLinkQueueBytes) {
+  if (chance(link.losses, options_.loss_ppm) || is_cut(from, to)) {
     ++lost_;
     return;
   }
@@ -126,10 +141,7 @@ void Network::transmit(NodeId from, NodeId to, Bytes frames) {
 
 void Network::deliver(NodeId from, NodeId to, Duration takes, Bytes frames) {
   auto& link = links_.at({from, to});
-  auto arrival = events_.now() + takes + link.clogged + travel_time(link, frames.size());
-  if (link.bytes_per_second > 0 && !link.has_backlog) {
-    update_backlog(from, to);
-  }
+  auto arrival = events_.now() + takes + link.clogged + travel_time(link);
   if (!chance(link.disorder, options_.reorder_ppm)) {
     arrival = link.last_arrival = std::max(arrival, link.last_arrival);
   }
@@ -221,7 +233,8 @@ void Network::break_link(NodeId from, NodeId to, bool tell) {
   }
   link.up = link.silent = false;
   ++link.epoch;
-  link.last_arrival = link.busy_until = {};
+  link.last_arrival = {};
+  link.slow->reset();
   faults_.broken(from, to);
   if (tell && hosts_.running(from)) {
     hosts_.disconnected(from, to);
@@ -236,7 +249,7 @@ void Network::try_link(NodeId from, NodeId to) {
     return;
   }
   link.trying = true;
-  events_.after(2 * (delay(link.dials) + travel_time(link, 0)), [this, from, to] {
+  events_.after(2 * (delay(link.dials) + travel_time(link)), [this, from, to] {
     auto& tried = links_.at({from, to});
     tried.trying = false;
     if (tried.up || !hosts_.running(from)) {
@@ -261,6 +274,12 @@ void Network::calm() {
   for (auto& [ends, link] : links_) {
     link.clogged = {};
   }
+  update_rates();
+}
+
+void Network::resume() {
+  calm_ = false;
+  update_rates();
 }
 
 }  // namespace kvorum::sim

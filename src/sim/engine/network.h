@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "sim/engine/events.h"
 #include "sim/engine/link_faults.h"
 #include "sim/engine/options.h"
+#include "sim/engine/slow_link.h"
 
 namespace kvorum::sim {
 
@@ -27,8 +29,10 @@ class Hosts {
   virtual Bytes hello(NodeId node) const = 0;     // its handshake frame
   virtual void connected(NodeId node, NodeId peer, Bytes hello) = 0;
   virtual void disconnected(NodeId node, NodeId peer) = 0;
-  // The node's socket to the peer has filled up, or has room again.
-  virtual void backlog(NodeId /*node*/, NodeId /*peer*/, bool /*has_backlog*/) {}
+  // These three concern only links with limited bandwidth. See node::Node.
+  virtual void link_state(NodeId /*node*/, NodeId /*peer*/, const LinkState& /*state*/) {}
+  virtual void moving(NodeId /*node*/, NodeId /*peer*/, Instant /*since*/) {}
+  virtual bool is_late(NodeId /*node*/) { return false; }
   virtual void packet(NodeId from, NodeId to, Bytes frames) = 0;
 };
 
@@ -36,7 +40,9 @@ class Network {
  public:
   Network(EventQueue& events, Hosts& hosts, const Options& options);
 
-  void send(NodeId from, NodeId to, Bytes frames);
+  // On a slow link, a packet that is not short or urgent must be one frame.
+  void send(NodeId from, NodeId to, Bytes frames, wire::Route route = {});
+  bool is_slow(NodeId from, NodeId to) const;
   // One direction. What is on its way when it is cut is lost.
   void cut(NodeId from, NodeId to);
   void heal(NodeId from, NodeId to);
@@ -59,10 +65,9 @@ class Network {
   void apply_distances();
   // Ends every fault of the network and suspends the distances, until resume().
   void calm();
-  void resume() { calm_ = false; }
+  void resume();
 
-  // The most bytes that a packet has had to wait for since the last call.
-  std::int64_t take_longest_queue() { return std::exchange(longest_queue_bytes_, 0); }
+  SlowLink& slow_link(NodeId from, NodeId to) { return *links_.at({from, to}).slow; }
   // Of the packets that the link has accepted.
   std::int64_t sent_bytes(NodeId from, NodeId to) const { return links_.at({from, to}).sent_bytes; }
   // Whether a packet still waits for its link.
@@ -82,14 +87,13 @@ class Network {
     Duration clogged{};
     Duration distance{};                // one way
     std::int64_t bytes_per_second = 0;  // 0: no limit
-    Instant busy_until{};               // with the packets that it has accepted
     std::int64_t sent_bytes = 0;
-    bool has_backlog = false;
+    std::unique_ptr<SlowLink> slow;
     Prng delays, losses, duplicates, disorder, damages, dials, notices;
   };
 
-  std::int64_t queued_bytes(const Link& link) const;
-  void update_backlog(NodeId from, NodeId to);
+  SlowLink::Hooks hooks_of(NodeId from, NodeId to);
+  void update_rates();
   void try_link(NodeId from, NodeId to);
   void break_link(NodeId from, NodeId to, bool tell);
   void notice_later(NodeId from, NodeId to);
@@ -101,7 +105,7 @@ class Network {
     return !calm_ && ppm > 0 && prng.chance(static_cast<std::uint64_t>(ppm), 1'000'000);
   }
   Duration delay(Prng& prng) const;
-  Duration travel_time(Link& link, std::size_t bytes);
+  Duration travel_time(const Link& link) const { return calm_ ? Duration() : link.distance; }
 
   EventQueue& events_;
   Hosts& hosts_;
@@ -110,7 +114,6 @@ class Network {
   std::set<std::pair<NodeId, NodeId>> cuts_;
   LinkFaults faults_;
   bool calm_ = false;
-  std::int64_t longest_queue_bytes_ = 0;
   std::uint64_t packets_ = 0;
   std::uint64_t lost_ = 0;
 };

@@ -323,12 +323,25 @@ void Server::connected(NodeId peer, Bytes hello) { take(PeerUp{peer, std::move(h
 void Server::disconnected(NodeId peer) { take(PeerDown{peer}); }
 void Server::packet(NodeId from, Bytes frames) { take(Packet{from, std::move(frames)}); }
 
-void Server::backlog(NodeId peer, bool has_backlog) {
+void Server::link_state(NodeId peer, const LinkState& state) {
   if (running()) {
-    node_->set_backlog(peer, has_backlog);
-    schedule(std::max(events_.now() + kWakeUp, busy_until_));
+    node_->set_link_state(peer, state);
+    if (!state.has_backlog || !state.has_bulk_backlog()) {
+      events_.at(events_.now(), [this, epoch = epoch_] {  // it may be in the middle of its turn
+        epoch == epoch_ ? schedule(std::max(events_.now() + kWakeUp, busy_until_)) : void();
+      });
+    }
   }
 }
+
+void Server::moving(NodeId peer, Instant since) {
+  if (running() && !frozen_) {
+    const auto now = clock_.now(events_.now());
+    node_->moving(peer, now.mono - (events_.now() - since), now);
+  }
+}
+
+bool Server::is_late() { return running() && node_->is_late(clock_.now(events_.now())); }
 
 void Server::take(Input input) {
   if (!running()) {
@@ -547,11 +560,18 @@ void Server::count_output() {
   }
 }
 
+void Server::on_frame(NodeId to, wire::Route route) {
+  if (host_.is_slow(id_, to)) {
+    host_.send(id_, to, std::exchange(outgoing_[to], {}), route);
+  }
+}
+
 void Server::send_raft_messages() {
   const auto end_batch = [this](NodeId to, wire::HeartbeatBatch& batch) {
     if (!batch.empty()) {
       batch.encode(outgoing_[to]);
       batch.clear();
+      on_frame(to, wire::kUrgentRoute);
     }
   };
   for (const auto& [partition, message] : out_.messages) {
@@ -562,8 +582,9 @@ void Server::send_raft_messages() {
     end_batch(message.to, batch);
     auto& frames = outgoing_[message.to];
     CHECK(wire::encode_message(partition, message, frames), "a message beyond the frame limit");
-    if (options_.split != 0) {
-      host_.send(id_, message.to, std::exchange(frames, {}));
+    on_frame(message.to, wire::route_of(partition, message));
+    if (options_.split != 0 && !frames.empty()) {
+      host_.send(id_, message.to, std::exchange(frames, {}), {});
     }
   }
   for (auto& [to, batch] : heartbeats_) {
@@ -575,21 +596,25 @@ void Server::send_messages() {
   // Queries go first: a long reply has to arrive before the log entry that it belongs to.
   for (const auto& query : out_.queries) {
     CHECK(wire::encode_query(query, outgoing_[query.to]), "a question beyond the frame limit");
+    on_frame(query.to, wire::route_of(query));
   }
   send_raft_messages();
   for (const auto& forward : out_.forwards) {
     auto& frames = outgoing_[forward.to];
     CHECK(wire::encode_forward(forward, frames), "a run beyond the frame limit");
+    on_frame(forward.to, wire::route_of(forward));
   }
   for (const auto& message : out_.leaderless) {
     CHECK(wire::encode_dynamo(message, outgoing_[message.to]), "a message beyond the frame limit");
+    on_frame(message.to, wire::route_of(message));
   }
   for (const auto& answer : out_.answers) {
     CHECK(wire::encode_answer(answer, outgoing_[answer.to]), "an answer beyond the frame limit");
+    on_frame(answer.to, wire::route_of(answer));
   }
   for (auto& [to, frames] : outgoing_) {
     if (!frames.empty()) {
-      host_.send(id_, to, std::exchange(frames, {}));
+      host_.send(id_, to, std::exchange(frames, {}), {});
     }
   }
 }

@@ -20,6 +20,7 @@
 #include "wire/peer.h"
 #include "wire/resp.h"
 #include "wire/resp_writer.h"
+#include "wire/route.h"
 
 namespace kvorum::sim {
 
@@ -34,7 +35,9 @@ class ServerHost {
   virtual ~ServerHost() = default;
   // A turn's effects, before any of them leaves the node.
   virtual void on_turn(NodeId node, const node::Output& out) = 0;
-  virtual void send(NodeId from, NodeId to, Bytes frames) = 0;
+  // Whether each frame needs a packet of its own, with its route.
+  virtual bool is_slow(NodeId /*from*/, NodeId /*to*/) const { return false; }
+  virtual void send(NodeId from, NodeId to, Bytes frames, wire::Route route) = 0;
   virtual void reset(NodeId from, NodeId to) = 0;  // garbage came in on that connection
   virtual void reply(ConnId conn, Bytes bytes) = 0;
   virtual void hang_up(ConnId conn) = 0;                    // the server closes, or died
@@ -110,7 +113,9 @@ class Server final : private node::Connections {
 
   void connected(NodeId peer, Bytes hello);
   void disconnected(NodeId peer);
-  void backlog(NodeId peer, bool has_backlog);
+  void link_state(NodeId peer, const LinkState& state);
+  void moving(NodeId peer, Instant since);
+  bool is_late();
   void packet(NodeId from, Bytes frames);
   void connect(ConnId conn, node::Door door = node::Door::kLogin);
   void request(ConnId conn, Bytes bytes);
@@ -187,6 +192,8 @@ class Server final : private node::Connections {
   void feed_message(NodeId from, const wire::PeerMessage& sent, Now now);
   void feed_request(ConnId conn, ByteView bytes, Now now);
   void count_output();
+  // A frame has been added to outgoing_.
+  void on_frame(NodeId to, wire::Route route);
   void send_raft_messages();
   void send_messages();
   void reset_links();

@@ -21,7 +21,7 @@ constexpr Duration kMeasuringTime = 4s;
 
 void adapt_to_transfer(Options& options) {
   const auto transfer = static_cast<Transfer>(options.transfer);
-  if (transfer > Transfer::kSnapshot && transfer != Transfer::kCatchUp) {
+  if (transfer > Transfer::kSnapshot && transfer < Transfer::kCatchUp) {
     options.forwarding = 1;  // these transfers place a keyspace
   }
 }
@@ -38,6 +38,8 @@ void draw_slow_links(Options& options) {
     options.transfer = static_cast<std::int64_t>(Transfer::kCatchUp);
     options.transfer_kb = 8 << 10;
     options.memory_budget = draw.maybe(75, {16 << 20});  // most of the log is then only on disk
+  } else if (options.transfer == 0) {
+    options.transfer = static_cast<std::int64_t>(Transfer::kLongWrite);
   }
 }
 
@@ -120,11 +122,13 @@ Options draw_liveness_run(std::uint64_t seed) {
                                     &Options::broken_link};
     options.*kFaults.at(bound_of(draw.of({0, 1, 2, 3, 4}))) = 1;
   }
-  options.transfer = draw.maybe(30, {1, 2, 3, 4, 5});
+  options.transfer = draw.maybe(30, {1, 2, 3, 4, 5, 7});
   if (options.transfer != 0) {
     options.nodes = std::max<std::int64_t>(options.nodes, 4);
     options.log_keep_kb = 256;  // less than the data, so that a replica needs a snapshot
-    options.zones = static_cast<Transfer>(options.transfer) == Transfer::kMove ? 0 : options.zones;
+    const auto transfer = static_cast<Transfer>(options.transfer);
+    const bool moves = transfer == Transfer::kMove || transfer == Transfer::kLeaderlessMove;
+    options.zones = moves ? 0 : options.zones;
   }
   draw_slow_links(options);
   // Other clients check safety meanwhile.

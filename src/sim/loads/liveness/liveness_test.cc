@@ -81,6 +81,19 @@ TEST(LivenessTest, ACatchUpFromTheDiskOverAFastLinkSendsTheLogOnce) {
   EXPECT_EQ(outcome.counts["snapshots"], 0U);
 }
 
+TEST(LivenessTest, TransfersFillTheirLinksAndDisturbNobody) {
+  for (const auto& [corner, count] : {std::pair{"corner=slow-catch-up", "timed catch-up"},
+                                      {"corner=slow-write", "timed value write"},
+                                      {"corner=overloaded-snapshot", "timed snapshot"},
+                                      {"corner=distant-leaderless-move", "timed move"}}) {
+    auto options = draw(1);
+    ASSERT_TRUE(set(options, corner));
+    auto outcome = run(options);
+    EXPECT_EQ(outcome.failure, Failure::kNone) << corner << ": " << outcome.why;
+    EXPECT_EQ(outcome.counts[count], 1U) << corner;
+  }
+}
+
 TEST(LivenessTest, ASingleNodeHasNoCatchUpToTime) {
   auto options = three_nodes();
   options.nodes = 1;

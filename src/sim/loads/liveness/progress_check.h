@@ -49,7 +49,6 @@ struct TimedOperation {
 
   Duration took = {};
   std::string error = {};
-  std::uint64_t elections = 0;  // during a transfer, in any partition
 };
 
 class ProgressCheck {

@@ -1,0 +1,191 @@
+#include "wire/send_queue.h"
+
+#include <gmock/gmock.h>
+
+#include <algorithm>
+#include <deque>
+
+#include "wire/peer.h"
+
+namespace kvorum::wire::send_queue_test {
+namespace {
+
+using testing::ElementsAre;
+
+struct SendQueueTest : testing::Test {
+  void SetUp() override { queue.reset(true); }
+
+  // The frame's partition is its name.
+  void add(Priority priority, std::uint64_t stream, std::uint32_t name, std::size_t bytes = 1) {
+    const Forward forward{PartitionId(name), NodeId(1), NodeId(2), share(Bytes(bytes, 'x'))};
+    queue.add({priority, stream}, [&](Bytes& out) { return encode_forward(forward, out); });
+  }
+  // Passes one piece to the parser. Returns false if none may leave.
+  bool send_piece() {
+    const auto piece = queue.take(now);
+    if (!piece) {
+      return false;
+    }
+    Bytes bytes;
+    if (!piece->part.empty()) {
+      encode_part_head(piece->part, piece->payload->size(), bytes);
+    }
+    bytes.append(piece->part).append(piece->frames);
+    if (piece->is_marked) {
+      encode_mark(bytes);
+    }
+    parser.feed(bytes);
+    while (const auto frame = parser.next().value()) {
+      arrived.push_back(std::get<Forward>(*frame).partition.value());
+    }
+    parser.keep();
+    return true;
+  }
+  void answer_marks() {
+    now += 1ms;
+    for (auto marks = parser.take_marks(); marks > 0; --marks) {
+      ASSERT_TRUE(queue.on_answer(false, now));
+    }
+  }
+  void send_all() {
+    while (send_piece()) {
+      answer_marks();
+    }
+    EXPECT_EQ(queue.bytes(), 0U);
+    EXPECT_FALSE(queue.state().has_bulk_backlog());
+  }
+
+  SendQueue queue;
+  FrameParser parser;
+  Instant now{1s};
+  std::vector<std::uint64_t> arrived;
+};
+
+TEST_F(SendQueueTest, FramesLeaveByPriorityAndThoseOfOneStreamInOrder) {
+  add(Priority::kBulk, 1, 1);
+  add(Priority::kShort, 1, 2);
+  add(Priority::kLong, 2, 3);
+  add(Priority::kShort, 3, 4);
+  add(Priority::kUrgent, 1, 5);
+  send_all();
+  EXPECT_THAT(arrived, ElementsAre(5, 4, 3, 1, 2));
+}
+
+TEST_F(SendQueueTest, ShortFramesPassBetweenPiecesAndAClosedWindow) {
+  add(Priority::kLong, 1, 1, 5'000'000);
+  add(Priority::kLong, 2, 2, 100'000);
+  while (send_piece()) {
+  }
+  EXPECT_LT(parser.part_bytes(), 200'000U);
+  EXPECT_TRUE(queue.state().has_backlog);
+  add(Priority::kShort, 3, 3);
+  ASSERT_TRUE(send_piece());
+  answer_marks();
+  send_all();
+  EXPECT_THAT(arrived, ElementsAre(3, 1, 2));
+}
+
+TEST_F(SendQueueTest, OtherTrafficDoesNotStarveBulkData) {
+  for (const auto priority : {Priority::kShort, Priority::kLong}) {
+    SetUp();
+    parser.reset();
+    arrived.clear();
+    add(Priority::kBulk, 1, 1, 100'000);
+    for (int i = 0; i < 1000 && std::ranges::count(arrived, 1U) == 0; ++i) {
+      add(priority, 2, 2, priority == Priority::kShort ? 60'000 : 200'000);
+      ASSERT_TRUE(send_piece());
+      answer_marks();
+    }
+    EXPECT_EQ(std::ranges::count(arrived, 1U), 1);
+    EXPECT_EQ(arrived.front(), 2U);
+  }
+}
+
+TEST_F(SendQueueTest, AnOlderPeerGetsNeitherMarksNorWrappers) {
+  queue.reset(false);
+  add(Priority::kBulk, 1, 1, 5'000'000);
+  const auto piece = queue.take(now).value();
+  EXPECT_TRUE(piece.part.empty());
+  EXPECT_FALSE(piece.is_marked);
+  EXPECT_FALSE(queue.on_answer(false, now));
+}
+
+TEST_F(SendQueueTest, ANewConnectionHasNoBacklog) {
+  add(Priority::kBulk, 1, 1);
+  const auto before = queue.state();
+  EXPECT_TRUE(before.has_bulk_backlog());
+  EXPECT_FALSE(before.has_backlog);
+  queue.reset(true);
+  EXPECT_EQ(queue.state().bulk_sent, before.bulk_queued);
+}
+
+TEST(Wrapper, NeedsACompletePayloadThatIsAPlainFrame) {
+  Bytes mark, wrapper;
+  encode_mark(mark);
+  encode_wrapper(wrapper);
+  for (const auto& payload : {Bytes(), Bytes("short"), Bytes(100, 'x'), mark, wrapper}) {
+    Bytes stream;
+    if (!payload.empty()) {
+      encode_part_head(payload, payload.size(), stream);
+    }
+    stream += payload + wrapper;
+    FrameParser parser;
+    parser.feed(stream);
+    EXPECT_FALSE(parser.next());
+  }
+}
+
+// A sender that always has data, on a link with unlimited buffers.
+struct ModelLink {
+  // Returns the share of the link that was used, and leaves the sorted waits.
+  double run(std::int64_t bytes_per_second, Duration round_trip, Duration length) {
+    waits.clear();
+    Duration used{};
+    for (const auto end = now + length; now < end;) {
+      while (window.is_open()) {
+        const auto bytes = std::min(window.piece_bytes(), kPartBytes);
+        const auto takes = Duration(1s) * static_cast<std::int64_t>(bytes) / bytes_per_second;
+        window.on_sent(bytes, now);
+        waits.push_back(std::max(busy_until - now, Duration()));
+        busy_until = now + waits.back() + takes;
+        used += takes;
+        answers.push_back(busy_until + round_trip);
+      }
+      now = std::max(now, answers.front());
+      answers.pop_front();
+      window.on_answer(now);
+    }
+    std::ranges::sort(waits);
+    return static_cast<double>(used.count()) / static_cast<double>(length.count());
+  }
+
+  DeliveryWindow window;
+  Instant now{1s};
+  Instant busy_until;
+  std::deque<Instant> answers;
+  std::vector<Duration> waits;
+};
+
+TEST(DeliveryWindowTest, FillsALinkAndAddsLittleQueueing) {
+  for (const std::int64_t rate : {1'250'000, 12'500'000, 125'000'000}) {
+    for (const Duration round_trip : {1ms, 150ms}) {
+      ModelLink link;
+      EXPECT_GT(link.run(rate, round_trip, 30s), 0.85) << rate << ", " << round_trip / 1ms;
+      EXPECT_LT(link.waits[link.waits.size() / 2], 70ms) << rate << ", " << round_trip / 1ms;
+      EXPECT_LT(link.waits.back(), 160ms) << rate << ", " << round_trip / 1ms;
+    }
+  }
+}
+
+TEST(DeliveryWindowTest, FollowsALinkThatChanges) {
+  ModelLink link;
+  link.run(12'500'000, 1ms, 5s);
+  link.run(1'250'000, 1ms, 2s);
+  link.run(1'250'000, 1ms, 2s);
+  EXPECT_LT(link.waits.back(), 100ms);
+  link.run(12'500'000, 150ms, 3s);
+  EXPECT_GT(link.run(12'500'000, 150ms, 2s), 0.85);
+}
+
+}  // namespace
+}  // namespace kvorum::wire::send_queue_test
