@@ -43,6 +43,7 @@ nlohmann::ordered_json health_json(const status::Health& health) {
   document["problems"] = JsonCollector::convert(health.problems);
   document["nodes"] = JsonCollector::convert(health.nodes);
   document["keyspaces"] = JsonCollector::convert(health.keyspaces);
+  document["catch_ups"] = JsonCollector::convert(health.catch_ups);
   return document;
 }
 

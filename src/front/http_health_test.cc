@@ -35,6 +35,7 @@ class HttpHealth : public testing::Test {
     health.cluster = "c";
     health.unavailable_partitions = 7;
     health.problems = {{"majority-lost", status::kCritical, "a, b", "", "", {NodeId(4)}}};
+    health.catch_ups = {{NodeId(4), "log", "main", 1, 10, 100}};
     const status::RecentEvents recent{
         0, {}, {{0, NodeId(1), 7, 0, "get", "main"}, {0, NodeId(2), 7, 0, "get", "main"}}};
     auto events = to_section(recent);
@@ -60,6 +61,8 @@ TEST_F(HttpHealth, TheRouteAndTheMetricsAgree) {
   EXPECT_EQ(health["available"], false);
   EXPECT_EQ(health["problems"][0]["cause"], "a, b");
   EXPECT_EQ(health["problems"][0]["nodes"], json::array({4}));
+  EXPECT_EQ(health["catch_ups"][0]["total_bytes"], 100);
+  EXPECT_FALSE(health["catch_ups"][0].contains("remaining_seconds"));
   EXPECT_FALSE(health.contains("last_backup_ms"));
   const auto metrics = get("/metrics");
   EXPECT_THAT(metrics, HasSubstr(R"(kvorum_data_available{cluster_id="c"} 0)"));

@@ -241,6 +241,7 @@ void Replica::drain(Output& out, Now now) {
   }
   partitions_.end_iteration();
   statistics_.end_iteration(out);
+  stats_.catch_ups.observe(out);
   runtime_.drain(out);
   if (options_.observer != nullptr) {
     options_.observer->on_drain(*this, out);

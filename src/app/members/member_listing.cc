@@ -78,7 +78,7 @@ void print_members(const Admin& admin, const MemberTable& table) {
     fmt::print("node {} does not reach all data, so node {} reports the cluster's health\n",
                table.node.value(), health->node.value());
   }
-  fmt::print("{}", health ? health_verdict(*health)
+  fmt::print("{}", health ? catch_up_table(*health) + health_verdict(*health)
                           : fmt::format("\nThe cluster's health is unknown: {}\n",
                                         printable(health.error().detail)));
 }

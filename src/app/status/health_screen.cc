@@ -125,11 +125,25 @@ std::string backup_sentence(const status::Health& health) {
 
 }  // namespace
 
+std::string catch_up_table(const status::Health& health) {
+  TextRows rows = {{"catch-up", "to node", "keyspace", "partitions", "done", "total", "rate",
+                    "elapsed", "remaining"}};
+  for (const auto& one : health.catch_ups) {
+    rows.push_back({one.kind, fmt::to_string(one.node.value()), one.keyspace,
+                    fmt::to_string(one.partitions), size_text(one.done_bytes),
+                    size_text(one.total_bytes), size_text(one.bytes_per_sec) + "/s",
+                    rough_duration(one.elapsed_seconds),
+                    one.remaining_seconds ? rough_duration(*one.remaining_seconds) : "stalled"});
+  }
+  return compact_table(rows);
+}
+
 std::string health_screen(const status::Health& health, bool all_keyspaces) {
   auto text = printable(health.summary) + (health.problems.empty() ? "\n" : "\n\n");
   for (const auto& problem : health.problems) {
     text += problem_paragraphs(problem);
   }
+  text += catch_up_table(health);
   return fmt::format("{}{}{}\nReported by node {}. {}\n", text, node_table(health.nodes),
                      keyspace_table(health.keyspaces, all_keyspaces), health.node.value(),
                      backup_sentence(health));

@@ -12,6 +12,7 @@ const TONES = {
 };
 const NODE_COLUMNS = ["Node", "Address", "Version", "Uptime", "Replicas", "CPU", "Requests",
   "Errors", "Memory", "Disk free"];
+const CATCH_UP_COLUMNS = ["Catch-up", "Keyspace", "Done", "Rate", "Elapsed", "Remaining"];
 const KEYSPACE_COLUMNS =
   ["Keyspace", "Partitions", "Tolerates", "Keys", "Size", "Placement", "Leaders"];
 
@@ -56,6 +57,17 @@ function problemItem({ kind, severity, cause, effect, remedy }) {
     html("p", html("span.severity", severity), " ", html("strong", sentence(cause)), " ",
       sentence(effect)),
     remedy && html("p.remedy", html("span.hint", "What to do: "), sentence(remedy)));
+}
+
+/** @type {(catchUp: CatchUp) => HTMLElement} */
+function catchUpRow(catchUp) {
+  return html("tr", [
+    [`Node ${catchUp.node} `, html("small", catchUp.kind)],
+    [html("code", catchUp.keyspace), " ", html("small", plural(catchUp.partitions, "partition"))],
+    share(catchUp.done_bytes, catchUp.total_bytes), `${size(catchUp.bytes_per_sec)}/s`,
+    period(catchUp.elapsed_seconds),
+    ifKnown(catchUp.remaining_seconds, period) || badge("warn", "stalled"),
+  ].map((cell) => html("td", cell)));
 }
 
 /** @type {(cluster: Cluster, node: HealthNode) => HTMLElement} */
@@ -106,6 +118,8 @@ export function showOverview(cluster) {
   byId("verdict").className = toneOf(health.state);
   render(byId("verdict"), health.summary);
   render(byId("problems"), health.problems.map(problemItem));
+  render(byId("catch-ups"), health.catch_ups.length > 0 &&
+    stackingTable(CATCH_UP_COLUMNS, health.catch_ups.map(catchUpRow)));
   render(byId("totals"), totals(health));
   render(byId("member-note"),
     `as node ${health.node} sees them · cluster version ${health.cluster_version}`);

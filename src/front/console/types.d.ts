@@ -131,6 +131,18 @@ interface HealthKeyspace extends Availability {
   limit_shared: boolean;
 }
 
+interface CatchUp {
+  node: number;
+  kind: string;
+  keyspace: string;
+  partitions: number;
+  done_bytes: number;
+  total_bytes: number;
+  bytes_per_sec: number;
+  elapsed_seconds: number;
+  remaining_seconds?: number;
+}
+
 interface Health extends Availability {
   state: "healthy" | "degraded" | "unavailable";
   summary: string;
@@ -141,6 +153,7 @@ interface Health extends Availability {
   problems: Problem[];
   nodes: HealthNode[];
   keyspaces: HealthKeyspace[];
+  catch_ups: CatchUp[];
 }
 
 interface ClusterEvent {

@@ -7,6 +7,7 @@
 
 #include "base/parse.h"
 #include "model/members.h"
+#include "model/status/catch_ups.h"
 #include "model/status/phrases.h"
 #include "model/status/problems.h"
 #include "text/counts.h"
@@ -150,6 +151,7 @@ Health assess(const HealthFacts& facts) {
   for (const auto& node : facts.nodes) {
     health.nodes.push_back(describe_node(node, availability.contact(node.id), facts));
   }
+  health.catch_ups = list_catch_ups(facts);
   auto& problems = health.problems;
   if (facts.not_formed.empty()) {
     add_partitions(facts, availability.partitions(), health);

@@ -128,6 +128,31 @@ struct KeyspaceHealth {
   }
 };
 
+// The data that one node is receiving of one keyspace.
+struct CatchUpProgress {
+  NodeId node;       // the receiver
+  std::string kind;  // log, snapshot, repair or move
+  std::string keyspace;
+  std::uint64_t partitions = 0;  // that are unfinished
+  std::uint64_t done_bytes = 0;
+  std::uint64_t total_bytes = 0;  // an estimate
+  std::uint64_t bytes_per_sec = 0;
+  std::uint64_t elapsed_seconds = 0;
+  std::optional<std::uint64_t> remaining_seconds = {};  // absent while it is stalled
+
+  static void each_field(auto& self, const auto& field) {
+    field("node", self.node);
+    field("kind", self.kind);
+    field("keyspace", self.keyspace);
+    field("partitions", self.partitions);
+    field("done_bytes", self.done_bytes);
+    field("total_bytes", self.total_bytes);
+    field("bytes_per_sec", self.bytes_per_sec);
+    field("elapsed_seconds", self.elapsed_seconds);
+    field("remaining_seconds", self.remaining_seconds);
+  }
+};
+
 struct Health {
   std::string state;
   std::string summary;
@@ -145,6 +170,7 @@ struct Health {
   std::vector<Problem> problems;  // the worst first
   std::vector<NodeHealth> nodes;
   std::vector<KeyspaceHealth> keyspaces;  // those in use
+  std::vector<CatchUpProgress> catch_ups;
 
   static void each_field(auto& self, const auto& field) {
     field("state", self.state);

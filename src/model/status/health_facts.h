@@ -23,6 +23,7 @@ struct NodeVitals {
   std::optional<std::string> redundancy;  // as in KV.READY
   std::optional<std::int64_t> clock_error_ms;
   std::vector<SlowRequest> slow_requests;
+  std::vector<CatchUpProgress> catch_ups;  // its parts of them; releases up to 0.7 report none
 
   static void each_field(auto& self, const auto& field) {
     field("version", self.version);

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "model/status/assessment.h"
+#include "model/status/catch_ups.h"
 #include "model/status/decode.h"
 #include "model/status/event_log.h"
 #include "model/status/health_text.h"
@@ -200,6 +201,68 @@ TEST_F(Assessment, ANodeThatCatchesUpCannotStandIn) {
   node(2).vitals.redundancy = "refilling";
   EXPECT_EQ(kinds(), "catching-up");
   EXPECT_EQ(health().failures_tolerated, 0U);
+}
+
+TEST_F(Assessment, TheReportsOfACatchUpAddUp) {
+  node(1).vitals.catch_ups = {{NodeId(3), "log", "main", 2, 100, 1000, 30, 4}};
+  node(2).vitals.catch_ups = {{NodeId(3), "log", "main", 1, 50, 151, 70, 9},
+                              {NodeId(3), "snapshot", "main", 1, 5, 10, 1, 2}};
+  const auto all = health().catch_ups;
+  ASSERT_EQ(all.size(), 2U);
+  EXPECT_EQ(all[0].partitions, 3U);
+  EXPECT_EQ(all[0].done_bytes, 150U);
+  EXPECT_EQ(all[0].total_bytes, 1151U);
+  EXPECT_EQ(all[0].bytes_per_sec, 100U);
+  EXPECT_EQ(all[0].elapsed_seconds, 9U);
+  EXPECT_EQ(all[0].remaining_seconds, 11U);
+}
+
+TEST_F(Assessment, AMoveBeyondItsEstimateLastsUntilItsReceiverHasFinished) {
+  node(1).vitals.catch_ups = {{NodeId(3), "move", "fast", 0, 0, 1000}};
+  node(2).vitals.catch_ups = {{NodeId(3), "move", "fast", 0, 2000, 0, 1'000'000}};
+  node(3).vitals.catch_ups = {{NodeId(3), "move", "fast", 1}};
+  const auto move = health().catch_ups.at(0);
+  EXPECT_GT(move.total_bytes, move.done_bytes);
+  EXPECT_EQ(move.remaining_seconds, 1U);
+  node(3).vitals.catch_ups[0].partitions = 0;
+  EXPECT_TRUE(health().catch_ups.empty());
+}
+
+TEST_F(Assessment, AStalledCatchUpHasNoRemainingTimeAndAnotherRemedy) {
+  node(3).vitals.redundancy = "catching-up";
+  EXPECT_THAT(worst().remedy, HasSubstr("Wait"));
+  node(1).vitals.catch_ups = {{NodeId(3), "snapshot", "main", 1, 10, 100, 0, 60}};
+  EXPECT_EQ(health().catch_ups.at(0).remaining_seconds, std::nullopt);
+  EXPECT_EQ(worst().effect, "The transfer to node 3 has stalled.");
+  EXPECT_THAT(worst().remedy, HasSubstr("Check"));
+  node(2).vitals.catch_ups = {{NodeId(3), "log", "main", 1, 10, 100, 1, 60}};
+  EXPECT_THAT(worst().remedy, HasSubstr("Wait"));
+}
+
+TEST_F(Assessment, CatchUpsOfManyKeyspacesBecomeOne) {
+  std::vector<CatchUpProgress> parts;
+  for (int i = 0; i < 1000; ++i) {
+    parts.push_back({NodeId(3), "log", "db" + std::to_string(i), 1, 1, 2});
+  }
+  node(1).vitals.catch_ups = sum_catch_ups(parts);
+  EXPECT_EQ(node(1).vitals.catch_ups.size(), 1U);
+  node(2).vitals.catch_ups = {{NodeId(3), "log", "main", 1, 1, 2}};
+  const auto all = health().catch_ups;
+  ASSERT_EQ(all.size(), 1U);
+  EXPECT_EQ(all[0].keyspace, "*");
+  EXPECT_EQ(all[0].total_bytes, 2002U);
+}
+
+TEST_F(Assessment, CatchUpsTravelAsLinesThatTheSummarySkips) {
+  node(1).vitals.catch_ups = {{NodeId(3), "log", "a,b", 1, 10, 100, 9, 2}};
+  const auto summary = to_text(node(1).summary);
+  const auto report = summary + encode_vitals(node(1).vitals);
+  EXPECT_EQ(to_text(decode_summary(report)), summary);
+  node(1).vitals = decode_vitals(report);
+  const auto decoded = decode_health(to_text(Info{{to_section(health())}})).value();
+  EXPECT_EQ(decoded.node, NodeId(1));
+  EXPECT_EQ(decoded.catch_ups.at(0).keyspace, "a,b");
+  EXPECT_EQ(decoded.catch_ups.at(0).remaining_seconds, 10U);
 }
 
 TEST_F(Assessment, TheRemedyNamesTheLimitThatApplies) {

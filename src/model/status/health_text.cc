@@ -15,6 +15,7 @@ constexpr ByteView kHealthTitle = "Health";
 constexpr ByteView kProblemRecord = "problem";
 constexpr ByteView kNodeHealthRecord = "health_node";
 constexpr ByteView kKeyspaceHealthRecord = "health_keyspace";
+constexpr ByteView kCatchUpRecord = "catch_up";
 constexpr ByteView kEventRecord = "event";
 constexpr ByteView kSlowRecord = "slow";
 constexpr ByteView kVitalsRecord = "vitals";
@@ -124,6 +125,7 @@ Section to_section(const Health& health) {
   append_records(kProblemRecord, health.problems, section.records);
   append_records(kNodeHealthRecord, health.nodes, section.records);
   append_records(kKeyspaceHealthRecord, health.keyspaces, section.records);
+  append_records(kCatchUpRecord, health.catch_ups, section.records);
   return section;
 }
 
@@ -137,6 +139,7 @@ Section to_section(const RecentEvents& recent) {
 std::string encode_vitals(const NodeVitals& vitals) {
   std::vector<Record> records{{kVitalsRecord, "0", escaped_fields(vitals)}};
   append_records(kSlowRecord, vitals.slow_requests, records);
+  append_records(kCatchUpRecord, vitals.catch_ups, records);
   return to_text(records);
 }
 
@@ -149,6 +152,7 @@ std::optional<Health> decode_health(ByteView info) {
   health.problems = unescaped_records<Problem>(text, kProblemRecord);
   health.nodes = unescaped_records<NodeHealth>(text, kNodeHealthRecord);
   health.keyspaces = unescaped_records<KeyspaceHealth>(text, kKeyspaceHealthRecord);
+  health.catch_ups = unescaped_records<CatchUpProgress>(text, kCatchUpRecord);
   return health;
 }
 
@@ -165,6 +169,7 @@ NodeVitals decode_vitals(ByteView summary) {
   auto vitals = found.empty() ? NodeVitals() : found.front();
   vitals.slow_requests = unescaped_records<SlowRequest>(summary, kSlowRecord);
   vitals.slow_requests.resize(std::min(vitals.slow_requests.size(), NodeVitals::kMaxSlowRequests));
+  vitals.catch_ups = unescaped_records<CatchUpProgress>(summary, kCatchUpRecord);
   return vitals;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "model/members.h"
+#include "model/status/catch_ups.h"
 #include "model/status/phrases.h"
 #include "model/status/problems.h"
 #include "text/counts.h"
@@ -72,6 +73,7 @@ class NodeProblemFinder {
     add_links();
     add_unexplained();
     add_alarms();
+    add_catching_up();
   }
 
  private:
@@ -274,11 +276,33 @@ class NodeProblemFinder {
              text.effect, text.remedy, nodes});
       }
     }
-    if (const auto behind = others_where(is_catching_up); !behind.empty()) {
-      problems_.push_back({"catching-up", kWarning,
-                           sentence(nodes_with_verb(behind, "is", "are") + " catching up"), "",
-                           "Wait before you stop another node.", behind});
+  }
+
+  void add_catching_up() {
+    const auto behind = others_where(is_catching_up);
+    if (behind.empty()) {
+      return;
     }
+    Problem problem{"catching-up",
+                    kWarning,
+                    sentence(nodes_with_verb(behind, "is", "are") + " catching up"),
+                    "",
+                    "Wait before you stop another node.",
+                    behind};
+    const auto catch_ups = list_catch_ups(facts_);
+    auto stalled = behind;
+    std::erase_if(stalled, [&](NodeId node) {
+      return std::ranges::count(catch_ups, node, &CatchUpProgress::node) == 0 ||
+             std::ranges::any_of(catch_ups, [node](const CatchUpProgress& one) {
+               return one.node == node && one.bytes_per_sec > 0;
+             });
+    });
+    if (!stalled.empty()) {
+      problem.effect = fmt::format("The transfer to {} has stalled.", name_nodes(stalled));
+      problem.remedy = fmt::format("Check the links, disk and log of {}, and stop no other node.",
+                                   name_nodes(stalled));
+    }
+    problems_.push_back(std::move(problem));
   }
 
   const HealthFacts& facts_;

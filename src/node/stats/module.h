@@ -14,6 +14,7 @@
 #include "node/runtime.h"
 #include "node/session/handlers.h"
 #include "node/session/sessions.h"
+#include "node/stats/catch_up_meter.h"
 #include "node/stats/cluster_health.h"
 #include "node/stats/config_command.h"
 #include "node/stats/info.h"
@@ -52,6 +53,7 @@ struct StatsModule {
   StatsModule(const StatsModule&) = delete;  // its parts refer to one another
 
   Readiness readiness;
+  CatchUpMeter catch_ups;
   VitalsSampler vitals;
   ClusterHealth health;
   Topology topology;

@@ -34,6 +34,7 @@ std::string VitalsSampler::encode() {
   const std::string redundancy = deps_.readiness.redundancy();
   vitals_.redundancy = redundancy == "ready" ? std::nullopt : std::optional(redundancy);
   vitals_.clock_error_ms = deps_.clock.error_ms();
+  vitals_.catch_ups = deps_.catch_ups.report();
   return status::encode_vitals(vitals_);
 }
 

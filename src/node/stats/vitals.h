@@ -7,6 +7,7 @@
 #include "model/status/health_facts.h"
 #include "node/cluster/clock.h"
 #include "node/session/sessions.h"
+#include "node/stats/catch_up_meter.h"
 #include "node/stats/readiness.h"
 #include "node/stats/slow_log.h"
 
@@ -21,6 +22,7 @@ class VitalsSampler {
     const ClusterClock& clock;
     const Readiness& readiness;
     const SlowLog& slow_log;
+    CatchUpMeter& catch_ups;
   };
 
   explicit VitalsSampler(const Deps& deps) : deps_(deps) {}
