@@ -60,9 +60,10 @@ void Core::set_disk_state(DiskState state) {
 
 void Core::set_ranking(PeerRanking ranking) { impl_->self.ranking = std::move(ranking); }
 void Core::set_move_slowdown(int factor) { impl_->rounds.set_move_slowdown(factor); }
-void Core::moving(NodeId peer, Now now) {
-  impl_->at(now).rounds.moving(peer);
-  impl_->hints.moving(peer);
+void Core::moving(NodeId peer, Instant since, Now now) {
+  const auto sent_after = since - kMaxLinkQueueTime;
+  impl_->at(now).rounds.moving(peer, sent_after);
+  impl_->hints.moving(peer, sent_after);
 }
 void Core::set_clock_error(std::int64_t error_ms) { impl_->self.clock.set_error(error_ms); }
 void Core::set_clock_source(ClockSource source, Now now) {

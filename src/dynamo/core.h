@@ -340,8 +340,9 @@ class Core {
   void set_disk_state(DiskState state);
   // Divides Options::move_bytes_per_s, while this node or a peer is overloaded.
   void set_move_slowdown(int factor);
-  // A long message from or to the peer is making progress, so answers behind it are not lost.
-  void moving(NodeId peer, Now now);
+  // A long message from or to the peer has been making progress since then, so the answers behind
+  // it are not lost.
+  void moving(NodeId peer, Instant since, Now now);
   void set_clock_source(ClockSource source, Now now);
   // How far delays can put this node's time from another replica's. Purges wait that much longer.
   void set_clock_error(std::int64_t error_ms);

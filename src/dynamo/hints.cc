@@ -183,8 +183,9 @@ void Hints::on_rows_done(NodeId node, std::uint64_t id) {
   send(node);
 }
 
-void Hints::moving(NodeId node) {
-  if (const auto flight = flights_.find(node); flight != flights_.end()) {
+void Hints::moving(NodeId node, Instant sent_after) {
+  if (const auto flight = flights_.find(node);
+      flight != flights_.end() && flight->second.sent > sent_after) {
     flight->second.deadline = self_.now.mono + self_.options.request_timeout;
   }
 }

@@ -28,7 +28,7 @@ class Hints {
   // The next of them, if the node is up and has acknowledged the last.
   void send(NodeId node);
   void on_rows_done(NodeId node, std::uint64_t id);
-  void moving(NodeId node);  // see Core::moving()
+  void moving(NodeId node, Instant sent_after);  // as Rounds::moving()
   void expire();
   Instant wake_at() const;
 

@@ -63,6 +63,9 @@ inline constexpr std::size_t kMinParkedBytes = std::size_t{256} << 10;
 // value that the disk has.
 inline constexpr Duration kOnTheWay = 60s;
 
+// A request or its answer is lost if a long message that began so much later is still ahead of it.
+inline constexpr Duration kMaxLinkQueueTime = 10s;
+
 // How far ahead bounds are asked for.
 inline constexpr std::uint64_t kCounterAhead = std::uint64_t{1} << 20;
 inline constexpr std::int64_t kStampAheadMs = 3000;

@@ -251,9 +251,10 @@ Rounds::Step Rounds::take_step(Round& round, const Message& answer) {
   return step;
 }
 
-void Rounds::moving(NodeId peer) {
+void Rounds::moving(NodeId peer, Instant sent_after) {
   for (auto& [id, round] : rounds_) {
-    if (round.peer == peer) {
+    if (round.peer == peer && !round.steps.empty() &&
+        round.steps.begin()->second.sent > sent_after) {
       round.deadline = std::max(round.deadline, self_.now.mono + self_.options.request_timeout);
     }
   }

@@ -46,7 +46,8 @@ class Rounds {
   // False: it answers no round.
   bool on_rows_done(const Message& message);
   bool on_prints_done(const Message& message);
-  void moving(NodeId peer);  // see Core::moving()
+  // Restarts the timeouts of the requests to the peer that were sent after that time.
+  void moving(NodeId peer, Instant sent_after);
   void set_move_slowdown(int factor) { move_slowdown_ = static_cast<std::size_t>(factor); }
   Instant wake_at() const;
 

@@ -278,7 +278,8 @@ bool PeerLink::may_queue() {
 
 // Injected faults act on whole frames.
 bool PeerLink::sends_in_parts(const Bytes& payload) const {
-  return payload.size() > kMaxShortPayloadBytes && is_up() && reads_parts_ && !faults_.active();
+  return payload.size() > kMaxShortPayloadBytes && is_up() && reads_parts_ && !faults_.active() &&
+         !out_.waiting().may_pass_whole(payload.size());
 }
 
 template <class Encode>
@@ -387,7 +388,7 @@ void PeerLink::report_state() {
   if (const auto before = std::exchange(reported_, state); state != before) {
     node_->set_link_state(peer_.node, state);
     if (state.has_backlog < before.has_backlog ||
-        state.has_bulk_backlog() < before.has_bulk_backlog()) {
+        (state.bulk_sent > before.bulk_sent && before.has_bulk_backlog())) {
       loop_.schedule_turn();
     }
   }

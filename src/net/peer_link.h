@@ -66,6 +66,8 @@ class PeerLink {
   void set_faults(const std::vector<node::FaultRule>& rules);
   LinkFaults& faults() { return faults_; }
   bool cut() const { return faults_.cut(); }
+  // See wire::SendQueue. A node that stops waits for it.
+  bool is_delivering() const { return out_.waiting().is_delivering(Loop::now().mono); }
   bool is_up() const { return state_ == State::kUp; }
 
   // Whose bytes may be believed: the incarnation that the peer at our end of the link named last.

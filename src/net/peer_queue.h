@@ -44,6 +44,7 @@ class PeerQueue {
   }
   std::size_t sent_bytes() const { return sent_bytes_; }
   wire::SendQueue& waiting() { return waiting_; }
+  const wire::SendQueue& waiting() const { return waiting_; }
 
   void clear() {
     now_.clear();

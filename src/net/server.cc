@@ -232,7 +232,8 @@ void Server::Impl::turn() {
 void Server::Impl::flush_clients() {
   std::ranges::for_each(clients_, &ClientPort::flush);
   guard_.end_turn();
-  if (shutting_down_ && node_->idle() && std::ranges::all_of(clients_, &ClientPort::all_sent)) {
+  if (shutting_down_ && node_->idle() && std::ranges::all_of(clients_, &ClientPort::all_sent) &&
+      std::ranges::none_of(links_, &PeerLink::is_delivering)) {
     loop_.io().stop();
   }
   std::ranges::for_each(channels_, &IoChannel::end_turn);

@@ -138,7 +138,7 @@ void Replica::moving(NodeId peer, Instant since, Now now) {
   for (const auto& [id, partition] : partitions_) {
     partition->moving(peer, since, now);
   }
-  leaderless_.replica.moving(peer, cluster_.clock.now());
+  leaderless_.replica.moving(peer, since, cluster_.clock.now());
   failover_.on_transfer(peer);
   forwarding_.links.on_transfer(peer);
 }

@@ -19,7 +19,7 @@ class DeliveryWindow {
   static constexpr std::size_t kMinPieceBytes = std::size_t{16} << 10;
 
   bool is_open() const;
-  std::size_t bytes() const { return bytes_; }
+  std::size_t unanswered() const { return marks_.size(); }
   // What the link carries in that time. Empty before the first answer.
   std::optional<std::size_t> bytes_in(Duration time) const;
   std::size_t piece_bytes() const;

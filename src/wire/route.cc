@@ -53,6 +53,10 @@ Route route_of(const Query& query) {
   if (op == PeerOp::kLongReply && !query.partitions.empty()) {
     return make_route(StreamKind::kLog, query.partitions.front().value(), query.command.size());
   }
+  // A release must not overtake the write that held the permit.
+  if (op == PeerOp::kWritePermit) {
+    return make_route(StreamKind::kLeaderless, 0, query.command.size());
+  }
   return make_route(query.is_bulk ? StreamKind::kBulkQueries : StreamKind::kQueries,
                     static_cast<std::uint8_t>(op), query.command.size(), query.is_bulk);
 }

@@ -9,6 +9,8 @@ namespace kvorum::wire {
 namespace {
 
 constexpr std::size_t kMaxOvertakingPieces = 7;
+constexpr std::size_t kMaxWholePieces = 10;
+constexpr Duration kMaxAnswerSilence = 1s;
 
 }  // namespace
 
@@ -41,9 +43,16 @@ void SendQueue::hold(Route route, Bytes frame, SharedBytes payload) {
   state_.bulk_queued += route.priority == Priority::kBulk ? stream.back().bytes() : 0;
 }
 
+bool SendQueue::may_pass_whole(std::size_t bytes) const {
+  return in_payload_ && answers_marks_ &&
+         bytes <= std::min(kMaxWholePieces * window_.piece_bytes(), 2 * kPartBytes);
+}
+
 bool SendQueue::needs_parts(const Held& held) const {
-  return held.payload != nullptr || (answers_marks_ && held.priority > Priority::kShort &&
-                                     held.frame.size() > window_.piece_bytes());
+  const auto bytes = held.frame.size();
+  return held.payload != nullptr ||
+         (answers_marks_ && held.priority > Priority::kShort && bytes > window_.piece_bytes() &&
+          !(held.priority == Priority::kLong && may_pass_whole(bytes)));
 }
 
 bool SendQueue::may_leave(const Streams::value_type& stream) const {
@@ -124,7 +133,9 @@ SendQueue::Piece SendQueue::take_held(Streams::iterator stream, Instant now) {
   bytes_ -= bytes;
   state_.bulk_sent += is_bulk ? bytes : 0;
   if (piece.is_marked) {
+    answered_at_ = window_.unanswered() == 0 ? now : answered_at_;
     window_.on_sent(bytes, now);
+    long_marks_ = is_bulk ? long_marks_ : window_.unanswered();
   }
   return piece;
 }
@@ -139,7 +150,13 @@ void SendQueue::wrap(Held& held) {
 
 bool SendQueue::on_answer(bool is_peer_late, Instant now) {
   state_.is_peer_late = is_peer_late;
+  long_marks_ -= long_marks_ > 0 ? 1 : 0;
+  answered_at_ = now;
   return window_.on_answer(now);
+}
+
+bool SendQueue::is_delivering(Instant now) const {
+  return (long_marks_ > 0 || state().has_backlog) && now < answered_at_ + kMaxAnswerSilence;
 }
 
 std::size_t SendQueue::backlog() const {

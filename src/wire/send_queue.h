@@ -67,6 +67,10 @@ class SendQueue {
   // The same for all parts of a payload, and for what leaves between them.
   std::uint64_t frame_number() const { return frame_number_; }
   bool is_in_payload() const { return in_payload_.has_value(); }
+  // Whether a long frame of that size leaves whole, rather than wait for the payload in progress.
+  bool may_pass_whole(std::size_t bytes) const;
+  // Whether long frames have yet to arrive, and the receiver is still answering.
+  bool is_delivering(Instant now) const;
   LinkState state() const;
 
  private:
@@ -108,6 +112,8 @@ class SendQueue {
   std::uint64_t frame_number_ = 0;
   std::size_t bytes_ = 0;
   std::size_t overtaken_bytes_ = 0;  // have left since the last piece of the oldest held frame
+  std::size_t long_marks_ = 0;       // unanswered ones, up to the last of a long frame
+  Instant answered_at_;              // or when the first unanswered mark was sent
   DeliveryWindow window_;
   bool answers_marks_ = false;
   LinkState state_;

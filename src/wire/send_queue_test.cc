@@ -73,7 +73,7 @@ TEST_F(SendQueueTest, FramesLeaveByPriorityAndThoseOfOneStreamInOrder) {
 
 TEST_F(SendQueueTest, ShortFramesPassBetweenPiecesAndAClosedWindow) {
   add(Priority::kLong, 1, 1, 5'000'000);
-  add(Priority::kLong, 2, 2, 100'000);
+  add(Priority::kLong, 2, 2, 1'000'000);
   while (send_piece()) {
   }
   EXPECT_LT(parser.part_bytes(), 200'000U);
@@ -83,6 +83,20 @@ TEST_F(SendQueueTest, ShortFramesPassBetweenPiecesAndAClosedWindow) {
   answer_marks();
   send_all();
   EXPECT_THAT(arrived, ElementsAre(3, 1, 2));
+}
+
+TEST_F(SendQueueTest, AModeratelyLongFrameDoesNotWaitForThePayloadInProgress) {
+  add(Priority::kBulk, 1, 1, 5'000'000);
+  ASSERT_TRUE(send_piece());
+  EXPECT_FALSE(queue.is_delivering(now)) << "nobody waits for bulk data";
+  add(Priority::kLong, 2, 2, 100'000);
+  ASSERT_TRUE(send_piece());
+  EXPECT_THAT(arrived, ElementsAre(2));
+  EXPECT_TRUE(queue.is_delivering(now));
+  EXPECT_FALSE(queue.is_delivering(now + 1s)) << "the receiver may be frozen";
+  answer_marks();
+  EXPECT_FALSE(queue.is_delivering(now));
+  send_all();
 }
 
 TEST_F(SendQueueTest, OtherTrafficDoesNotStarveBulkData) {

@@ -220,7 +220,8 @@ bool KeyLimit::has_key(const Keyspace& keyspace, ByteView key) const {
     return table != nullptr && table->print(key) != 0;
   }
   const auto* partition = deps_.partitions.find(id);
-  return partition != nullptr && partition->machine().seems_to_have(key);
+  return partition != nullptr &&
+         (partition->loader() != nullptr || partition->machine().seems_to_have(key));
 }
 
 }  // namespace kvorum::node

@@ -88,7 +88,7 @@ std::uint64_t KeyMonitor::bytes_of(KeyspaceId keyspace) const {
   std::uint64_t bytes = 0;
   for (const auto id : partitions_of(*found)) {
     if (const auto* partition = deps_.partitions.find(id)) {
-      bytes += partition->machine().key_bytes() - empty_ordered_bytes_;
+      bytes += partition->key_bytes() - empty_ordered_bytes_;
     } else if (const auto* table = deps_.leaderless.core().table(id)) {
       bytes += table->key_bytes() - empty_leaderless_bytes_;
     }

@@ -104,7 +104,7 @@ class Leaderless final : public MemoryUser {
   std::uint32_t handshakes() const { return handshakes_; }
   void set_ranking(const PeerRanking& ranking) { core_->set_ranking(ranking); }
   void set_move_slowdown(int factor) { core_->set_move_slowdown(factor); }
-  void moving(NodeId peer, Now now) { core_->moving(peer, now); }
+  void moving(NodeId peer, Instant since, Now now) { core_->moving(peer, since, now); }
   void set_clock(dynamo::ClockSource source, std::int64_t error_ms, Now now) {
     core_->set_clock_error(error_ms);
     core_->set_clock_source(source, now);

@@ -93,6 +93,12 @@ Result<RequestPtr> Recovery::make_request(Args args) {
 
 void Recovery::on_query(const Query& query) {
   const auto message = MembersMessage::of(query).value_or(MembersMessage());
+  const bool is_loading =
+      deps_.partitions.any([](const Partition& one) { return one.loader() != nullptr; });
+  if (is_loading && message.type != MembersMessage::Type::kCommit) {
+    return answer(query, fail(ErrorCode::kLoading, "node {} is loading a replica; try again",
+                              deps_.runtime.self().value()));
+  }
   if (message.type == MembersMessage::Type::kChoose) {
     return answer(query, choose(message));
   }

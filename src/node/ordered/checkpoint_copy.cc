@@ -1,9 +1,12 @@
 #include "node/ordered/checkpoint_copy.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/codec.h"
 #include "base/mutant.h"
+#include "kv/storage/stored_row.h"
+#include "model/partitions.h"
 #include "raft/message.h"
 
 namespace kvorum::node {
@@ -28,6 +31,16 @@ bool each_copied_record(ByteView chunk, const Visit& visit) {
   return reader.ok();
 }
 
+// The digest does not cover the slot, but a load would refuse a wrong one.
+bool has_valid_key(ByteView stored) {
+  if (!kv::Machine::is_client_key(stored)) {
+    return true;
+  }
+  const auto key = stored.substr(std::min(stored.size(), kv::kRowKeyHead));
+  return key.size() < kv::Row::kMaxKeyBytes &&
+         stored.starts_with(kv::stored_slot_key(slot_of(key)));
+}
+
 }  // namespace
 
 Result<void> CheckpointCopy::add(ByteView chunk) {
@@ -40,7 +53,7 @@ Result<void> CheckpointCopy::add(ByteView chunk) {
   ByteView previous = last_key_;
   const bool is_well_formed = each_copied_record(chunk, [&](ByteView key, ByteView value) {
     bytes_ += key.size() + value.size();
-    return std::exchange(previous, key) < key && digest_.add(key, value);
+    return std::exchange(previous, key) < key && has_valid_key(key) && digest_.add(key, value);
   });
   if (!is_well_formed) {
     return fail(ErrorCode::kCorrupt, "a record is malformed");
@@ -56,7 +69,7 @@ Result<CopiedCheckpoint> CheckpointCopy::finish(std::optional<std::uint64_t> dig
     return fail(ErrorCode::kCorrupt, "its data does not match the verified digest");
   }
   return CopiedCheckpoint{
-      record_, {record_.generation, record_.applied, record_.log_time, state, parts.keys}};
+      record_, {record_.generation, record_.applied, record_.log_time, state, parts.keys}, bytes_};
 }
 
 store::RowChanges CheckpointCopy::records_of(ByteView chunk) {

@@ -17,6 +17,7 @@ namespace kvorum::node {
 struct CopiedCheckpoint {
   kv::Machine::Record record;
   CheckpointDigests digests;  // with the sender's generation
+  std::uint64_t bytes = 0;    // of its keys and values
 };
 
 class CheckpointCopy {

@@ -189,7 +189,7 @@ Eligibility LeaderBalancer::eligibility(const Partition& partition,
                                         const raft::Progress& peer) const {
   const auto id = partition.id();
   if (!peer.voter || !peer.trusted || !deps_.reconfigurer.is_caught_up(partition, peer) ||
-      !deps_.health.ranking().is_ready(peer.node, id) || has_stalled_recently(peer.node) ||
+      !is_ready(peer.node, id) || has_stalled_recently(peer.node) ||
       !has_node(deps_.groups.wanted_voters(id), peer.node)) {
     return Eligibility::kNone;
   }

@@ -43,6 +43,9 @@ class LeaderBalancer {
   bool is_better_linked(PartitionId id, NodeId leader) const;
   // Now or in the last 30 s.
   bool has_stalled_recently(NodeId node) const;
+  bool is_ready(NodeId node, PartitionId id) const {
+    return deps_.health.ranking().is_ready(node, id);
+  }
   // Once a second.
   void tick();
 

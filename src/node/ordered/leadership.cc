@@ -20,14 +20,17 @@
 namespace kvorum::node {
 namespace {
 
-// 0 leaves the choice to Raft, which knows nothing of disks.
+// 0 leaves the choice to Raft, which knows nothing of disks, nor of replicas that are loading.
 NodeId choose_successor(const Partition& partition, const LeaderBalancer& balancer) {
   auto peers = partition.raft().progress();
   std::erase_if(peers, [](const raft::Progress& peer) { return !peer.voter || !peer.trusted; });
-  const auto stalled = std::erase_if(
-      peers, [&](const raft::Progress& peer) { return balancer.has_stalled_recently(peer.node); });
-  return stalled == 0 || peers.empty() ? NodeId()
-                                       : std::ranges::max(peers, {}, &raft::Progress::match).node;
+  const auto fitness = [&](const raft::Progress& peer) {
+    return std::pair(!balancer.has_stalled_recently(peer.node),
+                     balancer.is_ready(peer.node, partition.id()));
+  };
+  const auto is_fit = [&](const auto& peer) { return fitness(peer) == std::pair(true, true); };
+  const auto rank = [&](const auto& peer) { return std::pair(fitness(peer), peer.match); };
+  return std::ranges::all_of(peers, is_fit) ? NodeId() : std::ranges::max(peers, {}, rank).node;
 }
 
 }  // namespace
@@ -81,6 +84,10 @@ Result<void> Leadership::request_keyspace(const Session& session) {
     if (!leader) {
       return tl::unexpected(deps_.groups.no_leader(replica->id()));
     }
+    if (replica->loader() != nullptr) {
+      return fail(ErrorCode::kRefused, "this node can lead once it has loaded partition {}",
+                  replica->id().value());
+    }
     deps_.balancer.pin(*replica);
     if (leader != deps_.runtime.self()) {
       leaders[leader].push_back(replica->id());
@@ -98,7 +105,7 @@ void Leadership::on_leader_unreachable(PartitionId id) {
   const auto* of = id == kMetaPartition ? deps_.metadata.keyspaces().find(KeyspaceId())
                                         : deps_.metadata.keyspace_of(id);
   const auto* replica = deps_.partitions.find(id);
-  if (replica == nullptr || of == nullptr ||
+  if (replica == nullptr || of == nullptr || replica->loader() != nullptr ||
       deps_.balancer.has_stalled_recently(deps_.runtime.self())) {
     return;
   }

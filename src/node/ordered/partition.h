@@ -104,6 +104,8 @@ class Partition {
   const Integrity& integrity() const { return integrity_; }
   // For a cursor that was just opened. Null if its checkpoint must not be sent.
   std::shared_ptr<ScanCheck> check_for(const store::RowCursor& cursor) const;
+  // Null unless a snapshot or a repair is being loaded from the disk.
+  const StateLoader* loader() const { return loader_ ? &*loader_ : nullptr; }
   LogWriter& log() { return log_; }
   Progress& progress() { return progress_; }
   const Progress& progress() const { return progress_; }
@@ -189,6 +191,7 @@ class Partition {
   bool is_scheduled() const { return ready_.is_listed() || (is_idle() && unrecorded_bytes() == 0); }
 
   std::size_t memory_bytes() const;
+  std::size_t key_bytes() const { return loader_ ? loader_->key_bytes() : machine().key_bytes(); }
   // The change of memory_bytes(), modulo 2^64, that PartitionLists::memory lacks.
   std::size_t unrecorded_bytes() const { return memory_bytes() - recorded_.bytes(); }
   void fetch(Output& out);

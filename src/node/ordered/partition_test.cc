@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/codec.h"
+#include "kv/storage/stored_row.h"
 #include "node/cluster/test_metadata.h"
 
 namespace kvorum::node::partition_test {
@@ -300,8 +301,12 @@ TEST_F(PartitionSnapshotTest, RejectsMalformedChunksAndAcceptsTheNextTransfer) {
   auto unknown_row = chunk();
   put_bytes(unknown_row, "x");
   put_bytes(unknown_row, "value");
+  auto wrong_slot = chunk();
+  put_bytes(wrong_slot, kv::stored_slot_key(slot_of("other")) + "k");
+  put_bytes(wrong_slot, Bytes(9, '\0') + "value");
   const std::vector<Bytes> malformed{
-      "", "garbage", unknown_row, chunk() + "\x05k", chunk(Index(99)), chunk(kIndex, "")};
+      wrong_slot,       "", "garbage", unknown_row, chunk() + "\x05k", chunk(Index(99)),
+      chunk(kIndex, "")};
   for (const auto& data : malformed) {
     EXPECT_THAT(transfer({data}), ElementsAre(true));
     EXPECT_EQ(partition->machine().get("k"), "a");

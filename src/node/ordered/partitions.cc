@@ -89,7 +89,7 @@ std::size_t Partitions::memory_bytes() const {
 std::size_t Partitions::key_bytes() const {
   std::size_t bytes = 0;
   for (const auto& [id, partition] : all_) {
-    bytes += partition->machine().key_bytes();
+    bytes += partition->key_bytes();
   }
   return bytes;
 }

@@ -24,6 +24,7 @@ StateLoader::StateLoader(Runtime& runtime, const MemoryBudget& memory, AppliedSt
       checkpoint_(std::move(checkpoint)),
       id_(runtime.iteration()),
       machine_(std::make_unique<kv::Machine>(state.id, runtime.options().kv)),
+      old_key_bytes_(state.machine->key_bytes()),
       is_freeing_(state.id != kMetaPartition) {
   if (is_freeing_ && !KVORUM_MUTANT(kTwoKeyTables)) {
     state_.machine->drop_keys();
@@ -79,7 +80,9 @@ bool StateLoader::load_records() {
   const bool cold = memory_.available_to(state_.id) == 0;
   for (Reader reader(records); !reader.rest().empty();) {
     const auto key = reader.bytes();
-    if (const auto value = reader.bytes(); !reader.ok() || !machine_->load_row(key, value, cold)) {
+    const auto value = reader.bytes();
+    loaded_bytes_ += key.size() + value.size();
+    if (!reader.ok() || !machine_->load_row(key, value, cold)) {
       return false;
     }
   }

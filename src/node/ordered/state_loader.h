@@ -5,6 +5,7 @@
 // keys.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -37,6 +38,10 @@ class StateLoader {
   bool accepts_entries() const;
   const kv::Machine& machine() const { return *machine_; }
   std::size_t memory_bytes() const { return machine_->memory_bytes() + waiting_bytes_; }
+  // The freed keys keep their share of the limit.
+  std::size_t key_bytes() const { return std::max(old_key_bytes_, machine_->key_bytes()); }
+  std::uint64_t loaded_bytes() const { return loaded_bytes_; }
+  std::uint64_t total_bytes() const { return checkpoint_.bytes; }
 
  private:
   void read_on(CursorDone done, Output& out);
@@ -48,6 +53,8 @@ class StateLoader {
   CopiedCheckpoint checkpoint_;
   std::uint64_t id_;  // of its jobs
   std::unique_ptr<kv::Machine> machine_;
+  std::size_t old_key_bytes_;
+  std::uint64_t loaded_bytes_ = 0;
   std::optional<CursorDone> arrived_;
   Bytes records_;  // they are loaded while the disk reads the next ones
   std::size_t waiting_bytes_ = 0;

@@ -95,9 +95,11 @@ Instant TransferQueue::release(NodeId peer, Queue& queue, Output& out) {
     auto& job = jobs.front().job;
     auto* const snapshot = std::get_if<SnapshotJob>(&job);
     if (snapshot == nullptr || snapshot->request.chunk != SnapshotJob::kClose) {
-      if (queue.grants.size() >= kMaxReadsInProgress ||
-          runtime_.windows().link_state(peer).has_bulk_backlog()) {
-        break;  // the end of either starts an iteration
+      const auto link = runtime_.windows().link_state(peer);
+      auto& behind = jobs.front().behind;
+      behind = behind.value_or(link.bulk_queued);
+      if (queue.grants.size() >= kMaxReadsInProgress || link.bulk_sent < *behind) {
+        break;  // progress of either starts an iteration
       }
       if (const auto ready_at = pacer.ready_at(peer); now < ready_at) {
         return ready_at;

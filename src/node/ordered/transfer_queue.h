@@ -9,6 +9,7 @@
 
 #include <deque>
 #include <map>
+#include <optional>
 
 #include "node/runtime.h"
 
@@ -33,6 +34,8 @@ class TransferQueue {
   struct Waiting {
     DiskJob job;           // a LoadJob or a SnapshotJob
     bool opening = false;  // waits for its cursor
+    // LinkState::bulk_queued when it came first. Later bulk data of others does not delay it.
+    std::optional<std::uint64_t> behind = std::nullopt;
   };
   struct Queue {
     std::deque<Waiting> jobs;

@@ -104,10 +104,10 @@ TEST_F(TransferQueueTest, AnOversizedChunkIsPaidForWithTimeOrWithCredit) {
   EXPECT_EQ(drain(), 1U);
 }
 
-TEST_F(TransferQueueTest, ReadsWaitForTheLinksBulkDataButNotForItsOtherMessages) {
+TEST_F(TransferQueueTest, AReadWaitsOnlyForTheBulkDataThatWasQueuedBeforeIt) {
   runtime.windows().set_link_state(kPeer, {.bulk_queued = 1});
   EXPECT_EQ(drain({load(), load(NodeId(3))}), 1U);
-  runtime.windows().set_link_state(kPeer, {.has_backlog = true, .bulk_queued = 1, .bulk_sent = 1});
+  runtime.windows().set_link_state(kPeer, {.has_backlog = true, .bulk_queued = 9, .bulk_sent = 1});
   EXPECT_EQ(drain(), 1U);
 }
 

@@ -14,7 +14,7 @@ namespace {
 bool is_still_applying(const Partition& partition) {
   return partition.residence() == Residence::kArriving &&
          (!partition.raft().leader() || partition.applied_config().placement == 0 ||
-          partition.lag() > Reconfigurer::kMaxVoterLag);
+          partition.lag() > Reconfigurer::kMaxVoterLag || partition.loader() != nullptr);
 }
 
 // Without maxmemory, sizes can wait for the next periodic report.

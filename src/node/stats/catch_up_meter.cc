@@ -125,6 +125,7 @@ const std::vector<status::CatchUpProgress>& CatchUpMeter::report() {
   if (const auto now = deps_.runtime.now().mono; now - sampled_at_ >= kCatchUpSampleInterval) {
     sampled_at_ = now;
     add_moves();
+    add_loads();
     sample();
   }
   return report_;
@@ -185,6 +186,9 @@ void CatchUpMeter::add_move(const Keyspace& keyspace, PartitionId partition, Nod
 }
 
 std::optional<CatchUpMeter::Share> CatchUpMeter::measure(const StreamId& id, Stream& stream) const {
+  if (id.channel == Channel::kLoad) {
+    return measure_load(id, stream);
+  }
   if (id.channel == Channel::kLeaderless) {
     return measure_leaderless(id, stream);
   }
@@ -263,11 +267,32 @@ std::optional<CatchUpMeter::Share> CatchUpMeter::measure_leaderless(const Stream
   return Share{*stream.table_bytes, false};
 }
 
+void CatchUpMeter::add_loads() {
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (partition->loader() != nullptr) {
+      stream({id, deps_.runtime.self(), Channel::kLoad});
+    }
+  }
+}
+
+std::optional<CatchUpMeter::Share> CatchUpMeter::measure_load(const StreamId& id,
+                                                              Stream& stream) const {
+  const auto* partition = deps_.partitions.find(id.partition);
+  const auto* loader = partition != nullptr ? partition->loader() : nullptr;
+  if (loader == nullptr || loader->loaded_bytes() < stream.done) {
+    return std::nullopt;
+  }
+  stream.advance(loader->loaded_bytes() - stream.done);
+  return Share{std::max(loader->total_bytes(), stream.done + 1)};
+}
+
 CatchUpMeter::GroupId CatchUpMeter::group_of(const StreamId& id, const Stream& stream) const {
   const auto* keyspace = deps_.metadata.keyspace_of(id.partition);
   const char* kind = stream.next_chunk > 0 ? "snapshot" : "log";
   if (id.channel == Channel::kRepair) {
     kind = "repair";
+  } else if (id.channel == Channel::kLoad) {
+    kind = "load";
   } else if (stream.is_move) {
     kind = "move";
   }

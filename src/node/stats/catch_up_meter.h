@@ -43,7 +43,7 @@ class CatchUpMeter {
   const std::vector<status::CatchUpProgress>& report();
 
  private:
-  enum class Channel : std::uint8_t { kRaft, kRepair, kLeaderless };
+  enum class Channel : std::uint8_t { kRaft, kRepair, kLeaderless, kLoad };
 
   struct StreamId {
     PartitionId partition;
@@ -102,12 +102,15 @@ class CatchUpMeter {
   bool is_arriving(PartitionId partition, NodeId node) const;
   // Adds the partitions that wait for their turn in a move.
   void add_moves();
+  // Adds the snapshots and repairs that this node is loading from its disk.
+  void add_loads();
   void add_move(const Keyspace& keyspace, PartitionId partition, NodeId receiver);
   // These return nothing once the stream has ended.
   std::optional<Share> measure(const StreamId& id, Stream& stream) const;
   std::optional<Share> measure_raft(const StreamId& id, Stream& stream) const;
   std::optional<Share> measure_repair(const StreamId& id, const Stream& stream) const;
   std::optional<Share> measure_leaderless(const StreamId& id, Stream& stream) const;
+  std::optional<Share> measure_load(const StreamId& id, Stream& stream) const;
   GroupId group_of(const StreamId& id, const Stream& stream) const;
   void sample();
 

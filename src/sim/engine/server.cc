@@ -326,11 +326,9 @@ void Server::packet(NodeId from, Bytes frames) { take(Packet{from, std::move(fra
 void Server::link_state(NodeId peer, const LinkState& state) {
   if (running()) {
     node_->set_link_state(peer, state);
-    if (!state.has_backlog || !state.has_bulk_backlog()) {
-      events_.at(events_.now(), [this, epoch = epoch_] {  // it may be in the middle of its turn
-        epoch == epoch_ ? schedule(std::max(events_.now() + kWakeUp, busy_until_)) : void();
-      });
-    }
+    events_.at(events_.now(), [this, epoch = epoch_] {  // it may be in the middle of its turn
+      epoch == epoch_ ? schedule(std::max(events_.now() + kWakeUp, busy_until_)) : void();
+    });
   }
 }
 
