@@ -17,8 +17,8 @@ constexpr int kMaxFailures = 5;      // doublings of the wait
 // A round keeps as many steps in flight as its peer answers in a round trip plus this time.
 constexpr Duration kStepQueueTime = 100ms;
 // It has at most two, and one more for each such part of the round trip.
-constexpr Duration kTimePerStep = 25ms;
-constexpr std::size_t kMaxSteps = 6;
+constexpr Duration kTimePerStep = 8ms;
+constexpr std::size_t kMaxBytesInFlight = std::size_t{4} << 20;
 
 Range part_of(Range range, int part) {
   return {static_cast<std::uint8_t>(range.level + 1),
@@ -201,10 +201,15 @@ void Rounds::send_step(Partition& partition, Round& round) {
     if (round.cold) {
       return;
     }
+    round.step_bytes = message.rows.bytes().size();
   } else if (!round.pulls.empty()) {
     message.type = MessageType::kPrints;
     message.purposes = kForAntiEntropy;
-    const auto count = std::min(round.pulls.size(), kStepRows * step_scale(round));
+    // What does not fit into the answer would have to be asked for again, one round trip later.
+    const auto rows = kStepRows * step_scale(round);
+    const auto fitting =
+        rows * round.record_bytes <= step_bytes(rows) ? rows : kPushBytes / round.record_bytes + 1;
+    const auto count = std::min({round.pulls.size(), rows, fitting});
     const auto end = round.pulls.begin() + static_cast<std::ptrdiff_t>(count);
     message.prints.assign(round.pulls.begin(), end);
     round.pulls.erase(round.pulls.begin(), end);
@@ -245,9 +250,9 @@ Rounds::Step Rounds::take_step(Round& round, const Message& answer) {
   round.round_trip = std::min(round.round_trip, took);
   const auto delivered =
       static_cast<std::int64_t>(step.in_flight) * (round.round_trip + kStepQueueTime) / took;
-  round.window =
-      std::min({static_cast<std::size_t>(delivered + 2),
-                static_cast<std::size_t>(round.round_trip / kTimePerStep + 2), kMaxSteps});
+  round.window = std::min({static_cast<std::size_t>(delivered + 2),
+                           static_cast<std::size_t>(round.round_trip / kTimePerStep + 2),
+                           kMaxBytesInFlight / std::max(round.step_bytes, kPushBytes)});
   return step;
 }
 
@@ -543,6 +548,10 @@ void Rounds::pull(const Message& message, Round& round) {
     return partition.fetches.park(message);
   }
   spend(round, size_of(message));
+  if (!message.rows.empty()) {
+    round.step_bytes = message.rows.bytes().size();
+    round.record_bytes = round.step_bytes / message.rows.size();
+  }
   take_step(round, message);
   std::move(pushes.begin(), pushes.end(), std::back_inserter(round.pushes));
   round.pulls.insert(round.pulls.begin(), message.prints.begin(), message.prints.end());

@@ -71,6 +71,8 @@ class Rounds {
     std::size_t leaf_prints = kListPrints;  // in a leaf, by the last list; assumed large at first
     bool cold = false;                      // it waits for values that are on the disk alone
     bool throttled = false;
+    std::size_t step_bytes = 0;    // of the records that were last pulled or pushed
+    std::size_t record_bytes = 0;  // on average, in the last pull
     bool answered = false;
     bool differed = false;
     Incarnation incarnation;  // of the peer, with what it knew when the round began

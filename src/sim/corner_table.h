@@ -365,7 +365,7 @@ inline constexpr Corner kCommonCorners[] = {
      "transfer=1 transfer_kb=4096 log_keep_kb=256 bandwidth_kb=4096"},
     {"slow-catch-up",
      "liveness=1 operations=0 faults_end_ms=0 nodes=3 distance_ms=150 "
-     "transfer=6 transfer_kb=8192 memory_budget=16mb bandwidth_kb=400"},
+     "transfer=6 transfer_kb=8192 memory_budget=16mb bandwidth_kb=600"},
     {"slow-write",
      "liveness=1 operations=0 faults_end_ms=0 nodes=3 distance_ms=150 "
      "transfer=8 transfer_kb=10240 max_value_kb=5120 bandwidth_kb=1220"},

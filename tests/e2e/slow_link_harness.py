@@ -21,6 +21,7 @@ from harness import BINARY, Connection, RespError, free_base_port, wait_for
 MB = 1_000_000
 VALUE_BYTES = 10_000
 LOG_MB = 110  # of writes, after which the leader has truncated its log
+READ_BYTES = 16384
 BUFFER_BYTES = 4 * MB
 MEASURING_SECONDS = 3  # until the nodes know their round trips
 DEADLINE = 180
@@ -36,6 +37,7 @@ class Downlink:
         self.delay = 0.0
         self.carried = 0
         self.free_at = 0.0
+        self.busy_since: float | None = None  # the first full read under the limit
 
     async def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError):
@@ -48,11 +50,13 @@ class Downlink:
         queue: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
         delivery = asyncio.create_task(self.deliver(queue, writer))
         with contextlib.suppress(OSError):
-            while data := await reader.read(16384):
+            while data := await reader.read(READ_BYTES):
                 leaves = time.monotonic()
                 self.carried += len(data) if is_limited else 0
                 if is_limited and (rate := self.bytes_per_second):
                     leaves = self.free_at = max(self.free_at, leaves) + len(data) / rate
+                    if self.busy_since is None and len(data) == READ_BYTES:
+                        self.busy_since = time.monotonic()
                     await asyncio.sleep(leaves - time.monotonic() - BUFFER_BYTES / rate)
                 queue.put_nowait((leaves + self.delay, data))
         delivery.cancel()
@@ -135,8 +139,8 @@ class ProxiedCluster:
         assert isinstance(reply, list)
         return reply[reply.index(name) + 1]
 
-    def settle(self) -> None:
-        wait_for(lambda: self.field(SENDER, "settled", "KV.MEMBERS") == 1, "no changes", DEADLINE)
+    def settle(self, node: int = SENDER) -> None:
+        wait_for(lambda: self.field(node, "settled", "KV.MEMBERS") == 1, "no changes", DEADLINE)
 
     def lead(self, node: int, keyspace: str) -> None:
         wait_for(lambda: self.ask(node, "KV.LEAD", keyspace=keyspace)
@@ -165,8 +169,9 @@ class ProxiedCluster:
         return size_mb * MB // VALUE_BYTES
 
     def terms(self, node: int) -> int:
+        """Without the metadata group, whose leader a move may remove."""
         status = str(self.ask(node, "KV.STATUS"))
-        return sum(map(int, re.findall(r"^partition:\d+ .*?\bterm:(\d+)", status, re.M)))
+        return sum(map(int, re.findall(r"^partition:[1-9] .*?\bterm:(\d+)", status, re.M)))
 
 
 @dataclasses.dataclass
@@ -181,7 +186,7 @@ class Transfer:
 
 @dataclasses.dataclass
 class Outcome:
-    share_of_link: float
+    share_of_link: float  # from the first data on
     bytes_over_size: float
     added_p99_ms: float  # of the writes to another database at the receiver
     errors: list[str]
@@ -200,7 +205,7 @@ def follower(cluster: ProxiedCluster, size_mb: int, written_mb: int) -> Transfer
     return Transfer(SENDER, 3, size_mb * MB, run)
 
 
-def move(cluster: ProxiedCluster, size_mb: int, keyspace: str, option: str) -> Transfer:
+def move(cluster: ProxiedCluster, size_mb: int, keyspace: str) -> Transfer:
     cluster.settle()
     holders = cluster.field(SENDER, "nodes", "KV.WHERE", "k", keyspace=keyspace)
     assert isinstance(holders, list)
@@ -208,23 +213,26 @@ def move(cluster: ProxiedCluster, size_mb: int, keyspace: str, option: str) -> T
     if keyspace == "main":
         cluster.lead(sender, keyspace)
     cluster.fill(sender, size_mb, keyspace=keyspace)
+    link = cluster.links[receiver]
 
     def run() -> None:
-        cluster.ask(sender, "KV.KEYSPACE", "ALTER", keyspace, option)
-        wait_for(lambda: cluster.links[receiver].carried >= before + size_mb * MB, "the data",
-                 DEADLINE)
-    before = cluster.links[receiver].carried
+        end = link.carried + size_mb * MB
+        if keyspace == "main":
+            cluster.ask(sender, "KV.KEYSPACE", "ALTER", keyspace, "replicas=4")
+        else:
+            cluster.ask(sender, "KV.MEMBERS", "REMOVE", holders[-1])
+        wait_for(lambda: link.carried >= end, "the data", DEADLINE)
     return Transfer(sender, receiver, size_mb * MB, run)
 
 
 def ordered_move(cluster: ProxiedCluster, size_mb: int) -> Transfer:
     wait_for(lambda: cluster.ask(SENDER, "KV.KEYSPACE", "ALTER", "main", "replicas=3"), "placement")
-    return move(cluster, size_mb, "main", "replicas=4")
+    return move(cluster, size_mb, "main")
 
 
 def leaderless_move(cluster: ProxiedCluster, size_mb: int) -> Transfer:
     cluster.ask(SENDER, "KV.KEYSPACE", "CREATE", "loose", "leaderless", "partitions=1", "n=3")
-    return move(cluster, size_mb, "loose", "n=4")
+    return move(cluster, size_mb, "loose")
 
 
 def long_write(cluster: ProxiedCluster, _size_mb: int) -> Transfer:
@@ -280,15 +288,17 @@ def measure(case: str, mbit: int, round_trip_ms: int, size_mb: int, settings: st
         for keyspace in "main", "1":
             cluster.lead(SENDER, keyspace)
         transfer = prepare(cluster, size_mb)
-        cluster.lead(transfer.sender, "1")
+        for keyspace in "main", "1":
+            cluster.lead(transfer.sender, keyspace)
         link = cluster.links[transfer.receiver]
         cluster.limit(mbit, round_trip_ms)
-        terms, carried, began = cluster.terms(transfer.sender), link.carried, time.monotonic()
+        terms, carried, link.busy_since = cluster.terms(transfer.sender), link.carried, None
         with neighbour(cluster, transfer.receiver, errors) as during:
             transfer.run()
-            took = time.monotonic() - began
+            assert link.busy_since is not None
+            took = time.monotonic() - link.busy_since
         elections = cluster.terms(transfer.sender) - terms
-        cluster.settle()
+        cluster.settle(transfer.sender)
         carried = link.carried - carried
         with neighbour(cluster, transfer.receiver, errors) as afterwards:
             threading.Event().wait(MEASURING_SECONDS)

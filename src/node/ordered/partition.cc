@@ -19,6 +19,8 @@ namespace {
 // A fetch pays for one step of eviction with this much of its work memory.
 constexpr std::size_t kFetchBytesPerStep = std::size_t{16} << 10;
 constexpr std::size_t kKeysPerEvictionStep = 64;
+// Longer than any chunk of bulk data takes on a usable link.
+constexpr Duration kLongTransferTime = 1s;
 
 // Whether the node's data has outgrown its part of the share, and these values contribute to that.
 bool crowds_memory(const kv::Machine& machine, const MemoryBudget& memory, std::size_t budget) {
@@ -179,6 +181,11 @@ void Partition::moving(NodeId peer, Instant since, Now now) {
   group_.raft().moving(peer, since, group_.log_now(now));
   proposer_.on_transfer(peer, now);
   integrity_.on_transfer(peer, now.mono);
+  // It may be a write of this node, on its way to the leader or back.
+  if (now.mono - since >= kLongTransferTime && has_writes() &&
+      (peer == raft().leader() || raft().role() == raft::Role::kLeader)) {
+    progress_.on_report();
+  }
 }
 
 void Partition::persisted(std::uint64_t ticket, Now now) {

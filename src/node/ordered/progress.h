@@ -24,7 +24,7 @@ class Progress {
   // Notes the progress of a long task, and of committing the entries of a long evaluation. A leader
   // reports it to the other nodes.
   void drain(const Worker& worker, bool is_evaluating, const raft::Raft& raft, Output& out);
-  // The leader has sent an PeerOp::kProgress.
+  // The leader has sent a PeerOp::kProgress, or a long write is crossing a slow link.
   void on_report() { last_ = runtime_.now().mono; }
   // Of a series (node/ordered/series.h). Every node sees that for itself.
   void on_part_committed() { last_ = runtime_.now().mono; }

@@ -37,9 +37,9 @@ constexpr Duration kRoundTripMeasuringTime = 3s;
 constexpr Duration kMaxDisturbance = 250ms;
 constexpr const char* kNeighbourKeyspace = "neighbour";
 constexpr std::uint64_t kMaxQueuedSnapshotBytes = 1 << 20;
-// Every iteration of an overloaded leader takes 2 ms or more. Its snapshot must then be slower.
-constexpr std::int64_t kOverloadFactor = 400;
-constexpr std::int64_t kOverloadedKbPerSecond = 2 << 10;
+// Every iteration of an overloaded leader takes 4 ms or more. Its snapshot must then be slower.
+constexpr std::int64_t kOverloadFactor = 800;
+constexpr std::int64_t kOverloadedKbPerSecond = 3 << 10;
 constexpr std::int64_t kLongValueKb = 256;
 // Unless a leader changes, a backup's first attempt at a cut must succeed.
 constexpr int kCutRoundTrips = 4;
@@ -311,16 +311,25 @@ void TimedTransfer::overloaded_snapshot() {
   auto& sender = *cluster_.servers().at(leader());
   const auto target = applied(leader());
   const auto conn = caller_.open(leader());
+  const auto send_load = [&] {
+    caller_.send(conn, {"PING"}, kTransferTimeout, [](const wire::Reply&) {});
+    caller_.run_for(1ms);
+  };
+  sender.slow(kOverloadFactor);
+  cluster_.kill(*receiver);  // until the leader has noticed its load
+  for (auto left = kTransferReportTime; left > Duration(); left -= 1ms) {
+    send_load();
+  }
+  cluster_.start(*receiver);
   const auto start = cluster_.now();
   auto operation =
       check_.begin(Kind::kSnapshot, *receiver, *cluster_.table().find(ByteView(keyspace_)), "");
   operation.extra_time = kTransferTimeout;
-  sender.slow(kOverloadFactor);
-  const bool has_ended = caller_.run_until(kTransferTimeout, [&] {
-    caller_.send(conn, {"PING"}, kTransferTimeout, [](const wire::Reply&) {});
-    caller_.run_for(1ms);
-    return applied(*receiver) >= target;
-  });
+  while (applied(*receiver) < target && cluster_.now() < start + kTransferTimeout &&
+         cluster_.failure() == Failure::kNone) {
+    send_load();
+  }
+  const bool has_ended = applied(*receiver) >= target;
   sender.slow(1);
   caller_.close(conn);
   const bool is_slowed =
@@ -344,19 +353,21 @@ void TimedTransfer::long_write() {
   caller_.run_until(kTransferTimeout, [&outcome] { return outcome.has_value(); });
 }
 
+// A node with a replica leaves, so that one without gets a copy.
 void TimedTransfer::leaderless_move() {
-  const auto replicas = cluster_.nodes_in_service().size();
-  if (replicas < 2) {
+  const auto nodes = cluster_.nodes_in_service();
+  if (nodes.size() < 4) {
     return;
   }
   create_neighbour();
-  fill_leaderless({"partitions=1", fmt::format("n={}", replicas - 1)});
+  fill_leaderless({"partitions=1", fmt::format("n={}", nodes.size() - 1)});
   const auto bulk = *cluster_.table().find(ByteView("bulk"));
-  const auto holders = bulk.replicas(bulk.first_partition, cluster_.nodes_in_service());
-  const auto receiver = std::ranges::min(cluster_.nodes_in_service(), {},
-                                         [&](NodeId node) { return has_node(holders, node); });
+  const auto holders = bulk.replicas(bulk.first_partition, nodes);
+  const auto receiver =
+      std::ranges::min(nodes, {}, [&](NodeId node) { return has_node(holders, node); });
+  const auto leaving = holders.back() != leader() ? holders.back() : holders.front();
   cluster_.network().resume();
-  caller_.insist({leader()}, {"KV.KEYSPACE", "ALTER", "bulk", fmt::format("n={}", replicas)});
+  caller_.insist({leader()}, {"KV.MEMBERS", "REMOVE", fmt::to_string(leaving.value())});
   measure(Kind::kMove, receiver, [&, id = bulk.first_partition] {
     const auto* const table = cluster_.servers().at(receiver)->node().leaderless()->table(id);
     return table != nullptr && std::cmp_greater_equal(table->rows(), keys_)

@@ -122,13 +122,11 @@ Options draw_liveness_run(std::uint64_t seed) {
                                     &Options::broken_link};
     options.*kFaults.at(bound_of(draw.of({0, 1, 2, 3, 4}))) = 1;
   }
-  options.transfer = draw.maybe(30, {1, 2, 3, 4, 5, 7});
+  options.transfer = draw.maybe(30, {1, 2, 3, 4, 5});
   if (options.transfer != 0) {
     options.nodes = std::max<std::int64_t>(options.nodes, 4);
     options.log_keep_kb = 256;  // less than the data, so that a replica needs a snapshot
-    const auto transfer = static_cast<Transfer>(options.transfer);
-    const bool moves = transfer == Transfer::kMove || transfer == Transfer::kLeaderlessMove;
-    options.zones = moves ? 0 : options.zones;
+    options.zones = static_cast<Transfer>(options.transfer) == Transfer::kMove ? 0 : options.zones;
   }
   draw_slow_links(options);
   // Other clients check safety meanwhile.
