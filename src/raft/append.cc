@@ -389,7 +389,8 @@ void Raft::Core::on_retry(Peer& peer) {
   peer.retry_at = Instant::max();
   if (peer.snapshot && peer.snapshot->chunks.has_unsent() && !is_silent(peer)) {
     advance_snapshot(peer);
-  } else if (now_.mono < peer.moved_at + options_.election_timeout) {
+  } else if (now_.mono < peer.moved_at + options_.election_timeout &&
+             !KVORUM_MUTANT(kSlowAckIsLoss)) {
     arm_retry(peer);
   } else if (!is_silent(peer)) {
     peer.retry_wait = std::min(2 * peer.retry_wait, 8 * options_.election_timeout);

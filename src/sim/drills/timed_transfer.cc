@@ -15,6 +15,7 @@
 #include "model/partitions.h"
 #include "node/backup/format.h"
 #include "node/members/member_plan.h"
+#include "raft/raft.h"
 #include "sim/engine/chance.h"
 
 namespace kvorum::sim {
@@ -91,7 +92,8 @@ class TimedTransfer {
   std::optional<NodeId> restart_behind();
   void create_neighbour();
   void write_to_neighbour(NodeId node);
-  std::string disturbance(Kind kind, NodeId node, std::uint64_t elections);
+  std::string disturbance(Kind kind, NodeId node, Term term_before);
+  Term term() const;
   void fill_leaderless(const Caller::Args& options);
   void download(const std::string& filled);
   bool place(std::size_t replicas);
@@ -175,7 +177,9 @@ bool TimedTransfer::place_and_fill() {
 void TimedTransfer::create_neighbour() {
   caller_.insist({leader()}, create_command(kNeighbourKeyspace));
   caller_.run_for(kTransferReportTime);
-  caller_.insist({leader(), kNeighbourKeyspace}, {"KV.LEAD"});
+  for (const auto& keyspace : {keyspace_, std::string(kNeighbourKeyspace)}) {
+    caller_.insist({leader(), keyspace}, {"KV.LEAD"});  // no balancer moves it then
+  }
 }
 
 // One write at a time. The first only shows that a restarted node is back.
@@ -199,8 +203,17 @@ void TimedTransfer::write_to_neighbour(NodeId node) {
       kTransferTimeout);
 }
 
+Term TimedTransfer::term() const {
+  Term highest;
+  for (const auto& [id, server] : cluster_.servers()) {
+    const auto* const group = server->running() ? server->node().group(partition_) : nullptr;
+    highest = std::max(highest, group != nullptr ? group->term() : Term());
+  }
+  return highest;
+}
+
 // Since the last call; empty: none.
-std::string TimedTransfer::disturbance(Kind kind, NodeId node, std::uint64_t elections) {
+std::string TimedTransfer::disturbance(Kind kind, NodeId node, Term term_before) {
   std::string error;
   for (const auto from : cluster_.nodes_in_service()) {
     if (from == node) {
@@ -216,7 +229,7 @@ std::string TimedTransfer::disturbance(Kind kind, NodeId node, std::uint64_t ele
     }
   }
   const bool keeps_leaders = kind != Kind::kMove && kind != Kind::kBackup;
-  return keeps_leaders && cluster_.watch().elections() > elections ? "an election" : error;
+  return keeps_leaders && term() > term_before ? "an election" : error;
 }
 
 void TimedTransfer::measure(Kind kind, NodeId node,
@@ -232,8 +245,8 @@ void TimedTransfer::measure(Kind kind, NodeId node,
   const std::vector<Caller::Args> reads(kBulkReads, {"KV.AT", "prefix", "GET", "absent"});
   caller_.send(conn, {"SELECT", keyspace_}, kTransferTimeout, ignore);
   cluster_.network().resume();
-  const auto elections = cluster_.watch().elections();
-  disturbance(kind, node, elections);
+  const auto term_before = term();
+  disturbance(kind, node, term_before);
   std::optional<std::string> error;
   caller_.run_until(operation.extra_time + kTransferTimeout, [&] {
     if (kind != Kind::kCatchUp) {  // an idle leader sends its longest appends
@@ -244,7 +257,7 @@ void TimedTransfer::measure(Kind kind, NodeId node,
     error = outcome();
     return error.has_value();
   });
-  if (auto disturbed = disturbance(kind, node, elections); !disturbed.empty()) {
+  if (auto disturbed = disturbance(kind, node, term_before); !disturbed.empty()) {
     error = std::move(disturbed);
   }
   const bool has_failed = error != "" || cluster_.now() - operation.start > check_.limit(operation);
