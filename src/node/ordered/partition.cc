@@ -437,6 +437,8 @@ void Partition::install_new_state(Output& out, store::Batch& batch) {
     begin_load(std::move(repaired->checkpoint), std::move(repaired->backlog), out);
   }
   if (loader_) {
+    CHECK(is_locked() || id() == kMetaPartition, "the freed keys of partition {} can be read",
+          id().value());
     loader_->advance(out);
     if (loader_->is_done()) {
       finish_load();
