@@ -181,10 +181,14 @@ void PeerLink::on_read(std::size_t count) {
 
 void PeerLink::on_answers(ByteView answers) {
   const auto now = Loop::now().mono;
+  const bool was_delivering = out_.waiting().is_delivering(now);
   for (const char answer : answers) {
     if (!out_.waiting().on_answer(answer == static_cast<char>(wire::MarkAnswer::kLate), now)) {
       return fall("the peer sent data on a send-only link");
     }
+  }
+  if (was_delivering && !out_.waiting().is_delivering(now)) {
+    loop_.schedule_turn();  // the node may be waiting to stop
   }
   limit_unsent();
   read();

@@ -53,7 +53,7 @@ TEST(Peers, TheNodeIsToldHowManyBytesWereSent) {
   ASSERT_EQ(ask_until(two, {"LAST"}, want), want);
   const auto sent = std::stoul(one.text({"SENT"})) - greeted;
   EXPECT_GT(sent, text.size());
-  EXPECT_LT(sent, text.size() + 200);
+  EXPECT_LT(sent, text.size() + text.size() / 100);
 }
 
 ServerOptions with_secret(std::uint32_t self, const SecretFile& secret, bool required = true) {

@@ -388,7 +388,7 @@ void Raft::Core::on_peer_heard(Peer& peer) {
 void Raft::Core::on_retry(Peer& peer) {
   peer.retry_at = Instant::max();
   if (peer.snapshot && peer.snapshot->chunks.has_unsent() && !is_silent(peer)) {
-    advance_snapshot(peer);
+    advance_snapshot(peer, true);
   } else if (now_.mono < peer.moved_at + options_.election_timeout &&
              !KVORUM_MUTANT(kSlowAckIsLoss)) {
     arm_retry(peer);

@@ -199,7 +199,7 @@ class Raft::Core {
 
   // snapshot.cc
   void begin_snapshot(Peer& peer);
-  void advance_snapshot(Peer& peer);
+  void advance_snapshot(Peer& peer, bool is_retry = false);
   void retry_snapshot(Peer& peer);
   void on_snapshot_silence(Peer& peer);
   void on_chunk_rejected(Peer& peer, std::uint64_t chunk);

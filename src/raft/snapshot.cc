@@ -39,11 +39,13 @@ void Raft::Core::begin_snapshot(Peer& peer) {
 }
 
 // Sends at most one chunk, asks for the next, and sets the timer. The host paces the reads.
-void Raft::Core::advance_snapshot(Peer& peer) {
+void Raft::Core::advance_snapshot(Peer& peer, bool is_retry) {
   SnapshotSend& stream = *peer.snapshot;
   auto& chunks = stream.chunks;
   Duration pause = kBacklogPoll;
-  if (chunks.may_send() && now_.mono >= peer.paused_until) {
+  // Later bulk data of other transfers must not keep this one waiting.
+  const bool has_waited = is_retry && chunks.has_unsent() && !chunks.waits_for_link();
+  if ((chunks.may_send() || has_waited) && now_.mono >= peer.paused_until) {
     const auto& chunk = chunks.take_unsent();
     send(with_chunk(make(MessageType::kSnapshot, peer.node), stream, chunk));
     pace_move(peer, chunk.data.size());

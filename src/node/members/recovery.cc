@@ -95,7 +95,7 @@ void Recovery::on_query(const Query& query) {
   const auto message = MembersMessage::of(query).value_or(MembersMessage());
   const bool is_loading =
       deps_.partitions.any([](const Partition& one) { return one.loader() != nullptr; });
-  if (is_loading && message.type != MembersMessage::Type::kCommit) {
+  if (is_loading && message.type == MembersMessage::Type::kSurvey) {
     return answer(query, fail(ErrorCode::kLoading, "node {} is loading a replica; try again",
                               deps_.runtime.self().value()));
   }

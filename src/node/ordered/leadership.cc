@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -21,14 +22,17 @@ namespace kvorum::node {
 namespace {
 
 // 0 leaves the choice to Raft, which knows nothing of disks, nor of replicas that are loading.
-NodeId choose_successor(const Partition& partition, const LeaderBalancer& balancer) {
+NodeId choose_successor(const Partition& partition, const LeaderBalancer& balancer,
+                        const Membership& membership) {
   auto peers = partition.raft().progress();
   std::erase_if(peers, [](const raft::Progress& peer) { return !peer.voter || !peer.trusted; });
   const auto fitness = [&](const raft::Progress& peer) {
-    return std::pair(!balancer.has_stalled_recently(peer.node),
-                     balancer.is_ready(peer.node, partition.id()));
+    return std::tuple(membership.is_up(peer.node), !balancer.has_stalled_recently(peer.node),
+                      balancer.is_ready(peer.node, partition.id()));
   };
-  const auto is_fit = [&](const auto& peer) { return fitness(peer) == std::pair(true, true); };
+  const auto is_fit = [&](const auto& peer) {
+    return fitness(peer) == std::tuple(true, true, true);
+  };
   const auto rank = [&](const auto& peer) { return std::pair(fitness(peer), peer.match); };
   return std::ranges::all_of(peers, is_fit) ? NodeId() : std::ranges::max(peers, {}, rank).node;
 }
@@ -141,8 +145,8 @@ std::int64_t Leadership::transfer(const Query& query) {
 void Leadership::transfer_all() {
   for (const auto& [id, partition] : deps_.partitions) {
     if (partition->raft().role() == raft::Role::kLeader) {
-      partition->mutable_raft().transfer(choose_successor(*partition, deps_.balancer),
-                                         deps_.runtime.now());
+      partition->mutable_raft().transfer(
+          choose_successor(*partition, deps_.balancer, deps_.membership), deps_.runtime.now());
     }
   }
 }
