@@ -27,7 +27,7 @@ using node::Handler;
 // The console and the tools poll the other commands, and these would hide the clients' requests.
 bool accesses_data(const node::NamedArgs& command) {
   const auto& [args, spec] = command;
-  if (spec == nullptr || spec->op == Op::kSearch ||
+  if (spec == nullptr || spec->op == Op::kSearch || spec->group == cmd::Group::kPubSub ||
       (args.size() > 1 && args[1] == status::kProbeKey)) {
     return false;
   }
@@ -101,7 +101,8 @@ std::string request_text(std::span<const ByteView> args) {
     return "(unknown command)";  // it may be a password that was typed in the wrong place
   }
   auto text = upper(command.spec->name);
-  if (command.spec->handler != Handler::kData && command.spec->handler != Handler::kWatch) {
+  if (command.spec->group == cmd::Group::kPubSub ||
+      (command.spec->handler != Handler::kData && command.spec->handler != Handler::kWatch)) {
     return text;
   }
   const auto listed =
@@ -215,13 +216,13 @@ bool ActivityLog::observes(PartitionId partition) const {
   return is_running_ && partition != kMetaPartition;
 }
 
-ActivityLog::Changes& ActivityLog::changes_of(PartitionId partition) {
-  const auto found = std::ranges::find(changes_, partition, &Changes::partition);
-  return found != changes_.end() ? *found : changes_.emplace_back(Changes{partition, {}});
+ActivityLog::Changes& ActivityLog::changes_of(std::vector<Changes>& all, PartitionId partition) {
+  const auto found = std::ranges::find(all, partition, &Changes::partition);
+  return found != all.end() ? *found : all.emplace_back(Changes{partition, {}});
 }
 
 void ActivityLog::on_key_changed(PartitionId partition, ByteView key) {
-  auto& changes = changes_of(partition);
+  auto& changes = changes_of(changes_, partition);
   if (changes.has_more) {
     return;
   }
@@ -237,7 +238,7 @@ void ActivityLog::on_key_changed(PartitionId partition, ByteView key) {
 }
 
 void ActivityLog::on_flush(PartitionId partition) {
-  changes_of(partition) = {partition, {{"(all keys)", " = (deleted)"}}};
+  changes_of(changes_, partition) = {partition, {{"(all keys)", " = (deleted)"}}};
 }
 
 // Only an unconditional SET is known to have stored its argument.
@@ -247,14 +248,43 @@ void ActivityLog::after_write(PartitionId partition, const Command& command,
   if (command.op != Op::kSet || (command.flags & kConditions) != 0 || command.args.size() < 2) {
     return;
   }
-  auto& changes = changes_of(partition);
+  auto& changes = changes_of(changes_, partition);
   const auto known = std::ranges::find(changes.keys, shown(command.args[0]), &Changes::Key::name);
   if (known != changes.keys.end()) {
     known->effect = " = " + shown(command.args[1]);
   }
 }
 
+// An expiry has just been reported to on_key_changed(), like a write.
+void ActivityLog::on_event(PartitionId partition, const kv::KeyEvent& event) {
+  if (event.name != "expired" && event.name != "hexpired") {
+    return;
+  }
+  auto name = shown(event.key);
+  std::erase_if(changes_of(changes_, partition).keys,
+                [&](const Changes::Key& key) { return key.name == name; });
+  auto& expired = changes_of(expired_, partition);
+  if (expired.keys.size() < kMaxLoggedKeys) {
+    expired.keys.push_back(
+        {std::move(name), event.name == "expired" ? " (expired)" : " (fields expired)"});
+  } else {
+    expired.has_more = true;
+  }
+}
+
+void ActivityLog::print_expired() {
+  for (const auto& expired : std::exchange(expired_, {})) {
+    for (const auto& [name, effect] : expired.keys) {
+      print("apply", name + effect, expired.partition, "");
+    }
+    if (expired.has_more) {
+      print("apply", "(more keys) (expired)", expired.partition, "");
+    }
+  }
+}
+
 void ActivityLog::after_command(PartitionId partition, Version version) {
+  print_expired();
   const auto found = std::ranges::find(changes_, partition, &Changes::partition);
   if (found != changes_.end()) {
     print_changes(*found, version);
@@ -356,6 +386,7 @@ void ActivityLog::print_conflicts() {
 
 void ActivityLog::on_drain(const node::Node& /*node*/, const node::Output& out) {
   is_running_ = true;
+  print_expired();
   print_conflicts();
   for (const auto& message : out.leaderless) {
     if (message.type == dynamo::MessageType::kRows) {

@@ -61,9 +61,11 @@ class ActivityLog final : public node::Observer, private node::KeyObserver {
   void on_key_changed(PartitionId partition, ByteView key) override;
   void on_flush(PartitionId partition) override;
   void after_write(PartitionId partition, const Command& command, const kv::Table& table) override;
+  void on_event(PartitionId partition, const kv::KeyEvent& event) override;
   void after_command(PartitionId partition, Version version) override;
 
-  Changes& changes_of(PartitionId partition);
+  static Changes& changes_of(std::vector<Changes>& all, PartitionId partition);
+  void print_expired();
   void print_changes(const Changes& changes, Version version) const;
   void print_received(const dynamo::Message& message, const Keyspace& keyspace, ByteView key,
                       ByteView bytes) const;
@@ -80,6 +82,7 @@ class ActivityLog final : public node::Observer, private node::KeyObserver {
   const node::Metadata* metadata_ = nullptr;
   bool is_running_ = false;       // the node has finished loading its data
   std::vector<Changes> changes_;  // a long command yields to other partitions
+  std::vector<Changes> expired_;  // these belong to no command
   std::uint64_t last_conflict_ = 0;
 };
 

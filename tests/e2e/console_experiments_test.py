@@ -23,6 +23,16 @@ class Experiments(ConsoleTest):
         self.expect("#faults code")
         self.expect("#experiment-buttons button", "A stale read", "A conflict", "A lost majority")
 
+    def overwrite(self, node, keyspace):
+        key = self.find("#key-form [name=key]").get_attribute("value")
+        with self.cluster.connect(node) as connection:
+            connection.ask("SELECT", keyspace)
+            wait_for(lambda: connection.ask("SET", key, "other"), "a write")
+
+    def assert_next_step_finds_the_other_value(self):
+        self.click(NEXT)
+        self.expect("#experiment-error", 'did not go as expected: the reply was "other"')
+
     def test_a_stale_read(self):
         self.begin("stale-read")
         self.steps("on every replica", "links are cut", "node 3 is behind", '^"old". .* stale')
@@ -58,13 +68,64 @@ class Experiments(ConsoleTest):
     def test_a_step_with_another_result_says_so_and_stopping_reconnects(self):
         self.begin("stale-read")
         self.steps("on every replica", "links are cut", "node 3 is behind")
-        key = self.find("#key-form [name=key]").get_attribute("value")
-        with self.cluster.connect(3) as connection:
-            connection.ask("SELECT", "fast")
-            connection.ask("SET", key, "other")
-        self.click(NEXT)
-        self.expect("#experiment-error", 'did not go as expected: the reply was "other"')
+        self.overwrite(3, "fast")
+        self.assert_next_step_finds_the_other_value()
         self.expect(NEXT, "Run step 4")
+        self.click("[data-action=end]")
+        self.assert_healed()
+
+    def test_a_conflict_must_end_with_one_of_its_values(self):
+        self.begin("conflict")
+        self.steps("links are cut", "does not hear", "Both sides", "concurrent")
+        self.overwrite(3, "fast")
+        self.assert_next_step_finds_the_other_value()
+
+    def test_a_conflict_waits_until_the_replicas_agree(self):
+        self.begin("conflict")
+        self.steps("links are cut", "does not hear", "Both sides", "concurrent")
+        self.driver.execute_script("""
+            const original = window.fetch;
+            window.lagging = true;
+            window.polls = 0;
+            window.fetch = async (url, options) => {
+              const response = await original(url, options);
+              if (!window.lagging || !String(url).includes("v1/replicas/")) return response;
+              const body = await response.json();
+              body.replicas[0].versions = [];
+              window.polls += 1;
+              return new Response(JSON.stringify(body), response);
+            };""")
+        self.click(NEXT)
+        wait_for(lambda: self.driver.execute_script("return window.polls > 8"), "several polls")
+        self.assertEqual(len(self.texts("#experiment-steps .done")), 4)
+        self.driver.execute_script("window.lagging = false")
+        self.expect("#experiment-steps li:last-child .outcome", '^"coffee"')
+
+    def test_a_lost_majority_must_end_with_one_of_its_values(self):
+        self.begin("lost-majority")
+        self.steps("links are cut", "are a majority", "No majority", "not acknowledged",
+                   "cannot tell", '^"first"')
+        self.cluster.ask(1, "KV.FAULT", "heal")
+        self.overwrite(1, "main")
+        self.assert_next_step_finds_the_other_value()
+
+    def test_faults_have_a_duration_and_a_failed_stop_can_be_repeated(self):
+        self.begin("conflict")
+        self.driver.execute_script("""
+            const original = window.fetch;
+            window.sent = [];
+            window.failing = true;
+            window.fetch = (url, options) => {
+              window.sent.push(options?.body);
+              return window.failing && options?.body === "heal 3 *"
+                ? Promise.reject(new TypeError("offline")) : original(url, options);
+            };""")
+        self.steps("links are cut")
+        self.assertIn("cut 3 * for 10m", self.driver.execute_script("return window.sent"))
+        self.click("[data-action=end]")
+        self.expect("#experiment-error", "Some links are still cut")
+        self.expect("[data-action=end]", "Stop and reconnect")
+        self.driver.execute_script("window.failing = false")
         self.click("[data-action=end]")
         self.assert_healed()
 

@@ -121,6 +121,11 @@ class Failures(DemoTest):
         self.assertIn("NO   linearizable is violated", output)
         self.assert_fails(process, output, "the history is not the expected one")
 
+    def test_a_partitioned_node_that_serves_a_read(self):
+        process, pipe, node = self.start_paused("levels")
+        wait_for(lambda: node.ask("KV.POLICY", "SET", "main", "a", "sequential"), "a policy")
+        self.assert_fails(process, pipe.read(), "the requests to node 3 did not all fail")
+
     def test_ctrl_c(self):
         process, pipe, _ = self.start_paused("quorum")
         process.send_signal(signal.SIGINT)

@@ -207,6 +207,13 @@ class Output(ShellTest):
                          self.cli(2, "KV.SEARCH k", "-n", "fast")[1])
         self.assertNotIn("VECTOR", "".join(self.cli(1, "put k v\nsearch k", "--table")[1]))
 
+    def test_kv_search_keeps_the_entries_of_a_mergeable_value(self):
+        wait_for(lambda: self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "merged", "leaderless",
+                                          "conflict=merge"), "a keyspace")
+        wait_for(lambda: self.cli(1, "KV.AT all INCRBY n 5", "-n", "merged")[0] == 0, "a write")
+        lines = self.cli(1, "KV.SEARCH n VECTORS", "-n", "merged", "--table")[1]
+        self.assertRegex("\n".join(lines), r'(?s)^1\) .* 7\) .*"total"')
+
     def test_maps_are_tables_and_lists_are_not(self):
         def table(command):
             return self.cli(1, command, "--table")[1]

@@ -72,6 +72,29 @@ class Ordered(VerboseTest):
             self.expect(3, f"apply +{key} ")
         self.assertNotIn(" k17 ", self.log(3))
 
+    def test_expired_keys_are_not_part_of_the_next_write(self):
+        client = self.connect(1)
+        client.ask("EVAL", "for i = 1, 20 do redis.call('set', 'old' .. i, i, 'px', 100) end", 0)
+        wait_for(lambda: client.ask("GET", "old20") is None, "the expiry")
+        client.ask("SET", "next", 1)
+        for node in (1, 2, 3):
+            write = self.expect(node, r"apply +next = 1  keyspace=main (version=\d+ )")
+            expiry = self.expect(node, r"apply +old\d+ \(expired\)  keyspace=main$")
+            self.assertLess(expiry.start(), write.start())
+            self.assertNotRegex(self.log(node), f"apply +old.* {write[1]}")
+
+    def test_an_expiry_appears_without_a_later_write(self):
+        self.cluster.ask(1, "SET", "brief", 1, "PX", 100)
+        self.expect(2, r"apply +brief \(expired\)  keyspace=main$")
+
+    def test_publishing_is_left_out(self):
+        client = self.connect(1)
+        for command in ("PUBLISH", "SPUBLISH"):
+            client.ask(command, "news", "hello")
+        client.ask("GET", "published")
+        self.expect(1, "request +GET published")
+        self.assertNotIn("PUBLISH", self.log(1))
+
     def test_text_is_escaped_and_shortened(self):
         self.cluster.ask(1, "SET", "a\nforged\x1b[2J", "v" * 100_000)
         for node, kind in ((1, "request +SET"), (2, "apply +")):

@@ -23,6 +23,16 @@
 namespace kvorum::app {
 namespace {
 
+// With conflict=merge, a record also has a type and entries, for which the table has no columns.
+bool fits_search_table(const wire::Reply& search) {
+  constexpr std::size_t kTableElements = 5;
+  return std::ranges::all_of(search.elements, [](const wire::Reply& node) {
+    return std::ranges::all_of(node.elements, [](const wire::Reply& record) {
+      return record.elements.size() <= kTableElements;
+    });
+  });
+}
+
 ByteView trimmed(ByteView line) {
   const auto start = line.find_first_not_of(" \t\r\n");
   return start == ByteView::npos ? ByteView()
@@ -97,7 +107,7 @@ LineResult CliSession::run_remote(std::span<const ByteView> args, const std::str
   const Style style{.colour = options_.colour, .lines = answers_text(args)};
   const auto result = tell(reply, where, [&] {
     if (options_.tables && args.size() == 3 && same_word(args[0], "KV.SEARCH") &&
-        reply->type == wire::Reply::Type::kArray) {
+        reply->type == wire::Reply::Type::kArray && fits_search_table(*reply)) {
       return format_search_table(*reply);
     }
     const auto table = options_.tables ? format_map_table(args, *reply) : std::nullopt;

@@ -65,6 +65,19 @@ Result<lab::RunRecord> play_narrated(const Demo& demo, const lab::Scenario& scen
   return lab::play(scenario, stage, options);
 }
 
+bool was_unavailable(const lab::RunRecord& record, std::uint32_t node) {
+  bool was_asked = false;
+  for (const auto& request : record.history) {
+    if (request.node == node && !request.final) {
+      if (request.ended == Ended::kOk) {
+        return false;
+      }
+      was_asked = true;
+    }
+  }
+  return was_asked;
+}
+
 Result<void> run_demo_scenario(const Demo& demo, const DemoRun& run, const std::string& folder) {
   const auto scenario = scenario_of(demo, run);
   if (!scenario) {
@@ -85,6 +98,10 @@ Result<void> run_demo_scenario(const Demo& demo, const DemoRun& run, const std::
   }
   narrator.begin_step("The network has healed. The checker examines what the clients saw.");
   Narrator::show(verdict_text({}, *record, false));
+  if (run.unavailable_node != 0 && !was_unavailable(*record, run.unavailable_node)) {
+    return fail(ErrorCode::kGeneric, "the requests to node {} did not all fail",
+                run.unavailable_node);
+  }
   if (lab::result_of(*record) != lab::PlayResult::kMet) {
     return fail(ErrorCode::kGeneric, "the history is not the expected one");
   }

@@ -113,7 +113,8 @@ Demo levels_demo() {
                     "node 3 was a leader, the first write waits for an election."},
       .runs = {{"linearizable", "",
                 "Reads and writes wait for a majority. Node 3 serves neither, so no client sees a "
-                "stale value."},
+                "stale value.",
+                3},
                {"sequential", "linearizable",
                 "Writes wait for a majority, but reads are local. Node 3 acknowledges no write, "
                 "and returns a stale value."},

@@ -35,6 +35,7 @@ struct DemoRun {
   std::string_view level;     // empty: the file's level and expectations
   std::string_view violates;  // with a level: a model that the history must violate
   std::string_view conclusion;
+  std::uint32_t unavailable_node = 0;  // must get requests, and serve none; 0: no such node
 };
 
 struct Demo {

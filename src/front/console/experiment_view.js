@@ -20,6 +20,7 @@ import { areConcurrent } from "./vector_view.js";
 
 const MIN_REPLICAS = 3;
 const KEY_TTL_MS = "3600000";
+const FAULT_DURATION = "10m";  // ends the faults of an abandoned experiment
 /** @type {Record<string, string>} */
 const FAILURES = { next: "The step did not go as expected", end: "Some links are still cut" };
 
@@ -62,7 +63,7 @@ async function prepareBench(keyspace, key) {
     isolate: async (...nodes) => {
       for (const node of nodes) {
         isolated.add(node);
-        await sendFault(`cut ${node} *`);
+        await sendFault(`cut ${node} * for ${FAULT_DURATION}`);
       }
     },
     reconnect: async () => {
@@ -78,6 +79,14 @@ async function prepareBench(keyspace, key) {
       const [a, b] = await Promise.all(nodes.map(async (id) =>
         (await replicasAt(id)).find(({ node }) => node === id)));
       return areConcurrent(a, b);
+    },
+    agreedValues: async () => {
+      const all = (await replicasAt(cluster.home)).map(({ versions, error }) =>
+        (error ? null : (versions ?? []).map(({ value }) => value).sort()));
+      if (all.some((values) => !values || JSON.stringify(values) !== JSON.stringify(all[0]))) {
+        throw new Error("the replicas do not agree");
+      }
+      return all[0];
     },
   };
 }
@@ -103,11 +112,8 @@ async function advance({ steps, results }) {
 
 /** @type {(current: Run) => Promise<void>} */
 async function end({ bench }) {
-  try {
-    await bench.reconnect();
-  } finally {
-    run = null;
-  }
+  await bench.reconnect();
+  run = null;
 }
 
 /** @type {(action: string, text: string, isPrimary?: boolean) => HTMLElement} */

@@ -10,6 +10,7 @@ import { describeError, errorOf } from "./api.js";
  * @property {(node: number, level: string) => Promise<ApiResponse>} read
  * @property {(node: number, level: string, value: string) => Promise<ApiResponse>} write
  * @property {(a: number, b: number) => Promise<boolean>} areConcurrent
+ * @property {() => Promise<string[]>} agreedValues  sorted; fails while the replicas differ
  */
 /** @typedef {{text: string, run: () => Promise<string>}} Step  `run` describes its result. */
 /**
@@ -44,21 +45,33 @@ function expectUnavailable(response) {
   return error;
 }
 
-// Repeats a read while the links come up again.
-/** @type {(read: () => Promise<ApiResponse>, value?: string) => Promise<ApiResponse>} */
-async function readEventually(read, value) {
+// Repeats an attempt while the links come up again.
+/** @type {<T>(attempt: () => Promise<T>) => Promise<T>} */
+async function eventually(attempt) {
   const deadline = performance.now() + CONVERGENCE_TIMEOUT_MS;
   for (;;) {
-    const response = await read();
     try {
-      expectSuccess(response, value);
-      return response;
+      return await attempt();
     } catch (error) {
       if (performance.now() > deadline) {
         throw error;
       }
     }
     await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
+  }
+}
+
+/** @type {(read: () => Promise<ApiResponse>, value?: string) => Promise<ApiResponse>} */
+const readEventually = (read, value) => eventually(async () => {
+  const response = await read();
+  expectSuccess(response, value);
+  return response;
+});
+
+/** @type {(response: ApiResponse, ...values: string[]) => void} */
+function expectOneOf(response, ...values) {
+  if (!values.includes(response.text)) {
+    throw new Error(`the reply was ${describe(response)}`);
   }
 }
 
@@ -129,7 +142,15 @@ function conflict(bench) {
       run: async () => {
         await bench.reconnect();
         const response = await readEventually(() => bench.read(near, "all"));
-        return response.status === 300
+        const hasSiblings = response.status === 300;
+        if (!hasSiblings) {
+          expectOneOf(response, "tea", "coffee");
+        }
+        const kept = (await eventually(bench.agreedValues)).join(", ");
+        if (kept !== (hasSiblings ? "coffee, tea" : response.text)) {
+          throw new Error(`the replicas have "${kept}"`);
+        }
+        return hasSiblings
           ? "Both values. This keyspace keeps them as siblings, for the application to merge."
           : `${describe(response)}. Every replica keeps this value. The other write was ` +
             "acknowledged too, but has lost the conflict.";
@@ -166,6 +187,7 @@ function lostMajority(bench) {
       run: async () => {
         await bench.reconnect();
         const response = await readEventually(() => bench.read(far, "linearizable"));
+        expectOneOf(response, "first", "second");
         return `${describe(response)}. There is a leader again, and no acknowledged write is lost.`;
       },
     }];
