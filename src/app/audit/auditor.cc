@@ -105,7 +105,7 @@ class Auditor {
       if (node.had_older_release) {
         notes.push_back(fmt::format(
             "node {} ran an older release, so only the first key of its requests was followed, "
-            "with the sample of weak reads, and lost writes were not checked",
+            "with the sample of weak reads, and its leaderless writes count as not synced",
             id.value()));
       }
     }

@@ -56,7 +56,7 @@ class RequestCounter {
       sum += counts ? 1 : 0;
       return counts;
     };
-    count(true, kChecked, tally.checked);
+    count(true, kChecked, request.is_merged ? tally.merged : tally.checked);
     count(result.is_compared, kCompared, tally.compared);
     count(result.is_stale, kStale, tally.stale);
     tally.max_age = std::max(tally.max_age, result.age);
@@ -104,8 +104,8 @@ class Checker {
     split(positioned, scope_of, [this](Ids scope) { check_scope(scope); });
     const auto lineage_of = [this](const Request& request) {
       const auto& partition = history_.partitions[request.partition];
-      return std::tuple(request.key, partition.id,
-                        partition.lineage != 0 ? partition.lineage : partition.epoch);
+      const auto lineage = history_.lineage_of(request.partition);
+      return std::tuple(request.key, partition.id, lineage != 0 ? lineage : partition.epoch);
     };
     split(leaderless, lineage_of, [this](Ids key) {
       find_lost_writes(history_, key, results_, findings_.losses);

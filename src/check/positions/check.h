@@ -22,17 +22,22 @@ struct Tally {
   std::uint64_t checked = 0;
   std::uint64_t compared = 0;  // of those, the requests that a rule relates to an earlier one
   std::uint64_t violations = 0;
+  std::uint64_t merged = 0;  // with conflict=merge: not checked, but their stale reads are counted
   // Estimates.
   std::uint64_t stale = 0;
   Duration max_age = {};
   std::uint64_t stale_unchecked = 0;  // weak reads that name no key
+
+  std::uint64_t requests() const { return checked + merged; }
 };
 
 // Acknowledged leaderless writes that a read with an overlapping quorum did not find after the
 // restart of a replica.
 struct Losses {
-  std::uint64_t permitted = 0;  // they were acknowledged before they were synced
-  std::uint64_t forbidden = 0;  // they were synced, and the read returned an older version
+  bool is_checked = false;             // whether a write was recorded whose loss can be detected
+  std::uint64_t permitted = 0;         // they were acknowledged before they were synced
+  std::uint64_t permitted_misses = 0;  // of those, an unrecorded deletion may explain these
+  std::uint64_t forbidden = 0;         // they were synced, and the read returned an older version
   std::uint64_t suspected = 0;  // they were synced, but an unrecorded deletion may explain the miss
   // Last writes of their keys before a gap in the recording, which no such read has followed.
   std::uint64_t unverified = 0;

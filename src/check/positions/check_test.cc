@@ -141,6 +141,17 @@ TEST_F(Positions, AMergedReadIsStaleIfItLacksTheWriteOfAnyReplica) {
   EXPECT_EQ(total().stale, 1U);
 }
 
+TEST_F(Positions, MergedRequestsAreNotCheckedAndHaveNoCountOfLostWrites) {
+  write(0, 0, "w=2").is_merged = true;
+  read(10, 0, "r=2").is_merged = true;
+  history_.dots = {{0, {{1, 5}}}};
+  EXPECT_EQ(total().checked, 0U);
+  const auto text = report_text(history_, check(history_));
+  EXPECT_TRUE(text.starts_with("unknown: 2 requests with conflict=merge")) << text;
+  EXPECT_NE(text.find("1 (100.0%)"), std::string::npos);
+  EXPECT_EQ(report_json(history_, check(history_)).find("lost_writes"), std::string::npos);
+}
+
 TEST_F(Positions, AKeyThatIsWrittenWithAContextIsUnchecked) {
   write(0, 100, "w=2");
   write(10, 200, "w=2");
@@ -154,7 +165,7 @@ TEST_F(Positions, AKeyThatIsWrittenWithAContextIsUnchecked) {
 class LostWrites : public Positions {
  protected:
   Request& in_epoch(Request& request, std::uint64_t epoch, std::uint64_t lineage = 1) {
-    request.partition = history_.partitions.add({epoch, {}, true, lineage});
+    request.partition = history_.add_partition({epoch, {}, true}, lineage);
     request.is_miss = request.position == 0;
     return request;
   }
@@ -184,6 +195,29 @@ TEST_F(LostWrites, AreAViolationOnlyIfTheyWereSyncedAndAnOlderVersionReturned) {
   EXPECT_EQ(losses(), (Counts{0, 1, 0, 0}));
   EXPECT_EQ(answer(), Answer::kViolation);
   in_epoch(read(30, 200, "r=1"), 2);
+  EXPECT_EQ(losses(), Counts{});
+}
+
+TEST_F(LostWrites, AreUncertainIfTheReadFoundNothing) {
+  const auto is_uncertain = [this] {
+    return report_text(history_, check(history_)).find("unless a deletion") != std::string::npos;
+  };
+  in_epoch(write(10, 200, "w=2"), 1);
+  auto& later = in_epoch(read(20, 0, "r=2"), 2);
+  EXPECT_TRUE(is_uncertain());
+  later.position = 100;
+  in_epoch(later, 2);
+  EXPECT_EQ(losses(), (Counts{1, 0, 0, 0}));
+  EXPECT_FALSE(is_uncertain());
+}
+
+TEST_F(LostWrites, ARecordWithoutALineageSharesThatOfItsEpoch) {
+  in_epoch(write(10, 200, "w=2"), 1, 0);
+  in_epoch(read(20, 100, "r=1"), 1, 5);
+  EXPECT_EQ(total().stale, 1U);
+  in_epoch(read(30, 100, "r=2"), 2, 5);
+  EXPECT_EQ(losses(), (Counts{1, 0, 0, 0}));
+  in_epoch(read(40, 100, "r=2"), 2, 6);  // the records of this epoch disagree
   EXPECT_EQ(losses(), Counts{});
 }
 

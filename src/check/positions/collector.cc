@@ -140,8 +140,8 @@ void Collector::add_request(const AuditRequest& record, Duration received, Durat
       .key = record.key,
       .position = record.position,
       .tiebreak = has_tiebreak ? static_cast<std::uint32_t>(record.tiebreak) : 0,
-      .partition = history_->partitions.add(
-          {record.epoch, record.partition, record.is_leaderless, record.lineage}),
+      .partition = history_->add_partition({record.epoch, record.partition, record.is_leaderless},
+                                           record.lineage),
       .recording = *recording_,
       .group = add_group(record, *history_),
       .start_slack_us = slack_us(likely_start - start),

@@ -14,6 +14,13 @@ namespace {
 
 std::string why_nothing_was_compared(const History& history, const Findings& findings) {
   constexpr std::size_t kMaxLevels = 4;
+  const auto& total = findings.total;
+  const auto merged =
+      fmt::format("{} with conflict=merge, which has no positions to compare at any level",
+                  counted(total.merged, "request"));
+  if (total.checked == 0) {
+    return merged;
+  }
   std::set<std::string> levels;
   for (std::uint32_t i = 0; i < history.groups.size() && levels.size() < kMaxLevels; ++i) {
     if (findings.groups[i].checked > 0) {
@@ -22,8 +29,9 @@ std::string why_nothing_was_compared(const History& history, const Findings& fin
   }
   return fmt::format(
       "{} checked, but none could be compared: no rule of its level ({}) required it to see an "
-      "earlier one",
-      counted(findings.total.checked, "request"), fmt::join(levels, "; "));
+      "earlier one{}",
+      counted(total.checked, "request"), fmt::join(levels, "; "),
+      total.merged > 0 ? "; " + merged : "");
 }
 
 std::string sampled_keys(std::uint64_t one_in) {
@@ -34,7 +42,7 @@ std::string sampled_keys(std::uint64_t one_in) {
 
 std::string summary(const History& history, const Findings& findings) {
   const auto& total = findings.total;
-  if (total.checked == 0) {
+  if (total.requests() == 0) {
     return "no request that can be checked was recorded";
   }
   auto text = findings.answer == Answer::kUnknown
@@ -44,10 +52,15 @@ std::string summary(const History& history, const Findings& findings) {
                                                       : counted(total.violations, "violation"),
                                 counted(total.compared, "compared request"), total.checked);
   const auto& losses = findings.losses;
-  for (const auto& [count, what] : {std::pair(total.stale, "stale read"),
-                                    std::pair(losses.permitted + losses.forbidden, "lost write"),
-                                    std::pair(losses.suspected, "possibly lost write")}) {
+  for (const auto& [count, what] :
+       {std::pair(total.stale, "stale read"),
+        std::pair(losses.permitted - losses.permitted_misses + losses.forbidden, "lost write"),
+        std::pair(losses.suspected, "possibly lost write")}) {
     text += count > 0 ? "; " + counted(count, what) : "";
+  }
+  if (losses.permitted_misses > 0) {
+    text += fmt::format("; {}, unless a deletion was not recorded",
+                        counted(losses.permitted_misses, "lost write"));
   }
   return text;
 }
@@ -59,7 +72,10 @@ std::vector<std::string> describe_losses(const Losses& losses) {
       lines.push_back(fmt::format("{}: {} {}", label, counted(count, "acknowledged write"), why));
     }
   };
-  add("lost", losses.permitted,
+  add("lost", losses.permitted_misses,
+      "in a crash, unless a deletion was not recorded. Their durability allows that, because they "
+      "were not synced yet; durability=fsync prevents it");
+  add("lost", losses.permitted - losses.permitted_misses,
       "in a crash. Their durability allows that, because they were not synced yet; "
       "durability=fsync prevents it");
   add("lost", losses.forbidden,
@@ -69,8 +85,8 @@ std::vector<std::string> describe_losses(const Losses& losses) {
       "after a restart. They were synced, so their durability does not allow that, but a deletion "
       "or write that was not recorded may explain it");
   add("unchecked", losses.unverified,
-      "that a crash may have lost. A node was down later, and no read with an overlapping quorum "
-      "followed");
+      "that a crash could have lost. A node was not recorded later, and no read with an "
+      "overlapping quorum followed");
   return lines;
 }
 
@@ -100,7 +116,8 @@ std::string_view explain_unchecked(std::string_view reason) {
       {"no_position", "without a comparable position, as during a move or a restart"},
       {"recovery", "during a recovery"},
       {"conflict_rule",
-       "in keyspaces without conflict=lww; only with merge are stale reads counted"},
+       "in keyspaces without conflict=lww, where lost writes are not detected; only with merge are "
+       "stale reads counted"},
       {"several_keys", "without exactly one key, in a leaderless keyspace"},
       {"miss", "that found no key, on a node of an older release"},
       {"stand_in", "for which a node without a replica stood in"},
@@ -117,10 +134,11 @@ std::string describe_sample(const Coverage& coverage) {
     return sampled_keys(coverage.sample);
   }
   const auto& samples = *coverage.class_samples;
-  return fmt::format("{} (writes and strong reads), {} (lease reads) and {} (weak reads)",
-                     sampled_keys(samples[SampleClass::kStrong]),
-                     sampled_keys(samples[SampleClass::kLease]),
-                     sampled_keys(samples[SampleClass::kWeak]));
+  return fmt::format(
+      "{} (writes and strong reads), {} (lease, bounded and session-ordered reads) and {} (weak "
+      "reads)",
+      sampled_keys(samples[SampleClass::kStrong]), sampled_keys(samples[SampleClass::kLease]),
+      sampled_keys(samples[SampleClass::kWeak]));
 }
 
 std::string time_of_day(const Coverage& coverage, const Request& request) {

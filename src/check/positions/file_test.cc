@@ -47,7 +47,7 @@ TEST(PositionsFile, KeepsBinaryPrefixesAcrossManyPieces) {
 TEST(PositionsFile, NamesTheLineAndTheField) {
   const std::vector<std::array<std::string, 4>> cases = {
       {"ordered", "kvorum-audit", "other", "f:1: not a file of"},
-      {"ordered", R"("version":1)", R"("version":2)", "f:1: the field 'version'"},
+      {"ordered", R"("version":1)", R"("version":3)", "f:1: the field 'version'"},
       {"ordered", R"("op":"write")", R"("op":"put")", "f:2: the field 'op'"},
       {"ordered", R"("op":"write")", R"("op":1,"op":2)", "f:2: the field 'op' is repeated"},
       {"ordered", R"("op":"write")", R"("format":"kvorum-audit")", "f:2: another audit"},
@@ -67,6 +67,17 @@ TEST(PositionsFile, NamesTheLineAndTheField) {
     const auto history = parse_edited(name, from, to);
     ASSERT_FALSE(history) << to;
     EXPECT_EQ(history.error().detail.substr(0, error.size()), error);
+  }
+}
+
+TEST(PositionsFile, HasVersion2IfARequestHasNoPosition) {
+  for (const auto flag : {&Request::is_miss, &Request::is_merged}) {
+    auto history = parse_history(sample_audit("leaderless"), "f").value();
+    history.requests.back().*flag = true;
+    std::string text;
+    write_history(history, [&](auto piece) { text += piece; });
+    EXPECT_NE(text.find(R"("version":2,)"), std::string::npos);
+    EXPECT_TRUE(parse_history(text, "f"));
   }
 }
 

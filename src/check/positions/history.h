@@ -49,8 +49,6 @@ struct Partition {
   std::uint64_t epoch = 0;
   PartitionId id = {};
   bool is_leaderless = false;
-  // Leaderless: the same for all epochs between which replicas have only restarted. 0: unknown.
-  std::uint64_t lineage = 0;
 
   friend auto operator<=>(const Partition&, const Partition&) = default;
 };
@@ -166,6 +164,9 @@ struct History {
   PrefixTable prefixes;                                                  // shared by the collectors
   boost::unordered_flat_map<std::uint32_t, std::vector<AuditDot>> dots;  // by merged request
   std::set<std::uint64_t> context_keys;  // that were written with KV.CONTEXT
+  // By leaderless partition: the same for all epochs between which replicas have only restarted.
+  // It is not part of a Partition, because nodes of release 0.7.0 do not report it.
+  std::map<std::uint32_t, std::uint64_t> lineages;
   Coverage coverage;
   // These are not saved.
   Names names;
@@ -173,6 +174,20 @@ struct History {
   std::uint64_t recorded_requests = 0;
 
   const Group& group_of(std::uint32_t request) const { return groups[requests[request].group]; }
+  // 0: unknown.
+  std::uint64_t lineage_of(std::uint32_t partition) const {
+    const auto found = lineages.find(partition);
+    return found != lineages.end() ? found->second : 0;
+  }
+  // Records that disagree, as one that overlaps a flush may, leave the lineage unknown.
+  std::uint32_t add_partition(const Partition& partition, std::uint64_t lineage) {
+    const auto number = partitions.add(partition);
+    if (lineage != 0) {
+      auto& known = lineages.try_emplace(number, lineage).first->second;
+      known = known == lineage ? lineage : 0;
+    }
+    return number;
+  }
   std::size_t records() const { return requests.size() + changes.size(); }
   std::vector<Change> sorted_changes() const {
     std::vector<Change> sorted(changes.begin(), changes.end());

@@ -53,19 +53,14 @@ void write_members(const History& history, const Request& request, JsonWriter& j
   const auto& recording = history.recordings[request.recording];
   write_members(history.groups[request.group], json);
   json.member("key", fmt::format("{:x}", request.key));
-  const auto& partition = history.partitions[request.partition];
-  // Earlier releases would take the 0 for a position. In an epoch of its own, it proves nothing.
-  write_members(request.has_position() ? partition : Partition{0, partition.id}, json);
+  write_members(history.partitions[request.partition], json);
   json.member("position", position_text(request)).member("node", recording.node.value());
   json.member("recording", recording.number).member("session", request.session);
   json.key("time_ns").array(request.start.count(), request.end.count());
   json.key("events").array(request.start_event, request.end_event);
   json.key("slack_us").array(request.start_slack_us, request.end_slack_us);
-  if (partition.lineage != 0) {
-    json.member("lineage", fmt::format("{:x}", partition.lineage));
-  }
-  if (!request.has_position()) {
-    json.member("replica_epoch", fmt::format("{:x}", partition.epoch));
+  if (const auto lineage = history.lineage_of(request.partition); lineage != 0) {
+    json.member("lineage", fmt::format("{:x}", lineage));
   }
   if (request.lifetime_ms >= 0) {
     json.member("lifetime_ms", request.lifetime_ms);

@@ -8,7 +8,9 @@
 
 namespace kvorum::check::positions {
 
-inline constexpr std::uint32_t kFileVersion = 1;
+// Release 0.7.0 reads only the first version, in which every request has a position.
+inline constexpr std::uint32_t kFirstFileVersion = 1;
+inline constexpr std::uint32_t kFileVersion = 2;
 
 inline constexpr BySampleClass<const char*> kSampleClassNames{{"strong", "lease", "weak"}};
 

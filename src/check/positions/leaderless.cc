@@ -206,6 +206,7 @@ class LossFinder {
     const auto& read = history_.requests[read_id];
     const bool has_witness = !read.is_miss && versions_.at(read.position).first_end < write.start;
     ++(!write.is_synced ? losses.permitted : has_witness ? losses.forbidden : losses.suspected);
+    losses.permitted_misses += !write.is_synced && read.is_miss ? 1 : 0;
     if (write.is_synced && has_witness && result.missed == kNoRequest) {
       result.missed = write_id;
       result.rule = Rule::kDurability;
@@ -240,6 +241,7 @@ void find_lost_writes(const History& history, KeyRequests ids, std::vector<Reque
     if (!history.group_of(id).is_write || write.is_merged) {
       continue;
     }
+    losses.is_checked = true;
     const bool is_verified = finder.check(id, results, losses);
     if (last == nullptr || write.position > last->position) {
       last = &write;

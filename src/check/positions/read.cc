@@ -70,8 +70,10 @@ class FileReader {
   }
 
   void read_header(const Fields& fields) {
-    if (fields.number<std::uint32_t>("version") != kFileVersion) {
-      fields.reject("version", fmt::format("{}; a later one needs a newer kvorum", kFileVersion));
+    const auto version = fields.number<std::uint32_t>("version");
+    if (version < kFirstFileVersion || version > kFileVersion) {
+      fields.reject("version", fmt::format("{} or {}; a later one needs a newer kvorum",
+                                           kFirstFileVersion, kFileVersion));
     }
     if (fields.has("records")) {
       announced_ = fields.number<std::uint64_t>("records");
@@ -116,10 +118,10 @@ class FileReader {
   }
 
   std::uint32_t read_partition(const Fields& fields, bool is_leaderless) {
-    return history_.partitions.add(
-        {fields.hash(fields.has("replica_epoch") ? "replica_epoch" : "epoch"),
-         PartitionId(fields.number<PartitionId::rep>("partition")), is_leaderless,
-         is_leaderless ? fields.hash("lineage") : 0});
+    return history_.add_partition(
+        {fields.hash("epoch"), PartitionId(fields.number<PartitionId::rep>("partition")),
+         is_leaderless},
+        is_leaderless ? fields.hash("lineage") : 0);
   }
 
   static Group read_group(const Fields& fields, bool is_write) {

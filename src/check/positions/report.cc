@@ -68,7 +68,7 @@ std::vector<std::uint32_t> listed_groups(const History& history, const Findings&
   std::iota(groups.begin(), groups.end(), 0U);
   std::ranges::stable_sort(groups, std::greater(), [&](std::uint32_t group) {
     const auto& tally = findings.groups[group];
-    return std::tuple(tally.violations, tally.stale, tally.checked);
+    return std::tuple(tally.violations, tally.stale, tally.requests());
   });
   groups.resize(std::min(groups.size(), limit));
   std::sort(groups.begin(), groups.end(),
@@ -90,10 +90,10 @@ std::vector<Violation> examples_of(const History& history, const Findings& findi
 }
 
 std::vector<std::string> table_row(const Group& group, const Tally& tally) {
-  std::string stale = group.is_write || tally.stale_unchecked == tally.checked ? "-" : "0";
+  std::string stale = group.is_write || tally.stale_unchecked == tally.requests() ? "-" : "0";
   std::string age = "-";
   if (tally.stale > 0) {
-    const auto share = static_cast<double>(tally.stale) / static_cast<double>(tally.checked);
+    const auto share = static_cast<double>(tally.stale) / static_cast<double>(tally.requests());
     stale = fmt::format("{} ({:.1f}%)", tally.stale, 100 * share);
     age = fmt::format("{:.1f} ms", in_ms(tally.max_age));
   }
@@ -190,7 +190,7 @@ void write_tally(const Tally& tally, JsonWriter& json) {
   json.member("checked", tally.checked).member("compared", tally.compared);
   json.member("violations", tally.violations).member("stale", tally.stale);
   json.key("max_age_ms").value(in_ms(tally.max_age), 3);
-  json.member("stale_unchecked", tally.stale_unchecked);
+  json.member("stale_unchecked", tally.stale_unchecked).member("merged", tally.merged);
 }
 
 void write_example_request(const History& history, const Request& request, JsonWriter& json) {
@@ -256,10 +256,11 @@ std::string report_json(const History& history, const Findings& findings, std::s
   json.member("detail", summary(history, findings)).member("ops", findings.recorded);
   write_tally(findings.total, json);
   write_members(coverage_of(history, findings), json);
-  const auto& losses = findings.losses;
-  json.key("lost_writes").begin_object().member("permitted", losses.permitted);
-  json.member("forbidden", losses.forbidden).member("suspected", losses.suspected);
-  json.member("unverified", losses.unverified).end_object();
+  if (const auto& losses = findings.losses; losses.is_checked) {
+    json.key("lost_writes").begin_object().member("permitted", losses.permitted);
+    json.member("forbidden", losses.forbidden).member("suspected", losses.suspected);
+    json.member("unverified", losses.unverified).end_object();
+  }
   json.key("rows").begin_array();
   for (const auto number : listed_groups(history, findings, history.groups.size())) {
     const auto& group = history.groups[number];

@@ -1,6 +1,8 @@
 // Writes audit files.
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "check/load/parts.h"
 #include "check/positions/file.h"
 #include "check/positions/json.h"
@@ -33,7 +35,9 @@ void write_history(const History& history, const std::function<void(std::string_
     piece += '\n';
   };
   add_line([&](JsonWriter& json) {
-    json.member("format", kAuditFormat).member("version", kFileVersion);
+    const bool has_positions = std::ranges::all_of(history.requests, &Request::has_position);
+    json.member("format", kAuditFormat);
+    json.member("version", has_positions ? kFirstFileVersion : kFileVersion);
     json.member("records", history.records());
     write_members(history.coverage, json);
     if (!history.context_keys.empty()) {

@@ -23,11 +23,19 @@ SampleClass sample_class_of(const Request& request) {
     return SampleClass::kStrong;
   }
   if (request.kind == LeaderlessOperation::kKind) {
-    const auto replies = static_cast<const DataRequest&>(request).terms().met.r;
-    return replies > 1 ? SampleClass::kStrong : SampleClass::kWeak;
+    const auto& met = static_cast<const DataRequest&>(request).terms().met;
+    if (met.r > 1) {
+      return SampleClass::kStrong;
+    }
+    const bool has_rule = met.kind == LevelKind::kSession || met.kind == LevelKind::kCausal;
+    return has_rule ? SampleClass::kLease : SampleClass::kWeak;
   }
   switch (request.level_class->kind) {
     case LevelKind::kLease:
+    case LevelKind::kBounded:
+    case LevelKind::kSequential:
+    case LevelKind::kSession:
+    case LevelKind::kCausal:
       return SampleClass::kLease;
     case LevelKind::kLinearizable:
     case LevelKind::kQuorum:
@@ -36,6 +44,16 @@ SampleClass sample_class_of(const Request& request) {
     default:
       return SampleClass::kWeak;
   }
+}
+
+// A read that may be stale is found so only if the writes of its key are recorded. The tool ensures
+// that for the weak class, but not for the levels that share the class of `lease`.
+bool is_key_sampled(const AuditSample& sample, ByteView key, SampleClass which,
+                    const Request& request) {
+  const auto hash = sample.pick(key, which);
+  return hash != 0 &&
+         (which != SampleClass::kLease || request.level_class->kind == LevelKind::kLease ||
+          hash % sample.one_in[SampleClass::kStrong] == 0);
 }
 
 // With the names of CLIENT LIST.
@@ -167,7 +185,8 @@ void AuditRecorder::on_admitted(const Session& session, const Command& command, 
   }
   const auto which = sample_class_of(request);
   count_seen(which);
-  if (const ByteView key = command.args[0]; recording_->sample.pick(key, which) != 0) [[unlikely]] {
+  if (const ByteView key = command.args[0]; is_key_sampled(recording_->sample, key, which, request))
+      [[unlikely]] {
     follow(session, command, request, {&key, 1});
   }
 }
@@ -186,7 +205,7 @@ void AuditRecorder::on_admitted(const Session& session, const Command& command, 
   boost::container::small_vector<ByteView, 4> keys;
   each_key(command, [&](ByteView key) {
     if (sample.covers(key) && (!std::exchange(is_covered, true) || sample.is_detailed()) &&
-        sample.pick(key, which) != 0) {
+        is_key_sampled(sample, key, which, request)) {
       keys.push_back(key);
     }
   });

@@ -288,6 +288,17 @@ TEST_F(AuditRecords, EachClassHasItsOwnSampleWhichChangesWithoutARestart) {
   EXPECT_THAT(batch.counts.seen_by_class.values, ElementsAre(2, 2, 2));
 }
 
+TEST_F(AuditRecords, ReadsWithARuleAreSampledWithLeaseReadsButOnlyWithTheirWrites) {
+  Auditor auditor(cluster, leader, "1,1,1000000007");
+  const std::vector<std::string> lines{"KV.AT sequential GET k", "KV.AT bounded:200ms GET k",
+                                       "KV.AT lease GET k", "KV.AT prefix GET k"};
+  client().packet(lines);
+  EXPECT_EQ(outline(auditor.read()), "rrr");
+  ASSERT_EQ(auditor.ask("KV.AUDIT START 7 1000000007,1,1000000007"), "OK");
+  client().packet(lines);
+  EXPECT_EQ(outline(auditor.read()), "r");
+}
+
 TEST_F(AuditRecords, InDetailHaveTheVersionOfEachLeaderlessKey) {
   admin("KV.KEYSPACE CREATE lww leaderless conflict=lww durability=fsync");
   cluster.run_for(3s);
