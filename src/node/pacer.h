@@ -25,7 +25,8 @@ class Pacer final : public raft::CatchUpPace {
   static constexpr std::size_t kCatchUpFactor = 4;
   static constexpr std::int64_t kBusyEvents = 20;   // requests and log writes in one interval
   static constexpr Duration kSampleInterval = 5ms;  // of on_timer_delay()
-  static constexpr Duration kLateDelay = 1ms;       // as the mean of an interval
+  // As the mean of an interval. A loop that is fully used, and keeps up, stays just below it.
+  static constexpr Duration kLateDelay = std::chrono::microseconds(500);
   static constexpr int kMaxSlowdown = 16;
 
   void on_request() { ++events_; }
