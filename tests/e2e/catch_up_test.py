@@ -51,7 +51,7 @@ class Snapshots(unittest.TestCase):
         for node in self.cluster.links:
             self.cluster.kill(node)
         self.cluster.start(3)
-        keys = wait_for(lambda: self.cluster.ask(3, "KV.AT", "prefix", "DBSIZE"), "node 3", DEADLINE)
+        keys = wait_for(lambda: self.cluster.ask(3, "KV.AT", "prefix", "DBSIZE"), "node 3")
         for node in 1, 2:
             self.cluster.start(node)
         return keys
