@@ -15,7 +15,7 @@ namespace {
 std::string why_nothing_was_compared(const History& history, const Findings& findings) {
   constexpr std::size_t kMaxLevels = 4;
   const auto& total = findings.total;
-  const auto merged =
+  auto merged =
       fmt::format("{} with conflict=merge, which has no positions to compare at any level",
                   counted(total.merged, "request"));
   if (total.checked == 0) {

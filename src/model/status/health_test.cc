@@ -241,6 +241,7 @@ TEST_F(Assessment, AStalledCatchUpHasNoRemainingTimeAndAnotherRemedy) {
 
 TEST_F(Assessment, CatchUpsOfManyKeyspacesBecomeOne) {
   std::vector<CatchUpProgress> parts;
+  parts.reserve(1000);
   for (int i = 0; i < 1000; ++i) {
     parts.push_back({NodeId(3), "log", "db" + std::to_string(i), 1, 1, 2});
   }
