@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/peer_thresholds.h"
+
 namespace kvorum {
 namespace {
 
 bool is_nearer(const PeerRanking::Peer& a, const PeerRanking::Peer& b) {
-  return a.round_trip && b.round_trip && *a.round_trip + PeerRanking::kTie <= *b.round_trip;
+  return a.round_trip && b.round_trip && *a.round_trip + kRoundTripTie <= *b.round_trip;
 }
 
 }  // namespace

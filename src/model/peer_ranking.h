@@ -13,9 +13,6 @@ namespace kvorum {
 
 class PeerRanking {
  public:
-  // Round trips that differ by less are equally good.
-  static constexpr Duration kTie = 5ms;
-
   struct Peer {
     NodeId node;
     bool is_silent = false;

@@ -139,6 +139,7 @@ void Replica::moving(NodeId peer, Instant since, Now now) {
     partition->moving(peer, since, now);
   }
   leaderless_.replica.moving(peer, since, cluster_.clock.now());
+  cluster_.peer_health.on_transfer(peer);
   failover_.on_transfer(peer);
   forwarding_.links.on_transfer(peer);
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "model/peer_thresholds.h"
 
 namespace kvorum::raft {
 
@@ -22,7 +23,7 @@ bool TransferWindows::Share::has_room() const {
 }
 
 std::size_t TransferWindows::bytes_for(Duration round_trip) {
-  return round_trip < kMinRoundTrip
+  return round_trip < kMinWindowRoundTrip
              ? 0
              : std::min(static_cast<std::size_t>(round_trip / 1ms) * kBytesPerMs, kMaxBytes);
 }

@@ -18,7 +18,6 @@ class TransferWindows {
   static constexpr std::size_t kMaxBytes = std::size_t{4} << 20;
   // A window holds one round trip at this rate.
   static constexpr std::size_t kBytesPerMs = std::size_t{32} << 10;
-  static constexpr Duration kMinRoundTrip = 2ms;  // a nearer peer's round trip counts as none
   // What a sender may have in flight at any distance.
   static constexpr std::size_t kMinSendBytes = std::size_t{256} << 10;
 

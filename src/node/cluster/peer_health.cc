@@ -9,25 +9,53 @@
 namespace kvorum::node {
 namespace {
 
-// The first exchange of probes takes up to two intervals and a round trip.
-constexpr Duration kFirstAnswerTimeout = kProbeOverdue + 2 * kProbeInterval;
 // Fewer measurements may all be from one busy moment, such as a node's start.
 constexpr std::size_t kMinMeasuredIntervals = 3;
 
 }  // namespace
 
+Instant PeerHealth::silent_at(NodeId node) const {
+  const auto link = membership_.peers().find(node);
+  if (link == membership_.peers().end()) {
+    return runtime_.started();
+  }
+  auto at = std::max(*probing_since_, link->second.up_since) + kFirstAnswerTimeout;
+  if (const auto peer = peers_.find(node); peer != peers_.end() && peer->second.intervals > 0) {
+    at = std::max(at, peer->second.answered_at + kProbeOverdue);
+  }
+  return link->second.up ? at : std::min(at, link->second.down_since);
+}
+
 bool PeerHealth::answers(NodeId node) const {
   if (!membership_.is_up(node) || !probing_since_) {
     return membership_.reaches(node);
   }
+  return runtime_.now().mono <= silent_at(node);
+}
+
+Contact PeerHealth::contact(NodeId node) const {
+  if (answers(node)) {
+    return Contact::kAnswers;
+  }
+  if (!membership_.is_up(node)) {
+    return Contact::kDisconnected;
+  }
   const auto now = runtime_.now().mono;
   const auto peer = peers_.find(node);
-  if (peer != peers_.end() && peer->second.intervals > 0 &&
-      now - peer->second.answered_at <= kProbeOverdue) {
-    return true;
+  if (peer == peers_.end()) {
+    return Contact::kSilent;
   }
-  const auto probed_since = std::max(*probing_since_, membership_.peers().at(node).up_since);
-  return now - probed_since <= kFirstAnswerTimeout;
+  if (now <= peer->second.congested_until && silent_for(node) <= kMaxCongestedSilence) {
+    return Contact::kCongested;
+  }
+  return now <= peer->second.probed_at + kProbeOverdue ? Contact::kInboundOnly : Contact::kSilent;
+}
+
+Duration PeerHealth::silent_for(NodeId node) const {
+  if (answers(node)) {
+    return {};
+  }
+  return runtime_.now().mono - (probing_since_ ? silent_at(node) : runtime_.started());
 }
 
 const PeerHealth::Peer* PeerHealth::reporter(NodeId node) const {
@@ -88,6 +116,11 @@ std::optional<Duration> PeerHealth::round_trip(NodeId a, NodeId b) const {
   return shortest;
 }
 
+bool PeerHealth::is_distant(NodeId node) const {
+  const auto peer = peers_.find(node);
+  return peer != peers_.end() && peer->second.is_distant;
+}
+
 bool PeerHealth::has_stalled_disk(NodeId node) const {
   if (node == runtime_.self()) {
     return is_own_disk_stalled_;
@@ -100,6 +133,9 @@ void PeerHealth::on_round_trip(NodeId node, Duration time) {
   auto& peer = peers_[node];
   const auto now = runtime_.now().mono;
   peer.answered_at = now;
+  // The next probe may wait as long as this one. A prompt one shows that the queue has drained.
+  const auto delay = std::min(time - peer.round_trip.value_or(time), kMaxCongestedSilence);
+  peer.congested_until = delay >= kCongestedDelay ? now + kProbeOverdue + delay : Instant::min();
   // Probes that have queued up arrive together, and must not displace the other measurements.
   if (peer.intervals == 0 || now - peer.interval_began >= kProbeInterval * 3 / 4) {
     peer.interval_began = now;
@@ -111,6 +147,11 @@ void PeerHealth::on_round_trip(NodeId node, Duration time) {
     peer.round_trip =
         std::ranges::min(std::span(peer.trips).first(std::min(peer.intervals, peer.trips.size())));
   }
+}
+
+void PeerHealth::on_transfer(NodeId node) {
+  auto& until = peers_[node].congested_until;
+  until = std::max(until, runtime_.now().mono + kProbeOverdue);
 }
 
 void PeerHealth::on_report(NodeId node, std::optional<HealthReport> report) {
@@ -130,6 +171,10 @@ void PeerHealth::refresh() {
     // If this node has stood still, the silence since then is not the peer's fault.
     if (now - previous > 2 * kProbeInterval && previous - peer.answered_at <= kProbeOverdue) {
       peer.answered_at = now;
+    }
+    if (const auto trip = round_trip(runtime_.self(), node)) {
+      peer.near_until = *trip <= kNearRoundTrip ? now + kDistantAfter : peer.near_until;
+      peer.is_distant = now >= peer.near_until;
     }
     ranked.push_back({node, !answers(node) && !KVORUM_MUTANT(kSilentReplicaAsked),
                       KVORUM_MUTANT(kDistanceIgnored) ? std::nullopt : peer.round_trip});

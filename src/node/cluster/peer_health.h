@@ -1,9 +1,11 @@
-// Which members answer, and how far apart they are. The staleness meter supplies the measurements.
-// They only guide choices: no guarantee may depend on them.
+// Which members answer, how far apart they are, and whose disk has stalled. The staleness meter
+// supplies the measurements, and model/peer_thresholds.h the limits. The results only guide
+// choices: no guarantee may depend on them.
 #pragma once
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <vector>
@@ -11,15 +13,11 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "model/peer_ranking.h"
+#include "model/peer_thresholds.h"
 #include "node/cluster/membership.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
-
-// Between the marks and reports that a node sends regardless of writes.
-inline constexpr Duration kProbeInterval = 250ms;
-// A measurement is trusted for this long.
-inline constexpr Duration kProbeOverdue = 3 * kProbeInterval;
 
 // What a node reports about its links and replicas, from kPeerHealthSince on.
 struct HealthReport {
@@ -37,6 +35,15 @@ struct HealthReport {
   friend bool operator==(const HealthReport&, const HealthReport&) = default;
 };
 
+// The state of this node's link to a member.
+enum class Contact : std::uint8_t {
+  kAnswers,       // probes pass in both directions
+  kCongested,     // probes are late, but bytes still move
+  kInboundOnly,   // the peer's probes arrive, but it does not receive those of this node
+  kSilent,        // nothing arrives: the peer is frozen, or its messages are lost
+  kDisconnected,  // there is no connection
+};
+
 class PeerHealth {
  public:
   PeerHealth(const Runtime& runtime, const Membership& membership)
@@ -45,12 +52,20 @@ class PeerHealth {
   // The link is up, and probes have recently passed in both directions. True for this node, and
   // for a link that is too new to have been probed.
   bool answers(NodeId node) const;
+  // kAnswers exactly if answers(), and otherwise the reason why not.
+  Contact contact(NodeId node) const;
+  // Messages pass in both directions, though perhaps slowly.
+  bool is_reachable(NodeId node) const { return contact(node) <= Contact::kCongested; }
+  // For how long answers() has been false.
+  Duration silent_for(NodeId node) const;
   // Whether two members answer each other. For two peers, at least one must have reported recently,
   // and no recent report may deny it. Reports before kPeerHealthSince deny nothing.
   bool are_linked(NodeId a, NodeId b) const;
   // The shortest of the last two seconds, so that load does not count as distance. Empty unless
   // the two are linked and have measured it.
   std::optional<Duration> round_trip(NodeId a, NodeId b) const;
+  // By kNearRoundTrip and kDistantAfter. A silent peer keeps its last result.
+  bool is_distant(NodeId node) const;
   // Of this node, or of a peer that has recently reported it. Such a node answers, and stores
   // nothing.
   bool has_stalled_disk(NodeId node) const;
@@ -59,6 +74,10 @@ class PeerHealth {
 
   // A probe has arrived from a peer that has recently received one of this node.
   void on_round_trip(NodeId node, Duration time);
+  // A probe has arrived, whether or not its sender hears this node.
+  void on_probe(NodeId node) { peers_[node].probed_at = runtime_.now().mono; }
+  // Part of a long message has moved to or from the peer.
+  void on_transfer(NodeId node);
   void on_report(NodeId node, std::optional<HealthReport> report);
   void set_own_disk_stalled(bool is_stalled) { is_own_disk_stalled_ = is_stalled; }
   // Once per kProbeInterval, while the cluster's version has probes.
@@ -68,6 +87,10 @@ class PeerHealth {
  private:
   struct Peer {
     Instant answered_at;
+    Instant probed_at = Instant::min();
+    Instant congested_until = Instant::min();
+    Instant near_until = Instant::min();
+    bool is_distant = false;
     std::array<Duration, 8> trips = {};  // a ring: the shortest in each of the last intervals
     std::size_t intervals = 0;
     Instant interval_began;
@@ -76,6 +99,8 @@ class PeerHealth {
     std::optional<HealthReport> report;
   };
 
+  // When the node counts as silent unless another probe passes. Requires probing_since_.
+  Instant silent_at(NodeId node) const;
   // Null unless the node has reported recently.
   const Peer* reporter(NodeId node) const;
   // The link as `from` sees it. Empty if it does not work, or if that is unknown.

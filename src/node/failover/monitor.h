@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 
+#include "model/peer_thresholds.h"
 #include "model/query.h"
 #include "node/cluster/module.h"
 #include "node/runtime.h"
@@ -37,7 +38,9 @@ class NodeMonitor {
 
   bool is_active() const { return enabled_ && cluster_.version.allows(kSentinelSince); }
   Duration interval() const { return 2 * runtime_.options().heartbeat; }
-  Duration down_after() const { return 3 * runtime_.options().election_timeout; }
+  Duration down_after() const {
+    return kSentinelDownTimeouts * runtime_.options().election_timeout;
+  }
 
   void on_heartbeat(NodeId from, const Heartbeat& heartbeat);
   // A long message is in transit, and heartbeats wait behind it.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "model/peer_thresholds.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -54,7 +55,7 @@ bool HostSelector::is_on_the_way(NodeId host, NodeId leader) const {
   const auto to_host = health.round_trip(runtime_.self(), host);
   const auto onward = health.round_trip(host, leader);
   return direct && to_host && onward &&
-         (*to_host + *onward < *direct + PeerRanking::kTie || KVORUM_MUTANT(kHostDetour));
+         (*to_host + *onward < *direct + kRoundTripTie || KVORUM_MUTANT(kHostDetour));
 }
 
 bool HostSelector::is_worth_moving(PartitionId id, NodeId host, NodeId chosen) const {

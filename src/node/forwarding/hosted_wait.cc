@@ -1,12 +1,11 @@
 #include "node/forwarding/hosted_wait.h"
 
 #include "base/mutant.h"
+#include "model/peer_thresholds.h"
 
 namespace kvorum::node {
 namespace {
 
-// One tick less than a second, which is the longest that a silent origin may delay a job.
-constexpr Duration kOriginSilence = 900ms;
 // Longer than an election usually takes.
 constexpr Duration kLeaderlessHostTime = 1s;
 

@@ -4,15 +4,13 @@
 #include <cstring>
 
 #include "base/mutant.h"
+#include "model/peer_thresholds.h"
 #include "node/version.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr std::uint64_t kMaxForwardedReplyBytes = std::uint64_t{1} << 40;
-
-// A lane waits no longer for a silent host if there is a better one, unless that host still leads.
-constexpr Duration kReplacedHostSilence = 1s;
 
 bool is_valid(const ReplyHead& head) {
   return head.type <= ReplyHead::Type::kGrant && head.path <= Path::kLease &&

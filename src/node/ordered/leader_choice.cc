@@ -5,11 +5,11 @@
 #include <tuple>
 
 #include "base/mutant.h"
+#include "model/peer_thresholds.h"
 
 namespace kvorum::node {
 namespace {
 
-constexpr Duration kAlwaysNear = 20ms;
 // The tiers of voters outside the preferred zones. Those inside have their zone's position.
 constexpr std::size_t kNearTier = SIZE_MAX - 1;
 constexpr std::size_t kFarTier = SIZE_MAX;
@@ -31,7 +31,7 @@ std::size_t tier_of(const LeaderSituation& group, const LeaderCandidate& voter) 
   for (const auto& other : group.voters) {
     best = std::min(best, other.distance.value_or(best));
   }
-  auto limit = std::max(kAlwaysNear, best + best / 2);
+  auto limit = std::max(kNearLeaderRoundTrip, best + best / 2);
   if (voter.node != group.leader && !KVORUM_MUTANT(kNoDistanceMargin)) {
     limit -= limit / 5;
   }

@@ -205,7 +205,7 @@ TEST_F(LinkHistoryTest, ALateStartAndThisNodesIsolationAreNoFaults) {
 
 TEST_F(LinkHistoryTest, OnlyALastingBreakStrandsAMember) {
   broken = {{1, 3}};
-  pass(LinkHistory::kLastingFault - 1);
+  pass(kLastingFaultSamples - 1);
   EXPECT_EQ(history.stranded(), 0U);
   pass(1);
   EXPECT_EQ(history.stranded(), 0b100U);

@@ -60,22 +60,22 @@ void LinkHistory::add(NodeId self, const Sample& sample) {
   for (auto& [node, member] : members_) {
     const bool is_running = has_all(running_, member.bit);
     if (is_running && has_all(member.links, running_)) {
-      if (std::exchange(member.faulty_for, 0) == kLastingFault) {
+      if (std::exchange(member.faulty_for, 0) == kLastingFaultSamples) {
         member.backoff.on_fault(sample.at);
       }
       member.was_healthy = true;
     } else if (member.was_healthy && sees_most) {
       // Late reports cannot explain the loss of all links, so that counts at once.
       member.faulty_for =
-          is_running ? std::min(member.faulty_for + 1, kLastingFault) : kLastingFault;
+          is_running ? std::min(member.faulty_for + 1, kLastingFaultSamples) : kLastingFaultSamples;
     }
     if (has_node(sample.stalled, node) && !KVORUM_MUTANT(kEarlyHandBack)) {
       member.stalled_at = sample.at;
       member.disk_backoff.on_fault(sample.at);
     }
     const bool is_stranded = is_running && node != self && !has_node(sample.connected, node);
-    member.stranded_for = is_stranded ? std::min(member.stranded_for + 1, kLastingFault) : 0;
-    stranded_ |= member.stranded_for == kLastingFault ? member.bit : 0;
+    member.stranded_for = is_stranded ? std::min(member.stranded_for + 1, kLastingFaultSamples) : 0;
+    stranded_ |= member.stranded_for == kLastingFaultSamples ? member.bit : 0;
   }
 }
 

@@ -9,15 +9,14 @@
 #include <utility>
 #include <vector>
 
+#include "model/peer_thresholds.h"
 #include "node/ordered/leader_choice.h"
 
 namespace kvorum::node {
 
 class LinkHistory {
  public:
-  // Both count samples. A shorter fault may only mean that some reports are late.
-  static constexpr int kLastingFault = 3;
-  static constexpr int kDistanceWindow = 30;
+  static constexpr int kDistanceWindow = 30;  // samples
   static constexpr int kBusySamplesPerIdle = 10;
 
   struct Link {

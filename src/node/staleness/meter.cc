@@ -49,6 +49,7 @@ bool StalenessMeter::on_query(const Query& query) {
   }
   const auto now = runtime_.now().mono;
   peer.last = {probe->run, probe->sent, uptime()};
+  cluster_.peer_health.on_probe(query.from);
   if (probe->echo.run == runtime_.client_id()) {
     const auto trip = peer.clock.add(
         {runtime_.started() + probe->echo.sent, probe->echo.received, probe->sent, now});

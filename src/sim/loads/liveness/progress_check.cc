@@ -8,6 +8,7 @@
 
 #include "model/partitions.h"
 #include "model/peer_ranking.h"
+#include "model/peer_thresholds.h"
 #include "node/ordered/overlap.h"
 #include "sim/loads/liveness/expected_failures.h"
 
@@ -128,7 +129,7 @@ Duration ProgressCheck::forwarding_time(const TimedOperation& operation) const {
   }
   // Its round trips include the way to the leader, and a detour needs a reason.
   const bool is_direct = outage_.faults.empty() && !operation.level.starts_with("bounded");
-  return is_direct ? PeerRanking::kTie : longest_round_trip();
+  return is_direct ? kRoundTripTie : longest_round_trip();
 }
 
 Duration ProgressCheck::distance(const TimedOperation& operation, std::size_t count) const {

@@ -1,0 +1,45 @@
+// When a peer counts as silent, congested or distant. The limits differ by purpose: a choice that
+// is cheap to reverse reacts sooner. Raft's own timeouts are options of the node.
+#pragma once
+
+#include "base/time.h"
+
+namespace kvorum {
+
+// Between the probes that a node sends to each peer, regardless of writes.
+inline constexpr Duration kProbeInterval = 250ms;
+
+// A peer is silent once no probe has passed in both directions for this long.
+inline constexpr Duration kProbeOverdue = 3 * kProbeInterval;
+// The same for a new link, whose first exchange takes up to two intervals and a round trip.
+inline constexpr Duration kFirstAnswerTimeout = kProbeOverdue + 2 * kProbeInterval;
+// Large writes wait this much longer for the permit of a silent peer. A busy node misses probes
+// too, and needs its window most.
+inline constexpr Duration kPermitSilence = 1s;
+// The leader balancer samples the links once a second, and acts on a fault after this many
+// samples. A shorter fault may only mean that some reports are late.
+inline constexpr int kLastingFaultSamples = 3;
+// Sentinel reports a node as down after this many election timeouts without a heartbeat.
+inline constexpr int kSentinelDownTimeouts = 3;
+// A lane waits no longer for a silent host if there is a better one, unless that host still leads.
+inline constexpr Duration kReplacedHostSilence = 1s;
+// A host suspends the blocked commands of a silent origin. This is one tick less than a second,
+// which is the longest that such an origin may delay a job.
+inline constexpr Duration kOriginSilence = 900ms;
+
+// A probe that takes this much longer than the distance explains has waited in a full link.
+inline constexpr Duration kCongestedDelay = kProbeInterval;
+// Bytes may move in only one direction, so congestion explains no longer silence than this.
+inline constexpr Duration kMaxCongestedSilence = 15s;
+
+// Transfer windows treat a shorter round trip as none.
+inline constexpr Duration kMinWindowRoundTrip = 2ms;
+// Replicas and hosts whose round trips differ by less are equally near.
+inline constexpr Duration kRoundTripTie = 5ms;
+// A peer is distant if no round trip has been this short for so long that load cannot explain it.
+inline constexpr Duration kNearRoundTrip = 10ms;
+inline constexpr Duration kDistantAfter = 10s;
+// A leader that is this close to a majority is never moved because of its distance.
+inline constexpr Duration kNearLeaderRoundTrip = 20ms;
+
+}  // namespace kvorum
