@@ -4,8 +4,12 @@
 #include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "base/bytes.h"
+#include "model/peer_codec.h"
+#include "model/query.h"
 
 namespace kvorum {
 
@@ -39,6 +43,28 @@ enum class PeerOp : std::uint8_t {
   kLanes = 122,        // node/forwarding/lane_links.h
   kKeyPressure = 126,  // node/resources/key_pressure.h
 };
+
+// A message that is only its opcode.
+template <PeerOp op>
+struct EmptyMessage {
+  static constexpr PeerOp kOp = op;
+
+  static void each_field(auto& /*self*/, auto& field) {
+    field.command_header();
+    field.arguments();
+  }
+};
+
+// Asks the receiver to transfer the leadership of the query's partitions to the sender.
+using LeadRequest = EmptyMessage<PeerOp::kLead>;
+// Asks the receiver to send its placement report now.
+using ReportRequest = EmptyMessage<PeerOp::kReportWanted>;
+
+template <class Message>
+Query make_query(NodeId from, NodeId to, const Message& message,
+                 std::vector<PartitionId> partitions = {}) {
+  return {from, to, 0, KeyspaceId(), std::move(partitions), encode_message(message)};
+}
 
 // Encoded like a Command without flags. It borrows its arguments.
 struct PeerCommand {

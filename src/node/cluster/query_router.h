@@ -3,6 +3,7 @@
 
 #include <boost/container/flat_map.hpp>
 #include <functional>
+#include <type_traits>
 #include <utility>
 
 #include "base/check.h"
@@ -21,6 +22,23 @@ class QueryRouter {
   template <class Part>
   void add(PeerOp op, Part& part) {
     add(op, Handler(std::bind_front(&Part::on_query, &part)));
+  }
+  // Routes Message::kOp to part.on_message(query, message), which returns nothing, or false for an
+  // invalid message.
+  template <class Message, class Part>
+  void add(Part& part) {
+    add(Message::kOp, Handler([&part](const Query& query) {
+          auto message = decode_message<Message>(query.command);
+          if (!message) {
+            return false;
+          }
+          if constexpr (std::is_void_v<decltype(part.on_message(query, std::move(*message)))>) {
+            part.on_message(query, std::move(*message));
+            return true;
+          } else {
+            return part.on_message(query, std::move(*message));
+          }
+        }));
   }
   void add(PeerOp op, Handler handler) {
     const bool is_new = handlers_.emplace(op, std::move(handler)).second;
