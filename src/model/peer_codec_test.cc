@@ -93,8 +93,8 @@ TEST(PeerCodec, TheCommandLayoutIsThatOfACommand) {
   EXPECT_EQ(decoded.id, message.id);
   EXPECT_EQ(decoded.text, message.text);
   EXPECT_EQ(decoded.ports, message.ports);
-  EXPECT_TRUE(decode_message<LeadRequest>(encode_message(LeadRequest{})));
-  EXPECT_FALSE(decode_message<LeadRequest>(encode_message(ReportRequest{})));
+  EXPECT_TRUE(decode_message<LeadMessage>(encode_message(LeadMessage{})));
+  EXPECT_FALSE(decode_message<LeadMessage>(encode_message(ReportRequest{})));
 }
 
 }  // namespace kvorum::peer_codec_test

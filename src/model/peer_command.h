@@ -56,7 +56,7 @@ struct EmptyMessage {
 };
 
 // Asks the receiver to transfer the leadership of the query's partitions to the sender.
-using LeadRequest = EmptyMessage<PeerOp::kLead>;
+using LeadMessage = EmptyMessage<PeerOp::kLead>;
 // Asks the receiver to send its placement report now.
 using ReportRequest = EmptyMessage<PeerOp::kReportWanted>;
 
