@@ -1,5 +1,5 @@
-// When a peer counts as silent, congested or distant. The limits differ by purpose: a choice that
-// is cheap to reverse reacts sooner. Raft's own timeouts are options of the node.
+// When a peer counts as silent, congested, crashing or distant. The limits differ by purpose: a
+// choice that is cheap to reverse reacts sooner. Raft's own timeouts are options of the node.
 #pragma once
 
 #include "base/time.h"
@@ -31,6 +31,14 @@ inline constexpr Duration kOriginSilence = 900ms;
 inline constexpr Duration kCongestedDelay = kProbeInterval;
 // Bytes may move in only one direction, so congestion explains no longer silence than this.
 inline constexpr Duration kMaxCongestedSilence = 15s;
+
+// A peer is in a crash loop after this many runs in a row that were shorter than kShortRun.
+inline constexpr int kCrashLoopRuns = 3;
+inline constexpr Duration kShortRun = 300s;
+// The loop has ended once a run has lasted twice as long as the one before, plus this margin.
+inline constexpr Duration kCrashLoopMargin = 2s;
+// A peer that stays away for this long is merely down.
+inline constexpr Duration kCrashLoopAbsence = 600s;
 
 // Transfer windows treat a shorter round trip as none.
 inline constexpr Duration kMinWindowRoundTrip = 2ms;

@@ -58,13 +58,8 @@ Duration PeerHealth::silent_for(NodeId node) const {
   return runtime_.now().mono - (probing_since_ ? silent_at(node) : runtime_.started());
 }
 
-const PeerHealth::Peer* PeerHealth::reporter(NodeId node) const {
-  const auto found = peers_.find(node);
-  if (found == peers_.end() || !membership_.is_up(node)) {
-    return nullptr;
-  }
-  const auto& at = found->second.reported_at;
-  return at && runtime_.now().mono - *at <= kProbeOverdue ? &found->second : nullptr;
+const std::optional<HealthReport>* PeerHealth::report_of(NodeId node) const {
+  return membership_.is_up(node) ? reports_.find(node) : nullptr;
 }
 
 std::optional<HealthReport::Link> PeerHealth::link(NodeId from, NodeId to) const {
@@ -74,15 +69,16 @@ std::optional<HealthReport::Link> PeerHealth::link(NodeId from, NodeId to) const
     const Link own{to, peer != peers_.end() ? peer->second.round_trip : std::nullopt};
     return answers(to) ? std::optional(own) : std::nullopt;
   }
-  const auto* const peer = reporter(from);
-  if (peer == nullptr) {
+  const auto* const report = report_of(from);
+  if (report == nullptr) {
     return std::nullopt;
   }
-  if (!peer->report) {
+  if (!*report) {
     return Link{to, std::nullopt};
   }
-  const auto found = std::ranges::find(peer->report->links, to, &Link::peer);
-  return found != peer->report->links.end() ? std::optional(*found) : std::nullopt;
+  const auto& links = (*report)->links;
+  const auto found = std::ranges::find(links, to, &Link::peer);
+  return found != links.end() ? std::optional(*found) : std::nullopt;
 }
 
 bool PeerHealth::are_linked(NodeId a, NodeId b) const {
@@ -97,7 +93,7 @@ bool PeerHealth::are_linked(NodeId a, NodeId b) const {
   }
   const bool a_confirms = link(a, b).has_value();
   const bool b_confirms = link(b, a).has_value();
-  return a_confirms == b_confirms ? a_confirms : reporter(a_confirms ? b : a) == nullptr;
+  return a_confirms == b_confirms ? a_confirms : report_of(a_confirms ? b : a) == nullptr;
 }
 
 std::optional<Duration> PeerHealth::round_trip(NodeId a, NodeId b) const {
@@ -125,8 +121,19 @@ bool PeerHealth::has_stalled_disk(NodeId node) const {
   if (node == runtime_.self()) {
     return is_own_disk_stalled_;
   }
-  const auto* const peer = reporter(node);
-  return peer != nullptr && peer->report && peer->report->has_stalled_disk;
+  const auto* const report = report_of(node);
+  return report != nullptr && *report && (*report)->has_stalled_disk;
+}
+
+bool PeerHealth::is_crash_looping(NodeId node) const {
+  const auto found = peers_.find(node);
+  if (found == peers_.end()) {
+    return false;
+  }
+  const auto& peer = found->second;
+  return peer.short_runs >= kCrashLoopRuns &&
+         peer.run.uptime <= 2 * peer.previous_run.uptime + kCrashLoopMargin &&
+         runtime_.now().mono < peer.probed_at + kCrashLoopAbsence;
 }
 
 void PeerHealth::on_round_trip(NodeId node, Duration time) {
@@ -154,10 +161,14 @@ void PeerHealth::on_transfer(NodeId node) {
   until = std::max(until, runtime_.now().mono + kProbeOverdue);
 }
 
-void PeerHealth::on_report(NodeId node, std::optional<HealthReport> report) {
+void PeerHealth::on_uptime(NodeId node, ClientId run, Duration uptime) {
   auto& peer = peers_[node];
-  peer.reported_at = runtime_.now().mono;
-  peer.report = std::move(report);
+  if (run == peer.run.id) {
+    peer.run.uptime = std::max(peer.run.uptime, uptime);
+  } else if (run != peer.previous_run.id) {  // otherwise the probe is late
+    peer.short_runs = peer.run.id && peer.run.uptime < kShortRun ? peer.short_runs + 1 : 0;
+    peer.previous_run = std::exchange(peer.run, Run{run, uptime});
+  }
 }
 
 void PeerHealth::refresh() {
@@ -178,10 +189,11 @@ void PeerHealth::refresh() {
     }
     ranked.push_back({node, !answers(node) && !KVORUM_MUTANT(kSilentReplicaAsked),
                       KVORUM_MUTANT(kDistanceIgnored) ? std::nullopt : peer.round_trip});
-    if (peer.report && !KVORUM_MUTANT(kUnreadyReplicaAsked)) {
+    const auto* const report = reports_.latest(node);
+    if (report != nullptr && *report && !KVORUM_MUTANT(kUnreadyReplicaAsked)) {
       // It refuses all writes, and tells all nodes so. They therefore agree on a key's new home.
       ranked.back().is_silent |= has_stalled_disk(node) && !KVORUM_MUTANT(kStalledHome);
-      ranked.back().unready = peer.report->unready;
+      ranked.back().unready = (*report)->unready;
     }
   }
   ranking_ = PeerRanking(std::move(ranked));

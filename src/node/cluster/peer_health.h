@@ -3,11 +3,13 @@
 // choices: no guarantee may depend on them.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -15,6 +17,7 @@
 #include "model/peer_ranking.h"
 #include "model/peer_thresholds.h"
 #include "node/cluster/membership.h"
+#include "node/cluster/peer_reports.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -25,6 +28,10 @@ struct HealthReport {
     NodeId peer;
     std::optional<Duration> round_trip;
 
+    static void each_field(auto& self, auto& field) {
+      field.fixed(self.peer);
+      field(self.round_trip);
+    }
     friend bool operator==(const Link&, const Link&) = default;
   };
 
@@ -32,6 +39,14 @@ struct HealthReport {
   std::vector<PartitionId> unready;  // ascending; replicas that would delay or refuse a request
   bool has_stalled_disk = false;     // from kHealingSince on
 
+  static void each_field(auto& self, auto& field) {
+    field(self.links);
+    field.fixed(self.unready);
+    field.on_decoded(self.unready, [](auto& ids) { std::ranges::sort(ids); });
+    if (field.has_tail(self.has_stalled_disk)) {
+      field(self.has_stalled_disk);
+    }
+  }
   friend bool operator==(const HealthReport&, const HealthReport&) = default;
 };
 
@@ -69,6 +84,9 @@ class PeerHealth {
   // Of this node, or of a peer that has recently reported it. Such a node answers, and stores
   // nothing.
   bool has_stalled_disk(NodeId node) const;
+  // The peer has restarted several times after short runs, and has not yet outlasted the last one.
+  // It may be up or down.
+  bool is_crash_looping(NodeId node) const;
   // Of the connected peers, as of the last refresh().
   const PeerRanking& ranking() const { return ranking_; }
 
@@ -78,13 +96,21 @@ class PeerHealth {
   void on_probe(NodeId node) { peers_[node].probed_at = runtime_.now().mono; }
   // Part of a long message has moved to or from the peer.
   void on_transfer(NodeId node);
-  void on_report(NodeId node, std::optional<HealthReport> report);
+  // `run` identifies a start of the peer.
+  void on_uptime(NodeId node, ClientId run, Duration uptime);
+  void on_report(NodeId node, std::optional<HealthReport> report) {
+    reports_.put(node, std::move(report));
+  }
   void set_own_disk_stalled(bool is_stalled) { is_own_disk_stalled_ = is_stalled; }
   // Once per kProbeInterval, while the cluster's version has probes.
   void refresh();
   std::vector<HealthReport::Link> own_links() const;
 
  private:
+  struct Run {
+    ClientId id;
+    Duration uptime{};  // as of its last probe
+  };
   struct Peer {
     Instant answered_at;
     Instant probed_at = Instant::min();
@@ -95,20 +121,22 @@ class PeerHealth {
     std::size_t intervals = 0;
     Instant interval_began;
     std::optional<Duration> round_trip;
-    std::optional<Instant> reported_at;
-    std::optional<HealthReport> report;
+    Run run;
+    Run previous_run;
+    int short_runs = 0;  // that have ended, in a row
   };
 
   // When the node counts as silent unless another probe passes. Requires probing_since_.
   Instant silent_at(NodeId node) const;
   // Null unless the node has reported recently.
-  const Peer* reporter(NodeId node) const;
+  const std::optional<HealthReport>* report_of(NodeId node) const;
   // The link as `from` sees it. Empty if it does not work, or if that is unknown.
   std::optional<HealthReport::Link> link(NodeId from, NodeId to) const;
 
   const Runtime& runtime_;
   const Membership& membership_;
   std::map<NodeId, Peer> peers_;
+  PeerReports<std::optional<HealthReport>> reports_{runtime_, membership_, kProbeOverdue};
   std::optional<Instant> probing_since_;
   Instant refreshed_at_;
   PeerRanking ranking_;

@@ -90,7 +90,7 @@ KeyLimit::KeyLimit(const KeyMonitor::Deps& deps)
       monitor_(deps),
       gate_(
           deps.runtime, [this] { return is_reached_; }, Error{ErrorCode::kOom, {}}) {
-  deps.cluster.query_router.add(PeerOp::kKeyPressure, monitor_);
+  deps.cluster.query_router.add<KeyPressure>(monitor_);
   deps.cluster.keyspaces.on_create(std::bind_front(&KeyLimit::check_new_keyspace, this));
 }
 

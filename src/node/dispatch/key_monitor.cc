@@ -20,6 +20,11 @@ constexpr Duration kKeyReportLife = 6 * kKeyReportInterval;
 
 }  // namespace
 
+KeyMonitor::KeyMonitor(const Deps& deps)
+    : deps_(deps),
+      sender_(deps.cluster, kKeyReportInterval),
+      reports_(deps.runtime, deps.cluster.membership, kKeyReportLife) {}
+
 void KeyMonitor::refresh() {
   const auto now = deps_.runtime.now().mono;
   measure();
@@ -34,7 +39,6 @@ void KeyMonitor::refresh() {
   evict();
   report();
 
-  std::erase_if(reports_, [now](const auto& one) { return now >= one.second.expires_at; });
   full_.clear();
   if (own_.is_full()) {
     full_[deps_.runtime.self()] = own_;
@@ -129,31 +133,20 @@ NodeId KeyMonitor::awaited_by(const Keyspace& keyspace) const {
 }
 
 void KeyMonitor::report() {
-  const auto now = deps_.runtime.now().mono;
-  const bool is_due = (own_.is_half_full() && now >= report_at_) || !own_.has_same_effect(sent_) ||
-                      (sent_.is_half_full() && !own_.is_half_full());
-  if (!is_due || !deps_.cluster.version.allows(kKeyspaceLimitsSince)) {
-    return;
+  const auto& sent = sender_.last();
+  const bool is_due = own_.is_half_full() ? sender_.is_due() : sent.is_half_full();
+  if ((is_due || !own_.has_same_effect(sent)) &&
+      deps_.cluster.version.allows(kKeyspaceLimitsSince)) {
+    sender_.send(own_);
   }
-  const auto encoded = own_.encode();
-  for (const auto node : deps_.cluster.membership.connected_nodes()) {
-    deps_.cluster.queries.tell({deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
-  }
-  sent_ = own_;
-  report_at_ = now + kKeyReportInterval;
 }
 
-bool KeyMonitor::on_query(const Query& query) {
-  auto pressure = KeyPressure::decode(query.command);
-  if (!pressure) {
-    return false;
-  }
-  auto& report = reports_[query.from];
-  if (!pressure->has_same_effect(report.pressure)) {
+void KeyMonitor::on_message(const Query& query, KeyPressure pressure) {
+  const auto* earlier = reports_.find(query.from);
+  if (!pressure.has_same_effect(earlier != nullptr ? *earlier : KeyPressure())) {
     refresh_at_ = Instant::min();
   }
-  report = {std::move(*pressure), deps_.runtime.now().mono + kKeyReportLife};
-  return true;
+  reports_.put(query.from, std::move(pressure));
 }
 
 KeyPressure KeyMonitor::pressure_of(NodeId node) const {
@@ -163,8 +156,8 @@ KeyPressure KeyMonitor::pressure_of(NodeId node) const {
     current.used = deps_.memory.key_bytes();
     return current;
   }
-  if (const auto report = reports_.find(node); report != reports_.end()) {
-    return report->second.pressure;
+  if (const auto* report = reports_.find(node)) {
+    return *report;
   }
   const auto limit = deps_.cluster.membership.peers().at(node).hello.key_memory_limit;
   const bool is_full = limit != 0 && !deps_.cluster.version.allows(kKeyspaceLimitsSince) &&

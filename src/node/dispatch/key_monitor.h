@@ -7,6 +7,8 @@
 #include "dynamo/table.h"
 #include "kv/storage/rows.h"
 #include "node/cluster/module.h"
+#include "node/cluster/peer_reports.h"
+#include "node/cluster/report_sender.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/leaderless.h"
 #include "node/ordered/group_directory.h"
@@ -28,7 +30,7 @@ class KeyMonitor {
     EvictionModule& eviction;
   };
 
-  explicit KeyMonitor(const Deps& deps) : deps_(deps) {}
+  explicit KeyMonitor(const Deps& deps);
 
   // Call it in every iteration. Returns whether it has updated full_nodes().
   bool drain() {
@@ -41,7 +43,7 @@ class KeyMonitor {
     }
     return false;
   }
-  bool on_query(const Query& query);
+  void on_message(const Query& query, KeyPressure pressure);
 
   const KeyPressure& own() const { return own_; }
   // Those at their limit. A node that is down or stores nothing limits nobody.
@@ -56,11 +58,6 @@ class KeyMonitor {
   bool has_replica(NodeId node, const Keyspace& keyspace, PartitionId id) const;
 
  private:
-  struct Report {
-    KeyPressure pressure;
-    Instant expires_at;
-  };
-
   void refresh();
   void measure();
   void evict();
@@ -74,12 +71,11 @@ class KeyMonitor {
   std::uint64_t empty_leaderless_bytes_ = dynamo::Table().key_bytes();
   KeyAssessor assessor_;
   KeyPressure own_;
-  KeyPressure sent_;
-  std::map<NodeId, Report> reports_;
+  ReportSender<KeyPressure> sender_;
+  PeerReports<KeyPressure> reports_;
   std::map<NodeId, KeyPressure> full_;
   bool is_near_limit_ = false;
   Instant refresh_at_ = Instant::min();
-  Instant report_at_ = Instant::min();
   Timer timer_{deps_.runtime.timers()};
 };
 

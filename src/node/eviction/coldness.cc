@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "base/codec.h"
 #include "model/eviction_policy.h"
-#include "model/peer_command.h"
 
 namespace kvorum::node {
 namespace {
@@ -42,40 +40,13 @@ Worth worth_at(std::span<const WorthClass> sorted, double bytes) {
 
 }  // namespace
 
-Bytes ColdnessReport::encode() const {
-  Bytes ids;
-  for (const auto id : partitions) {
-    put_varint(ids, id.value());
+bool ColdnessReport::normalize() {
+  const auto named = parse_eviction_policy(policy);
+  policy = named ? named->name : ByteView();
+  for (auto& worth : quantiles) {
+    worth = std::clamp(worth, -kMaxWorth, kMaxWorth);
   }
-  Bytes worths;
-  for (const auto worth : quantiles) {
-    put_fixed(worths, static_cast<std::uint64_t>(worth));
-  }
-  return PeerCommand{.op = PeerOp::kColdness, .number = pool.value(), .args = {policy, ids, worths}}
-      .encode();
-}
-
-std::optional<ColdnessReport> ColdnessReport::decode(ByteView bytes) {
-  const auto command = PeerCommand::decode(PeerOp::kColdness, bytes);
-  if (!command || command->args.size() != 3 ||
-      command->args[2].size() > kQuantiles * sizeof(Worth)) {
-    return std::nullopt;
-  }
-  const auto named = parse_eviction_policy(command->args[0]);
-  if (!named) {
-    return std::nullopt;
-  }
-  ColdnessReport report{PartitionId(static_cast<PartitionId::rep>(command->number)), named->name};
-  Reader ids(command->args[1]);
-  while (ids.ok() && !ids.rest().empty()) {
-    report.partitions.emplace_back(static_cast<PartitionId::rep>(ids.varint()));
-  }
-  Reader worths(command->args[2]);
-  while (worths.rest().size() >= sizeof(Worth)) {
-    report.quantiles.push_back(
-        std::clamp(static_cast<Worth>(worths.fixed<std::uint64_t>()), -kMaxWorth, kMaxWorth));
-  }
-  return ids.done() && worths.done() ? std::optional(std::move(report)) : std::nullopt;
+  return named && quantiles.size() <= kQuantiles;
 }
 
 std::vector<Worth> worth_quantiles(std::span<const WorthClass> classes) {

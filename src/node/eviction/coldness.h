@@ -2,12 +2,12 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
@@ -17,6 +17,7 @@ using Worth = std::int64_t;
 inline constexpr Worth kMaxWorth = Worth{1} << 62;
 
 struct ColdnessReport {
+  static constexpr PeerOp kOp = PeerOp::kColdness;
   static constexpr std::size_t kQuantiles = 64;
 
   PartitionId pool;
@@ -25,8 +26,15 @@ struct ColdnessReport {
   // Each stands for an equal part of their evictable bytes. Empty without candidates.
   std::vector<Worth> quantiles = {};
 
-  Bytes encode() const;
-  static std::optional<ColdnessReport> decode(ByteView bytes);
+  // Makes a decoded report independent of its input. Returns false if it is invalid.
+  bool normalize();
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.pool);
+    field.arguments(
+        self.policy, [&] { field.rest(self.partitions); },
+        [&] { field.fixed_rest(self.quantiles); });
+    field.on_decoded(self, [&](auto& report) { field.require(report.normalize()); });
+  }
 };
 
 // So many bytes of a pool have about this worth.

@@ -30,13 +30,13 @@ TEST(Coldness, QuantilesAreWeightedBySize) {
 
 TEST(Coldness, MalformedReportsAreRejected) {
   ColdnessReport report{PartitionId(3), "allkeys-lru", {PartitionId(300)}, {-5, kMaxWorth}};
-  const auto bytes = report.encode();
-  EXPECT_EQ(ColdnessReport::decode(bytes).value().encode(), bytes);
+  const auto bytes = encode_message(report);
+  EXPECT_EQ(encode_message(decode_message<ColdnessReport>(bytes).value()), bytes);
   for (std::size_t size = 0; size < bytes.size(); ++size) {
-    EXPECT_FALSE(ColdnessReport::decode(bytes.substr(0, size))) << size;
+    EXPECT_FALSE(decode_message<ColdnessReport>(bytes.substr(0, size))) << size;
   }
   report.quantiles.resize(ColdnessReport::kQuantiles + 1);
-  EXPECT_FALSE(ColdnessReport::decode(report.encode()));
+  EXPECT_FALSE(decode_message<ColdnessReport>(encode_message(report)));
 }
 
 }  // namespace

@@ -20,6 +20,13 @@ constexpr double kWholeShare = 0.99;
 
 }  // namespace
 
+EvictionQuota::EvictionQuota(Runtime& runtime, ClusterModule& cluster, const MemoryPool& pool)
+    : runtime_(runtime),
+      cluster_(cluster),
+      pool_(pool),
+      sender_(cluster, kQuotaLife),
+      reports_(runtime, cluster.membership, kColdnessLife) {}
+
 bool EvictionQuota::follows_coldness() const {
   return pool_.is_distributed() && pool_.by_partition().size() > 1 &&
          pool_.policy().order != EvictionPolicy::Order::kRandom &&
@@ -27,15 +34,15 @@ bool EvictionQuota::follows_coldness() const {
 }
 
 bool EvictionQuota::is_report_due() const {
-  return runtime_.now().mono >= report_at_ && follows_coldness() && pool_.total().candidates > 0 &&
+  return sender_.is_due() && follows_coldness() && pool_.total().candidates > 0 &&
          pool_.total().bytes >= pool_.percent(kReportFromPercent);
 }
 
 void EvictionQuota::report(const VictimSampler& sampler, Led led) {
-  const auto now = runtime_.now().mono;
-  if (std::exchange(report_at_, now + kQuotaLife) + kColdnessLife < now) {
+  if (sender_.due_at() + kColdnessLife < runtime_.now().mono) {
     incomplete_since_.reset();  // no report was expected meanwhile
   }
+  sender_.start_interval();
   ColdnessReport own{pool_.id(), pool_.policy().name};
   for (auto* partition : led) {
     if (VictimSampler::can_sample(*partition)) {
@@ -49,10 +56,7 @@ void EvictionQuota::report(const VictimSampler& sampler, Led led) {
       classes.push_back({one.worth, one.weight * static_cast<double>(bytes)});
     }
     own.quantiles = worth_quantiles(classes);
-    const auto encoded = own.encode();
-    for (const auto node : cluster_.membership.connected_nodes()) {
-      cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, encoded});
-    }
+    sender_.send(own);
     on_report(runtime_.self(), std::move(own));
   }
   check_reports();
@@ -62,30 +66,27 @@ void EvictionQuota::on_report(NodeId from, ColdnessReport report) {
   std::erase_if(report.partitions,
                 [this](PartitionId id) { return !pool_.by_partition().contains(id); });
   std::ranges::sort(report.partitions);
-  for (auto& [node, earlier] : reports_) {  // their leader may have changed
+  reports_.each([&](NodeId, auto& earlier) {  // their leader may have changed
     std::erase_if(earlier.report.partitions, [&](PartitionId id) {
       return std::ranges::binary_search(report.partitions, id);
     });
-  }
-  reports_[from] = {std::move(report), runtime_.now().mono};
+  });
+  reports_.put(from, std::move(report));
 }
 
 void EvictionQuota::check_reports() {
-  const auto now = runtime_.now().mono;
-  std::erase_if(reports_, [&](const auto& item) {
-    return now >= item.second.at + kColdnessLife ||
-           item.second.report.policy != pool_.policy().name;
-  });
+  reports_.erase_if(
+      [this](const auto& item) { return item.second.report.policy != pool_.policy().name; });
   std::size_t covered = 0;
-  for (const auto& [node, received] : reports_) {
+  reports_.each([&](NodeId, const auto& received) {
     for (const auto id : received.report.partitions) {
       covered += pool_.usage_of(id).candidates;
     }
-  }
+  });
   if (covered >= pool_.total().candidates) {
     incomplete_since_.reset();
   } else if (!incomplete_since_) {
-    incomplete_since_ = now;
+    incomplete_since_ = runtime_.now().mono;
   }
 }
 
@@ -108,19 +109,19 @@ std::optional<EvictionShare> EvictionQuota::next_share(Led led, std::uint64_t ex
     return std::nullopt;
   }
   std::vector<WorthClass> classes;
-  for (const auto& [node, received] : reports_) {
+  reports_.each([&](NodeId node, const auto& received) {
     const auto& quantiles = received.report.quantiles;
     double bytes = 0;  // as of now, because a burst of writes can multiply them
     for (const auto id : received.report.partitions) {
       bytes += static_cast<double>(pool_.usage_of(id).evictable_bytes());
     }
     const auto age_ms =
-        pool_.policy().tracks_access() ? (runtime_.now().mono - received.at) / 1ms : 0;
+        pool_.policy().tracks_access() ? (runtime_.now().mono - received.arrived) / 1ms : 0;
     for (const auto worth : quantiles) {
       classes.push_back(
           {worth - age_ms, bytes / static_cast<double>(quantiles.size()), node == runtime_.self()});
     }
-  }
+  });
   return share_of_coldest(std::move(classes), excess);
 }
 

@@ -3,11 +3,12 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <span>
 
 #include "node/cluster/module.h"
+#include "node/cluster/peer_reports.h"
+#include "node/cluster/report_sender.h"
 #include "node/eviction/coldness.h"
 #include "node/eviction/memory_pool.h"
 #include "node/eviction/victim_sampler.h"
@@ -19,8 +20,7 @@ class EvictionQuota {
  public:
   using Led = std::span<Partition* const>;  // the pool's partitions that this node leads
 
-  EvictionQuota(Runtime& runtime, ClusterModule& cluster, const MemoryPool& pool)
-      : runtime_(runtime), cluster_(cluster), pool_(pool) {}
+  EvictionQuota(Runtime& runtime, ClusterModule& cluster, const MemoryPool& pool);
 
   bool is_report_due() const;
   void report(const VictimSampler& sampler, Led led);
@@ -31,13 +31,8 @@ class EvictionQuota {
   Worth max_worth() const { return share_.max_worth; }
 
  private:
-  struct Received {
-    ColdnessReport report;
-    Instant at;
-  };
-
   bool follows_coldness() const;
-  // Forgets old reports, and notes whether the others cover all candidates.
+  // Forgets the reports of another policy, and notes whether the others cover all candidates.
   void check_reports();
   // Empty while it waits for reports.
   std::optional<EvictionShare> next_share(Led led, std::uint64_t excess);
@@ -45,8 +40,8 @@ class EvictionQuota {
   Runtime& runtime_;
   ClusterModule& cluster_;
   const MemoryPool& pool_;
-  std::map<NodeId, Received> reports_;  // includes this node's
-  Instant report_at_ = Instant::min();
+  ReportSender<ColdnessReport> sender_;
+  PeerReports<ColdnessReport> reports_;  // includes this node's
   std::optional<Instant> incomplete_since_;
   EvictionShare share_;
   std::uint64_t quota_ = 0;  // the bytes that the led partitions may keep

@@ -39,15 +39,10 @@ void Evictor::configure() {
   }
 }
 
-bool Evictor::on_query(const Query& query) {
-  auto report = ColdnessReport::decode(query.command);
-  if (!report) {
-    return false;
+void Evictor::on_message(const Query& query, ColdnessReport report) {
+  if (const auto found = pools_.find(report.pool); found != pools_.end()) {
+    found->second.quota.on_report(query.from, std::move(report));
   }
-  if (const auto found = pools_.find(report->pool); found != pools_.end()) {
-    found->second.quota.on_report(query.from, std::move(*report));
-  }
-  return true;
 }
 
 std::vector<Partition*> Evictor::sources(const MemoryPool& pool) const {

@@ -43,8 +43,7 @@ class Evictor final : public KeyObserver {
   void free_keys(KeyspaceId id, std::uint64_t key_bytes);
   // Proposes the next slice of each batch. A batch begins when the last one is applied.
   void drain();
-  // Takes a ColdnessReport. Returns false if it is malformed.
-  bool on_query(const Query& query);
+  void on_message(const Query& query, ColdnessReport report);
 
   // KeyObserver
   bool observes(PartitionId id) const override {

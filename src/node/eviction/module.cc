@@ -16,7 +16,7 @@ EvictionModule::EvictionModule(const Deps& deps)
   deps.ordered.partition_deps.observers.push_back(&access);
   deps.ordered.partition_deps.observers.push_back(&evictor);
   deps.cluster.query_router.add(PeerOp::kKeysRead, access);
-  deps.cluster.query_router.add(PeerOp::kColdness, evictor);
+  deps.cluster.query_router.add<ColdnessReport>(evictor);
   deps.cluster.keyspaces.set_usage_lookup([this](const Keyspace& keyspace) {
     limit.refresh_all();
     return Keyspaces::Usage{limit.usage_of(keyspace).bytes, counter.of(keyspace)};

@@ -67,7 +67,7 @@ struct FailoverTest : ConfiguredCluster {
     cluster.queries.drain(out);
     for (const auto& query : out.queries) {
       if (const auto peer = peers.find(query.to.value()); peer != peers.end()) {
-        const auto sent = parse_heartbeat(query).value_or(Heartbeat());
+        const auto sent = decode_message<Heartbeat>(query.command).value_or(Heartbeat());
         monitor.on_heartbeat(
             query.to, {.acknowledged = sent.sequence, .epoch = sent.epoch, .health = peer->second});
       }

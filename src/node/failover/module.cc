@@ -32,7 +32,7 @@ FailoverModule::FailoverModule(const Deps& deps)
       stranded_(deps.runtime, deps.sessions, deps.cluster.keyspaces, monitor_, primary_),
       departure_(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership, monitor_,
                  primary_) {
-  deps.cluster.query_router.add(PeerOp::kNodeHeartbeat, *this);
+  deps.cluster.query_router.add<Heartbeat>(*this);
   deps.cluster.settings.define(departure_.setting());
   deps.dispatch.dispatcher.on_sentinel_port(std::bind_front(&SentinelPort::make_request, &port_));
   deps.dispatch.client_commands.on_maint_notifications(
@@ -50,13 +50,9 @@ FailoverModule::FailoverModule(const Deps& deps)
   });
 }
 
-bool FailoverModule::on_query(const Query& query) {
-  const auto heartbeat = parse_heartbeat(query);
-  if (heartbeat) {
-    monitor_.on_heartbeat(query.from, *heartbeat);
-    changed_ = true;
-  }
-  return heartbeat.has_value();
+void FailoverModule::on_message(const Query& query, const Heartbeat& heartbeat) {
+  monitor_.on_heartbeat(query.from, heartbeat);
+  changed_ = true;
 }
 
 void FailoverModule::on_metadata() {
@@ -84,8 +80,8 @@ void FailoverModule::drain() {
       primary_.set_holders(holders());
     }
     primary_.refresh(main_leader());
-    monitor_.set_state(ByteView(deps_.readiness.state(true)) == "ready", departure_.has_begun(),
-                       primary_.epoch());
+    monitor_.set_state(deps_.readiness.state(true) == status::Condition::kReady,
+                       departure_.has_begun(), primary_.epoch());
     monitor_.send_due();
     primary_.supervise();
     events_.announce_changes();

@@ -37,7 +37,7 @@ class FailoverModule {
   FailoverModule(const FailoverModule&) = delete;  // its parts refer to one another
 
   // Returns false if the query is malformed.
-  bool on_query(const Query& query);
+  void on_message(const Query& query, const Heartbeat& heartbeat);
   void on_transfer(NodeId peer) { monitor_.on_transfer(peer); }
   void on_metadata();
   void on_disconnect(ConnId conn);

@@ -4,10 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/codec.h"
-#include "model/command.h"
-#include "model/peer_command.h"
-
 namespace kvorum::node {
 namespace {
 
@@ -15,37 +11,6 @@ namespace {
 constexpr int kSequenceBits = 40;
 
 }  // namespace
-
-Query heartbeat_query(const Heartbeat& heartbeat, NodeId from, NodeId to) {
-  Bytes fields;
-  put_varint(fields, heartbeat.sequence);
-  put_varint(fields, heartbeat.acknowledged);
-  put_varint(fields, heartbeat.epoch);
-  put_fixed(fields, heartbeat.sentinel_port);
-  put_varint(fields, static_cast<std::uint64_t>(heartbeat.health));
-  put_varint(fields, heartbeat.wants_reply ? 1 : 0);
-  put_varint(fields, heartbeat.has_clients ? 1 : 0);
-  const PeerCommand command{.op = PeerOp::kNodeHeartbeat, .args = {fields}};
-  return {from, to, 0, KeyspaceId(), {}, command.encode()};
-}
-
-std::optional<Heartbeat> parse_heartbeat(const Query& query) {
-  const auto command = PeerCommand::decode(PeerOp::kNodeHeartbeat, query.command);
-  if (!command || command->args.size() != 1) {
-    return std::nullopt;
-  }
-  Reader fields(command->args[0]);
-  Heartbeat heartbeat;
-  heartbeat.sequence = fields.varint();
-  heartbeat.acknowledged = fields.varint();
-  heartbeat.epoch = fields.varint();
-  heartbeat.sentinel_port = fields.fixed<std::uint16_t>();
-  heartbeat.health = static_cast<NodeHealth>(
-      std::min(fields.varint(), static_cast<std::uint64_t>(NodeHealth::kDown)));
-  heartbeat.wants_reply = fields.varint() != 0;
-  heartbeat.has_clients = fields.varint() != 0;
-  return fields.done() ? std::optional(heartbeat) : std::nullopt;
-}
 
 NodeMonitor::NodeMonitor(Runtime& runtime, ClusterModule& cluster)
     : runtime_(runtime), cluster_(cluster), enabled_(runtime.options().sentinel_port != 0) {
@@ -163,7 +128,7 @@ void NodeMonitor::send(NodeId to, bool wants_reply) {
     auto heartbeat = own_;
     heartbeat.acknowledged = peers_.at(to).last.sequence;
     heartbeat.wants_reply = wants_reply;
-    cluster_.queries.tell(heartbeat_query(heartbeat, runtime_.self(), to));
+    cluster_.queries.tell(make_query(runtime_.self(), to, heartbeat));
   }
 }
 

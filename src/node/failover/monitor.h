@@ -2,12 +2,12 @@
 // not provide that: followers do not hear each other. Runs only if some node has a Sentinel port.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
-#include <optional>
 
+#include "model/peer_command.h"
 #include "model/peer_thresholds.h"
-#include "model/query.h"
 #include "node/cluster/module.h"
 #include "node/runtime.h"
 
@@ -21,6 +21,8 @@ enum class NodeHealth : std::uint8_t {
 };
 
 struct Heartbeat {
+  static constexpr PeerOp kOp = PeerOp::kNodeHeartbeat;
+
   std::uint64_t sequence = 0;
   std::uint64_t acknowledged = 0;  // the last sequence number from the receiver
   std::uint64_t epoch = 0;         // of the primary that the sender knows
@@ -28,9 +30,17 @@ struct Heartbeat {
   NodeHealth health = NodeHealth::kRecovering;
   bool wants_reply = false;
   bool has_clients = false;  // some client has asked some node for the primary
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header();
+    field.arguments([&] {
+      field(self.sequence, self.acknowledged, self.epoch);
+      field.fixed(self.sentinel_port);
+      field(self.health, self.wants_reply, self.has_clients);
+    });
+    field.on_decoded(self.health, [](NodeHealth& one) { one = std::min(one, NodeHealth::kDown); });
+  }
 };
-Query heartbeat_query(const Heartbeat& heartbeat, NodeId from, NodeId to);
-std::optional<Heartbeat> parse_heartbeat(const Query& query);
 
 class NodeMonitor {
  public:

@@ -4,15 +4,14 @@
 #include <cstdint>
 #include <optional>
 
+#include "model/peer_command.h"
 #include "model/query.h"
-#include "node/planning/cluster_view.h"
 
 namespace kvorum::node {
 
-Bytes encode_report(const MemberReport& report);
-std::optional<MemberReport> decode_report(ByteView bytes);
-
 struct MembersMessage {
+  static constexpr PeerOp kOp = PeerOp::kMembers;
+
   enum class Type : std::uint8_t {
     kReport,  // a MemberReport; not answered
     // The steps of a recovery (recovery.h).
@@ -28,9 +27,15 @@ struct MembersMessage {
   Formation recovery;
   ByteView body = {};
 
-  Query to_query(NodeId from, NodeId to) const;
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.type, self.recovery);
+    field.arguments(self.body);
+  }
+  Query to_query(NodeId from, NodeId to) const { return make_query(from, to, *this); }
   // The result borrows from the query.
-  static std::optional<MembersMessage> of(const Query& query);
+  static std::optional<MembersMessage> of(const Query& query) {
+    return decode_message<MembersMessage>(query.command);
+  }
 };
 
 }  // namespace kvorum::node

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/partitions.h"
+#include "node/cluster/report_sender.h"
 #include "node/members/messages.h"
 #include "node/ordered/partition.h"
 
@@ -14,18 +15,17 @@ constexpr std::uint64_t kMaxJoinLag = 256;  // entries
 
 }  // namespace
 
+ClusterObserver::ClusterObserver(const Deps& deps)
+    : deps_(deps), reports_(deps.runtime, deps.cluster.membership, kReportLife) {}
+
 void ClusterObserver::send_report() {
-  const auto report = own_report();
-  const auto body = encode_report(report);
-  for (const auto node : report.links) {
-    deps_.cluster.queries.tell(MembersMessage{MembersMessage::Type::kReport, {}, body}.to_query(
-        deps_.runtime.self(), node));
-  }
+  const auto body = encode_message(own_report());
+  broadcast(deps_.cluster, MembersMessage{MembersMessage::Type::kReport, {}, body});
 }
 
 void ClusterObserver::on_report(NodeId from, ByteView encoded) {
-  if (auto report = decode_report(encoded)) {
-    reports_[from] = {std::move(*report), deps_.runtime.now().mono};
+  if (auto report = decode_message<MemberReport>(encoded)) {
+    reports_.put(from, std::move(*report));
   }
 }
 
@@ -112,11 +112,7 @@ ClusterView ClusterObserver::view() const {
       view.placement_reports[node] = *report;
     }
   }
-  for (const auto& [node, received] : reports_) {
-    if (deps_.runtime.now().mono < received.at + kReportLife) {
-      view.reports[node] = received.report;
-    }
-  }
+  reports_.each([&](NodeId node, const auto& received) { view.reports[node] = received.report; });
   view.reports[view.self] = own_report();
   return view;
 }

@@ -1,9 +1,8 @@
 // Gathers the ClusterView: sends this node's MemberReport, and keeps those of the others.
 #pragma once
 
-#include <map>
-
 #include "node/cluster/module.h"
+#include "node/cluster/peer_reports.h"
 #include "node/leaderless/leaderless.h"
 #include "node/members/silence_clocks.h"
 #include "node/ordered/group_directory.h"
@@ -24,7 +23,7 @@ class ClusterObserver {
     const SilenceClocks& clocks;
   };
 
-  explicit ClusterObserver(const Deps& deps) : deps_(deps) {}
+  explicit ClusterObserver(const Deps& deps);
 
   void send_report();
   void on_report(NodeId from, ByteView encoded);
@@ -34,16 +33,11 @@ class ClusterObserver {
   bool has_new_zone() const;
 
  private:
-  struct Received {
-    MemberReport report;
-    Instant at;
-  };
-
   MemberReport own_report() const;
   void add_voteless(const raft::Config& config, ClusterView& view) const;
 
   Deps deps_;
-  std::map<NodeId, Received> reports_;
+  PeerReports<MemberReport> reports_;
 };
 
 }  // namespace kvorum::node

@@ -134,8 +134,7 @@ void GroupDirectory::on_report(NodeId from, PlacementReport report) {
     }
   }
   on_change();
-  nodes_[from] = {std::move(report), runtime_.now().mono};
-  std::erase_if(nodes_, [this](const auto& entry) { return !membership_.contains(entry.first); });
+  reports_.put(from, std::move(report));
 }
 
 void GroupDirectory::forget_dropped() {
@@ -175,10 +174,7 @@ const GroupReport* GroupDirectory::find_remote(PartitionId id) const {
 }
 
 const PlacementReport* GroupDirectory::report_of(NodeId node) const {
-  const auto found = nodes_.find(node);
-  const bool is_recent = found != nodes_.end() && membership_.reaches(node) &&
-                         runtime_.now().mono < found->second.at + 5 * kReportInterval / 2;
-  return is_recent ? &found->second.report : nullptr;
+  return membership_.contains(node) && membership_.reaches(node) ? reports_.find(node) : nullptr;
 }
 
 }  // namespace kvorum::node

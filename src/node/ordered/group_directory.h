@@ -8,6 +8,7 @@
 
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/peer_reports.h"
 #include "node/cluster/quorum_health.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/placement_report.h"
@@ -77,11 +78,6 @@ class GroupDirectory {
   void wake_on_report(ConnId conn) { waiters_.insert(conn); }
 
  private:
-  struct Received {
-    PlacementReport report;
-    Instant at;
-  };
-
   void on_change();
 
   Runtime& runtime_;
@@ -90,7 +86,7 @@ class GroupDirectory {
   const QuorumHealth& health_;
   const Partitions& partitions_;
   std::map<PartitionId, GroupReport> groups_;
-  std::map<NodeId, Received> nodes_;
+  PeerReports<PlacementReport> reports_{runtime_, membership_, 5 * kReportInterval / 2};
   std::uint64_t revision_ = 0;
   std::set<ConnId> waiters_;
 };

@@ -10,6 +10,7 @@
 #include "base/ids.h"
 #include "model/expiring.h"
 #include "model/keyspace.h"
+#include "model/peer_command.h"
 #include "raft/message.h"
 
 namespace kvorum::node {
@@ -21,6 +22,12 @@ struct GroupReport {
     Expiring keys;
     std::uint64_t hashes = 0;  // that have fields with a TTL
 
+    static void each_field(auto& self, auto& field) {
+      auto count = self.keys.rows();
+      auto sum = self.keys.sum();
+      field(count, sum, self.hashes);
+      field.on_decoded(self.keys, [&](Expiring& decoded) { decoded = Expiring(count, sum); });
+    }
     friend bool operator==(const Ttls&, const Ttls&) = default;
   };
 
@@ -37,10 +44,22 @@ struct GroupReport {
   Bytes old_libraries = {};       // of cluster version 5: their names, each after its length
   std::optional<Ttls> ttls = {};  // from kReplicaQueriesSince
 
+  // PlacementReport appends the `ttls` of all its groups.
+  static void each_field(auto& self, auto& field) {
+    field(self.leader, self.term, self.applied, self.bytes, self.key_bytes, self.keys,
+          self.expiring_keys, self.fence, self.flushed_at);
+    auto encoded = raft::encode(self.config);
+    field(encoded, self.old_libraries);
+    field.on_decoded(self.config,
+                     [&](raft::Config& decoded) { field.require(raft::decode(encoded, decoded)); });
+  }
   friend bool operator==(const GroupReport&, const GroupReport&) = default;
 };
 
 struct PlacementReport {
+  static constexpr PeerOp kOp = PeerOp::kPlacement;
+  using Ttls = std::map<PartitionId, GroupReport::Ttls>;
+
   std::uint64_t placement = 0;  // the number that the node knows for `main`
   // Those of the other keyspaces, by first partition. Empty, and so not encoded, before
   // kForwardingSince.
@@ -59,8 +78,25 @@ struct PlacementReport {
   std::map<PartitionId, std::uint64_t> evicted;
 
   std::uint64_t placement_of(const Keyspace& keyspace) const;
-  Bytes encode() const;
-  static std::optional<PlacementReport> decode(ByteView bytes);
+  Ttls led_ttls() const;
+  // Returns false if one of the partitions is not in `led`.
+  bool set_led_ttls(const Ttls& ttls);
+
+  static void each_field(auto& self, auto& field) {
+    field(self.placement, self.can_serve, self.key_room, self.disk_room, self.led, self.arriving,
+          self.unready);
+    auto ttls = self.led_ttls();
+    if (field.has_tail(!self.other_placements.empty() || !self.evicted.empty() || !ttls.empty())) {
+      field(self.other_placements);
+    }
+    if (field.has_tail(!self.evicted.empty() || !ttls.empty())) {
+      field(self.evicted);
+    }
+    if (field.has_tail(!ttls.empty())) {
+      field(ttls);
+    }
+    field.on_decoded(self, [&](auto& report) { field.require(report.set_led_ttls(ttls)); });
+  }
   friend bool operator==(const PlacementReport&, const PlacementReport&) = default;
 };
 

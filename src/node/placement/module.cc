@@ -35,7 +35,7 @@ PlacementModule::PlacementModule(const Deps& deps)
       reporter_({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                  deps.ordered.groups, retirement_, deps.limit, deps.evictions}) {
   auto& cluster = deps.cluster;
-  cluster.query_router.add(PeerOp::kPlacement, reporter_);
+  cluster.query_router.add<PlacementReport>(reporter_);
   cluster.query_router.add(PeerOp::kReportWanted, QueryRouter::Handler([this](const Query&) {
                              reporter_.expedite();
                              tick();

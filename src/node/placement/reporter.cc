@@ -39,8 +39,7 @@ void PlacementReporter::report(const std::vector<const Keyspace*>& placed) {
     return;
   }
   auto own = collect(placed);
-  const auto now = deps_.runtime.now().mono;
-  if (now < send_at_ && !differs_in_state(own, sent_, deps_.limit.is_on())) {
+  if (!sender_.is_due() && !differs_in_state(own, sender_.last(), deps_.limit.is_on())) {
     return;
   }
   if (deps_.disk.is_low()) {
@@ -48,25 +47,15 @@ void PlacementReporter::report(const std::vector<const Keyspace*>& placed) {
   } else if (const auto& usage = deps_.runtime.options().resource_usage) {
     own.disk_room = usage().disk_free.value_or(UINT64_MAX);
   }
-  const auto encoded = own.encode();
-  for (const auto node : deps_.cluster.membership.connected_nodes()) {
-    deps_.cluster.queries.tell({deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
-  }
   deps_.groups.on_report(deps_.runtime.self(), own);
-  sent_ = std::move(own);
-  send_at_ = now + GroupDirectory::kReportInterval;
+  sender_.send(std::move(own));
 }
 
-bool PlacementReporter::on_query(const Query& query) {
-  auto received = PlacementReport::decode(query.command);
-  if (!received) {
-    return false;
-  }
-  std::erase_if(received->led,
+void PlacementReporter::on_message(const Query& query, PlacementReport report) {
+  std::erase_if(report.led,
                 [this](const auto& one) { return deps_.cluster.metadata.is_dropped(one.first); });
-  deps_.evictions.on_report(query.from, received->evicted);
-  deps_.groups.on_report(query.from, std::move(*received));
-  return true;
+  deps_.evictions.on_report(query.from, report.evicted);
+  deps_.groups.on_report(query.from, std::move(report));
 }
 
 PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& placed) const {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/cluster/module.h"
+#include "node/cluster/report_sender.h"
 #include "node/eviction/eviction_counter.h"
 #include "node/eviction/memory_limit.h"
 #include "node/ordered/group_directory.h"
@@ -25,19 +26,19 @@ class PlacementReporter {
     EvictionCounter& evictions;
   };
 
-  explicit PlacementReporter(const Deps& deps) : deps_(deps) {}
+  explicit PlacementReporter(const Deps& deps)
+      : deps_(deps), sender_(deps.cluster, GroupDirectory::kReportInterval) {}
 
   void report(const std::vector<const Keyspace*>& placed);
   // Makes the next report() send, even if nothing has changed.
-  void expedite() { send_at_ = Instant::min(); }
-  bool on_query(const Query& query);
+  void expedite() { sender_.expedite(); }
+  void on_message(const Query& query, PlacementReport report);
 
  private:
   PlacementReport collect(const std::vector<const Keyspace*>& placed) const;
 
   Deps deps_;
-  PlacementReport sent_;
-  Instant send_at_ = Instant::min();
+  ReportSender<PlacementReport> sender_;
 };
 
 }  // namespace kvorum::node

@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/codec.h"
 #include "base/mutant.h"
-#include "model/peer_command.h"
 
 namespace kvorum::node {
 namespace {
@@ -50,38 +48,6 @@ bool KeyPressure::has_same_effect(const KeyPressure& other) const {
          admission_under(*this, false) == admission_under(other, false) &&
          (!is_full() ||
           (largest == other.largest && awaited == other.awaited && waiting == other.waiting));
-}
-
-Bytes KeyPressure::encode() const {
-  Bytes out;
-  const auto put = [&out](auto... numbers) { (put_varint(out, numbers), ...); };
-  put_fixed(out, PeerOp::kKeyPressure);
-  put(limit, used, overshoot, evicts ? 1U : 0U, awaited.value(), surplus);
-  for (const auto* list : {&largest, &waiting}) {
-    put(list->size());
-    for (const auto keyspace : *list) {
-      put(keyspace.value());
-    }
-  }
-  return out;
-}
-
-std::optional<KeyPressure> KeyPressure::decode(ByteView bytes) {
-  Reader reader(bytes);
-  const bool has_opcode = reader.fixed<PeerOp>() == PeerOp::kKeyPressure;
-  KeyPressure pressure;
-  pressure.limit = reader.varint();
-  pressure.used = reader.varint();
-  pressure.overshoot = reader.varint();
-  pressure.evicts = reader.varint() != 0;
-  pressure.awaited = NodeId(static_cast<NodeId::rep>(reader.varint()));
-  pressure.surplus = reader.varint();
-  for (auto* list : {&pressure.largest, &pressure.waiting}) {
-    for (auto left = reader.varint(); left > 0 && reader.ok(); --left) {
-      list->emplace_back(static_cast<KeyspaceId::rep>(reader.varint()));
-    }
-  }
-  return has_opcode && reader.done() ? std::optional(std::move(pressure)) : std::nullopt;
 }
 
 void KeyAssessor::track_sizes(const KeyPressure& pressure, std::span<const KeyUsage> keyspaces) {

@@ -4,13 +4,12 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <span>
 #include <vector>
 
-#include "base/bytes.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
@@ -26,6 +25,8 @@ enum class KeyAdmission : std::uint8_t {
 };
 
 struct KeyPressure {
+  static constexpr PeerOp kOp = PeerOp::kKeyPressure;
+
   std::uint64_t limit = 0;  // bytes; 0: none
   std::uint64_t used = 0;
   // What the largest keyspace has added beyond the limit, for example by writes that were in
@@ -47,8 +48,10 @@ struct KeyPressure {
   // Whether the two differ only in sizes.
   bool has_same_effect(const KeyPressure& other) const;
 
-  Bytes encode() const;
-  static std::optional<KeyPressure> decode(ByteView bytes);
+  static void each_field(auto& self, auto& field) {
+    field(self.limit, self.used, self.overshoot, self.evicts, self.awaited, self.surplus,
+          self.largest, self.waiting);
+  }
   friend bool operator==(const KeyPressure&, const KeyPressure&) = default;
 };
 

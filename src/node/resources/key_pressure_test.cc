@@ -93,11 +93,11 @@ TEST_F(KeyPressureTest, NobodyWaitsForAStuckCache) {
 
 TEST_F(KeyPressureTest, DecodesOnlyAWholeReport) {
   pressure = {1000, 1010, 5, {KeyspaceId(3), KeyspaceId(0)}, true, NodeId(2), {KeyspaceId(4)}, 7};
-  const auto encoded = pressure.encode();
-  EXPECT_EQ(KeyPressure::decode(encoded), pressure);
-  EXPECT_FALSE(KeyPressure::decode(encoded + 'x'));
+  const auto encoded = encode_message(pressure);
+  EXPECT_EQ(decode_message<KeyPressure>(encoded), pressure);
+  EXPECT_FALSE(decode_message<KeyPressure>(encoded + 'x'));
   for (std::size_t size = 0; size < encoded.size(); ++size) {
-    EXPECT_FALSE(KeyPressure::decode(encoded.substr(0, size))) << size;
+    EXPECT_FALSE(decode_message<KeyPressure>(encoded.substr(0, size))) << size;
   }
 }
 

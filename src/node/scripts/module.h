@@ -20,7 +20,7 @@ struct ScriptsModule {
         running(runtime, cluster, partitions),
         kills{runtime,    sessions, cluster.membership, cluster.version, cluster.queries,
               partitions, running,  cluster.metadata} {
-    cluster.query_router.add(PeerOp::kRunningScript, running);
+    cluster.query_router.add<RunningScriptNotice>(running);
   }
   ScriptsModule(const ScriptsModule&) = delete;  // its parts refer to one another
 

@@ -1,24 +1,28 @@
 #include "node/scripts/running.h"
 
-#include "model/peer_command.h"
+#include "node/cluster/report_sender.h"
 #include "node/ordered/partition.h"
 #include "node/version.h"
 
 namespace kvorum::node {
 
 NodeId RunningScripts::find(KeyspaceId keyspace, bool is_function, std::int64_t at_least_ms) const {
-  for (const auto& [id, script] : remote_) {
+  NodeId found;
+  remote_.each([&](PartitionId id, const auto& script) {
     const auto* const owner = cluster_.metadata.keyspace_of(id);
-    if (owner != nullptr && owner->id == keyspace && script.is_function == is_function &&
-        script.time_ms >= at_least_ms && !is_outdated(script)) {
-      return script.node;
+    if (!found && owner != nullptr && owner->id == keyspace &&
+        script.report.is_function == is_function && script.report.elapsed_ms >= at_least_ms &&
+        cluster_.membership.is_up(script.from)) {
+      found = script.from;
     }
-  }
-  return {};
+  });
+  return found;
 }
 
 void RunningScripts::tick() {
-  std::erase_if(remote_, [this](const auto& entry) { return is_outdated(entry.second); });
+  remote_.erase_if([this](const auto& item) {
+    return remote_.find(item.first) == nullptr || !cluster_.membership.is_up(item.second.from);
+  });
   if (!cluster_.version.allows(kReplicaQueriesSince)) {
     return;
   }
@@ -26,7 +30,8 @@ void RunningScripts::tick() {
     const auto time = partition.worker().killable_script_time();
     if (time && partition.raft().role() == raft::Role::kLeader) {
       announced_.insert(partition.id());
-      announce(partition.id(), *time, partition.worker().running_function() != nullptr);
+      const bool is_function = partition.worker().running_function() != nullptr;
+      broadcast(cluster_, RunningScriptNotice{*time / 1ms, is_function}, {partition.id()});
     }
   });
 }
@@ -36,39 +41,24 @@ void RunningScripts::announce_ends() {
     auto* const partition = partitions_.find(id);
     const bool has_ended = partition == nullptr || !partition->worker().killable_script_time();
     if (has_ended) {
-      announce(id, Duration(), false);
+      broadcast(cluster_, RunningScriptNotice(), {id});
     }
     return has_ended;
   });
 }
 
-void RunningScripts::announce(PartitionId id, Duration time, bool is_function) {
-  const auto encoded =
-      PeerCommand{PeerOp::kRunningScript, time / 1ms, is_function ? 1 : 0}.encode();
-  for (const auto node : cluster_.membership.connected_nodes()) {
-    cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {id}, encoded});
-  }
-}
-
-bool RunningScripts::on_query(const Query& query) {
-  const auto notice = PeerCommand::decode(PeerOp::kRunningScript, query.command);
-  if (!notice || query.partitions.size() != 1) {
+bool RunningScripts::on_message(const Query& query, RunningScriptNotice notice) {
+  if (query.partitions.size() != 1) {
     return false;
   }
   const auto id = query.partitions.front();
-  if (notice->number > 0) {
-    remote_[id] = {query.from, notice->number2 != 0, notice->number, runtime_.now().mono};
-  } else if (const auto found = remote_.find(id);
-             found != remote_.end() && found->second.node == query.from) {
-    remote_.erase(found);
+  if (notice.elapsed_ms > 0) {
+    remote_.put(id, query.from, notice);
+  } else {
+    remote_.erase_if(
+        [&](const auto& item) { return item.first == id && item.second.from == query.from; });
   }
   return true;
-}
-
-bool RunningScripts::is_outdated(const Remote& script) const {
-  constexpr Duration kNoticeLifetime = 500ms;
-  return !cluster_.membership.is_up(script.node) ||
-         runtime_.now().mono >= script.heard_at + kNoticeLifetime;
 }
 
 }  // namespace kvorum::node

@@ -3,14 +3,28 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <set>
 
+#include "model/peer_command.h"
 #include "node/cluster/module.h"
+#include "node/cluster/peer_reports.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
+
+// About the one partition of its query.
+struct RunningScriptNotice {
+  static constexpr PeerOp kOp = PeerOp::kRunningScript;
+
+  std::int64_t elapsed_ms = 0;  // 0: the script has ended
+  bool is_function = false;
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.elapsed_ms, self.is_function);
+    field.arguments();
+  }
+};
 
 class RunningScripts {
  public:
@@ -28,27 +42,19 @@ class RunningScripts {
       announce_ends();
     }
   }
-  // Handles a PeerOp::kRunningScript, whose `number` is the script's time in ms, or 0 at its end.
-  // `number2` is 1 for a function.
-  bool on_query(const Query& query);
+  bool on_message(const Query& query, RunningScriptNotice notice);
 
  private:
-  struct Remote {
-    NodeId node;
-    bool is_function = false;
-    std::int64_t time_ms = 0;
-    Instant heard_at;
-  };
+  static constexpr Duration kNoticeLifetime = 500ms;
 
   void announce_ends();
-  void announce(PartitionId id, Duration time, bool is_function);
-  bool is_outdated(const Remote& script) const;
 
   Runtime& runtime_;
   ClusterModule& cluster_;
   const Partitions& partitions_;
   std::set<PartitionId> announced_;
-  std::map<PartitionId, Remote> remote_;
+  PeerReports<RunningScriptNotice, PartitionId> remote_{runtime_, cluster_.membership,
+                                                        kNoticeLifetime};
 };
 
 }  // namespace kvorum::node

@@ -33,47 +33,43 @@ void add_reading(const StalenessReading& reading, status::Fields& fields) {
 
 }  // namespace
 
-bool StalenessMeter::on_query(const Query& query) {
-  if (!is_staleness_probe(query.command)) {
-    return false;
-  }
-  auto probe = decode_probe(query.command);
-  if (!probe || query.from == runtime_.self() || !cluster_.membership.contains(query.from)) {
-    return true;
+void StalenessMeter::on_message(const Query& query, StalenessProbe probe) {
+  if (query.from == runtime_.self() || !cluster_.membership.contains(query.from)) {
+    return;
   }
   auto& peer = peers_[query.from];
-  if (peer.last.run != probe->run) {
+  if (peer.last.run != probe.run) {
     peer = {};
-  } else if (probe->sent < peer.last.sent) {
-    return true;  // a newer one has overtaken it
+  } else if (probe.sent < peer.last.sent) {
+    return;  // a newer one has overtaken it
   }
   const auto now = runtime_.now().mono;
-  peer.last = {probe->run, probe->sent, uptime()};
+  peer.last = {probe.run, probe.sent, uptime()};
   cluster_.peer_health.on_probe(query.from);
-  if (probe->echo.run == runtime_.client_id()) {
+  cluster_.peer_health.on_uptime(query.from, probe.run, probe.sent);
+  if (probe.echo.run == runtime_.client_id()) {
     const auto trip = peer.clock.add(
-        {runtime_.started() + probe->echo.sent, probe->echo.received, probe->sent, now});
+        {runtime_.started() + probe.echo.sent, probe.echo.received, probe.sent, now});
     cluster_.clock.walls().on_round_trip(query.from, trip, now);
-    if (probe->sent - probe->echo.received <= kProbeOverdue) {
+    if (probe.sent - probe.echo.received <= kProbeOverdue) {
       cluster_.peer_health.on_round_trip(query.from, trip);
     }
   }
-  if (probe->report) {
-    cluster_.peer_health.on_report(query.from, std::exchange(probe->report->health, {}));
+  if (probe.report) {
+    cluster_.peer_health.on_report(query.from, std::exchange(probe.report->health, {}));
   }
-  const auto sent = peer.clock.to_local(probe->sent);
+  const auto sent = peer.clock.to_local(probe.sent);
   if (!sent) {
-    return true;
+    return;
   }
   const auto made = std::min(*sent, now);
-  for (const auto& mark : probe->marks) {
-    tracker_.on_mark(mark, {query.from, probe->replica}, made);
+  for (const auto& mark : probe.marks) {
+    tracker_.on_mark(mark, {query.from, probe.replica}, made);
   }
-  if (probe->report) {
+  if (probe.report) {
     tracker_.on_all_marks(query.from);
-    reports_[query.from] = {std::move(*probe->report), made, now};
+    reports_.put(query.from, {std::move(*probe.report), made});
   }
-  return true;
 }
 
 void StalenessMeter::observe(PartitionId partition) {
@@ -123,11 +119,8 @@ void StalenessMeter::refresh_layout() {
   tracker_.configure(layout_);
   observed_.clear();
   sample_at_.clear();
-  const auto has_left = [this](const auto& entry) {
-    return !cluster_.membership.contains(entry.first);
-  };
-  std::erase_if(peers_, has_left);
-  std::erase_if(reports_, has_left);
+  std::erase_if(peers_,
+                [this](const auto& entry) { return !cluster_.membership.contains(entry.first); });
   cluster_.clock.walls().keep_only(cluster_.membership.nodes());
 }
 
@@ -145,13 +138,12 @@ void StalenessMeter::send_reports() {
     }
   }
   const auto self = runtime_.self();
-  const auto now = runtime_.now().mono;
   send(self, std::move(marks[self]), std::nullopt);
-  const auto& own = reports_[self] = {
-      {tracker_.readings(), summarize_ ? summarize_() : Bytes(), own_health()}, now, now};
+  const NodeReport own{tracker_.readings(), summarize_ ? summarize_() : Bytes(), own_health()};
+  reports_.put(self, {own, runtime_.now().mono});
   for (const auto node : cluster_.membership.nodes()) {
     if (node != self) {
-      send(node, std::move(marks[node]), own.content);
+      send(node, std::move(marks[node]), own);
     }
   }
 }
@@ -183,14 +175,14 @@ void StalenessMeter::send(NodeId to, std::vector<WriteMark> marks,
   } else if (is_enabled() && cluster_.membership.is_up(to)) {
     const StalenessProbe probe{runtime_.client_id(), positions_.replica(), uptime(),
                                peers_[to].last,      std::move(marks),     std::move(report)};
-    cluster_.queries.tell({self, to, 0, KeyspaceId(), {}, encode_probe(probe)});
+    cluster_.queries.tell(make_query(self, to, probe));
   }
 }
 
 StalenessReading StalenessMeter::reading_of(const ReplicaLayout::Series& series) const {
   using State = StalenessReading::State;
   const auto now = runtime_.now().mono;
-  const auto* report = report_of(series.replica);
+  const auto* report = reports_.latest(series.replica);
   if (report == nullptr) {
     return {series.keyspace, series.source, State::kUnreported, uptime()};
   }
@@ -201,7 +193,7 @@ StalenessReading StalenessMeter::reading_of(const ReplicaLayout::Series& series)
   auto reading = found != readings.end()
                      ? *found
                      : StalenessReading{series.keyspace, series.source, State::kUnreported};
-  if (is_overdue(*report)) {
+  if (report_of(series.replica) == nullptr) {
     reading.state = State::kUnreported;
     reading.visibility = {reading.visibility.count, reading.visibility.sum};
   }
@@ -223,9 +215,9 @@ std::vector<status::Record> StalenessMeter::records() const {
   return lines;
 }
 
-const StalenessMeter::Report* StalenessMeter::report_of(NodeId node) const {
-  const auto found = reports_.find(node);
-  return found == reports_.end() ? nullptr : &found->second;
+const NodeReport* StalenessMeter::report_of(NodeId node) const {
+  const auto* const report = reports_.find(node);
+  return report != nullptr ? &report->content : nullptr;
 }
 
 std::optional<Duration> StalenessMeter::round_trip(NodeId peer) const {

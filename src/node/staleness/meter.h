@@ -16,6 +16,7 @@
 #include "model/query.h"
 #include "model/status/info.h"
 #include "node/cluster/module.h"
+#include "node/cluster/peer_reports.h"
 #include "node/runtime.h"
 #include "node/staleness/lag_tracker.h"
 #include "node/staleness/peer_clock.h"
@@ -31,13 +32,6 @@ class StalenessMeter {
   // fall on all phases of it.
   static constexpr Duration kSampleInterval = 190ms;
 
-  // The last report of a node.
-  struct Report {
-    NodeReport content;
-    Instant made;
-    Instant arrived;
-  };
-
   StalenessMeter(Runtime& runtime, ClusterModule& cluster, const GroupDirectory& groups,
                  const WritePositions& positions)
       : runtime_(runtime),
@@ -51,8 +45,7 @@ class StalenessMeter {
   // Sets the source of NodeReport::summary.
   void summarize_with(std::function<Bytes()> summarize) { summarize_ = std::move(summarize); }
 
-  // Returns whether the query was a probe.
-  bool on_query(const Query& query);
+  void on_message(const Query& query, StalenessProbe probe);
   // The partition may have had a write in this iteration.
   void observe(PartitionId partition);
   // After the replicas have applied the writes of this iteration. Returns whether it has
@@ -63,14 +56,15 @@ class StalenessMeter {
   std::vector<status::Record> records() const;
   // The partitions and sources of which this node may still lack writes from before its restart.
   const std::set<LagTracker::StreamId>& awaited() const { return tracker_.awaited(); }
-  // Null if the node has not reported yet.
-  const Report* report_of(NodeId node) const;
-  bool is_overdue(const Report& report) const {
-    return runtime_.now().mono - report.arrived > kProbeOverdue;
-  }
+  // Null unless the node has reported recently.
+  const NodeReport* report_of(NodeId node) const;
   std::optional<Duration> round_trip(NodeId peer) const;
 
  private:
+  struct Report {
+    NodeReport content;
+    Instant made;
+  };
   struct Peer {
     StalenessProbe::Echo last;  // probe from it
     PeerClock clock;
@@ -93,7 +87,7 @@ class StalenessMeter {
   ReplicaLayout layout_;
   LagTracker tracker_;
   std::map<NodeId, Peer> peers_;
-  std::map<NodeId, Report> reports_;               // including this node's
+  PeerReports<Report> reports_{runtime_, cluster_.membership, kProbeOverdue};  // with this node's
   std::map<PartitionId, std::uint64_t> observed_;  // positions, where this node is a source
   std::map<KeyspaceId, Instant> sample_at_;
   bool has_drained_ = false;

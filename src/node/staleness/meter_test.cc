@@ -46,7 +46,7 @@ struct StalenessMeterTest : ClusterFixture {
                                     peer_time(sent)};
     const StalenessProbe probe{peer_run, Incarnation(2),   peer_time(sent),
                                echo,     std::move(marks), std::move(report)};
-    ASSERT_TRUE(meter.on_query({NodeId(2), NodeId(1), 0, {}, {}, encode_probe(probe)}));
+    meter.on_message(make_query(NodeId(2), NodeId(1), probe), probe);
   }
   void run_for(Duration time) {
     elapse(time);
@@ -62,7 +62,7 @@ struct StalenessMeterTest : ClusterFixture {
     cluster.queries.drain(out);
     std::vector<StalenessProbe> probes;
     for (const auto& query : out.queries) {
-      probes.push_back(decode_probe(query.command).value());
+      probes.push_back(decode_message<StalenessProbe>(query.command).value());
     }
     return probes;
   }
@@ -200,7 +200,7 @@ TEST_F(StalenessMeterTest, TheReportOfAnotherReplicaAges) {
   receive({}, NodeReport{{{KeyspaceId(), NodeId(), {}, 7ms, {1, 7ms, 1, 7ms, 7ms, 7ms}}}, "text"});
   EXPECT_THAT(line(series),
               AllOf(HasSubstr("state=current,staleness_usec=7000,"), HasSubstr("p50")));
-  EXPECT_EQ(meter.report_of(NodeId(2))->content.summary, "text");
+  EXPECT_EQ(meter.report_of(NodeId(2))->summary, "text");
   run_for(5s);
   EXPECT_THAT(line(series),
               AllOf(HasSubstr("state=unreported,staleness_usec=5057000,"), Not(HasSubstr("p50"))));
@@ -253,10 +253,10 @@ TEST(StalenessProbe, SurvivesEncodingAndRejectsTruncatedBytes) {
                                           10s,
                                           {11, 12s, 13, 14s, 15s, 16s}}},
                                         "summary"}};
-  const auto bytes = encode_probe(probe);
-  EXPECT_EQ(decode_probe(bytes), probe);
+  const auto bytes = encode_message(probe);
+  EXPECT_EQ(decode_message<StalenessProbe>(bytes), probe);
   for (std::size_t size = 0; size < bytes.size(); ++size) {
-    const auto part = decode_probe(ByteView(bytes).substr(0, size));
+    const auto part = decode_message<StalenessProbe>(ByteView(bytes).substr(0, size));
     EXPECT_TRUE(!part || (!part->report && part->marks == probe.marks)) << size;
   }
 }

@@ -28,7 +28,7 @@ class StalenessModule final : private WritePositions {
 
   explicit StalenessModule(const Deps& deps)
       : deps_(deps), meter_(deps.runtime, deps.cluster, deps.groups, *this) {
-    deps.cluster.query_router.add(PeerOp::kStaleness, meter_);
+    deps.cluster.query_router.add<StalenessProbe>(meter_);
   }
   StalenessModule(const StalenessModule&) = delete;  // the meter refers to it
 

@@ -2,6 +2,7 @@
 // durations since the start of the node whose clock they were read from.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "model/peer_command.h"
 #include "node/cluster/peer_health.h"
 
 namespace kvorum::node {
@@ -20,6 +22,10 @@ struct WriteMark {
   std::uint64_t digest = 0;    // of a leaderless partition
   bool is_sample = false;      // the write at `position` has just happened
 
+  static void each_field(auto& self, auto& field) {
+    field.fixed(self.partition);
+    field(self.position, self.digest, self.is_sample);
+  }
   friend bool operator==(const WriteMark&, const WriteMark&) = default;
 };
 
@@ -32,6 +38,9 @@ struct Visibility {
   Duration p50{};
   Duration p99{};
 
+  static void each_field(auto& self, auto& field) {
+    field(self.count, self.recent, self.sum, self.last, self.p50, self.p99);
+  }
   friend bool operator==(const Visibility&, const Visibility&) = default;
 };
 
@@ -51,6 +60,11 @@ struct StalenessReading {
   Duration staleness{};
   Visibility visibility = {};
 
+  static void each_field(auto& self, auto& field) {
+    field.fixed(self.keyspace, self.source, self.state);
+    field(self.staleness, self.visibility);
+    field.on_decoded(self.state, [](State& one) { one = std::min(one, State::kUnreported); });
+  }
   friend bool operator==(const StalenessReading&, const StalenessReading&) = default;
 };
 
@@ -60,16 +74,26 @@ struct NodeReport {
   Bytes summary;  // a status::NodeSummary as text, which the meter only carries
   std::optional<HealthReport> health = std::nullopt;
 
+  static void each_field(auto& self, auto& field) {
+    field(self.readings, self.summary);
+    field.tail(self.health);
+  }
   friend bool operator==(const NodeReport&, const NodeReport&) = default;
 };
 
 struct StalenessProbe {
+  static constexpr PeerOp kOp = PeerOp::kStaleness;
+
   // The last probe that the sender received from the receiver.
   struct Echo {
     ClientId run;
     Duration sent{};
     Duration received{};
 
+    static void each_field(auto& self, auto& field) {
+      field.fixed(self.run);
+      field(self.sent, self.received);
+    }
     friend bool operator==(const Echo&, const Echo&) = default;
   };
 
@@ -80,12 +104,12 @@ struct StalenessProbe {
   std::vector<WriteMark> marks = {};
   std::optional<NodeReport> report = std::nullopt;
 
+  static void each_field(auto& self, auto& field) {
+    field.fixed(self.run, self.replica);
+    field(self.sent, self.echo, self.marks);
+    field.tail(self.report);
+  }
   friend bool operator==(const StalenessProbe&, const StalenessProbe&) = default;
 };
-
-bool is_staleness_probe(ByteView command);
-Bytes encode_probe(const StalenessProbe& probe);
-// Empty if the bytes are malformed.
-std::optional<StalenessProbe> decode_probe(ByteView command);
 
 }  // namespace kvorum::node

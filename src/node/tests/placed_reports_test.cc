@@ -100,7 +100,7 @@ TEST_F(PlacedReportsTest, AnOlderClusterSendsNoNewMessages) {
   int new_messages = 0;
   cluster->intercept = [&new_messages](const Query& query) {
     const auto op = Reader(query.command).fixed<PeerOp>();
-    const auto report = PlacementReport::decode(query.command);
+    const auto report = decode_message<PlacementReport>(query.command);
     const auto has_ttls = [](const auto& entry) { return entry.second.ttls.has_value(); };
     if (op == PeerOp::kReportWanted || op == PeerOp::kRunningScript || op == PeerOp::kMonitor ||
         (report && std::ranges::any_of(report->led, has_ttls))) {
@@ -327,7 +327,7 @@ TEST(PlacementReportTtls, SurviveEncoding) {
   report.led[PartitionId(2)].config.voters = {NodeId(1)};
   report.led[PartitionId(3)].config.voters = {NodeId(1)};
   report.led[PartitionId(3)].ttls = GroupReport::Ttls{Expiring(2, UINT64_MAX), 5};
-  EXPECT_EQ(PlacementReport::decode(report.encode()), report);
+  EXPECT_EQ(decode_message<PlacementReport>(encode_message(report)), report);
 }
 
 }  // namespace

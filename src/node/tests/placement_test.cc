@@ -290,10 +290,10 @@ TEST(PlacementReportTest, DecodesOnlyWholeReports) {
   group.config.placement = 9;
   report.arriving[PartitionId(2)] = 77;
   report.unready = {PartitionId(5)};
-  const auto bytes = report.encode();
-  EXPECT_EQ(PlacementReport::decode(bytes), report);
+  const auto bytes = encode_message(report);
+  EXPECT_EQ(decode_message<PlacementReport>(bytes), report);
   for (std::size_t size = 0; size < bytes.size(); ++size) {
-    EXPECT_FALSE(PlacementReport::decode(ByteView(bytes).substr(0, size)));
+    EXPECT_FALSE(decode_message<PlacementReport>(ByteView(bytes).substr(0, size)));
   }
 }
 
