@@ -61,9 +61,10 @@ class AdminExchange final : public StatusExchange {
                         (kind_ == Kind::kReadyReads || state.serves_writes());
     return json_response(
         serves && !lacks_redundancy ? 200 : 503,
-        fmt::format("{{\"reads\":{},\"writes\":{}{}}}\n", json_text(state.reads),
-                    json_text(state.writes),
-                    lacks_redundancy ? ",\"redundancy\":" + json_text(*state.redundancy) : ""));
+        fmt::format(
+            "{{\"reads\":{},\"writes\":{}{}}}\n", json_text(to_string(state.reads)),
+            json_text(to_string(state.writes)),
+            lacks_redundancy ? ",\"redundancy\":" + json_text(to_string(*state.redundancy)) : ""));
   }
 
   Kind kind_;

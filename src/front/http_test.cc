@@ -68,7 +68,8 @@ class Rows {
   void data(const Request& request, ReplyWriter& reply) {
     const auto& name = request[0];
     if (name == "KV.READY") {
-      return reply.report({status::Readiness{"ready", "ready", {}}});
+      return reply.report(
+          {status::Readiness{status::Condition::kReady, status::Condition::kReady, {}}});
     }
     if (name == "SELECT" || name == "KV.SESSION") {
       return request[1] == "nowhere" ? reply.error({ErrorCode::kGeneric, "no such keyspace"})

@@ -328,7 +328,8 @@ void add_section(const status::Fields& fields, Families& families) {
     if (const auto* state = std::get_if<std::string>(find_value(fields, requests))) {
       families.add({nullptr, "kvorum_ready", "Whether requests at the default level are served",
                     MetricType::Gauge},
-                   *state == "ready" ? 1 : 0, {{"requests", requests}});
+                   status::parse_condition(*state) == status::Condition::kReady ? 1 : 0,
+                   {{"requests", requests}});
     }
   }
   constexpr Source kRequestDuration{

@@ -29,15 +29,15 @@ std::optional<ClusterMember> decode_member(ByteView line) {
     return std::nullopt;
   }
   const auto id = parse_number<std::uint32_t>(words[1]);
-  const auto state = std::ranges::find(kStateNames, words[2]);
+  const auto state = parse_member_state(words[2]);
   const auto client_port = parse_number<std::uint16_t>(words[5]);
   const auto peer_port = parse_number<std::uint16_t>(words[6]);
-  if (!id || *id == 0 || state == kStateNames.end() || !client_port || !peer_port) {
+  if (!id || *id == 0 || !state || !client_port || !peer_port) {
     return std::nullopt;
   }
   return ClusterMember{NodeId(*id),
                        {Bytes(words[4] == kNone ? ByteView() : words[4]), *client_port, *peer_port},
-                       static_cast<MemberState>(state - kStateNames.begin()),
+                       *state,
                        words[3] == "voter",
                        words[7] == "moved",
                        words[8].starts_with("forced"),
@@ -54,6 +54,14 @@ std::string NodeAddress::client_text() const { return join_host_port(host, clien
 std::string AnnouncedAddress::client_text() const { return join_host_port(host, client_port); }
 
 const char* to_string(MemberState state) { return kStateNames.at(static_cast<std::size_t>(state)); }
+
+std::optional<MemberState> parse_member_state(ByteView word) {
+  const auto found = std::ranges::find(kStateNames, word);
+  if (found == kStateNames.end()) {
+    return std::nullopt;
+  }
+  return static_cast<MemberState>(found - kStateNames.begin());
+}
 
 const ClusterMember* MemberList::find(NodeId id) const {
   const auto found = std::ranges::find(members, id, &ClusterMember::id);

@@ -48,6 +48,7 @@ enum class MemberState : std::uint8_t {
   kLost,      // removed while it was down: nobody talks to it or waits for it
 };
 const char* to_string(MemberState state);
+std::optional<MemberState> parse_member_state(ByteView word);
 
 struct ClusterMember {
   NodeId id;

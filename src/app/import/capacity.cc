@@ -149,7 +149,7 @@ void parse_topology(ByteView info, Capacity& capacity) {
     if (const auto& usage = node.summary.usage; node.reporting) {
       capacity.nodes.push_back({node.id, usage.memory_keys.value_or(0),
                                 usage.memory_keys_limit.value_or(0), usage.disk_free,
-                                node.summary.alarms.find("disk-full") != std::string::npos});
+                                node.summary.alarms.contains(status::Condition::kDiskFull)});
     }
   }
 }

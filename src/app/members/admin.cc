@@ -56,9 +56,9 @@ std::string progress_text(const MemberTable& table) {
   const bool all_vote = table.members.size() <= kMaxVoters && !table.has_zones();
   std::string text;
   for (const auto& member : table.members) {
-    if (member.state != "active") {
-      text += fmt::format("node {} is {}{}; ", member.id.value(), member.state,
-                          member.up || member.state == "lost" ? "" : " and down");
+    if (member.state != MemberState::kActive) {
+      text += fmt::format("node {} is {}{}; ", member.id.value(), to_string(member.state),
+                          member.up || member.state == MemberState::kLost ? "" : " and down");
     } else if (member.role != "voter" && all_vote) {
       text += fmt::format("node {} has no vote yet; ", member.id.value());
     }
@@ -123,7 +123,7 @@ MemberTable parse_member_table(const wire::Reply& reply) {
     table.members.push_back(
         {node_field(row, "id"),
          {field_of(row, "host").text, port_field(row, "port"), port_field(row, "peer-port")},
-         field_of(row, "state").text,
+         parse_member_state(field_of(row, "state").text).value_or(MemberState::kJoining),
          field_of(row, "role").text,
          field_of(row, "link").text == "up"});
     table.members.back().zone = field_of(row, "zone").text;
@@ -172,7 +172,7 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
       return table;
     }
     // A member that lags behind may not have heard of the removal yet.
-    if (const auto* row = table->find(node); row == nullptr || row->state != "active") {
+    if (const auto* row = table->find(node); row == nullptr || row->state != MemberState::kActive) {
       removed_in = std::max(removed_in, table->version);
     } else if (gone && table->version > removed_in &&
                (removed_in > 0 || heard - began > kAppearanceTimeout)) {

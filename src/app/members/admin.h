@@ -21,7 +21,7 @@ struct MemberTable {
   struct Row {
     NodeId id;
     NodeAddress address;
-    std::string state;
+    MemberState state = MemberState::kActive;
     std::string role;
     bool up = false;
     std::optional<client::Endpoint> announced = std::nullopt;

@@ -47,9 +47,10 @@ void print_members(const Admin& admin, const MemberTable& table) {
     rows.back().emplace_back("zone");
   }
   for (const auto& member : table.members) {
-    rows.push_back({fmt::to_string(member.id.value()), printable(member.address.client_text()),
-                    member.away && member.state == "active" ? "away" : member.state, member.role,
-                    member.up ? "up" : "down"});
+    rows.push_back(
+        {fmt::to_string(member.id.value()), printable(member.address.client_text()),
+         member.away && member.state == MemberState::kActive ? "away" : to_string(member.state),
+         member.role, member.up ? "up" : "down"});
     if (has_zones) {
       rows.back().push_back(member.zone.empty() ? "-" : printable(member.zone));
     }
@@ -88,7 +89,7 @@ void print_members_json(const Admin& admin, const MemberTable& table) {
   for (const auto& row : table.members) {
     members.push_back({{"id", row.id.value()},
                        {"address", row.address.client_text()},
-                       {"state", row.state},
+                       {"state", to_string(row.state)},
                        {"role", row.role},
                        {"link", row.up ? "up" : "down"},
                        {"zone", row.zone},

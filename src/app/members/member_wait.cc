@@ -32,9 +32,10 @@ std::string missing_at(const MemberTable::Row& member) {
     return {};
   }
   const auto state = status::decode_readiness(reply->text);
-  return state.reads == "not-formed" || state.reads == "catching-up"
-             ? state.reads
-             : state.redundancy.value_or("");
+  const bool lacks_data =
+      state.reads == status::Condition::kNotFormed || state.reads == status::Condition::kCatchingUp;
+  const auto lack = lacks_data ? state.reads : state.redundancy;
+  return lack ? to_string(*lack) : "";
 }
 
 // An away member may never become ready, so it counts only if the caller has named it.

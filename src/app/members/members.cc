@@ -63,7 +63,8 @@ Result<void> keep_node(Admin& admin, NodeId node) {
   return admin.members().and_then([&](const MemberTable& table) -> Result<void> {
     auto pending = table.members;
     std::erase_if(pending, [node](const auto& member) {
-      return member.state == "joining" || member.state == "active" || (node && member.id != node);
+      return member.state == MemberState::kJoining || member.state == MemberState::kActive ||
+             (node && member.id != node);
     });
     const bool is_leaving = !pending.empty();
     if (!node && pending.size() != 1) {
@@ -89,10 +90,10 @@ Result<void> replace_node(Admin& admin, const MembersFlags& flags) {
       return tl::unexpected(table.error());
     }
     const auto* successor = table->find(NodeId(flags.successor));
-    if (successor->state != "joining" && successor->state != "active") {
+    if (successor->state != MemberState::kJoining && successor->state != MemberState::kActive) {
       return fail(ErrorCode::kGeneric, "node {} is being removed", flags.successor);
     }
-    if (successor->state == "active") {
+    if (successor->state == MemberState::kActive) {
       return successor->up ? remove_node(admin, flags)
                            : fail(ErrorCode::kGeneric, "node {} is down", flags.successor);
     }

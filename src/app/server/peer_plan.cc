@@ -237,7 +237,7 @@ bool has_dropped(const PeerReport& report, ClusterId cluster, NodeId node) {
     return false;
   }
   const auto* row = running->table.find(node);
-  return row == nullptr ? node < running->table.next_id : row->state == "lost";
+  return row == nullptr ? node < running->table.next_id : row->state == MemberState::kLost;
 }
 
 PeerPlan plan_peer_start(const EmptyNode& self, bool was_removed,

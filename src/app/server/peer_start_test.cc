@@ -73,7 +73,8 @@ RunningNode running(char host, std::uint64_t formation, const std::string& hosts
   node.table.formation = Formation(formation);
   for (const char name : hosts) {
     const NodeId id(static_cast<NodeId::rep>(node.table.members.size() + 1));
-    node.table.members.push_back({id, {std::string(1, name), 7001, 8005}, "active", "voter"});
+    node.table.members.push_back(
+        {id, {std::string(1, name), 7001, 8005}, MemberState::kActive, "voter"});
     node.table.node = name == host ? id : node.table.node;
   }
   return node;
@@ -202,7 +203,7 @@ TEST(DroppedNode, IsRecognizedOnlyFromItsOwnCluster) {
   EXPECT_FALSE(dropped(6, 3));
   EXPECT_FALSE(dropped(5, 4));  // the peer has not heard of its join yet
   EXPECT_FALSE(dropped(5, 2));
-  peer.table.members[1].state = "lost";
+  peer.table.members[1].state = MemberState::kLost;
   EXPECT_TRUE(dropped(5, 2));
   peer.table.formation = Formation();
   EXPECT_FALSE(dropped(5, 3));

@@ -119,11 +119,11 @@ class LegacyReader {
     }
     for (const auto& row : table_.members) {
       const auto& node = facts.nodes.emplace_back(read_node(row));
-      if (row.state == "active" || row.state == "leaving") {
+      if (row.state == MemberState::kActive || row.state == MemberState::kLeaving) {
         holders_.push_back(row.id);
       }
       // A voter that has lost its disk is listed as a learner.
-      if (row.role == "voter" || node.summary.alarms.find("disk-lost") != std::string::npos) {
+      if (row.role == "voter" || node.summary.alarms.contains(status::Condition::kDiskLost)) {
         voters_.push_back(row.id);
       }
     }

@@ -23,23 +23,26 @@ NodeHealth describe_node(const NodeFacts& node, Contact contact, const HealthFac
   result.address = node.address;
   result.announced = node.announced;
   result.state = kContactNames[static_cast<std::size_t>(contact)];
-  result.membership = node.membership;
+  result.membership = to_string(node.membership);
   for (const auto& keyspace : facts.keyspaces) {
-    for (const auto& [holders, quorums, leader] : keyspace.partitions) {
-      result.replicas += has_node(holders, node.id) ? 1 : 0;
-      result.leads += leader == node.id && contact <= Contact::kUnreachable ? 1 : 0;
+    for (const auto& partition : keyspace.partitions) {
+      const auto& quorums = partition.quorums;
+      result.replicas += has_node(partition.holders, node.id) ? 1 : 0;
+      result.leads += partition.leader == node.id && contact <= Contact::kUnreachable ? 1 : 0;
       const bool votes = !quorums.empty() && has_node(quorums.front().members, node.id);
       result.placed_votes += keyspace.is_placed && votes ? 1 : 0;
     }
   }
-  result.alarms = alarms_of(node);
+  for (const auto alarm : alarms_of(node)) {
+    result.alarms.emplace_back(to_string(alarm));
+  }
   result.version = node.vitals.version;
   result.uptime_seconds = node.vitals.uptime_seconds;
   result.cpu_percent = node.vitals.cpu_percent;
   result.errors_per_sec = node.vitals.errors_per_sec;
   result.clock_error_ms = node.vitals.clock_error_ms;
   const auto& summary = node.summary;
-  if (!summary.reads.empty()) {
+  if (summary.reads != Condition::kUnknown) {
     result.requests_per_sec =
         Decimal{summary.read_rate.per_sec.value + summary.write_rate.per_sec.value, 1};
   }

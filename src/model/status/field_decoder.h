@@ -27,6 +27,16 @@ inline std::optional<std::string> decode_value<std::string>(ByteView text) {
 }
 
 template <>
+inline std::optional<Condition> decode_value<Condition>(ByteView text) {
+  return parse_condition(text);
+}
+
+template <>
+inline std::optional<Alarms> decode_value<Alarms>(ByteView text) {
+  return parse_alarms(text);
+}
+
+template <>
 inline std::optional<Decimal> decode_value<Decimal>(ByteView text) {
   if (text.size() > kMaxDecimalBytes || text.find_first_not_of("0123456789.") != ByteView::npos) {
     return std::nullopt;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "model/status/condition.h"
 
 namespace kvorum::status {
 
@@ -39,6 +40,8 @@ struct Field {
   Field(ByteView key, T number) : name(key), value(static_cast<std::int64_t>(number)) {}
   Field(ByteView key, Decimal number) : name(key), value(number) {}
   Field(ByteView key, ByteView text) : name(key), value(std::string(text)) {}
+  Field(ByteView key, Condition condition) : Field(key, ByteView(to_string(condition))) {}
+  Field(ByteView key, const Alarms& alarms) : name(key), value(to_string(alarms)) {}
   Field(ByteView key, Histogram histogram) : name(key), value(std::move(histogram)) {}
 
   ByteView name;

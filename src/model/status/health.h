@@ -10,10 +10,9 @@
 
 #include "base/ids.h"
 #include "model/status/fields.h"
+#include "model/status/quorum_rule.h"
 
 namespace kvorum::status {
-
-using NodeIds = std::vector<NodeId>;
 
 inline constexpr const char* kCritical = "critical";  // requests fail
 inline constexpr const char* kWarning = "warning";

@@ -3,10 +3,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "model/members.h"
 #include "model/status/health.h"
 #include "model/status/info.h"
 
@@ -20,7 +22,7 @@ struct NodeVitals {
   std::optional<std::uint64_t> uptime_seconds;
   std::optional<std::uint64_t> cpu_percent;
   std::optional<Decimal> errors_per_sec;
-  std::optional<std::string> redundancy;  // as in KV.READY
+  std::optional<Condition> redundancy;  // as in KV.READY
   std::optional<std::int64_t> clock_error_ms;
   std::vector<SlowRequest> slow_requests;
   std::vector<CatchUpProgress> catch_ups;  // its parts of them; releases up to 0.7 report none
@@ -40,7 +42,8 @@ struct NodeFacts {
   std::string zone;
   std::string address;
   std::optional<std::string> announced;
-  std::string membership = "active";
+  MemberState membership = MemberState::kActive;
+  bool is_away = false;
   bool is_connected = false;  // to the observing node
   bool answers = false;
   bool is_voteless = false;
@@ -55,19 +58,39 @@ struct NodeFacts {
   NodeId awaited;                // the silent node for which it keeps expired keys
 };
 
-// A partition needs some of these nodes.
-struct QuorumRule {
-  NodeIds members;
-  std::size_t needed = 0;
-  std::string purpose = {};  // such as "for w=2 r=2"; empty for a majority
+// Why a member of a quorum cannot stand in for another one.
+struct Obstacle {
+  enum class Kind : std::uint8_t {
+    kNone,
+    kStops,
+    kRemoved,
+    kAway,
+    kDown,
+    kStalledDisk,
+    kNoAnswer,
+    kFullDisk,
+    kDefect,
+    kFenced,
+    kNoVote,
+    kNotFollowing,
+    kNoLink,
+  };
 
-  static QuorumRule majority_of(const NodeIds& voters) { return {voters, voters.size() / 2 + 1}; }
+  Kind kind = Kind::kNone;
+  Condition defect = Condition::kReady;  // of kDefect
+  NodeId peer = {};                      // of kNoLink
+
+  bool exists() const { return kind != Kind::kNone; }
 };
 
 struct PartitionFacts {
   NodeIds holders;                  // of complete replicas
   std::vector<QuorumRule> quorums;  // if ordered, the first has the current voters
   NodeId leader = {};
+  NodeIds wanted_voters = {};  // that the group works towards; empty if unknown or leaderless
+  // Only can-stop fills these in. It asks each node about each of its replicas.
+  PartitionId id = {};
+  std::map<NodeId, Obstacle> obstacles = {};
 };
 
 struct KeyspaceFacts {

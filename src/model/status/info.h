@@ -139,11 +139,11 @@ struct ResourceUsage {
 };
 
 struct NodeSummary {
-  std::string reads;
-  std::string writes;
+  Condition reads = Condition::kUnknown;
+  Condition writes = Condition::kUnknown;
   std::uint64_t leads = 0;
   std::uint64_t lag = 0;
-  std::string alarms;
+  Alarms alarms;
   RequestRate read_rate;
   RequestRate write_rate;
   ResourceUsage usage;

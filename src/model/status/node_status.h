@@ -39,10 +39,10 @@ struct Node {
     field("partitions", self.partitions);
     field("version", self.version);
     field("cluster-version", self.cluster_version);
-    field("reason", self.disk_lost, "disk-lost");
+    field("reason", self.disk_lost, to_string(Condition::kDiskLost));
     field("disk", self.disk_full, "full");
     field("disk", self.disk_stalled, "stalled");
-    field("memory", self.above_budget, "above-budget");
+    field("memory", self.above_budget, to_string(Condition::kAboveBudget));
     field("clock-ahead-ms", self.clock_ahead_ms);
   }
 };
@@ -179,14 +179,13 @@ struct NodeStatus {
 // A tool reads this key to see that a node serves. The advisor ignores it.
 inline constexpr ByteView kProbeKey = "kvorum:ready";
 
-// Each field is "ready", or a reason in one word.
 struct Readiness {
-  std::string reads = "unknown";
-  std::string writes = "unknown";
-  std::optional<std::string> redundancy;  // why the node cannot stand in for another one
+  Condition reads = Condition::kUnknown;
+  Condition writes = Condition::kUnknown;
+  std::optional<Condition> redundancy;  // why the node cannot stand in for another one
 
-  bool serves_reads() const { return reads == "ready"; }
-  bool serves_writes() const { return writes == "ready"; }
+  bool serves_reads() const { return reads == Condition::kReady; }
+  bool serves_writes() const { return writes == Condition::kReady; }
   bool is_ready() const { return serves_reads() && serves_writes() && !redundancy; }
 
   static void each_field(auto& self, const auto& field) {

@@ -6,7 +6,6 @@
 #include "base/ascii.h"
 #include "base/codec.h"
 #include "base/parse.h"
-#include "base/shown_text.h"
 #include "node/cluster/peer_request.h"
 #include "node/members/member_plan.h"
 #include "node/members/messages.h"
@@ -17,18 +16,22 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::size_t kMaxDefectBytes = 32;
 constexpr std::size_t kMaxVoterSets = 4;
+
+ByteView defect_word(status::Condition defect) {
+  return defect == status::Condition::kReady ? "" : to_string(defect);
+}
 
 NodeCondition::Replica condition_of(const Partition& partition) {
   const auto& group = partition.raft();
   NodeCondition::Replica replica{group.leader(), group.term()};
   if (partition.integrity().has_alarm()) {
-    replica.defect = partition.integrity().quarantined() ? "quarantined" : "diverged";
+    replica.defect = partition.integrity().quarantined() ? status::Condition::kQuarantined
+                                                         : status::Condition::kDiverged;
   } else if (!group.votes()) {
-    replica.defect = "no-vote";
+    replica.defect = status::Condition::kNoVote;
   } else if (partition.is_catching_up()) {
-    replica.defect = "catching-up";
+    replica.defect = status::Condition::kCatchingUp;
   }
   if (group.role() == raft::Role::kLeader) {
     auto& sets = replica.voter_sets;
@@ -45,14 +48,14 @@ NodeCondition::Replica condition_of(const Partition& partition) {
 Bytes encode_condition(const NodeCondition& condition) {
   Bytes out;
   put_varint(out, condition.table_version);
-  put_bytes(out, condition.defect);
+  put_bytes(out, defect_word(condition.defect));
   put_varint(out, condition.has_full_disk ? 1 : 0);
   put_bytes(out, join_nodes(condition.links));
   for (const auto& [id, replica] : condition.replicas) {
     put_varint(out, id.value());
     put_varint(out, replica.leader.value());
     put_varint(out, replica.term.value());
-    put_bytes(out, replica.defect);
+    put_bytes(out, defect_word(replica.defect));
     put_varint(out, replica.voter_sets.size());
     for (const auto& voters : replica.voter_sets) {
       put_bytes(out, join_nodes(voters));
@@ -64,7 +67,10 @@ Bytes encode_condition(const NodeCondition& condition) {
 std::optional<NodeCondition> decode_condition(ByteView bytes) {
   Reader reader(bytes);
   bool is_valid = true;
-  const auto read_defect = [&] { return printable(reader.bytes().substr(0, kMaxDefectBytes)); };
+  const auto read_defect = [&] {
+    const auto word = reader.bytes();
+    return word.empty() ? status::Condition::kReady : status::parse_condition(word);
+  };
   const auto read_nodes = [&] {
     const auto nodes = split_nodes(reader.bytes());
     is_valid = is_valid && nodes && nodes->size() <= kMaxMembers;
@@ -123,9 +129,9 @@ class StopCommand::SurveyRequest final : public PeerRequest {
     auto& reply = cluster_.changes.sessions.reply(session);
     reply.map(2);
     reply.bulk("verdict");
-    reply.bulk(verdict.kind == StopVerdict::Kind::kYes  ? "yes"
-               : verdict.kind == StopVerdict::Kind::kNo ? "no"
-                                                        : "unknown");
+    reply.bulk(verdict.kind == status::StopVerdict::Kind::kYes  ? "yes"
+               : verdict.kind == status::StopVerdict::Kind::kNo ? "no"
+                                                                : "unknown");
     reply.bulk("reasons");
     reply.array(verdict.reasons.size());
     for (const auto& reason : verdict.reasons) {
@@ -134,16 +140,16 @@ class StopCommand::SurveyRequest final : public PeerRequest {
   }
 
  private:
-  StopVerdict decide(const std::vector<Queries::Asked>& asked) const {
+  status::StopVerdict decide(const std::vector<Queries::Asked>& asked) const {
     if (!is_supported_) {
-      return {StopVerdict::Kind::kUnknown,
+      return {status::StopVerdict::Kind::kUnknown,
               {"the check is not available until all nodes run this version"}};
     }
     auto table = cluster_.metadata.keyspaces();
     store_founders(table, cluster_.membership);
     const auto view = command_.observer_.view();
-    QuorumFacts facts{table, view};
-    facts.user_levels = command_.sources_.user_levels();
+    StopSurvey facts{table, view};
+    facts.user_levels = command_.sources_.user_levels;
     facts.conditions[view.self] = command_.own_condition();
     for (const auto& [query, answer] : asked) {
       if (auto condition =
@@ -192,11 +198,11 @@ NodeCondition StopCommand::own_condition() const {
   NodeCondition condition;
   condition.table_version = cluster_.metadata.keyspaces().version;
   if (!cluster_.metadata.is_formed()) {
-    condition.defect = "not-formed";
+    condition.defect = status::Condition::kNotFormed;
   } else if (cluster_.peer_health.has_stalled_disk(cluster_.changes.runtime.self())) {
-    condition.defect = "disk-stalled";
-  } else if (const auto redundancy = sources_.redundancy(); redundancy != "ready") {
-    condition.defect = redundancy;
+    condition.defect = status::Condition::kDiskStalled;
+  } else {
+    condition.defect = sources_.redundancy().value_or(status::Condition::kReady);
   }
   condition.has_full_disk = sources_.has_full_disk();
   condition.links = cluster_.membership.connected_nodes();

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "model/status/condition.h"
+#include "model/status/quorum_rule.h"
 #include "node/cluster/module.h"
 #include "node/members/observer.h"
 #include "node/ordered/partitions.h"
@@ -22,9 +24,9 @@ class StopCommand {
  public:
   // What the modules that are built later know.
   struct Sources {
-    std::function<ByteView()> redundancy;  // Readiness::redundancy()
+    std::function<std::optional<status::Condition>()> redundancy;  // Readiness::redundancy()
     std::function<bool()> has_full_disk;
-    std::function<std::vector<Level>()> user_levels;
+    status::UserLevels user_levels;
   };
 
   StopCommand(ClusterModule& cluster, const Partitions& partitions, const ClusterObserver& observer)

@@ -18,6 +18,7 @@ struct MemberReport {
     std::uint64_t placement = 0;  // its number, as the node has it on disk
     std::uint64_t copied = 0;     // partitions whose rounds for that number are complete
 
+    static void each_field(auto& self, auto& field) { field(self.placement, self.copied); }
     friend bool operator==(const Move&, const Move&) = default;
   };
 
@@ -25,6 +26,11 @@ struct MemberReport {
   std::vector<NodeId> links;          // that are up
   std::map<PartitionId, Move> moves;  // by a keyspace's first partition, which is never reused
 
+  static void each_field(auto& self, auto& field) {
+    field(self.caught_up);
+    field.converted(self.links, join_nodes, split_nodes);
+    field.rest(self.moves);
+  }
   friend bool operator==(const MemberReport&, const MemberReport&) = default;
 };
 

@@ -8,6 +8,8 @@
 namespace kvorum::node::stop_check_test {
 namespace {
 
+using status::Condition;
+using status::StopVerdict;
 using testing::HasSubstr;
 using testing::StartsWith;
 
@@ -53,7 +55,8 @@ class StopCheckTest : public testing::Test {
 
   KeyspaceTable table;
   ClusterView view;
-  QuorumFacts facts{table, view};
+  std::vector<Level> user_levels;
+  StopSurvey facts{table, view, {}, {}, [this](const Keyspace&) { return user_levels; }};
   StopQuestion question;
 };
 
@@ -64,7 +67,6 @@ TEST_F(StopCheckTest, EachGroupNeedsItsOwnMajority) {
   EXPECT_EQ(ask("1,2"),
             "no: partition 1 of keyspace 'main': 2 of nodes 1, 2 and 3 must remain for a majority, "
             "but node 1 would stop, node 2 would stop");
-  EXPECT_EQ(std::ranges::min(list_quorums(facts), {}, &Quorum::margin).margin(), 1);
 }
 
 TEST_F(StopCheckTest, AnUnplacedGroupMayHaveOtherVotersThanGroupZero) {
@@ -91,9 +93,9 @@ TEST_F(StopCheckTest, AnImpairedVoterDoesNotCountButMayStop) {
   expect("has a stalled disk");
   facts.conditions.erase(NodeId(3));
   expect("does not answer");
-  at(3).defect = "refilling";
+  at(3).defect = Condition::kRefilling;
   expect("reports refilling");
-  replica(3).defect = "catching-up";
+  replica(3).defect = Condition::kCatchingUp;
   expect("reports catching-up");
   replica(3).term = Term(3);
   expect("does not follow the leader");
@@ -135,14 +137,14 @@ TEST_F(StopCheckTest, MissingKnowledgeIsNeverAYes) {
 TEST_F(StopCheckTest, TheStrongestStoredLevelDecidesForALeaderlessKeyspace) {
   auto& keyspace = add(Core::kLeaderless);
   keyspace.level = *parse_level("w=3,r=3,sloppy");
-  facts.user_levels = {*parse_level("linearizable")};
+  user_levels = {*parse_level("linearizable")};
   EXPECT_EQ(ask("1,2"), "yes");
   EXPECT_THAT(ask("1,2,3"), HasSubstr("for its data"));
   keyspace.level.reset();
   keyspace.r = 2;
   EXPECT_THAT(ask("1,2"), HasSubstr("for w=1 r=2"));
   EXPECT_EQ(ask("1"), "yes");
-  facts.user_levels = {*parse_level("w=3")};
+  user_levels = {*parse_level("w=3")};
   EXPECT_THAT(ask("1"), HasSubstr("for a user's level w=3"));
   keyspace.prefixes.set("secret", *parse_level("all"));
   EXPECT_THAT(ask("1"), HasSubstr("for a policy's level all"));

@@ -13,7 +13,6 @@
 #include "node/members/member_plan.h"
 #include "node/ordered/partition.h"
 #include "node/planning/replica_moves.h"
-#include "node/planning/stop_check.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -21,19 +20,6 @@ namespace {
 
 constexpr Duration kEventInterval = 2s;
 constexpr Duration kHandoverGrace = 2 * kEventInterval;
-
-// `keyspaces` is in the order of the table.
-void add_leaderless_quorums(const QuorumFacts& facts,
-                            std::vector<status::KeyspaceFacts>& keyspaces) {
-  for (auto& quorum : list_quorums(facts)) {
-    if (const auto* keyspace = quorum.keyspace; keyspace != nullptr && keyspace->leaderless()) {
-      auto& partitions =
-          keyspaces[static_cast<std::size_t>(keyspace - facts.table.keyspaces.data())].partitions;
-      partitions[keyspace->ordinal(quorum.partition)].quorums.push_back(
-          {std::move(quorum.members), quorum.needed, std::move(quorum.purpose)});
-    }
-  }
-}
 
 }  // namespace
 
@@ -103,11 +89,9 @@ status::HealthFacts ClusterHealth::collect() const {
   }
   facts.metadata = ordered_facts(kMetaPartition);
   for (const auto& keyspace : table.keyspaces) {
-    facts.keyspaces.push_back(keyspace.leaderless() ? leaderless_facts(keyspace)
+    facts.keyspaces.push_back(keyspace.leaderless() ? leaderless_facts(keyspace, table.members)
                                                     : ordered_facts(keyspace));
   }
-  add_leaderless_quorums({.table = table, .view = view, .user_levels = deps_.user_levels()},
-                         facts.keyspaces);
   for (const auto& move : describe_moves(table, view)) {
     const auto& summary = move.summary;
     facts.moves.push_back({summary.keyspace, summary.done, summary.total,
@@ -130,7 +114,8 @@ status::NodeFacts ClusterHealth::node_facts(const ClusterMember& member,
   if (const auto& announced = cluster.membership.announced(); announced.contains(node.id)) {
     node.announced = announced.at(node.id).client_text();
   }
-  node.membership = to_string(member.state);
+  node.membership = member.state;
+  node.is_away = member.away;
   node.is_connected = has_node(view.up, node.id);
   node.answers = health.answers(node.id);
   node.is_voteless = has_node(view.voteless, node.id);
@@ -139,18 +124,15 @@ status::NodeFacts ClusterHealth::node_facts(const ClusterMember& member,
     return node;
   }
   // A node that has only just connected has not reported its links yet.
-  const auto is_reporting = [this](NodeId id) {
-    const auto* report = deps_.meter.report_of(id);
-    return report != nullptr && !deps_.meter.is_overdue(*report);
-  };
-  const bool knows_links = cluster.version.allows(kHealingSince) && is_reporting(node.id);
+  const auto* report = deps_.meter.report_of(node.id);
+  const bool knows_links = cluster.version.allows(kHealingSince) && report != nullptr;
   for (const auto peer : cluster.membership.nodes()) {
     if (knows_links ? health.are_linked(node.id, peer) : health.answers(peer)) {
       node.peers.push_back(peer);
     }
   }
-  if (is_reporting(node.id)) {
-    const auto& text = deps_.meter.report_of(node.id)->content.summary;
+  if (report != nullptr) {
+    const auto& text = report->summary;
     node.summary = status::decode_summary(text);
     node.vitals = status::decode_vitals(text);
   }
@@ -167,7 +149,8 @@ status::NodeFacts ClusterHealth::node_facts(const ClusterMember& member,
 }
 
 status::PartitionFacts ClusterHealth::ordered_facts(PartitionId id) const {
-  status::PartitionFacts facts{deps_.groups.complete_holders(id), {}, leader_of(id)};
+  status::PartitionFacts facts{
+      deps_.groups.complete_holders(id), {}, leader_of(id), deps_.groups.wanted_voters(id)};
   const auto* report = deps_.groups.find_remote(id);
   const auto* replica = deps_.partitions.find(id);
   const auto config = report != nullptr    ? report->config
@@ -199,14 +182,17 @@ status::KeyspaceFacts ClusterHealth::ordered_facts(const Keyspace& keyspace) con
   return facts;
 }
 
-status::KeyspaceFacts ClusterHealth::leaderless_facts(const Keyspace& keyspace) const {
+status::KeyspaceFacts ClusterHealth::leaderless_facts(const Keyspace& keyspace,
+                                                      const MemberList& members) const {
   status::KeyspaceFacts facts;
   facts.name = keyspace.name;
   facts.is_leaderless = true;
   facts.replicas = keyspace.n;
   facts.keys = 0;
+  auto quorums = status::leaderless_quorums(keyspace, members, deps_.user_levels(keyspace));
   for (const auto id : partitions_of(keyspace)) {
-    facts.partitions.push_back({deps_.groups.holders(id), {}});
+    facts.partitions.push_back(
+        {deps_.groups.holders(id), std::move(quorums[keyspace.ordinal(id)])});
     const auto* table = deps_.leaderless.core().table(id);
     if (table == nullptr || !has_node(facts.partitions.back().holders, deps_.runtime.self())) {
       facts.keys.reset();

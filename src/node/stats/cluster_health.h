@@ -26,7 +26,7 @@ class ClusterHealth {
     const MemoryLimit& limit;
     const KeyMonitor& keys;
     const StalenessMeter& meter;
-    std::function<std::vector<Level>()> user_levels;
+    status::UserLevels user_levels;
     std::function<std::vector<std::string>()> notes;
   };
 
@@ -49,7 +49,7 @@ class ClusterHealth {
   status::NodeFacts node_facts(const ClusterMember& member, const ClusterView& view) const;
   status::PartitionFacts ordered_facts(PartitionId id) const;
   status::KeyspaceFacts ordered_facts(const Keyspace& keyspace) const;
-  status::KeyspaceFacts leaderless_facts(const Keyspace& keyspace) const;
+  status::KeyspaceFacts leaderless_facts(const Keyspace& keyspace, const MemberList& members) const;
 
   Deps deps_;
   status::EventLog log_;

@@ -1,6 +1,7 @@
 #include "node/stats/module.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 
 #include "base/ascii.h"
@@ -46,13 +47,9 @@ void define_settings(const StatsModule::Deps& deps) {
                         deps.pubsub.tracking.max_keys()});
 }
 
-std::vector<Level> leaderless_user_levels(const StatsModule::Deps& deps) {
-  const auto& table = deps.cluster.metadata.keyspaces();
-  const auto has_access = [&table](const access::Selector& selector) {
-    return std::ranges::any_of(table.keyspaces, [&](const Keyspace& one) {
-      return one.leaderless() &&
-             (selector.databases.all || selector.databases.contains(database_of(one)));
-    });
+std::vector<Level> levels_of_users(const StatsModule::Deps& deps, const Keyspace& keyspace) {
+  const auto has_access = [&keyspace](const access::Selector& selector) {
+    return selector.databases.all || selector.databases.contains(database_of(keyspace));
   };
   std::vector<Level> levels;
   for (const auto& [name, user] : deps.auth.users.current().all) {
@@ -78,7 +75,7 @@ StatsModule::StatsModule(const Deps& deps)
       health({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
               deps.leaderless.replica, deps.members.observer, deps.eviction.limit,
               deps.dispatch.key_limit.monitor(), deps.staleness,
-              [deps] { return leaderless_user_levels(deps); },
+              std::bind_front(levels_of_users, deps),
               [this] { return status.configuration_notes(); }}),
       topology({deps.runtime, deps.disk, deps.memory, deps.sessions.memory(), deps.cluster,
                 deps.partitions, deps.ordered.voter_recovery, deps.leaderless, deps.staleness,
@@ -124,7 +121,7 @@ StatsModule::StatsModule(const Deps& deps)
   });
   deps.members.stop.set_sources({[this] { return readiness.redundancy(); },
                                  [&disk = deps.disk] { return disk.is_low(); },
-                                 [deps] { return leaderless_user_levels(deps); }});
+                                 std::bind_front(levels_of_users, deps)});
   bind(deps);
 }
 

@@ -11,24 +11,25 @@
 
 namespace kvorum::node {
 
-const char* Readiness::state(bool write) const {
+status::Condition Readiness::state(bool write) const {
   if (deps_.disk.queue().is_stalled()) {
-    return "disk-stalled";
+    return status::Condition::kDiskStalled;
   }
   for (const auto& [id, partition] : deps_.partitions) {
     if (partition->follows_log() && partition->integrity().has_alarm()) {
-      return partition->integrity().quarantined() ? "quarantined" : "diverged";
+      return partition->integrity().quarantined() ? status::Condition::kQuarantined
+                                                  : status::Condition::kDiverged;
     }
   }
   const auto* keyspace = deps_.metadata.keyspaces().find(KeyspaceId());
   if (keyspace == nullptr || !deps_.users.directory().is_known()) {
-    return "not-formed";
+    return status::Condition::kNotFormed;
   }
   if (const auto own = deps_.membership.own_state(); own != MemberState::kActive) {
-    return own == MemberState::kJoining ? "joining" : "leaving";
+    return own == MemberState::kJoining ? status::Condition::kJoining : status::Condition::kLeaving;
   }
   if (write && deps_.disk.is_low()) {
-    return "disk-full";
+    return status::Condition::kDiskFull;
   }
   if (keyspace->leaderless()) {
     return leaderless_state(*keyspace, write);
@@ -37,34 +38,34 @@ const char* Readiness::state(bool write) const {
   const bool needs_leader =
       write || !met || (met->kind != LevelKind::kSequential && met->kind != LevelKind::kPrefix);
   if ((needs_leader && !deps_.groups.is_in_contact(*keyspace)) || is_cut_off_from(*keyspace)) {
-    return "no-leader";
+    return status::Condition::kNoLeader;
   }
   const bool behind = std::any_of(
       deps_.partitions.begin(), deps_.partitions.end(),
       [](const auto& one) { return one.second->is_resident() && one.second->is_catching_up(); });
-  return behind ? "catching-up" : "ready";
+  return behind ? status::Condition::kCatchingUp : status::Condition::kReady;
 }
 
-const char* Readiness::redundancy() const {
+std::optional<status::Condition> Readiness::redundancy() const {
   const auto lacks_vote = [&](const Partition& one) {
     const auto group = KVORUM_MUTANT(kReadyWithoutPlacedVote) ? kMetaPartition : one.id();
     const bool should_vote = has_node(deps_.groups.wanted_voters(group), deps_.runtime.self());
     return should_vote && one.is_resident() && !one.raft().has_committed_vote();
   };
   if (deps_.partitions.any(lacks_vote)) {
-    return "no-vote";
+    return status::Condition::kNoVote;
   }
   if (deps_.fencing.in_doubt()) {
-    return "in-doubt";
+    return status::Condition::kInDoubt;
   }
   if (is_refilling()) {
-    return "refilling";
+    return status::Condition::kRefilling;
   }
   if (lacks_missed_writes()) {
-    return "catching-up";
+    return status::Condition::kCatchingUp;
   }
   has_linked_ = has_linked_ || !lacks_first_link();
-  return has_linked_ ? "ready" : "no-link";
+  return has_linked_ ? std::nullopt : std::optional(status::Condition::kNoLink);
 }
 
 // Whether a voter is running, and this node has had no link to it since its start, for example
@@ -149,20 +150,19 @@ bool Readiness::is_refilling() const {
 }
 
 status::Readiness Readiness::collect() const {
-  const ByteView reads = state(false);
-  const ByteView lack =
-      reads == "ready" && !KVORUM_MUTANT(kReadyWithoutVote) ? redundancy() : "ready";
-  return {std::string(reads), state(true),
-          lack == "ready" ? std::nullopt : std::optional(std::string(lack))};
+  const auto reads = state(false);
+  const bool is_asked = reads == status::Condition::kReady && !KVORUM_MUTANT(kReadyWithoutVote);
+  return {reads, state(true), is_asked ? redundancy() : std::nullopt};
 }
 
-const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) const {
+status::Condition Readiness::leaderless_state(const Keyspace& keyspace, bool write) const {
   if (!deps_.fencing.check_doubt()) {
-    return "in-doubt";
+    return status::Condition::kInDoubt;
   }
   const auto met = deps_.levels.resolve(keyspace, std::nullopt, write);
   const auto up = deps_.groups.reachable_replicas(keyspace);
-  return met && up >= (write ? met->w : met->r) ? "ready" : "no-quorum";
+  return met && up >= (write ? met->w : met->r) ? status::Condition::kReady
+                                                : status::Condition::kNoQuorum;
 }
 
 }  // namespace kvorum::node

@@ -37,10 +37,9 @@ class Readiness {
 
   explicit Readiness(const Deps& deps) : deps_(deps) {}
 
-  // "ready", or the reason in one word.
-  const char* state(bool write) const;
-  // "ready" if this node can stand in for another one, or else the reason in one word.
-  const char* redundancy() const;
+  status::Condition state(bool write) const;
+  // Why this node cannot stand in for another one. Empty if it can.
+  std::optional<status::Condition> redundancy() const;
   // The reply of KV.READY.
   status::Readiness collect() const;
 
@@ -50,7 +49,7 @@ class Readiness {
   bool lacks_first_link() const;
   bool is_cut_off_from(const Keyspace& keyspace) const;
   bool may_be_running(NodeId voter) const;
-  const char* leaderless_state(const Keyspace& keyspace, bool write) const;
+  status::Condition leaderless_state(const Keyspace& keyspace, bool write) const;
 
   Deps deps_;
   mutable bool has_linked_ = false;  // from then on, a voter that restarts awaits the link

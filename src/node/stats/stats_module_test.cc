@@ -61,11 +61,11 @@ struct StatsModuleTest : DispatchFixture {
 };
 
 TEST_F(StatsModuleTest, ReadinessDependsOnLevelAndDiskSpace) {
-  EXPECT_STREQ(stats.readiness.state(false), "no-leader");
+  EXPECT_EQ(stats.readiness.state(false), status::Condition::kNoLeader);
   options.read_level.kind = LevelKind::kPrefix;
   disk.on_space({.low = true, .room = 0});
-  EXPECT_STREQ(stats.readiness.state(false), "ready");
-  EXPECT_STREQ(stats.readiness.state(true), "disk-full");
+  EXPECT_EQ(stats.readiness.state(false), status::Condition::kReady);
+  EXPECT_EQ(stats.readiness.state(true), status::Condition::kDiskFull);
 }
 
 }  // namespace

@@ -41,7 +41,7 @@ void Topology::fill(status::Section& section) const {
   section.fields.emplace_back("fault_injection", deps_.runtime.options().faults);
   for (const auto node : deps_.cluster.membership.nodes()) {
     const auto* report = deps_.meter.report_of(node);
-    const bool is_recent = report != nullptr && !deps_.meter.is_overdue(*report);
+    const bool is_recent = report != nullptr;
     section.records.push_back({status::kNodeRecord,
                                std::to_string(node.value()),
                                {{"id", node.value()}, {"reporting", is_recent}}});
@@ -50,7 +50,7 @@ void Topology::fill(status::Section& section) const {
       section.records.back().fields.emplace_back("zone", member->zone);
     }
     if (is_recent) {
-      const auto summary = status::decode_summary(report->content.summary);
+      const auto summary = status::decode_summary(report->summary);
       status::NodeSummary::each_field(summary,
                                       status::FieldCollector(section.records.back().fields));
       status::append_link_records(summary, section.records);
@@ -100,9 +100,8 @@ void Topology::take_samples() {
   }
   for (const auto node : deps_.cluster.membership.nodes()) {
     const auto* report = deps_.meter.report_of(node);
-    if (report != nullptr && !deps_.meter.is_overdue(*report)) {
-      rate_history_.add(deps_.runtime.now().mono, node,
-                        status::decode_summary(report->content.summary));
+    if (report != nullptr) {
+      rate_history_.add(deps_.runtime.now().mono, node, status::decode_summary(report->summary));
     }
   }
 }
@@ -126,25 +125,25 @@ void Topology::add_rates(status::NodeSummary& summary) {
   summary.write_rate = request_rate(oldest.writes, now.writes, now.at - oldest.at);
 }
 
-std::string Topology::alarms() const {
+status::Alarms Topology::alarms() const {
   const auto has_alarm = [](const auto& entry) { return entry.second->integrity().has_alarm(); };
-  const std::pair<bool, ByteView> all[] = {
-      {std::ranges::any_of(deps_.partitions, has_alarm), "integrity"},
-      {deps_.disk.is_low(), "disk-full"},
-      {deps_.disk.queue().is_stalled(), "disk-stalled"},
-      {deps_.voter_recovery.is_voteless(), "disk-lost"},
-      {deps_.memory.is_exceeded(), "above-budget"},
-      {deps_.cluster.clock.is_skewed(), "clock-skew"},
-      {deps_.leaderless.replica.core().stats().refilling > 0, "refilling"},
-      {deps_.leaderless.fencing.in_doubt(), "in-doubt"},
+  const std::pair<bool, status::Condition> all[] = {
+      {std::ranges::any_of(deps_.partitions, has_alarm), status::Condition::kIntegrity},
+      {deps_.disk.is_low(), status::Condition::kDiskFull},
+      {deps_.disk.queue().is_stalled(), status::Condition::kDiskStalled},
+      {deps_.voter_recovery.is_voteless(), status::Condition::kDiskLost},
+      {deps_.memory.is_exceeded(), status::Condition::kAboveBudget},
+      {deps_.cluster.clock.is_skewed(), status::Condition::kClockSkew},
+      {deps_.leaderless.replica.core().stats().refilling > 0, status::Condition::kRefilling},
+      {deps_.leaderless.fencing.in_doubt(), status::Condition::kInDoubt},
   };
-  std::string text;
-  for (const auto& [is_raised, name] : all) {
+  status::Alarms raised;
+  for (const auto& [is_raised, alarm] : all) {
     if (is_raised) {
-      text.append(text.empty() ? "" : "+").append(name);
+      raised.insert(alarm);
     }
   }
-  return text.empty() ? "none" : text;
+  return raised;
 }
 
 void Topology::add_links(status::NodeSummary& summary) const {

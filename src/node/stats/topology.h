@@ -61,7 +61,7 @@ class Topology {
   // Once per rate window: measures this node's memory and disk, and records all nodes' rates.
   void take_samples();
   void add_rates(status::NodeSummary& summary);
-  std::string alarms() const;
+  status::Alarms alarms() const;
   void add_links(status::NodeSummary& summary) const;
   void add_keyspaces(status::Section& section) const;
   void add_placement(const Keyspace& keyspace, status::Section& section) const;

@@ -20,8 +20,9 @@ bool is_monitoring(const Brief& request) {
 }  // namespace
 
 std::string VitalsSampler::encode() {
+  vitals_.redundancy = deps_.readiness.redundancy();
   if (!deps_.runtime.options().resource_usage) {
-    return {};
+    return vitals_.redundancy ? status::encode_vitals(vitals_) : std::string();
   }
   // Longer than the interval at which the others record events, so that they see every sample.
   constexpr Duration kVitalsInterval = 2500ms;
@@ -31,8 +32,6 @@ std::string VitalsSampler::encode() {
   }
   vitals_.version = deps_.runtime.options().version;
   vitals_.uptime_seconds = (now - deps_.runtime.started()) / 1s;
-  const std::string redundancy = deps_.readiness.redundancy();
-  vitals_.redundancy = redundancy == "ready" ? std::nullopt : std::optional(redundancy);
   vitals_.clock_error_ms = deps_.clock.error_ms();
   vitals_.catch_ups = deps_.catch_ups.report();
   return status::encode_vitals(vitals_);

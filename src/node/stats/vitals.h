@@ -27,7 +27,7 @@ class VitalsSampler {
 
   explicit VitalsSampler(const Deps& deps) : deps_(deps) {}
 
-  // Empty unless the node runs in a process of its own.
+  // Only the redundancy, unless the node runs in a process of its own.
   std::string encode();
 
  private:

@@ -89,9 +89,9 @@ TEST_F(CanStopTest, BadArgumentsAreErrors) {
 }
 
 TEST(NodeConditionTest, AMalformedOneIsRejected) {
-  NodeCondition condition{7, "refilling", true, {NodeId(2)}, {}};
+  NodeCondition condition{7, status::Condition::kRefilling, true, {NodeId(2)}, {}};
   auto& replica = condition.replicas[PartitionId(3)];
-  replica = {NodeId(1), Term(4), "diverged", {{NodeId(1), NodeId(2)}}};
+  replica = {NodeId(1), Term(4), status::Condition::kDiverged, {{NodeId(1), NodeId(2)}}};
   const auto encoded = encode_condition(condition);
   EXPECT_EQ(decode_condition(encoded), condition);
   EXPECT_FALSE(decode_condition(encoded.substr(0, encoded.size() - 1)));
