@@ -1,5 +1,8 @@
 #include "node/ordered/check_proposer.h"
 
+#include <algorithm>
+#include <vector>
+
 #include "model/entry.h"
 #include "node/version.h"
 
@@ -32,15 +35,18 @@ void CheckProposer::lead(raft::Raft& raft, bool quarantined, Now now) {
 }
 
 // A quarantined replica may still win an election: its log is sound and may be the only complete
-// one. It then passes leadership on, to each reachable voter in turn.
+// one. It then passes leadership on, to each of the fittest reachable voters in rotation.
 void CheckProposer::transfer_leadership(raft::Raft& raft, bool quarantined, Now now) {
-  auto peers = raft.progress();
-  std::erase_if(peers, [&](const raft::Progress& peer) {
-    return !peer.voter || !peer.trusted || !peer.match ||
-           peer.last_heard < now.mono - runtime_.options().election_timeout;
-  });
-  if (!peers.empty()) {
-    raft.transfer(peers[transfers_++ % peers.size()].node, now);
+  std::vector<NodeId> candidates;
+  for (const auto& peer : raft.progress()) {
+    if (peer.voter && peer.trusted && peer.match &&
+        peer.last_heard >= now.mono - runtime_.options().election_timeout) {
+      candidates.push_back(peer.node);
+    }
+  }
+  if (!candidates.empty()) {
+    std::ranges::rotate(candidates, candidates.begin() + transfers_++ % std::ssize(candidates));
+    raft.transfer(choose_successor_(partition_, candidates), now);
     transfer_at_ = quarantined ? now.mono + kTransferBackoff * runtime_.options().election_timeout
                                : Instant::max();
   }

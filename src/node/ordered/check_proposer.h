@@ -3,6 +3,7 @@
 #pragma once
 
 #include "node/cluster/version_gate.h"
+#include "node/ordered/leader_choice.h"
 #include "node/resources/disk_budget.h"
 #include "node/runtime.h"
 #include "raft/raft.h"
@@ -15,8 +16,13 @@ inline constexpr Duration kCheckInterval = 3s;
 
 class CheckProposer {
  public:
-  CheckProposer(const Runtime& runtime, DiskBudget& disk, const VersionGate& version)
-      : runtime_(runtime), disk_(disk), version_(version) {}
+  CheckProposer(PartitionId partition, const Runtime& runtime, DiskBudget& disk,
+                const VersionGate& version, const SuccessorChoice& choose_successor)
+      : partition_(partition),
+        runtime_(runtime),
+        disk_(disk),
+        version_(version),
+        choose_successor_(choose_successor) {}
 
   // A replica needs a check even if the partition has not changed.
   void request() { requested_ = true; }
@@ -28,14 +34,16 @@ class CheckProposer {
  private:
   void transfer_leadership(raft::Raft& raft, bool quarantined, Now now);
 
+  PartitionId partition_;
   const Runtime& runtime_;
   DiskBudget& disk_;
   const VersionGate& version_;
+  const SuccessorChoice& choose_successor_;
   Index proposed_;
   Instant proposed_at_ = runtime_.now().mono;
   bool requested_ = false;
   Instant transfer_at_ = Instant::max();
-  std::size_t transfers_ = 0;
+  std::ptrdiff_t transfers_ = 0;
 };
 
 }  // namespace kvorum::node

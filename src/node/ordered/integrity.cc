@@ -20,7 +20,7 @@ Bytes quarantine_record(PartitionId partition) {
 Integrity::Integrity(PartitionId partition, const Deps& deps)
     : partition_(partition),
       deps_(deps),
-      proposer_(deps.runtime, deps.disk, deps.version),
+      proposer_(partition, deps.runtime, deps.disk, deps.version, deps.choose_successor),
       tally_(deps.runtime.self()),
       scan_(partition),
       source_(partition) {}

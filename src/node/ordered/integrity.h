@@ -27,6 +27,7 @@ class Integrity {
     DiskBudget& disk;
     const Membership& membership;
     const VersionGate& version;
+    const SuccessorChoice& choose_successor;
   };
 
   Integrity(PartitionId partition, const Deps& deps);

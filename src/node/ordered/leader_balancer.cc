@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/mutant.h"
 #include "model/partitions.h"
@@ -62,6 +63,16 @@ bool LeaderBalancer::is_better_linked(PartitionId id, NodeId leader) const {
 bool LeaderBalancer::has_stalled_recently(NodeId node) const {
   return deps_.health.has_stalled_disk(node) ||
          links_.has_stalled_recently(node, deps_.runtime.now().mono);
+}
+
+NodeId LeaderBalancer::choose_successor(PartitionId id,
+                                        const std::vector<NodeId>& candidates) const {
+  const auto fitness = [&](NodeId node) {
+    return std::tuple(deps_.membership.is_up(node), !has_stalled_recently(node),
+                      is_ready(node, id));
+  };
+  const auto best = std::ranges::max_element(candidates, {}, fitness);
+  return best != candidates.end() ? *best : NodeId();
 }
 
 void LeaderBalancer::tick() {

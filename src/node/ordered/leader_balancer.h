@@ -43,15 +43,18 @@ class LeaderBalancer {
   bool is_better_linked(PartitionId id, NodeId leader) const;
   // Now or in the last 30 s.
   bool has_stalled_recently(NodeId node) const;
-  bool is_ready(NodeId node, PartitionId id) const {
-    return deps_.health.ranking().is_ready(node, id);
-  }
+  // For a leader that has to give up its group: the fittest candidate, and the first of equals.
+  // Raft knows nothing of disks, nor of replicas that are loading. 0 if there is no candidate.
+  NodeId choose_successor(PartitionId id, const std::vector<NodeId>& candidates) const;
   // Once a second.
   void tick();
 
  private:
   using Counts = std::map<NodeId, std::size_t>;
 
+  bool is_ready(NodeId node, PartitionId id) const {
+    return deps_.health.ranking().is_ready(node, id);
+  }
   void sample_links();
   bool is_settled(NodeId node) const;
   // The counts of these groups are balanced together.

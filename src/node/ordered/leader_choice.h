@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -11,6 +12,9 @@
 #include "base/time.h"
 
 namespace kvorum::node {
+
+// LeaderBalancer::choose_successor(), for the parts that are built before the balancer.
+using SuccessorChoice = std::function<NodeId(PartitionId, const std::vector<NodeId>&)>;
 
 using MemberBits = std::uint64_t;  // a set, with one bit for each member
 

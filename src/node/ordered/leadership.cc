@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <map>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -21,20 +21,17 @@
 namespace kvorum::node {
 namespace {
 
-// 0 leaves the choice to Raft, which knows nothing of disks, nor of replicas that are loading.
-NodeId choose_successor(const Partition& partition, const LeaderBalancer& balancer,
-                        const Membership& membership) {
-  auto peers = partition.raft().progress();
-  std::erase_if(peers, [](const raft::Progress& peer) { return !peer.voter || !peer.trusted; });
-  const auto fitness = [&](const raft::Progress& peer) {
-    return std::tuple(membership.is_up(peer.node), !balancer.has_stalled_recently(peer.node),
-                      balancer.is_ready(peer.node, partition.id()));
-  };
-  const auto is_fit = [&](const auto& peer) {
-    return fitness(peer) == std::tuple(true, true, true);
-  };
-  const auto rank = [&](const auto& peer) { return std::pair(fitness(peer), peer.match); };
-  return std::ranges::all_of(peers, is_fit) ? NodeId() : std::ranges::max(peers, {}, rank).node;
+// The voters that Raft accepts as the target of a transfer, with the longest log first.
+std::vector<NodeId> transfer_targets(const raft::Raft& group) {
+  auto peers = group.progress();
+  std::ranges::stable_sort(peers, std::greater(), &raft::Progress::match);
+  std::vector<NodeId> targets;
+  for (const auto& peer : peers) {
+    if (peer.voter && peer.trusted && !peer.lost_data) {
+      targets.push_back(peer.node);
+    }
+  }
+  return targets;
 }
 
 }  // namespace
@@ -97,7 +94,7 @@ Result<void> Leadership::request_keyspace(const Session& session) {
       leaders[leader].push_back(replica->id());
     }
   }
-  auto encoded = PeerCommand{PeerOp::kLead}.encode();
+  const auto encoded = encode_message(LeadMessage());
   for (auto& [node, partitions] : leaders) {
     deps_.queries.ask(session.id, Query{deps_.runtime.self(), node, 0, keyspace.id,
                                         std::move(partitions), encoded});
@@ -126,7 +123,7 @@ void Leadership::on_leader_unreachable(PartitionId id) {
                     fmt::format("partition {}: some nodes cannot reach the leader, node {}; this "
                                 "node reaches them, and requests a leadership transfer",
                                 id.value(), leader.value()));
-  auto encoded = PeerCommand{PeerOp::kLead}.encode();
+  auto encoded = encode_message(LeadMessage());
   deps_.queries.tell(Query{deps_.runtime.self(), leader, 0, of->id, {id}, std::move(encoded)});
 }
 
@@ -146,7 +143,8 @@ void Leadership::transfer_all() {
   for (const auto& [id, partition] : deps_.partitions) {
     if (partition->raft().role() == raft::Role::kLeader) {
       partition->mutable_raft().transfer(
-          choose_successor(*partition, deps_.balancer, deps_.membership), deps_.runtime.now());
+          deps_.balancer.choose_successor(id, transfer_targets(partition->raft())),
+          deps_.runtime.now());
     }
   }
 }

@@ -56,7 +56,8 @@ Partition::Partition(PartitionId id, const Deps& deps)
                 deps.runtime, deps.marker_gate, events_}),
       checkpointer_(deps.runtime, deps.disk, deps.memory, state_, on_timer()),
       snapshots_(deps.runtime, state_),
-      integrity_(id, {deps.runtime, deps.disk, deps.membership, deps.version}),
+      integrity_(id,
+                 {deps.runtime, deps.disk, deps.membership, deps.version, deps.choose_successor}),
       log_(group_, state_, checkpointer_, snapshots_, integrity_) {}
 
 void Partition::abandon_work() {

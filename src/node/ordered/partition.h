@@ -58,6 +58,7 @@ class Partition {
     MarkerGate& marker_gate;
     // This node hears the partition's leader, and others do not.
     std::function<void(PartitionId)> on_leader_unreachable;
+    SuccessorChoice choose_successor;
     KeyObservers observers = {};
   };
 

@@ -192,8 +192,17 @@ struct PartitionTest : ClusterFixture {
   FakeListener listener{connections};
   MarkerGate gate{runtime};
   PartitionLists lists;
-  Partition::Deps deps{runtime,         disk,     memory, lists, cluster.membership, cluster.clock,
-                       cluster.version, listener, gate,   {}};
+  Partition::Deps deps{runtime,
+                       disk,
+                       memory,
+                       lists,
+                       cluster.membership,
+                       cluster.clock,
+                       cluster.version,
+                       listener,
+                       gate,
+                       {},
+                       [](PartitionId, const std::vector<NodeId>& nodes) { return nodes.front(); }};
   std::optional<Partition> partition;
   std::uint64_t ticket = 0;
 };

@@ -196,15 +196,14 @@ std::optional<raft::Config> Reconfigurer::without_voter(Partition& partition,
     }
   }
   if (!has_node(voters_, deps_.runtime.self())) {
-    const auto may_lead = [&](const raft::Progress& peer) {
-      return counts(peer) && is_wanted(peer) && is_caught_up(partition, peer);
-    };
-    auto heir = std::ranges::find_if(peers, [&](const raft::Progress& peer) {
-      return may_lead(peer) && deps_.health.ranking().is_ready(peer.node, partition.id());
-    });
-    heir = heir != peers.end() ? heir : std::ranges::find_if(peers, may_lead);
-    if (heir != peers.end()) {
-      partition.mutable_raft().transfer(heir->node, deps_.runtime.now());
+    std::vector<NodeId> candidates;
+    for (const auto& peer : peers) {
+      if (counts(peer) && is_wanted(peer) && is_caught_up(partition, peer)) {
+        candidates.push_back(peer.node);
+      }
+    }
+    if (const auto successor = deps_.choose_successor(partition.id(), candidates)) {
+      partition.mutable_raft().transfer(successor, deps_.runtime.now());
     }
   }
   return std::nullopt;

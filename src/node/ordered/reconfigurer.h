@@ -5,6 +5,7 @@
 
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "node/cluster/membership.h"
@@ -12,6 +13,7 @@
 #include "node/cluster/peer_health.h"
 #include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
+#include "node/ordered/leader_choice.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "raft/raft.h"
@@ -31,9 +33,10 @@ class Reconfigurer {
     Partitions& partitions;
     const GroupDirectory& groups;
     const PeerHealth& health;
+    SuccessorChoice choose_successor;
   };
 
-  explicit Reconfigurer(const Deps& deps) : deps_(deps) {}
+  explicit Reconfigurer(Deps deps) : deps_(std::move(deps)) {}
 
   // Proposes the next change in each group, at once or after the evaluation in progress.
   void tick();

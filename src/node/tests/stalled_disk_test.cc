@@ -98,6 +98,44 @@ TEST_F(StalledDiskTest, AQuorumReadKeepsItsOwnCopyIfThereIsRoom) {
   EXPECT_EQ(reader.ask("KV.AT eventual GET k"), "\"new\"");
 }
 
+// The stalled node has the lowest id among the followers, so it would otherwise be chosen.
+class StalledSuccessorTest : public PlacementFixture {
+ protected:
+  void SetUp() override {
+    start(4, [](Options& options) { options.faults = true; });
+    settle();
+    first_ = leader(1);
+    ASSERT_EQ(cluster->ask(first_, "KV.LEAD"), "OK");
+    cluster->run_for(2s);
+    const auto voters = group(first_, 1)->config().voters;
+    stalled_ = voters.at(voters.front() == NodeId(first_) ? 1 : 0).value();
+    cluster->node(stalled_).disk_held = true;
+    ASSERT_EQ(cluster->ask(first_, "SET b v"), "OK");
+    cluster->run_for(7s);
+    cluster->node(stalled_).disk_held = false;
+    cluster->run_for(3s);
+    ASSERT_EQ(leader(1), first_);
+  }
+  void expect_another_successor() {
+    const auto known = [this] { return group(stalled_, 1)->leader().value(); };
+    ASSERT_TRUE(cluster->run_until([&] { return known() != 0 && known() != first_; }));
+    EXPECT_NE(known(), stalled_);
+  }
+
+  std::uint32_t first_ = 0;
+  std::uint32_t stalled_ = 0;
+};
+
+TEST_F(StalledSuccessorTest, AQuarantinedLeaderAvoidsIt) {
+  ASSERT_EQ(cluster->ask(first_, "KV.FAULT CORRUPT 1 b"), "OK");
+  expect_another_successor();
+}
+
+TEST_F(StalledSuccessorTest, ALeaderThatIsBeingRemovedAvoidsIt) {
+  ASSERT_EQ(cluster->ask(first_, fmt::format("KV.MEMBERS REMOVE {} FORCE", first_)), "OK");
+  expect_another_successor();
+}
+
 using StalledHostTest = ForwardingFixture;
 
 TEST_F(StalledHostTest, NoForwardedWriteFails) {
