@@ -62,6 +62,7 @@ Result<void> Listing::start(Session& session, const Command& command) {
   if (saved_command.empty()) {
     encode(command, saved_command);
   }
+  conn_ = session.id;
   find_quorum(session);
   return {};
 }
@@ -150,6 +151,7 @@ Result<void> Listing::begin_scan(Session& session, const CoreRequests::Progress&
                          Query{self, node, 0, keyspace.id, {terms_.partition}, saved_command});
     }
   }
+  check_.set(scans_.runtime.now().mono + kProbeInterval);
   if (!has_node(replicas_, self)) {
     return {};
   }
@@ -159,6 +161,20 @@ Result<void> Listing::begin_scan(Session& session, const CoreRequests::Progress&
     scans_.reader.read(keyspace, {terms_.partition}, command, recorder);
     return add_scan(keyspace, self, recorded);
   });
+}
+
+// A frozen replica keeps its connection, so nothing else would end the wait before the timeout.
+void Listing::check_replicas() {
+  if (stage_ != Stage::kScan || has_retried_ || scans_.queries.settled(conn_)) {
+    return;
+  }
+  const auto is_reachable = [this](NodeId node) { return scans_.health.is_reachable(node); };
+  if (std::ranges::all_of(replicas_, is_reachable)) {
+    check_.set(scans_.runtime.now().mono + kProbeInterval);
+  } else {
+    scans_.queries.give_up(conn_);
+    scans_.runtime.wake(conn_);
+  }
 }
 
 Result<void> Listing::merge_scans(Session& session) {

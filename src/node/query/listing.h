@@ -4,6 +4,8 @@
 //    quorum by all the rules of a read: for slow nodes, refilling replicas, moves and sessions.
 // 2. It sends the SCAN to those replicas, and merges their keys up to the lowest of their cursors.
 // 3. It reads each key that only some of them have, which may be new or deleted.
+//
+// If a replica refuses the SCAN or falls silent, the step starts again, once.
 #pragma once
 
 #include <cstddef>
@@ -40,6 +42,7 @@ class Listing final : public DataRequest {
   void read(Session& session, const Command& exists);
   void find_quorum(Session& session);
   Result<void> begin_scan(Session& session, const CoreRequests::Progress& probes);
+  void check_replicas();
   Result<void> merge_scans(Session& session);
   Result<void> add_scan(const Keyspace& keyspace, NodeId node, ByteView recorded);
   void limit_keys();
@@ -47,6 +50,8 @@ class Listing final : public DataRequest {
 
   const ScatterRead::Deps& scans_;
   const LeaderlessOperation::Deps& reads_;
+  ConnId conn_;
+  Timer check_{scans_.runtime.timers(), [this] { check_replicas(); }};
   Stage stage_ = Stage::kFindQuorum;
   std::uint64_t read_id_ = 0;  // in CoreRequests
   std::vector<NodeId> replicas_;

@@ -9,7 +9,7 @@ QueryModule::QueryModule(const Deps& deps)
                     deps.sessions,
                     deps.memory,
                     deps.cluster.membership,
-                    deps.cluster.peer_health.ranking(),
+                    deps.cluster.peer_health,
                     deps.cluster.queries,
                     deps.cluster.keyspaces,
                     deps.leaderless.tokens,

@@ -166,7 +166,7 @@ Result<void> ScatterRead::ask_partitions(ConnId conn, const Keyspace& keyspace,
     if (nodes.empty()) {
       return fail(ErrorCode::kNoQuorum, "no replica of partition {} is up", partition.value());
     }
-    nodes.resize(deps_.ranking.sort(partition, nodes));
+    nodes.resize(deps_.health.ranking().sort(partition, nodes));
     const auto asked =
         std::ranges::find_if(nodes, [&](NodeId node) { return parts.contains(node); });
     parts[asked != nodes.end() ? *asked : nodes.front()].push_back(partition);

@@ -8,10 +8,10 @@
 
 #include "model/command.h"
 #include "model/keyspace.h"
-#include "model/peer_ranking.h"
 #include "model/reply.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/membership.h"
+#include "node/cluster/peer_health.h"
 #include "node/cluster/queries.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/session_tokens.h"
@@ -35,7 +35,7 @@ class ScatterRead final : public DataRequest {
     Sessions& sessions;
     MemoryBudget& memory;
     Membership& membership;
-    const PeerRanking& ranking;
+    const PeerHealth& health;
     Queries& queries;
     const Keyspaces& keyspaces;
     const SessionTokens& tokens;
