@@ -31,6 +31,10 @@ inline constexpr Duration kOriginSilence = 900ms;
 inline constexpr Duration kCongestedDelay = kProbeInterval;
 // Bytes may move in only one direction, so congestion explains no longer silence than this.
 inline constexpr Duration kMaxCongestedSilence = 15s;
+// The link to a peer that answers is full if even its shortest round trip is this long, or if
+// messages have been waiting for it for this long.
+inline constexpr Duration kFullLinkRoundTrip = 2 * kProbeOverdue;
+inline constexpr Duration kFullLinkBacklog = 5s;
 
 // A peer is in a crash loop after this many runs in a row that were shorter than kShortRun.
 inline constexpr int kCrashLoopRuns = 3;

@@ -32,6 +32,7 @@ class Runtime {
 
   Pacer& pacer() { return pacer_; }
   raft::TransferWindows& windows() { return windows_; }
+  const raft::TransferWindows& windows() const { return windows_; }
   TimerQueue& timers() { return timers_; }
   // Starts the next iteration at once, for work that is done in slices.
   void continue_at_once() { continues_ = true; }

@@ -51,6 +51,16 @@ Contact PeerHealth::contact(NodeId node) const {
   return now <= peer->second.probed_at + kProbeOverdue ? Contact::kInboundOnly : Contact::kSilent;
 }
 
+bool PeerHealth::is_full(NodeId node) const {
+  const auto peer = peers_.find(node);
+  if (peer == peers_.end() || !answers(node)) {
+    return contact(node) == Contact::kCongested;
+  }
+  const auto since = peer->second.backlog_since;
+  return round_trip(runtime_.self(), node) > kFullLinkRoundTrip ||
+         (since && refreshed_at_ - *since >= kFullLinkBacklog);
+}
+
 Duration PeerHealth::silent_for(NodeId node) const {
   if (answers(node)) {
     return {};
@@ -182,6 +192,11 @@ void PeerHealth::refresh() {
     // If this node has stood still, the silence since then is not the peer's fault.
     if (now - previous > 2 * kProbeInterval && previous - peer.answered_at <= kProbeOverdue) {
       peer.answered_at = now;
+    }
+    if (!runtime_.windows().link_state(node).has_backlog) {
+      peer.backlog_since.reset();
+    } else if (!peer.backlog_since) {
+      peer.backlog_since = now;
     }
     if (const auto trip = round_trip(runtime_.self(), node)) {
       peer.near_until = *trip <= kNearRoundTrip ? now + kDistantAfter : peer.near_until;

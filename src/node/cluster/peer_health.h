@@ -71,6 +71,8 @@ class PeerHealth {
   Contact contact(NodeId node) const;
   // Messages pass in both directions, though perhaps slowly.
   bool is_reachable(NodeId node) const { return contact(node) <= Contact::kCongested; }
+  // The link to the peer is congested, or the peer answers while other messages queue up.
+  bool is_full(NodeId node) const;
   // For how long answers() has been false.
   Duration silent_for(NodeId node) const;
   // Whether two members answer each other. For two peers, at least one must have reported recently,
@@ -117,6 +119,7 @@ class PeerHealth {
     Instant congested_until = Instant::min();
     Instant near_until = Instant::min();
     bool is_distant = false;
+    std::optional<Instant> backlog_since;
     std::array<Duration, 8> trips = {};  // a ring: the shortest in each of the last intervals
     std::size_t intervals = 0;
     Instant interval_began;

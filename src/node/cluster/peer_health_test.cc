@@ -52,6 +52,90 @@ TEST_F(PeerHealthTest, OnlyALastingDelayIsADistance) {
   EXPECT_EQ(health.round_trip(kSecond, kSelf), 70ms);
 }
 
+TEST_F(PeerHealthTest, SilenceIsCountedFromTheOverdueProbe) {
+  probe(8);
+  EXPECT_EQ(health.silent_for(kSecond), 0s);
+  elapse(kProbeOverdue + 2s);
+  EXPECT_EQ(health.silent_for(kSecond), 2s);
+  cluster.membership.on_peer_down(kSecond, now().mono);
+  elapse(1s);
+  EXPECT_EQ(health.silent_for(kSecond), 3s);
+  EXPECT_EQ(health.contact(kSecond), Contact::kDisconnected);
+}
+
+TEST_F(PeerHealthTest, APeerThatDoesNotHearThisNodeIsUnreachable) {
+  probe(8);
+  EXPECT_EQ(health.contact(kSecond), Contact::kAnswers);
+  EXPECT_EQ(health.contact(kThird), Contact::kSilent);
+  health.on_probe(kThird);
+  EXPECT_EQ(health.contact(kThird), Contact::kInboundOnly);
+  EXPECT_FALSE(health.is_reachable(kThird));
+  probe(4);
+  EXPECT_EQ(health.contact(kThird), Contact::kSilent);
+}
+
+TEST_F(PeerHealthTest, MovingBytesExplainOnlyALimitedSilence) {
+  probe(8);
+  health.on_transfer(kThird);
+  EXPECT_EQ(health.contact(kThird), Contact::kCongested);
+  EXPECT_TRUE(health.is_reachable(kThird));
+  EXPECT_TRUE(health.is_full(kThird));
+  probe(4);
+  EXPECT_EQ(health.contact(kThird), Contact::kSilent);
+  elapse(kMaxCongestedSilence);
+  health.on_transfer(kThird);
+  EXPECT_EQ(health.contact(kThird), Contact::kSilent);
+}
+
+TEST_F(PeerHealthTest, ALateProbeMeansThatTheNextOneMayBeLateToo) {
+  probe(8);
+  probe(1, 3s);
+  elapse(2s);
+  EXPECT_EQ(health.contact(kSecond), Contact::kCongested);
+  probe(1);
+  elapse(1s);
+  EXPECT_EQ(health.contact(kSecond), Contact::kSilent);
+}
+
+TEST_F(PeerHealthTest, ALinkThatAnswersIsFullAfterALastingBacklogOrDelay) {
+  runtime.windows().set_link_state(kSecond, {.has_backlog = true});
+  probe(20);
+  EXPECT_FALSE(health.is_full(kSecond));
+  probe(1);
+  EXPECT_TRUE(health.is_full(kSecond));
+  runtime.windows().set_link_state(kSecond, {});
+  probe(7, 2s);
+  EXPECT_FALSE(health.is_full(kSecond));
+  probe(1, 2s);
+  EXPECT_TRUE(health.is_full(kSecond));
+}
+
+TEST_F(PeerHealthTest, ANearPeerBecomesDistantOnlySlowly) {
+  probe(8);
+  probe(40, 40ms);
+  EXPECT_FALSE(health.is_distant(kSecond));
+  probe(8, 40ms);
+  EXPECT_TRUE(health.is_distant(kSecond));
+  probe(1);
+  EXPECT_FALSE(health.is_distant(kSecond));
+}
+
+TEST_F(PeerHealthTest, ACrashLoopLastsUntilARunOutlivesTheEarlierOnes) {
+  health.on_probe(kSecond);
+  for (const unsigned run : {1U, 2U, 1U, 2U, 3U}) {  // one probe of the first run is late
+    health.on_uptime(kSecond, ClientId(run), 5s);
+  }
+  EXPECT_FALSE(health.is_crash_looping(kSecond));
+  health.on_uptime(kSecond, ClientId(4), 1s);
+  EXPECT_TRUE(health.is_crash_looping(kSecond));
+  elapse(kCrashLoopAbsence);
+  EXPECT_FALSE(health.is_crash_looping(kSecond));
+  health.on_probe(kSecond);
+  EXPECT_TRUE(health.is_crash_looping(kSecond));
+  health.on_uptime(kSecond, ClientId(4), 13s);
+  EXPECT_FALSE(health.is_crash_looping(kSecond));
+}
+
 TEST_F(PeerHealthTest, AnOwnPauseChangesNoRank) {
   probe(8);
   elapse(5s);
