@@ -59,6 +59,8 @@ struct EmptyMessage {
 using LeadMessage = EmptyMessage<PeerOp::kLead>;
 // Asks the receiver to send its placement report now.
 using ReportRequest = EmptyMessage<PeerOp::kReportWanted>;
+// The sender, which leads the query's partition, is still working on a long command.
+using ProgressNotice = EmptyMessage<PeerOp::kProgress>;
 
 template <class Message>
 Query make_query(NodeId from, NodeId to, const Message& message,

@@ -10,7 +10,6 @@
 
 #include "base/codec.h"
 #include "model/command.h"
-#include "model/peer_command.h"
 #include "node/advisor/advice.h"
 #include "node/advisor/summary.h"
 #include "node/cluster/peer_request.h"
@@ -103,16 +102,11 @@ class AdviseRequest final : public PeerRequest {
                     : Observations::Format::kVersion7) {}
 
   Result<void> start(Session& session, const Command&) override {
-    PeerCommand command;
-    command.op = PeerOp::kObservations;
-    command.number = resets_ ? 1 : 0;
-    command.number2 = static_cast<std::int64_t>(format_);
-    const auto encoded = command.encode();
     const auto self = deps_.runtime.self();
     silent_ = deps_.cluster.membership.nodes();
     std::erase(silent_, self);
     for (const auto node : deps_.cluster.membership.connected_nodes()) {
-      queries_.ask(session.id, Query{self, node, 0, KeyspaceId(), {}, encoded});
+      queries_.ask(session.id, make_query(self, node, ObservationsRequest{resets_, format_}));
     }
     if (resets_) {
       deps_.sampler.reset();
@@ -219,20 +213,13 @@ Result<RequestPtr> AdviseCommand::make_request(Args args) const {
   return std::make_unique<AdviseRequest>(deps_, resets);
 }
 
-bool AdviseCommand::on_query(const Query& query) {
-  const auto command = PeerCommand::decode(PeerOp::kObservations, query.command);
-  if (!command) {
-    return false;
-  }
-  if (command->number == 1) {
+void AdviseCommand::on_message(const Query& query, const ObservationsRequest& request) {
+  if (request.resets) {
     deps_.sampler.reset();
   }
-  constexpr auto kNewestFormat = static_cast<std::int64_t>(Observations::Format::kWithFills);
-  const auto format = static_cast<Observations::Format>(
-      std::clamp<std::int64_t>(command->number2, 0, kNewestFormat));
+  const auto format = std::min(request.format, Observations::Format::kWithFills);
   deps_.cluster.queries.reply({deps_.runtime.self(), query.from, query.id, std::nullopt,
                                deps_.sampler.observations().encode(format)});
-  return true;
 }
 
 }  // namespace kvorum::node

@@ -23,8 +23,7 @@ class AdviseCommand {
   explicit AdviseCommand(const Deps& deps) : deps_(deps) {}
 
   Result<RequestPtr> make_request(Args args) const;
-  // Answers another node's PeerOp::kObservations. Returns false if the query is malformed.
-  bool on_query(const Query& query);
+  void on_message(const Query& query, const ObservationsRequest& request);
 
  private:
   Deps deps_;

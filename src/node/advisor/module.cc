@@ -9,7 +9,7 @@ AdvisorModule::AdvisorModule(const Deps& deps)
       command({deps.runtime, deps.sessions, deps.cluster, sampler}) {
   deps.handlers.on_request(Handler::kKvAdvise,
                            std::bind_front(&AdviseCommand::make_request, &command));
-  deps.cluster.query_router.add(PeerOp::kObservations, command);
+  deps.cluster.query_router.add<ObservationsRequest>(command);
 }
 
 }  // namespace kvorum::node

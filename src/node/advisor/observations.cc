@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "base/codec.h"
 #include "node/advisor/key_prefix.h"
 
 namespace kvorum::node {
@@ -55,108 +54,27 @@ std::size_t count_child_rows(const Observations::Rows& rows, ByteView prefix) {
   return count;
 }
 
-void put_observed_time(Bytes& out, WallMs time) {
-  put_varint(out, static_cast<std::uint64_t>(time.value()));
-}
-
-WallMs read_observed_time(Reader& reader) {
-  return WallMs(static_cast<std::int64_t>(reader.varint()));
-}
-
-void put_sampled_count(Bytes& out, const SampledCount& count) {
-  for (const auto number : {count.total, count.samples, count.variance}) {
-    put_varint(out, number);
+void each_count_field(auto& counts, auto& field, Observations::Format format) {
+  for (const auto member : kSummedCounts) {
+    field(counts.*member);
   }
-}
-
-SampledCount read_sampled_count(Reader& reader) {
-  return {reader.varint(), reader.varint(), reader.varint()};
-}
-
-void put_stored_values(Bytes& out, const StoredValues& stores) {
-  put_sampled_count(out, stores.all);
-  put_varint(out, stores.overwrites);
-  put_varint(out, stores.late_overwrites);
-}
-
-StoredValues read_stored_values(Reader& reader) {
-  return {read_sampled_count(reader), reader.varint(), reader.varint()};
-}
-
-void put_fill_counts(Bytes& out, const PrefixCounts& counts) {
-  for (const auto field : kFillFormatCounts) {
-    put_varint(out, counts.*field);
+  for (const auto member : kUseCounts) {
+    field(counts.uses.*member, counts.unplaced_uses.*member);
   }
-  put_sampled_count(out, counts.fills);
-  put_stored_values(out, counts.stores);
-  put_observed_time(out, counts.first_read);
-  put_varint(out, counts.loads.size());
-  for (const auto& load : counts.loads) {
-    put_stored_values(out, load.stores);
-    put_observed_time(out, load.ended);
-  }
-}
-
-void read_fill_counts(Reader& reader, PrefixCounts& counts) {
-  for (const auto field : kFillFormatCounts) {
-    counts.*field = reader.varint();
-  }
-  counts.fills = read_sampled_count(reader);
-  counts.stores = read_stored_values(reader);
-  counts.first_read = read_observed_time(reader);
-  for (auto left = reader.varint(); left > 0 && reader.ok(); --left) {
-    counts.loads.push_back({read_stored_values(reader), read_observed_time(reader)});
-  }
-}
-
-void put_prefix_counts(Bytes& out, const PrefixCounts& counts, Observations::Format format) {
-  for (const auto field : kSummedCounts) {
-    put_varint(out, counts.*field);
-  }
-  for (const auto field : kUseCounts) {
-    put_varint(out, counts.uses.*field);
-    put_varint(out, counts.unplaced_uses.*field);
-  }
-  put_varint(out, counts.max_stale_us);
-  put_bytes(out, kvorum::to_string(counts.level));
-  put_varint(out, counts.is_level_local ? 1 : 0);
-  put_observed_time(out, counts.last_read);
-  put_varint(out, counts.is_merged ? 1 : 0);
+  field(counts.max_stale_us);
+  field.converted(
+      counts.level, [](const Level& level) { return Bytes(kvorum::to_string(level)); },
+      [](ByteView text) { return std::optional(parse_level(text).value_or(Level{})); });
+  field(counts.is_level_local, counts.last_read, counts.is_merged);
   if (format >= Observations::Format::kVersion8) {
-    put_varint(out, counts.uses.queues);
-    put_varint(out, counts.unplaced_uses.queues);
-    put_varint(out, counts.found_reads);
-    put_varint(out, counts.recent_reads);
+    field(counts.uses.queues, counts.unplaced_uses.queues, counts.found_reads, counts.recent_reads);
   }
   if (format == Observations::Format::kWithFills) {
-    put_fill_counts(out, counts);
+    for (const auto member : kFillFormatCounts) {
+      field(counts.*member);
+    }
+    field(counts.fills, counts.stores, counts.first_read, counts.loads);
   }
-}
-
-PrefixCounts read_prefix_counts(Reader& reader, Observations::Format format) {
-  PrefixCounts counts;
-  for (const auto field : kSummedCounts) {
-    counts.*field = reader.varint();
-  }
-  for (const auto field : kUseCounts) {
-    counts.uses.*field = reader.varint();
-    counts.unplaced_uses.*field = reader.varint();
-  }
-  counts.max_stale_us = reader.varint();
-  counts.level = parse_level(reader.bytes()).value_or(Level{});
-  counts.is_level_local = reader.varint() != 0;
-  counts.last_read = read_observed_time(reader);
-  counts.is_merged = reader.varint() != 0;
-  if (format >= Observations::Format::kVersion8) {
-    counts.uses.queues = reader.varint();
-    counts.unplaced_uses.queues = reader.varint();
-    counts.found_reads = reader.varint();
-    counts.recent_reads = reader.varint();
-  }
-  if (format == Observations::Format::kWithFills) {
-    read_fill_counts(reader, counts);
-  }
-  return counts;
 }
 
 }  // namespace
@@ -286,19 +204,17 @@ void Observations::merge(Observations&& other) {
 
 Bytes Observations::encode(Format format) const {
   Bytes out;
-  put_varint(out, requests);
-  put_varint(out, duration_ms);
+  FieldEncoder field(out);
   const bool has_fills = format == Format::kWithFills;
-  put_varint(out, (gaps.has_overflowed ? kRowsOverflowed : 0) | (has_fills ? kRowsHaveFills : 0));
+  field(requests, duration_ms,
+        (gaps.has_overflowed ? kRowsOverflowed : 0) | (has_fills ? kRowsHaveFills : 0));
   if (has_fills) {
-    put_observed_time(out, gaps.last_skipped_read);
-    put_observed_time(out, gaps.last_skipped_write);
+    field(gaps.last_skipped_read, gaps.last_skipped_write);
   }
   for (const auto& [keyspace, rows] : keyspaces_) {
     for (const auto& [prefix, counts] : rows) {
-      put_varint(out, keyspace.value());
-      put_bytes(out, prefix);
-      put_prefix_counts(out, counts, format);
+      field(keyspace, prefix);
+      each_count_field(counts, field, format);
     }
   }
   return out;
@@ -306,26 +222,24 @@ Bytes Observations::encode(Format format) const {
 
 std::optional<Observations> Observations::decode(ByteView bytes, Format format) {
   Reader reader(bytes);
+  FieldDecoder field(reader);
   Observations observations;
-  observations.requests = reader.varint();
-  observations.duration_ms = reader.varint();
-  const auto flags = reader.varint();
+  std::uint64_t flags = 0;
+  field(observations.requests, observations.duration_ms, flags);
   auto& missing = observations.gaps;
   missing.has_overflowed = (flags & kRowsOverflowed) != 0;
   missing.has_old_nodes = (flags & kRowsHaveFills) == 0;
   if (missing.has_old_nodes) {
     format = std::min(format, Format::kVersion8);
   } else {
-    missing.last_skipped_read = read_observed_time(reader);
-    missing.last_skipped_write = read_observed_time(reader);
+    field(missing.last_skipped_read, missing.last_skipped_write);
   }
-  while (reader.ok() && !reader.rest().empty()) {
-    const PartitionId keyspace(static_cast<std::uint32_t>(reader.varint()));
-    const auto prefix = reader.bytes();
-    if (prefix.size() > KeyPrefix::kMaxBytes) {
-      return std::nullopt;
-    }
-    observations.keyspaces_[keyspace][Bytes(prefix)] = read_prefix_counts(reader, format);
+  while (!reader.rest().empty()) {
+    PartitionId keyspace;
+    Bytes prefix;
+    field(keyspace, prefix);
+    field.require(prefix.size() <= KeyPrefix::kMaxBytes);
+    each_count_field(observations.keyspaces_[keyspace][prefix] = PrefixCounts(), field, format);
   }
   return reader.ok() ? std::optional(std::move(observations)) : std::nullopt;
 }

@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "model/keyspace.h"
 #include "model/level.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
@@ -38,6 +39,9 @@ struct SampledCount {
 
   void add_sample(std::uint64_t weight) { add({weight, 1, weight * (weight - 1)}); }
   void add(const SampledCount& other);
+  static void each_field(auto& self, auto& field) {
+    field(self.total, self.samples, self.variance);
+  }
 };
 
 // Writes other than deletions and changes of a TTL.
@@ -47,6 +51,9 @@ struct StoredValues {
   std::uint64_t late_overwrites = 0;  // of those, over a second after the previous write
 
   void add(const StoredValues& other);
+  static void each_field(auto& self, auto& field) {
+    field(self.all, self.overwrites, self.late_overwrites);
+  }
 };
 
 struct PrefixCounts {
@@ -54,6 +61,8 @@ struct PrefixCounts {
   struct Load {
     StoredValues stores;
     WallMs ended;
+
+    static void each_field(auto& self, auto& field) { field(self.stores, self.ended); }
   };
 
   // Estimates: each sample counts for the requests that it stands for.
@@ -147,6 +156,18 @@ class Observations {
   std::size_t size() const;
 
   ByKeyspace keyspaces_;
+};
+
+// It is answered with the receiver's Observations.
+struct ObservationsRequest {
+  static constexpr PeerOp kOp = PeerOp::kObservations;
+  bool resets = false;
+  Observations::Format format = Observations::Format::kVersion7;  // may be newer than this program
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.resets, self.format);
+    field.arguments();
+  }
 };
 
 }  // namespace kvorum::node

@@ -106,7 +106,7 @@ void Backup::open_streams() {
 
 void Backup::on_message(const BackupMessage& message, NodeId from) {
   if (const auto stream = streams_.find(from);
-      stream != streams_.end() && message.number == cut_.id()) {
+      stream != streams_.end() && message.marker_id == cut_.id()) {
     stream->second.on_message(message);
   } else {
     cut_.on_message(message, from);

@@ -1,27 +1,8 @@
 #include "node/backup/capture.h"
 
-#include "base/codec.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
-
-Bytes CapturedPartition::encode() const {
-  Bytes out;
-  put_bytes(out, kv::Machine::encode(record));
-  put_fixed(out, state_digest);
-  put_varint(out, keys);
-  return out;
-}
-
-std::optional<CapturedPartition> CapturedPartition::decode(ByteView bytes) {
-  Reader reader(bytes);
-  const auto stored = kv::Machine::decode(reader.bytes());
-  if (!stored) {
-    return std::nullopt;
-  }
-  CapturedPartition captured{*stored, reader.fixed<std::uint64_t>(), reader.varint()};
-  return reader.done() ? std::optional(std::move(captured)) : std::nullopt;
-}
 
 Capture::Capture(const Partitions& partitions, MarkerGate& gate, std::uint64_t marker,
                  const std::vector<PartitionId>& ids, Instant now)

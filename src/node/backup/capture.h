@@ -6,6 +6,7 @@
 #include <set>
 
 #include "kv/machine.h"
+#include "model/peer_codec.h"
 #include "node/disk.h"
 #include "node/ordered/marker_gate.h"
 #include "node/ordered/partitions.h"
@@ -21,9 +22,11 @@ struct CapturedPartition {
   NodeId source = {};  // if another node has the cursor
   std::shared_ptr<ScanCheck> check = nullptr;
 
-  // Without the last three.
-  Bytes encode() const;
-  static std::optional<CapturedPartition> decode(ByteView bytes);
+  static void each_field(auto& self, auto& field) {
+    field.converted(self.record, kv::Machine::encode, kv::Machine::decode);
+    field.fixed(self.state_digest);
+    field(self.keys);
+  }
 };
 
 class Capture {

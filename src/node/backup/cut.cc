@@ -231,14 +231,14 @@ void BackupCut::on_cursor(CursorDone done) {
 
 void BackupCut::on_message(const BackupMessage& message, NodeId from) {
   const auto id = message.partitions.front();
-  if (outcome_ || message.number != marker_.id || !sources_.contains(from) ||
+  if (outcome_ || message.marker_id != marker_.id || !sources_.contains(from) ||
       std::ranges::count(sources_.at(from), id) == 0) {
     return;
   }
   if (message.type == BackupMessage::Type::kRelease) {
     return fail_attempt(fmt::format("node {} could not capture its partitions", from.value()));
   }
-  if (auto remote = CapturedPartition::decode(message.body)) {
+  if (auto remote = decode_message<CapturedPartition>(message.body)) {
     remote->source = from;
     remote_ -= captured().emplace(id, std::move(*remote)).second ? 1 : 0;
   }

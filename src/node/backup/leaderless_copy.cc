@@ -125,8 +125,9 @@ void LeaderlessCopy::ask_replicas(const Keyspace& keyspace, AskedRange& asked, b
     } else if (silent_.contains(node) || !membership.is_up(node)) {
       note_missing(keyspace, node, "it could not be reached");
     } else {
-      asked.queries.emplace_back(node,
-                                 deps_.cluster.queries.ask(owner_, request.to_query(self, node)));
+      asked.queries.emplace_back(
+          node,
+          deps_.cluster.queries.ask(owner_, make_query(self, node, request, {request.partition})));
     }
   }
 }

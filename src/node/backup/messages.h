@@ -10,9 +10,10 @@
 namespace kvorum::node {
 
 struct BackupMessage {
+  static constexpr PeerOp kOp = PeerOp::kBackup;
   enum class Type : std::uint8_t {
     kLogMarker,  // to the leader of an ordered partition
-    kReadPage,   // to a leaderless replica (replica_pages.h); number = the first hash; answered
+    kReadPage,   // to a leaderless replica; the whole message is a PageRequest (replica_pages.h)
     // For placed partitions (source.h).
     kCapture,      // to their leader, which also logs the marker
     kCommitted,    // from it, and then to all nodes: these partitions have committed the marker
@@ -27,25 +28,27 @@ struct BackupMessage {
 
   Type type = Type::kLogMarker;
   std::vector<PartitionId> partitions = {};
-  std::uint64_t number = 0;  // from kCaptured on: the marker's id
-  ByteView body = {};        // by default the marker
+  std::uint64_t marker_id = 0;  // from kCaptured on
+  ByteView body = {};           // by default the marker
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.type, self.marker_id);
+    field.arguments(self.body);
+    field.require(self.type <= Type::kPiece);
+  }
 
   Query to_query(NodeId from, NodeId to) const {
-    const PeerCommand command{PeerOp::kBackup,
-                              static_cast<std::int64_t>(type),
-                              static_cast<std::int64_t>(number),
-                              {body}};
-    return {from, to, 0, KeyspaceId(), partitions, command.encode(), type == Type::kPiece};
+    return {from, to, 0, KeyspaceId(), partitions, encode_message(*this), type == Type::kPiece};
   }
 
   // The result borrows from the query, and has at least one partition.
   static std::optional<BackupMessage> of(const Query& query) {
-    const auto command = PeerCommand::decode(PeerOp::kBackup, query.command);
-    if (query.partitions.empty() || !command || command->args.size() != 1) {
-      return std::nullopt;
+    auto message =
+        query.partitions.empty() ? std::nullopt : decode_message<BackupMessage>(query.command);
+    if (message) {
+      message->partitions = query.partitions;
     }
-    return BackupMessage{static_cast<Type>(command->number), query.partitions,
-                         static_cast<std::uint64_t>(command->number2), command->args[0]};
+    return message;
   }
 };
 

@@ -193,15 +193,15 @@ bool BackupModule::on_query(const Query& query) {
     if (const auto marker = BackupMarker::decode(message->body)) {
       on_marker(*message, *marker, query.from);
     }
-  } else if (const auto source = sources_.find(message->number); source != sources_.end()) {
+  } else if (const auto source = sources_.find(message->marker_id); source != sources_.end()) {
     source->second.on_message(*message, query);
   } else if (message->type == Type::kReadRecords) {
     deps_.cluster.queries.reply(
         {query.to, query.from, query.id, ErrorCode::kRefused, Bytes(BackupSource::kEndedReason)});
   } else if (message->type == Type::kKeep || message->type == Type::kStream) {
     deps_.cluster.queries.tell(
-        BackupMessage{Type::kRelease, message->partitions, message->number}.to_query(query.to,
-                                                                                     query.from));
+        BackupMessage{Type::kRelease, message->partitions, message->marker_id}.to_query(
+            query.to, query.from));
   } else if (backup_ != nullptr) {
     backup_->on_message(*message, query.from);
   }

@@ -12,7 +12,7 @@ Result<std::optional<RecordsPiece>> RemoteReader::next(std::uint64_t marker, Nod
         answer->refused == ErrorCode::kNoQuorum) {
       continue;
     }
-    auto piece = answer->refused ? std::nullopt : RecordsPiece::decode(answer->reply);
+    auto piece = answer->refused ? std::nullopt : decode_message<RecordsPiece>(answer->reply);
     if (!piece) {
       return fail(answer->refused.value_or(ErrorCode::kCorrupt), "node {}: {}", source.value(),
                   answer->refused ? answer->reply : "a malformed answer");
@@ -31,9 +31,8 @@ Result<std::optional<RecordsPiece>> RemoteReader::next(std::uint64_t marker, Nod
   }
   request.piece = piece_;
   queries_.ask(
-      conn_,
-      BackupMessage{BackupMessage::Type::kReadRecords, {id}, marker, request.encode()}.to_query(
-          runtime_.self(), source));
+      conn_, BackupMessage{BackupMessage::Type::kReadRecords, {id}, marker, encode_message(request)}
+                 .to_query(runtime_.self(), source));
   retry_.set(runtime_.now().mono + BackupSource::kFirstReadRetry * (1 << attempts_++));
   return std::nullopt;
 }

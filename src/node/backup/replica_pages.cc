@@ -9,7 +9,6 @@
 #include "dynamo/merge/record.h"
 #include "dynamo/table.h"
 #include "node/backup/format.h"
-#include "node/backup/messages.h"
 
 namespace kvorum::node {
 namespace {
@@ -75,25 +74,6 @@ bool merge_replica_row(PagedRow& into, dynamo::Row& from, const dynamo::Context&
 }
 
 }  // namespace
-
-Query PageRequest::to_query(NodeId from, NodeId to) const {
-  Bytes body;
-  if (last_hash != UINT64_MAX || is_ahead) {
-    put_fixed(body, last_hash);
-    put_varint(body, is_ahead ? 1 : 0);
-  }
-  return BackupMessage{BackupMessage::Type::kReadPage, {partition}, first_hash, body}.to_query(from,
-                                                                                               to);
-}
-
-PageRequest PageRequest::of(const Query& query) {
-  const auto message = BackupMessage::of(query).value_or(BackupMessage());
-  Reader reader(message.body);
-  const PageRequest request{query.partitions.front(), message.number,
-                            std::max(reader.fixed<std::uint64_t>(), message.number),
-                            reader.varint() != 0};
-  return reader.done() ? request : PageRequest{request.partition, request.first_hash};
-}
 
 Bytes ReplicaPage::encode() const {
   Bytes out;
@@ -197,7 +177,13 @@ Result<std::optional<ReplicaPage>> PageReader::read(const PageRequest& request, 
 }
 
 void PageReader::serve(const Query& query, bool again) {
-  auto page = read(PageRequest::of(query), ConnId(), again);
+  auto request = decode_message<PageRequest>(query.command);
+  if (!request) {
+    return;
+  }
+  request->partition = query.partitions.front();
+  request->last_hash = std::max(request->last_hash, request->first_hash);
+  auto page = read(*request, ConnId(), again);
   if (page && !*page) {
     return held_.push_back(query);
   }

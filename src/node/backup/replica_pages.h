@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "model/query.h"
+#include "node/backup/messages.h"
 #include "node/cluster/queries.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
@@ -19,14 +20,23 @@ inline constexpr std::size_t kReplicaPageBytes = std::size_t{256} << 10;
 
 // Where a page begins, and where it ends at the latest.
 struct PageRequest {
-  PartitionId partition;
+  static constexpr PeerOp kOp = PeerOp::kBackup;
+  PartitionId partition;  // the query names it
   std::uint64_t first_hash = 0;
   std::uint64_t last_hash = UINT64_MAX;
   bool is_ahead = false;  // other pages are on their way, so a large one is refused with kBusy
 
-  // The last two fields need kTransferWindowsSince.
-  Query to_query(NodeId from, NodeId to) const;
-  static PageRequest of(const Query& query);
+  static void each_field(auto& self, auto& field) {
+    auto type = BackupMessage::Type::kReadPage;
+    field.command_header(type, self.first_hash);
+    field.arguments([&] {
+      if (field.has_tail(self.last_hash != UINT64_MAX || self.is_ahead)) {  // kTransferWindowsSince
+        field.fixed(self.last_hash);
+        field(self.is_ahead);
+      }
+    });
+    field.require(type == BackupMessage::Type::kReadPage);
+  }
 };
 
 struct ReplicaPage {

@@ -1,6 +1,5 @@
 #include "node/backup/source.h"
 
-#include "base/codec.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -9,35 +8,6 @@ namespace {
 constexpr Duration kSourceIdleTimeout = 12 * BackupSource::kKeepInterval;
 
 }  // namespace
-
-Bytes RecordsRequest::encode() const {
-  Bytes out;
-  put_varint(out, piece);
-  put_varint(out, max_bytes);
-  put_varint(out, as_rdb ? 1 : 0);
-  return out;
-}
-
-std::optional<RecordsRequest> RecordsRequest::decode(ByteView bytes) {
-  Reader reader(bytes);
-  const RecordsRequest request{reader.varint(), reader.varint(), reader.varint() != 0};
-  return reader.done() && request.max_bytes <= kTransferChunkBytes ? std::optional(request)
-                                                                   : std::nullopt;
-}
-
-Bytes RecordsPiece::encode() const {
-  Bytes out;
-  put_varint(out, is_last ? 1 : 0);
-  put_varint(out, keys);
-  out += records;
-  return out;
-}
-
-std::optional<RecordsPiece> RecordsPiece::decode(ByteView bytes) {
-  Reader reader(bytes);
-  RecordsPiece piece{reader.varint() != 0, reader.varint(), Bytes(reader.rest())};
-  return reader.ok() ? std::optional(std::move(piece)) : std::nullopt;
-}
 
 BackupSource::BackupSource(const Deps& deps, NodeId receiver, const BackupMarker& marker,
                            std::vector<PartitionId> ids)
@@ -62,14 +32,14 @@ void BackupSource::on_message(const BackupMessage& message, const Query& query) 
   has_ended_ = has_ended_ || message.type == BackupMessage::Type::kRelease;
   if (message.type == BackupMessage::Type::kKeep && piece_ == 0 && !stream_ && capture_.is_done()) {
     for (const auto& [id, captured] : capture_.captured()) {  // the first ones may be lost
-      tell({BackupMessage::Type::kCaptured, {id}, marker_.id, captured.encode()});
+      tell({BackupMessage::Type::kCaptured, {id}, marker_.id, encode_message(captured)});
     }
   }
-  if (const auto request = RecordsRequest::decode(message.body);
+  if (const auto request = decode_message<RecordsRequest>(message.body);
       request && message.type == BackupMessage::Type::kReadRecords && !stream_) {
     read(*request, query);
   }
-  if (const auto credit = StreamCredit::decode(message.body);
+  if (const auto credit = decode_message<StreamCredit>(message.body);
       credit && message.type == BackupMessage::Type::kStream && piece_ == 0) {
     if (!stream_) {
       stream_.emplace(deps_.runtime, deps_.queries, receiver_, message);
@@ -118,7 +88,7 @@ void BackupSource::on_cursor(CursorDone done) {
   if (!capture_.is_done()) {
     has_ended_ = !capture_.on_cursor(std::move(done)) || has_ended_;
     if (!has_ended_) {
-      tell({BackupMessage::Type::kCaptured, {id}, marker_.id, captured->second.encode()});
+      tell({BackupMessage::Type::kCaptured, {id}, marker_.id, encode_message(captured->second)});
     }
     return;
   }
@@ -128,7 +98,7 @@ void BackupSource::on_cursor(CursorDone done) {
     done.exported =
         fail(ErrorCode::kTooLong, "a key is larger than {} bytes", Answer::kMaxRecordBytes);
   }
-  auto result = done.exported.map([&piece] { return piece.encode(); });
+  auto result = done.exported.map([&piece] { return encode_message(piece); });
   if (stream_) {
     return stream_->on_read(std::move(result), piece.is_last);
   }

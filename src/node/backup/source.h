@@ -17,8 +17,10 @@ struct RecordsRequest {
   std::size_t max_bytes = 0;
   bool as_rdb = false;
 
-  Bytes encode() const;
-  static std::optional<RecordsRequest> decode(ByteView bytes);
+  static void each_field(auto& self, auto& field) {
+    field(self.piece, self.max_bytes, self.as_rdb);
+    field.require(self.max_bytes <= kTransferChunkBytes);
+  }
 };
 
 struct RecordsPiece {
@@ -26,8 +28,10 @@ struct RecordsPiece {
   std::uint64_t keys = 0;
   Bytes records;
 
-  Bytes encode() const;
-  static std::optional<RecordsPiece> decode(ByteView bytes);
+  static void each_field(auto& self, auto& field) {
+    field(self.is_last, self.keys);
+    field.rest(self.records);
+  }
 };
 
 class BackupSource {

@@ -21,17 +21,18 @@ void StreamReader::send_credit(bool resends) {
   const StreamCredit credit{received_, taken_bytes_ + window,
                             runtime_.pacer().chunk_bytes(Pacer::kBackup, kTransferChunkBytes),
                             setup_.as_rdb, resends};
-  queries_.tell(
-      BackupMessage{BackupMessage::Type::kStream, setup_.partitions, setup_.marker, credit.encode()}
-          .to_query(runtime_.self(), setup_.source));
+  queries_.tell(BackupMessage{BackupMessage::Type::kStream, setup_.partitions, setup_.marker,
+                              encode_message(credit)}
+                    .to_query(runtime_.self(), setup_.source));
   has_begun_ = true;
 }
 
 void StreamReader::on_message(const BackupMessage& message) {
   runtime_.wake(setup_.conn);
   is_released_ = is_released_ || message.type == BackupMessage::Type::kRelease;
-  auto piece = message.type == BackupMessage::Type::kPiece ? StreamPiece::decode(message.body)
-                                                           : std::nullopt;
+  auto piece = message.type == BackupMessage::Type::kPiece
+                   ? decode_message<StreamPiece>(message.body)
+                   : std::nullopt;
   if (!piece || piece->number < received_ || pieces_.contains(piece->number) ||
       (piece->number > taken_ && share_.bytes() > 2 * raft::TransferWindows::kMaxBytes)) {
     return;
@@ -52,7 +53,7 @@ Result<std::optional<RecordsPiece>> StreamReader::next() {
   if (const auto entry = pieces_.extract(taken_)) {
     const auto& piece = entry.mapped();
     share_.set(share_.bytes() - sizeof piece - piece.data.size());
-    auto records = piece.error ? std::nullopt : RecordsPiece::decode(piece.data);
+    auto records = piece.error ? std::nullopt : decode_message<RecordsPiece>(piece.data);
     if (!records) {
       return fail(piece.error.value_or(ErrorCode::kCorrupt), "node {}: {}", source,
                   piece.error ? piece.data : "a malformed answer");

@@ -3,54 +3,14 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/codec.h"
-
 namespace kvorum::node {
-
-Bytes StreamCredit::encode() const {
-  Bytes out;
-  put_varint(out, received);
-  put_varint(out, limit_bytes);
-  put_varint(out, piece_bytes);
-  put_varint(out, as_rdb ? 1 : 0);
-  put_varint(out, resends ? 1 : 0);
-  return out;
-}
-
-std::optional<StreamCredit> StreamCredit::decode(ByteView bytes) {
-  Reader reader(bytes);
-  const StreamCredit credit{reader.varint(), reader.varint(), reader.varint(), reader.varint() != 0,
-                            reader.varint() != 0};
-  return reader.done() && credit.piece_bytes > 0 && credit.piece_bytes <= kTransferChunkBytes
-             ? std::optional(credit)
-             : std::nullopt;
-}
-
-Bytes StreamPiece::encode() const {
-  Bytes out;
-  put_varint(out, number);
-  put_fixed(out, error ? static_cast<std::uint32_t>(*error) + 1 : 0);
-  return out + data;
-}
-
-std::optional<StreamPiece> StreamPiece::decode(ByteView bytes) {
-  Reader reader(bytes);
-  const auto position = reader.varint();
-  const auto code = reader.fixed<std::uint32_t>();
-  if (!reader.ok() || (code != 0 && !is_error_code(code - 1))) {
-    return std::nullopt;
-  }
-  return StreamPiece{position,
-                     code != 0 ? std::optional(static_cast<ErrorCode>(code - 1)) : std::nullopt,
-                     Bytes(reader.rest())};
-}
 
 StreamSender::StreamSender(Runtime& runtime, Queries& queries, NodeId receiver,
                            const BackupMessage& request)
     : runtime_(runtime),
       queries_(queries),
       receiver_(receiver),
-      envelope_{BackupMessage::Type::kPiece, {request.partitions.front()}, request.number},
+      envelope_{BackupMessage::Type::kPiece, {request.partitions.front()}, request.marker_id},
       unread_(request.partitions.begin(), request.partitions.end()),
       pieces_(&runtime.windows(), receiver) {}
 
@@ -67,7 +27,7 @@ void StreamSender::on_credit(const StreamCredit& credit) {
 std::optional<PartitionId> StreamSender::advance() {
   pause_.cancel();
   if (pieces_.may_send()) {
-    const auto body = pieces_.take_unsent().encode();
+    const auto body = encode_message(pieces_.take_unsent());
     auto message = envelope_;
     message.body = body;
     queries_.tell(message.to_query(runtime_.self(), receiver_));

@@ -20,8 +20,10 @@ struct StreamCredit {
   bool as_rdb = false;
   bool resends = false;  // the next piece is overdue
 
-  Bytes encode() const;
-  static std::optional<StreamCredit> decode(ByteView bytes);
+  static void each_field(auto& self, auto& field) {
+    field(self.received, self.limit_bytes, self.piece_bytes, self.as_rdb, self.resends);
+    field.require(self.piece_bytes > 0 && self.piece_bytes <= kTransferChunkBytes);
+  }
 };
 
 struct StreamPiece {
@@ -29,8 +31,16 @@ struct StreamPiece {
   std::optional<ErrorCode> error;
   Bytes data;  // an encoded RecordsPiece, or the error's text
 
-  Bytes encode() const;
-  static std::optional<StreamPiece> decode(ByteView bytes);
+  static void each_field(auto& self, auto& field) {
+    std::uint32_t code = self.error ? static_cast<std::uint32_t>(*self.error) + 1 : 0;
+    field(self.number);
+    field.fixed(code);
+    field.rest(self.data);
+    if (code != 0) {
+      field.require(is_error_code(code - 1));
+      field.on_decoded(self.error, [code](auto& out) { out = static_cast<ErrorCode>(code - 1); });
+    }
+  }
 };
 
 class StreamSender {

@@ -4,12 +4,12 @@
 
 #include <compare>
 #include <cstdint>
-#include <optional>
 #include <variant>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/time.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
@@ -31,6 +31,10 @@ struct WaitSource {
   Bytes detail = {};  // kStream: the last id that the client has seen; kStreamGroup: the group
 
   std::size_t bytes() const { return sizeof(*this) + key.size() + detail.size(); }
+  static void each_field(auto& self, auto& field) {
+    field(self.key, self.kind, self.detail);
+    field.require(self.kind <= Kind::kStreamGroup);
+  }
   friend auto operator<=>(const WaitSource&, const WaitSource&) = default;
 };
 
@@ -43,10 +47,16 @@ struct Demand {
 
 // To the leader. The updates of an epoch describe the node's waiters, starting from none.
 struct WaitUpdate {
+  static constexpr PeerOp kOp = PeerOp::kWaitUpdate;
   struct Added {
     WaiterId id = 0;
     Duration age{};
     Demand demand;
+
+    static void each_field(auto& self, auto& field) {
+      field(self.id, self.age, self.demand.count, self.demand.sources);
+      field.require(self.demand.count <= Demand::kMaxCount);
+    }
   };
 
   std::uint64_t epoch = 0;
@@ -55,29 +65,39 @@ struct WaitUpdate {
   std::vector<Added> added = {};
 
   bool is_heartbeat() const { return removed.empty() && added.empty(); }
+  static void each_field(auto& self, auto& field) {
+    field.command_header();
+    field.arguments([&] { field(self.epoch, self.sequence, self.removed, self.added); });
+  }
 };
 
 // From the leader.
 struct WaitNotice {
+  static constexpr PeerOp kOp = PeerOp::kWaitNotice;
   struct Grant {
     WaiterId id = 0;
     std::size_t source = 0;  // index into Demand::sources
+
+    static void each_field(auto& self, auto& field) { field(self.id, self.source); }
   };
   struct Reserved {
     WaitSource source;
     std::size_t count = 0;
+
+    static void each_field(auto& self, auto& field) { field(self.source, self.count); }
   };
 
   std::uint64_t epoch = 0;
   bool restart = false;  // an update of that epoch is missing
   std::vector<Grant> grants = {};
   std::vector<Reserved> reserved = {};  // elements that new clients must leave to the waiters
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header();
+    field.arguments([&] { field(self.epoch, self.restart, self.grants, self.reserved); });
+  }
 };
 
 using WaitMessage = std::variant<WaitUpdate, WaitNotice>;
-
-// As Query::command.
-Bytes encode_wait_message(const WaitMessage& message);
-std::optional<WaitMessage> decode_wait_message(ByteView bytes);
 
 }  // namespace kvorum::node

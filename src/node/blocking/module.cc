@@ -13,8 +13,8 @@ BlockingModule::BlockingModule(const Deps& deps)
   deps.ordered.partition_deps.observers.push_back(&scheduler);
   deps.ordered.partition_deps.observers.push_back(&readers);
   deps.ordered.write_replies.set_detached_listener(waiters);
-  deps.cluster.query_router.add(PeerOp::kWaitUpdate, scheduler);
-  deps.cluster.query_router.add(PeerOp::kWaitNotice, scheduler);
+  deps.cluster.query_router.add<WaitUpdate>(scheduler);
+  deps.cluster.query_router.add<WaitNotice>(scheduler);
 }
 
 }  // namespace kvorum::node

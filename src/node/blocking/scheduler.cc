@@ -38,12 +38,11 @@ bool WaitScheduler::awaits_link_repair(const Partition& partition, Duration over
          !KVORUM_MUTANT(kNoWaitForLinkRepair);
 }
 
-bool WaitScheduler::on_query(const Query& query) {
-  auto message = query.partitions.size() == 1 ? decode_wait_message(query.command) : std::nullopt;
-  if (!message) {
+bool WaitScheduler::on_message(const Query& query, WaitMessage message) {
+  if (query.partitions.size() != 1) {
     return false;
   }
-  receive(query.from, query.partitions.front(), std::move(*message));
+  receive(query.from, query.partitions.front(), std::move(message));
   return true;
 }
 
@@ -86,7 +85,8 @@ void WaitScheduler::send(NodeId to, PartitionId partition, WaitMessage message) 
   if (to == runtime_.self()) {
     return receive(to, partition, std::move(message));
   }
-  queries_.tell({runtime_.self(), to, 0, KeyspaceId(), {partition}, encode_wait_message(message)});
+  const auto encode = [](const auto& content) { return encode_message(content); };
+  queries_.tell({runtime_.self(), to, 0, KeyspaceId(), {partition}, std::visit(encode, message)});
 }
 
 void WaitScheduler::receive(NodeId from, PartitionId partition, WaitMessage message) {

@@ -44,8 +44,8 @@ class WaitScheduler final : public KeyObserver {
   // than its timeout.
   bool awaits_link_repair(const Partition& partition, Duration overdue) const;
 
-  // Returns whether the query was a WaitMessage.
-  bool on_query(const Query& query);
+  // Returns false unless the query names one partition.
+  bool on_message(const Query& query, WaitMessage message);
   Events drain();
   bool needs_drain() const { return has_updates_; }
   bool empty() const { return links_.empty() && queues_.empty(); }

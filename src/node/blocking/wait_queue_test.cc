@@ -25,7 +25,7 @@ struct WaitQueueTest : testing::Test {
   }
   template <class Message>
   static Message transmit(const Message& message) {
-    return std::get<Message>(decode_wait_message(encode_wait_message(message)).value());
+    return decode_message<Message>(encode_message(message)).value();
   }
   // Returns the waiters that get a grant.
   Ids exchange(Duration after = {}) {
@@ -137,12 +137,12 @@ TEST_F(WaitQueueTest, LongUpdatesAreSplit) {
 
 TEST(WaitMessage, MalformedBytesAreRejected) {
   WaitUpdate update{1, 2, {3}, {{4, 5ms, {{{"key"}}, 6}}}};
-  const auto bytes = encode_wait_message(update);
+  const auto bytes = encode_message(update);
   for (std::size_t size = 0; size < bytes.size(); ++size) {
-    EXPECT_FALSE(decode_wait_message(bytes.substr(0, size)));
+    EXPECT_FALSE(decode_message<WaitUpdate>(bytes.substr(0, size)));
   }
-  update.added[0].age = -1ms;
-  EXPECT_FALSE(decode_wait_message(encode_wait_message(update)));
+  update.added[0].demand.count = Demand::kMaxCount + 1;
+  EXPECT_FALSE(decode_message<WaitUpdate>(encode_message(update)));
 }
 
 }  // namespace kvorum::node::wait_queue_test

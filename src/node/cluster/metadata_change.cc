@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "model/keyspace.h"
-#include "model/peer_command.h"
 #include "model/query.h"
 
 namespace kvorum::node {
@@ -28,15 +27,10 @@ void MetadataChange::on_applied(Session& session) {
 }
 
 void MetadataChange::announce(const Session& session, std::uint64_t version) {
-  PeerCommand command;
-  command.op = PeerOp::kHear;
-  command.number = static_cast<std::int64_t>(version);
-  if (key_ != kKeyspacesRowKey) {
-    command.args = {key_};
-  }
-  const auto encoded = command.encode();
+  const HearRequest request{
+      version, key_ != kKeyspacesRowKey ? std::optional<ByteView>(key_) : std::nullopt};
   for (const auto node : deps_.membership.connected_nodes()) {
-    deps_.queries.ask(session.id, Query{deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
+    deps_.queries.ask(session.id, make_query(deps_.runtime.self(), node, request));
   }
 }
 

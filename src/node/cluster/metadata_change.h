@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "model/command.h"
+#include "model/peer_command.h"
 #include "model/reply.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
@@ -18,6 +19,18 @@
 #include "node/session/sessions.h"
 
 namespace kvorum::node {
+
+// The receiver answers once it has applied this version of a metadata record.
+struct HearRequest {
+  static constexpr PeerOp kOp = PeerOp::kHear;
+  std::uint64_t version = 0;
+  std::optional<ByteView> key = {};  // none: the keyspace table
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.version);
+    field(self.key);  // encoded like a list of at most one argument
+  }
+};
 
 class MetadataChange : public DataRequest {
  public:

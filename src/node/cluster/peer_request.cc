@@ -20,11 +20,12 @@ constexpr std::size_t kMaxTextBytes = 1024;
 
 }  // namespace
 
-void log_message(Runtime& runtime, NodeId from, const PeerCommand& command) {
+void log_message(Runtime& runtime, NodeId from, const TellMessage& message) {
+  const auto now = runtime.now().wall;
   runtime.log(LogLevel::kInfo,
               fmt::format("message from node {}: {} (sent at {}, arrived at {}, {} ms)",
-                          from.value(), printable(command.args[0]), command.number,
-                          runtime.now().wall.value(), runtime.now().wall.value() - command.number));
+                          from.value(), printable(message.text.substr(0, kMaxTextBytes)),
+                          message.sent.value(), now.value(), now - message.sent));
 }
 
 std::optional<Error> PeerRequest::cancel(Session& session) {
@@ -40,16 +41,12 @@ Result<void> SendRequest::start(Session& session, const Command&) {
     return tl::unexpected(to.error());
   }
   receivers_ = std::move(*to);
-  PeerCommand command;
-  command.op = PeerOp::kTell;
-  command.number = runtime_.now().wall.value();
-  command.args = {args[2]};
-  const auto encoded = command.encode();
+  const TellMessage message{sent_, args[2]};
   for (const auto node : receivers_) {
     if (node == runtime_.self()) {
-      log_message(runtime_, node, command);
+      log_message(runtime_, node, message);
     } else if (membership_.is_up(node)) {
-      queries_.ask(session.id, Query{runtime_.self(), node, 0, KeyspaceId(), {}, encoded});
+      queries_.ask(session.id, make_query(runtime_.self(), node, message));
     }
   }
   return {};

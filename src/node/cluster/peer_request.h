@@ -55,8 +55,21 @@ class SendRequest final : public PeerRequest {
   std::vector<NodeId> receivers_;  // as at the start: one may be removed before the reply
 };
 
-// Logs the text of a KV.SEND with the sender's and the receiver's time.
-void log_message(Runtime& runtime, NodeId from, const PeerCommand& command);
+// The text of a KV.SEND. It is answered with the time of its arrival.
+struct TellMessage {
+  static constexpr PeerOp kOp = PeerOp::kTell;
+  WallMs sent;
+  ByteView text;
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.sent);
+    field.arguments(self.text);
+    field.require(self.sent > WallMs(INT64_MIN / 2));  // the receiver subtracts it from its time
+  }
+};
+
+// Logs the text with the sender's and the receiver's time.
+void log_message(Runtime& runtime, NodeId from, const TellMessage& message);
 
 class FaultRequest final : public Request {
  public:

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "base/ascii.h"
-#include "model/peer_command.h"
 #include "node/commands/database_rights.h"
 #include "node/version.h"
 
@@ -83,7 +82,7 @@ void CommandFeed::publish_script_call(PartitionId partition, Args args) {
       groups_.leadership(partition).leader != runtime_.self()) {
     return;
   }
-  const auto message = PeerCommand{.op = PeerOp::kMonitor, .args = {args[0], line}}.encode();
+  const auto message = encode_message(ScriptCallNotice{args[0], line});
   relayed_bytes_ += sizeof(Query) + message.size();
   for (const auto& [node, until] : watchers_) {
     cluster_.queries.tell({runtime_.self(), node, 0, keyspace->id, {}, message});
@@ -103,21 +102,17 @@ void CommandFeed::tick() {
 }
 
 bool CommandFeed::on_query(const Query& query) {
-  const auto message = PeerCommand::decode(PeerOp::kMonitor, query.command);
-  if (message && message->args.empty()) {
+  if (decode_message<ScriptCallsRequest>(query.command)) {
     watchers_[query.from] = runtime_.now().mono + 3 * kFeedRenewalInterval;
     return true;
   }
-  if (!message || message->args.size() != 2 ||
-      message->args[1].find_first_of("\r\n") != ByteView::npos) {
-    return false;
-  }
-  if (const auto* const spec = find_command(message->args[0])) {
+  const auto call = decode_message<ScriptCallNotice>(query.command);
+  if (const auto* const spec = call ? find_command(call->command_name) : nullptr) {
     auto conns = receivers(query.keyspace, *spec);
     std::erase_if(conns, [this](ConnId conn) { return !wants_remote_calls(sessions_.at(conn)); });
-    sessions_.connections().broadcast_status(conns, message->args[1]);
+    sessions_.connections().broadcast_status(conns, call->line);
   }
-  return true;
+  return call.has_value();
 }
 
 void CommandFeed::request_script_calls() {
@@ -126,9 +121,8 @@ void CommandFeed::request_script_calls() {
     return;
   }
   renew_at_ = runtime_.now().mono + kFeedRenewalInterval;
-  const auto request = PeerCommand{PeerOp::kMonitor}.encode();
   for (const auto node : cluster_.membership.connected_nodes()) {
-    cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, request});
+    cluster_.queries.tell(make_query(runtime_.self(), node, ScriptCallsRequest{}));
   }
 }
 

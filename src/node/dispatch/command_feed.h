@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "model/peer_command.h"
 #include "node/cluster/module.h"
 #include "node/commands/arguments.h"
 #include "node/ordered/group_directory.h"
@@ -15,6 +16,22 @@
 #include "node/session/sessions.h"
 
 namespace kvorum::node {
+
+// Asks the receiver for the calls of its scripts, for a few seconds.
+using ScriptCallsRequest = EmptyMessage<PeerOp::kMonitor>;
+
+// One of those calls, in the query's keyspace.
+struct ScriptCallNotice {
+  static constexpr PeerOp kOp = PeerOp::kMonitor;
+  ByteView command_name;
+  ByteView line;
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header();
+    field.arguments(self.command_name, self.line);
+    field.require(self.line.find_first_of("\r\n") == ByteView::npos);
+  }
+};
 
 class CommandFeed {
  public:
@@ -41,8 +58,7 @@ class CommandFeed {
 
   // Renews this node's request for script calls, and forgets those that others did not renew.
   void tick();
-  // Handles a PeerOp::kMonitor. Without arguments it is that request. Otherwise it has the command
-  // name and the line of a call in the query's keyspace.
+  // Returns false if the query is neither of the two messages above.
   bool on_query(const Query& query);
 
  private:

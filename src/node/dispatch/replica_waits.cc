@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "kv/number.h"
-#include "model/peer_command.h"
 #include "node/commands/arguments.h"
 #include "node/ordered/partition.h"
 
@@ -18,29 +17,6 @@ constexpr std::uint32_t kReplicaWaitsSince = 7;
 constexpr Duration kFirstWaitInterval = 1ms;
 constexpr Duration kMaxWaitInterval = 100ms;
 constexpr std::chrono::milliseconds kLongestReplicaWait = std::chrono::years(10);
-
-// PeerOp::kReplicated has the id of the wait in `number`, and this in `number2`.
-enum class ReplicaMessage : std::uint8_t { kQuestion, kAnswer, kDiskQuestion };
-
-Query replica_message(NodeId from, NodeId to, std::uint64_t id, ReplicaMessage kind,
-                      ByteView body) {
-  const PeerCommand command{.op = PeerOp::kReplicated,
-                            .number = static_cast<std::int64_t>(id),
-                            .number2 = static_cast<std::int64_t>(kind),
-                            .args = {body}};
-  return {from, to, 0, KeyspaceId(), {}, command.encode()};
-}
-
-Bytes replica_question(const WriteHistory::Sources& sources) {
-  Bytes question;
-  for (const auto& [source, progress] : sources) {
-    put_fixed(question, source.partition.value());
-    put_fixed(question, source.coordinator.node.value());
-    put_fixed(question, source.coordinator.incarnation.value());
-    put_fixed(question, progress.position);
-  }
-  return question;
-}
 
 }  // namespace
 
@@ -112,7 +88,7 @@ class ReplicaWaits::WaitRequest final : public Request {
 };
 
 void ReplicaWaits::bind(Handlers& handlers) {
-  deps_.cluster.query_router.add(PeerOp::kReplicated, *this);
+  deps_.cluster.query_router.add<ReplicaWaitMessage>(*this);
   for (const auto handler : {Handler::kWait, Handler::kWaitAof}) {
     handlers.on_request(handler, [this](Args args) {
       return parse_wait(args).map([this](const WaitTerms& terms) -> RequestPtr {
@@ -205,31 +181,30 @@ void ReplicaWaits::ask(std::uint64_t id, Wait& wait) {
   wait.interval = std::clamp(2 * wait.interval, kFirstWaitInterval, kMaxWaitInterval);
   wait.ask_at = deps_.runtime.now().mono + wait.interval;
   const auto self = deps_.runtime.self();
-  const auto question = replica_question(wait.sources);
-  const auto kind = wait.terms.on_disk ? ReplicaMessage::kDiskQuestion : ReplicaMessage::kQuestion;
+  using enum ReplicaWaitMessage::Type;
+  ReplicaWaitMessage question{wait.terms.on_disk ? kDiskQuestion : kQuestion, id};
+  for (const auto& [source, progress] : wait.sources) {
+    question.writes.push_back({source, progress.position});
+  }
   for (const auto node : deps_.cluster.membership.nodes()) {
     const auto known = wait.answers.find(node);
-    if (question.empty() ||
+    if (question.writes.empty() ||
         (known != wait.answers.end() && known->second.find('\0') == Bytes::npos)) {
       continue;
     }
     if (node == self) {
-      wait.answers[self] = answer(question, wait.terms.on_disk);
+      wait.answers[self] = answer(question);
     } else if (deps_.cluster.membership.is_up(node)) {
-      deps_.cluster.queries.tell(replica_message(self, node, id, kind, question));
+      deps_.cluster.queries.tell(make_query(self, node, question));
     }
   }
 }
 
-Bytes ReplicaWaits::answer(ByteView question, bool on_disk) {
+Bytes ReplicaWaits::answer(const ReplicaWaitMessage& question) {
+  const bool on_disk = question.type == ReplicaWaitMessage::Type::kDiskQuestion;
   Bytes flags;
-  for (Reader reader(question); reader.ok() && !reader.done();) {
-    const PartitionId partition(reader.fixed<PartitionId::rep>());
-    const NodeId node(reader.fixed<NodeId::rep>());
-    const Incarnation incarnation(reader.fixed<Incarnation::rep>());
-    const auto position = reader.fixed<std::uint64_t>();
-    flags.push_back(
-        reader.ok() && has_writes({partition, {node, incarnation}}, position, on_disk) ? 1 : 0);
+  for (const auto& [source, position] : question.writes) {
+    flags.push_back(has_writes(source, position, on_disk) ? 1 : 0);
   }
   return flags;
 }
@@ -252,23 +227,16 @@ bool ReplicaWaits::has_writes(const WriteHistory::Source& source, std::uint64_t 
           (deps_.runtime.options().durable && partition->raft().persisted().value() >= position));
 }
 
-bool ReplicaWaits::on_query(const Query& query) {
-  const auto command = PeerCommand::decode(PeerOp::kReplicated, query.command);
-  if (!command || command->args.size() != 1) {
-    return true;
-  }
-  const auto id = static_cast<std::uint64_t>(command->number);
-  const auto body = command->args[0];
-  const bool on_disk = command->number2 == static_cast<std::int64_t>(ReplicaMessage::kDiskQuestion);
-  if (on_disk || command->number2 == static_cast<std::int64_t>(ReplicaMessage::kQuestion)) {
-    deps_.cluster.queries.tell(replica_message(deps_.runtime.self(), query.from, id,
-                                               ReplicaMessage::kAnswer, answer(body, on_disk)));
-  } else if (const auto found = waits_.find(id);
-             found != waits_.end() && body.size() == found->second.sources.size()) {
-    found->second.answers[query.from] = body;
+void ReplicaWaits::on_message(const Query& query, const ReplicaWaitMessage& message) {
+  using enum ReplicaWaitMessage::Type;
+  if (message.type != kAnswer) {
+    const ReplicaWaitMessage reply{kAnswer, message.wait_id, {}, answer(message)};
+    deps_.cluster.queries.tell(make_query(deps_.runtime.self(), query.from, reply));
+  } else if (const auto found = waits_.find(message.wait_id);
+             found != waits_.end() && message.flags.size() == found->second.sources.size()) {
+    found->second.answers[query.from] = message.flags;
     deps_.runtime.wake(found->second.conn);
   }
-  return true;
 }
 
 void ReplicaWaits::on_timer() {

@@ -7,8 +7,9 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <vector>
 
-#include "model/query.h"
+#include "model/peer_command.h"
 #include "node/cluster/module.h"
 #include "node/leaderless/leaderless.h"
 #include "node/ordered/partitions.h"
@@ -29,6 +30,32 @@ struct WaitTerms {
 // The arguments of WAIT or WAITAOF, including the name.
 Result<WaitTerms> parse_wait(Args args);
 
+struct ReplicaWaitMessage {
+  static constexpr PeerOp kOp = PeerOp::kReplicated;
+  enum class Type : std::uint8_t { kQuestion, kAnswer, kDiskQuestion };
+  struct Write {
+    WriteHistory::Source source;
+    std::uint64_t position = 0;
+
+    static void each_field(auto& self, auto& field) {
+      auto& coordinator = self.source.coordinator;
+      field.fixed(self.source.partition, coordinator.node, coordinator.incarnation, self.position);
+    }
+  };
+
+  Type type = Type::kQuestion;
+  std::uint64_t wait_id = 0;
+  std::vector<Write> writes = {};  // of a question
+  Bytes flags = {};                // of an answer: for each write, 1 if the sender has it
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.wait_id, self.type);
+    field.arguments(
+        [&] { self.type == Type::kAnswer ? field.rest(self.flags) : field.rest(self.writes); });
+    field.require(self.type <= Type::kDiskQuestion);
+  }
+};
+
 class ReplicaWaits {
  public:
   struct Deps {
@@ -43,8 +70,7 @@ class ReplicaWaits {
       : deps_(deps), next_id_(deps.runtime.client_id().value()) {}
 
   void bind(Handlers& handlers);
-  // Returns whether the query was a question or an answer of WAIT.
-  bool on_query(const Query& query);
+  void on_message(const Query& query, const ReplicaWaitMessage& message);
   // From now on, every WAIT returns its count at once.
   void begin_shutdown();
 
@@ -56,8 +82,7 @@ class ReplicaWaits {
     WaitTerms terms;
     Instant deadline;
     WriteHistory::Sources sources = {};
-    // A node's latest answer: a byte for each source, which is 1 if the node has its writes.
-    std::map<NodeId, Bytes> answers = {};
+    std::map<NodeId, Bytes> answers = {};  // the flags of each node's latest one
     Instant ask_at = Instant::min();
     Duration interval = {};
   };
@@ -72,7 +97,7 @@ class ReplicaWaits {
   std::int64_t count(const Wait& wait) const;
   bool is_over(const Wait& wait) const;
   void ask(std::uint64_t id, Wait& wait);
-  Bytes answer(ByteView question, bool on_disk);
+  Bytes answer(const ReplicaWaitMessage& question);
   bool has_writes(const WriteHistory::Source& source, std::uint64_t position, bool on_disk);
 
   Deps deps_;

@@ -6,7 +6,7 @@
 #include <iterator>
 #include <utility>
 
-#include "model/peer_command.h"
+#include "model/peer_thresholds.h"
 #include "node/ordered/partition.h"
 #include "node/session/immediate.h"
 #include "node/session/session.h"
@@ -15,17 +15,10 @@
 namespace kvorum::node {
 namespace {
 
-// A message has the write's number, and one of these or the positive size of a request.
-constexpr std::int64_t kPermitGranted = 0;
-constexpr std::int64_t kPermitReleased = -1;
+using PermitType = PermitMessage::Type;
 
 constexpr std::size_t kLargeWritesPerWindow = 16;
 constexpr Duration kPermitRenewal = 500ms;
-// A busy node misses probes too, and needs its window most.
-constexpr Duration kPermitSilence = 1s;
-// A peer is distant if no round trip has been this short for so long that load cannot explain it.
-constexpr Duration kNearRoundTrip = 10ms;
-constexpr Duration kDistantAfter = 10s;
 
 }  // namespace
 
@@ -42,8 +35,7 @@ class WritePermits::Gate final : public Request {
     }
     // A client that does not read its replies would hold the permit without using it.
     if (!nodes_.empty() && !has_timed_out_ && owner_.deps_.sessions.has_room(session)) {
-      owner_.writes_[owner_.next_number_++] = {permit_, session.id, bytes_,
-                                               std::exchange(nodes_, {})};
+      owner_.writes_[owner_.next_id_++] = {permit_, session.id, bytes_, std::exchange(nodes_, {})};
     }
     return permit_->is_granted || has_timed_out_;
   }
@@ -80,8 +72,8 @@ class WritePermits::Gate final : public Request {
 WritePermits::WritePermits(const Deps& deps)
     : deps_(deps),
       window_(window_of(deps.runtime.self())),
-      next_number_(static_cast<std::int64_t>(deps.runtime.client_id().value() >> 2)) {
-  deps.cluster.query_router.add(PeerOp::kWritePermit, *this);
+      next_id_(static_cast<std::int64_t>(deps.runtime.client_id().value() >> 2)) {
+  deps.cluster.query_router.add<PermitMessage>(*this);
 }
 
 // The limit for keys follows a node's share of memory, even if it has a smaller budget.
@@ -123,8 +115,9 @@ RequestPtr WritePermits::make_gate(Pending& pending, const Command& command) {
                    ? keyspace->replicas(partition, membership.founders())
                    : membership.nodes();
   const auto bytes = request_bytes(command);
-  std::erase_if(nodes,
-                [&](NodeId node) { return bytes < large_bytes_of(node) || is_distant(node); });
+  std::erase_if(nodes, [&](NodeId node) {
+    return bytes < large_bytes_of(node) || deps_.cluster.peer_health.is_distant(node);
+  });
   if (nodes.empty()) {
     return nullptr;
   }
@@ -137,32 +130,8 @@ RequestPtr WritePermits::make_gate(Pending& pending, const Command& command) {
 }
 
 bool WritePermits::is_absent(NodeId node) const {
-  const auto peer = peers_.find(node);
   return !deps_.cluster.membership.reaches(node) ||
-         (peer != peers_.end() && peer->second.is_silent);
-}
-
-bool WritePermits::is_distant(NodeId node) const {
-  const auto peer = peers_.find(node);
-  return peer != peers_.end() && peer->second.is_distant;
-}
-
-void WritePermits::observe(NodeId node, Instant now) {
-  const auto& health = deps_.cluster.peer_health;
-  auto& peer = peers_[node];
-  if (health.answers(node)) {
-    peer.answered_at = now;
-  }
-  peer.is_silent = now - peer.answered_at >= kPermitSilence;
-  if (const auto trip = health.round_trip(deps_.runtime.self(), node)) {
-    if (*trip <= kNearRoundTrip) {
-      peer.near_until = now + kDistantAfter;
-    }
-    peer.is_distant = now >= peer.near_until;
-  }
-  if (!deps_.cluster.membership.reaches(node)) {
-    window_.release_all(node);
-  }
+         deps_.cluster.peer_health.silent_for(node) >= kPermitSilence;
 }
 
 // Whether the copies of completed writes are still on their way to the disk or to other replicas.
@@ -178,7 +147,7 @@ bool WritePermits::is_behind() const {
          (options.memory_budget != 0 && deps_.memory.used() > data_limit + allowed) ||
          std::ranges::any_of(deps_.cluster.membership.nodes(), [this](NodeId node) {
            return deps_.runtime.windows().link_state(node).has_backlog && !is_absent(node) &&
-                  !is_distant(node);
+                  !deps_.cluster.peer_health.is_distant(node);
          });
 }
 
@@ -190,13 +159,15 @@ void WritePermits::tick() {
   large_bytes_ = SIZE_MAX;
   for (const auto node : deps_.cluster.membership.nodes()) {
     large_bytes_ = std::min(large_bytes_, large_bytes_of(node));
-    observe(node, now);
+    if (!deps_.cluster.membership.reaches(node)) {
+      window_.release_all(node);
+    }
   }
   if (now >= renew_at_) {
     renew_at_ = now + kPermitRenewal;
-    for (const auto& [number, write] : writes_) {
+    for (const auto& [id, write] : writes_) {
       for (std::size_t i = 0; i < write.asked; ++i) {
-        send(write.nodes[i], number, static_cast<std::int64_t>(write.bytes));
+        send(write.nodes[i], {PermitType::kRequest, id, write.bytes});
       }
     }
   }
@@ -209,17 +180,17 @@ void WritePermits::advance() {
   }
   if (window_.has_waiting()) {
     for (const auto& id : window_.admit(is_behind(), deps_.runtime.now().mono)) {
-      send(id.origin, id.number, kPermitGranted);
+      send(id.origin, {PermitType::kGrant, id.number});
     }
   }
 }
 
-bool WritePermits::advance(std::int64_t number, Write& write) {
+bool WritePermits::advance(std::int64_t id, Write& write) {
   const auto now = deps_.runtime.now().mono;
   const auto permit = write.permit.lock();
   if (permit == nullptr || now >= write.ends_at) {
     for (std::size_t i = 0; i < write.asked; ++i) {
-      send(write.nodes[i], number, kPermitReleased);
+      send(write.nodes[i], {PermitType::kRelease, id});
     }
     return false;
   }
@@ -229,7 +200,7 @@ bool WritePermits::advance(std::int64_t number, Write& write) {
   if (write.granted < write.nodes.size()) {
     permit->awaited = write.nodes[write.granted];
     if (std::exchange(write.asked, write.granted + 1) <= write.granted) {
-      send(permit->awaited, number, static_cast<std::int64_t>(write.bytes));
+      send(permit->awaited, {PermitType::kRequest, id, write.bytes});
     }
   } else if (!std::exchange(permit->is_granted, true)) {
     write.ends_at = now + deps_.runtime.options().request_timeout;
@@ -239,28 +210,14 @@ bool WritePermits::advance(std::int64_t number, Write& write) {
   return true;
 }
 
-void WritePermits::send(NodeId to, std::int64_t number, std::int64_t content) {
+void WritePermits::send(NodeId to, const PermitMessage& message) {
   const auto self = deps_.runtime.self();
   if (to == self) {
-    receive(self, number, content);
+    receive(self, message);
   } else if (deps_.cluster.membership.is_up(to)) {
-    deps_.cluster.queries.tell({self,
-                                to,
-                                0,
-                                KeyspaceId(),
-                                {},
-                                PeerCommand{PeerOp::kWritePermit, number, content}.encode()});
+    deps_.cluster.queries.tell(make_query(self, to, message));
   }
   deps_.runtime.continue_at_once();
-}
-
-bool WritePermits::on_query(const Query& query) {
-  const auto message = PeerCommand::decode(PeerOp::kWritePermit, query.command);
-  if (!message || message->number2 < kPermitReleased) {
-    return false;
-  }
-  receive(query.from, message->number, message->number2);
-  return true;
 }
 
 // A node sends no heartbeats for any of its groups while it copies a value.
@@ -274,16 +231,16 @@ void WritePermits::extend_timeouts(std::size_t bytes) const {
   }
 }
 
-void WritePermits::receive(NodeId from, std::int64_t number, std::int64_t content) {
-  if (content == kPermitReleased) {
-    window_.release({from, number});
-  } else if (content != kPermitGranted) {
-    extend_timeouts(static_cast<std::size_t>(content));
-    if (window_.request({from, number}, static_cast<std::size_t>(content),
-                        deps_.runtime.now().mono)) {
-      send(from, number, kPermitGranted);  // the first one may have been lost
+void WritePermits::receive(NodeId from, const PermitMessage& message) {
+  const auto id = message.write_id;
+  if (message.type == PermitType::kRelease) {
+    window_.release({from, id});
+  } else if (message.type == PermitType::kRequest) {
+    extend_timeouts(message.bytes);
+    if (window_.request({from, id}, message.bytes, deps_.runtime.now().mono)) {
+      send(from, {PermitType::kGrant, id});  // the first one may have been lost
     }
-  } else if (const auto found = writes_.find(number); found != writes_.end()) {
+  } else if (const auto found = writes_.find(id); found != writes_.end()) {
     auto& write = found->second;
     write.granted += write.granted < write.asked && write.nodes[write.granted] == from ? 1 : 0;
   }

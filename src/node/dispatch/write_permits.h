@@ -10,6 +10,7 @@
 #include <memory>
 #include <vector>
 
+#include "model/peer_command.h"
 #include "node/cluster/module.h"
 #include "node/leaderless/coordinator.h"
 #include "node/ordered/partitions.h"
@@ -21,6 +22,27 @@
 #include "node/session/sessions.h"
 
 namespace kvorum::node {
+
+struct PermitMessage {
+  static constexpr PeerOp kOp = PeerOp::kWritePermit;
+  enum class Type : std::uint8_t { kRequest, kGrant, kRelease };
+
+  Type type = Type::kRequest;
+  std::int64_t write_id = 0;
+  std::size_t bytes = 0;  // of a request; positive
+
+  // One number holds the size of a request, 0 for a grant, or -1 for a release.
+  static void each_field(auto& self, auto& field) {
+    auto code = self.type == Type::kRelease ? -1 : static_cast<std::int64_t>(self.bytes);
+    field.command_header(self.write_id, code);
+    field.arguments();
+    field.require(code >= -1);
+    field.on_decoded(self, [code](PermitMessage& message) {
+      message.type = code > 0 ? Type::kRequest : code == 0 ? Type::kGrant : Type::kRelease;
+      message.bytes = code > 0 ? static_cast<std::size_t>(code) : 0;
+    });
+  }
+};
 
 class WritePermits {
  public:
@@ -42,7 +64,9 @@ class WritePermits {
   // no permit. Otherwise `command` is saved in the large request.
   RequestPtr make_gate(Pending& pending, const Command& command);
 
-  bool on_query(const Query& query);
+  void on_message(const Query& query, const PermitMessage& message) {
+    receive(query.from, message);
+  }
   // Every 100 ms.
   void tick();
   // After the iteration's queries were sent, so that a release cannot overtake its write.
@@ -69,33 +93,24 @@ class WritePermits {
     std::size_t granted = 0;
     Instant ends_at = Instant::max();
   };
-  struct Peer {
-    Instant answered_at;
-    Instant near_until;
-    bool is_silent = false;
-    bool is_distant = false;
-  };
 
   // 0: the node has no limit.
   std::size_t window_of(NodeId node) const;
   std::size_t large_bytes_of(NodeId node) const;
   bool is_absent(NodeId node) const;
-  bool is_distant(NodeId node) const;
-  void observe(NodeId node, Instant now);
   bool is_behind() const;
   void advance();
   // Returns false if the write has ended.
-  bool advance(std::int64_t number, Write& write);
-  void send(NodeId to, std::int64_t number, std::int64_t content);
-  void receive(NodeId from, std::int64_t number, std::int64_t content);
+  bool advance(std::int64_t id, Write& write);
+  void send(NodeId to, const PermitMessage& message);
+  void receive(NodeId from, const PermitMessage& message);
   void extend_timeouts(std::size_t bytes) const;
 
   Deps deps_;
   WriteWindow window_;
   std::size_t large_bytes_ = SIZE_MAX;    // the least of all nodes
   std::map<std::int64_t, Write> writes_;  // at most two per connection
-  std::int64_t next_number_;
-  std::map<NodeId, Peer> peers_;
+  std::int64_t next_id_;
   Instant renew_at_;
 };
 

@@ -5,19 +5,17 @@
 
 #include "base/ascii.h"
 #include "base/checksum.h"
-#include "base/codec.h"
 #include "base/parse.h"
 #include "model/calls.h"
 #include "model/keys.h"
 #include "model/meta.h"
-#include "model/peer_command.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
 namespace {
 
 // Of one message. Reads beyond 400,000 a second are not reported.
-constexpr std::size_t kMaxReportBytes = 4096 * sizeof(std::uint64_t);
+constexpr std::size_t kMaxReportedKeys = 4096;
 
 std::uint64_t access_hash(PartitionId partition, ByteView key) {
   return checksum(key) ^ partition.value() * std::uint64_t{0x9e3779b97f4a7c15};
@@ -92,22 +90,18 @@ void AccessTracker::on_command(PartitionId partition, Command& command, bool is_
   each_key(command, [&](ByteView key) {
     const auto hash = access_hash(partition, key);
     if (tracked->table.touch(hash, runtime_.now().mono) &&
-        tracked->unsent.size() < kMaxReportBytes) {
-      put_fixed(tracked->unsent, hash);
+        tracked->unsent.size() < kMaxReportedKeys) {
+      tracked->unsent.push_back(hash);
     }
   });
 }
 
-bool AccessTracker::on_query(const Query& query) {
-  const auto command = PeerCommand::decode(PeerOp::kKeysRead, query.command);
-  auto* const tracked =
-      command ? tracked_pool(PoolId(static_cast<PoolId::rep>(command->number))) : nullptr;
-  if (tracked != nullptr && command->args.size() == 1) {
-    for (Reader hashes(command->args[0]); hashes.rest().size() >= sizeof(std::uint64_t);) {
-      tracked->table.touch(hashes.fixed<std::uint64_t>(), runtime_.now().mono);
+void AccessTracker::on_message(const Query& /*query*/, const KeysReadReport& report) {
+  if (auto* const tracked = tracked_pool(report.pool)) {
+    for (const auto hash : report.hashes) {
+      tracked->table.touch(hash, runtime_.now().mono);
     }
   }
-  return true;
 }
 
 void AccessTracker::drain() {
@@ -117,9 +111,7 @@ void AccessTracker::drain() {
     if (tracked.unsent.empty() || now < tracked.send_at) {
       continue;
     }
-    const auto report =
-        PeerCommand{.op = PeerOp::kKeysRead, .number = id.value(), .args = {tracked.unsent}}
-            .encode();
+    const auto report = encode_message(KeysReadReport{id, tracked.unsent});
     for (const auto node : cluster_.membership.connected_nodes()) {
       cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, report});
     }

@@ -3,8 +3,9 @@
 #pragma once
 
 #include <map>
+#include <vector>
 
-#include "model/query.h"
+#include "model/peer_command.h"
 #include "node/cluster/module.h"
 #include "node/eviction/access_table.h"
 #include "node/eviction/memory_limit.h"
@@ -13,6 +14,17 @@
 #include "node/session/session.h"
 
 namespace kvorum::node {
+
+struct KeysReadReport {
+  static constexpr PeerOp kOp = PeerOp::kKeysRead;
+  PoolId pool;
+  std::vector<std::uint64_t> hashes;
+
+  static void each_field(auto& self, auto& field) {
+    field.command_header(self.pool);
+    field.arguments([&] { field.fixed_rest(self.hashes); });
+  }
+};
 
 class AccessTracker final : public KeyObserver {
  public:
@@ -31,8 +43,7 @@ class AccessTracker final : public KeyObserver {
     return !spec.has(cmd::kNoTouch) && (!session.client.no_touch || spec.name == "touch");
   }
 
-  // Returns false if the query is not for this class.
-  bool on_query(const Query& query);
+  void on_message(const Query& query, const KeysReadReport& report);
   void drain();
 
   // KeyObserver
@@ -43,7 +54,7 @@ class AccessTracker final : public KeyObserver {
   // Each pool has its own, so that a busy cache cannot displace the entries of another.
   struct Tracked {
     AccessTable table;
-    Bytes unsent = {};  // hashes
+    std::vector<std::uint64_t> unsent = {};  // hashes
     Instant send_at = {};
   };
 

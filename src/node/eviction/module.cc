@@ -15,7 +15,7 @@ EvictionModule::EvictionModule(const Deps& deps)
       metadata_(deps.cluster.metadata) {
   deps.ordered.partition_deps.observers.push_back(&access);
   deps.ordered.partition_deps.observers.push_back(&evictor);
-  deps.cluster.query_router.add(PeerOp::kKeysRead, access);
+  deps.cluster.query_router.add<KeysReadReport>(access);
   deps.cluster.query_router.add<ColdnessReport>(evictor);
   deps.cluster.keyspaces.set_usage_lookup([this](const Keyspace& keyspace) {
     limit.refresh_all();

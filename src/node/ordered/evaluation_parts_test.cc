@@ -50,9 +50,7 @@ TEST(LongReplies, AReplyServesOnlyTheEntryOfItsTerm) {
   SharedTotal total;
   LongReplies replies(total, 1000);
   for (const std::uint64_t seq : {1, 2}) {
-    Query query;
-    query.command = LongReplies::message({Index(5), Term(2), seq}, recorded);
-    replies.on_message(query);
+    replies.on_message({{Index(5), Term(2), seq}, recorded});
   }
   EXPECT_FALSE(replies.take({Index(5), Term(3), 1}));
   EXPECT_EQ(replies.take({Index(5), Term(2), 1}), recorded);

@@ -230,12 +230,8 @@ void Evaluator::send_long_replies(kv::EvaluatedRun& result, Index index, NodeId 
     if (to == runtime_.self()) {
       long_replies_.add(name, std::move(recorded));
     } else {
-      out.queries.push_back({runtime_.self(),
-                             to,
-                             0,
-                             KeyspaceId(),
-                             {state_.id},
-                             LongReplies::message(name, recorded)});
+      out.queries.push_back(
+          make_query(runtime_.self(), to, LongReplies::Message{name, recorded}, {state_.id}));
     }
   }
 }

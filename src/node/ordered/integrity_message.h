@@ -6,11 +6,12 @@
 #include <cstdint>
 #include <optional>
 
-#include "model/query.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
 struct IntegrityMessage {
+  static constexpr PeerOp kOp = PeerOp::kIntegrity;
   enum class Type : std::uint8_t {
     kRequestCheck = 0,  // to the leader
     kReport = 1,        // index, digest, chosen
@@ -27,6 +28,17 @@ struct IntegrityMessage {
   std::uint64_t chunk = 0;
   bool last = false;
   Bytes data = {};
+
+  static void each_field(auto& self, auto& field) {
+    const auto header = [&] {
+      field(self.type, self.index);
+      field.fixed(self.digest);
+      field(self.chosen, self.transfer, self.chunk, self.last);
+    };
+    field.command_header();
+    field.arguments(header, self.data);
+    field.require(self.type <= Type::kChunk);
+  }
 };
 
 Query to_query(const IntegrityMessage& message, NodeId self, PartitionId partition);

@@ -3,23 +3,8 @@
 #include <utility>
 
 #include "kv/kept_reply.h"
-#include "model/command.h"
-#include "model/peer_command.h"
 
 namespace kvorum::node {
-
-Bytes LongReplies::message(const Name& name, ByteView recorded) {
-  Bytes header;
-  put_varint(header, name.index.value());
-  put_varint(header, name.term.value());
-  put_varint(header, name.seq);
-  return PeerCommand{.op = PeerOp::kLongReply, .args = {header, recorded}}.encode();
-}
-
-bool LongReplies::is_message(const Query& query) {
-  return query.partitions.size() == 1 &&
-         query.command.starts_with(static_cast<char>(PeerOp::kLongReply));
-}
 
 void LongReplies::add(const Name& name, Bytes recorded) {
   if (!held_.should_shrink(limit_) && !replies_.contains(name)) {
@@ -28,16 +13,9 @@ void LongReplies::add(const Name& name, Bytes recorded) {
   }
 }
 
-void LongReplies::on_message(const Query& query) {
-  const auto command = PeerCommand::decode(PeerOp::kLongReply, query.command);
-  NoReply nobody;
-  if (!command || command->args.size() != 2 || !kv::replay(command->args[1], nobody)) {
-    return;
-  }
-  Reader header(command->args[0]);
-  const Name name{Index(header.varint()), Term(header.varint()), header.varint()};
-  if (header.done()) {
-    add(name, Bytes(command->args[1]));
+void LongReplies::on_message(const Message& message) {
+  if (NoReply nobody; kv::replay(message.recorded, nobody)) {
+    add(message.name, Bytes(message.recorded));
   }
 }
 

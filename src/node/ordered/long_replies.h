@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
-#include "model/query.h"
+#include "model/peer_command.h"
 #include "node/resources/memory_plan.h"
 
 namespace kvorum::node {
@@ -28,11 +28,20 @@ class LongReplies {
     friend auto operator<=>(const Name&, const Name&) = default;
   };
 
-  static Bytes message(const Name& name, ByteView recorded);
-  static bool is_message(const Query& query);
+  struct Message {
+    static constexpr PeerOp kOp = PeerOp::kLongReply;
+    Name name;
+    ByteView recorded;
+
+    static void each_field(auto& self, auto& field) {
+      field.command_header();
+      field.arguments([&] { field(self.name.index, self.name.term, self.name.seq); },
+                      self.recorded);
+    }
+  };
 
   void add(const Name& name, Bytes recorded);
-  void on_message(const Query& query);
+  void on_message(const Message& message);
   std::optional<Bytes> take(const Name& name);
   // Drops the replies that no command will take any more.
   void on_applied(Index index);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "model/command.h"
 #include "model/peer_command.h"
 #include "node/version.h"
 
@@ -31,9 +30,8 @@ void Progress::drain(const Worker& worker, bool is_evaluating, const raft::Raft&
 
 void Progress::report(Output& out) {
   next_report_ = last_ + runtime_.options().progress_interval();
-  const auto command = PeerCommand{PeerOp::kProgress}.encode();
   for (const auto node : membership_.connected_nodes()) {
-    out.queries.push_back({runtime_.self(), node, 0, KeyspaceId(), {id_}, command});
+    out.queries.push_back(make_query(runtime_.self(), node, ProgressNotice{}, {id_}));
   }
 }
 

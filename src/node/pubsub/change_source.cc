@@ -113,7 +113,7 @@ void ChangeSource::after_command(PartitionId partition, Version version) {
 }
 
 void ChangeSource::send(PartitionId id, const ChangedRange& range) {
-  const auto payload = encode(range);
+  const auto payload = encode_message(range);
   relay_.send_changes(
       {.type = RelayRecord::Type::kChanges, .payload = payload, .partition = id.value()},
       [&](NodeId node) { return groups_.residence(id, node) != Residence::kResident; });

@@ -37,7 +37,7 @@ PubSubModule::PubSubModule(const Deps& deps)
     return (disk.is_low() || disk.queue().is_stalled()) && disk.holds_up_logs() &&
            !KVORUM_MUTANT(kStuckSubscriber);
   });
-  deps.cluster.query_router.add(PeerOp::kRelay, relay);
+  deps.cluster.query_router.add<RelayFrame>(relay);
   deps.pipeline.on_reads(std::bind_front(&PubSubHooks::on_replied, &hooks));
   for (const auto form : kSubscribeForms) {
     deps.handlers.on_request(form.handler, [this, form](Args args) -> RequestPtr {

@@ -177,37 +177,35 @@ void Relay::on_link(NodeId node, bool up) {
   }
 }
 
-bool Relay::on_query(const Query& query) {
-  const auto frame = decode_relay_frame(query.command);
+void Relay::on_message(const Query& query, const RelayFrame& frame) {
   const auto found = peers_.find(query.from);
-  if (!frame || found == peers_.end() || frame->process == found->second.previous_process) {
-    return frame.has_value();
+  if (found == peers_.end() || frame.process == found->second.previous_process) {
+    return;
   }
   auto& peer = found->second;
-  if (frame->process != peer.process) {
-    peer.previous_process = std::exchange(peer.process, frame->process);
+  if (frame.process != peer.process) {
+    peer.previous_process = std::exchange(peer.process, frame.process);
     peer.receiver = {};
     peer.seen_losses = 0;
     peer.has_counts = false;
     peer.counts = {};
   }
-  if (frame->losses > peer.seen_losses) {
-    peer.seen_losses = frame->losses;
+  if (frame.losses > peer.seen_losses) {
+    peer.seen_losses = frame.losses;
     ++incidents_;
     local_.disconnect_all(fmt::format("messages from node {} were lost", query.from.value()));
   }
-  if (frame->acked_process == runtime_.client_id().value()) {
-    peer.sender.on_acknowledged(frame->acked);
+  if (frame.acked_process == runtime_.client_id().value()) {
+    peer.sender.on_acknowledged(frame.acked);
     if (!peer.reachable && peer.sender.unacknowledged().empty()) {
       resume(peer);
     }
   }
-  peer.receiver.skip_to(frame->first);
-  if (frame->seq != 0) {
-    peer.receiver.add(frame->seq, frame->records);
+  peer.receiver.skip_to(frame.first);
+  if (frame.seq != 0) {
+    peer.receiver.add(frame.seq, frame.records);
     peer.owes_ack = true;
   }
-  return true;
 }
 
 void Relay::tick() {
@@ -254,7 +252,7 @@ void Relay::drain(Output& out) {
                              peer.receiver.completed(),
                              seq,
                              records};
-      out.queries.push_back({runtime_.self(), entry.first, 0, KeyspaceId(), {}, encode(frame)});
+      out.queries.push_back(make_query(runtime_.self(), entry.first, frame));
       peer.owes_ack = false;
     };
     peer.sender.drain(std::cref(send));

@@ -114,8 +114,7 @@ class Relay {
 
   void on_members();
   void on_link(NodeId node, bool up);
-  // Returns false if the query is not for this module.
-  bool on_query(const Query& query);
+  void on_message(const Query& query, const RelayFrame& frame);
   void tick();
   // Delivers what has arrived, and wakes the connections whose tickets are settled.
   void process();

@@ -2,16 +2,17 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 #include "base/codec.h"
 #include "model/entry.h"
+#include "model/peer_command.h"
 #include "node/pubsub/topics.h"
 
 namespace kvorum::node {
 
 struct RelayFrame {
+  static constexpr PeerOp kOp = PeerOp::kRelay;
   std::uint64_t process = 0;  // identifies this start of the sender
   std::uint64_t first = 0;    // the oldest batch that it may still send
   std::uint64_t losses = 0;   // grows whenever the receiver may have missed a message
@@ -19,12 +20,12 @@ struct RelayFrame {
   std::uint64_t acked = 0;  // the last batch of that process which the sender has completed
   std::uint64_t seq = 0;    // of this batch; 0: the frame is only an acknowledgement
   ByteView records = {};
-};
 
-// As the command of a Query.
-Bytes encode(const RelayFrame& frame);
-// Empty for any other command.
-std::optional<RelayFrame> decode_relay_frame(ByteView command);
+  static void each_field(auto& self, auto& field) {
+    field(self.process, self.first, self.losses, self.acked_process, self.acked, self.seq);
+    field.rest(self.records);
+  }
+};
 
 struct RelayRecord {
   enum class Type : std::uint8_t {
@@ -68,6 +69,10 @@ struct ChangedKey {
   Bytes key;
   Version version;
   bool is_exact = false;  // the version is that of the command, and not just the end of its entry
+
+  static void each_field(auto& self, auto& field) {
+    field(self.key, self.version.packed, self.is_exact);
+  }
 };
 
 // What a range of a partition's log has changed.
@@ -77,9 +82,11 @@ struct ChangedRange {
   bool is_heartbeat = false;  // a majority has recently confirmed the sender as the leader
   Index flushed_at = {};      // all keys may have changed up to this entry
   std::vector<ChangedKey> changes = {};
-};
 
-Bytes encode(const ChangedRange& range);
-std::optional<ChangedRange> decode_changed_range(ByteView bytes);
+  static void each_field(auto& self, auto& field) {
+    field(self.after, self.through, self.is_heartbeat, self.flushed_at);
+    field.rest(self.changes);
+  }
+};
 
 }  // namespace kvorum::node

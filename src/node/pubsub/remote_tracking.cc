@@ -102,7 +102,7 @@ bool RemoteTracking::await_feeds(ConnId conn) {
 
 void RemoteTracking::receive(const RelayRecord& record) {
   const PartitionId id(record.partition);
-  const auto range = decode_changed_range(record.payload);
+  const auto range = decode_message<ChangedRange>(record.payload);
   if (!range || !wanted_since_ || !deps_.metadata.is_placed(id) || replica_of(id) != nullptr) {
     return;
   }

@@ -9,6 +9,7 @@
 #include "model/command.h"
 #include "model/meta.h"
 #include "model/peer_command.h"
+#include "node/cluster/metadata_change.h"
 #include "node/cluster/peer_request.h"
 #include "node/cluster/settings.h"
 #include "node/options.h"
@@ -27,10 +28,10 @@ void QueryServer::on_query(const Query& query) {
   }
   auto* const target =
       query.partitions.size() == 1 ? deps_.partitions.find(query.partitions[0]) : nullptr;
-  if (LongReplies::is_message(query)) {
+  if (const auto message = decode_message<LongReplies::Message>(query.command)) {
     if (target != nullptr) {
       auto& replies = target->evaluator().long_replies();
-      replies.on_message(query);
+      replies.on_message(*message);
       if (!target->is_locked()) {  // an idle partition would keep a late reply indefinitely
         replies.on_applied(target->machine().applied());
       }
@@ -93,18 +94,18 @@ bool QueryServer::fetch_value(const Query& query) {
 }
 
 bool QueryServer::has_metadata(const Query& query) {
-  const auto command = PeerCommand::decode(PeerOp::kHear, query.command);
-  if (!command) {
+  const auto request = decode_message<HearRequest>(query.command);
+  if (!request) {
     return true;
   }
-  const auto key = command->args.size() == 1 ? command->args[0] : kKeyspacesRowKey;
+  const auto key = request->key.value_or(kKeyspacesRowKey);
   const auto known = key == kUsersRowKey ? deps_.users.directory().durable_version()
                      : key == kScriptCatalogName
                          ? static_cast<std::uint64_t>(
                                deps_.partitions.machine().scripts().catalog_state().revision)
                      : key == kSettingsRowKey ? Settings::version_in(deps_.partitions.machine())
                                               : deps_.metadata.keyspaces().version;
-  if (static_cast<std::uint64_t>(command->number) <= known) {
+  if (request->version <= known) {
     return true;
   }
   deps_.partitions.group0().read_index().request(ConnId(), deps_.runtime.now().mono);
@@ -118,9 +119,8 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   const bool one_key = decoded && command.op == Op::kSearch && command.args.size() == 1;
   Bytes recorded;
   kv::ReplyRecorder recorder(recorded);
-  if (const auto told = PeerCommand::decode(PeerOp::kTell, query.command);
-      told && told->args.size() == 1) {
-    log_message(deps_.runtime, query.from, *told);
+  if (const auto message = decode_message<TellMessage>(query.command)) {
+    log_message(deps_.runtime, query.from, *message);
     recorder.integer(deps_.runtime.now().wall.value());
     return recorded;
   }
@@ -133,7 +133,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     reply_function_stats(deps_.partitions, recorder);
     return recorded;
   }
-  if (PeerCommand::decode(PeerOp::kHear, query.command)) {
+  if (decode_message<HearRequest>(query.command)) {
     recorder.integer(static_cast<std::int64_t>(deps_.metadata.keyspaces().version));
     return recorded;
   }
@@ -144,7 +144,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   const bool walks =
       decoded && keyspace->leaderless() &&
       (command.op == Op::kKeys || command.op == Op::kDbSize || command.op == Op::kScan);
-  const bool leads = !keyspace->leaderless() && PeerCommand::decode(PeerOp::kLead, query.command);
+  const bool leads = !keyspace->leaderless() && decode_message<LeadMessage>(query.command);
   if (!walks && !one_key && !leads) {
     return fail(ErrorCode::kRefused, "the node does not support that query");
   }

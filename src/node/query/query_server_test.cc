@@ -3,6 +3,7 @@
 
 #include "kv/kept_reply.h"
 #include "model/peer_command.h"
+#include "node/cluster/metadata_change.h"
 #include "node/query/test_query.h"
 
 namespace kvorum::node::query_server_test {
@@ -44,7 +45,7 @@ TEST_F(QueryServerTest, AnswersScanInLaterStep) {
 
 TEST_F(QueryServerTest, HoldsQueryUntilCatalogCatchesUp) {
   query.server.on_query(
-      {NodeId(2), NodeId(1), 1, KeyspaceId(), {}, PeerCommand{PeerOp::kHear, 2}.encode()});
+      {NodeId(2), NodeId(1), 1, KeyspaceId(), {}, encode_message(HearRequest{2})});
   query.server.retry_held();
   EXPECT_TRUE(answers().empty());
   auto table = cluster.metadata.keyspaces();

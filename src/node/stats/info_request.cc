@@ -14,8 +14,7 @@ Result<void> InfoRequest::start(Session& session, const Command& /*command*/) {
   constexpr Duration kReportTimeout = 500ms;
   deadline_ = runtime_.now().mono + kReportTimeout;
   for (const auto node : outdated_leaders(session)) {
-    cluster_.queries.tell(
-        {runtime_.self(), node, 0, KeyspaceId(), {}, PeerCommand{PeerOp::kReportWanted}.encode()});
+    cluster_.queries.tell(make_query(runtime_.self(), node, ReportRequest{}));
   }
   return {};
 }

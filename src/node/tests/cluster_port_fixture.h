@@ -47,7 +47,7 @@ class ClusterPortFixture : public testing::Test {
                                          0,
                                          KeyspaceId(),
                                          {PartitionId(partition)},
-                                         PeerCommand{PeerOp::kLead}.encode()},
+                                         encode_message(LeadMessage{})},
                                    cluster->now());
   }
   TestClient client(std::uint32_t at) { return {*cluster, at, "0", Door::kCluster}; }

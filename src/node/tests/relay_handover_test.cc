@@ -109,7 +109,7 @@ TEST_F(RelayHandoverTest, ALostMessageDisconnectsOnlyItsSubscribers) {
   publish("chat", 1);
   cluster->run_for(300ms);
   cluster->intercept = [from = NodeId(leader(1))](const Query& query) {
-    return query.from == from && decode_relay_frame(query.command);
+    return query.from == from && decode_message<RelayFrame>(query.command);
   };
   publish("news", 2);
   crash_leader();

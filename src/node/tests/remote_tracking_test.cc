@@ -47,7 +47,7 @@ class RemoteTrackingTest : public ForwardingFixture {
   // Loses the relay's frames from the leader of partition 1 to `origin`.
   void lose_changes() {
     cluster->intercept = [from = NodeId(leader(1)), to = NodeId(origin)](const Query& query) {
-      return query.from == from && query.to == to && decode_relay_frame(query.command);
+      return query.from == from && query.to == to && decode_message<RelayFrame>(query.command);
     };
   }
 };
@@ -215,7 +215,7 @@ TEST_F(RemoteTrackingTest, NoChangesAreSentWhileNobodyTracks) {
   auto one = tracking();
   int ranges = 0;
   cluster->intercept = [&ranges](const Query& query) {
-    Reader reader(decode_relay_frame(query.command).value_or(RelayFrame{}).records);
+    Reader reader(decode_message<RelayFrame>(query.command).value_or(RelayFrame{}).records);
     for (RelayRecord record; decode(reader, record);) {
       ranges += record.type == RelayRecord::Type::kChanges ? 1 : 0;
     }

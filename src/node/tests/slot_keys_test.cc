@@ -188,13 +188,9 @@ TEST_F(SlotKeys, QueriesCoverASlotThatHasMovedUntilTheMapIsReloaded) {
   start({1, 2, 2, 2});
   auto two = client(2);
   fill(two, "c", 1);
-  cluster->node(2).node->step(Query{NodeId(3),
-                                    NodeId(2),
-                                    0,
-                                    KeyspaceId(),
-                                    {PartitionId(2)},
-                                    PeerCommand{PeerOp::kLead}.encode()},
-                              cluster->now());
+  cluster->node(2).node->step(
+      Query{NodeId(3), NodeId(2), 0, KeyspaceId(), {PartitionId(2)}, encode_message(LeadMessage{})},
+      cluster->now());
   cluster->run_for(300ms);
   EXPECT_THAT(two.packet({count_in("c"), list_in("c", 5), "DBSIZE", "CLUSTER SLOTS"}),
               ElementsAre("1", R"(["{c}0"])", StartsWith("-CLUSTERDOWN"), StartsWith("[[")));

@@ -214,11 +214,11 @@ TEST_F(SingleNodeTransitions, EndWithoutAnyPeer) {
 TEST(TransitionMessages, AreDecodedOnlyIfTheyAreComplete) {
   const TransitionMessage message{TransitionStep::kReconcile, true, PartitionId(300), 7, 9,
                                   {NodeId(1), NodeId(4)}};
-  const auto bytes = message.encode();
-  EXPECT_EQ(TransitionMessage::decode(bytes), message);
-  EXPECT_EQ(TransitionMessage::decode(bytes + "x"), std::nullopt);
+  const auto bytes = encode_message(message);
+  EXPECT_EQ(decode_message<TransitionMessage>(bytes), message);
+  EXPECT_EQ(decode_message<TransitionMessage>(bytes + "x"), std::nullopt);
   for (std::size_t size = 0; size < bytes.size(); ++size) {
-    EXPECT_EQ(TransitionMessage::decode(bytes.substr(0, size)), std::nullopt) << size;
+    EXPECT_EQ(decode_message<TransitionMessage>(bytes.substr(0, size)), std::nullopt) << size;
   }
 }
 

@@ -13,7 +13,7 @@ using testing::HasSubstr;
 using testing::StartsWith;
 
 bool is_permit(const Query& query) {
-  return PeerCommand::decode(PeerOp::kWritePermit, query.command).has_value();
+  return Reader(query.command).fixed<PeerOp>() == PeerOp::kWritePermit;
 }
 
 class WritePermitsTest : public testing::Test {

@@ -2,11 +2,11 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <vector>
 
-#include "base/bytes.h"
 #include "base/ids.h"
+#include "model/members.h"
+#include "model/peer_command.h"
 
 namespace kvorum::node {
 
@@ -17,6 +17,7 @@ enum class TransitionStep : std::uint8_t {
 
 // A request for a step. Its confirmation is the same message with `is_done` set.
 struct TransitionMessage {
+  static constexpr PeerOp kOp = PeerOp::kTransition;
   TransitionStep step = TransitionStep::kStoreTable;
   bool is_done = false;
   PartitionId keyspace;       // its first partition, which is never reused
@@ -24,8 +25,13 @@ struct TransitionMessage {
   std::uint64_t table = 0;    // the least version of the keyspace table
   std::vector<NodeId> nodes;  // that take part
 
-  Bytes encode() const;
-  static std::optional<TransitionMessage> decode(ByteView bytes);
+  static void each_field(auto& self, auto& field) {
+    field(self.step, self.is_done, self.keyspace);
+    field.fixed(self.attempt);
+    field(self.table);
+    field.converted(self.nodes, join_nodes, split_nodes);
+    field.require(self.step <= TransitionStep::kReconcile && self.attempt != 0);
+  }
   friend bool operator==(const TransitionMessage&, const TransitionMessage&) = default;
 };
 

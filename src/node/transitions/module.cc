@@ -3,24 +3,13 @@
 #include <utility>
 #include <vector>
 
-#include "model/command.h"
-
 namespace kvorum::node {
 
 TransitionsModule::TransitionsModule(const Deps& deps)
     : deps_(deps),
       controller_(deps.runtime, deps.cluster, deps.meta),
       participant_(deps.cluster, deps.leaderless) {
-  deps.cluster.query_router.add(PeerOp::kTransition, *this);
-}
-
-bool TransitionsModule::on_query(const Query& query) {
-  auto message = TransitionMessage::decode(query.command);
-  if (!message) {
-    return false;
-  }
-  receive({query.from, std::move(*message)});
-  return true;
+  deps.cluster.query_router.add<TransitionMessage>(*this);
 }
 
 void TransitionsModule::receive(const TransitionEnvelope& envelope) {
@@ -43,8 +32,7 @@ void TransitionsModule::advance() {
         receive(envelope);
         again = true;
       } else {
-        deps_.cluster.queries.tell(
-            {self, envelope.node, 0, KeyspaceId(), {}, envelope.message.encode()});
+        deps_.cluster.queries.tell(make_query(self, envelope.node, envelope.message));
       }
     }
   }

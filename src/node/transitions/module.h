@@ -26,8 +26,9 @@ class TransitionsModule {
 
   void on_metadata() { controller_.on_metadata(); }
   void on_peer_up(NodeId node) { controller_.on_peer_up(node); }
-  // Returns false if the query is malformed.
-  bool on_query(const Query& query);
+  void on_message(const Query& query, const TransitionMessage& message) {
+    receive({query.from, message});
+  }
   // Call it before the leaderless core is drained.
   void drain() {
     if (!controller_.is_idle() || !participant_.is_idle()) {
