@@ -45,7 +45,8 @@ void CheckProposer::transfer_leadership(raft::Raft& raft, bool quarantined, Now 
     }
   }
   if (!candidates.empty()) {
-    std::ranges::rotate(candidates, candidates.begin() + transfers_++ % std::ssize(candidates));
+    const auto first = candidates.begin() + transfers_++ % std::ssize(candidates);
+    std::rotate(candidates.begin(), first, candidates.end());
     raft.transfer(choose_successor_(partition_, candidates), now);
     transfer_at_ = quarantined ? now.mono + kTransferBackoff * runtime_.options().election_timeout
                                : Instant::max();
