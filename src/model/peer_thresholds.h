@@ -16,6 +16,9 @@ inline constexpr Duration kFirstAnswerTimeout = kProbeOverdue + 2 * kProbeInterv
 // Large writes wait this much longer for the permit of a silent peer. A busy node misses probes
 // too, and needs its window most.
 inline constexpr Duration kPermitSilence = 1s;
+// A node becomes unready once its leader has been silent for this long, plus two election timeouts.
+// A load balancer takes seconds to readmit it, so a few late probes must not suffice.
+inline constexpr Duration kUnreadySilence = 1s;
 // The leader balancer samples the links once a second, and acts on a fault after this many
 // samples. A shorter fault may only mean that some reports are late.
 inline constexpr int kLastingFaultSamples = 3;

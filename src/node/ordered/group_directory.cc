@@ -94,13 +94,6 @@ Error GroupDirectory::no_leader(PartitionId id) const {
                   id.value(), name_nodes(replicas), cause)};
 }
 
-bool GroupDirectory::is_in_contact(const Keyspace& keyspace) const {
-  return !partitions_.any([&keyspace](const Partition& one) {
-    const bool counts = one.id() == kMetaPartition ? keyspace.is_placed() : keyspace.has(one.id());
-    return counts && one.is_resident() && !one.raft().leader();
-  });
-}
-
 bool GroupDirectory::follows_all(const Keyspace& keyspace) const {
   const auto ids = partitions_of(keyspace);
   return !keyspace.is_placed() || std::all_of(ids.begin(), ids.end(), [this](PartitionId id) {

@@ -54,9 +54,6 @@ class GroupDirectory {
   bool is_available(PartitionId id) const { return leadership(id).leader != NodeId(); }
   // For a request that found no leader of the partition. It names the nodes to look at.
   Error no_leader(PartitionId id) const;
-  // Whether this node's replicas of an ordered keyspace know their leaders. A node may have no
-  // replica of a placed keyspace, so group 0 must then know its leader too.
-  bool is_in_contact(const Keyspace& keyspace) const;
   // Whether the placement lets this node apply every write of the keyspace.
   bool follows_all(const Keyspace& keyspace) const;
   // This node's replicas of the groups that are on all nodes, and whether none is missing.
