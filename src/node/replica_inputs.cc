@@ -149,6 +149,8 @@ void Replica::step(NodeId from, PartitionId id, const raft::Message& message, No
     options_.observer->on_receive(id, message);
   }
   runtime_.set_now(now);
+  cluster_.peer_health.on_message(from, message.type == raft::MessageType::kAppendReply ||
+                                            message.type == raft::MessageType::kHeartbeatReply);
   auto* partition = partitions_.find(id);
   if (partition != nullptr && message.from == from && !members_.recovery.is_frozen() &&
       !members_.rollback.is_fenced() && disk_.reserve(message)) {
@@ -177,6 +179,7 @@ void Replica::step(dynamo::Message message, Now now) {
     options_.observer->on_receive(message);
   }
   runtime_.set_now(now);
+  cluster_.peer_health.on_message(message.from, false);
   cluster_.clock.on_leaderless_message(message);
   message.lacks_room = !disk_.reserve(message);
   if (!message.lacks_room || message.type == dynamo::MessageType::kReadDone) {

@@ -171,6 +171,20 @@ void PeerHealth::on_transfer(NodeId node) {
   until = std::max(until, runtime_.now().mono + kProbeOverdue);
 }
 
+// A reply shows that the peer hears this node, and any message without probes shows that those wait
+// behind it. A peer that has sent no probe on this link may just lack the metadata.
+void PeerHealth::check_for_queue(NodeId node, bool is_reply) {
+  const auto peer = peers_.find(node);
+  if (peer == peers_.end() || !membership_.is_up(node)) {
+    return;
+  }
+  const auto probed_at = peer->second.probed_at;
+  if (probed_at >= membership_.peers().at(node).up_since &&
+      (is_reply || runtime_.now().mono > probed_at + kProbeOverdue)) {
+    on_transfer(node);
+  }
+}
+
 void PeerHealth::on_uptime(NodeId node, ClientId run, Duration uptime) {
   auto& peer = peers_[node];
   if (run == peer.run.id) {

@@ -98,6 +98,12 @@ class PeerHealth {
   void on_probe(NodeId node) { peers_[node].probed_at = runtime_.now().mono; }
   // Part of a long message has moved to or from the peer.
   void on_transfer(NodeId node);
+  // A replication message has arrived. It costs one comparison while all peers are ready.
+  void on_message(NodeId node, bool is_reply) {
+    if (!ranking_.is_uniform()) {
+      check_for_queue(node, is_reply);
+    }
+  }
   // `run` identifies a start of the peer.
   void on_uptime(NodeId node, ClientId run, Duration uptime);
   void on_report(NodeId node, std::optional<HealthReport> report) {
@@ -129,6 +135,7 @@ class PeerHealth {
     int short_runs = 0;  // that have ended, in a row
   };
 
+  void check_for_queue(NodeId node, bool is_reply);
   // When the node counts as silent unless another probe passes. Requires probing_since_.
   Instant silent_at(NodeId node) const;
   // Null unless the node has reported recently.

@@ -87,6 +87,21 @@ TEST_F(PeerHealthTest, MovingBytesExplainOnlyALimitedSilence) {
   EXPECT_EQ(health.contact(kThird), Contact::kSilent);
 }
 
+TEST_F(PeerHealthTest, MessagesShowAQueueIfTheyAreRepliesOrArriveWithoutProbes) {
+  probe(8);
+  health.on_message(kThird, true);
+  EXPECT_EQ(health.contact(kThird), Contact::kSilent) << "it has never sent a probe";
+  health.on_probe(kThird);
+  health.on_message(kThird, false);
+  EXPECT_EQ(health.contact(kThird), Contact::kInboundOnly);
+  health.on_message(kThird, true);
+  EXPECT_EQ(health.contact(kThird), Contact::kCongested);
+  probe(4);
+  EXPECT_EQ(health.contact(kThird), Contact::kSilent);
+  health.on_message(kThird, false);
+  EXPECT_EQ(health.contact(kThird), Contact::kCongested);
+}
+
 TEST_F(PeerHealthTest, ALateProbeMeansThatTheNextOneMayBeLateToo) {
   probe(8);
   probe(1, 3s);
