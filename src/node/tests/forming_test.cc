@@ -111,6 +111,7 @@ TEST(Forming, ANodeWithoutAMajorityNamesThoseThatAreGone) {
 TEST(Forming, EveryNodeNamesTheOneThatLostItsVote) {
   TestCluster cluster(3);
   cluster.wait_leader();
+  cluster.run_for(1s);  // the reports from before the election are replaced
   EXPECT_THAT(cluster.ask(1, "KV.STATUS"), Not(HasSubstr("note:")));
   cluster.wipe(2);
   cluster.start(2);
