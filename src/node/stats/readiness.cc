@@ -6,7 +6,9 @@
 #include "model/level.h"
 #include "model/meta.h"
 #include "model/partitions.h"
+#include "model/peer_thresholds.h"
 #include "model/status/decode.h"
+#include "model/status/quorum_rule.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -37,7 +39,10 @@ status::Condition Readiness::state(bool write) const {
   const auto met = deps_.levels.resolve(*keyspace, std::nullopt, write);
   const bool needs_leader =
       write || !met || (met->kind != LevelKind::kSequential && met->kind != LevelKind::kPrefix);
-  if ((needs_leader && !deps_.groups.is_in_contact(*keyspace)) || is_cut_off_from(*keyspace)) {
+  const auto ids = partitions_of(*keyspace);
+  const auto is_cut_off = [&](PartitionId id) { return lacks_host(id, needs_leader); };
+  if ((needs_leader && lacks_leader(*keyspace)) ||
+      (keyspace->is_placed() && std::any_of(ids.begin(), ids.end(), is_cut_off))) {
     return status::Condition::kNoLeader;
   }
   const bool behind = std::any_of(
@@ -84,21 +89,51 @@ bool Readiness::lacks_first_link() const {
          });
 }
 
+// Whether messages have failed to pass in either direction for so long that load is not the cause.
+// By then, Raft has forgotten a leader that is dead or frozen.
+bool Readiness::has_lost(NodeId peer) const {
+  const auto limit = kUnreadySilence + 2 * deps_.runtime.options().election_timeout;
+  // A node that has not reported recently has stood still, and knows nothing about that time.
+  return !deps_.peers.is_reachable(peer) && deps_.peers.silent_for(peer) >= limit &&
+         deps_.staleness.report_of(deps_.runtime.self()) != nullptr &&
+         !KVORUM_MUTANT(kReadyUnheard);
+}
+
+// Whether the peer evidently runs, so that another node may be able to use it.
+bool Readiness::answers_others(NodeId peer) const {
+  return deps_.peers.contact(peer) == Contact::kInboundOnly ||
+         std::ranges::any_of(deps_.membership.connected_nodes(), [&](NodeId other) {
+           return deps_.peers.answers(other) && deps_.peers.are_linked(other, peer);
+         });
+}
+
+// Whether a replica on this node knows no leader, or one that does not hear it. A node may have no
+// replica of a placed keyspace, so group 0 then counts too.
+bool Readiness::lacks_leader(const Keyspace& keyspace) const {
+  return deps_.partitions.any([&](const Partition& one) {
+    const bool counts = one.id() == kMetaPartition ? keyspace.is_placed() : keyspace.has(one.id());
+    const auto leader = one.raft().leader();
+    return counts && one.is_resident() && (!leader || has_lost(leader));
+  });
+}
+
 // Whether this node has nowhere to forward a partition's commands, although one of its replicas is
 // running. A partition that is down for everybody does not count: no other node would do better,
 // and all would be taken out of service.
-bool Readiness::is_cut_off_from(const Keyspace& keyspace) const {
-  const auto is_heard = [this](NodeId node) { return deps_.groups.report_of(node) != nullptr; };
-  const auto is_running = [this](NodeId node) { return may_be_running(node); };
-  const auto ids = partitions_of(keyspace);
-  return keyspace.is_placed() && std::any_of(ids.begin(), ids.end(), [&](PartitionId id) {
-           if (deps_.partitions.find(id) != nullptr) {
-             return false;
-           }
-           const auto replicas = deps_.groups.complete_holders(id);
-           return std::ranges::none_of(replicas, is_heard) &&
-                  std::ranges::any_of(replicas, is_running);
-         });
+bool Readiness::lacks_host(PartitionId id, bool needs_leader) const {
+  if (deps_.partitions.find(id) != nullptr) {
+    return false;
+  }
+  const auto* group = deps_.groups.find(id);
+  const bool needs_detour =
+      needs_leader && group != nullptr && has_lost(group->leader) && answers_others(group->leader);
+  const auto is_host = [&](NodeId node) {
+    return deps_.groups.report_of(node) != nullptr && !has_lost(node) &&
+           (!needs_detour || deps_.peers.are_linked(node, group->leader));
+  };
+  const auto replicas = deps_.groups.complete_holders(id);
+  return std::ranges::none_of(replicas, is_host) &&
+         std::ranges::any_of(replicas, [this](NodeId node) { return may_be_running(node); });
 }
 
 // The reports of the followers count too, because this node may be the leader.
@@ -107,14 +142,12 @@ bool Readiness::may_be_running(NodeId voter) const {
   return std::ranges::any_of(deps_.membership.connected_nodes(), [&](NodeId peer) {
     const auto* report = deps_.staleness.report_of(peer);
     if (report == nullptr) {
-      return deps_.version.allows(kStalenessSince) &&
+      return deps_.version.allows(kStalenessSince) && deps_.peers.answers(peer) &&
              (peer == leader || leader == deps_.runtime.self());
     }
-    const auto links = status::decode_summary(report->content.summary).links;
-    return !deps_.staleness.is_overdue(*report) &&
-           std::ranges::any_of(links, [&](const status::Link& link) {
-             return link.to == voter.value() && link.up;
-           });
+    const auto links = status::decode_summary(report->summary).links;
+    return std::ranges::any_of(
+        links, [&](const status::Link& link) { return link.to == voter.value() && link.up; });
   });
 }
 
@@ -160,9 +193,17 @@ status::Condition Readiness::leaderless_state(const Keyspace& keyspace, bool wri
     return status::Condition::kInDoubt;
   }
   const auto met = deps_.levels.resolve(keyspace, std::nullopt, write);
-  const auto up = deps_.groups.reachable_replicas(keyspace);
-  return met && up >= (write ? met->w : met->r) ? status::Condition::kReady
-                                                : status::Condition::kNoQuorum;
+  // A frozen replica still counts, because no other node would do better.
+  const auto counts = [this](NodeId node) {
+    return deps_.membership.reaches(node) && !(has_lost(node) && answers_others(node));
+  };
+  const auto has_quorum = [&](PartitionId id) {
+    const std::size_t needed = write ? met->w : met->r;
+    return status::QuorumRule{deps_.groups.complete_holders(id), needed}.is_met(counts);
+  };
+  const auto ids = partitions_of(keyspace);
+  return met && std::all_of(ids.begin(), ids.end(), has_quorum) ? status::Condition::kReady
+                                                                : status::Condition::kNoQuorum;
 }
 
 }  // namespace kvorum::node

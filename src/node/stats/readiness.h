@@ -7,6 +7,7 @@
 #include "node/auth/user_store.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/peer_health.h"
 #include "node/cluster/version_gate.h"
 #include "node/dispatch/levels.h"
 #include "node/leaderless/fencing.h"
@@ -33,6 +34,7 @@ class Readiness {
     const Levels& levels;
     const StalenessMeter& staleness;
     const GroupDirectory& groups;
+    const PeerHealth& peers;
   };
 
   explicit Readiness(const Deps& deps) : deps_(deps) {}
@@ -47,7 +49,10 @@ class Readiness {
   bool is_refilling() const;
   bool lacks_missed_writes() const;
   bool lacks_first_link() const;
-  bool is_cut_off_from(const Keyspace& keyspace) const;
+  bool lacks_leader(const Keyspace& keyspace) const;
+  bool lacks_host(PartitionId id, bool needs_leader) const;
+  bool has_lost(NodeId peer) const;
+  bool answers_others(NodeId peer) const;
   bool may_be_running(NodeId voter) const;
   status::Condition leaderless_state(const Keyspace& keyspace, bool write) const;
 

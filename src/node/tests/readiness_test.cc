@@ -106,5 +106,37 @@ TEST_F(Redundancy, ARestartedNodeDoesNotWaitForANodeThatStaysDown) {
   EXPECT_TRUE(reports(3, kReady));
 }
 
+class ReadinessOverLinks : public Redundancy {
+ protected:
+  // Only in the direction away from the follower.
+  void delay_follower(Duration delay) {
+    for (const std::uint32_t id : {1, 2, 3}) {
+      cluster_.delays[{NodeId(follower_), NodeId(id)}] = delay;
+    }
+  }
+
+  std::uint32_t leader_ = cluster_.wait_leader();
+  std::uint32_t follower_ = leader_ % 3 + 1;
+};
+
+TEST_F(ReadinessOverLinks, ANodeThatCannotSendIsNotReady) {
+  cluster_.run_for(2s);
+  delay_follower(3600s);
+  cluster_.run_for(4s);
+  EXPECT_THAT(cluster_.ask(follower_, "KV.READY"), HasSubstr("reads:no-leader writes:no-leader"));
+  EXPECT_THAT(cluster_.ask(leader_, "KV.READY"), HasSubstr("reads:ready writes:ready"));
+  cluster_.delays.clear();
+  EXPECT_TRUE(reports(follower_, kReady));
+}
+
+TEST_F(ReadinessOverLinks, ANodeStaysReadyWhenItsLinkBecomesSlow) {
+  cluster_.run_for(2s);
+  delay_follower(1200ms);
+  for (int sample = 0; sample < 50; ++sample) {
+    cluster_.run_for(100ms);
+    ASSERT_THAT(cluster_.ask(follower_, "KV.READY"), HasSubstr("writes:ready")) << sample;
+  }
+}
+
 }  // namespace
 }  // namespace kvorum::node::readiness_test
