@@ -37,6 +37,11 @@ Duration SilenceClocks::settling_time() const {
 void SilenceClocks::advance(const MemberList& list, const std::vector<NodeId>& silent,
                             const NodeLinks& broken, Duration elapsed) {
   too_many_silent_ = is_over_a_third(list, silent) && !KVORUM_MUTANT(kHealWithoutGuard);
+  too_many_silent_for_ = too_many_silent_ ? too_many_silent_for_ + elapsed : Duration();
+  const bool are_stopped = too_many_silent_ && !KVORUM_MUTANT(kHealGuardKeepsClocks);
+  const bool is_large_outage =
+      are_stopped && !KVORUM_MUTANT(kHealOutageKeepsClocks) &&
+      (too_many_silent_for_ >= settling_time() || KVORUM_MUTANT(kHealPauseResets));
   std::erase_if(clocks_, [&list](const auto& entry) { return list.find(entry.first) == nullptr; });
   for (const auto& member : list.members) {
     auto& clock = clocks_[member.id];
@@ -44,10 +49,9 @@ void SilenceClocks::advance(const MemberList& list, const std::vector<NodeId>& s
     clock.well_for = clock.is_silent ? Duration() : clock.well_for + elapsed;
     const bool has_settled =
         KVORUM_MUTANT(kHealQuickReset) ? !clock.is_silent : clock.well_for >= settling_time();
-    if (has_settled || !can_be_away(member) ||
-        (too_many_silent_ && !KVORUM_MUTANT(kHealGuardKeepsClocks))) {
+    if (has_settled || !can_be_away(member) || is_large_outage) {
       clock.failing_for = Duration();
-    } else if (clock.is_silent || clock.failing_for > Duration()) {
+    } else if (!are_stopped && (clock.is_silent || clock.failing_for > Duration())) {
       clock.failing_for += elapsed;
     }
   }

@@ -11,6 +11,9 @@
 
 namespace kvorum::node {
 
+// While over a third of the members are silent, the clocks stop, so that brief pauses only delay
+// healing. They return to zero once that has lasted for the settling time. Otherwise the last nodes
+// to return from a large outage would be replaced at once.
 class SilenceClocks {
  public:
   // replace-replicas-after. Zero: nobody is marked, but the clocks run.
@@ -33,6 +36,7 @@ class SilenceClocks {
 
   Duration limit_{};
   bool too_many_silent_ = false;
+  Duration too_many_silent_for_{};  // without interruption
   std::map<NodeId, Clock> clocks_;
   std::map<NodeLinks::value_type, Duration> broken_for_;
 };

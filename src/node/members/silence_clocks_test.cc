@@ -58,10 +58,20 @@ TEST_F(SilenceClocksTest, ShorterLimitShortensTheMinute) {
   EXPECT_EQ(run(4s, "2"), "-");
 }
 
-TEST_F(SilenceClocksTest, ClocksStayAtZeroWhileOverAThirdAreSilent) {
+TEST_F(SilenceClocksTest, ClocksStopDuringBriefPausesOfAnotherNode) {
+  start(5);
+  for (int pause = 0; pause < 5; ++pause) {
+    run(100s, "1");
+    run(59s, "1,2");
+  }
+  EXPECT_EQ(run(99s, "1"), "-");
+  EXPECT_EQ(run(1s, "1"), "1");
+}
+
+TEST_F(SilenceClocksTest, ClocksReturnToZeroOnceOverAThirdHaveBeenSilentForAMinute) {
   start(9);
   run(500s, "1");
-  EXPECT_EQ(run(1000s, "1,2,3,4"), "-");
+  EXPECT_EQ(run(60s, "1,2,3,4"), "-");
   EXPECT_TRUE(clocks.health().too_many_silent);
   EXPECT_EQ(run(599s, "1,2,3"), "-");
   EXPECT_EQ(run(1s, "1,2,3"), "1,2,3");

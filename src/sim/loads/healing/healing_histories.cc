@@ -67,6 +67,9 @@ HealingHistory rule_history(std::uint64_t index, Prng& random) {
       {{9, 3}, "kill 2, wait 1, kill 5 8, wait 12, healed, all-vote"},
       // A node fails ten times.
       {{4, 0, 4}, "10 x kill 2; wait 7; start 2; wait 7, copied-once"},
+      // Brief failures of a second node only stop the clocks, and a long outage resets them.
+      {{5}, "kill 0, 3 x wait 3; isolate 4; wait 2; reconnect, wait 1, marked 0"},
+      {{9}, "kill 0, wait 3, kill 6 7 8, wait 9, start 6 7 8, wait 3, unmarked 0"},
   };
   return all[index % all.size()];
 }
