@@ -198,7 +198,8 @@ Result<void> Admin::remove(NodeId node, bool force, bool ignore_zones) {
   std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
   auto removed = call(args);
   // Only when it is needed, because earlier releases do not know the option.
-  if (ignore_zones && !removed && removed.error().detail.find("IGNOREZONES") != std::string::npos) {
+  if (ignore_zones && !removed &&
+      removed.error().detail.find(kIgnoreZonesMarker) != std::string::npos) {
     args.emplace_back("IGNOREZONES");
     removed = call(args);
     if (removed) {

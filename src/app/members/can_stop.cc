@@ -10,6 +10,7 @@
 
 #include "app/members/admin.h"
 #include "app/unit_flags.h"
+#include "model/error_markers.h"
 #include "node/cluster/forming.h"
 
 namespace kvorum::app {
@@ -45,10 +46,10 @@ StopAnswer ask_can_stop(Admin& admin, const CanStopFlags& flags) {
   if (!reply) {
     const auto code = reply.error().code;
     const auto& detail = reply.error().detail;
-    if (detail.starts_with("syntax error")) {
+    if (detail.starts_with(kOldSyntaxMarker)) {
       return {kUndecided, {"the check is not available until all nodes run this version"}};
     }
-    return {detail.starts_with("there is no node") ? kBadInput : kUndecided,
+    return {detail.starts_with(kUnknownNodeMarker) ? kBadInput : kUndecided,
             {detail},
             code == ErrorCode::kIo || code == ErrorCode::kBusy};
   }

@@ -21,6 +21,7 @@
 #include "base/shown_text.h"
 #include "client/connection.h"
 #include "client/error_reply.h"
+#include "model/error_markers.h"
 #include "node/auth/password_reset.h"
 #include "node/cluster/forming.h"
 
@@ -239,13 +240,13 @@ Result<NodeId> find_older_survivor(Admin& admin, const std::vector<NodeId>& surv
       probe.survivors.push_back(relay);
     }
     const auto reply = admin.call({"KV.RECOVER", "CHOOSE", id, probe.encode()});
-    const auto says = [&reply](const std::string& text) {
+    const auto says = [&reply](ByteView text) {
       return !reply && reply.error().detail.find(text) != std::string::npos;
     };
     const auto is_refused_by = [&says](NodeId one) {
-      return says(fmt::format("node {}: it was not prepared", one.value()));
+      return says(fmt::format("node {}: {}", one.value(), kNotPreparedMarker));
     };
-    if (says("syntax error")) {
+    if (says(kOldSyntaxMarker)) {
       return relay;
     }
     if (!is_refused_by(survivor)) {

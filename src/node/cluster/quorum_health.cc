@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/status/quorum_rule.h"
 #include "node/cluster/forming.h"
 #include "node/options.h"
 
@@ -72,10 +73,10 @@ std::string QuorumHealth::diagnosis() const {
   // These are connected, but send no probes until they have the metadata.
   std::erase_if(gone, [&empty](NodeId node) { return has_node(empty, node); });
   const auto stuck = stalled(voters);
-  const auto usable = std::ranges::count_if(voters, [&](NodeId node) {
+  const auto counts = [&](NodeId node) {
     return !has_node(empty, node) && !has_node(gone, node) && !has_node(stuck, node);
-  });
-  if (group.leader() || 2 * usable > std::ssize(voters)) {
+  };
+  if (group.leader() || status::QuorumRule::majority_of(voters).is_met(counts)) {
     return {};
   }
   const auto without_vote = empty.empty() ? "" : "; without a vote: " + name_nodes(empty);

@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "model/error_markers.h"
 #include "model/partitions.h"
+#include "model/status/quorum_rule.h"
 #include "node/cluster/forming.h"
 #include "node/cluster/metadata.h"
 #include "node/planning/voter_plan.h"
@@ -119,7 +120,7 @@ Result<void> check_quorum_without(const MemberList& after, NodeId node, const Cl
   auto sets = has_node(view.up, node) ? std::vector<std::vector<NodeId>>() : view.configurations;
   sets.push_back(after.voters());
   for (auto voters : sets) {
-    if (!holds_for_majority(voters, counts)) {
+    if (!status::QuorumRule::majority_of(voters).is_met(counts)) {
       std::erase_if(voters, counts);
       return fail(ErrorCode::kNoQuorum,
                   "removing node {} needs a majority, and {} cannot vote now. If a majority "
@@ -139,8 +140,8 @@ Result<void> check_placed_majorities(const KeyspaceTable& table, NodeId node,
       const auto voters = group != view.groups.end()
                               ? group->second.config.voters
                               : keyspace->placement.holders(keyspace->ordinal(id));
-      if (has_node(voters, node) &&
-          !holds_for_majority(voters, [&](NodeId voter) { return can_vote(voter, view); })) {
+      if (has_node(voters, node) && !status::QuorumRule::majority_of(voters).is_met(
+                                        [&](NodeId voter) { return can_vote(voter, view); })) {
         return fail(ErrorCode::kNoQuorum,
                     "removing node {} needs a majority of partition {}, which is on {}. Start "
                     "those that are down; if they are lost for good, run `kvorum recover`",
@@ -161,8 +162,8 @@ Result<void> check_zones_remain(const KeyspaceTable& table, const MemberList& be
         table.members.in_state(MemberState::kActive).size() >= replicas) {
       return fail(ErrorCode::kRefused,
                   "the removal would leave {}; add a node in its zone first, or use --ignore-zones "
-                  "(IGNOREZONES)",
-                  left.error().detail);
+                  "({})",
+                  left.error().detail, kIgnoreZonesMarker);
     }
   }
   return {};
@@ -234,9 +235,9 @@ bool may_activate(const MemberList& list, NodeId node, const ClusterView& view) 
   voters.push_back(node);
   const auto report = view.reports.find(node);
   return report != view.reports.end() && report->second.caught_up &&
-         has_node(view.replicas, node) && holds_for_majority(voters, [&](NodeId voter) {
-           return reaches(voter, node) && reaches(node, voter);
-         });
+         has_node(view.replicas, node) &&
+         status::QuorumRule::majority_of(voters).is_met(
+             [&](NodeId voter) { return reaches(voter, node) && reaches(node, voter); });
 }
 
 bool has_data_or_vote(const KeyspaceTable& table, NodeId node, const ClusterView& view) {

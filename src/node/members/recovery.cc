@@ -8,6 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "model/error_markers.h"
 #include "node/cluster/forming.h"
 #include "node/cluster/peer_request.h"
 #include "node/members/member_plan.h"
@@ -200,7 +201,7 @@ Result<void> Recovery::prepare(const MembersMessage& message) {
 
 Result<void> Recovery::check_prepared(const MembersMessage& message) const {
   if (prepared_ != message.recovery) {
-    return fail(ErrorCode::kRefused, "it was not prepared for this recovery, or has restarted");
+    return fail(ErrorCode::kRefused, "{} for this recovery, or has restarted", kNotPreparedMarker);
   }
   return {};
 }

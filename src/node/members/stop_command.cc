@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/codec.h"
 #include "base/parse.h"
+#include "model/error_markers.h"
 #include "node/cluster/peer_request.h"
 #include "node/members/member_plan.h"
 #include "node/members/messages.h"
@@ -111,7 +112,7 @@ class StopCommand::SurveyRequest final : public PeerRequest {
     for (const auto node : question_.nodes) {
       if (!membership.contains(node) && membership.list().find(node) == nullptr &&
           !membership.list().is_removed(node)) {
-        return fail(ErrorCode::kGeneric, "there is no node {}", node.value());
+        return fail(ErrorCode::kGeneric, "{}{}", kUnknownNodeMarker, node.value());
       }
     }
     is_supported_ = cluster_.version.allows(kHealingSince);

@@ -10,6 +10,7 @@
 
 #include "base/mutant.h"
 #include "model/partitions.h"
+#include "model/status/quorum_rule.h"
 #include "node/cluster/leader_zones.h"
 #include "node/cluster/metadata.h"
 #include "node/planning/replica_plan.h"
@@ -219,7 +220,7 @@ bool has_working_majority(PartitionId id, const ClusterView& view) {
   const auto works = [&view](NodeId node) { return !has_node(view.health.silent, node); };
   const auto group = view.groups.find(id);
   return group != view.groups.end() && works(group->second.leader) &&
-         holds_for_majority(group->second.config.voters, works);
+         status::QuorumRule::majority_of(group->second.config.voters).is_met(works);
 }
 
 Replacement find_replica_replacement(const KeyspaceTable& table, const Keyspace& keyspace,

@@ -6,6 +6,7 @@
 
 #include "base/prng.h"
 #include "model/partitions.h"
+#include "model/peer_codec.h"
 #include "node/members/member_plan.h"
 #include "node/planning/replica_moves.h"
 
@@ -240,9 +241,9 @@ TEST_F(ReplicaPlanTest, BalancesUnequalSizes) {
 TEST(PlacementReportFormat, IsUnchangedWhileOnlyMainIsPlaced) {
   PlacementReport report;
   report.placement = report.key_room = report.disk_room = 7;
-  EXPECT_EQ(report.encode().substr(1), Bytes("\7\1\7\7\0\0\0", 7));
+  EXPECT_EQ(encode_message(report).substr(1), Bytes("\7\1\7\7\0\0\0", 7));
   report.other_placements[PartitionId(2)] = 3;
-  EXPECT_EQ(PlacementReport::decode(report.encode()), report);
+  EXPECT_EQ(decode_message<PlacementReport>(encode_message(report)), report);
 }
 
 }  // namespace

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "base/prng.h"
 #include "model/meta.h"
+#include "model/status/assessment.h"
 
 namespace kvorum::node::stop_check_test {
 namespace {
@@ -184,6 +186,68 @@ TEST_F(StopCheckTest, AnOutageThatHasBegunIsUnavoidable) {
   EXPECT_THAT(ask("1"), StartsWith("no: partition 2"));
   at(5).replicas[kMetaPartition].voter_sets.clear();
   EXPECT_THAT(ask("1"), StartsWith("unknown"));
+}
+
+TEST_F(StopCheckTest, AVoterWithoutALinkToTheLeaderCountsOnlyIfTheLeaderStops) {
+  std::erase(at(5).links, NodeId(9));
+  EXPECT_THAT(ask("6,7"), HasSubstr("node 9 has no link to node 5"));
+  EXPECT_EQ(ask("5,6"), "yes");
+}
+
+TEST_F(StopCheckTest, AUsersLevelProtectsOnlyThatUsersKeyspaces) {
+  add(Core::kLeaderless);
+  const auto guarded = add(Core::kLeaderless, "2,3,4").first_partition;
+  facts.user_levels = [guarded](const Keyspace& one) {
+    return one.first_partition == guarded ? std::vector{*parse_level("all")} : std::vector<Level>();
+  };
+  EXPECT_EQ(ask("1"), "yes");
+  EXPECT_THAT(ask("4"), HasSubstr("for a user's level all"));
+}
+
+TEST_F(StopCheckTest, StatusToleratesAFailureOnlyIfEveryNodeCanStop) {
+  add(Core::kOrdered, "1,2,3,4,5");
+  add(Core::kLeaderless, "3,4,5,6,7").level = *parse_level("quorum");
+  const auto healthy = view;
+  const auto conditions = facts.conditions;
+  Prng random(1);
+  const auto any = [&random] { return static_cast<std::uint32_t>(1 + random.below(9)); };
+  const std::function<void(std::uint32_t)> faults[] = {
+      [&](std::uint32_t node) { std::erase(view.up, NodeId(node)); },
+      [&](std::uint32_t node) { facts.conditions.erase(NodeId(node)); },
+      [&](std::uint32_t node) { view.voteless.emplace_back(node); },
+      [&](std::uint32_t node) { view.fenced.emplace_back(node); },
+      [&](std::uint32_t node) { facts.stalled.emplace_back(node); },
+      [&](std::uint32_t node) { at(node).has_full_disk = true; },
+      [&](std::uint32_t node) { at(node).defect = Condition::kNoLink; },
+      [&](std::uint32_t node) { replica(node).defect = Condition::kCatchingUp; },
+      [&](std::uint32_t node) { std::erase(at(node).links, NodeId(any())); },
+      [&](std::uint32_t node) { std::erase(at(node).links, NodeId(any())); },
+      [&](std::uint32_t node) {  // a move
+        auto& wanted = table.keyspaces.front().placement.replicas.front();
+        if (!has_node(wanted, NodeId(node))) {
+          wanted[random.below(wanted.size())] = NodeId(node);
+        }
+      }};
+  int tolerant = 0;
+  int refused = 0;
+  for (int round = 0; round < 500; ++round) {
+    view = healthy;
+    facts.conditions = conditions;
+    facts.stalled.clear();
+    table.keyspaces.front().placement.replicas = {ids("1,2,3,4,5")};
+    for (auto count = random.below(7); count > 0; --count) {
+      faults[random.below(std::size(faults))](any());
+    }
+    const bool tolerates = status::assess(facts_of(facts, false)).failures_tolerated > 0;
+    tolerant += tolerates ? 1 : 0;
+    for (int node = 1; node <= 9; ++node) {
+      const auto answer = ask(std::to_string(node));
+      refused += answer == "yes" ? 0 : 1;
+      ASSERT_TRUE(!tolerates || answer == "yes") << "round " << round << ": " << answer;
+    }
+  }
+  EXPECT_GT(tolerant, 50);
+  EXPECT_GT(refused, 50);
 }
 
 TEST_F(StopCheckTest, TheReasonsAreLimited) {
