@@ -343,6 +343,8 @@ inline constexpr Corner kCommonCorners[] = {
      "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=5 frozen_nodes=1"},
     {"stalled-replica",
      "liveness=1 operations=0 faults_end_ms=0 forwarding=1 nodes=5 stalled_disks=1"},
+    // Readiness and status are compared with one-way and partial cuts.
+    {"reports", "liveness=1 operations=0 faults_end_ms=0 nodes=4 report_drill=1"},
     {"disk-drill",
      "liveness=1 operations=0 faults_end_ms=0 nodes=4 disk_drill=1 unwritten_kb=256 "
      "write_window_kb=256"},

@@ -9,14 +9,6 @@
 namespace kvorum::sim {
 namespace {
 
-std::string key_in(const Keyspace& keyspace, PartitionId partition) {
-  for (int i = 0;; ++i) {
-    if (auto key = fmt::format("probe{}", i); keyspace.partition_of(slot_of(key)) == partition) {
-      return key;
-    }
-  }
-}
-
 // Returns false for -OOM.
 bool expect_reply(Caller& caller, const Target& target, const Caller::Args& args, ByteView text) {
   caller.run_until(
@@ -32,6 +24,14 @@ bool expect_reply(Caller& caller, const Target& target, const Caller::Args& args
 
 }  // namespace
 
+std::string probe_key(const Keyspace& keyspace, PartitionId partition) {
+  for (int i = 0;; ++i) {
+    if (auto key = fmt::format("probe{}", i); keyspace.partition_of(slot_of(key)) == partition) {
+      return key;
+    }
+  }
+}
+
 void probe_cluster(Caller& caller, NodeId node, const std::string& name) {
   const auto table = caller.cluster().table();
   for (const auto& keyspace : table.keyspaces) {
@@ -39,7 +39,7 @@ void probe_cluster(Caller& caller, NodeId node, const std::string& name) {
       continue;
     }
     for (const auto partition : partitions_of(keyspace)) {
-      const auto key = key_in(keyspace, partition);
+      const auto key = probe_key(keyspace, partition);
       expect_reply(caller, {node, keyspace.name}, {"SET", key, name}, "OK");
       expect_reply(caller, {node, keyspace.name}, {"EVAL", "return KEYS[1]", "1", key}, key);
     }

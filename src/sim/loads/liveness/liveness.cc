@@ -5,6 +5,7 @@
 
 #include "node/members/member_plan.h"
 #include "sim/drills/disk_drill.h"
+#include "sim/drills/report_drill.h"
 #include "sim/drills/timed_overlap.h"
 #include "sim/drills/timed_transfer.h"
 
@@ -100,6 +101,9 @@ void Liveness::run_late() {
   caller_.run_for(kSettlingTime);
   clients_.measure(kMeasuringTime);
   check_.conclude();
+  if (options_.report_drill != 0) {
+    run_report_drill(caller_, nemesis_, counts_);
+  }
 }
 
 Options draw_liveness_run(std::uint64_t seed) {
@@ -137,6 +141,7 @@ Options draw_liveness_run(std::uint64_t seed) {
   options.free_keys = 1;
   options.consumers = draw.maybe(25, {2});
   options.subscribers = draw.maybe(25, {2});
+  options.report_drill = options.transfer == 0 ? draw.maybe(60, {1}) : 0;
   return options;
 }
 

@@ -14,7 +14,7 @@ class Liveness final : public Load {
 
   // Ends the temporary faults, and runs the simulation. Nemesis::end() ends the permanent ones.
   void run_late() override;
-  void report(Outcome&) override { counts_ = check_.counts(); }
+  void report(Outcome&) override { counts_.insert(check_.counts().begin(), check_.counts().end()); }
 
  private:
   void create_keyspace(const Caller::Args& command);

@@ -3,6 +3,7 @@
 
 #include <fstream>
 #include <iterator>
+#include <map>
 #include <sstream>
 #include <string>
 
@@ -101,6 +102,21 @@ TEST(LivenessTest, ASingleNodeHasNoCatchUpToTime) {
   auto outcome = run(options);
   EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
   EXPECT_EQ(outcome.counts["timed catch-up"], 0U);
+}
+
+TEST(LivenessTest, ReadinessAndStatusAreTrueWhileLinksAreCut) {
+  std::map<std::string, std::uint64_t> counts;
+  for (std::uint64_t seed = 1; seed <= kSearchedSeeds; ++seed) {
+    auto options = draw(seed);
+    ASSERT_TRUE(set(options, "corner=reports"));
+    const auto outcome = run(options);
+    EXPECT_EQ(outcome.failure, Failure::kNone) << seed << ": " << outcome.why;
+    counts.insert(outcome.counts.begin(), outcome.counts.end());
+  }
+  for (const char* name :
+       {"ready node served", "unready node", "tolerated failure", "unreached replica"}) {
+    EXPECT_TRUE(counts.contains(name)) << name;
+  }
 }
 
 TEST(LivenessTest, EveryExpectedFailureIsAKnownIssue) {
