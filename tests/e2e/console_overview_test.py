@@ -33,6 +33,7 @@ class Overview(ConsoleTest):
                     r"^\d+\ss$", r"^\d", "%$", "/s$", "/s$", "iB", "iB of")
         self.expect("#used-list tbody tr", "^main ordered.*1 failure", "^fast leaderless")
         self.expect("#summary :is(.warn, .bad)")
+        self.expect("#totals", "Last backupnone recorded")
         self.assertEqual(self.driver.get_log("browser"), [])
         self.shoot("overview")
         self.cluster.kill(3)

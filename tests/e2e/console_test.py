@@ -345,6 +345,8 @@ class Console(ConsoleTest):
         self.fill("#keyspaces-form", w="2\n")
         self.expect("#keyspaces-list tbody tr", r"^0mainlinearizable \(default\)",
                     r"^\d+fastw=2,r=1 \(default\).*w=2 r=1")
+        self.cluster.ask(1, "KV.KEYSPACE", "ALTER", "fast", "level=quorum")
+        self.expect("#keyspaces-list tbody tr", "^0main", r"^\d+fastquorum.*w=2 r=2")
         self.fill("#users-form", account="reports", level="bounded:1s\n")
         self.expect("#users-list tbody tr", "^defaultthat of the", "^reportsbounded:1")
         self.shoot("policies")

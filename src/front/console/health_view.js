@@ -48,7 +48,7 @@ function totals(health) {
     total("Memory", share(sum("memory_used"), isLimited ? sum("memory_limit") : 0)),
     total("Disk free", share(sum("disk_free"), sum("disk_total"))),
     total("Last backup", ifKnown(health.last_backup_ms,
-      (ms) => `${period((health.time_ms - ms) / 1000)} ago`) || "unknown")];
+      (ms) => `${period((health.time_ms - ms) / 1000)} ago`) || "none recorded")];
 }
 
 /** @type {(problem: Problem) => HTMLElement} */

@@ -57,6 +57,18 @@ function levelInEffect({ core, level, w, r }) {
   return level ?? [inherited && `${inherited} `, html("small", "(default)")];
 }
 
+// The replicas that a request at a leaderless keyspace's level waits for. The keyspace's own w is a
+// minimum, and its own r is a default.
+/** @type {(keyspace: KeyspacePolicy) => string} */
+function quorumInEffect({ level = "", n, w, r }) {
+  /** @type {Record<string, number>} */
+  const replicas = { eventual: 1, one: 1, session: 1, quorum: Math.floor(n / 2) + 1, all: n };
+  /** @type {(name: string, fallback: number) => number} */
+  const asked = (name, fallback) =>
+    replicas[level.split(",")[0]] ?? Number(level.match(`\\b${name}=(\\d+)`)?.[1] ?? fallback);
+  return `w=${Math.max(w, asked("w", w))} r=${asked("r", r)}`;
+}
+
 // A numbered database without settings whose partitions on this node have no keys.
 /** @type {(keyspace: KeyspacePolicy) => boolean} */
 function isUnused({ name, level, transition, replicas, scope }) {
@@ -86,13 +98,13 @@ function keyspaceTable(all) {
     : all.filter((keyspace) => !unused.includes(keyspace));
   return stackingTable(["Number", "Keyspace", "Level", "Replication", ""], namedFirst(shown).map(
     (keyspace) => {
-      const { id, name, core, transition, n, w, r, durability, conflict, conditions } = keyspace;
+      const { id, name, core, transition, n, durability, conflict, conditions } = keyspace;
       return html("tr", html("td", id),
         html("td", html("code", name), transition && [" ", badge("warn", "in transition")]),
         html("td", levelInEffect(keyspace)),
         html("td", core, core === "leaderless" &&
-          [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`,
-            conditions && ` conditions=${conditions}`)],
+          [" ", html("small", `n=${n} ${quorumInEffect(keyspace)} ${durability}`,
+            ` conflict=${conflict}`, conditions && ` conditions=${conditions}`)],
         keyspace.replicas && [" ", html("small", `replicas=${keyspace.replicas}`)],
         keyspace.leaders && [" ", html("small", `leaders=${keyspace.leaders}`)],
         keyspace.scope === "partition" && [" ", html("small", "scope=partition")]),
