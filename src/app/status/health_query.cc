@@ -1,6 +1,8 @@
 #include "app/status/health_query.h"
 
+#include <algorithm>
 #include <chrono>
+#include <set>
 #include <tuple>
 
 #include "app/endpoint.h"
@@ -8,6 +10,7 @@
 #include "app/status/legacy_facts.h"
 #include "model/status/assessment.h"
 #include "model/status/health_text.h"
+#include "model/status/other_views.h"
 
 namespace kvorum::app {
 namespace {
@@ -40,21 +43,32 @@ std::optional<status::Health> view_of(const status::NodeHealth& node, const std:
   return std::nullopt;
 }
 
+// Without available data, any other member may know better. Otherwise only those are asked that
+// the report blames without having heard from them.
 status::Health best_view(const status::Health& first) {
   const auto rank = [](const status::Health& view) {
     return std::tuple(view.available, view.partitions - view.unavailable_partitions);
   };
   const auto deadline = std::chrono::steady_clock::now() + kAllViewsTimeout;
+  std::vector<status::Health> views{first};
+  std::set<NodeId> asked{first.node};
   auto best = first;
-  for (const auto& node : first.nodes) {
-    if (best.available || std::chrono::steady_clock::now() >= deadline) {
-      break;
-    }
-    const auto view = node.id == first.node ? std::nullopt : view_of(node, first.cluster);
-    if (view && rank(*view) > rank(best)) {
-      best = *view;
+  for (const bool seeks_data : {true, false}) {
+    for (const auto& node : first.nodes) {
+      const auto known = std::ranges::find(best.nodes, node.id, &status::NodeHealth::id);
+      const bool is_needed =
+          seeks_data ? !best.available : known != best.nodes.end() && lacks_view_of(best, *known);
+      if (!is_needed || std::chrono::steady_clock::now() >= deadline ||
+          !asked.insert(node.id).second) {
+        continue;
+      }
+      if (const auto view = view_of(node, first.cluster)) {
+        views.push_back(*view);
+        best = rank(*view) > rank(best) ? *view : best;
+      }
     }
   }
+  add_other_views(views, best);
   return best;
 }
 

@@ -158,8 +158,9 @@ Health assess(const HealthFacts& facts) {
   auto& problems = health.problems;
   if (facts.not_formed.empty()) {
     add_partitions(facts, availability.partitions(), health);
-    add_node_problems(facts, availability, problems);
-    add_cluster_problems(facts, availability, problems);
+    const LinkDiagnosis diagnosis(facts, availability);
+    add_node_problems(facts, availability, diagnosis, problems);
+    add_cluster_problems(facts, availability, diagnosis, problems);
   } else {
     problems.push_back({"not-formed", kCritical, sentence(facts.not_formed), "",
                         "Start the other nodes, and check that they reach this one."});

@@ -1,9 +1,14 @@
 #include "model/status/catch_ups.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
+
+#include "model/status/phrases.h"
+#include "text/counts.h"
 
 namespace kvorum::status {
 namespace {
@@ -14,6 +19,16 @@ void add_catch_up_part(const CatchUpProgress& part, CatchUpProgress& sum) {
   sum.total_bytes += part.total_bytes;
   sum.bytes_per_sec += part.bytes_per_sec;
   sum.elapsed_seconds = std::max(sum.elapsed_seconds, part.elapsed_seconds);
+}
+
+CatchUpProgress total_of(const std::vector<CatchUpProgress>& catch_ups, NodeId node) {
+  CatchUpProgress total;
+  for (const auto& one : catch_ups) {
+    if (one.node == node) {
+      add_catch_up_part(one, total);
+    }
+  }
+  return total;
 }
 
 }  // namespace
@@ -61,6 +76,35 @@ std::vector<CatchUpProgress> list_catch_ups(const HealthFacts& facts) {
     }
   }
   return sums;
+}
+
+std::string describe_catch_ups(const std::vector<CatchUpProgress>& catch_ups,
+                               const NodeIds& nodes) {
+  std::string text;
+  for (const auto node : nodes) {
+    if (const auto total = total_of(catch_ups, node); total.partitions > 0) {
+      append_sentence(
+          text, fmt::format("The transfer to node {} {} {} of about {} bytes after {} s, at {} "
+                            "bytes/s.",
+                            node.value(), total.bytes_per_sec == 0 ? "has stalled at" : "is at",
+                            with_commas(total.done_bytes), with_commas(total.total_bytes),
+                            total.elapsed_seconds, with_commas(total.bytes_per_sec)));
+    }
+  }
+  return text;
+}
+
+std::optional<std::string> stalled_catch_up_remedy(const std::vector<CatchUpProgress>& catch_ups,
+                                                   NodeIds nodes) {
+  std::erase_if(nodes, [&catch_ups](NodeId node) {
+    const auto total = total_of(catch_ups, node);
+    return total.partitions == 0 || total.bytes_per_sec > 0;
+  });
+  if (nodes.empty()) {
+    return std::nullopt;
+  }
+  return fmt::format("Check the links, disk and log of {}, and stop no other node.",
+                     name_nodes(nodes));
 }
 
 }  // namespace kvorum::status

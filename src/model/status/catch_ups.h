@@ -3,6 +3,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "model/status/health_facts.h"
@@ -21,5 +23,11 @@ std::vector<CatchUpProgress> sum_catch_ups(const std::vector<CatchUpProgress>& p
 
 // The unfinished catch-ups of all reporting nodes, ordered by receiver, with their remaining times.
 std::vector<CatchUpProgress> list_catch_ups(const HealthFacts& facts);
+
+// For each of the nodes that has catch-ups, a sentence with their bytes, rate and age.
+std::string describe_catch_ups(const std::vector<CatchUpProgress>& catch_ups, const NodeIds& nodes);
+// Empty unless one of the nodes has catch-ups, of which none makes progress.
+std::optional<std::string> stalled_catch_up_remedy(const std::vector<CatchUpProgress>& catch_ups,
+                                                   NodeIds nodes);
 
 }  // namespace kvorum::status

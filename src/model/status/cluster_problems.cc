@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "model/members.h"
+#include "model/status/catch_ups.h"
 #include "model/status/phrases.h"
 #include "model/status/problems.h"
 #include "text/counts.h"
@@ -12,6 +13,18 @@ namespace kvorum::status {
 namespace {
 
 constexpr std::size_t kMaxHealingNotes = 3;
+constexpr const char* kEnableHealing =
+    "To turn healing on, run `CONFIG SET replace-replicas-after 10m`.";
+
+// No remedy advises to start a node that is known to run.
+struct Presence {
+  const Availability& availability;
+  const LinkDiagnosis& diagnosis;
+
+  bool runs(NodeId node) const {
+    return availability.is_running(node) || has_node(diagnosis.cut_off(), node);
+  }
+};
 
 void add_full_databases(const HealthFacts& facts, bool own, std::vector<Problem>& problems) {
   std::vector<std::string> names;
@@ -42,7 +55,8 @@ void add_full_databases(const HealthFacts& facts, bool own, std::vector<Problem>
        names});
 }
 
-void add_key_limit(const HealthFacts& facts, std::vector<Problem>& problems) {
+void add_key_limit(const HealthFacts& facts, const Presence& presence,
+                   std::vector<Problem>& problems) {
   Problem problem{"key-limit", kCritical, "", "",
                   "Delete keys, or restart with a larger `--memory-budget`."};
   for (const auto& node : facts.nodes) {
@@ -54,7 +68,10 @@ void add_key_limit(const HealthFacts& facts, std::vector<Problem>& problems) {
         !name.empty() && std::ranges::count(problem.keyspaces, name) == 0) {
       problem.keyspaces.push_back(name);
     }
-    if (node.awaited) {
+    if (node.awaited && presence.runs(node.awaited)) {
+      problem.remedy = fmt::format("Repair the links of node {}, for which expired keys are kept.",
+                                   node.awaited.value());
+    } else if (node.awaited) {
       problem.remedy = fmt::format(
           "Start node {0}, for which expired keys are kept, or run `kvorum members remove {0} "
           "--force`.",
@@ -87,19 +104,24 @@ const char* obstacle_remedy(ByteView obstacle) {
 
 // Empty if the move can continue.
 std::optional<Problem> stuck_move(const MoveFacts& move, const HealthFacts& facts,
-                                  const Availability& availability) {
+                                  const Presence& presence) {
+  const auto& availability = presence.availability;
   const auto failed = members_where(facts, [&](const NodeFacts& node) {
     return has_node(move.waiting_for, node.id) &&
-           (!availability.is_running(node.id) || has_alarm(node, "disk-stalled") ||
-            has_alarm(node, "disk-full"));
+           (!availability.is_running(node.id) || has_alarm(node, Condition::kDiskStalled) ||
+            has_alarm(node, Condition::kDiskFull));
   });
   if (!failed.empty()) {
-    return Problem{"move-stuck",
-                   kWarning,
-                   sentence("a move of replicas is stuck: it waits for " + name_nodes(failed)),
-                   "",
-                   fmt::format("Start, repair or remove {}.", name_nodes(failed)),
-                   failed};
+    const bool all_run =
+        std::ranges::all_of(failed, [&](NodeId node) { return presence.runs(node); });
+    return Problem{
+        "move-stuck",
+        kWarning,
+        sentence("a move of replicas is stuck: it waits for " + name_nodes(failed)),
+        "",
+        fmt::format("{} {}.", all_run ? "Solve the other problems of" : "Start, repair or remove",
+                    name_nodes(failed)),
+        failed};
   }
   // The first report of a node or of a partition's leader arrives within a second.
   const bool awaits_leader_report =
@@ -117,14 +139,32 @@ std::optional<Problem> stuck_move(const MoveFacts& move, const HealthFacts& fact
                  move.waiting_for};
 }
 
-void add_moves(const HealthFacts& facts, const Availability& availability,
-               std::vector<Problem>& problems) {
+// A transfer may only be waiting for another one, so a stalled one is no warning.
+Problem moving_notice(const HealthFacts& facts, const std::vector<std::string>& keyspaces,
+                      std::string progress) {
+  auto transfers = list_catch_ups(facts);
+  std::erase_if(transfers, [](const CatchUpProgress& one) { return one.kind != "move"; });
+  auto receivers = members_where(facts, [&transfers](const NodeFacts& node) {
+    return stalled_catch_up_remedy(transfers, {node.id}).has_value();
+  });
+  append_sentence(progress, describe_catch_ups(transfers, receivers));
+  return {"moving",
+          kNotice,
+          fmt::format("Replicas of {} are moving.", name_all("keyspace", keyspaces)),
+          std::move(progress),
+          stalled_catch_up_remedy(transfers, std::move(receivers))
+              .value_or("Wait for them with `kvorum members wait`."),
+          {},
+          keyspaces};
+}
+
+void add_moves(const HealthFacts& facts, const Presence& presence, std::vector<Problem>& problems) {
   std::map<std::string, Problem> stuck;  // by cause
   std::vector<std::string> moving;
   std::uint64_t done = 0;
   std::uint64_t total = 0;
   for (const auto& move : facts.moves) {
-    if (const auto problem = stuck_move(move, facts, availability)) {
+    if (const auto problem = stuck_move(move, facts, presence)) {
       stuck.try_emplace(problem->cause, *problem).first->second.keyspaces.push_back(move.keyspace);
     } else {
       moving.push_back(move.keyspace);
@@ -132,7 +172,8 @@ void add_moves(const HealthFacts& facts, const Availability& availability,
       total += move.total;
     }
   }
-  const bool is_removal = std::ranges::count(facts.nodes, "leaving", &NodeFacts::membership) > 0;
+  const bool is_removal =
+      std::ranges::count(facts.nodes, MemberState::kLeaving, &NodeFacts::membership) > 0;
   for (auto& [cause, problem] : stuck) {
     problem.effect =
         sentence(name_all("keyspace", problem.keyspaces) + " cannot finish rebalancing");
@@ -140,17 +181,18 @@ void add_moves(const HealthFacts& facts, const Availability& availability,
     problems.push_back(std::move(problem));
   }
   if (!moving.empty()) {
-    problems.push_back({"moving",
-                        kNotice,
-                        fmt::format("Replicas of {} are moving.", name_all("keyspace", moving)),
-                        total == 0 ? "" : fmt::format("{} of {} are in place.", done, total),
-                        "Wait for them with `kvorum members wait`.",
-                        {},
-                        moving});
+    problems.push_back(moving_notice(
+        facts, moving, total == 0 ? "" : fmt::format("{} of {} are in place.", done, total)));
   }
 }
 
-void add_healing(const std::vector<std::string>& notes, std::vector<Problem>& problems) {
+void add_healing(const HealthFacts& facts, std::vector<Problem>& problems) {
+  if (facts.is_healing_off && facts.nodes.size() > 1) {
+    problems.push_back({"healing-off", kNotice, "Healing is off: replace-replicas-after is 0.",
+                        "Spare nodes will not take over the replicas and votes of a failed node.",
+                        kEnableHealing});
+  }
+  const auto& notes = facts.healing;
   if (notes.empty()) {
     return;
   }
@@ -163,14 +205,17 @@ void add_healing(const std::vector<std::string>& notes, std::vector<Problem>& pr
                           counted(notes.size() - kMaxHealingNotes, "more note"));
   }
   problems.push_back({"healing", kNotice, "Healing has noticed an absent node.", effect,
-                      "Follow its progress with `kvorum members`."});
+                      facts.is_healing_off
+                          ? kEnableHealing
+                          : "Bring back any node that is still absent. `kvorum members` shows what "
+                            "healing is doing or waiting for."});
 }
 
 // Nodes of earlier releases do not report their version.
 void add_mixed_versions(const HealthFacts& facts, std::vector<Problem>& problems) {
   std::map<std::string, NodeIds> by_version;
   for (const auto& node : facts.nodes) {
-    if (!node.summary.reads.empty()) {
+    if (node.summary.reads != Condition::kUnknown) {
       by_version[node.vitals.version.value_or("0.6 or earlier")].push_back(node.id);
     }
   }
@@ -189,12 +234,13 @@ void add_mixed_versions(const HealthFacts& facts, std::vector<Problem>& problems
 }  // namespace
 
 void add_cluster_problems(const HealthFacts& facts, const Availability& availability,
-                          std::vector<Problem>& problems) {
+                          const LinkDiagnosis& diagnosis, std::vector<Problem>& problems) {
+  const Presence presence{availability, diagnosis};
   add_full_databases(facts, false, problems);
   add_full_databases(facts, true, problems);
-  add_key_limit(facts, problems);
-  add_moves(facts, availability, problems);
-  add_healing(facts.healing, problems);
+  add_key_limit(facts, presence, problems);
+  add_moves(facts, presence, problems);
+  add_healing(facts, problems);
   add_mixed_versions(facts, problems);
   for (const auto& note : facts.notes) {
     problems.push_back({"note", kWarning, sentence(note)});

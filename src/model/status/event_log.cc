@@ -9,11 +9,59 @@
 #include <utility>
 
 #include "model/status/phrases.h"
+#include "model/status/problems.h"
 #include "text/counts.h"
 
 namespace kvorum::status {
+namespace {
 
-void EventLog::observe(const HealthFacts& facts, const std::vector<Problem>& problems) {
+bool overlap(const auto& some, const auto& others) {
+  return std::ranges::find_first_of(some, others) != some.end();
+}
+
+// One outage takes several of these forms while it grows or shrinks.
+bool is_contact_problem(const Problem& problem) {
+  return is_absence_problem(problem) || is_link_problem(problem) || problem.kind == "crash-loop";
+}
+
+// Whether a new problem is an old one with other nodes or keyspaces, or with a more exact cause.
+bool takes_over(const Problem& one, const Problem& old) {
+  if (one.severity == kNotice ||
+      (one.kind != old.kind && !(is_contact_problem(one) && is_contact_problem(old)))) {
+    return false;
+  }
+  if (!old.nodes.empty() && !one.nodes.empty()) {
+    return overlap(old.nodes, one.nodes);
+  }
+  return one.kind == old.kind && (old.keyspaces.empty() || overlap(old.keyspaces, one.keyspaces));
+}
+
+// Only the first problem of such a pair is reported for a node that has both.
+bool hides(const Problem& one, const Problem& old) {
+  constexpr std::pair<ByteView, ByteView> kHiddenKinds[] = {
+      {"disk-stalled", "disk-full"},   {"disk-stalled", "no-vote"}, {"disk-stalled", "in-doubt"},
+      {"disk-stalled", "catching-up"}, {"no-vote", "in-doubt"},     {"no-vote", "catching-up"},
+      {"in-doubt", "catching-up"}};
+  return std::ranges::count(kHiddenKinds, std::pair<ByteView, ByteView>(one.kind, old.kind)) > 0 &&
+         overlap(one.nodes, old.nodes);
+}
+
+// A problem also leaves the report if its node falls silent, or if a worse one hides it.
+bool is_end_visible(const Problem& old, const Health& health) {
+  const bool is_of_partitions =
+      old.nodes.empty() && (old.kind == "no-leader" || old.kind == "majority-lost");
+  const auto is_silent = [&old](const NodeHealth& node) {
+    return has_node(old.nodes, node.id) && node.state != "up" &&
+           node.membership != to_string(MemberState::kLost);
+  };
+  return (health.available || !is_of_partitions) && std::ranges::none_of(health.nodes, is_silent) &&
+         std::ranges::none_of(health.problems,
+                              [&old](const Problem& one) { return hides(one, old); });
+}
+
+}  // namespace
+
+void EventLog::observe(const HealthFacts& facts, const Health& health) {
   recent_.time_ms = facts.time_ms;
   if (!facts.not_formed.empty()) {
     return;
@@ -23,7 +71,7 @@ void EventLog::observe(const HealthFacts& facts, const std::vector<Problem>& pro
   }
   last_backup_ms_ = facts.last_backup_ms;
   compare_members(facts);
-  compare_problems(problems);
+  compare_problems(health);
   compare_leaders(facts);
   for (const auto& node : facts.nodes) {
     add_slow_requests(node);
@@ -50,7 +98,7 @@ void EventLog::compare_members(const HealthFacts& facts) {
     const auto& known = before[node.id];
     const auto uptime = node.vitals.uptime_seconds.value_or(known.uptime_seconds);
     if (!is_first && known.membership != node.membership) {
-      add("member", fmt::format("Node {} is now {}.", node.id.value(), node.membership));
+      add("member", fmt::format("Node {} is now {}.", node.id.value(), to_string(node.membership)));
     }
     if (uptime < known.uptime_seconds) {
       add("restart", fmt::format("Node {} has restarted.", node.id.value()));
@@ -63,24 +111,24 @@ void EventLog::compare_members(const HealthFacts& facts) {
   }
 }
 
-void EventLog::compare_problems(const std::vector<Problem>& problems) {
+void EventLog::compare_problems(const Health& health) {
+  const auto& problems = health.problems;
   const auto is_move = [](const Problem& one) { return one.kind.starts_with("mov"); };
-  // A problem that has spread to more nodes or keyspaces is not resolved.
-  const auto continues = [&problems](const Problem& old) {
-    return std::ranges::any_of(problems, [&old](const Problem& one) {
-      const auto is_absence = [](ByteView kind) {
-        return kind.starts_with("node-") || kind == "zone-down" || kind == "majority-lost";
-      };
-      const bool is_alike = one.kind == old.kind ||
-                            (is_absence(one.kind) && is_absence(old.kind)) ||
-                            (old.kind == "no-leader" && one.kind == "majority-lost");
-      return is_alike && (old.nodes.empty() ||
-                          std::ranges::find_first_of(old.nodes, one.nodes) != old.nodes.end());
-    });
-  };
-  for (const auto& old : problems_) {
-    if (old.severity != kNotice && !continues(old)) {
+  auto open = std::exchange(unconfirmed_, {});
+  std::ranges::copy_if(problems_, std::back_inserter(open),
+                       [](const Problem& one) { return one.severity != kNotice; });
+  for (auto& old : open) {
+    const auto continues = [&](const Problem& one) {
+      const bool is_new = std::ranges::count(problems_, one.cause, &Problem::cause) == 0;
+      return one.cause == old.cause || (is_new && takes_over(one, old));
+    };
+    if (std::ranges::any_of(problems, continues)) {
+      continue;
+    }
+    if (is_end_visible(old, health)) {
       add("resolved", "Resolved: " + old.cause);
+    } else if (unconfirmed_.size() < kMaxEntries) {
+      unconfirmed_.push_back(std::move(old));
     }
   }
   if (std::ranges::any_of(problems_, is_move) && std::ranges::none_of(problems, is_move)) {

@@ -25,7 +25,10 @@ struct NodeVitals {
   std::optional<Condition> redundancy;  // as in KV.READY
   std::optional<std::int64_t> clock_error_ms;
   std::vector<SlowRequest> slow_requests;
-  std::vector<CatchUpProgress> catch_ups;  // its parts of them; releases up to 0.7 report none
+  // Releases up to 0.7 report none of these.
+  std::vector<CatchUpProgress> catch_ups;  // its parts of them
+  NodeIds full_links;                      // the peers at their other ends
+  NodeIds crash_looping;                   // among its peers
 
   static void each_field(auto& self, const auto& field) {
     field("version", self.version);
@@ -34,6 +37,8 @@ struct NodeVitals {
     field("errors_per_sec", self.errors_per_sec);
     field("redundancy", self.redundancy);
     field("clock_error_ms", self.clock_error_ms);
+    field("full_links", self.full_links);
+    field("crash_looping", self.crash_looping);
   }
 };
 
@@ -49,10 +54,12 @@ struct NodeFacts {
   bool is_voteless = false;
   bool is_fenced = false;
 
-  // These are known only if it answers.
-  NodeIds peers;  // to which it has a working link
+  // These are known while its reports arrive, even if it does not hear the observing node.
   NodeSummary summary;
   NodeVitals vitals;
+
+  // These are known only if it answers.
+  NodeIds peers;                 // to which it has a working link
   bool refuses_keys = false;     // it is at its limit for keys, and cannot evict
   std::string largest_keyspace;  // if so
   NodeId awaited;                // the silent node for which it keeps expired keys
@@ -127,6 +134,8 @@ struct HealthFacts {
   std::vector<MoveFacts> moves;
   std::vector<std::string> healing;  // what the planner will do about silent nodes
   std::vector<std::string> notes;    // about the configuration
+  bool is_healing_off = false;       // although the cluster's version has healing
+  bool allows_faults = false;        // the observing node accepts KV.FAULT
 };
 
 }  // namespace kvorum::status

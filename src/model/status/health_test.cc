@@ -6,6 +6,7 @@
 #include "model/status/decode.h"
 #include "model/status/event_log.h"
 #include "model/status/health_text.h"
+#include "model/status/test_assessment.h"
 #include "model/status/text.h"
 
 namespace kvorum::status::health_test {
@@ -13,74 +14,6 @@ namespace {
 
 using testing::ElementsAre;
 using testing::HasSubstr;
-
-NodeIds ids(std::initializer_list<std::uint32_t> numbers) {
-  return NodeIds(numbers.begin(), numbers.end());
-}
-
-PartitionFacts group(const NodeIds& voters) {
-  return {voters, {QuorumRule::majority_of(voters)}, voters.front()};
-}
-
-class Assessment : public testing::Test {
- protected:
-  Assessment() { start(ids({1, 2, 3})); }
-
-  void start(const NodeIds& all) {
-    facts_ = {};
-    facts_.self = all.front();
-    for (const auto id : all) {
-      auto& one = facts_.nodes.emplace_back();
-      one.id = id;
-      one.is_connected = one.answers = true;
-      one.peers = all;
-      one.summary.reads = "ready";
-      one.vitals.version = "1.0";
-    }
-    facts_.metadata = group(all);
-    add_keyspace("main", {group(all)});
-  }
-  KeyspaceFacts& add_keyspace(const char* name, std::vector<PartitionFacts> partitions) {
-    auto& keyspace = facts_.keyspaces.emplace_back();
-    keyspace.name = name;
-    keyspace.keys = 0;
-    keyspace.partitions = std::move(partitions);
-    return keyspace;
-  }
-  NodeFacts& node(std::uint32_t id) { return facts_.nodes.at(id - 1); }
-  void kill(std::uint32_t id) {
-    node(id).is_connected = node(id).answers = false;
-    for (auto& other : facts_.nodes) {
-      std::erase(other.peers, NodeId(id));
-    }
-  }
-  Health health() const { return assess(facts_); }
-  Problem worst() const { return health().problems.at(0); }
-  std::string kinds() const {
-    std::string text;
-    for (const auto& problem : health().problems) {
-      EXPECT_THAT(kProblemKinds, testing::Contains(problem.kind));
-      EXPECT_NE(problem.remedy, "");
-      text.append(text.empty() ? "" : " ").append(problem.kind);
-    }
-    return text;
-  }
-  // The new events, oldest first.
-  std::vector<std::string> observe() {
-    ++facts_.time_ms;
-    log_.observe(facts_, health().problems);
-    std::vector<std::string> texts;
-    for (const auto& event : log_.recent().events) {
-      if (event.time_ms == facts_.time_ms) {
-        texts.insert(texts.begin(), event.text);
-      }
-    }
-    return texts;
-  }
-
-  HealthFacts facts_;
-  EventLog log_;
-};
 
 TEST_F(Assessment, EachDeadNodeUsesUpOneToleratedFailure) {
   start(ids({1, 2, 3, 4, 5}));
@@ -189,16 +122,16 @@ TEST_F(Assessment, AlarmsDifferInWhatTheyCost) {
                {"clock-skew", "clock-skew", 1, true}};
   for (const auto& one : cases) {
     start(ids({1, 2, 3}));
-    node(2).summary.alarms = one.alarms;
+    node(2).summary.alarms = parse_alarms(one.alarms);
     EXPECT_EQ(health().failures_tolerated, one.tolerated) << one.kind;
-    node(3).summary.alarms = one.alarms;
+    node(3).summary.alarms = parse_alarms(one.alarms);
     EXPECT_EQ(kinds(), one.kind);
     EXPECT_EQ(health().available, one.is_available_with_two) << one.kind;
   }
 }
 
 TEST_F(Assessment, ANodeThatCatchesUpCannotStandIn) {
-  node(2).vitals.redundancy = "refilling";
+  node(2).vitals.redundancy = Condition::kRefilling;
   EXPECT_EQ(kinds(), "catching-up");
   EXPECT_EQ(health().failures_tolerated, 0U);
 }
@@ -229,13 +162,16 @@ TEST_F(Assessment, AMoveBeyondItsEstimateLastsUntilItsReceiverHasFinished) {
 }
 
 TEST_F(Assessment, AStalledCatchUpHasNoRemainingTimeAndAnotherRemedy) {
-  node(3).vitals.redundancy = "catching-up";
+  node(3).vitals.redundancy = Condition::kCatchingUp;
   EXPECT_THAT(worst().remedy, HasSubstr("Wait"));
   node(1).vitals.catch_ups = {{NodeId(3), "snapshot", "main", 1, 10, 100, 0, 60}};
   EXPECT_EQ(health().catch_ups.at(0).remaining_seconds, std::nullopt);
-  EXPECT_EQ(worst().effect, "The transfer to node 3 has stalled.");
+  EXPECT_EQ(
+      worst().effect,
+      "The transfer to node 3 has stalled at 10 of about 100 bytes after 60 s, at 0 bytes/s.");
   EXPECT_THAT(worst().remedy, HasSubstr("Check"));
   node(2).vitals.catch_ups = {{NodeId(3), "log", "main", 1, 10, 100, 1, 60}};
+  EXPECT_THAT(worst().effect, HasSubstr("is at 20 of about 200 bytes after 60 s, at 1 bytes/s."));
   EXPECT_THAT(worst().remedy, HasSubstr("Wait"));
 }
 
@@ -289,7 +225,7 @@ TEST_F(Assessment, ElectionsDoNotDisplaceAnAlarm) {
   kill(3);
   for (std::uint32_t i = 0; i < 2 * EventLog::kMaxEntries; ++i) {
     facts_.keyspaces[0].partitions[0].leader = NodeId(1 + i % 2);
-    log.observe(facts_, health().problems);
+    log.observe(facts_, health());
   }
   EXPECT_EQ(log.recent().events.size(), EventLog::kMaxEntries);
   EXPECT_EQ(log.recent().events.back().kind, "alarm");
@@ -318,7 +254,7 @@ TEST_F(Assessment, TheHealingNoticeCountsTheNotesThatItOmits) {
 
 TEST_F(Assessment, ARemovedNodeNeedNotBeStarted) {
   kill(3);
-  node(3).membership = "lost";
+  node(3).membership = MemberState::kLost;
   EXPECT_EQ(kinds(), "");
   EXPECT_EQ(health().state, "degraded");
 }
@@ -382,7 +318,7 @@ TEST_F(Assessment, EachChangeIsOneEvent) {
   facts_.keyspaces[0].partitions[0].leader = NodeId(2);
   EXPECT_THAT(observe(), ElementsAre("Node 3 has restarted.", HasSubstr("Resolved: Nodes 2 and 3"),
                                      HasSubstr("Node 2 has become the leader of 1 partition")));
-  node(3).membership = "leaving";
+  node(3).membership = MemberState::kLeaving;
   facts_.moves = {{"main", 0, 0, {}, ""}};
   EXPECT_THAT(observe(), ElementsAre("Node 3 is now leaving.", HasSubstr("are moving")));
   facts_.moves.clear();

@@ -1,6 +1,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
+#include <map>
+#include <set>
 #include <utility>
 
 #include "model/members.h"
@@ -12,10 +15,8 @@
 namespace kvorum::status {
 namespace {
 
-constexpr std::size_t kMaxNamedLinks = 4;
-
 struct AlarmText {
-  const char* alarm;
+  Condition alarm;
   const char* kind;
   const char* severity;
   const char* predicate;  // follows "node 1 has"
@@ -24,16 +25,16 @@ struct AlarmText {
 };
 
 constexpr AlarmText kAlarmTexts[] = {
-    {"disk-full", "disk-full", kCritical, "a full disk", "Writes are refused with -DISKFULL.",
-     "Free disk space, enlarge the volume, or delete keys."},
-    {"integrity", "quarantine", kCritical, "a damaged or diverged replica",
+    {Condition::kDiskFull, "disk-full", kCritical, "a full disk",
+     "Writes are refused with -DISKFULL.", "Free disk space, enlarge the volume, or delete keys."},
+    {Condition::kIntegrity, "quarantine", kCritical, "a damaged or diverged replica",
      "It is repaired once a majority has equal data.",
      "Start any nodes that are down. If the alarm stays, find the partition in `KV.STATUS`, and "
      "run `KV.REPAIR KEEP "
      "PARTITION` on one node whose data is right."},
-    {"above-budget", "memory", kWarning, "exceeded the memory budget", "",
+    {Condition::kAboveBudget, "memory", kWarning, "exceeded the memory budget", "",
      "Delete keys, or restart with a larger `--memory-budget`."},
-    {"clock-skew", "clock-skew", kWarning, "a clock that is over 500 ms off", "",
+    {Condition::kClockSkew, "clock-skew", kWarning, "a clock that is over 500 ms off", "",
      "Check time synchronization."},
 };
 
@@ -64,16 +65,23 @@ struct Affected {
 class NodeProblemFinder {
  public:
   NodeProblemFinder(const HealthFacts& facts, const Availability& availability,
-                    std::vector<Problem>& problems)
-      : facts_(facts), availability_(availability), problems_(problems) {}
+                    const LinkDiagnosis& diagnosis, std::vector<Problem>& problems)
+      : facts_(facts), availability_(availability), diagnosis_(diagnosis), problems_(problems) {}
 
   void run() {
+    add_crash_loops();
     add_down();
     add_unusable();
-    add_links();
+    for (const auto cause : {FailingLink::Cause::kInjected, FailingLink::Cause::kOneWay,
+                             FailingLink::Cause::kDown, FailingLink::Cause::kFull}) {
+      add_links(cause);
+    }
     add_unexplained();
     add_alarms();
     add_catching_up();
+    if (!std::ranges::all_of(diagnosis_.faults(), &InjectedFault::fails_link)) {
+      problems_.push_back(fault_notice(diagnosis_.faults()));
+    }
   }
 
  private:
@@ -116,27 +124,53 @@ class NodeProblemFinder {
     });
   }
 
+  // Except those whose silence has a known cause.
   NodeIds in_contact(Contact contact) const {
-    return members_where(
-        facts_, [&](const NodeFacts& node) { return availability_.contact(node.id) == contact; });
+    return members_where(facts_, [&](const NodeFacts& node) {
+      return availability_.contact(node.id) == contact && !has_node(named_, node.id) &&
+             !has_node(diagnosis_.cut_off(), node.id);
+    });
   }
 
-  // For nodes that count in no quorum. The partitions decide the effect and the severity.
-  void add_failure(const char* kind, const NodeIds& nodes, std::string cause, std::string remedy) {
-    if (nodes.empty()) {
-      return;
-    }
-    const auto lost = lost_without(nodes);
-    const auto weakened = affected([&](const PartitionState& state) {
-      return state.keyspace != nullptr && state.is_under_replicated && misses_any(state, nodes);
+  bool has_injected(FaultKind kind, const NodeIds& nodes) const {
+    return std::ranges::any_of(diagnosis_.faults(), [&](const InjectedFault& fault) {
+      return fault.command.kind == kind && has_node(nodes, fault.command.a);
     });
-    auto effect = !lost.empty()       ? lost.describe("no quorum")
-                  : !weakened.empty() ? weakened.describe("too few replicas")
-                                      : "";
-    problems_.push_back({kind, lost.empty() ? kWarning : kCritical, sentence(std::move(cause)),
-                         std::move(effect), std::move(remedy), nodes,
-                         (lost.empty() ? weakened : lost).keyspaces});
-    named_.insert(named_.end(), nodes.begin(), nodes.end());
+  }
+
+  // A rule is stored at one end of its link, so it is unknown if that node's reports are lost.
+  void mention_unknown_faults(Problem& problem) const {
+    const auto unheard = members_where(facts_, [&](const NodeFacts& node) {
+      return has_node(problem.nodes, node.id) && node.summary.reads == Condition::kUnknown;
+    });
+    if (facts_.allows_faults && !unheard.empty()) {
+      append_sentence(problem.remedy, "If you have injected a fault, run `KV.FAULT heal`.");
+    }
+  }
+
+  // The `failed` nodes count in no quorum. The partitions decide the effect and the severity.
+  void add_with_effect(Problem problem, const NodeIds& failed) {
+    const auto lost = lost_without(failed);
+    const auto weakened = affected([&](const PartitionState& state) {
+      return state.keyspace != nullptr && state.is_under_replicated && misses_any(state, failed);
+    });
+    if (!lost.empty()) {
+      problem.severity = kCritical;
+      problem.keyspaces = lost.keyspaces;
+      append_sentence(problem.effect, lost.describe("no quorum"));
+    } else if (!weakened.empty()) {
+      problem.keyspaces = weakened.keyspaces;
+      append_sentence(problem.effect, weakened.describe("too few replicas"));
+    }
+    named_.insert(named_.end(), failed.begin(), failed.end());
+    problems_.push_back(std::move(problem));
+  }
+
+  void add_failure(const char* kind, const NodeIds& nodes, std::string cause, std::string remedy) {
+    if (!nodes.empty()) {
+      add_with_effect({kind, kWarning, sentence(std::move(cause)), "", std::move(remedy), nodes},
+                      nodes);
+    }
   }
 
   std::vector<std::string> zones_within(const NodeIds& nodes) const {
@@ -154,45 +188,74 @@ class NodeProblemFinder {
     return {zones.begin(), zones.end()};
   }
 
+  void add_crash_loops() {
+    const auto looping = members_where(facts_, [this](const NodeFacts& node) {
+      return std::ranges::any_of(facts_.nodes, [&node](const NodeFacts& reporter) {
+        return has_node(reporter.vitals.crash_looping, node.id);
+      });
+    });
+    if (looping.empty()) {
+      return;
+    }
+    auto stopped = looping;
+    std::erase_if(stopped, [this](NodeId node) {
+      return availability_.is_running(node) || has_node(diagnosis_.cut_off(), node);
+    });
+    const auto remedy = fmt::format(
+        "Read the end of the log of {}. If it shows no error, look for an out-of-memory kill with "
+        "`journalctl -k`, and add memory or lower `--memory-budget`. Then start the node again.",
+        name_nodes(looping));
+    add_with_effect({"crash-loop", kWarning,
+                     sentence(nodes_with_verb(looping, "is", "are") +
+                              " in a crash loop: several runs in a row have ended early"),
+                     "", remedy, looping},
+                    stopped);
+  }
+
   void add_down() {
     const auto down = in_contact(Contact::kDown);
     if (down.empty()) {
       return;
     }
-    const auto zones = zones_within(down);
-    auto cause = nodes_with_verb(down, "is", "are") + " down or unreachable";
-    if (!zones.empty()) {
-      cause += ", and so is all of " + name_all("zone", zones);
+    auto problem = down_problem(down);
+    if (const auto zones = zones_within(down); !zones.empty()) {
+      problem.kind = "zone-down";
+      problem.cause.insert(problem.cause.size() - 1,
+                           ", and so is all of " + name_all("zone", zones));
     }
-    const auto start = fmt::format("Start {}, or repair the network.", name_nodes(down));
     if (lost_without(down).has_ordered) {
-      return add_failure("majority-lost", down, cause,
-                         start + " Only if a majority is gone for good, run `kvorum recover`.");
+      problem.kind = "majority-lost";
+      problem.remedy = fmt::format(
+          "Start {}, or repair the network. Only if a majority is gone for good, run `kvorum "
+          "recover`.",
+          name_nodes(down));
     }
-    add_failure(zones.empty() ? "node-down" : "zone-down", down, cause,
-                fmt::format("{} If {} is gone for good, run `kvorum members remove {} --force`.",
-                            start, down.size() == 1 ? "it" : "a node",
-                            down.size() == 1 ? std::to_string(down.front().value()) : "ID"));
+    mention_unknown_faults(problem);
+    add_with_effect(std::move(problem), down);
   }
 
   void add_unusable() {
     // A node with an empty directory answers no probes until it has received the metadata.
-    const auto empty = members_where(facts_, [this](const NodeFacts& node) {
-      return node.is_voteless && availability_.contact(node.id) == Contact::kUnresponsive;
-    });
     auto frozen = in_contact(Contact::kUnresponsive);
+    const auto empty = members_where(facts_, [&frozen](const NodeFacts& node) {
+      return node.is_voteless && has_node(frozen, node.id);
+    });
     std::erase_if(frozen, [&empty](NodeId node) { return has_node(empty, node); });
-    add_failure(
-        "node-unresponsive", frozen,
-        nodes_with_verb(frozen, "is connected, but does", "are connected, but do") + " not answer",
-        "Look for a paused or overloaded process and for packet loss, or restart the process.");
-    const auto stalled =
-        others_where([](const NodeFacts& node) { return has_alarm(node, "disk-stalled"); });
+    if (!frozen.empty()) {
+      auto problem = unresponsive_problem(frozen);
+      mention_unknown_faults(problem);
+      add_with_effect(std::move(problem), frozen);
+    }
+    const auto stalled = others_where(
+        [](const NodeFacts& node) { return has_alarm(node, Condition::kDiskStalled); });
     add_failure("disk-stalled", stalled,
                 nodes_with_verb(stalled, "has", "have") + " a stalled disk",
-                "Repair or replace the volume, and stop no other node until then.");
-    auto voteless = others_where(
-        [](const NodeFacts& node) { return lacks_vote(node) && node.membership != "joining"; });
+                has_injected(FaultKind::kDisk, stalled)
+                    ? kFaultRemedy
+                    : "Repair or replace the volume, and stop no other node until then.");
+    auto voteless = others_where([](const NodeFacts& node) {
+      return lacks_vote(node) && node.membership != MemberState::kJoining;
+    });
     voteless.insert(voteless.end(), empty.begin(), empty.end());
     std::ranges::sort(voteless);
     add_failure(
@@ -209,33 +272,50 @@ class NodeProblemFinder {
                 "Restore that contact. The requests are then served again.");
   }
 
-  void add_links() {
-    const auto running = members_where(facts_, [&](const NodeFacts& node) {
-      return availability_.is_running(node.id) && node.membership != "joining";
-    });
-    std::vector<std::string> clauses;
-    std::set<NodeId> ends;
-    for (const auto from : running) {
-      auto others = running;
-      std::erase_if(others,
-                    [&](NodeId to) { return to <= from || availability_.are_linked(from, to); });
-      if (!others.empty()) {
-        clauses.push_back(
-            fmt::format("node {} has no link to {}", from.value(), name_nodes(others)));
-        ends.insert(from);
-        ends.insert(others.begin(), others.end());
+  // The replicas that lack the log because their leader is at the other end of one of the links.
+  void add_unreached_replicas(const std::vector<FailingLink>& links, Problem& problem) const {
+    std::map<NodeId, std::set<NodeId>> unreached;  // by leader
+    const auto weakened = affected([&](const PartitionState& state) {
+      bool is_affected = false;
+      for (const auto node : state.unreached) {
+        const auto is_its_link = [&](const FailingLink& one) {
+          return one.joins(state.leader, node);
+        };
+        if (state.is_available() && std::ranges::any_of(links, is_its_link)) {
+          unreached[state.leader].insert(node);
+          is_affected = true;
+        }
       }
+      return is_affected;
+    });
+    if (weakened.empty()) {
+      return;
     }
-    if (clauses.size() > kMaxNamedLinks) {
-      clauses.resize(kMaxNamedLinks);
-      clauses.emplace_back("more links are down");
+    std::vector<std::string> clauses;
+    clauses.reserve(unreached.size());
+    for (const auto& [leader, nodes] : unreached) {
+      clauses.push_back(fmt::format("the leader on node {} does not reach {}", leader.value(),
+                                    name_nodes({nodes.begin(), nodes.end()})));
     }
-    if (!clauses.empty()) {
-      problems_.push_back(
-          {"link-down", kWarning, sentence(fmt::to_string(fmt::join(clauses, "; "))), "",
-           "Check the network and the firewall. The logs of both ends give the reason.",
-           NodeIds(ends.begin(), ends.end())});
+    append_sentence(problem.effect,
+                    weakened.describe("too few replicas: " + join_clauses(std::move(clauses))));
+    problem.keyspaces = weakened.keyspaces;
+  }
+
+  void add_links(FailingLink::Cause cause) {
+    auto links = diagnosis_.links();
+    std::erase_if(links, [cause](const FailingLink& link) { return link.cause != cause; });
+    if (links.empty()) {
+      return;
     }
+    auto problem = link_problem(links, diagnosis_.faults());
+    if (cause == FailingLink::Cause::kDown || cause == FailingLink::Cause::kOneWay) {
+      mention_unknown_faults(problem);
+    }
+    add_unreached_replicas(links, problem);
+    auto cut_off = diagnosis_.cut_off();
+    std::erase_if(cut_off, [&problem](NodeId node) { return !has_node(problem.nodes, node); });
+    add_with_effect(std::move(problem), cut_off);
   }
 
   // Every unavailable partition appears in some problem.
@@ -269,11 +349,13 @@ class NodeProblemFinder {
     for (const auto& text : kAlarmTexts) {
       const auto nodes =
           members_where(facts_, [&](const NodeFacts& node) { return has_alarm(node, text.alarm); });
+      const bool is_injected =
+          text.alarm == Condition::kClockSkew && has_injected(FaultKind::kClock, nodes);
       if (!nodes.empty()) {
         problems_.push_back(
             {text.kind, text.severity,
              sentence(fmt::format("{} {}", nodes_with_verb(nodes, "has", "have"), text.predicate)),
-             text.effect, text.remedy, nodes});
+             text.effect, is_injected ? kFaultRemedy : text.remedy, nodes});
       }
     }
   }
@@ -283,39 +365,26 @@ class NodeProblemFinder {
     if (behind.empty()) {
       return;
     }
-    Problem problem{"catching-up",
-                    kWarning,
-                    sentence(nodes_with_verb(behind, "is", "are") + " catching up"),
-                    "",
-                    "Wait before you stop another node.",
-                    behind};
     const auto catch_ups = list_catch_ups(facts_);
-    auto stalled = behind;
-    std::erase_if(stalled, [&](NodeId node) {
-      return std::ranges::count(catch_ups, node, &CatchUpProgress::node) == 0 ||
-             std::ranges::any_of(catch_ups, [node](const CatchUpProgress& one) {
-               return one.node == node && one.bytes_per_sec > 0;
-             });
-    });
-    if (!stalled.empty()) {
-      problem.effect = fmt::format("The transfer to {} has stalled.", name_nodes(stalled));
-      problem.remedy = fmt::format("Check the links, disk and log of {}, and stop no other node.",
-                                   name_nodes(stalled));
-    }
-    problems_.push_back(std::move(problem));
+    problems_.push_back(
+        {"catching-up", kWarning, sentence(nodes_with_verb(behind, "is", "are") + " catching up"),
+         describe_catch_ups(catch_ups, behind),
+         stalled_catch_up_remedy(catch_ups, behind).value_or("Wait before you stop another node."),
+         behind});
   }
 
   const HealthFacts& facts_;
   const Availability& availability_;
+  const LinkDiagnosis& diagnosis_;
   std::vector<Problem>& problems_;
-  NodeIds named_;  // by add_failure()
+  NodeIds named_;  // by add_with_effect()
 };
 
 }  // namespace
 
 void add_node_problems(const HealthFacts& facts, const Availability& availability,
-                       std::vector<Problem>& problems) {
-  NodeProblemFinder(facts, availability, problems).run();
+                       const LinkDiagnosis& diagnosis, std::vector<Problem>& problems) {
+  NodeProblemFinder(facts, availability, diagnosis, problems).run();
 }
 
 }  // namespace kvorum::status

@@ -50,4 +50,17 @@ std::string sentence(std::string text) {
   return text;
 }
 
+void append_sentence(std::string& paragraph, ByteView text) {
+  paragraph.append(paragraph.empty() || text.empty() ? "" : " ").append(text);
+}
+
+std::string join_clauses(std::vector<std::string> clauses) {
+  constexpr std::size_t kMaxClauses = 4;
+  if (const auto count = clauses.size(); count > kMaxClauses) {
+    clauses.resize(kMaxClauses);
+    clauses.push_back(fmt::format("and {} more", count - kMaxClauses));
+  }
+  return fmt::to_string(fmt::join(clauses, "; "));
+}
+
 }  // namespace kvorum::status

@@ -17,5 +17,9 @@ std::string nodes_with_verb(const std::vector<NodeId>& nodes, ByteView singular,
 std::string name_all(ByteView noun, const std::vector<std::string>& names);
 // With a capital letter and a period.
 std::string sentence(std::string text);
+// Adds a sentence to a paragraph. Either may be empty.
+void append_sentence(std::string& paragraph, ByteView text);
+// "a; b; c; d; and 3 more"
+std::string join_clauses(std::vector<std::string> clauses);
 
 }  // namespace kvorum::status

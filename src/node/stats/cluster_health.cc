@@ -36,7 +36,7 @@ void ClusterHealth::observe() {
     recorded_at_ = now;
     remember_leaders();
     const auto facts = collect();
-    log_.observe(facts, status::assess(facts).problems);
+    log_.observe(facts, status::assess(facts));
   }
 }
 
@@ -100,6 +100,9 @@ status::HealthFacts ClusterHealth::collect() const {
   }
   facts.healing = describe_healing(table, view);
   facts.notes = deps_.notes();
+  facts.is_healing_off =
+      cluster.version.allows(kHealingSince) && view.health.replace_after == Duration();
+  facts.allows_faults = deps_.runtime.options().faults;
   return facts;
 }
 
@@ -120,21 +123,20 @@ status::NodeFacts ClusterHealth::node_facts(const ClusterMember& member,
   node.answers = health.answers(node.id);
   node.is_voteless = has_node(view.voteless, node.id);
   node.is_fenced = has_node(view.fenced, node.id);
+  const auto* report = deps_.meter.report_of(node.id);
+  if (report != nullptr) {
+    node.summary = status::decode_summary(report->summary);
+    node.vitals = status::decode_vitals(report->summary);
+  }
   if (!node.answers) {
     return node;
   }
   // A node that has only just connected has not reported its links yet.
-  const auto* report = deps_.meter.report_of(node.id);
   const bool knows_links = cluster.version.allows(kHealingSince) && report != nullptr;
   for (const auto peer : cluster.membership.nodes()) {
     if (knows_links ? health.are_linked(node.id, peer) : health.answers(peer)) {
       node.peers.push_back(peer);
     }
-  }
-  if (report != nullptr) {
-    const auto& text = report->summary;
-    node.summary = status::decode_summary(text);
-    node.vitals = status::decode_vitals(text);
   }
   if (const auto pressure = deps_.keys.pressure_of(node.id);
       pressure.is_full() && !pressure.evicts) {

@@ -32,9 +32,19 @@ std::string VitalsSampler::encode() {
   }
   vitals_.version = deps_.runtime.options().version;
   vitals_.uptime_seconds = (now - deps_.runtime.started()) / 1s;
-  vitals_.clock_error_ms = deps_.clock.error_ms();
+  vitals_.clock_error_ms = deps_.cluster.clock.error_ms();
   vitals_.catch_ups = deps_.catch_ups.report();
+  add_peers();
   return status::encode_vitals(vitals_);
+}
+
+void VitalsSampler::add_peers() {
+  const auto& health = deps_.cluster.peer_health;
+  vitals_.full_links = vitals_.crash_looping = deps_.cluster.membership.nodes();
+  const auto self = deps_.runtime.self();
+  std::erase_if(vitals_.full_links,
+                [&](NodeId node) { return node == self || !health.is_full(node); });
+  std::erase_if(vitals_.crash_looping, [&](NodeId node) { return !health.is_crash_looping(node); });
 }
 
 void VitalsSampler::sample() {
@@ -63,7 +73,7 @@ void VitalsSampler::sample() {
     if (is_monitoring(entry.brief)) {
       continue;
     }
-    const auto* keyspace = deps_.metadata.keyspaces().find(entry.keyspace);
+    const auto* keyspace = deps_.cluster.metadata.keyspaces().find(entry.keyspace);
     slow.push_back({1000 * entry.seconds, deps_.runtime.self(), entry.id, entry.microseconds,
                     std::string(entry.brief.spec->name),
                     keyspace != nullptr ? keyspace->name : ""});

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "model/status/health_facts.h"
-#include "node/cluster/clock.h"
+#include "node/cluster/module.h"
 #include "node/session/sessions.h"
 #include "node/stats/catch_up_meter.h"
 #include "node/stats/readiness.h"
@@ -18,8 +18,7 @@ class VitalsSampler {
   struct Deps {
     const Runtime& runtime;
     Sessions& sessions;
-    const Metadata& metadata;
-    const ClusterClock& clock;
+    const ClusterModule& cluster;
     const Readiness& readiness;
     const SlowLog& slow_log;
     CatchUpMeter& catch_ups;
@@ -32,6 +31,7 @@ class VitalsSampler {
 
  private:
   void sample();
+  void add_peers();
 
   Deps deps_;
   status::NodeVitals vitals_;
