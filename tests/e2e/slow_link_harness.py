@@ -35,6 +35,7 @@ class Downlink:
         self.port = port
         self.bytes_per_second = 0.0  # 0: no limit
         self.delay = 0.0
+        self.is_blocked = False  # like a firewall that resets connections
         self.carried = 0
         self.free_at = 0.0
         self.busy_since: float | None = None  # the first full read under the limit
@@ -50,7 +51,7 @@ class Downlink:
         queue: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
         delivery = asyncio.create_task(self.deliver(queue, writer))
         with contextlib.suppress(OSError):
-            while data := await reader.read(READ_BYTES):
+            while (data := await reader.read(READ_BYTES)) and not self.is_blocked:
                 leaves = time.monotonic()
                 self.carried += len(data) if is_limited else 0
                 if is_limited and (rate := self.bytes_per_second):

@@ -48,8 +48,8 @@ class StatusTest(ClusterTest):
         wait_for(lambda: self.cluster.ask(1, "SET", "probe", "written"), "a write")
 
     def follow(self, problem, *extra):
-        """Runs the command in a remedy."""
-        (command,) = re.findall("`(.*?)`", problem["remedy"])
+        """Runs the first command in a remedy."""
+        command = re.search("`(.*?)`", problem["remedy"])[1]
         args = command.replace("SIZE", "100mb").split()
         if args[0] == "kvorum":
             self.command(*args[1:], *extra)
