@@ -289,7 +289,7 @@ std::optional<RecoveryPlan> RecoveryPlan::decode(ByteView bytes) {
   bool whole =
       take_nodes(reader, plan.survivors) && take_nodes(reader, plan.lost) &&
       std::ranges::adjacent_find(plan.survivors, std::greater_equal()) == plan.survivors.end() &&
-      plan.term != Term() && plan.term <= kMaxRecoveryTerm;
+      plan.survivors.size() <= kMaxMembers && plan.term != Term() && plan.term <= kMaxRecoveryTerm;
   while (!reader.rest().empty()) {
     const auto partition = take_id<PartitionId>(reader);
     if (partition == kPlacedFields) {
