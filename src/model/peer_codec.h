@@ -1,12 +1,6 @@
-// Encodes and decodes a peer message from one list of its fields (docs/internals/wire.md):
-//
-//   struct Notice {
-//     static constexpr PeerOp kOp = PeerOp::kNotice;  // only if it is a whole Query::command
-//     NodeId node;
-//     std::vector<Bytes> keys;
-//
-//     static void each_field(auto& self, auto& field) { field(self.node, self.keys); }
-//   };
+// Encodes and decodes a peer message from one list of its fields (docs/internals/wire.md). The
+// message's static each_field(self, field) passes its members to `field` in their order on the
+// wire. A message that is a whole Query::command also has its opcode in the constant `kOp`.
 //
 // `field` is a FieldEncoder or a FieldDecoder. The type of a field determines its format:
 //
@@ -43,9 +37,11 @@ concept Number = std::integral<T> || std::is_enum_v<T> || requires(T id) {
   T(id.next().value());
 };
 template <class T>
-concept Text = std::same_as<T, Bytes> || std::same_as<T, ByteView>;
+inline constexpr bool kIsText = std::same_as<T, Bytes> || std::same_as<T, ByteView>;
 template <class T>
-concept Optional = std::same_as<T, std::optional<typename T::value_type>>;
+concept Optional = requires(T optional) {
+  optional.has_value();
+};
 template <class T>
 concept Pair = requires {
   typename T::second_type;
@@ -76,7 +72,7 @@ class FieldEncoder {
   // Everything up to the end, without a length or count: bytes, or the items of a list.
   template <class T>
   void rest(const T& items) {
-    if constexpr (codec_detail::Text<T>) {
+    if constexpr (codec_detail::kIsText<T>) {
       out_.append(items);
     } else {
       for (const auto& item : items) {
@@ -125,7 +121,7 @@ class FieldEncoder {
       put_varint(out_, codec_detail::to_integer(value));
     } else if constexpr (std::same_as<T, Duration>) {
       put(std::max(value, Duration()).count());
-    } else if constexpr (codec_detail::Text<T>) {
+    } else if constexpr (codec_detail::kIsText<T>) {
       put_bytes(out_, value);
     } else if constexpr (std::ranges::range<T>) {
       put(value.size());
@@ -170,7 +166,7 @@ class FieldDecoder {
   void fixed(auto&... values) { (get_full_width(values), ...); }
   template <class T>
   void rest(T& items) {
-    if constexpr (codec_detail::Text<T>) {
+    if constexpr (codec_detail::kIsText<T>) {
       items = reader_.take(reader_.rest().size());
     } else {
       while (has_tail(true)) {
@@ -202,7 +198,7 @@ class FieldDecoder {
 
   template <class First = std::int64_t, class Second = std::int64_t>
   void command_header(First&& first = {}, Second&& second = {}) {
-    require(reader_.varint() == 0);
+    reader_.varint();  // the flags, which no peer message uses
     assign(first, unzigzag(reader_.varint()));
     assign(second, unzigzag(reader_.varint()));
   }
@@ -238,7 +234,7 @@ class FieldDecoder {
     } else if constexpr (std::same_as<T, Duration>) {
       value = Duration(static_cast<Duration::rep>(
           std::min<std::uint64_t>(reader_.varint(), kMaxEncodedDuration.count())));
-    } else if constexpr (codec_detail::Text<T>) {
+    } else if constexpr (codec_detail::kIsText<T>) {
       value = reader_.bytes();
     } else if constexpr (std::ranges::range<T>) {
       for (auto left = reader_.varint(); left > 0 && reader_.ok(); --left) {

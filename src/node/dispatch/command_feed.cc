@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/ascii.h"
+#include "node/cluster/report_sender.h"
 #include "node/commands/database_rights.h"
 #include "node/version.h"
 
@@ -121,9 +122,7 @@ void CommandFeed::request_script_calls() {
     return;
   }
   renew_at_ = runtime_.now().mono + kFeedRenewalInterval;
-  for (const auto node : cluster_.membership.connected_nodes()) {
-    cluster_.queries.tell(make_query(runtime_.self(), node, ScriptCallsRequest{}));
-  }
+  broadcast(cluster_, ScriptCallsRequest{});
 }
 
 void CommandFeed::forget_ended() {

@@ -9,6 +9,7 @@
 #include "model/calls.h"
 #include "model/keys.h"
 #include "model/meta.h"
+#include "node/cluster/report_sender.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
@@ -111,10 +112,7 @@ void AccessTracker::drain() {
     if (tracked.unsent.empty() || now < tracked.send_at) {
       continue;
     }
-    const auto report = encode_message(KeysReadReport{id, tracked.unsent});
-    for (const auto node : cluster_.membership.connected_nodes()) {
-      cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, report});
-    }
+    broadcast(cluster_, KeysReadReport{id, tracked.unsent});
     tracked.unsent.clear();
     tracked.send_at = now + AccessTable::kResolution;
   }
