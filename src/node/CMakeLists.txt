@@ -11,6 +11,8 @@ kvorum_cold_batch(kvorum_node
   "ordered/(leader_choice|reconfigurer|repair_command|voter_recovery)" slots/cluster_command
   "stats/(cluster_health|info|node_settings|saves|status|topology|[a-z_]*_command)")
 
-if(TARGET lane_fuzz)
-  target_sources(lane_fuzz PRIVATE session/test_connections.cc tests/test_cluster.cc)
-endif()
+foreach(fuzzer lane_fuzz query_fuzz)
+  if(TARGET ${fuzzer})
+    target_sources(${fuzzer} PRIVATE session/test_connections.cc tests/test_cluster.cc)
+  endif()
+endforeach()
