@@ -39,7 +39,7 @@ inline constexpr Duration kMaxCongestedSilence = 15s;
 inline constexpr Duration kFullLinkRoundTrip = 2 * kProbeOverdue;
 inline constexpr Duration kFullLinkBacklog = 5s;
 
-// A peer is in a crash loop after this many runs in a row that were shorter than kShortRun.
+// A peer is in a crash loop after this many runs in a row that crashed before kShortRun.
 inline constexpr int kCrashLoopRuns = 3;
 inline constexpr Duration kShortRun = 300s;
 // The loop has ended once a run has lasted twice as long as the one before, plus this margin.

@@ -260,6 +260,8 @@ void Replica::persist(store::Batch& batch) {
 
 void Replica::begin_shutdown(Now now) {
   runtime_.set_now(now);
+  stats_.vitals.begin_shutdown();
+  staleness_.meter().report_now();
   failover_.begin_shutdown([this] {
     leaderless_.coordinator.flush();
     leaderless_.replica.stop();

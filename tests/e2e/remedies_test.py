@@ -83,6 +83,15 @@ class Nodes(Reports, ClusterTest):
         self.cluster.restart(3)
         self.wait_until_solved()
 
+    def test_orderly_restarts_are_no_crash_loop(self):
+        for _ in range(3):
+            run("cluster", "restart", 3, "--data", self.cluster.data)
+            self.wait_until_solved()
+        self.cluster.kill(3)
+        self.cluster.restart(3)
+        self.wait_until_solved()
+        self.assertNotIn("crash", self.cluster.ask(1, "INFO", "events"))
+
     def test_an_injected_fault(self):
         self.cluster.ask(1, "KV.FAULT", "drop", 3, "*", "100%", "oneway")
         cause = "^An injected fault breaks links: drop 3 1 100%.*; drop 3 2 100%"

@@ -112,15 +112,12 @@ std::optional<Problem> stuck_move(const MoveFacts& move, const HealthFacts& fact
             has_alarm(node, Condition::kDiskFull));
   });
   if (!failed.empty()) {
-    const bool all_run =
-        std::ranges::all_of(failed, [&](NodeId node) { return presence.runs(node); });
     return Problem{
         "move-stuck",
         kWarning,
         sentence("a move of replicas is stuck: it waits for " + name_nodes(failed)),
         "",
-        fmt::format("{} {}.", all_run ? "Solve the other problems of" : "Start, repair or remove",
-                    name_nodes(failed)),
+        awaited_nodes_remedy(failed, [&presence](NodeId node) { return presence.runs(node); }),
         failed};
   }
   // The first report of a node or of a partition's leader arrives within a second.
@@ -232,6 +229,13 @@ void add_mixed_versions(const HealthFacts& facts, std::vector<Problem>& problems
 }
 
 }  // namespace
+
+std::string awaited_nodes_remedy(const NodeIds& nodes, const NodePredicate& runs) {
+  auto absent = nodes;
+  std::erase_if(absent, runs);
+  return absent.empty() ? fmt::format("Solve the other problems of {}.", name_nodes(nodes))
+                        : fmt::format("{} {}.", kStartAwaitedNodes, name_nodes(absent));
+}
 
 void add_cluster_problems(const HealthFacts& facts, const Availability& availability,
                           const LinkDiagnosis& diagnosis, std::vector<Problem>& problems) {

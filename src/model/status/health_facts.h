@@ -29,6 +29,7 @@ struct NodeVitals {
   std::vector<CatchUpProgress> catch_ups;  // its parts of them
   NodeIds full_links;                      // the peers at their other ends
   NodeIds crash_looping;                   // among its peers
+  std::optional<bool> stopping;            // an orderly stop has begun
 
   static void each_field(auto& self, const auto& field) {
     field("version", self.version);
@@ -39,6 +40,7 @@ struct NodeVitals {
     field("clock_error_ms", self.clock_error_ms);
     field("full_links", self.full_links);
     field("crash_looping", self.crash_looping);
+    field("stopping", self.stopping);
   }
 };
 

@@ -13,6 +13,8 @@ namespace {
 
 // A node whose links lose fewer messages is not silent for long.
 constexpr std::uint32_t kBlockingDropPercent = 50;
+// Of one core. A node that uses this much may be the bottleneck itself, rather than its link.
+constexpr std::uint64_t kSaturatedCpuPercent = 80;
 
 bool blocks_link(const FaultCommand& rule, NodeId a, NodeId b) {
   return rule.covers(a, b) &&
@@ -88,7 +90,10 @@ void LinkDiagnosis::add_link(NodeId a, NodeId b) {
   using Cause = FailingLink::Cause;
   const bool is_linked = availability_.are_linked(a, b);
   const bool full = is_full(a, b);
-  if (is_linked && !full) {
+  const auto is_saturated = [this](NodeId node) {
+    return find_node(node)->vitals.cpu_percent.value_or(0) >= kSaturatedCpuPercent;
+  };
+  if (is_linked && (!full || is_saturated(a) || is_saturated(b))) {
     return;
   }
   bool is_injected = false;

@@ -139,9 +139,13 @@ class NodeProblemFinder {
   }
 
   // A rule is stored at one end of its link, so it is unknown if that node's reports are lost.
+  // The last report of a node that is down may be older than the rule.
   void mention_unknown_faults(Problem& problem) const {
     const auto unheard = members_where(facts_, [&](const NodeFacts& node) {
-      return has_node(problem.nodes, node.id) && node.summary.reads == Condition::kUnknown;
+      const bool is_down = availability_.contact(node.id) == Contact::kDown &&
+                           !has_node(diagnosis_.cut_off(), node.id);
+      return has_node(problem.nodes, node.id) &&
+             (is_down || node.summary.reads == Condition::kUnknown);
     });
     if (facts_.allows_faults && !unheard.empty()) {
       append_sentence(problem.remedy, "If you have injected a fault, run `KV.FAULT heal`.");

@@ -14,6 +14,10 @@ bool may_lack_cause(const Problem& problem) {
          problem.kind == "link-one-way";
 }
 
+bool awaits_start(const Problem& problem) {
+  return problem.kind == "move-stuck" && problem.remedy.starts_with(kStartAwaitedNodes);
+}
+
 // A problem of these nodes' links whose cause is known. Null if there is none.
 const Problem* find_link_cause(const std::vector<const Health*>& views, const NodeIds& nodes) {
   for (const auto* view : views) {
@@ -42,6 +46,23 @@ Problem partition_problem(const NodeIds& running, const Health& health) {
   return problem;
 }
 
+// A node that a problem of its links names is running, although the report may call it down.
+Problem with_remedy_for_running(Problem stuck_move, const Health& health) {
+  const auto runs = [&health](NodeId id) {
+    const auto is_running = [id](const NodeHealth& node) {
+      return node.id == id && (node.state == "up" || node.state == "unreachable");
+    };
+    const auto is_cut_off = [id](const Problem& one) {
+      return is_link_problem(one) && has_node(one.nodes, id);
+    };
+    return std::ranges::any_of(health.nodes, is_running) ||
+           std::ranges::any_of(health.problems, is_cut_off);
+  };
+  auto& remedy = stuck_move.remedy;
+  remedy.replace(0, remedy.find('.') + 1, awaited_nodes_remedy(stuck_move.nodes, runs));
+  return stuck_move;
+}
+
 // The reporting node knows the consequences, whatever their cause is.
 Problem with_effect_of(const Problem& reported, Problem cause) {
   cause.severity = reported.severity;
@@ -54,7 +75,7 @@ Problem with_effect_of(const Problem& reported, Problem cause) {
 
 bool lacks_view_of(const Health& health, const NodeHealth& node) {
   return node.state != "up" && std::ranges::any_of(health.problems, [&node](const Problem& one) {
-           return may_lack_cause(one) && has_node(one.nodes, node.id);
+           return (may_lack_cause(one) || awaits_start(one)) && has_node(one.nodes, node.id);
          });
 }
 
@@ -81,7 +102,9 @@ void add_other_views(const std::vector<Health>& views, Health& health) {
     for (const auto node : one.nodes) {
       (has_node(running, node) ? answered : rest).push_back(node);
     }
-    if (answered.empty() || !may_lack_cause(one)) {
+    if (!answered.empty() && awaits_start(one)) {
+      add_once(with_remedy_for_running(one, health));
+    } else if (answered.empty() || !may_lack_cause(one)) {
       add_once(one);
     } else if (!is_absence_problem(one)) {
       const auto* cause = find_link_cause(unheard, one.nodes);

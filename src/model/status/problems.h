@@ -24,7 +24,11 @@ Problem link_problem(const std::vector<FailingLink>& links,
                      const std::vector<InjectedFault>& faults = {});
 // A notice of the injected faults that are not the cause of a link problem.
 Problem fault_notice(const std::vector<InjectedFault>& faults);
+// One sentence, for a move that waits for these nodes. It starts with kStartAwaitedNodes unless all
+// of them run.
+std::string awaited_nodes_remedy(const NodeIds& nodes, const NodePredicate& runs);
 
+inline constexpr ByteView kStartAwaitedNodes = "Start, repair or remove";
 inline constexpr const char* kFaultRemedy =
     "Run `KV.FAULT heal`, which clears all injected faults.";
 

@@ -69,6 +69,14 @@ TEST_F(Remedies, AFullLinkIsNotBlamedOnTheFirewall) {
   EXPECT_EQ(kinds(), "fault link-full");
 }
 
+TEST_F(Remedies, AQueueAtASaturatedNodeIsNoFullLink) {
+  node(1).vitals.full_links = ids({3});
+  node(3).vitals.cpu_percent = 100;
+  EXPECT_EQ(health().state, "healthy");
+  mute(3, 1);
+  EXPECT_EQ(kinds(), "link-full");
+}
+
 TEST_F(Remedies, AnInjectedFaultIsNamedWithoutItsRemainingTime) {
   node(1).summary.faults = {{1, "cut 1 2 for 9.5s"}, {1, "drop 1 3 100% seed 7 oneway"}};
   kill(2);
@@ -89,9 +97,11 @@ TEST_F(Remedies, AFaultDoesNotHideADeadNode) {
 
 TEST_F(Remedies, AFaultAtAnUnheardNodeIsAPossibility) {
   kill(3);
-  lose_reports(3);
   EXPECT_THAT(worst().remedy, Not(HasSubstr("KV.FAULT")));
   facts_.allows_faults = true;
+  EXPECT_THAT(worst().remedy, HasSubstr("`KV.FAULT heal`"));
+  lose_reports(3);
+  node(3).is_connected = true;
   EXPECT_THAT(worst().remedy, HasSubstr("`KV.FAULT heal`"));
 }
 
@@ -144,6 +154,27 @@ TEST_F(OtherViews, ANodeThatHasAnsweredIsNotToBeStartedOrRemoved) {
   EXPECT_THAT(report.problems[0].remedy, StartsWith("Check the network"));
   EXPECT_THAT(report.problems[1].remedy, StartsWith("Start node 4,"));
   EXPECT_EQ(report.nodes[4].state, "unreachable");
+}
+
+TEST_F(OtherViews, AStuckMoveNeedsNoStartOfANodeThatHasAnswered) {
+  start(ids({1, 2, 3, 4, 5}));
+  kill(4);
+  kill(5);
+  node(3).membership = MemberState::kLeaving;
+  facts_.moves = {{"main", 1, 3, ids({4, 5}), ""}};
+  const auto remedy_after = [this](const NodeIds& answered) {
+    std::vector<Health> views;
+    for (const auto id : answered) {
+      views.emplace_back().node = id;
+    }
+    auto report = health();
+    add_other_views(views, report);
+    return report.problems.back().remedy;
+  };
+  EXPECT_THAT(remedy_after({}), StartsWith("Start, repair or remove nodes 4 and 5. To keep"));
+  EXPECT_THAT(remedy_after(ids({5})), StartsWith("Start, repair or remove node 4. To keep"));
+  EXPECT_THAT(remedy_after(ids({4, 5})),
+              StartsWith("Solve the other problems of nodes 4 and 5. To keep"));
 }
 
 TEST_F(OtherViews, TheFaultAtAnUnheardNodeIsTheCause) {

@@ -185,13 +185,15 @@ void PeerHealth::check_for_queue(NodeId node, bool is_reply) {
   }
 }
 
-void PeerHealth::on_uptime(NodeId node, ClientId run, Duration uptime) {
+void PeerHealth::on_uptime(NodeId node, ClientId run, Duration uptime, bool expects_to_run) {
   auto& peer = peers_[node];
   if (run == peer.run.id) {
     peer.run.uptime = std::max(peer.run.uptime, uptime);
+    peer.run.expects_to_run = expects_to_run;
   } else if (run != peer.previous_run.id) {  // otherwise the probe is late
-    peer.short_runs = peer.run.id && peer.run.uptime < kShortRun ? peer.short_runs + 1 : 0;
-    peer.previous_run = std::exchange(peer.run, Run{run, uptime});
+    const bool crashed_early = peer.run.expects_to_run && peer.run.uptime < kShortRun;
+    peer.short_runs = crashed_early ? peer.short_runs + 1 : 0;
+    peer.previous_run = std::exchange(peer.run, Run{run, uptime, expects_to_run});
   }
 }
 
@@ -207,9 +209,11 @@ void PeerHealth::refresh() {
     if (now - previous > 2 * kProbeInterval && previous - peer.answered_at <= kProbeOverdue) {
       peer.answered_at = now;
     }
-    if (!runtime_.windows().link_state(node).has_backlog) {
+    // Messages also wait for a peer that is overloaded or frozen, whatever the link could carry.
+    const auto queue = runtime_.windows().link_state(node);
+    if (!queue.has_backlog || queue.is_peer_late || !is_reachable(node)) {
       peer.backlog_since.reset();
-    } else if (!peer.backlog_since) {
+    } else if (!peer.backlog_since || *peer.backlog_since < membership_.peers().at(node).up_since) {
       peer.backlog_since = now;
     }
     if (const auto trip = round_trip(runtime_.self(), node)) {

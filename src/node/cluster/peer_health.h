@@ -71,7 +71,7 @@ class PeerHealth {
   Contact contact(NodeId node) const;
   // Messages pass in both directions, though perhaps slowly.
   bool is_reachable(NodeId node) const { return contact(node) <= Contact::kCongested; }
-  // The link to the peer is congested, or the peer answers while other messages queue up.
+  // The link to the peer is congested, or the peer answers and keeps up while messages queue up.
   bool is_full(NodeId node) const;
   // For how long answers() has been false.
   Duration silent_for(NodeId node) const;
@@ -86,7 +86,7 @@ class PeerHealth {
   // Of this node, or of a peer that has recently reported it. Such a node answers, and stores
   // nothing.
   bool has_stalled_disk(NodeId node) const;
-  // The peer has restarted several times after short runs, and has not yet outlasted the last one.
+  // The peer has crashed several times after short runs, and has not yet outlasted the last one.
   // It may be up or down.
   bool is_crash_looping(NodeId node) const;
   // Of the connected peers, as of the last refresh().
@@ -104,8 +104,8 @@ class PeerHealth {
       check_for_queue(node, is_reply);
     }
   }
-  // `run` identifies a start of the peer.
-  void on_uptime(NodeId node, ClientId run, Duration uptime);
+  // `run` identifies a start of the peer. If it ends while it `expects_to_run`, it has crashed.
+  void on_uptime(NodeId node, ClientId run, Duration uptime, bool expects_to_run);
   void on_report(NodeId node, std::optional<HealthReport> report) {
     reports_.put(node, std::move(report));
   }
@@ -118,6 +118,7 @@ class PeerHealth {
   struct Run {
     ClientId id;
     Duration uptime{};  // as of its last probe
+    bool expects_to_run = false;
   };
   struct Peer {
     Instant answered_at;
@@ -132,7 +133,7 @@ class PeerHealth {
     std::optional<Duration> round_trip;
     Run run;
     Run previous_run;
-    int short_runs = 0;  // that have ended, in a row
+    int short_runs = 0;  // that have crashed, in a row
   };
 
   void check_for_queue(NodeId node, bool is_reply);

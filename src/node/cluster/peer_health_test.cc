@@ -125,6 +125,12 @@ TEST_F(PeerHealthTest, ALinkThatAnswersIsFullAfterALastingBacklogOrDelay) {
   EXPECT_TRUE(health.is_full(kSecond));
 }
 
+TEST_F(PeerHealthTest, ABacklogForAnOverloadedPeerIsNoFullLink) {
+  runtime.windows().set_link_state(kSecond, {.has_backlog = true, .is_peer_late = true});
+  probe(40);
+  EXPECT_FALSE(health.is_full(kSecond));
+}
+
 TEST_F(PeerHealthTest, ANearPeerBecomesDistantOnlySlowly) {
   probe(8);
   probe(40, 40ms);
@@ -138,17 +144,26 @@ TEST_F(PeerHealthTest, ANearPeerBecomesDistantOnlySlowly) {
 TEST_F(PeerHealthTest, ACrashLoopLastsUntilARunOutlivesTheEarlierOnes) {
   health.on_probe(kSecond);
   for (const unsigned run : {1U, 2U, 1U, 2U, 3U}) {  // one probe of the first run is late
-    health.on_uptime(kSecond, ClientId(run), 5s);
+    health.on_uptime(kSecond, ClientId(run), 5s, true);
   }
   EXPECT_FALSE(health.is_crash_looping(kSecond));
-  health.on_uptime(kSecond, ClientId(4), 1s);
+  health.on_uptime(kSecond, ClientId(4), 1s, true);
   EXPECT_TRUE(health.is_crash_looping(kSecond));
   elapse(kCrashLoopAbsence);
   EXPECT_FALSE(health.is_crash_looping(kSecond));
   health.on_probe(kSecond);
   EXPECT_TRUE(health.is_crash_looping(kSecond));
-  health.on_uptime(kSecond, ClientId(4), 13s);
+  health.on_uptime(kSecond, ClientId(4), 13s, true);
   EXPECT_FALSE(health.is_crash_looping(kSecond));
+}
+
+TEST_F(PeerHealthTest, AnnouncedStopsAreNoCrashLoop) {
+  health.on_probe(kSecond);
+  for (unsigned run = 1; run <= 5; ++run) {
+    health.on_uptime(kSecond, ClientId(run), 1s, true);
+    EXPECT_FALSE(health.is_crash_looping(kSecond)) << run;
+    health.on_uptime(kSecond, ClientId(run), 5s, false);
+  }
 }
 
 TEST_F(PeerHealthTest, AnOwnPauseChangesNoRank) {

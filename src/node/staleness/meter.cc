@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "model/status/health_text.h"
+
 namespace kvorum::node {
 namespace {
 
@@ -46,7 +48,6 @@ void StalenessMeter::on_message(const Query& query, StalenessProbe probe) {
   const auto now = runtime_.now().mono;
   peer.last = {probe.run, probe.sent, uptime()};
   cluster_.peer_health.on_probe(query.from);
-  cluster_.peer_health.on_uptime(query.from, probe.run, probe.sent);
   if (probe.echo.run == runtime_.client_id()) {
     const auto trip = peer.clock.add(
         {runtime_.started() + probe.echo.sent, probe.echo.received, probe.sent, now});
@@ -56,6 +57,9 @@ void StalenessMeter::on_message(const Query& query, StalenessProbe probe) {
     }
   }
   if (probe.report) {
+    // Releases up to 0.7 announce no stop, so their restarts never count as crashes.
+    const bool expects_to_run = status::decode_vitals(probe.report->summary).stopping == false;
+    cluster_.peer_health.on_uptime(query.from, probe.run, probe.sent, expects_to_run);
     cluster_.peer_health.on_report(query.from, std::exchange(probe.report->health, {}));
   }
   const auto sent = peer.clock.to_local(probe.sent);

@@ -51,6 +51,8 @@ class StalenessMeter {
   // After the replicas have applied the writes of this iteration. Returns whether it has
   // refreshed PeerHealth and sent the regular reports.
   bool drain();
+  // Sends the next reports in this iteration, because the process may not live until they are due.
+  void report_now() { report_.set(runtime_.now().mono); }
 
   // The lines of INFO staleness: one for each keyspace, replica and source.
   std::vector<status::Record> records() const;

@@ -34,6 +34,7 @@ std::string VitalsSampler::encode() {
   vitals_.uptime_seconds = (now - deps_.runtime.started()) / 1s;
   vitals_.clock_error_ms = deps_.cluster.clock.error_ms();
   vitals_.catch_ups = deps_.catch_ups.report();
+  vitals_.stopping = is_stopping_;
   add_peers();
   return status::encode_vitals(vitals_);
 }

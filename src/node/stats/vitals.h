@@ -28,6 +28,7 @@ class VitalsSampler {
 
   // Only the redundancy, unless the node runs in a process of its own.
   std::string encode();
+  void begin_shutdown() { is_stopping_ = true; }
 
  private:
   void sample();
@@ -39,6 +40,7 @@ class VitalsSampler {
   std::optional<std::uint64_t> cpu_usec_;
   std::uint64_t errors_ = 0;
   std::int64_t next_slow_id_ = 0;
+  bool is_stopping_ = false;
 };
 
 }  // namespace kvorum::node
