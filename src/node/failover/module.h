@@ -36,7 +36,6 @@ class FailoverModule {
   explicit FailoverModule(const Deps& deps);
   FailoverModule(const FailoverModule&) = delete;  // its parts refer to one another
 
-  // Returns false if the query is malformed.
   void on_message(const Query& query, const Heartbeat& heartbeat);
   void on_transfer(NodeId peer) { monitor_.on_transfer(peer); }
   void on_metadata();
