@@ -26,9 +26,8 @@ void Pacer::end_interval(Instant now) {
   std::erase_if(receivers_, [now](const auto& one) {
     return now >= one.second.ready_at + kReceiverIdleTimeout;
   });
-  own_.is_late = busy_ && delays_ > kLateDelay * samples_;
-  delays_ = {};
-  samples_ = 0;
+  own_.is_late = busy_ && late_ > on_time_;
+  late_ = on_time_ = {};
   own_.end_interval();
   for (auto& [id, peer] : peers_) {
     peer.end_interval();
@@ -38,8 +37,7 @@ void Pacer::end_interval(Instant now) {
 }
 
 void Pacer::on_timer_delay(Duration delay) {
-  delays_ += delay;
-  ++samples_;
+  (delay > kLateDelay ? late_ : on_time_) += kSampleInterval + delay;
 }
 
 bool Pacer::is_late(Instant now) {

@@ -25,8 +25,9 @@ class Pacer final : public raft::CatchUpPace {
   static constexpr std::size_t kCatchUpFactor = 4;
   static constexpr std::int64_t kBusyEvents = 20;   // requests and log writes in one interval
   static constexpr Duration kSampleInterval = 5ms;  // of on_timer_delay()
-  // As the mean of an interval. A loop that is fully used, and keeps up, stays just below it.
-  static constexpr Duration kLateDelay = std::chrono::microseconds(500);
+  // An idle loop fires a timer sooner. Any loop is held up now and then, also by the transfer
+  // itself, so a loop counts as late only if that lasts for more than half of an interval.
+  static constexpr Duration kLateDelay = std::chrono::microseconds(250);
   static constexpr int kMaxSlowdown = 16;
 
   void on_request() { ++events_; }
@@ -81,8 +82,8 @@ class Pacer final : public raft::CatchUpPace {
   std::int64_t events_ = 0;
   bool busy_ = false;
   Instant sample_until_ = Instant::min();
-  Duration delays_{};  // the sum of this interval's samples
-  std::int64_t samples_ = 0;
+  Duration late_{};     // the part of this interval whose samples were late
+  Duration on_time_{};  // and the part whose samples were not
   Slowdown own_;
   std::map<NodeId, Slowdown> peers_;  // that were late recently
   std::uint64_t move_rate_ = 0;

@@ -50,6 +50,7 @@ void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now
       return;
     }
   }
+  is_provisional_ = (is_provisional_ || !clock.runs()) && (!age.is_measured || age.is_stale);
   clock.follow(reading, now.mono, runtime_.options().heartbeat);
   const auto time = clock.at(now.mono);
   error_ms_ = std::max(time - sent, sent + age.limit_ms - time);

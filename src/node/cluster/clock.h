@@ -26,6 +26,9 @@ class ClusterClock {
   WallClocks& walls() { return walls_; }
   // Sets group 0's clock from a message of a node that knows its log time, plus the message's age.
   void follow(LogClock& clock, const raft::Message& message, Now now);
+  // Whether the last message that set the clock may have waited unnoticed, as it does if this node
+  // is paused just after its start. Without a leader, the next message from any node replaces it.
+  bool is_provisional() const { return is_provisional_; }
   // The log time of group 0, which leaderless keyspaces use. A node that has met too few others
   // since its start falls back on its own clock.
   Now now() const;
@@ -69,6 +72,7 @@ class ClusterClock {
   std::int64_t error_ms_ = 0;  // as of the last reading that was followed
   std::int64_t ahead_ms_ = 0;
   bool skewed_ = false;
+  bool is_provisional_ = false;
 };
 
 }  // namespace kvorum::node

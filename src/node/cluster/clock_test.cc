@@ -56,6 +56,19 @@ TEST_F(ClusterClockTest, AFirstReadingIsNoOlderThanTheProcess) {
   EXPECT_LT(ahead_ms(), -597'000);
 }
 
+TEST_F(ClusterClockTest, AReadingBeforeTheFirstRoundTripIsProvisional) {
+  EXPECT_FALSE(cluster.clock.is_provisional());
+  cluster.clock.walls().keep_only({});
+  log_clock = LogClock();
+  receive(15'000);
+  EXPECT_EQ(ahead_ms(), -15'000);
+  EXPECT_TRUE(cluster.clock.is_provisional());
+  cluster.clock.walls().on_round_trip(kLeader, 2 * kDelayMs * 1ms, now().mono);
+  receive(kDelayMs);
+  EXPECT_EQ(ahead_ms(), 0);
+  EXPECT_FALSE(cluster.clock.is_provisional());
+}
+
 TEST_F(ClusterClockTest, PeersMayBeOffByTheirRoundTrips) {
   EXPECT_EQ(cluster.clock.error_to_peers_ms(), 4 * kDelayMs);
 }

@@ -133,7 +133,8 @@ WallClocks::Age WallClocks::age(NodeId node, WallMs wall, Now now) const {
   const auto sent = since_epoch(wall);
   const auto age = std::max(estimate(found->second, now) - sent, Duration());
   const auto limit = std::max(now.mono.time_since_epoch() + offset - sent + width, age);
-  return {age / 1ms, limit / 1ms, age > recent_interval(found->second).width + kReadingResolution};
+  return {age / 1ms, limit / 1ms, age > recent_interval(found->second).width + kReadingResolution,
+          found->second.round_trip.has_value()};
 }
 
 std::optional<WallMs> WallClocks::of_most(const std::vector<NodeId>& nodes, Now now) const {

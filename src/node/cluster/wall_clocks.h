@@ -25,6 +25,8 @@ class WallClocks {
     std::int64_t limit_ms = 0;
     // Older than the shortest round trip: it was queued, or its sender's clock has stepped back.
     bool is_stale = false;
+    // Until the first round trip, a reading that was queued cannot be told from a wrong clock.
+    bool is_measured = false;
   };
 
   // `assumed_round_trip` stands in until a peer's first round trip is measured.

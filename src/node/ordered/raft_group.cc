@@ -63,8 +63,10 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
   const bool leads = message.type == raft::MessageType::kAppend ||
                      message.type == raft::MessageType::kHeartbeat ||
                      message.type == raft::MessageType::kSnapshot;
+  const bool follows_anybody = !clock_.runs() || (id_ == kMetaPartition && !core_->leader() &&
+                                                  cluster_clock_.is_provisional());
   if (message.log_time != WallMs() &&
-      (!clock_.runs() || (leads && message.term >= core_->term()))) {
+      (follows_anybody || (leads && message.term >= core_->term()))) {
     // Every node stamps and expires leaderless keys by its own clock of group 0. In other groups
     // only the leader does, and a successor that lags just keeps keys for longer.
     if (id_ == kMetaPartition) {

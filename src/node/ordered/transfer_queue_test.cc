@@ -67,6 +67,18 @@ TEST_F(TransferQueueTest, ALateLoopDoublesThePausesUpToALimitAndRecoversGraduall
   EXPECT_EQ(pacer.worst_slowdown(), 15);
 }
 
+TEST_F(TransferQueueTest, ALoopIsLateOnlyIfItIsHeldUpForMostOfAnInterval) {
+  auto& pacer = runtime.pacer();
+  for (const Duration stall : {30ms, 60ms}) {
+    for (int sample = 0; sample < 10; ++sample) {
+      pacer.on_timer_delay(Pacer::kLateDelay / 2);
+    }
+    pacer.on_timer_delay(stall);
+    make_busy();
+    EXPECT_EQ(pacer.is_late(now().mono), stall == 60ms);
+  }
+}
+
 TEST_F(TransferQueueTest, ALateReceiverSlowsOnlyItsOwnTransfers) {
   runtime.pacer().set_peer_late(kPeer, true);
   runtime.pacer().end_interval(now().mono);
