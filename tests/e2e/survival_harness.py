@@ -13,7 +13,6 @@ import pathlib
 import re
 import signal
 import subprocess
-import textwrap
 import threading
 from typing import NamedTuple
 
@@ -41,8 +40,8 @@ class Library(NamedTuple):
 def start_haproxy(test, folder: pathlib.Path, replacements: dict[str, str]) -> int:
     """Runs the configuration of the manual with these parts replaced, and returns its port."""
     port = free_base_port(1)
-    section = re.search(r"^    listen kvorum\n(     .*\n)+", page("developing/connect.md"), re.M)
-    config = textwrap.dedent(section[0])
+    section = re.search(r"^listen kvorum\n( .*\n)+", page("developing/connect.md"), re.M)
+    config = section[0]
     for old, new in {"127.0.0.1:6379": f"127.0.0.1:{port}", **replacements}.items():
         assert old in config, old
         config = config.replace(old, new)
