@@ -6,13 +6,15 @@ if it has one of these forms:
     COMMAND    # OK, # NOQUORUM, # "text"    the output contains that word or text
     COMMAND    # (integer) 2, # (nil)        redis-cli's last reply is exactly that
     COMMAND    # in terminal 2               it runs beside the following commands
+    # Terminal 2 prints "text".              that command prints the text, now or soon
     # Press Ctrl-C in terminal 2.            that command is stopped
 
 Any other command must exit with 0 and print no error. A block of the type `text` right after a
 command must appear in its output, where `...` stands for any part of a line. Output that varies
 goes in a block without a type. The page's ports are replaced with free ones.
 
-A block of code whose first line is a comment with a file name is saved under that name.
+A block of code whose first line is a comment with a file name is saved under that name. The
+indented lines in a block of code are not commands.
 """
 
 import contextlib
@@ -27,9 +29,11 @@ from harness import BINARY, run, wait_for
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 STEP = re.compile(r"^    (?!PATH=)(.+)(?:\n\n```text\n((?:.*\n)*?)```)?", re.M)
 FILE = re.compile(r"^```\w+\n((?:#|//) (\w+\.\w+)\n(?:.*\n)*?)```", re.M)
+CODE = re.compile(r"^```(?!text)\w+\n(?:.*\n)*?```", re.M)
 OUTCOME = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')
 LAST_REPLY = re.compile(r" # (?:\(integer\) (-?\d+)|\(nil\))")
 TERMINAL = re.compile(r"(.+) # in terminal (\d)")
+PRINTS = re.compile(r'# Terminal (\d) prints "(.+)"')
 CTRL_C = re.compile(r"# Press Ctrl-C in terminal (\d)")
 FAILED = re.compile(r"^(ERR|\(error\)|kvorum:|bash:(?!.* Killed )|curl:|visit.py:|Traceback)", re.M)
 END = "the command has ended with"
@@ -110,33 +114,42 @@ class PageRunner:
             output += printed
         raise AssertionError(f"the shell has exited at: {line}\n{output}")
 
-    def expect(self, line, pattern):
+    def expect(self, line, pattern, soon=False):
         def check():
             output = self.run_line(line)[1]
             if not re.search(pattern, output):
                 raise OSError(f"{line}\nprinted: {output}")
             return True
-        if re.search(r"\b(get|GET)\b", line):  # a replica may not have heard of the last write yet
+        # A replica may not have heard of the last write yet.
+        if soon or re.search(r"\b(get|GET)\b", line):
             wait_for(check, pattern)
         else:
             check()
 
     def follow(self, name):
         """Runs a page's commands, and returns the number of stated outcomes that it checked."""
-        checked = 0
+        checked, terminals = 0, {}
         for source, file_name in FILE.findall(page(name)):
             with open(os.path.join(self.folder, file_name), "w", encoding="utf-8") as file:
                 file.write(self.replaced(source))
-        for command, block in STEP.findall(FILE.sub("", page(name))):
+        for command, block in STEP.findall(CODE.sub("", page(name))):
             line = self.localized(command)
             if pattern := stated_output(line, self.replaced(block)):
                 self.expect(line, pattern)
                 checked += 1
                 continue
+            if found := PRINTS.match(line):
+                self.expect(f"cat terminal{found[1]}.log", re.escape(found[2]), soon=True)
+                checked += 1
+                continue
             if found := TERMINAL.match(line):
-                line = f"{found[1]} >terminal{found[2]}.log 2>&1 & terminal{found[2]}=$!"
+                terminals[found[2]] = found[1]
+                log = f"terminal{found[2]}.log"  # emptied before the next step can read it
+                line = f": >{log}; {found[1]} >{log} 2>&1 & terminal{found[2]}=$!"
             elif found := CTRL_C.match(line):
                 line = f"kill $terminal{found[1]} && wait $terminal{found[1]}"
+                if terminals.get(found[1], "").startswith("redis-cli"):  # the signal kills it
+                    line += f" 2>/dev/null; test $? = {128 + signal.SIGTERM}"
             code, output = self.run_line(line)
             if code != 0 or FAILED.search(output):
                 raise AssertionError(f"{line}\nexited with {code}, and printed: {output}")
