@@ -52,12 +52,12 @@ class Operator(PageRunner):
             config.write_text(self.replaced(config.read_text()))
         return result
 
-    def expect(self, line, pattern):
+    def expect(self, line, pattern, **options):
         check = super().expect
         if line.startswith(("kvorum status", "curl")):  # these observe a state that takes a moment
             wait_for(lambda: check(line, pattern) or True, pattern)
         else:
-            check(line, pattern)
+            check(line, pattern, **options)
 
     def follow(self, name, without=()):
         """Joins continued lines, and leaves out the sections with the headings in `without`."""
