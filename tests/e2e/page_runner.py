@@ -14,7 +14,7 @@ command must appear in its output, where `...` stands for any part of a line. Ou
 goes in a block without a type. The page's ports are replaced with free ones.
 
 A block of code whose first line is a comment with a file name is saved under that name. The
-indented lines in a block of code are not commands.
+indented lines in a fenced block are not commands.
 """
 
 import contextlib
@@ -27,9 +27,10 @@ import tempfile
 from harness import BINARY, run, wait_for
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-STEP = re.compile(r"^    (?!PATH=)(.+)(?:\n\n```text\n((?:.*\n)*?)```)?", re.M)
+# The first alternative skips a fenced block, and yields no command.
+STEP = re.compile(r"^```\w*\n(?:.*\n)*?```|^    (?!PATH=)(.+)(?:\n\n```text\n((?:.*\n)*?)```)?",
+                  re.M)
 FILE = re.compile(r"^```\w+\n((?:#|//) (\w+\.\w+)\n(?:.*\n)*?)```", re.M)
-CODE = re.compile(r"^```(?!text)\w+\n(?:.*\n)*?```", re.M)
 OUTCOME = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')
 LAST_REPLY = re.compile(r" # (?:\(integer\) (-?\d+)|\(nil\))")
 TERMINAL = re.compile(r"(.+) # in terminal (\d)")
@@ -42,6 +43,11 @@ END = "the command has ended with"
 def page(name):
     with open(os.path.join(ROOT, "docs", name), encoding="utf-8") as file:
         return file.read()
+
+
+def steps(text):
+    """Each command, with the block of output that follows it."""
+    return [(command, block) for command, block in STEP.findall(text) if command]
 
 
 def cluster_ports(first, base, nodes=3):
@@ -132,7 +138,7 @@ class PageRunner:
         for source, file_name in FILE.findall(page(name)):
             with open(os.path.join(self.folder, file_name), "w", encoding="utf-8") as file:
                 file.write(self.replaced(source))
-        for command, block in STEP.findall(CODE.sub("", page(name))):
+        for command, block in steps(page(name)):
             line = self.localized(command)
             if pattern := stated_output(line, self.replaced(block)):
                 self.expect(line, pattern)

@@ -12,7 +12,7 @@ from harness import ClusterTest, RespError, run, wait_for
 from import_complete_test import FUTURE, key
 from import_test import rdb_file, read_raw
 from memory_share_test import MB, LimitedCluster, unenforced_limit
-from page_runner import STEP, PageRunner, page, stated_output
+from page_runner import PageRunner, page, stated_output, steps
 from placement_harness import place
 from redis_source import send_all
 
@@ -324,7 +324,7 @@ class PlacedDatabases(RestoreTest):
         self.addCleanup(stop.set)
         with PageRunner(self.cluster.dir, self.cluster.base,
                         {"7101": str(self.cluster.base)}) as reader:
-            for command, block in STEP.findall(resharding_guide()):
+            for command, block in steps(resharding_guide()):
                 if "cache off" in command:
                     wait_for(lambda: acknowledged, "a write of the application")
                     before = self.settings()
@@ -347,7 +347,7 @@ class PlacedDatabases(RestoreTest):
         guide = resharding_guide().replace("1gb", "100kb").replace("allkeys-lru", "noeviction")
         with PageRunner(self.cluster.dir, self.cluster.base,
                         {"7101": str(self.cluster.base)}) as reader:
-            for command, block in STEP.findall(guide):
+            for command, block in steps(guide):
                 code, output = reader.run_line(reader.localized(command))
                 self.assertEqual(code, 0, output)
                 self.assertRegex(output, stated_output(command, block) or "|")
