@@ -79,10 +79,11 @@ inline constexpr Corner kRareCorners[] = {
     {"stale-quorums",
      "clients=1 think_us=20000 policy_ms=300 sync_ms=10000 cut_ms=600 fault_for_ms=300 "
      "faults_end_ms=30000"},
-    // W and R change often, and some nodes are late to hear of it.
+    // W and R change during long network partitions, so some nodes keep using the old values.
+    // Only two seeds in three keep R + W > N (policy_admin.cc), which the check requires.
     {"late-quorums",
-     "clients=1 think_us=20000 policy_ms=100 sync_ms=10000 clog_ms=200 fault_for_ms=200 "
-     "faults_end_ms=30000"},
+     "clients=1 operations=50 think_us=3000000 policy_ms=100 sync_ms=10000 delay_min_us=30000 "
+     "election_ms=600 heartbeat_ms=200 cut_ms=3000 fault_for_ms=3000 faults_end_ms=100000"},
 };
 
 // Short runs of situations that a sweep meets anyway, but only in some of its seeds.
@@ -359,6 +360,11 @@ inline constexpr Corner kCommonCorners[] = {
     {"merged-lifetimes",
      "operations=0 keys=1 merge_clients=4 merge_ttls=1 merge_operations=3000 merge_round_ms=200 "
      "request_timeout_ms=200 sync_ms=500 cut_ms=400 fault_for_ms=800 faults_end_ms=30000"},
+    // Slow links make TTL changes of a collection concurrent. There are no faults, because a write
+    // with an unknown outcome exempts its key from the comparison of expiry times.
+    {"concurrent-ttls",
+     "operations=0 keys=1 merge_clients=10 merge_operations=4000 merge_round_ms=50 sync_ms=5000 "
+     "delay_min_us=100000 election_ms=1000 heartbeat_ms=200 offset_ms=50 faults_end_ms=100000"},
     // Bulk data crosses long links.
     {"distant-snapshot",
      "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "

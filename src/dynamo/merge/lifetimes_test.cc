@@ -103,7 +103,7 @@ TEST(MergeLifetimes, AKeyOfAnEarlierReleaseKeepsItsRulesUntilItIsReplaced) {
   EXPECT_EQ(healed(stored + "b setex 30, a del", false), "-");
 }
 
-// docs/known-issues.md
+// docs/operating/upgrading.md
 TEST(MergeLifetimes, ByTheEarlierRulesANewCounterCanInheritAnUncollectedTtl) {
   expect_corrected("a setex 3, -, -, sync, a del, b incr", "1", "1 until 9");
   EXPECT_EQ(healed("a setex 3, -, -, gc, a del, b incr", false), "1");
