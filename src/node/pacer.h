@@ -27,7 +27,7 @@ class Pacer final : public raft::CatchUpPace {
   static constexpr Duration kSampleInterval = 5ms;  // of on_timer_delay()
   // An idle loop fires a timer sooner. Any loop is held up now and then, also by the transfer
   // itself, so a loop counts as late only if that lasts for more than half of an interval.
-  static constexpr Duration kLateDelay = std::chrono::microseconds(250);
+  static constexpr Duration kLateDelay = std::chrono::microseconds(500);
   static constexpr int kMaxSlowdown = 16;
 
   void on_request() { ++events_; }
