@@ -34,6 +34,17 @@ Bytes other_reply(const ScalarReplies::Reply& reply) {
   }
 }
 
+// The number of keys in `main`. INFO keyspace omits an empty database.
+ByteView key_count(ByteView info) {
+  constexpr ByteView kField = "\ndb0:keys=";
+  const auto at = info.find(kField);
+  if (at == ByteView::npos) {
+    return "0";
+  }
+  const auto rest = info.substr(at + kField.size());
+  return rest.substr(0, rest.find_first_not_of("0123456789"));
+}
+
 }  // namespace
 
 MemcachedFront::MemcachedFront(MemcachedOptions options, Bytes& out)
@@ -120,7 +131,8 @@ Front::Status MemcachedFront::begin() {
     case Verb::kFlushAll:
       return flush_all();
     case Verb::kStats:
-      return ask({"DBSIZE"}, {Owed::Kind::kStats, false, false, false, {}});
+      // Unlike DBSIZE, this does not wait for a partition that is down.
+      return ask({"INFO", "keyspace"}, {Owed::Kind::kStats, false, false, false, {}});
     case Verb::kVersion:
       return answer("VERSION " + Bytes(kLikeVersion));
     case Verb::kVerbosity:
@@ -346,12 +358,13 @@ Bytes MemcachedFront::line_for(const Owed& owed, const Reply& reply) const {
   if (is(Owed::Kind::kFlush, Kind::kStatus)) {
     return "OK";
   }
-  if (is(Owed::Kind::kStats, Kind::kInteger)) {
+  // INFO is in @dangerous, which the default user often lacks.
+  const bool denied = is(Owed::Kind::kStats, Kind::kError) && reply.text.starts_with("NOPERM");
+  if (denied || is(Owed::Kind::kStats, Kind::kBulk)) {
+    const auto items = denied ? "" : fmt::format("STAT curr_items {}\r\n", key_count(reply.text));
     return fmt::format(
-        "STAT version {}\r\nSTAT kvorum_version {}\r\nSTAT curr_items {}\r\nSTAT item_size_max "
-        "{}\r\n"
-        "END",
-        kLikeVersion, options_.version, reply.number, options_.limits.value_bytes);
+        "STAT version {}\r\nSTAT kvorum_version {}\r\n{}STAT item_size_max {}\r\nEND", kLikeVersion,
+        options_.version, items, options_.limits.value_bytes);
   }
   return other_reply(reply);
 }

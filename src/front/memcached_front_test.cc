@@ -305,6 +305,19 @@ TEST(Memcached, TheRestOfTheVerbs) {
       "OK\r\nOK\r\nEND\r\n");
 }
 
+TEST(Memcached, StatsUsesTheCountsThatTheNodeAlreadyHas) {
+  TestNode node;
+  EXPECT_THAT(talk(node, "stats\r\n"), testing::HasSubstr("STAT curr_items 0\r\n"));
+  EXPECT_THAT(node.log, ElementsAre("INFO keyspace"));
+}
+
+TEST(Memcached, StatsOmitsTheCountIfInfoIsNotPermitted) {
+  TestNode node;
+  node.errors = {{"keyspace", {ErrorCode::kNoPerm, {}}}};
+  EXPECT_EQ(talk(node, "stats\r\n"),
+            "STAT version 1.4.0\r\nSTAT kvorum_version 1.2.3\r\nSTAT item_size_max 20\r\nEND\r\n");
+}
+
 TEST(Memcached, QuitEndsTheConnectionBehindWhatIsOwed) {
   TestNode node;
   TestConnection connection(node, memcached(), TestConnection::Node::kSlow);

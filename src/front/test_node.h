@@ -60,8 +60,10 @@ class TestNode {
  private:
   void run(const std::vector<Bytes>& args, ReplyWriter& reply) {
     const auto& name = args[0];
-    if (name == "DBSIZE") {
-      return reply.integer(static_cast<std::int64_t>(rows.size()));
+    if (name == "INFO" && !errors.contains(args.at(1))) {
+      const auto db0 = "db0:keys=" + std::to_string(rows.size()) + ",expires=0,avg_ttl=0\r\n";
+      return reply.bulk("# Keyspace\r\n" + (rows.empty() ? "" : db0) +
+                        "db10:keys=7,expires=0,avg_ttl=0\r\n");
     }
     if (name == "FLUSHDB") {
       rows.clear();

@@ -82,7 +82,8 @@ class Memcached(FrontsTest):
         one.set("quiet", "1", noreply=True)
         self.assertEqual(one.get("quiet"), b"1")
         self.assertEqual(one.version(), b"1.4.0")
-        self.assertEqual(int(one.stats()[b"curr_items"]), self.cluster.ask(1, "DBSIZE"))
+        keys = self.cluster.ask(1, "DBSIZE")
+        wait_for(lambda: int(one.stats()[b"curr_items"]) == keys, "the number of keys")
         self.assertTrue(two.flush_all(noreply=False))
         self.assertEqual(self.cluster.ask(3, "DBSIZE"), 0)
 
@@ -203,6 +204,7 @@ class Memcached(FrontsTest):
         self.cluster.kill(3)
         self.assertRegex(self.memcached(2, b"set k 0 0 1\r\n3\r\nversion\r\n"),
                          rb"^SERVER_ERROR (NOLEADER|UNKNOWN) [^\r\n]+\r\nVERSION 1\.4\.0\r\n$")
+        self.assertIn(b"STAT curr_items 1\r\n", self.memcached(2, b"stats\r\n"))
 
 
 class ThreeBytes(FrontsTest):
