@@ -133,6 +133,10 @@ Front::Status MemcachedFront::begin() {
     case Verb::kStats:
       // Unlike DBSIZE, this does not wait for a partition that is down.
       return ask({"INFO", "keyspace"}, {Owed::Kind::kStats, false, false, false, {}});
+    case Verb::kStatsReset:
+      return answer("RESET");  // `stats` reports no counters
+    case Verb::kNoOp:
+      return answer("MN");
     case Verb::kVersion:
       return answer("VERSION " + Bytes(kLikeVersion));
     case Verb::kVerbosity:

@@ -263,7 +263,7 @@ TEST(Memcached, KeysHaveUpTo250BytesAndNoControlCharacters) {
 
 TEST(Memcached, WhatMakesNoSenseIsAnsweredAndTheConnectionGoesOn) {
   EXPECT_EQ(talk("\r\nnonsense\r\nGET a\r\nget\r\ndelete\r\ndelete a 1\r\nincr a\r\ntouch a x\r\n"
-                 "flush_all 1\r\nverbosity\r\nmn\r\nversion\r\n"),
+                 "flush_all 1\r\nverbosity\r\nmg\r\nversion\r\n"),
             "ERROR\r\nERROR\r\nERROR\r\nERROR\r\nERROR\r\nCLIENT_ERROR bad command line "
             "format\r\nERROR\r\nCLIENT_ERROR invalid exptime argument\r\nSERVER_ERROR flush_all "
             "with a delay is not supported\r\nERROR\r\nERROR\r\nVERSION 1.4.0\r\n");
@@ -316,6 +316,13 @@ TEST(Memcached, StatsOmitsTheCountIfInfoIsNotPermitted) {
   node.errors = {{"keyspace", {ErrorCode::kNoPerm, {}}}};
   EXPECT_EQ(talk(node, "stats\r\n"),
             "STAT version 1.4.0\r\nSTAT kvorum_version 1.2.3\r\nSTAT item_size_max 20\r\nEND\r\n");
+}
+
+TEST(Memcached, StatsResetAndMnReplyAfterEarlierRequests) {
+  TestNode node;
+  EXPECT_EQ(talk(node, "set a 0 0 1 noreply\r\n1\r\nget a\r\nmn\r\nstats reset\r\n", SIZE_MAX,
+                 TestConnection::Node::kSlow),
+            "VALUE a 0 1\r\n1\r\nEND\r\nMN\r\nRESET\r\n");
 }
 
 TEST(Memcached, QuitEndsTheConnectionBehindWhatIsOwed) {

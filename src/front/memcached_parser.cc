@@ -41,7 +41,8 @@ constexpr std::array kShapes = {
     Shape{"decr", Verb::kDecr, 3, 3, true},
     Shape{"touch", Verb::kTouch, 3, 3, true},
     Shape{"flush_all", Verb::kFlushAll, 1, 2, true},
-    Shape{"stats", Verb::kStats, 1, 1, false},
+    Shape{"stats", Verb::kStats, 1, 2, false},
+    Shape{"mn", Verb::kNoOp, 1, 1, false},
     Shape{"version", Verb::kVersion, 1, 1, false},
     Shape{"verbosity", Verb::kVerbosity, 1, 2, true},
     Shape{"quit", Verb::kQuit, 1, 1, false},
@@ -192,6 +193,12 @@ MemcachedParser::Status MemcachedParser::parse_line() {
       request_.delta = delta.value_or(0);
       return delta ? take_keys(1) : refuse("CLIENT_ERROR invalid numeric delta argument");
     }
+    case Verb::kStats:
+      if (words_.size() == 1) {
+        return Status::kRequest;
+      }
+      request_.verb = Verb::kStatsReset;
+      return words_[1] == "reset" ? Status::kRequest : refuse(kUnknown);
     case Verb::kVerbosity:
       return words_.size() == 1 && !request_.silent ? refuse(kUnknown) : Status::kRequest;
     default:

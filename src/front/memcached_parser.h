@@ -35,6 +35,8 @@ enum class MemcachedVerb : std::uint8_t {
   kTouch,
   kFlushAll,
   kStats,
+  kStatsReset,
+  kNoOp,
   kVersion,
   kVerbosity,
   kQuit,
