@@ -15,6 +15,7 @@ using Kind = ScalarReplies::Kind;
 
 // A lifetime above this is a time since 1970.
 constexpr std::int64_t kLongestLifetime_s = 30 * 24 * 3600;
+constexpr std::uint64_t kUnusedVersion = INT64_MAX;
 constexpr ByteView kEnd = "\r\n";
 constexpr ByteView kNotNumeric = "CLIENT_ERROR cannot increment or decrement non-numeric value";
 // Of a memcached without meta commands: libmemcached does not take our 0.x for a version.
@@ -280,7 +281,9 @@ Front::Status MemcachedFront::go_on_changing() {
   if (change_->verb != Verb::kCas) {
     return ask({"KV.CAS", change_->key, change_->old, change_->fresh, "KEEPTTL"}, owed);
   }
-  version_ = std::to_string(change_->delta);
+  // A cas with 0 matches nothing, but KV.IF 0 would create the key. A leaderless keyspace, where
+  // gets reports 0, still refuses the request; EXISTS would make its clients retry forever.
+  version_ = std::to_string(change_->delta == 0 ? kUnusedVersion : change_->delta);
   ask({"KV.IF", version_, "SET", change_->key, change_->fresh}, owed);
   add_flags(change_->flags);
   add_lifetime(change_->lifetime_s, {});

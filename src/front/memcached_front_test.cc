@@ -235,8 +235,8 @@ TEST(Memcached, NoreplyIsSilentAlsoOfErrors) {
 TEST(Memcached, WhatCannotBeStoredAsItIsIsRefusedAndItsDataIsNoCommand) {
   TestNode node;
   const Bytes get = "get a\r\n";
-  EXPECT_EQ(talk(node, "cas a 0 0 5 0\r\nget b\r\n" + get),
-            "SERVER_ERROR cas needs a value returned by gets in an ordered keyspace\r\nEND\r\n");
+  EXPECT_EQ(talk(node, "cas a 0 0 5 x\r\nget b\r\n" + get),
+            "CLIENT_ERROR bad command line format\r\nEND\r\n");
   EXPECT_EQ(talk(node, "set a 0 0 21\r\nget b\r\nget c\r\nget d\r\n\r\n" + get),
             "SERVER_ERROR object too large for cache\r\nEND\r\n");
   EXPECT_EQ(talk(node, "set a x 0 5\r\nget b\r\n" + get),
@@ -323,6 +323,14 @@ TEST(Memcached, StatsResetAndMnReplyAfterEarlierRequests) {
   EXPECT_EQ(talk(node, "set a 0 0 1 noreply\r\n1\r\nget a\r\nmn\r\nstats reset\r\n", SIZE_MAX,
                  TestConnection::Node::kSlow),
             "VALUE a 0 1\r\n1\r\nEND\r\nMN\r\nRESET\r\n");
+}
+
+TEST(Memcached, CasWithZeroMatchesNothing) {
+  TestNode node;
+  node.rows = {{"a", {"1", {}}}};
+  EXPECT_EQ(talk(node, "cas a 0 0 1 0\r\n2\r\ncas b 0 0 1 0\r\n2\r\nget a b\r\n"),
+            "EXISTS\r\nNOT_FOUND\r\nVALUE a 0 1\r\n1\r\nEND\r\n");
+  EXPECT_THAT(node.log, testing::Each(testing::Not(testing::StartsWith("KV.IF 0 "))));
 }
 
 TEST(Memcached, QuitEndsTheConnectionBehindWhatIsOwed) {

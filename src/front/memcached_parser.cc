@@ -243,8 +243,6 @@ MemcachedParser::Status MemcachedParser::parse_store() {
   const auto unique = cas ? parse_number<std::uint64_t>(words_[5]) : std::uint64_t{1};
   if (!is_key(words_[1]) || !flags || !seconds || !unique) {
     refuse(kBadFormat);
-  } else if (*unique == 0) {
-    refuse("SERVER_ERROR cas needs a value returned by gets in an ordered keyspace");
   } else if (*size > limits_.value_bytes) {
     refuse("SERVER_ERROR object too large for cache");
   } else {

@@ -72,6 +72,8 @@ class Memcached(FrontsTest):
         self.assertEqual(self.cluster.ask(3, "SET", "k", "redis"), "OK")
         self.assertFalse(two.cas("k", "late", one.gets("k")[1] + b"0", noreply=False))
         self.assertIsNone(two.cas("none", "late", unique, noreply=False))
+        self.assertIs(two.cas("k", "zero", b"0", noreply=False), False)
+        self.assertIsNone(two.cas("none", "zero", b"0", noreply=False))
         self.assertEqual(one.get("k"), b"redis")
         self.assertTrue(one.add("n", "10", noreply=False))
         self.assertEqual((one.incr("n", 5), two.decr("n", 20), one.incr("none", 1)), (15, 0, None))
@@ -165,9 +167,6 @@ class Memcached(FrontsTest):
         self.assertEqual(self.client(2).get("n"), b"180")
 
     def test_what_cannot_be_is_refused_and_the_connection_goes_on(self):
-        one = self.client(1)
-        with self.assertRaisesRegex(MemcacheServerError, "cas needs a value returned by gets"):
-            one.cas("k", "1", b"0")
         big = b"x" * (1 + (16 << 20))
         self.assertEqual(
             self.memcached(1, b"set k 0 0 %d\r\n" % len(big), big, b"\r\nget k\r\nset k 0 0 1\r\n"
@@ -259,7 +258,7 @@ class LeaderlessFronts(FrontsTest):
                          b"STORED\r\nVALUE k 5 1\r\n1\r\nEND\r\n")
         self.assertEqual(self.memcached(1, b"set k 0 100 1\r\n1\r\n"), b"STORED\r\n")
         for request in (b"add k 0 0 1\r\n1\r\n", b"incr k 1\r\n", b"append k 0 0 1\r\n1\r\n",
-                        b"touch k 1\r\n", b"cas k 0 0 1 7\r\n1\r\n"):
+                        b"touch k 1\r\n", b"cas k 0 0 1 7\r\n1\r\n", b"cas k 0 0 1 0\r\n1\r\n"):
             with self.subTest(request):
                 self.assertRegex(self.memcached(1, request), refused)
         self.assertEqual(self.three(1, b"px2gxd"), b"A2A")
