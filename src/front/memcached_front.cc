@@ -184,7 +184,14 @@ Front::Status MemcachedFront::ask_key() {
   }
   keys_left_ = before || !last;
   Owed owed{before ? Owed::Kind::kBeforeGet : Owed::Kind::kGet, false, last, unique, Bytes(key)};
-  if (!before) {
+  if (touches && request.lifetime_s < 0) {
+    // GETEX deletes the key, so the flags are read first. The value comes from GETEX, so that only
+    // one of several clients receives it.
+    owed.kind = before ? Owed::Kind::kFlags : Owed::Kind::kExpiring;
+    if (before) {
+      return ask({"KV.RECEIPT", "KV.AT", "quorum", "GET", key}, std::move(owed));
+    }
+  } else if (!before) {
     return ask({"KV.RECEIPT", "GET", key}, std::move(owed));
   }
   ask({"GETEX", key}, std::move(owed));
@@ -296,7 +303,8 @@ void MemcachedFront::on_reply(const Reply& reply) {
   owed_.pop_front();
   if (owed.kind == Owed::Kind::kChange) {
     on_change(reply);
-  } else if (owed.kind == Owed::Kind::kGet || owed.kind == Owed::Kind::kBeforeGet) {
+  } else if (owed.kind == Owed::Kind::kGet || owed.kind == Owed::Kind::kBeforeGet ||
+             owed.kind == Owed::Kind::kFlags || owed.kind == Owed::Kind::kExpiring) {
     on_value(owed, reply);
   } else if (!owed.silent) {
     out_ += line_for(owed, reply);
@@ -310,14 +318,15 @@ void MemcachedFront::on_reply(const Reply& reply) {
 
 void MemcachedFront::put_value(const Owed& owed, const Reply& reply, std::size_t offset,
                                ByteView slice) {
-  if (get_failed_) {
+  if (get_failed_ || owed.kind == Owed::Kind::kFlags) {
     return;
   }
   if (offset == 0) {
-    fmt::format_to(std::back_inserter(out_), "VALUE {} {} {}", owed.text, reply.tag,
+    const auto& receipt = owed.kind == Owed::Kind::kExpiring ? flags_ : reply;
+    fmt::format_to(std::back_inserter(out_), "VALUE {} {} {}", owed.text, receipt.tag,
                    reply.text.size());
     if (owed.unique) {
-      fmt::format_to(std::back_inserter(out_), " {}", reply.version);
+      fmt::format_to(std::back_inserter(out_), " {}", receipt.version);
     }
     out_ += kEnd;
   }
@@ -329,7 +338,11 @@ void MemcachedFront::put_value(const Owed& owed, const Reply& reply, std::size_t
 
 // An error is the end of the whole answer: clients expect no END behind it.
 void MemcachedFront::on_value(const Owed& owed, const Reply& reply) {
-  const bool answers = owed.kind == Owed::Kind::kGet;
+  const bool answers = owed.kind == Owed::Kind::kGet || owed.kind == Owed::Kind::kExpiring;
+  if (owed.kind == Owed::Kind::kFlags) {
+    flags_.tag = reply.tag;
+    flags_.version = reply.version;
+  }
   if (!get_failed_ && reply.kind != Kind::kBulk && reply.kind != Kind::kNil) {
     get_failed_ = true;
     out_ += other_reply(reply);

@@ -67,6 +67,8 @@ class MemcachedFront final : public Front {
       kText,
       kGet,
       kBeforeGet,
+      kFlags,     // the read before a kExpiring
+      kExpiring,  // the GETEX of a gat with a negative TTL
       kStore,
       kDelete,
       kTouch,
@@ -138,12 +140,13 @@ class MemcachedFront final : public Front {
   ScalarReplies replies_;
   Error no_error_;
   std::vector<ByteView> args_;
-  std::string lifetime_;      // of the last request
-  std::string version_;       // of it
-  std::size_t next_key_ = 0;  // of the parsed get's
-  bool keys_left_ = false;    // it is to be asked for
-  bool touched_ = false;      // by gat, which asks twice
-  bool get_failed_ = false;   // its answer has ended with an error
+  std::string lifetime_;                        // of the last request
+  std::string version_;                         // of it
+  std::size_t next_key_ = 0;                    // of the parsed get's
+  bool keys_left_ = false;                      // it is to be asked for
+  bool touched_ = false;                        // by gat, which asks twice
+  bool get_failed_ = false;                     // its answer has ended with an error
+  Reply flags_{ScalarReplies::Kind::kNil, {}};  // the tag and version from the last kFlags
   std::optional<Change> change_;
   std::optional<bool> merges_;  // whether `main` has conflict=merge; the first incr or decr asks
   std::deque<Owed> owed_;

@@ -333,6 +333,16 @@ TEST(Memcached, CasWithZeroMatchesNothing) {
   EXPECT_THAT(node.log, testing::Each(testing::Not(testing::StartsWith("KV.IF 0 "))));
 }
 
+TEST(Memcached, GatWithANegativeTtlReturnsTheValueOnce) {
+  for (const auto speed : {TestConnection::Node::kFast, TestConnection::Node::kSlow}) {
+    TestNode node;
+    node.rows = {{"a", {"1", {}, 4, 16}}, {"b", {"2", {}, 5, 0}}, {"c", {"", {}, 6, 3}}};
+    EXPECT_EQ(
+        talk(node, "gat -1 a none b a\r\ngats -1 c\r\nget a b c\r\n", SIZE_MAX, speed),
+        "VALUE a 16 1\r\n1\r\nVALUE b 0 1\r\n2\r\nEND\r\nVALUE c 3 0 6\r\n\r\nEND\r\nEND\r\n");
+  }
+}
+
 TEST(Memcached, QuitEndsTheConnectionBehindWhatIsOwed) {
   TestNode node;
   TestConnection connection(node, memcached(), TestConnection::Node::kSlow);

@@ -166,6 +166,12 @@ class Memcached(FrontsTest):
         self.assertEqual(errors, [])
         self.assertEqual(self.client(2).get("n"), b"180")
 
+    def test_gat_with_a_negative_ttl_returns_the_value_once(self):
+        for value in (b"v", b"x" * (4 << 20)):
+            item = b"%d\r\n%s\r\n" % (len(value), value)
+            self.assertEqual(self.memcached(2, b"set once 5 0 " + item, b"gat -1 once once\r\n"),
+                             b"STORED\r\nVALUE once 5 " + item + b"END\r\n")
+
     def test_what_cannot_be_is_refused_and_the_connection_goes_on(self):
         big = b"x" * (1 + (16 << 20))
         self.assertEqual(
