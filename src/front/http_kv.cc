@@ -313,7 +313,7 @@ Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOpt
                           "the request names no key: /v1/kv/{key} or /v1/kv/?key={key}");
   }
   if (request.body.size() > options.value_bytes) {
-    return error_response(413, "ERR", "the value is too large");
+    return value_too_large(options.value_bytes);
   }
   if (!put && !request.body.empty()) {
     return error_response(400, "ERR", "only a PUT may have a body");

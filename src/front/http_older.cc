@@ -178,7 +178,10 @@ Routed older_exchange(HttpRequest& request, const HttpTarget& target, const Http
     return error_response(ask.error());
   }
   if (target.path != "/put" && request.body.size() > kMaxKeyBody) {
-    return error_response(413, "ERR", "only a PUT may have a value");
+    return error_response(
+        413, "ERR",
+        fmt::format("only a PUT may have a value: the limit for this body is {} bytes",
+                    kMaxKeyBody));
   }
   auto body = parse_older_body(request);
   if (!body) {
@@ -212,7 +215,7 @@ Routed older_exchange(HttpRequest& request, const HttpTarget& target, const Http
     return error_response(400, "ERR", "no value is given");
   }
   if (value->size() > options.value_bytes) {
-    return error_response(413, "ERR", "the value is too large");
+    return value_too_large(options.value_bytes);
   }
   auto command = with_context(*ask, {"SET", *key, std::move(*value)});
   return std::make_unique<OlderExchange>(std::move(*ask), Kind::kPut, std::move(command));

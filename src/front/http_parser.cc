@@ -5,6 +5,8 @@
 
 #include "front/http_parser.h"
 
+#include <fmt/format.h>
+
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
 #include <utility>
@@ -77,12 +79,15 @@ Field field_of(http::field name, ByteView text) {
   return Field::kCount;
 }
 
-HttpRefusal refusal_of(const ErrorOf& failed) {
+HttpRefusal refusal_of(const ErrorOf& failed, const HttpLimits& limits) {
   if (failed == http::error::header_limit) {
-    return {431, "the request's header is too large"};
+    return {431, fmt::format("the request's header is too large: the limit is {} bytes",
+                             limits.header_bytes)};
   }
   if (failed == http::error::body_limit) {
-    return {413, "the request's body is too large"};
+    return {413, fmt::format(
+                     "the request's body is too large: the limit is {} bytes{}", limits.body_bytes,
+                     limits.body_bytes > 0 ? ", and a value must fit max_value_bytes" : "")};
   }
   if (failed == http::error::bad_version) {
     return {400, "only HTTP/1.0 and HTTP/1.1 are supported"};
@@ -211,7 +216,7 @@ HttpParser::Status HttpParser::next(ByteView bytes, std::size_t& used) {
     if (failed) {
       refusal_ = message_->hosts() > 1
                      ? HttpRefusal{400, "the request has more than one Host header"}
-                     : refusal_of(failed);
+                     : refusal_of(failed, limits_);
       return Status::kRefused;
     }
   }

@@ -149,6 +149,12 @@ HttpResponse error_response(unsigned status, ByteView code, ByteView message, Ou
   return response;
 }
 
+HttpResponse value_too_large(std::size_t limit_bytes) {
+  return error_response(
+      413, "ERR",
+      fmt::format("the value is too large: the limit is {} bytes (max_value_bytes)", limit_bytes));
+}
+
 HttpResponse error_response(const Error& error) {
   return error_response(status_of(error.code), resp_code(error.code),
                         error.detail.empty() ? default_text(error.code) : error.detail,

@@ -39,6 +39,8 @@ HttpResponse error_response(unsigned status, ByteView code, ByteView message,
 // The node's error under the status that fits it: 503 with Retry-After for what may pass, 504 for
 // an unknown outcome.
 HttpResponse error_response(const Error& error);
+// The 413 for a value that exceeds max_value_bytes.
+HttpResponse value_too_large(std::size_t limit_bytes);
 
 // A JSON string of it, quotes included; what is no UTF-8 is replaced.
 std::string json_text(ByteView text);

@@ -370,6 +370,14 @@ TEST_F(Http, BadInputGetsItsStatusAndChangesNothing) {
   EXPECT_TRUE(rows_.rows.empty());
 }
 
+TEST_F(Http, ASizeErrorNamesTheLimit) {
+  const Bytes large(1200, 'x');
+  const auto* limit = "the limit is 1000 bytes (max_value_bytes)";
+  EXPECT_THAT(ask("PUT /v1/kv/k", "", large), HasSubstr(limit));
+  EXPECT_THAT(ask("PUT /put", "", R"({"key":"k","value":")" + large + "\"}"), HasSubstr(limit));
+  EXPECT_THAT(ask("PUT /v1/kv/k", "", Bytes(1501, 'x')), HasSubstr("the limit is 1500 bytes"));
+}
+
 TEST_F(Http, BytesThatAreNoRequestEndTheConnection) {
   const std::pair<Bytes, int> cases[] = {
       {"nonsense\r\n\r\n", 400},
