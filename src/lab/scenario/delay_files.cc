@@ -181,14 +181,38 @@ Result<void> read_delay_matrix(const std::string& text, Duration unit, Scenario&
   return problem.found() ? Result<void>(problem.error()) : fit(ports, std::move(delays), scenario);
 }
 
+// Removes comments, which start with # or // after white space, and keeps the line numbers.
+std::string without_comments(const std::string& text) {
+  std::istringstream stream(text);
+  std::string out;
+  for (std::string line; std::getline(stream, line);) {
+    bool quoted = false;
+    for (std::size_t at = 0; at < line.size(); ++at) {
+      quoted = quoted != (line[at] == '"');
+      const bool after_space = at == 0 || line[at - 1] == ' ' || line[at - 1] == '\t';
+      if (!quoted && after_space && (line[at] == '#' || line.compare(at, 2, "//") == 0)) {
+        line.resize(at);
+      }
+    }
+    out.append(line).append(stream.eof() ? "" : "\n");
+  }
+  return out;
+}
+
+// Also true of a malformed matrix, so that its error is about JSON.
+bool is_delay_matrix(const std::string& text) {
+  const auto first = text.find_first_not_of(" \t\r\n");
+  return (first != std::string::npos && (text[first] == '{' || text[first] == '[')) ||
+         text.find("\"delays\"") != std::string::npos;
+}
+
 }  // namespace
 
 Result<void> read_delay_file(const std::string& text, std::optional<Duration> unit,
                              Scenario& scenario) {
-  const auto first = text.find_first_not_of(" \t\r\n");
-  return first != std::string::npos && text[first] == '{'
-             ? read_delay_matrix(text, unit.value_or(1ms), scenario)
-             : read_server_list(text, unit.value_or(1s), scenario);
+  const auto content = without_comments(text);
+  return is_delay_matrix(content) ? read_delay_matrix(content, unit.value_or(1ms), scenario)
+                                  : read_server_list(content, unit.value_or(1s), scenario);
 }
 
 }  // namespace kvorum::lab

@@ -93,6 +93,23 @@ TEST(DelayMatrix, AnExplicitUnitApplies) {
   EXPECT_FALSE(read_delay_file(R"({"addresses": ["a"], "delays": [[86401]]})", 1s, scenario));
 }
 
+TEST(DelayFile, BothFormatsMayHaveComments) {
+  for (const auto* text :
+       {"# means\r\n// in ms\r\n{\"addresses\": [\"a #1:7001\"], // one\r\n\"delays\": [[5]]}",
+        "# no \"delays\" matrix\n0 0.01\t# seconds\n// servers\n1 h 7001 # one"}) {
+    Scenario scenario;
+    ASSERT_TRUE(read_delay_file(text, std::nullopt, scenario)) << text;
+    EXPECT_THAT(scenario.ports, ElementsAre(7001));
+    EXPECT_EQ(scenario.delays.at(0).delay.most, 10ms);
+  }
+  EXPECT_EQ(list_error("# delays\n2 1\n"), "line 2: the minimum exceeds the maximum");
+}
+
+TEST(DelayMatrix, OtherTextBeforeItIsAJsonError) {
+  EXPECT_THAT(matrix_error("# a\n/* b */ {\"addresses\": [\"a\"], \"delays\": [[1]]}"),
+              testing::StartsWith("line 2, column 1: syntax error"));
+}
+
 TEST(DelayMatrix, ErrorsNameThePlace) {
   EXPECT_EQ(matrix_error("{"),
             "line 1, column 2: syntax error while parsing object key - unexpected end of input; "
