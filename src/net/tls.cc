@@ -18,6 +18,9 @@
 namespace kvorum::net {
 namespace {
 
+// Besides its data, a record uses at most two cipher blocks: for its tag and for a partial block.
+constexpr std::uint64_t kRecordCipherOverheadBytes = 32;
+
 // The first error of this thread, which led to the others; none of them stays.
 std::string take_error() {
   const auto code = ERR_peek_error();
@@ -151,10 +154,22 @@ int TlsStream::read_socket(BIO* bio, char* into, int size) {
 }
 
 int TlsStream::write_socket(BIO* bio, const char* from, int size) {
-  const auto& stream = *static_cast<const TlsStream*>(BIO_get_data(bio));
-  const auto count =
-      ::send(stream.socket_, from, static_cast<std::size_t>(size), MSG_DONTWAIT | MSG_NOSIGNAL);
+  constexpr int kFlags = MSG_DONTWAIT | MSG_NOSIGNAL;
+  auto& stream = *static_cast<TlsStream*>(BIO_get_data(bio));
+  auto& update = stream.unsent_key_update_;
   BIO_clear_retry_flags(bio);
+  if (stream.is_updating_key_) {
+    update.append(from, static_cast<std::size_t>(size));
+    return size;
+  }
+  ssize_t count = 0;
+  while (!update.empty() &&
+         (count = ::send(stream.socket_, update.data(), update.size(), kFlags)) >= 0) {
+    update.erase(0, static_cast<std::size_t>(count));
+  }
+  if (update.empty()) {
+    count = ::send(stream.socket_, from, static_cast<std::size_t>(size), kFlags);
+  }
   if (count < 0 && (errno == EAGAIN || errno == EINTR)) {
     BIO_set_retry_write(bio);
   }
@@ -205,8 +220,32 @@ ssize_t TlsStream::send(const char* from, std::size_t size) {
       return sent > 0 && errno == EAGAIN ? static_cast<ssize_t>(sent) : -1;
     }
     sent += static_cast<std::size_t>(result);
+    encrypted_bytes_ += static_cast<std::uint64_t>(result) + kRecordCipherOverheadBytes;
+    if (encrypted_bytes_ >= bytes_per_key_ && !update_key()) {
+      return -1;
+    }
   }
   return static_cast<ssize_t>(sent);
+}
+
+// Replaces the sending key. SSL_key_update(3) requires TLS 1.3 and no pending write, so this
+// follows a successful write. The message goes to a buffer, because OpenSSL would not read while it
+// waits for a full socket. The other side is not asked to update its key, so it need not write.
+bool TlsStream::update_key() {
+  encrypted_bytes_ = 0;
+  if (SSL_version(ssl_.get()) < TLS1_3_VERSION) {
+    return true;
+  }
+  is_updating_key_ = true;
+  const bool updated = SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) == 1 &&
+                       SSL_do_handshake(ssl_.get()) == 1;
+  is_updating_key_ = false;
+  if (!updated) {
+    broken_ = true;
+    why_ = "cannot update the key: " + take_error();
+    errno = EPROTO;
+  }
+  return updated;
 }
 
 // 0: the other side has ended.

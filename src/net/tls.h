@@ -40,6 +40,10 @@ class TlsStream {
  public:
   enum class Greeting : std::uint8_t { kDone, kReads, kWrites, kFailed };
 
+  // One AES-GCM key may encrypt 2^24.5 full records (RFC 8446, 5.5), and this is 2^24. A lower
+  // limit would needlessly disconnect clients with kernel TLS, many of which cannot update a key.
+  static constexpr std::uint64_t kBytesPerKey = std::uint64_t{256} << 30;
+
   TlsStream(SSL* ssl, int socket);
   TlsStream(const TlsStream&) = delete;
   TlsStream& operator=(const TlsStream&) = delete;
@@ -54,6 +58,7 @@ class TlsStream {
   // Tells the other side that nothing more comes.
   void end();
   const std::string& why() const { return why_; }
+  void set_bytes_per_key(std::uint64_t bytes) { bytes_per_key_ = bytes; }
 
  private:
   struct Free {
@@ -65,6 +70,7 @@ class TlsStream {
   static int read_socket(BIO* bio, char* into, int size);
   static int write_socket(BIO* bio, const char* from, int size);
   static long control_socket(BIO* bio, int what, long number, void* at);
+  bool update_key();
   ssize_t fail(int result);
 
   int socket_;
@@ -73,6 +79,10 @@ class TlsStream {
   std::unique_ptr<SSL, Free> ssl_;
   std::string why_;
   bool broken_ = false;
+  std::uint64_t bytes_per_key_ = kBytesPerKey;
+  std::uint64_t encrypted_bytes_ = 0;  // with the current sending key
+  bool is_updating_key_ = false;
+  Bytes unsent_key_update_;  // precedes the next record on the socket
 };
 
 struct FreeTls {

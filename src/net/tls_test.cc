@@ -2,10 +2,14 @@
 #include "net/tls.h"
 
 #include <gtest/gtest.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <cerrno>
+#include <string>
 
 #include "base/bytes.h"
 #include "net/peer_secret.h"
@@ -71,6 +75,50 @@ TEST_F(TlsPair, KnowsThatMoreMayHaveComeWhileTheRestOfARecordWaited) {
   EXPECT_TRUE(server_->may_have_more());
   EXPECT_EQ(receive(2), "ef");
   EXPECT_FALSE(server_->may_have_more() && receive(2) != "nothing");
+}
+
+TEST_F(TlsPair, SendsOneKeyUpdateWhenTheKeyReachesItsLimit) {
+  constexpr int kKeyUpdateBytes = 27;  // record header 5, message 5, content type 1, tag 16
+  const Bytes text(1000, 'x');
+  const auto bytes_on_the_wire = [&] {
+    send(text);
+    int bytes = 0;
+    EXPECT_EQ(::ioctl(sockets_[1], FIONREAD, &bytes), 0);
+    EXPECT_EQ(receive(text.size()), text);
+    return bytes;
+  };
+  client_->set_bytes_per_key(2 * text.size());
+  const int record = bytes_on_the_wire();
+  for (int key = 0; key < 3; ++key) {
+    EXPECT_EQ(bytes_on_the_wire(), record);
+    EXPECT_EQ(bytes_on_the_wire(), record + kKeyUpdateBytes);
+  }
+}
+
+TEST_F(TlsPair, BothSidesUpdateTheirKeysWhileTheirWritesAreBlocked) {
+  Bytes text;
+  for (int i = 0; text.size() < (std::size_t{4} << 20); ++i) {
+    text += std::to_string(i);
+  }
+  const std::array streams{client_.get(), server_.get()};
+  std::array<std::size_t, 2> sent{};
+  std::array<Bytes, 2> received;
+  Bytes buffer(5000, '\0');  // less than a record, so keys also change while one is partly read
+  for (int round = 0; received[0].size() + received[1].size() < 2 * text.size(); ++round) {
+    ASSERT_LT(round, 100'000);
+    for (std::size_t side = 0; side < 2; ++side) {
+      auto& stream = *streams[side];
+      stream.set_bytes_per_key(1);
+      const auto wrote = stream.send(text.data() + sent[side], text.size() - sent[side]);
+      ASSERT_TRUE(wrote >= 0 || errno == EAGAIN) << stream.why();
+      sent[side] += static_cast<std::size_t>(std::max<ssize_t>(wrote, 0));
+      ASSERT_TRUE(stream.is_greeted());
+      const auto got = stream.receive(buffer.data(), buffer.size());
+      ASSERT_TRUE(got > 0 || errno == EAGAIN) << stream.why();
+      received[side].append(buffer, 0, static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
+    }
+  }
+  EXPECT_TRUE(received[0] == text && received[1] == text);
 }
 
 }  // namespace
