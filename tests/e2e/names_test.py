@@ -104,6 +104,18 @@ class Names(SystemFiles):
         wait_for(lambda: run("cli", "-h", "10.0.0.2", "-p", self.port(2), "PING",
                              check=False).stdout == "PONG\n", "the node on the network")
 
+    def test_binding_the_own_name_listens_beyond_loopback(self):
+        ip("address", "add", "10.0.0.2/32", "dev", "lo")
+        self.addCleanup(ip, "address", "delete", "10.0.0.2/32", "dev", "lo")
+        name = socket.gethostname().replace("localhost", "localhost.test")
+        self.replace("hosts", f"127.0.1.1 {name}\n")
+        self.configure(["10.0.0.2"])
+        self.start(1, "--bind", name, "--bind-peers", name, "--bind-http", name)
+        wait_for(lambda: run("cli", "-h", "10.0.0.2", "-p", self.port(1), "PING",
+                             check=False).stdout == "PONG\n", "the node on the network")
+        for offset in (1000, 2000):
+            socket.create_connection(("10.0.0.2", self.port(1) + offset)).close()
+
     def test_a_slow_name_server_does_not_prevent_links(self):
         server = NameServer(delay=3)  # longer than a handshake may take
         self.replace("resolv.conf", f"nameserver {NAME_SERVER}\noptions timeout:30 attempts:5\n")

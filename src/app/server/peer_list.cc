@@ -120,7 +120,7 @@ bool names_match(const std::string& one, const std::string& other) {
 LocalMachine this_machine(const std::string& bind) {
   return {own_host_name(), [bind](const std::string& host) {
             const auto addresses = resolve_host(host);
-            if (bind.empty() || is_wildcard_host(bind)) {
+            if (bind.empty() || is_wildcard_host(listening_host(bind))) {
               return std::ranges::any_of(addresses, is_local_address);
             }
             return std::ranges::find_first_of(addresses, resolve_host(bind)) != addresses.end();
@@ -168,17 +168,17 @@ Result<std::optional<client::Endpoint>> find_own_address(const PeerList& peers,
   return client::Endpoint{host, port.value_or(peers.front().port)};
 }
 
-bool is_own_name_on_loopback(const std::string& host) {
+std::string listening_host(const std::string& host) {
   if (host == "localhost" || !names_match(host, own_host_name())) {
-    return false;
+    return host;
   }
   const auto local = first_local_address(host);
-  return local && local->is_loopback();
+  return local && local->is_loopback() ? "0.0.0.0" : host;
 }
 
 std::string default_bind(const std::string& host) {
   const auto local = first_local_address(host);
-  return local && !is_own_name_on_loopback(host) ? local->to_string() : "0.0.0.0";
+  return local && listening_host(host) == host ? local->to_string() : "0.0.0.0";
 }
 
 std::optional<std::string> local_address_towards(const client::Endpoint& target) {

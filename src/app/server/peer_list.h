@@ -38,9 +38,9 @@ Result<std::optional<client::Endpoint>> find_own_address(const PeerList& peers,
                                                          std::optional<std::uint16_t> port,
                                                          const LocalMachine& machine);
 
-// Whether `host` is this machine's name, and resolves to a loopback address here, as with Debian's
-// /etc/hosts. Other machines resolve it to another address.
-bool is_own_name_on_loopback(const std::string& host);
+// `host`, or all addresses if it is this machine's name and resolves to a loopback address here, as
+// with Debian's /etc/hosts. Other machines resolve that name to another address.
+std::string listening_host(const std::string& host);
 // `host` if other machines can reach this one there, and otherwise all addresses.
 std::string default_bind(const std::string& host);
 

@@ -196,7 +196,7 @@ Result<std::vector<NodeConfig>> PeerStarter::listed_nodes() const {
 }
 
 std::string PeerStarter::bind_for(const std::string& host) const {
-  return options_.bind.empty() ? default_bind(host) : options_.bind;
+  return options_.bind.empty() ? default_bind(host) : listening_host(options_.bind);
 }
 
 Result<PeerStart> PeerStarter::finish(const std::string& settings, const NodeConfig& self,
@@ -360,7 +360,7 @@ Result<void> PeerStarter::find_self() {
                   .obstacle = obstacle_,
                   .settings = settings};
   const auto bind = bind_for(self_.host);
-  const auto bind_http = options_.bind_http.empty() ? bind : options_.bind_http;
+  const auto bind_http = options_.bind_http.empty() ? bind : listening_host(options_.bind_http);
   server_ = nullptr;
   return WaitingServer::open({net::Address{bind, self_.resp_port},
                               {{bind_http, self_.http_port}, {bind_http, options_.probe_port}},
@@ -380,7 +380,8 @@ Result<PeerStart> PeerStarter::join(const PeerReport& target) {
     const bool binds_one = !options_.bind.empty() && !is_wildcard_host(options_.bind);
     self.host = binds_one ? options_.bind : local_address_towards(target.peer).value_or("");
   }
-  const auto bind_peers = options_.bind_peers.empty() ? bind_for(self.host) : options_.bind_peers;
+  const auto bind_peers =
+      options_.bind_peers.empty() ? bind_for(self.host) : listening_host(options_.bind_peers);
   Joiner joiner({.target = to_string(target.peer), .retries = false}, NodeId(), options_.data,
                 bind_peers, options_.environment);
   return read_settings(lasting_settings(cluster, cluster.nodes))

@@ -391,12 +391,13 @@ void choose_ports(ServerFlags& flags, NodeConfig& self) {
     port = flags.discovery_ports[i].value_or(port);
   }
   if (flags.bind.empty() && !flags.join.target.empty()) {
-    flags.bind = is_own_name_on_loopback(self.host) ? "0.0.0.0" : self.host;
+    flags.bind = self.host;
   } else if (flags.bind.empty()) {
     flags.bind = self.host == "::1" ? self.host : "127.0.0.1";
   }
-  flags.bind_peers = flags.bind_peers.empty() ? flags.bind : flags.bind_peers;
-  flags.bind_http = flags.bind_http.empty() ? flags.bind : flags.bind_http;
+  flags.bind = listening_host(flags.bind);
+  flags.bind_peers = flags.bind_peers.empty() ? flags.bind : listening_host(flags.bind_peers);
+  flags.bind_http = flags.bind_http.empty() ? flags.bind : listening_host(flags.bind_http);
 }
 
 // Another start would find the same damage, so the package's unit does not restart after
