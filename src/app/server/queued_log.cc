@@ -2,16 +2,31 @@
 
 #include <fmt/format.h>
 #include <poll.h>
+#include <spdlog/details/os.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
+#include <chrono>
+#include <climits>
 #include <csignal>
-#include <string_view>
+#include <cstdio>
 #include <thread>
 #include <utility>
 
 namespace kvorum::app {
 namespace {
+
+constexpr Duration kLogDrainTimeout = 1s;
+constexpr std::size_t kActivityLogBytes = QueuedLog::kBufferBytes / 4 * 3;
+// The rest of the buffer is for errors, which may be the last lines of the process.
+constexpr std::size_t kOrdinaryLogBytes = QueuedLog::kBufferBytes / 16 * 15;
+// By level, from trace to critical.
+constexpr std::array kLogLevelColors{"\033[37m",   "\033[36m",   "\033[32m",
+                                     "\033[1;33m", "\033[1;31m", "\033[1;41m"};
+
+std::atomic<const std::atomic<bool>*> process_log_is_pending = nullptr;
+std::array<struct sigaction, NSIG> earlier_crash_actions;
 
 // Gives up if the reader has gone, or the disk is full.
 void write_log_bytes(int descriptor, std::string_view bytes) {
@@ -27,48 +42,116 @@ void write_log_bytes(int descriptor, std::string_view bytes) {
   }
 }
 
+// A pipe that is writable accepts PIPE_BUF bytes without blocking.
+bool log_output_has_room(int descriptor, std::size_t bytes) {
+  pollfd writable{descriptor, POLLOUT, 0};
+  return bytes <= PIPE_BUF && ::poll(&writable, 1, 0) == 1;
+}
+
+// A fault happens again after the return, and then meets the default action or a sanitizer's.
+void drain_log_at_crash(int number, siginfo_t* info, void*) {
+  QueuedLog::drain();
+  ::sigaction(number, &earlier_crash_actions[static_cast<std::size_t>(number)], nullptr);
+  if (info->si_code <= 0) {  // a process has sent the signal
+    ::raise(number);
+  }
+}
+
+void catch_crash_signals() {
+  struct sigaction action {};
+  action.sa_sigaction = drain_log_at_crash;
+  action.sa_flags = SA_SIGINFO | SA_ONSTACK;
+  for (const int number : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) {
+    ::sigaction(number, &action, &earlier_crash_actions[static_cast<std::size_t>(number)]);
+  }
+}
+
 }  // namespace
 
 std::shared_ptr<QueuedLog> QueuedLog::start(int descriptor) {
   auto log = std::make_shared<QueuedLog>();
+  log->descriptor_ = descriptor;
+  log->is_terminal_ = ::isatty(descriptor) == 1;
   log->queued_.reserve(kBufferBytes);
   sigset_t all;
   sigset_t before;
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);  // the signals are for the event loop
-  std::thread([log, descriptor] { log->write_lines(descriptor); }).detach();
+  std::thread([log] { log->write_lines(); }).detach();
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
   return log;
 }
 
-bool QueuedLog::stop(Duration timeout) {
-  std::unique_lock lock(mutex_);
-  is_stopping_ = true;
-  changed_.notify_all();
-  return changed_.wait_for(lock, timeout, [this] { return has_stopped_; });
+std::shared_ptr<QueuedLog> QueuedLog::of_process() {
+  static const auto kLog = [] {
+    auto log = start(STDERR_FILENO);
+    process_log_is_pending = &log->is_pending_;
+    cookie_io_functions_t calls{};
+    calls.write = [](void* cookie, const char* text, std::size_t size) {
+      auto& self = *static_cast<QueuedLog*>(cookie);
+      const std::lock_guard lock(self.mutex_);
+      self.add({text, size}, kBufferBytes, true);
+      return static_cast<ssize_t>(size);
+    };
+    if (auto* const stream = ::fopencookie(log.get(), "w", calls)) {
+      std::setvbuf(stream, nullptr, _IOLBF, BUFSIZ);
+      stderr = stream;  // glibc's standard streams are variables
+    }
+    catch_crash_signals();
+    return log;
+  }();
+  return kLog;
+}
+
+void QueuedLog::drain() {
+  const auto* const is_pending = process_log_is_pending.load();
+  const auto deadline = std::chrono::steady_clock::now() + kLogDrainTimeout;
+  while (is_pending != nullptr && *is_pending && std::chrono::steady_clock::now() < deadline) {
+    ::poll(nullptr, 0, 1);
+  }
 }
 
 void QueuedLog::sink_it_(const spdlog::details::log_msg& message) {
-  spdlog::memory_buf_t line;
-  formatter_->format(message, line);
-  const bool is_activity = message.logger_name == kActivityLogger;
-  if (queued_.size() + line.size() <= (is_activity ? kBufferBytes / 4 * 3 : kBufferBytes)) {
-    queued_.append(line.data(), line.size());
+  spdlog::memory_buf_t formatted;
+  formatter_->format(message, formatted);
+  std::string line(formatted.data(), formatted.size());
+  if (is_terminal_ && spdlog::details::os::is_color_terminal()) {
+    line.insert(message.color_range_end, "\033[m");
+    line.insert(message.color_range_start,
+                kLogLevelColors.at(static_cast<std::size_t>(message.level)));
+  }
+  if (message.logger_name == kActivityLogger) {
+    add(line, kActivityLogBytes, false);
+  } else {
+    add(line, message.level >= spdlog::level::err ? kBufferBytes : kOrdinaryLogBytes, true);
+  }
+}
+
+// A line that is written at once also survives SIGKILL. A writable terminal can still block.
+void QueuedLog::add(std::string_view text, std::size_t limit_bytes, bool may_write) {
+  if (may_write && !is_pending_ && !is_terminal_ && log_output_has_room(descriptor_, text.size())) {
+    const auto written = ::write(descriptor_, text.data(), text.size());
+    text.remove_prefix(written > 0 ? static_cast<std::size_t>(written) : 0);
+    if (text.empty()) {
+      return;
+    }
+  }
+  if (queued_.size() + text.size() <= limit_bytes) {
+    queued_.append(text);
   } else {
     ++dropped_;
   }
-  changed_.notify_all();
+  is_pending_ = true;
+  changed_.notify_one();
 }
 
-void QueuedLog::write_lines(int descriptor) {
+void QueuedLog::write_lines() {
   std::string lines;
   lines.reserve(kBufferBytes);
   std::unique_lock lock(mutex_);
   while (true) {
-    changed_.wait(lock, [this] { return !queued_.empty() || dropped_ > 0 || is_stopping_; });
-    if (queued_.empty() && dropped_ == 0) {
-      break;
-    }
+    is_pending_ = !queued_.empty() || dropped_ > 0;
+    changed_.wait(lock, [this] { return is_pending_.load(); });
     lines.clear();
     lines.swap(queued_);
     if (const auto dropped = std::exchange(dropped_, 0); dropped > 0) {
@@ -77,11 +160,9 @@ void QueuedLog::write_lines(int descriptor) {
       sink_it_({"", spdlog::level::warn, text});
     }
     lock.unlock();
-    write_log_bytes(descriptor, lines);
+    write_log_bytes(descriptor_, lines);
     lock.lock();
   }
-  has_stopped_ = true;
-  changed_.notify_all();
 }
 
 }  // namespace kvorum::app

@@ -1,15 +1,18 @@
-// A log sink that never blocks its callers. A thread writes the lines, and those that do not fit
-// into its buffer are dropped and counted.
+// A log sink that does not wait for its reader. A line is written at once if the output has room.
+// Otherwise a thread writes it later, and lines that do not fit into its buffer are dropped and
+// counted. Lines keep their order, because none is written at once while another is pending.
 #pragma once
 
 #include <spdlog/sinks/base_sink.h>
 
+#include <atomic>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 
 #include "base/time.h"
 
@@ -20,25 +23,31 @@ class QueuedLog final : public spdlog::sinks::base_sink<std::mutex> {
   // One buffer is filled while the other is written.
   static constexpr std::size_t kBufferBytes = std::size_t{512} << 10;
   static constexpr std::size_t kMemoryBytes = 2 * kBufferBytes;
-  // The lines of the logger with this name leave a quarter of the buffer to all others.
+  // The lines of the logger with this name are always queued, and leave a quarter of the buffer to
+  // all others.
   static constexpr const char* kActivityLogger = "activity";
 
   // The thread shares the sink, because it may be blocked when the process exits.
   static std::shared_ptr<QueuedLog> start(int descriptor);
 
-  // Ends the thread once all lines are written. Returns whether that happened in time.
-  bool stop(Duration timeout);
+  // The log on this process's standard error. From the first call on, it also takes what is printed
+  // to `stderr`, such as a failed CHECK, and a crash calls drain().
+  static std::shared_ptr<QueuedLog> of_process();
+  // Gives that log a second to write its pending lines. Safe in a signal handler.
+  static void drain();
 
  private:
   void sink_it_(const spdlog::details::log_msg& message) override;
   void flush_() override {}
-  void write_lines(int descriptor);
+  void add(std::string_view text, std::size_t limit_bytes, bool may_write);
+  void write_lines();
 
+  int descriptor_ = -1;
+  bool is_terminal_ = false;
   std::condition_variable changed_;
   std::string queued_;
   std::uint64_t dropped_ = 0;
-  bool is_stopping_ = false;
-  bool has_stopped_ = false;
+  std::atomic<bool> is_pending_ = false;  // the thread has work; changed only under the mutex
 };
 
 }  // namespace kvorum::app

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <spdlog/sinks/stdout_color_sinks.h>
 #include <spdlog/spdlog.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -59,13 +58,9 @@
 namespace kvorum::app {
 namespace {
 
-constexpr Duration kLogFlushTimeout = 1s;
-
-// Without a sink, each line is written to stderr at once.
-void set_up_log(const std::string& level, const spdlog::sink_ptr& sink = nullptr) {
+void set_up_log(const std::string& level) {
   spdlog::drop("kvorum");
-  auto log = sink != nullptr ? std::make_shared<spdlog::logger>("kvorum", sink)
-                             : spdlog::stderr_color_mt("kvorum");
+  auto log = std::make_shared<spdlog::logger>("kvorum", QueuedLog::of_process());
   log->set_pattern("%Y-%m-%dT%H:%M:%S.%e %^%l%$ %v");
   log->set_level(spdlog::level::from_str(level));
   log->flush_on(spdlog::level::trace);
@@ -440,9 +435,7 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   if (const auto free = check_ports(flags, self); !free) {
     return complain(kFailed, free.error().detail);
   }
-  // With --verbose, all lines are queued: a full pipe would otherwise block the ordinary ones.
-  const auto queue = flags.verbose ? QueuedLog::start(STDERR_FILENO) : nullptr;
-  set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level, queue);
+  set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level);
   drop_taken_discovery_ports(self, flags.bind, flags.config);
   const auto announced = parse_announcement(flags.announce, self);
   if (!announced) {
@@ -456,9 +449,6 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   const auto ended = serve(flags, *config, self, shared, joiner);
   if (ended) {
     spdlog::info("node {} has stopped", self.id.value());
-  }
-  if (queue != nullptr) {
-    queue->stop(kLogFlushTimeout);
   }
   if (!ended) {
     spdlog::shutdown();
@@ -500,6 +490,7 @@ void prepare_process() {
       ::open("/dev/null", O_RDWR);
     }
   }
+  QueuedLog::of_process();  // from here on, no message waits for the reader of stderr
   // Before the store opens, which sizes its cache of open tables by the limit.
   net::DescriptorLimit::raise_for(net::ServerOptions().max_clients);
 }
@@ -543,7 +534,10 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ServerFlags>();
   auto* server = app.add_subcommand("server", "Run one node");
   add_server_flags(server, *flags);
-  server->callback([flags, &exit_code] { exit_code = start_server(*flags); });
+  server->callback([flags, &exit_code] {
+    exit_code = start_server(*flags);
+    QueuedLog::drain();
+  });
 }
 
 }  // namespace kvorum::app
