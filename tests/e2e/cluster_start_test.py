@@ -7,11 +7,12 @@ import os
 import re
 import shlex
 import shutil
+import subprocess
 import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Connection, free_base_port, run, wait_for
+from harness import BINARY, DEADLINE, Connection, free_base_port, run, wait_for
 
 
 class ClusterStart(unittest.TestCase):
@@ -74,6 +75,34 @@ class ClusterStart(unittest.TestCase):
         restart.result()
         wait_for(lambda: self.get("/readyz")[0] == 200, "the node's own HTTP port")
         self.assertIn("plum", run("cli", "-p", self.base, "GET", "fruit").stdout)
+
+    def stall_the_next_start(self):
+        """Leaves a stopped node whose next start waits for a pipe, as for a slow disk."""
+        self.start("--nodes", 1)
+        run("cluster", "kill", 1, "--data", self.data)
+        path = os.path.join(self.data, "node1", "FORMAT")
+        os.rename(path, path + ".kept")
+        os.mkfifo(path)
+        self.addCleanup(os.close, os.open(path, os.O_RDWR))
+
+    def server_arguments(self):
+        return ["server", "--node", "1", "--config", os.path.join(self.data, "cluster.toml"),
+                "--data", os.path.join(self.data, "node1")]
+
+    def start_loading_server(self):
+        self.stall_the_next_start()
+        server = subprocess.Popen([BINARY, *self.server_arguments()], stderr=subprocess.PIPE,
+                                  text=True)
+        self.addCleanup(server.communicate)
+        self.addCleanup(server.kill)
+        self.assertTrue(any("loading data" in line for line in server.stderr))
+        return server
+
+    def test_a_node_that_loads_handles_sigterm(self):
+        server = self.start_loading_server()
+        server.terminate()
+        # The default action, which process 1 lacks, would give -15.
+        self.assertEqual(server.wait(DEADLINE), 0)
 
     def test_a_configuration_with_a_password_is_private(self):
         os.mkdir(self.data)

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
 #include <filesystem>
 #include <future>
 #include <thread>
@@ -477,10 +476,6 @@ Result<void> PeerStart::set_aside_if_dropped(const std::string& data) const {
 }
 
 Result<PeerStart> prepare_peer_start(const PeerStartOptions& options) {
-  // Every step may be interrupted, and process 1 of a container has no default handlers.
-  for (const int signal : {SIGTERM, SIGINT}) {
-    std::signal(signal, [](int) { ::_exit(kOk); });
-  }
   return parse_peers(options.peers.list, options.port).and_then([&](PeerList peers) {
     return PeerStarter(options, std::move(peers)).run();
   });

@@ -51,8 +51,7 @@ struct PeerStart {
   Result<void> set_aside_if_dropped(const std::string& data) const;
 };
 
-// Waits for as long as it takes. SIGTERM and SIGINT end the process at once, until the server
-// handles them.
+// Waits for as long as it takes. The process may exit at any step.
 Result<PeerStart> prepare_peer_start(const PeerStartOptions& options);
 
 }  // namespace kvorum::app

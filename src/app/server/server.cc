@@ -484,6 +484,14 @@ int run_with_peers(ServerFlags flags) {
 void prepare_process() {
   std::signal(SIGHUP, SIG_IGN);   // until the event loop handles it
   std::signal(SIGPIPE, SIG_IGN);  // the reader of the log may exit
+  // Until the event loop handles these. Every step of a start may be interrupted, and process 1 of
+  // a container has no default handlers.
+  for (const int number : {SIGTERM, SIGINT}) {
+    std::signal(number, [](int) {
+      QueuedLog::drain();
+      ::_exit(kOk);
+    });
+  }
   // If a standard stream is closed, a data file would get its descriptor, and the log's lines.
   for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) {
     if (::fcntl(stream, F_GETFD) < 0) {
