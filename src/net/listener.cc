@@ -23,7 +23,7 @@ constexpr Duration kRetryAfter = 100ms;  // when the process is out of file desc
 
 }  // namespace
 
-Result<void> Listener::open(const Address& address) {
+Result<void> Listener::bind(const Address& address, bool listens) {
   const auto cannot = [&address](const ErrorOf& failed) {
     if (failed == asio::error::address_in_use) {
       return fail(ErrorCode::kConfig, "port {} is in use", address.port);
@@ -62,8 +62,10 @@ Result<void> Listener::open(const Address& address) {
     if (!failed) {
       acceptor_.bind(endpoint, failed);
     }
-    if (!failed) {
+    if (!failed && listens) {
       acceptor_.listen(kBacklog, failed);
+    } else if (!failed) {  // sockets with this option share a port until one of them listens
+      acceptor_.set_option(asio::socket_base::reuse_address(false), failed);
     }
     // For 0.0.0.0, IPv4 alone will do if another program has the IPv6 port.
     if (!failed || (failed == asio::error::address_in_use && address.host != "0.0.0.0")) {

@@ -18,7 +18,9 @@ class Listener {
   ~Listener() { remove_socket_file(); }
 
   // Binds and listens; connections wait in the system's queue until start().
-  Result<void> open(const Address& address);
+  Result<void> open(const Address& address) { return bind(address, true); }
+  // Only binds: connections are refused, and no other socket gets the port until close().
+  Result<void> reserve(const Address& address) { return bind(address, false); }
   // Owner and group may connect. It replaces the socket of a process that has ended.
   Result<void> open_unix(const std::string& path);
   void start(std::function<void(Socket)> accept);
@@ -26,6 +28,7 @@ class Listener {
   std::uint16_t port() const { return port_; }
 
  private:
+  Result<void> bind(const Address& address, bool listens);
   void accept_next();
   void remove_socket_file();
 

@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 import shutil
+import socket
 import subprocess
 import tempfile
 import unittest
@@ -103,6 +104,21 @@ class ClusterStart(unittest.TestCase):
         server.terminate()
         # The default action, which process 1 lacks, would give -15.
         self.assertEqual(server.wait(DEADLINE), 0)
+
+    def test_no_other_program_takes_the_port_of_a_node_that_loads(self):
+        self.start_loading_server()
+        with self.assertRaisesRegex(OSError, "in use"):
+            socket.create_server(("127.0.0.1", self.base)).close()
+
+    def test_a_taken_port_or_socket_is_reported_before_the_node_loads(self):
+        self.stall_the_next_start()
+        with socket.create_server(("127.0.0.1", self.base)):
+            done = run(*self.server_arguments(), check=False)
+        self.assertIn(f"port {self.base} is in use", done.stderr)
+        path = os.path.join(self.dir, "socket")
+        with socket.create_server(path, family=socket.AF_UNIX):
+            done = run(*self.server_arguments(), "--unix-socket", path, check=False)
+        self.assertIn(f"cannot listen on {path}", done.stderr)
 
     def test_a_configuration_with_a_password_is_private(self):
         os.mkdir(self.data)

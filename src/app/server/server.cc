@@ -38,6 +38,7 @@
 #include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
 #include "app/server/queued_log.h"
+#include "app/server/reserved_ports.h"
 #include "app/server/server_flags.h"
 #include "app/server/trace_file.h"
 #include "app/trust.h"
@@ -229,10 +230,14 @@ void warn_of_strangers(const store::Store& store, const ClusterConfig& config) {
   }
 }
 
+bool has_data_to_load(const ServerFlags& flags, const ClusterConfig& config) {
+  return config.store != "mem" && is_data_directory(flags.data);
+}
+
 // Null if there is nothing to load.
 std::unique_ptr<LoadReporter> report_loading(const ServerFlags& flags, const ClusterConfig& config,
                                              const NodeConfig& self) {
-  if (config.store == "mem" || !is_data_directory(flags.data)) {
+  if (!has_data_to_load(flags, config)) {
     return nullptr;
   }
   WaitingServer::Options ports;
@@ -263,6 +268,11 @@ void log_start(const ServerFlags& flags, const ClusterConfig& config, const Node
 // get of the configuration.
 Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeConfig& self,
                   const ClusterConfig& shared, Joiner* joiner) {
+  ReservedPorts ports;
+  if (auto reserved = has_data_to_load(flags, config) ? ports.reserve(flags, self) : Result<void>();
+      !reserved) {
+    return tl::unexpected(std::move(reserved.error()));
+  }
   auto reporter = report_loading(flags, config, self);
   auto store = joiner != nullptr       ? joiner->open(config, self, flags.bind_peers)
                : flags.peer_start      ? flags.peer_start->open(flags.data, config)
@@ -318,6 +328,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     return tl::unexpected(std::move(node.error()));
   }
   reporter.reset();
+  ports.release();
   if (auto listening = (*server)->listen(); !listening) {
     return tl::unexpected(std::move(listening.error()));
   }
