@@ -62,6 +62,11 @@ class ClusterStart(unittest.TestCase):
         os.rename(path, path + ".kept")
         os.mkfifo(path)
         report = "loading data: opening the data directory"
+        with open(os.path.join(self.data, "cluster.toml"), "r+", encoding="utf-8") as config:
+            text = re.sub(r"(?m)^log_level\b.*\n", "", config.read())
+            config.seek(0)
+            config.write('log_level = "warn"\n' + text)  # the log has no reports then
+            config.truncate()
         with ThreadPoolExecutor() as pool, open(path, "r+b", buffering=0) as pipe:
             restart = pool.submit(run, "cluster", "restart", 1, "--data", self.data)
             wait_for(lambda: report in run("cluster", "status", "--data", self.data).stdout, report)

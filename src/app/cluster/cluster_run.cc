@@ -29,6 +29,9 @@ constexpr Duration kAnswerTimeout = 10s;
 // of its request timeout, which a delay file raises, so a new read is faster.
 constexpr Duration kReadinessTimeout = 2s;
 constexpr Duration kLoginPatience = 5s;  // a node may not have applied the latest ACL change yet
+constexpr Duration kLoadProbeInterval = 1s;
+constexpr Duration kLoadProbeTimeout = 500ms;
+constexpr std::size_t kMaxLoadProbeBytes = 4096;
 
 sigset_t held_set() {
   sigset_t set;
@@ -75,15 +78,38 @@ bool is_login_failure(const Error& error) {
   return error.code == ErrorCode::kNoAuth || error.code == ErrorCode::kLoginRefused;
 }
 
+// The response to GET /readyz, or as much of it as arrives in time. A node that loads its data
+// answers without TLS or a login.
+std::string readiness_response(const NodeConfig& node) {
+  auto connection =
+      client::Connection::open({node.host, node.http_port}, std::nullopt, kLoadProbeTimeout);
+  std::string response;
+  if (connection && connection->send("GET /readyz HTTP/1.0\r\n\r\n", kLoadProbeTimeout)) {
+    while (response.size() < kMaxLoadProbeBytes) {
+      const auto bytes = connection->receive_bytes(kLoadProbeTimeout);
+      if (!bytes || bytes->empty()) {
+        break;
+      }
+      response += *bytes;
+    }
+  }
+  return response;
+}
+
 // Shows the reports of a node that loads its data.
 class LoadWatch {
  public:
-  // Returns whether the report is a new one.
-  bool update(NodeId node, const std::string& report) {
-    if (report == std::exchange(last_, report) || report.empty()) {
+  // Returns whether the node has a new report.
+  bool update(const ClusterDir& dir, const NodeConfig& node) {
+    if (Clock::now() < due_) {
       return false;
     }
-    const auto text = fmt::format("node {} is {}", node.value(), report);
+    due_ = Clock::now() + kLoadProbeInterval;
+    const auto report = loading_report(dir, node);
+    if (report.empty() || report == std::exchange(last_, report)) {
+      return false;
+    }
+    const auto text = fmt::format("node {} is {}", node.id.value(), report);
     if (line_) {
       line_->set_text(text);
     } else {
@@ -93,15 +119,17 @@ class LoadWatch {
   }
 
  private:
+  Clock::time_point due_ = Clock::now() + kLoadProbeInterval;
   std::string last_;
   std::unique_ptr<ProgressLine> line_;
 };
 
 }  // namespace
 
-std::string loading_report(const ClusterDir& dir, NodeId node) {
-  const auto line = dir.last_log_line(node);
-  return line.substr(std::min(line.find(kLoadingPrefix), line.size()));
+std::string loading_report(const ClusterDir& dir, const NodeConfig& node) {
+  auto text = node.http_port != 0 ? readiness_response(node) : dir.last_log_line(node.id);
+  text.erase(0, text.find(kLoadingPrefix));
+  return text.substr(0, text.find('"'));  // a report has no character that JSON escapes
 }
 
 client::Endpoint endpoint_of(const NodeConfig& node) { return {node.host, node.resp_port}; }
@@ -167,7 +195,7 @@ Result<void> await(const ClusterDir& dir, const Member& member, Readiness readin
     if (held_signal(Duration(0)) != 0) {
       return fail(ErrorCode::kGeneric, "interrupted");
     }
-    if (!ready && loading.update(id, loading_report(dir, id))) {
+    if (!ready && loading.update(dir, member.config)) {
       deadline = std::max(deadline, Clock::now() + kStartPatience);
     }
     if (Clock::now() >= deadline) {

@@ -33,8 +33,9 @@ std::vector<Member> running(const ClusterDir& dir, const ClusterConfig& config);
 // for each of the latter.
 void stop_all(const std::vector<Member>& members);
 
-// How far the node has loaded its data, according to its log. Empty if it is not loading.
-std::string loading_report(const ClusterDir& dir, NodeId node);
+// How far the node has loaded its data, according to its HTTP port, or to its log if it has no such
+// port. Empty if it is not loading.
+std::string loading_report(const ClusterDir& dir, const NodeConfig& node);
 
 enum class Readiness : std::uint8_t { kAnswers, kServes };
 

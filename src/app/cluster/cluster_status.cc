@@ -23,7 +23,7 @@ struct ProcessRow {
 
 Result<status::NodeStatus> ask_process(const ClusterDir& dir, const NodeConfig& node) {
   auto reply = ask_status(node);
-  if (const auto report = reply ? "" : loading_report(dir, node.id); !report.empty()) {
+  if (const auto report = reply ? "" : loading_report(dir, node); !report.empty()) {
     reply.error().detail = report;
   }
   return reply;

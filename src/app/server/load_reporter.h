@@ -11,7 +11,7 @@
 
 namespace kvorum::app {
 
-// Begins each report. `kvorum cluster` looks for it in a node's log.
+// Begins each report. `kvorum cluster` looks for it.
 inline constexpr const char* kLoadingPrefix = "loading data: ";
 
 std::string describe_progress(const store::LoadProgress& progress);
