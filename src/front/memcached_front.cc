@@ -15,6 +15,7 @@ using Kind = ScalarReplies::Kind;
 
 // A lifetime above this is a time since 1970.
 constexpr std::int64_t kLongestLifetime_s = 30 * 24 * 3600;
+constexpr std::uint64_t kUnusedVersion = INT64_MAX;
 constexpr ByteView kEnd = "\r\n";
 constexpr ByteView kNotNumeric = "CLIENT_ERROR cannot increment or decrement non-numeric value";
 // Of a memcached without meta commands: libmemcached does not take our 0.x for a version.
@@ -32,6 +33,17 @@ Bytes other_reply(const ScalarReplies::Reply& reply) {
     default:
       return "SERVER_ERROR ERR unexpected reply type";
   }
+}
+
+// The number of keys in `main`. INFO keyspace omits an empty database.
+ByteView key_count(ByteView info) {
+  constexpr ByteView kField = "\ndb0:keys=";
+  const auto at = info.find(kField);
+  if (at == ByteView::npos) {
+    return "0";
+  }
+  const auto rest = info.substr(at + kField.size());
+  return rest.substr(0, rest.find_first_not_of("0123456789"));
 }
 
 }  // namespace
@@ -120,7 +132,12 @@ Front::Status MemcachedFront::begin() {
     case Verb::kFlushAll:
       return flush_all();
     case Verb::kStats:
-      return ask({"DBSIZE"}, {Owed::Kind::kStats, false, false, false, {}});
+      // Unlike DBSIZE, this does not wait for a partition that is down.
+      return ask({"INFO", "keyspace"}, {Owed::Kind::kStats, false, false, false, {}});
+    case Verb::kStatsReset:
+      return answer("RESET");  // `stats` reports no counters
+    case Verb::kNoOp:
+      return answer("MN");
     case Verb::kVersion:
       return answer("VERSION " + Bytes(kLikeVersion));
     case Verb::kVerbosity:
@@ -167,7 +184,14 @@ Front::Status MemcachedFront::ask_key() {
   }
   keys_left_ = before || !last;
   Owed owed{before ? Owed::Kind::kBeforeGet : Owed::Kind::kGet, false, last, unique, Bytes(key)};
-  if (!before) {
+  if (touches && request.lifetime_s < 0) {
+    // GETEX deletes the key, so the flags are read first. The value comes from GETEX, so that only
+    // one of several clients receives it.
+    owed.kind = before ? Owed::Kind::kFlags : Owed::Kind::kExpiring;
+    if (before) {
+      return ask({"KV.RECEIPT", "KV.AT", "quorum", "GET", key}, std::move(owed));
+    }
+  } else if (!before) {
     return ask({"KV.RECEIPT", "GET", key}, std::move(owed));
   }
   ask({"GETEX", key}, std::move(owed));
@@ -264,7 +288,9 @@ Front::Status MemcachedFront::go_on_changing() {
   if (change_->verb != Verb::kCas) {
     return ask({"KV.CAS", change_->key, change_->old, change_->fresh, "KEEPTTL"}, owed);
   }
-  version_ = std::to_string(change_->delta);
+  // A cas with 0 matches nothing, but KV.IF 0 would create the key. A leaderless keyspace, where
+  // gets reports 0, still refuses the request; EXISTS would make its clients retry forever.
+  version_ = std::to_string(change_->delta == 0 ? kUnusedVersion : change_->delta);
   ask({"KV.IF", version_, "SET", change_->key, change_->fresh}, owed);
   add_flags(change_->flags);
   add_lifetime(change_->lifetime_s, {});
@@ -277,7 +303,8 @@ void MemcachedFront::on_reply(const Reply& reply) {
   owed_.pop_front();
   if (owed.kind == Owed::Kind::kChange) {
     on_change(reply);
-  } else if (owed.kind == Owed::Kind::kGet || owed.kind == Owed::Kind::kBeforeGet) {
+  } else if (owed.kind == Owed::Kind::kGet || owed.kind == Owed::Kind::kBeforeGet ||
+             owed.kind == Owed::Kind::kFlags || owed.kind == Owed::Kind::kExpiring) {
     on_value(owed, reply);
   } else if (!owed.silent) {
     out_ += line_for(owed, reply);
@@ -291,14 +318,15 @@ void MemcachedFront::on_reply(const Reply& reply) {
 
 void MemcachedFront::put_value(const Owed& owed, const Reply& reply, std::size_t offset,
                                ByteView slice) {
-  if (get_failed_) {
+  if (get_failed_ || owed.kind == Owed::Kind::kFlags) {
     return;
   }
   if (offset == 0) {
-    fmt::format_to(std::back_inserter(out_), "VALUE {} {} {}", owed.text, reply.tag,
+    const auto& receipt = owed.kind == Owed::Kind::kExpiring ? flags_ : reply;
+    fmt::format_to(std::back_inserter(out_), "VALUE {} {} {}", owed.text, receipt.tag,
                    reply.text.size());
     if (owed.unique) {
-      fmt::format_to(std::back_inserter(out_), " {}", reply.version);
+      fmt::format_to(std::back_inserter(out_), " {}", receipt.version);
     }
     out_ += kEnd;
   }
@@ -310,7 +338,11 @@ void MemcachedFront::put_value(const Owed& owed, const Reply& reply, std::size_t
 
 // An error is the end of the whole answer: clients expect no END behind it.
 void MemcachedFront::on_value(const Owed& owed, const Reply& reply) {
-  const bool answers = owed.kind == Owed::Kind::kGet;
+  const bool answers = owed.kind == Owed::Kind::kGet || owed.kind == Owed::Kind::kExpiring;
+  if (owed.kind == Owed::Kind::kFlags) {
+    flags_.tag = reply.tag;
+    flags_.version = reply.version;
+  }
   if (!get_failed_ && reply.kind != Kind::kBulk && reply.kind != Kind::kNil) {
     get_failed_ = true;
     out_ += other_reply(reply);
@@ -346,12 +378,13 @@ Bytes MemcachedFront::line_for(const Owed& owed, const Reply& reply) const {
   if (is(Owed::Kind::kFlush, Kind::kStatus)) {
     return "OK";
   }
-  if (is(Owed::Kind::kStats, Kind::kInteger)) {
+  // INFO is in @dangerous, which the default user often lacks.
+  const bool denied = is(Owed::Kind::kStats, Kind::kError) && reply.text.starts_with("NOPERM");
+  if (denied || is(Owed::Kind::kStats, Kind::kBulk)) {
+    const auto items = denied ? "" : fmt::format("STAT curr_items {}\r\n", key_count(reply.text));
     return fmt::format(
-        "STAT version {}\r\nSTAT kvorum_version {}\r\nSTAT curr_items {}\r\nSTAT item_size_max "
-        "{}\r\n"
-        "END",
-        kLikeVersion, options_.version, reply.number, options_.limits.value_bytes);
+        "STAT version {}\r\nSTAT kvorum_version {}\r\n{}STAT item_size_max {}\r\nEND", kLikeVersion,
+        options_.version, items, options_.limits.value_bytes);
   }
   return other_reply(reply);
 }

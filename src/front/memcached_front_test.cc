@@ -235,8 +235,8 @@ TEST(Memcached, NoreplyIsSilentAlsoOfErrors) {
 TEST(Memcached, WhatCannotBeStoredAsItIsIsRefusedAndItsDataIsNoCommand) {
   TestNode node;
   const Bytes get = "get a\r\n";
-  EXPECT_EQ(talk(node, "cas a 0 0 5 0\r\nget b\r\n" + get),
-            "SERVER_ERROR cas needs a value returned by gets in an ordered keyspace\r\nEND\r\n");
+  EXPECT_EQ(talk(node, "cas a 0 0 5 x\r\nget b\r\n" + get),
+            "CLIENT_ERROR bad command line format\r\nEND\r\n");
   EXPECT_EQ(talk(node, "set a 0 0 21\r\nget b\r\nget c\r\nget d\r\n\r\n" + get),
             "SERVER_ERROR object too large for cache\r\nEND\r\n");
   EXPECT_EQ(talk(node, "set a x 0 5\r\nget b\r\n" + get),
@@ -263,7 +263,7 @@ TEST(Memcached, KeysHaveUpTo250BytesAndNoControlCharacters) {
 
 TEST(Memcached, WhatMakesNoSenseIsAnsweredAndTheConnectionGoesOn) {
   EXPECT_EQ(talk("\r\nnonsense\r\nGET a\r\nget\r\ndelete\r\ndelete a 1\r\nincr a\r\ntouch a x\r\n"
-                 "flush_all 1\r\nverbosity\r\nmn\r\nversion\r\n"),
+                 "flush_all 1\r\nverbosity\r\nmg\r\nversion\r\n"),
             "ERROR\r\nERROR\r\nERROR\r\nERROR\r\nERROR\r\nCLIENT_ERROR bad command line "
             "format\r\nERROR\r\nCLIENT_ERROR invalid exptime argument\r\nSERVER_ERROR flush_all "
             "with a delay is not supported\r\nERROR\r\nERROR\r\nVERSION 1.4.0\r\n");
@@ -303,6 +303,44 @@ TEST(Memcached, TheRestOfTheVerbs) {
       "STAT version 1.4.0\r\nSTAT kvorum_version 1.2.3\r\nSTAT curr_items 1\r\nSTAT item_size_max "
       "20\r\nEND\r\nERROR\r\n"
       "OK\r\nOK\r\nEND\r\n");
+}
+
+TEST(Memcached, StatsUsesTheCountsThatTheNodeAlreadyHas) {
+  TestNode node;
+  EXPECT_THAT(talk(node, "stats\r\n"), testing::HasSubstr("STAT curr_items 0\r\n"));
+  EXPECT_THAT(node.log, ElementsAre("INFO keyspace"));
+}
+
+TEST(Memcached, StatsOmitsTheCountIfInfoIsNotPermitted) {
+  TestNode node;
+  node.errors = {{"keyspace", {ErrorCode::kNoPerm, {}}}};
+  EXPECT_EQ(talk(node, "stats\r\n"),
+            "STAT version 1.4.0\r\nSTAT kvorum_version 1.2.3\r\nSTAT item_size_max 20\r\nEND\r\n");
+}
+
+TEST(Memcached, StatsResetAndMnReplyAfterEarlierRequests) {
+  TestNode node;
+  EXPECT_EQ(talk(node, "set a 0 0 1 noreply\r\n1\r\nget a\r\nmn\r\nstats reset\r\n", SIZE_MAX,
+                 TestConnection::Node::kSlow),
+            "VALUE a 0 1\r\n1\r\nEND\r\nMN\r\nRESET\r\n");
+}
+
+TEST(Memcached, CasWithZeroMatchesNothing) {
+  TestNode node;
+  node.rows = {{"a", {"1", {}}}};
+  EXPECT_EQ(talk(node, "cas a 0 0 1 0\r\n2\r\ncas b 0 0 1 0\r\n2\r\nget a b\r\n"),
+            "EXISTS\r\nNOT_FOUND\r\nVALUE a 0 1\r\n1\r\nEND\r\n");
+  EXPECT_THAT(node.log, testing::Each(testing::Not(testing::StartsWith("KV.IF 0 "))));
+}
+
+TEST(Memcached, GatWithANegativeTtlReturnsTheValueOnce) {
+  for (const auto speed : {TestConnection::Node::kFast, TestConnection::Node::kSlow}) {
+    TestNode node;
+    node.rows = {{"a", {"1", {}, 4, 16}}, {"b", {"2", {}, 5, 0}}, {"c", {"", {}, 6, 3}}};
+    EXPECT_EQ(
+        talk(node, "gat -1 a none b a\r\ngats -1 c\r\nget a b c\r\n", SIZE_MAX, speed),
+        "VALUE a 16 1\r\n1\r\nVALUE b 0 1\r\n2\r\nEND\r\nVALUE c 3 0 6\r\n\r\nEND\r\nEND\r\n");
+  }
 }
 
 TEST(Memcached, QuitEndsTheConnectionBehindWhatIsOwed) {

@@ -7,11 +7,13 @@ import os
 import re
 import shlex
 import shutil
+import socket
+import subprocess
 import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Connection, free_base_port, run, wait_for
+from harness import BINARY, DEADLINE, Connection, free_base_port, run, wait_for
 
 
 class ClusterStart(unittest.TestCase):
@@ -60,6 +62,11 @@ class ClusterStart(unittest.TestCase):
         os.rename(path, path + ".kept")
         os.mkfifo(path)
         report = "loading data: opening the data directory"
+        with open(os.path.join(self.data, "cluster.toml"), "r+", encoding="utf-8") as config:
+            text = re.sub(r"(?m)^log_level\b.*\n", "", config.read())
+            config.seek(0)
+            config.write('log_level = "warn"\n' + text)  # the log has no reports then
+            config.truncate()
         with ThreadPoolExecutor() as pool, open(path, "r+b", buffering=0) as pipe:
             restart = pool.submit(run, "cluster", "restart", 1, "--data", self.data)
             wait_for(lambda: report in run("cluster", "status", "--data", self.data).stdout, report)
@@ -74,6 +81,49 @@ class ClusterStart(unittest.TestCase):
         restart.result()
         wait_for(lambda: self.get("/readyz")[0] == 200, "the node's own HTTP port")
         self.assertIn("plum", run("cli", "-p", self.base, "GET", "fruit").stdout)
+
+    def stall_the_next_start(self):
+        """Leaves a stopped node whose next start waits for a pipe, as for a slow disk."""
+        self.start("--nodes", 1)
+        run("cluster", "kill", 1, "--data", self.data)
+        path = os.path.join(self.data, "node1", "FORMAT")
+        os.rename(path, path + ".kept")
+        os.mkfifo(path)
+        self.addCleanup(os.close, os.open(path, os.O_RDWR))
+
+    def server_arguments(self):
+        return ["server", "--node", "1", "--config", os.path.join(self.data, "cluster.toml"),
+                "--data", os.path.join(self.data, "node1")]
+
+    def start_loading_server(self):
+        self.stall_the_next_start()
+        server = subprocess.Popen([BINARY, *self.server_arguments()], stderr=subprocess.PIPE,
+                                  text=True)
+        self.addCleanup(server.communicate)
+        self.addCleanup(server.kill)
+        self.assertTrue(any("loading data" in line for line in server.stderr))
+        return server
+
+    def test_a_node_that_loads_handles_sigterm(self):
+        server = self.start_loading_server()
+        server.terminate()
+        # The default action, which process 1 lacks, would give -15.
+        self.assertEqual(server.wait(DEADLINE), 0)
+
+    def test_no_other_program_takes_the_port_of_a_node_that_loads(self):
+        self.start_loading_server()
+        with self.assertRaisesRegex(OSError, "in use"):
+            socket.create_server(("127.0.0.1", self.base)).close()
+
+    def test_a_taken_port_or_socket_is_reported_before_the_node_loads(self):
+        self.stall_the_next_start()
+        with socket.create_server(("127.0.0.1", self.base)):
+            done = run(*self.server_arguments(), check=False)
+        self.assertIn(f"port {self.base} is in use", done.stderr)
+        path = os.path.join(self.dir, "socket")
+        with socket.create_server(path, family=socket.AF_UNIX):
+            done = run(*self.server_arguments(), "--unix-socket", path, check=False)
+        self.assertIn(f"cannot listen on {path}", done.stderr)
 
     def test_a_configuration_with_a_password_is_private(self):
         os.mkdir(self.data)

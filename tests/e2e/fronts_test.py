@@ -72,6 +72,8 @@ class Memcached(FrontsTest):
         self.assertEqual(self.cluster.ask(3, "SET", "k", "redis"), "OK")
         self.assertFalse(two.cas("k", "late", one.gets("k")[1] + b"0", noreply=False))
         self.assertIsNone(two.cas("none", "late", unique, noreply=False))
+        self.assertIs(two.cas("k", "zero", b"0", noreply=False), False)
+        self.assertIsNone(two.cas("none", "zero", b"0", noreply=False))
         self.assertEqual(one.get("k"), b"redis")
         self.assertTrue(one.add("n", "10", noreply=False))
         self.assertEqual((one.incr("n", 5), two.decr("n", 20), one.incr("none", 1)), (15, 0, None))
@@ -82,7 +84,8 @@ class Memcached(FrontsTest):
         one.set("quiet", "1", noreply=True)
         self.assertEqual(one.get("quiet"), b"1")
         self.assertEqual(one.version(), b"1.4.0")
-        self.assertEqual(int(one.stats()[b"curr_items"]), self.cluster.ask(1, "DBSIZE"))
+        keys = self.cluster.ask(1, "DBSIZE")
+        wait_for(lambda: int(one.stats()[b"curr_items"]) == keys, "the number of keys")
         self.assertTrue(two.flush_all(noreply=False))
         self.assertEqual(self.cluster.ask(3, "DBSIZE"), 0)
 
@@ -163,10 +166,13 @@ class Memcached(FrontsTest):
         self.assertEqual(errors, [])
         self.assertEqual(self.client(2).get("n"), b"180")
 
+    def test_gat_with_a_negative_ttl_returns_the_value_once(self):
+        for value in (b"v", b"x" * (4 << 20)):
+            item = b"%d\r\n%s\r\n" % (len(value), value)
+            self.assertEqual(self.memcached(2, b"set once 5 0 " + item, b"gat -1 once once\r\n"),
+                             b"STORED\r\nVALUE once 5 " + item + b"END\r\n")
+
     def test_what_cannot_be_is_refused_and_the_connection_goes_on(self):
-        one = self.client(1)
-        with self.assertRaisesRegex(MemcacheServerError, "cas needs a value returned by gets"):
-            one.cas("k", "1", b"0")
         big = b"x" * (1 + (16 << 20))
         self.assertEqual(
             self.memcached(1, b"set k 0 0 %d\r\n" % len(big), big, b"\r\nget k\r\nset k 0 0 1\r\n"
@@ -203,6 +209,7 @@ class Memcached(FrontsTest):
         self.cluster.kill(3)
         self.assertRegex(self.memcached(2, b"set k 0 0 1\r\n3\r\nversion\r\n"),
                          rb"^SERVER_ERROR (NOLEADER|UNKNOWN) [^\r\n]+\r\nVERSION 1\.4\.0\r\n$")
+        self.assertIn(b"STAT curr_items 1\r\n", self.memcached(2, b"stats\r\n"))
 
 
 class ThreeBytes(FrontsTest):
@@ -257,7 +264,7 @@ class LeaderlessFronts(FrontsTest):
                          b"STORED\r\nVALUE k 5 1\r\n1\r\nEND\r\n")
         self.assertEqual(self.memcached(1, b"set k 0 100 1\r\n1\r\n"), b"STORED\r\n")
         for request in (b"add k 0 0 1\r\n1\r\n", b"incr k 1\r\n", b"append k 0 0 1\r\n1\r\n",
-                        b"touch k 1\r\n", b"cas k 0 0 1 7\r\n1\r\n"):
+                        b"touch k 1\r\n", b"cas k 0 0 1 7\r\n1\r\n", b"cas k 0 0 1 0\r\n1\r\n"):
             with self.subTest(request):
                 self.assertRegex(self.memcached(1, request), refused)
         self.assertEqual(self.three(1, b"px2gxd"), b"A2A")

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <spdlog/sinks/stdout_color_sinks.h>
 #include <spdlog/spdlog.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -39,6 +38,7 @@
 #include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
 #include "app/server/queued_log.h"
+#include "app/server/reserved_ports.h"
 #include "app/server/server_flags.h"
 #include "app/server/trace_file.h"
 #include "app/trust.h"
@@ -59,13 +59,9 @@
 namespace kvorum::app {
 namespace {
 
-constexpr Duration kLogFlushTimeout = 1s;
-
-// Without a sink, each line is written to stderr at once.
-void set_up_log(const std::string& level, const spdlog::sink_ptr& sink = nullptr) {
+void set_up_log(const std::string& level) {
   spdlog::drop("kvorum");
-  auto log = sink != nullptr ? std::make_shared<spdlog::logger>("kvorum", sink)
-                             : spdlog::stderr_color_mt("kvorum");
+  auto log = std::make_shared<spdlog::logger>("kvorum", QueuedLog::of_process());
   log->set_pattern("%Y-%m-%dT%H:%M:%S.%e %^%l%$ %v");
   log->set_level(spdlog::level::from_str(level));
   log->flush_on(spdlog::level::trace);
@@ -234,10 +230,14 @@ void warn_of_strangers(const store::Store& store, const ClusterConfig& config) {
   }
 }
 
+bool has_data_to_load(const ServerFlags& flags, const ClusterConfig& config) {
+  return config.store != "mem" && is_data_directory(flags.data);
+}
+
 // Null if there is nothing to load.
 std::unique_ptr<LoadReporter> report_loading(const ServerFlags& flags, const ClusterConfig& config,
                                              const NodeConfig& self) {
-  if (config.store == "mem" || !is_data_directory(flags.data)) {
+  if (!has_data_to_load(flags, config)) {
     return nullptr;
   }
   WaitingServer::Options ports;
@@ -268,6 +268,11 @@ void log_start(const ServerFlags& flags, const ClusterConfig& config, const Node
 // get of the configuration.
 Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeConfig& self,
                   const ClusterConfig& shared, Joiner* joiner) {
+  ReservedPorts ports;
+  if (auto reserved = has_data_to_load(flags, config) ? ports.reserve(flags, self) : Result<void>();
+      !reserved) {
+    return tl::unexpected(std::move(reserved.error()));
+  }
   auto reporter = report_loading(flags, config, self);
   auto store = joiner != nullptr       ? joiner->open(config, self, flags.bind_peers)
                : flags.peer_start      ? flags.peer_start->open(flags.data, config)
@@ -323,6 +328,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     return tl::unexpected(std::move(node.error()));
   }
   reporter.reset();
+  ports.release();
   if (auto listening = (*server)->listen(); !listening) {
     return tl::unexpected(std::move(listening.error()));
   }
@@ -391,12 +397,13 @@ void choose_ports(ServerFlags& flags, NodeConfig& self) {
     port = flags.discovery_ports[i].value_or(port);
   }
   if (flags.bind.empty() && !flags.join.target.empty()) {
-    flags.bind = is_own_name_on_loopback(self.host) ? "0.0.0.0" : self.host;
+    flags.bind = self.host;
   } else if (flags.bind.empty()) {
     flags.bind = self.host == "::1" ? self.host : "127.0.0.1";
   }
-  flags.bind_peers = flags.bind_peers.empty() ? flags.bind : flags.bind_peers;
-  flags.bind_http = flags.bind_http.empty() ? flags.bind : flags.bind_http;
+  flags.bind = listening_host(flags.bind);
+  flags.bind_peers = flags.bind_peers.empty() ? flags.bind : listening_host(flags.bind_peers);
+  flags.bind_http = flags.bind_http.empty() ? flags.bind : listening_host(flags.bind_http);
 }
 
 // Another start would find the same damage, so the package's unit does not restart after
@@ -439,9 +446,7 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   if (const auto free = check_ports(flags, self); !free) {
     return complain(kFailed, free.error().detail);
   }
-  // With --verbose, all lines are queued: a full pipe would otherwise block the ordinary ones.
-  const auto queue = flags.verbose ? QueuedLog::start(STDERR_FILENO) : nullptr;
-  set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level, queue);
+  set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level);
   drop_taken_discovery_ports(self, flags.bind, flags.config);
   const auto announced = parse_announcement(flags.announce, self);
   if (!announced) {
@@ -455,9 +460,6 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   const auto ended = serve(flags, *config, self, shared, joiner);
   if (ended) {
     spdlog::info("node {} has stopped", self.id.value());
-  }
-  if (queue != nullptr) {
-    queue->stop(kLogFlushTimeout);
   }
   if (!ended) {
     spdlog::shutdown();
@@ -493,12 +495,21 @@ int run_with_peers(ServerFlags flags) {
 void prepare_process() {
   std::signal(SIGHUP, SIG_IGN);   // until the event loop handles it
   std::signal(SIGPIPE, SIG_IGN);  // the reader of the log may exit
+  // Until the event loop handles these. Every step of a start may be interrupted, and process 1 of
+  // a container has no default handlers.
+  for (const int number : {SIGTERM, SIGINT}) {
+    std::signal(number, [](int) {
+      QueuedLog::drain();
+      ::_exit(kOk);
+    });
+  }
   // If a standard stream is closed, a data file would get its descriptor, and the log's lines.
   for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) {
     if (::fcntl(stream, F_GETFD) < 0) {
       ::open("/dev/null", O_RDWR);
     }
   }
+  QueuedLog::of_process();  // from here on, no message waits for the reader of stderr
   // Before the store opens, which sizes its cache of open tables by the limit.
   net::DescriptorLimit::raise_for(net::ServerOptions().max_clients);
 }
@@ -542,7 +553,10 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ServerFlags>();
   auto* server = app.add_subcommand("server", "Run one node");
   add_server_flags(server, *flags);
-  server->callback([flags, &exit_code] { exit_code = start_server(*flags); });
+  server->callback([flags, &exit_code] {
+    exit_code = start_server(*flags);
+    QueuedLog::drain();
+  });
 }
 
 }  // namespace kvorum::app
