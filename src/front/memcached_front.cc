@@ -345,7 +345,10 @@ void MemcachedFront::on_value(const Owed& owed, const Reply& reply) {
   }
   if (!get_failed_ && reply.kind != Kind::kBulk && reply.kind != Kind::kNil) {
     get_failed_ = true;
-    out_ += other_reply(reply);
+    // The GETEX behind a read of the flags runs in any case.
+    out_ += owed.kind == Owed::Kind::kFlags && reply.kind == Kind::kError
+                ? "SERVER_ERROR UNKNOWN the key may have been deleted: " + Bytes(reply.text)
+                : other_reply(reply);
     out_ += kEnd;
   } else if (answers && reply.kind == Kind::kBulk) {
     put_value(owed, reply, 0, reply.text);

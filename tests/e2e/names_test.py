@@ -104,10 +104,11 @@ class Names(SystemFiles):
         wait_for(lambda: run("cli", "-h", "10.0.0.2", "-p", self.port(2), "PING",
                              check=False).stdout == "PONG\n", "the node on the network")
 
+    @unittest.skipIf(socket.gethostname().startswith("localhost"), "that name means loopback")
     def test_binding_the_own_name_listens_beyond_loopback(self):
         ip("address", "add", "10.0.0.2/32", "dev", "lo")
         self.addCleanup(ip, "address", "delete", "10.0.0.2/32", "dev", "lo")
-        name = socket.gethostname().replace("localhost", "localhost.test")
+        name = socket.gethostname()
         self.replace("hosts", f"127.0.1.1 {name}\n")
         self.configure(["10.0.0.2"])
         self.start(1, "--bind", name, "--bind-peers", name, "--bind-http", name)

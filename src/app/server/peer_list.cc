@@ -169,7 +169,7 @@ Result<std::optional<client::Endpoint>> find_own_address(const PeerList& peers,
 }
 
 std::string listening_host(const std::string& host) {
-  if (host == "localhost" || !names_match(host, own_host_name())) {
+  if (names_match(host, "localhost") || !names_match(host, own_host_name())) {
     return host;
   }
   const auto local = first_local_address(host);

@@ -63,16 +63,22 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
   const bool leads = message.type == raft::MessageType::kAppend ||
                      message.type == raft::MessageType::kHeartbeat ||
                      message.type == raft::MessageType::kSnapshot;
-  const bool follows_anybody = !clock_.runs() || (id_ == kMetaPartition && !core_->leader() &&
-                                                  cluster_clock_.is_provisional());
   if (message.log_time != WallMs() &&
-      (follows_anybody || (leads && message.term >= core_->term()))) {
+      (!clock_.runs() || (leads && message.term >= core_->term()))) {
     // Every node stamps and expires leaderless keys by its own clock of group 0. In other groups
     // only the leader does, and a successor that lags just keeps keys for longer.
     if (id_ == kMetaPartition) {
       cluster_clock_.follow(clock_, message, now);
     } else {
       clock_.follow(message.log_time, now.mono, runtime_.options().heartbeat);
+    }
+  } else if (message.log_time != WallMs() && id_ == kMetaPartition && !core_->leader() &&
+             cluster_clock_.is_provisional()) {
+    // A reading that has waited is too low, and so may be the sender's own.
+    auto corrected = clock_;
+    cluster_clock_.follow(corrected, message, now);
+    if (corrected.at(now.mono) > clock_.at(now.mono)) {
+      clock_ = corrected;
     }
   }
   if (leads && message.term >= core_->term()) {
