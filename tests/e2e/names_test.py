@@ -90,10 +90,11 @@ class Names(SystemFiles):
         self.assertIn("link to node 2 at kv.test", self.read("log1"))
         run("bench", f"kv.test:{self.port(1)}", "--duration", "200ms")
 
+    @unittest.skipIf(socket.gethostname().startswith("localhost"), "that name means loopback")
     def test_a_node_that_joins_under_its_own_name_listens_beyond_loopback(self):
         ip("address", "add", "10.0.0.2/32", "dev", "lo")
         self.addCleanup(ip, "address", "delete", "10.0.0.2/32", "dev", "lo")
-        name = socket.gethostname().replace("localhost", "localhost.test")
+        name = socket.gethostname()
         self.replace("hosts", f"127.0.1.1 {name}\n")
         self.configure(["10.0.0.2"])
         self.start(1, "--bind", "10.0.0.2")
