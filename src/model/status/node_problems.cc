@@ -205,10 +205,11 @@ class NodeProblemFinder {
     std::erase_if(stopped, [this](NodeId node) {
       return availability_.is_running(node) || has_node(diagnosis_.cut_off(), node);
     });
-    const auto remedy = fmt::format(
+    auto remedy = fmt::format(
         "Read the end of the log of {}. If it shows no error, look for an out-of-memory kill with "
-        "`journalctl -k`, and add memory or lower `--memory-budget`. Then start the node again.",
+        "`journalctl -k`, and add memory or lower `--memory-budget`.",
         name_nodes(looping));
+    remedy += stopped.empty() ? "" : " Then start " + name_nodes(stopped) + ".";
     add_with_effect({"crash-loop", kWarning,
                      sentence(nodes_with_verb(looping, "is", "are") +
                               " in a crash loop: several runs in a row have ended early"),

@@ -1,5 +1,7 @@
 #include "model/status/other_views.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,8 +16,17 @@ bool may_lack_cause(const Problem& problem) {
          problem.kind == "link-one-way";
 }
 
-bool awaits_start(const Problem& problem) {
-  return problem.kind == "move-stuck" && problem.remedy.starts_with(kStartAwaitedNodes);
+constexpr ByteView kStartAfterCrash = " Then start ";
+
+// The node for which a key limit waits is named only in the remedy.
+bool advises_start(const Problem& problem, NodeId node) {
+  if (problem.kind == "key-limit") {
+    return problem.remedy.starts_with(fmt::format("Start node {},", node.value()));
+  }
+  return has_node(problem.nodes, node) &&
+         ((problem.kind == "move-stuck" && problem.remedy.starts_with(kStartAwaitedNodes)) ||
+          (problem.kind == "crash-loop" &&
+           problem.remedy.find(kStartAfterCrash) != ByteView::npos));
 }
 
 // A problem of these nodes' links whose cause is known. Null if there is none.
@@ -47,7 +58,7 @@ Problem partition_problem(const NodeIds& running, const Health& health) {
 }
 
 // A node that a problem of its links names is running, although the report may call it down.
-Problem with_remedy_for_running(Problem stuck_move, const Health& health) {
+Problem with_remedy_for_running(Problem problem, NodeId answered, const Health& health) {
   const auto runs = [&health](NodeId id) {
     const auto is_running = [id](const NodeHealth& node) {
       return node.id == id && (node.state == "up" || node.state == "unreachable");
@@ -58,9 +69,21 @@ Problem with_remedy_for_running(Problem stuck_move, const Health& health) {
     return std::ranges::any_of(health.nodes, is_running) ||
            std::ranges::any_of(health.problems, is_cut_off);
   };
-  auto& remedy = stuck_move.remedy;
-  remedy.replace(0, remedy.find('.') + 1, awaited_nodes_remedy(stuck_move.nodes, runs));
-  return stuck_move;
+  auto& remedy = problem.remedy;
+  if (problem.kind == "key-limit") {
+    remedy = fmt::format("Repair the links of node {}, for which expired keys are kept.",
+                         answered.value());
+  } else if (problem.kind == "crash-loop") {
+    auto stopped = problem.nodes;
+    std::erase_if(stopped, runs);
+    remedy.erase(remedy.find(kStartAfterCrash));
+    remedy += stopped.empty() ? fmt::format(" If node {} stays unreachable, repair its links.",
+                                            answered.value())
+                              : fmt::format("{}{}.", kStartAfterCrash, name_nodes(stopped));
+  } else {
+    remedy.replace(0, remedy.find('.') + 1, awaited_nodes_remedy(problem.nodes, runs));
+  }
+  return problem;
 }
 
 // The reporting node knows the consequences, whatever their cause is.
@@ -75,7 +98,8 @@ Problem with_effect_of(const Problem& reported, Problem cause) {
 
 bool lacks_view_of(const Health& health, const NodeHealth& node) {
   return node.state != "up" && std::ranges::any_of(health.problems, [&node](const Problem& one) {
-           return (may_lack_cause(one) || awaits_start(one)) && has_node(one.nodes, node.id);
+           return (may_lack_cause(one) && has_node(one.nodes, node.id)) ||
+                  advises_start(one, node.id);
          });
 }
 
@@ -102,8 +126,10 @@ void add_other_views(const std::vector<Health>& views, Health& health) {
     for (const auto node : one.nodes) {
       (has_node(running, node) ? answered : rest).push_back(node);
     }
-    if (!answered.empty() && awaits_start(one)) {
-      add_once(with_remedy_for_running(one, health));
+    const auto started =
+        std::ranges::find_if(running, [&one](NodeId node) { return advises_start(one, node); });
+    if (started != running.end()) {
+      add_once(with_remedy_for_running(one, *started, health));
     } else if (answered.empty() || !may_lack_cause(one)) {
       add_once(one);
     } else if (!is_absence_problem(one)) {

@@ -7,13 +7,27 @@ namespace kvorum::status::health_test {
 namespace {
 
 using testing::ElementsAre;
+using testing::EndsWith;
 using testing::HasSubstr;
 using testing::Not;
 using testing::StartsWith;
 
 using Remedies = Assessment;
-using OtherViews = Assessment;
 using Resolution = Assessment;
+
+struct OtherViews : Assessment {
+  // After these nodes have answered the tool.
+  std::string remedy_of(const std::string& kind, const NodeIds& answered) const {
+    std::vector<Health> views;
+    for (const auto id : answered) {
+      views.emplace_back().node = id;
+    }
+    auto report = health();
+    add_other_views(views, report);
+    const auto found = std::ranges::find(report.problems, kind, &Problem::kind);
+    return found != report.problems.end() ? found->remedy : "";
+  }
+};
 
 TEST_F(Remedies, AReplicaThatItsLeaderDoesNotReachIsReportedWithItsLink) {
   facts_.self = NodeId(2);
@@ -162,19 +176,32 @@ TEST_F(OtherViews, AStuckMoveNeedsNoStartOfANodeThatHasAnswered) {
   kill(5);
   node(3).membership = MemberState::kLeaving;
   facts_.moves = {{"main", 1, 3, ids({4, 5}), ""}};
-  const auto remedy_after = [this](const NodeIds& answered) {
-    std::vector<Health> views;
-    for (const auto id : answered) {
-      views.emplace_back().node = id;
-    }
-    auto report = health();
-    add_other_views(views, report);
-    return report.problems.back().remedy;
-  };
+  const auto remedy_after = [this](const NodeIds& nodes) { return remedy_of("move-stuck", nodes); };
   EXPECT_THAT(remedy_after({}), StartsWith("Start, repair or remove nodes 4 and 5. To keep"));
   EXPECT_THAT(remedy_after(ids({5})), StartsWith("Start, repair or remove node 4. To keep"));
   EXPECT_THAT(remedy_after(ids({4, 5})),
               StartsWith("Solve the other problems of nodes 4 and 5. To keep"));
+}
+
+TEST_F(OtherViews, AKeyLimitNeedsNoStartOfANodeThatHasAnswered) {
+  start(ids({1, 2, 3, 4, 5}));
+  kill(4);
+  kill(5);
+  node(1).refuses_keys = true;
+  node(1).awaited = NodeId(5);
+  EXPECT_THAT(remedy_of("key-limit", ids({4})), StartsWith("Start node 5,"));
+  EXPECT_THAT(remedy_of("key-limit", ids({5})), StartsWith("Repair the links of node 5,"));
+}
+
+TEST_F(OtherViews, ACrashLoopNeedsNoStartOfANodeThatHasAnswered) {
+  start(ids({1, 2, 3, 4, 5}));
+  node(1).vitals.crash_looping = ids({4, 5});
+  EXPECT_THAT(remedy_of("crash-loop", {}), EndsWith("`--memory-budget`."));
+  kill(4);
+  kill(5);
+  EXPECT_THAT(remedy_of("crash-loop", {}), EndsWith("`. Then start nodes 4 and 5."));
+  EXPECT_THAT(remedy_of("crash-loop", ids({5})), EndsWith("`. Then start node 4."));
+  EXPECT_THAT(remedy_of("crash-loop", ids({4, 5})), EndsWith("repair its links."));
 }
 
 TEST_F(OtherViews, TheFaultAtAnUnheardNodeIsTheCause) {
