@@ -8,7 +8,8 @@ Result<void> MemberChange::start(Session& session, const Command&) {
   if (!deps_.metadata.is_formed()) {
     return tl::unexpected(deps_.health.not_formed());
   }
-  const auto view = observer_.view();
+  auto view = observer_.view();
+  view.health.broken_links = broken_links(view.up);
   auto table = deps_.metadata.keyspaces();
   store_founders(table, deps_.membership);
   if (auto changed = apply_to(table, view); !changed) {
@@ -21,6 +22,24 @@ Result<void> MemberChange::start(Session& session, const Command&) {
   const TableUpdate update(deps_.metadata.keyspaces(), table);
   propose(session, update.command(), table.version);
   return {};
+}
+
+// The links of a node that has just connected are assumed to work, since reports lag behind.
+NodeLinks MemberChange::broken_links(const std::vector<NodeId>& up) const {
+  const auto is_known = [this](NodeId node) {
+    return node == deps_.runtime.self() ||
+           deps_.membership.peers().at(node).up_since + 2 * kProbeOverdue <=
+               deps_.runtime.now().mono;
+  };
+  NodeLinks broken;
+  for (const auto a : up) {
+    for (const auto b : up) {
+      if (a < b && is_known(a) && is_known(b) && !peers_.are_linked(a, b)) {
+        broken.emplace(a, b);
+      }
+    }
+  }
+  return broken;
 }
 
 Result<void> MemberChange::apply_to(KeyspaceTable& table, const ClusterView& view) {

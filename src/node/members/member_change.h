@@ -19,10 +19,11 @@ class MemberChange final : public MetadataChange {
   };
   using Action = std::variant<Applicant, Removal, Cancellation>;
 
-  MemberChange(const Deps& deps, VersionGate& version, const ClusterObserver& observer,
-               Action action)
+  MemberChange(const Deps& deps, VersionGate& version, const PeerHealth& peers,
+               const ClusterObserver& observer, Action action)
       : MetadataChange(deps, kKeyspacesRowKey, {}),
         version_(version),
+        peers_(peers),
         observer_(observer),
         action_(std::move(action)) {}
 
@@ -32,10 +33,12 @@ class MemberChange final : public MetadataChange {
 
  private:
   Result<void> apply_to(KeyspaceTable& table, const ClusterView& view);
+  NodeLinks broken_links(const std::vector<NodeId>& up) const;
   // Removing the one node that holds the cluster version back raises it first.
   Result<void> raise_version(const Session& session, const ClusterView& view);
 
   VersionGate& version_;
+  const PeerHealth& peers_;
   const ClusterObserver& observer_;
   Action action_;
   bool raises_version_ = false;

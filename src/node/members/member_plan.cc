@@ -131,6 +131,21 @@ Result<void> check_quorum_without(const MemberList& after, NodeId node, const Cl
   return {};
 }
 
+// The leaving node may be the only one that links the other voters. FORCE overrides kRefused.
+Result<void> check_links_without(const MemberList& after, NodeId node, const ClusterView& view) {
+  const auto counts = [&view](NodeId voter) { return can_vote(voter, view); };
+  const auto are_linked = [&view](NodeId a, NodeId b) {
+    return !view.health.broken_links.contains(std::minmax(a, b));
+  };
+  if (!status::QuorumRule::majority_of(after.voters()).is_met(counts, are_linked)) {
+    return fail(ErrorCode::kRefused,
+                "without node {}, broken links would leave {} with no majority. Repair the links "
+                "that `kvorum status` reports, or use --force",
+                node.value(), name_nodes(after.voters()));
+  }
+  return {};
+}
+
 // A partition can only move off a node while it has a majority.
 Result<void> check_placed_majorities(const KeyspaceTable& table, NodeId node,
                                      const ClusterView& view) {
@@ -368,6 +383,9 @@ Result<void> remove_member(KeyspaceTable& table, const Removal& removal, const C
       .and_then([&] { return was_active ? check_levels(table, node) : Result<void>(); })
       .and_then([&] {
         return up && !removal.ignores_zones ? check_zones_remain(table, before) : Result<void>();
+      })
+      .and_then([&] {
+        return up && !removal.force ? check_links_without(list, node, working) : Result<void>();
       })
       .and_then([&]() -> Result<void> {
         if (!up && !removal.force && holds_leaderless_data(table, node) &&

@@ -216,6 +216,27 @@ TEST_F(PlanTest, ASilentMemberDoesNotCountForTheMajority) {
   EXPECT_TRUE(refusal(2).starts_with("removing node 2 needs a majority"));
 }
 
+TEST_F(PlanTest, TheRemainingVotersNeedALinkedMajority) {
+  found("1,2,3");
+  view.health.broken_links.emplace(NodeId(2), NodeId(3));
+  EXPECT_TRUE(refusal(1).starts_with("without node 1, broken links would leave nodes 2 and 3"));
+  EXPECT_EQ(refusal(1, true), "");
+  EXPECT_EQ(refusal(2), "");
+  EXPECT_EQ(refusal(3), "");
+}
+
+TEST_F(PlanTest, BrokenLinksDoNotKeepAnIsolatedOrDeadNode) {
+  found("1,2,3,4,5");
+  for (const auto other : node_ids("1,2,3,4")) {
+    view.health.broken_links.emplace(other, NodeId(5));
+  }
+  view.health.broken_links.emplace(NodeId(1), NodeId(2));
+  EXPECT_EQ(refusal(5), "");
+  std::erase(view.up, NodeId(5));
+  view.fenced = node_ids("5");
+  EXPECT_EQ(refusal(5), "");
+}
+
 TEST_F(PlanTest, ANodeThatHoldsNothingStaysOnlyIfItHasCaughtUp) {
   found("1,2,3");
   join(4);

@@ -66,6 +66,17 @@ struct MembersTest : NewMembersTest {
   MembersTest() { cluster.wait_leader(); }
 };
 
+TEST_F(MembersTest, TheOnlyNodeThatLinksTheOthersIsNotRemoved) {
+  const auto hub = cluster.wait_leader();
+  const auto other = hub % 3 + 1;
+  cluster.run_for(2s);
+  cluster.cut(other, other % 3 + 1);
+  cluster.run_for(3s);
+  const auto reply = cluster.ask(hub, fmt::format("KV.MEMBERS REMOVE {}", hub));
+  EXPECT_NE(reply.find("broken links"), std::string::npos) << reply;
+  EXPECT_EQ(cluster.ask(hub, fmt::format("KV.MEMBERS REMOVE {}", other)), "OK");
+}
+
 // It has the first entry, or not even that, and does not know the bootstrap id.
 struct CrashedFounderTest : NewMembersTest, testing::WithParamInterface<bool> {};
 INSTANTIATE_TEST_SUITE_P(WithAndWithoutAnEntry, CrashedFounderTest, testing::Bool());
