@@ -375,7 +375,11 @@ TEST_F(Http, ASizeErrorNamesTheLimit) {
   const auto* limit = "the limit is 1000 bytes (max_value_bytes)";
   EXPECT_THAT(ask("PUT /v1/kv/k", "", large), HasSubstr(limit));
   EXPECT_THAT(ask("PUT /put", "", R"({"key":"k","value":")" + large + "\"}"), HasSubstr(limit));
-  EXPECT_THAT(ask("PUT /v1/kv/k", "", Bytes(1501, 'x')), HasSubstr("the limit is 1500 bytes"));
+  // The fixture's own connection was opened before it set the limit of a body.
+  TestClient other([this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
+                   [this](const Request& request, ReplyWriter& reply) { rows_(request, reply); });
+  other.send(request("PUT /v1/kv/k", "", Bytes(1501, 'x')));
+  EXPECT_THAT(other.take(), HasSubstr("the limit is 1500 bytes"));
 }
 
 TEST_F(Http, BytesThatAreNoRequestEndTheConnection) {

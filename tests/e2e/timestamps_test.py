@@ -58,6 +58,14 @@ class LaterWriteWins:
                     clients[second].ask("PING")
                 clients[second].ask("KV.AT", "one", "SET", key, "later")
                 self.keys.append((keyspace, key))
+            self.writers += clients.values()
+
+    def kill(self, node):
+        """A crash may lose the writes that only their own node has, whatever their timestamps."""
+        for client in self.writers:
+            self.assertEqual(client.ask("WAIT", 2, 0), 2)
+        self.writers = []
+        self.cluster.kill(node)
 
     def expect_whole_lifetimes(self):
         for node in NODES:
@@ -79,7 +87,7 @@ class LaterWriteWins:
                  "no error at the leader, and the delay at the others", DEADLINE)
 
     def test_through_a_pause_a_restart_and_a_new_leader(self):
-        self.keys = []
+        self.keys, self.writers = [], []
         for name, option in KEYSPACES.items():
             with self.cluster.connect(self.metadata_leader(1), DEADLINE) as client:
                 client.ask("KV.KEYSPACE", "CREATE", name, "leaderless", "partitions=1", option)
@@ -95,14 +103,14 @@ class LaterWriteWins:
         self.cluster.signal(follower, signal.SIGCONT)
         self.write_pairs("pause")
 
-        self.cluster.kill(follower)
+        self.kill(follower)
         self.cluster.restart(follower)
         self.add_delays()
         self.write_pairs("restart")
 
         leader = wait_for(lambda: self.metadata_leader(follower), "a leader", DEADLINE)
         other = leader % 3 + 1
-        self.cluster.kill(leader)
+        self.kill(leader)
         wait_for(lambda: self.metadata_leader(other) not in (0, leader), "a new leader", DEADLINE)
         self.cluster.restart(leader)
         self.add_delays()

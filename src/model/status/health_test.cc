@@ -211,7 +211,7 @@ TEST_F(Assessment, TheRemedyNamesTheLimitThatApplies) {
   node(1).refuses_keys = node(2).refuses_keys = true;
   node(2).awaited = NodeId(3);
   EXPECT_EQ(kinds(), "database-full key-limit");
-  EXPECT_THAT(health().problems[1].remedy, HasSubstr("Start node 3"));
+  EXPECT_THAT(health().problems[1].remedy, HasSubstr("Repair the links of node 3"));
 }
 
 TEST_F(Assessment, ANoteDoesNotDegradeTheCluster) {
