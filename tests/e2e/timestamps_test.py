@@ -10,7 +10,7 @@ import tempfile
 import time
 import unittest
 
-from harness import Cluster, RespError, free_base_port, run, wait_for
+from harness import Cluster, RespError, encode, free_base_port, run, wait_for
 
 NODES = 1, 2, 3
 KEYSPACES = {"lww": "conflict=lww", "merge": "conflict=merge", "causal": "level=causal"}
@@ -63,7 +63,9 @@ class LaterWriteWins:
     def kill(self, node):
         """A crash may lose the writes that only their own node has, whatever their timestamps."""
         for client in self.writers:
-            self.assertEqual(client.ask("WAIT", 2, 0), 2)
+            client.send_raw(encode("WAIT", 2, 0))
+        for client in self.writers:
+            self.assertEqual(client.read(), 2)
         self.writers = []
         self.cluster.kill(node)
 
