@@ -79,7 +79,7 @@ class Nodes(Reports, ClusterTest):
             self.cluster.restart(3)
             self.wait_until_node_3_reports(True)
         self.cluster.kill(3)
-        self.expect("crash-loop", "^Node 3 is in a crash loop", "out-of-memory.* start the node")
+        self.expect("crash-loop", "^Node 3 is in a crash loop", "out-of-memory.* start node 3")
         self.cluster.restart(3)
         self.wait_until_solved()
 

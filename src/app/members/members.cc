@@ -129,7 +129,8 @@ void add_members_verb(CLI::App& app, int& exit_code) {
         ->check(CLI::Range(1U, kMaxNodeId));
     verb->add_flag(
         "--force", flags->force,
-        "Remove it even if it is down, and lose the leaderless writes that it alone has");
+        "Remove it despite broken links, or even if it is down. The leaderless writes that only a "
+        "down node has are lost");
     verb->add_flag("--ignore-zones", flags->ignore_zones,
                    "Remove it even if one zone then holds a majority of some replicas");
     verb->add_flag("--no-wait", flags->no_wait, "Return once the removal has begun");

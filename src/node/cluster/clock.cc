@@ -8,6 +8,11 @@
 #include "node/options.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr std::int64_t kRoundingErrorMs = 2;  // between two copies of the same time
+
+}  // namespace
 
 inline WallMs ClusterClock::log_time(Instant now) const {
   const auto time = meta_.clock().at(now);
@@ -50,7 +55,11 @@ void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now
       return;
     }
   }
-  is_provisional_ = (is_provisional_ || !clock.runs()) && (!age.is_measured || age.is_stale);
+  // Without a leader, an earlier time confirms nothing, because its sender may lag too.
+  const bool lags =
+      clock.runs() && !meta_.raft().leader() && clock.at(now.mono) - reading > kRoundingErrorMs;
+  is_provisional_ =
+      (is_provisional_ || !clock.runs()) && (!age.is_measured || age.is_stale || lags);
   clock.follow(reading, now.mono, runtime_.options().heartbeat);
   const auto time = clock.at(now.mono);
   error_ms_ = std::max(time - sent, sent + age.limit_ms - time);
