@@ -37,7 +37,7 @@ enum class PeerOp : std::uint8_t {
   kMonitor = 125,        // node/dispatch/command_feed.h
   kKeyPressure = 126,    // node/resources/key_pressure.h
   kColdness = 127,       // node/eviction/coldness.h
-  kWritePermit = 130,    // node/dispatch/write_permits.h
+  kWritePermit = 130,    // node/admission/write_permits.h
 };
 
 // A message that is only its opcode.

@@ -1,6 +1,6 @@
 kvorum_library(node
   DEPS base model access raft dynamo rdb kv script store
-  BATCHES dispatch+session+commands+auth+leaderless+pubsub+forwarding+slots+advisor
+  BATCHES dispatch+admission+session+commands+auth+leaderless+pubsub+forwarding+slots+advisor
   TEST_BATCHES tests/[a-l] tests/
   LONG_TESTS LargeChangeModel.*)
 kvorum_cold_batch(kvorum_node

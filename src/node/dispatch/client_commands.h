@@ -2,12 +2,12 @@
 #pragma once
 
 #include "model/reply.h"
+#include "node/admission/client_pause.h"
 #include "node/auth/logins.h"
 #include "node/auth/user_store.h"
 #include "node/cluster/keyspaces.h"
 #include "node/commands/arguments.h"
 #include "node/commands/permitted_databases.h"
-#include "node/dispatch/client_pause.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
 #include "node/session/session.h"

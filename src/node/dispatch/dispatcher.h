@@ -5,6 +5,9 @@
 #include <utility>
 
 #include "model/command.h"
+#include "node/admission/busy_scripts.h"
+#include "node/admission/client_pause.h"
+#include "node/admission/write_permits.h"
 #include "node/advisor/sampler.h"
 #include "node/auth/authorizer.h"
 #include "node/auth/quotas.h"
@@ -12,8 +15,6 @@
 #include "node/commands/commands.h"
 #include "node/commands/prefixes.h"
 #include "node/dispatch/admission_batch.h"
-#include "node/dispatch/busy_scripts.h"
-#include "node/dispatch/client_pause.h"
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/command_feed.h"
 #include "node/dispatch/once_builder.h"
@@ -21,7 +22,6 @@
 #include "node/dispatch/replica_admission.h"
 #include "node/dispatch/router.h"
 #include "node/dispatch/transaction_builder.h"
-#include "node/dispatch/write_permits.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/coordinator.h"
 #include "node/observer.h"

@@ -7,11 +7,11 @@
 
 #include "model/command.h"
 #include "model/keyspace.h"
+#include "node/admission/key_limit.h"
 #include "node/blocking/request.h"
 #include "node/cluster/keyspaces.h"
 #include "node/commands/prefixes.h"
 #include "node/dispatch/destination.h"
-#include "node/dispatch/key_limit.h"
 #include "node/dispatch/key_spread.h"
 #include "node/dispatch/levels.h"
 #include "node/forwarding/forwarded_request.h"

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "model/status/event_log.h"
+#include "node/admission/key_monitor.h"
 #include "node/cluster/module.h"
-#include "node/dispatch/key_monitor.h"
 #include "node/members/module.h"
 #include "node/staleness/meter.h"
 

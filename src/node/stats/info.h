@@ -3,6 +3,7 @@
 #pragma once
 
 #include "model/status/info.h"
+#include "node/admission/key_monitor.h"
 #include "node/auth/logins.h"
 #include "node/auth/quotas.h"
 #include "node/auth/user_store.h"
@@ -11,7 +12,6 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
-#include "node/dispatch/key_monitor.h"
 #include "node/dispatch/levels.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/leaderless.h"

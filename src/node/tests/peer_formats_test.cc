@@ -10,6 +10,7 @@
 #include <set>
 
 #include "base/parse.h"
+#include "node/admission/write_permits.h"
 #include "node/advisor/observations.h"
 #include "node/backup/capture.h"
 #include "node/backup/messages.h"
@@ -21,7 +22,6 @@
 #include "node/cluster/peer_request.h"
 #include "node/dispatch/command_feed.h"
 #include "node/dispatch/replica_waits.h"
-#include "node/dispatch/write_permits.h"
 #include "node/eviction/access_tracker.h"
 #include "node/eviction/coldness.h"
 #include "node/failover/monitor.h"

@@ -7,7 +7,7 @@
 #include "kv/key_refusal.h"
 #include "model/command.h"
 #include "model/keyspace.h"
-#include "node/dispatch/key_monitor.h"
+#include "node/admission/key_monitor.h"
 #include "node/session/command_gate.h"
 #include "node/session/session.h"
 

@@ -1,4 +1,4 @@
-#include "node/dispatch/key_monitor.h"
+#include "node/admission/key_monitor.h"
 
 #include <algorithm>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "node/dispatch/key_limit.h"
+#include "node/admission/key_limit.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "node/dispatch/client_pause.h"
+#include "node/admission/client_pause.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "node/dispatch/write_permits.h"
+#include "node/admission/write_permits.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "node/dispatch/busy_scripts.h"
+#include "node/admission/busy_scripts.h"
 
 #include <fmt/format.h>
 
