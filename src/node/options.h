@@ -77,7 +77,7 @@ struct Options {
   std::size_t ingest_bytes = std::size_t{256} << 10;
   // Longer effects and transactions span several log entries of this size (node/ordered/series.h).
   std::size_t series_part_bytes = std::size_t{1} << 20;
-  std::size_t memory_share = 0;  // of the machine, for reports; 0: unknown
+  std::size_t memory_share = 0;  // of the machine; 0: unknown
   // That rows may take in memory; above, values stay on disk alone. 0: no bound.
   std::size_t memory_budget = 0;
   // Keys cannot move to disk. At this size, the largest keyspace evicts or is refused. 0: none.

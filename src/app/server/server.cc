@@ -174,8 +174,8 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   }
   options.max_pipeline_bytes = config.max_pipeline_bytes.value_or(options.max_pipeline_bytes);
   if (config.key_memory_limit != 0) {
-    options.peer_record_bytes = std::min(options.peer_record_bytes,
-                                         2 * node::plan_memory(config.key_memory_limit).work_bytes);
+    options.peer_record_bytes =
+        std::min(options.peer_record_bytes, 2 * node::write_window_limit(config.key_memory_limit));
   }
   options.client_memory_bytes = config.maxmemory_clients.value_or(0);
   options.io_threads = config.io_threads.value_or(0);

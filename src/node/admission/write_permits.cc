@@ -88,7 +88,7 @@ std::size_t WritePermits::window_of(NodeId node) const {
     const auto peer = peers.find(node);
     limit = peer != peers.end() ? peer->second.hello.key_memory_limit : 0;
   }
-  return limit == 0 ? 0 : plan_memory(limit).work_bytes;
+  return write_window_limit(limit);
 }
 
 std::size_t WritePermits::large_bytes_of(NodeId node) const {

@@ -28,7 +28,7 @@ bool crowds_memory(const kv::Machine& machine, const MemoryBudget& memory, std::
   const auto plan = memory.plan();
   return budget != 0 && memory.key_limit() != 0 &&
          machine.memory_bytes() > machine.key_bytes() + plan.writing_bytes &&
-         memory.used() > limit + limit / 4 + plan.work_bytes;
+         memory.used() > limit + limit / 4 + plan.replay_bytes;
 }
 
 }  // namespace

@@ -80,7 +80,8 @@ class MemoryBudget {
   SharedTotal replay_;
   SharedTotal writing_;
   SharedTotal log_cache_;
-  WorkMemory work_{plan().work_bytes};
+  WorkMemory work_{
+      work_memory_limit(runtime_.options().memory_share, runtime_.options().memory_budget)};
   std::vector<std::unique_ptr<kv::Machine>> discarded_;
   Timer free_pause_{runtime_.timers()};
 };

@@ -10,6 +10,7 @@ constexpr std::size_t kBesideDataBytes = 192 * kPlanMiB;
 constexpr std::size_t kOrdinaryCommandBytes = 256 * kPlanMiB;
 constexpr std::size_t kOrdinaryClientBytes = 128 * kPlanMiB;
 constexpr std::size_t kMinClientBytes = 32 * kPlanMiB;
+constexpr std::size_t kMinWorkBytes = 16 * kPlanMiB;
 
 }  // namespace
 
@@ -27,6 +28,17 @@ MemoryShares divide_memory(std::size_t share, std::optional<std::size_t> budget)
     shares.command = std::min(shares.command, std::max(shares.budget, kOrdinaryCommandBytes));
   }
   return shares;
+}
+
+std::size_t work_memory_limit(std::size_t share, std::size_t budget) {
+  if (budget == 0 || share == 0) {
+    return std::max((budget == 0 ? SIZE_MAX : budget) / 8, kMinWorkBytes);
+  }
+  // A node with a small configured budget plans for the share that has this budget by default.
+  const auto data = std::min(budget, share);
+  const auto planned = std::min(share, data / 5 * 8 + kBesideDataBytes);
+  const auto taken = data + divide_memory(planned).clients + plan_memory(data).fixed_bytes();
+  return std::max(planned - std::min(planned, taken), kMinWorkBytes);
 }
 
 }  // namespace kvorum::node

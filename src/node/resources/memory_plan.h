@@ -9,6 +9,11 @@
 
 namespace kvorum::node {
 
+// The limits of the slow log, the ACL log and the advisor's tables.
+inline constexpr std::size_t kSlowLogBytes = std::size_t{16} << 20;
+inline constexpr std::size_t kAclLogBytes = std::size_t{2} << 20;
+inline constexpr std::size_t kAdvisorBytes = std::size_t{1} << 20;
+
 struct MemoryPlan {
   // Changed data of one partition that starts a checkpoint. On its way to disk it is copied into a
   // batch, a RocksDB write batch and a memtable.
@@ -23,16 +28,14 @@ struct MemoryPlan {
   std::size_t memtable_bytes;
   int memtables;
   int deferred_tables;  // see store::RocksOptions
-  // Of WorkMemory. Its oldest item may exceed it.
-  std::size_t work_bytes;
   // Log entries and leaderless journals on their way to disk (disk_queue.h).
   std::size_t unwritten_bytes;
 
-  // The program, its threads, the store and the log cache.
+  // The program, its threads, the store, the log cache, and the logs and tables above.
   constexpr std::size_t fixed_bytes() const {
     constexpr std::size_t kProgramBytes = std::size_t{48} << 20;
     return kProgramBytes + 4 * memtable_bytes * static_cast<std::size_t>(memtables) +
-           log_cache_bytes;
+           log_cache_bytes + kSlowLogBytes + kAclLogBytes + kAdvisorBytes;
   }
 };
 
@@ -46,8 +49,13 @@ constexpr MemoryPlan plan_memory(std::size_t budget) {
           .memtable_bytes = std::clamp(all / 64, 4 * kMiB, 16 * kMiB),
           .memtables = all < 2048 * kMiB ? 2 : 4,
           .deferred_tables = all < 2048 * kMiB ? 0 : 48,
-          .work_bytes = std::max(all / 8, 16 * kMiB),
           .unwritten_bytes = std::clamp(all / 16, 8 * kMiB, 64 * kMiB)};
+}
+
+// Of the large writes that a node admits at once (write_window.h). Its peers compute it too, from
+// the limit for keys in its handshake. 0: none.
+constexpr std::size_t write_window_limit(std::size_t key_limit) {
+  return key_limit == 0 ? 0 : std::max<std::size_t>(key_limit / 8, 16 << 20);
 }
 
 // Limits of what leaderless keyspaces keep besides their records. Both count towards the budget.
@@ -78,6 +86,9 @@ struct MemoryShares {
 // `share` is the node's part of the machine, or 0 if that is unknown. A configured budget replaces
 // the default one.
 MemoryShares divide_memory(std::size_t share, std::optional<std::size_t> budget = std::nullopt);
+// The size of the account for memory in transit: what the budget, the clients and the fixed part
+// leave of the share. Without a budget it is unlimited.
+std::size_t work_memory_limit(std::size_t share, std::size_t budget);
 
 // A number of bytes to which several partitions contribute.
 class SharedTotal {

@@ -9,14 +9,22 @@ namespace {
 
 constexpr std::size_t kMega = std::size_t{1} << 20;
 
-TEST(MemoryPlan, ThePartsAddUpToLessThanTheShare) {
-  for (auto share = 192 * kMega; share < 1'000'000 * kMega; share += share / 20) {
+TEST(MemoryPlan, ThePartsAddUpToTheShare) {
+  for (auto share = 192 * kMega; share < 1'000'000 * kMega; share += share / 20 / kMega * kMega) {
     const auto shares = divide_memory(share);
-    const auto plan = plan_memory(shares.budget);
-    EXPECT_LT(shares.budget + shares.clients + plan.work_bytes + plan.unwritten_bytes +
-                  plan.fixed_bytes(),
+    EXPECT_EQ(shares.budget + shares.clients + plan_memory(shares.budget).fixed_bytes() +
+                  work_memory_limit(share, shares.budget),
               share);
   }
+}
+
+TEST(MemoryPlan, WorkMemoryFollowsAConfiguredBudget) {
+  EXPECT_EQ(work_memory_limit(512 * kMega, 200 * kMega), 124 * kMega);
+  EXPECT_EQ(work_memory_limit(8000 * kMega, 200 * kMega), 124 * kMega);
+  EXPECT_EQ(work_memory_limit(512 * kMega, 256 * kMega), 61 * kMega);
+  EXPECT_EQ(work_memory_limit(512 * kMega, SIZE_MAX), 16 * kMega);
+  EXPECT_EQ(work_memory_limit(0, 200 * kMega), 25 * kMega);
+  EXPECT_GE(work_memory_limit(512 * kMega, 0), SIZE_MAX / 8);
 }
 
 TEST(MemoryPlan, LimitsFollowTheShareAndAConfiguredBudget) {

@@ -195,7 +195,8 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
   const auto& pool = limit.pool_of(sample.selected);
   const auto& clients = deps_.sessions.memory();
   const auto plan = deps_.memory.plan();
-  const bool has_budget = deps_.runtime.options().memory_budget != 0;
+  const auto& options = deps_.runtime.options();
+  const bool has_budget = options.memory_budget != 0;
   const auto freed_before = deps_.statistics.counters().lazily_freed_before;
   const auto freed = std::max(lazily_freed_objects(deps_.partitions), freed_before) - freed_before;
   out.fields = {
@@ -209,7 +210,8 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"key_memory_evicts", deps_.keys.own().evicts},
       {"key_memory_awaited_node", deps_.keys.own().awaited.value()},
       {"used_memory_work", deps_.memory.work().used()},
-      {"work_memory_limit", has_budget ? plan.work_bytes : 0},
+      {"work_memory_limit",
+       has_budget ? work_memory_limit(options.memory_share, options.memory_budget) : 0},
       {"fixed_memory", has_budget ? plan.fixed_bytes() : 0},
       {"memory_share", deps_.runtime.options().memory_share},
       {"cold_rows", cold},

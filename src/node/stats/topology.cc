@@ -95,8 +95,9 @@ void Topology::take_samples() {
     usage_.memory_clients = deps_.clients.used();
     usage_.memory_clients_limit = limit(deps_.clients.limit());
     usage_.memory_work = deps_.memory.work().used();
-    usage_.memory_work_limit =
-        limit(options.memory_budget != 0 ? deps_.memory.plan().work_bytes : 0);
+    usage_.memory_work_limit = limit(
+        options.memory_budget != 0 ? work_memory_limit(options.memory_share, options.memory_budget)
+                                   : 0);
   }
   for (const auto node : deps_.cluster.membership.nodes()) {
     const auto* report = deps_.meter.report_of(node);
