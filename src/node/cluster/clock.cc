@@ -40,6 +40,11 @@ void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now
                                                 : walls_.age(message.from, message.wall, now);
   const WallMs sent(since_epoch(message.log_time) / 1ms);
   auto reading = sent + age.estimate_ms;
+  if (!age.is_measured) {
+    // Such an age may really be the lead of this node's wall clock. Nodes that pass the time back
+    // and forth after their starts would add that lead again with every message.
+    reading = std::min(reading, std::max(sent, now.wall));
+  }
   if (age.is_stale) {
     // The age is real after a backlog, and not after a step of the sender's wall clock. The log
     // time is between the two results.

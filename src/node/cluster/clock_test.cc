@@ -69,6 +69,20 @@ TEST_F(ClusterClockTest, AReadingBeforeTheFirstRoundTripIsProvisional) {
   EXPECT_FALSE(cluster.clock.is_provisional());
 }
 
+TEST_F(ClusterClockTest, AnUnmeasuredAgeNeverTakesTheClockPastTheWallClock) {
+  cluster.clock.walls().keep_only({});
+  log_clock = LogClock();
+  receive(kDelayMs);
+  EXPECT_EQ(ahead_ms(), 0);
+  // A peer whose wall clock is 100 ms behind returns this node's time to it at once.
+  for (int echo = 0; echo < 5; ++echo) {
+    receive(0, -100, ahead_ms());
+  }
+  EXPECT_EQ(ahead_ms(), 0);
+  receive(kDelayMs, 0, 1'000);
+  EXPECT_EQ(ahead_ms(), 1'000 - kDelayMs);
+}
+
 TEST_F(ClusterClockTest, PeersMayBeOffByTheirRoundTrips) {
   EXPECT_EQ(cluster.clock.error_to_peers_ms(), 4 * kDelayMs);
 }
