@@ -7,8 +7,9 @@
 
 namespace kvorum::node {
 
-TestCluster::TestCluster(std::size_t nodes, std::uint64_t seed, std::function<void(Options&)> tune)
-    : prng_(seed), tune_(std::move(tune)) {
+TestCluster::TestCluster(std::size_t nodes, std::uint64_t seed, std::function<void(Options&)> tune,
+                         TestHost* host)
+    : prng_(seed), tune_(std::move(tune)), host_(host) {
   for (std::uint32_t i = 1; i <= nodes; ++i) {
     auto& node = nodes_[founders_.emplace_back(i)];
     node.id = NodeId(i);
@@ -55,7 +56,8 @@ void TestCluster::start(std::uint32_t id, bool init) {
   node.jobs.clear();
   node.fetches.clear();
   node.ingests.clear();
-  auto opened = Node::open(options, *node.store, *node.connections, now(node));
+  Connections& connections = host_ != nullptr ? host_->connections(node.id) : *node.connections;
+  auto opened = Node::open(options, *node.store, connections, now(node));
   CHECK(opened.has_value(), "{}", opened ? "" : to_string(opened.error()));
   node.node = std::move(*opened);
   for (auto& [other, peer] : nodes_) {
@@ -97,7 +99,7 @@ void TestCluster::crash(std::uint32_t id) {
   node(id).jobs.clear();
   node(id).fetches.clear();
   node(id).ingests.clear();
-  std::erase_if(packets_, [&](const Packet& packet) {
+  std::erase_if(packets_, [&](const TestPacket& packet) {
     return packet.to == NodeId(id) || packet.from == NodeId(id);
   });
   for (auto& [other, peer] : nodes_) {
@@ -159,6 +161,12 @@ std::string TestCluster::ask(std::uint32_t id, const std::string& line) {
   return text;
 }
 
+void TestCluster::switch_to(NodeId node) {
+  if (host_ != nullptr) {
+    host_->switch_to(node);
+  }
+}
+
 bool TestCluster::run_disk(TestNode& node) {
   const bool wrote = run_jobs(node, *node.disk, node.jobs, node.disk_held);
   const bool ingested = run_jobs(node, *node.fetcher, node.ingests, node.ingests_held);
@@ -171,14 +179,16 @@ bool TestCluster::run_jobs(TestNode& node, Disk& disk, std::vector<DiskJob>& job
   }
   std::vector<DiskDone> done;
   disk.run(std::exchange(jobs, {}), done);
+  switch_to(node.id);
   for (auto& one : done) {
     node.node->step(std::move(one), now(node));
   }
+  switch_to({});
   return true;
 }
 
-std::deque<TestCluster::Packet> TestCluster::take_due_packets() {
-  std::deque<Packet> due;
+std::deque<TestPacket> TestCluster::take_due_packets() {
+  std::deque<TestPacket> due;
   while (!delayed_.empty() && delayed_.begin()->first <= now_.mono) {
     due.push_back(std::move(delayed_.extract(delayed_.begin()).mapped()));
   }
@@ -202,6 +212,10 @@ void TestCluster::deliver() {
     if (!to.node || !connected(packet.from, packet.to) || prng_.chance(drop_percent_, 100)) {
       continue;
     }
+    if (host_ != nullptr) {
+      host_->transmit(packet);
+    }
+    switch_to(packet.to);
     if (const auto* forward = std::get_if<Forward>(&packet.body)) {
       to.node->step(*forward, now(to));
     } else if (auto* leaderless = std::get_if<dynamo::Message>(&packet.body)) {
@@ -216,6 +230,8 @@ void TestCluster::deliver() {
         to.node->step(packet.from, message.partition, message.message, now(to));
       }
     }
+    packet.body = {};  // the receiver frees it
+    switch_to({});
   }
 }
 
@@ -227,10 +243,14 @@ void TestCluster::turn() {
     if (!node.node || node.stalled) {
       continue;
     }
+    switch_to(node.out.wake_at <= now_.mono ? id : NodeId());  // a server ticks only when it is due
     node.node->tick(now(node));
+    switch_to({});
     busy = run_disk(node) || busy;
+    switch_to(id);
     node.out.clear();
     node.node->drain(node.out, now(node));
+    switch_to({});
     node.node->check_schedule();
     if (!node.out.fatal.empty()) {
       CHECK(node.may_stop, "{}", node.out.fatal);
@@ -278,6 +298,9 @@ void TestCluster::turn() {
   }
   busy = busy || !packets_.empty();
   deliver();
+  if (clock_stopped) {
+    return;
+  }
   // Busy turns take 100 us; idle ones jump to the next timer.
   const auto step = busy ? Duration(100'000) : std::max(wake_at - now_.mono, Duration(100'000));
   const auto bounded = std::min(step, Duration(10ms));

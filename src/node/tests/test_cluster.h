@@ -38,10 +38,29 @@ struct TestNode {
   std::int64_t clock_ms = 0;  // how far its wall clock is ahead
 };
 
+struct TestPacket {
+  NodeId from;
+  NodeId to;
+  std::variant<Output::PeerMessage, Forward, dynamo::Message, Query, Answer> body;
+};
+
+// Lets a benchmark supply the protocols, and attribute work to nodes (bench/request_path.cc).
+class TestHost {
+ public:
+  virtual ~TestHost() = default;
+
+  // Replaces TestNode::connections, so replies(), ask() and leader() do not work.
+  virtual Connections& connections(NodeId node) = 0;
+  // Called before the packet is delivered.
+  virtual void transmit(TestPacket& packet) = 0;
+  // The node's event loop runs until the next call. NodeId(): none does.
+  virtual void switch_to(NodeId node) = 0;
+};
+
 class TestCluster {
  public:
   explicit TestCluster(std::size_t nodes, std::uint64_t seed = 1,
-                       std::function<void(Options&)> tune = {});
+                       std::function<void(Options&)> tune = {}, TestHost* host = nullptr);
 
   TestNode& node(std::uint32_t id) { return nodes_.at(NodeId(id)); }
   Now now() const { return now_; }
@@ -77,6 +96,8 @@ class TestCluster {
   // A query for which it returns true is not delivered.
   std::function<bool(const Query&)> intercept;
 
+  bool clock_stopped = false;  // then run_until() has no time limit
+
   std::uint64_t turns() const { return turns_; }
   // Turns until the condition holds; false after `limit` of simulated time.
   bool run_until(const std::function<bool()>& condition, Duration limit = 20s);
@@ -92,26 +113,21 @@ class TestCluster {
   void link(NodeId a, NodeId b);
   bool run_disk(TestNode& node);
   bool run_jobs(TestNode& node, Disk& disk, std::vector<DiskJob>& jobs, bool held);
-
-  struct Packet {
-    NodeId from;
-    NodeId to;
-    std::variant<Output::PeerMessage, Forward, dynamo::Message, Query, Answer> body;
-  };
-
-  std::deque<Packet> take_due_packets();
+  void switch_to(NodeId node);
+  std::deque<TestPacket> take_due_packets();
 
   std::vector<NodeId> founders_;
   std::map<NodeId, TestNode> nodes_;
   std::map<NodeId, std::uint64_t> next_conn_;
   std::set<std::pair<NodeId, NodeId>> cut_;
-  std::deque<Packet> packets_;
-  std::multimap<Instant, Packet> delayed_;
+  std::deque<TestPacket> packets_;
+  std::multimap<Instant, TestPacket> delayed_;
   Now now_{Instant(1s), WallMs(1'000'000)};
   Prng prng_;
   std::uint64_t drop_percent_ = 0;
   std::uint64_t turns_ = 0;
   std::function<void(Options&)> tune_;
+  TestHost* host_;
 };
 
 // "SET k v" to {"SET", "k", "v"}.
