@@ -55,26 +55,23 @@ Replica::Replica(Options options, Connections& connections, Now now)
       transitions_({runtime_, partitions_, cluster_, leaderless_.replica}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
-      dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, cluster_,
+      dispatch_({runtime_, sessions_, pipeline_, handlers_, admission_, partitions_, cluster_,
                  auth_, ordered_, scripts_, blocking_, leaderless_, query_, pubsub_, eviction_,
                  advisor_.sampler, cluster_port_, forwarding_}),
       staleness_({runtime_, partitions_, cluster_, ordered_.groups, leaderless_.replica,
                   leaderless_.fencing, disk_}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
-              auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
+              auth_, ordered_, leaderless_, members_, admission_, dispatch_, pubsub_, eviction_,
               staleness_.meter(), cluster_port_.slots()}),
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
                  dispatch_, stats_.readiness, ordered_.groups}) {
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;
-  options_.kv.key_refusal = std::bind_front(&KeyLimit::script_refusal, &dispatch_.key_limit);
   options_.kv.node = &stats_.script_commands;
   options_.kv.lookups = &statistics_.lookups();
   options_.kv.script_directory = &ordered_.script_directory;
-  options_.kv.memory_refusal = [&limit = eviction_.limit](auto... args) {
-    return limit.is_on() ? limit.script_refusal(args...) : std::nullopt;
-  };
+  admission_.limit_scripts(options_.kv);
   define_command_limits(cluster_.settings, options_, cluster_.version);
   memory_.work().set_databases([this](PartitionId id) {
     const auto* keyspace = cluster_.metadata.keyspace_of(id);
@@ -157,7 +154,7 @@ void Replica::sweep() {
   forwarding_.tick();
   scripts_.running.tick();
   dispatch_.feed.tick();
-  dispatch_.permits.tick();
+  admission_.permits.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
   leaderless_.replica.set_move_slowdown(runtime_.pacer().worst_slowdown());
@@ -226,7 +223,7 @@ void Replica::drain(Output& out, Now now) {
   disk_.drain(out);
   sessions_.throttle(partitions_.outbox_bytes());
   memory_.drain(out, pubsub_.relay.backlog_bytes());
-  dispatch_.key_limit.drain();
+  admission_.key_limit.drain();
   // Send.
   cluster_.bootstrap.vouch(out);
   cluster_.faults.drain(out, now);
@@ -234,7 +231,7 @@ void Replica::drain(Output& out, Now now) {
   cluster_.queries.drain(out);
   pubsub_.drain(out);
   cluster_.membership.drain(out);
-  dispatch_.permits.drain();
+  admission_.permits.drain();
   // Sleep.
   if (!pace_sample_.is_pending() && runtime_.pacer().needs_samples(now.mono)) {
     pace_sample_.set(now.mono + Pacer::kSampleInterval);

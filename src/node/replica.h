@@ -10,6 +10,7 @@
 #include "kv/machine.h"
 #include "model/forward.h"
 #include "model/query.h"
+#include "node/admission/admission.h"
 #include "node/advisor/module.h"
 #include "node/audit/module.h"
 #include "node/auth/module.h"
@@ -149,8 +150,10 @@ class Replica final : public Node {
   TransitionsModule transitions_;
   EvictionModule eviction_;
   AdvisorModule advisor_;
-  ForwardingModule forwarding_{{runtime_, sessions_, pipeline_, disk_, memory_, partitions_,
-                                cluster_, auth_.authorizer, ordered_.groups}};
+  ForwardingModule forwarding_{{runtime_, sessions_, pipeline_, memory_, partitions_, cluster_,
+                                auth_.authorizer, ordered_.groups}};
+  Admission admission_{{runtime_, sessions_, disk_, memory_, partitions_, cluster_, ordered_.groups,
+                        scripts_.running, leaderless_, eviction_}};
   DispatchModule dispatch_;
   AuditModule audit_{{runtime_, sessions_, partitions_, cluster_, members_, dispatch_.dispatcher},
                      handlers_,

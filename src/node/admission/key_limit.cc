@@ -126,7 +126,7 @@ Error KeyLimit::refusal(const Keyspace& keyspace, NodeId node) const {
                       key_limit_remedy(pressure, largest))};
 }
 
-Result<void> KeyLimit::check(const Keyspace& keyspace, const Command& write) const {
+Result<void> KeyLimit::admit(const Keyspace& keyspace, const Command& write) const {
   if (std::ranges::none_of(monitor_.full_nodes(), [&](const auto& full) {
         return full.second.admission(keyspace.id) > KeyAdmission::kWait;
       })) {
@@ -158,8 +158,8 @@ Result<void> KeyLimit::check(const Keyspace& keyspace, const Command& write) con
   return added <= freed ? Result<void>() : tl::unexpected(refusal(keyspace, full));
 }
 
-RequestPtr KeyLimit::hold(const Session& session, const Keyspace& keyspace, const CommandSpec& spec,
-                          Args inner, Args args) {
+RequestPtr KeyLimit::admit(const Session& session, const Keyspace& keyspace,
+                           const CommandSpec& spec, Args inner, Args args) {
   const auto& transaction = session.transaction;
   const bool may_add =
       transaction.is_open()

@@ -19,14 +19,11 @@ class KeyLimit {
 
   // Whether any node is at its limit.
   bool is_reached() const { return is_reached_; }
-  bool accepts(const Keyspace& keyspace, const Command& write) const {
-    return !is_reached_ || check(keyspace, write).has_value();
-  }
-  Result<void> check(const Keyspace& keyspace, const Command& write) const;
+  Result<void> admit(const Keyspace& keyspace, const Command& write) const;
   // The request that holds the command until keys are evicted, or null. `spec` and `inner` are of
   // the command without its prefixes.
-  RequestPtr hold(const Session& session, const Keyspace& keyspace, const CommandSpec& spec,
-                  Args inner, Args args);
+  RequestPtr admit(const Session& session, const Keyspace& keyspace, const CommandSpec& spec,
+                   Args inner, Args args);
   // For the node that runs a script.
   std::optional<kv::KeyRefusal> script_refusal(PartitionId id) const;
 

@@ -96,7 +96,7 @@ std::size_t WritePermits::large_bytes_of(NodeId node) const {
   return window == 0 ? SIZE_MAX : window / kLargeWritesPerWindow;
 }
 
-RequestPtr WritePermits::make_gate(Pending& pending, const Command& command) {
+RequestPtr WritePermits::admit(Pending& pending, const Command& command) {
   using enum Request::Kind;
   auto& request = *pending.request;
   if (request.access != Request::Access::kWrite ||

@@ -62,7 +62,7 @@ class WritePermits {
   bool is_large(const Pending& pending) const { return pending.charge.bytes() >= large_bytes_; }
   // For a large request: one without a reply, to be queued directly ahead of it. Null if it needs
   // no permit. Otherwise `command` is saved in the large request.
-  RequestPtr make_gate(Pending& pending, const Command& command);
+  RequestPtr admit(Pending& pending, const Command& command);
 
   void on_message(const Query& query, const PermitMessage& message) {
     receive(query.from, message);

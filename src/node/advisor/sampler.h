@@ -13,12 +13,13 @@
 #include "node/leaderless/module.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
+#include "node/session/admission_observer.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
 
 namespace kvorum::node {
 
-class Sampler {
+class Sampler final : public AdmissionObserver {
  public:
   struct Deps {
     Runtime& runtime;
@@ -29,8 +30,7 @@ class Sampler {
 
   explicit Sampler(const Deps& deps);
 
-  // Precedes the queuing of each data request.
-  void on_command(const Session& session, const Command& command, Request& request) {
+  void on_admitted(const Session& session, const Command& command, Request& request) override {
     if (command.op != Op::kGet && (command.op != Op::kSet || command.flags != 0)) {
       note_uses(session, command);
     }

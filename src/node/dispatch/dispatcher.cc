@@ -5,7 +5,7 @@
 
 #include "access/cluster_rules.h"
 #include "base/ascii.h"
-#include "node/commands/radius_store.h"
+#include "base/check.h"
 #include "node/commands/subcommands.h"
 #include "node/session/connection_state.h"
 #include "node/session/immediate.h"
@@ -88,38 +88,13 @@ void Dispatcher::readmit(Session& session, Pending&& pending) {
   enqueue(session, pending, {});
 }
 
-Result<RequestPtr> Dispatcher::hold(const Session& session, const Invocation& call) {
-  const auto args = call.args();
-  auto [inner, spec] = call.innermost();
-  if (spec == nullptr || !spec->accepts(inner.size()) || session.login.user == nullptr ||
-      session.door == Door::kSentinel) {
-    return nullptr;
-  }
-  if (!as_geosearchstore(*spec, inner).empty()) {
-    spec = find_command("geosearchstore");
-  } else if (spec->group == Group::kScript) {
-    spec = &row_of(*spec, inner);  // only some subcommands of SCRIPT and FUNCTION write
-  }
-  if (auto paused = deps_.pause.is_on() ? deps_.pause.admit(session, *spec, args) : nullptr) {
-    return paused;
-  }
-  if (auto idle = deps_.busy.is_on() ? deps_.busy.admit(session, *spec) : Result<void>(); !idle) {
-    return tl::unexpected(std::move(idle.error()));
-  }
-  const auto* const keyspace = deps_.keyspaces.of(session);
-  if (keyspace != nullptr && deps_.key_limit.is_reached()) {
-    if (auto held = deps_.key_limit.hold(session, *keyspace, *spec, inner, args)) {
-      return held;
-    }
-  }
-  if (keyspace != nullptr && keyspace->leaderless()) {
-    const bool waits = deps_.coordinator.throttles() && spec->has(cmd::kDenyOom);
-    return waits ? deps_.coordinator.throttle(args) : nullptr;
-  }
-  if (!deps_.eviction.limit.is_reached() || keyspace == nullptr) {
-    return nullptr;
-  }
-  return deps_.eviction.limit.admit(session, *spec, args);
+void Dispatcher::hold(Session& session, const Invocation& call, RequestPtr gate, Pending& pending) {
+  pending.request = std::move(gate);
+  pending.setting = true;
+  pending.is_once = call.is_once_write();
+  deps_.pubsub.on_parsed(session, call.args(), pending);
+  ++session.settings;
+  enqueue(session, pending, {});
 }
 
 void Dispatcher::note_command(Session& session, const CommandSpec* spec, Args args,
@@ -146,17 +121,15 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
       return admitted;
     }
   }
-  if (deps_.pause.is_on() || deps_.busy.is_on() || deps_.eviction.limit.is_reached() ||
-      deps_.coordinator.throttles() || deps_.key_limit.is_reached()) {
-    if (auto held = hold(session, call); !held || *held != nullptr) {
-      return held.map([&](RequestPtr& request) {
-        pending.request = std::move(request);
-        pending.setting = true;
-        pending.is_once = call.is_once_write();
-        deps_.pubsub.on_parsed(session, args, pending);
-        ++session.settings;
-        enqueue(session, pending, {});
-      });
+  if (deps_.admission.may_limit<AdmissionStage::kArrival>()) {
+    auto verdict = deps_.admission.decide(
+        {.stage = AdmissionStage::kArrival, .session = session, .call = &call});
+    if (verdict.waits()) {
+      hold(session, call, std::move(verdict.gate), pending);
+      return {};
+    }
+    if (!verdict.proceeds()) {
+      return tl::unexpected(std::move(verdict.error));
     }
   }
   if (session.login.limited && !controls) {
@@ -368,11 +341,11 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
   auto& request = *pending.request;
   deps_.replica.prepare(
       command, request,
-      deps_.eviction.access.is_on() && AccessTracker::touches(session, *pending.brief.spec));
+      deps_.replica.tracks_access() && AccessTracker::touches(session, *pending.brief.spec));
   if (pending.is_once) {
     deps_.once_refusals.name_known_refusal(command, request.partition);
   }
-  deps_.sampler.on_command(session, command, request);
+  deps_.advisor.on_admitted(session, command, request);
   if (request.kind == Request::Kind::kOrderedWrite || request.kind == Request::Kind::kForwarded) {
     if (is_transaction(command.op)) {
       deps_.transactions.move_if_long(command, request);
@@ -386,7 +359,7 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
   if (observer_ != nullptr) [[unlikely]] {
     observer_->on_admitted(session, command, *pending.request);
   }
-  if (deps_.permits.is_large(pending)) [[unlikely]] {
+  if (deps_.admission.may_limit<AdmissionStage::kQueue>(&command, &pending)) [[unlikely]] {
     return enqueue_large(session, pending, command);
   }
   enqueue(session, pending, command);
@@ -394,8 +367,13 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr ro
 
 void Dispatcher::enqueue_large(Session& session, Pending& pending, const Command& command) {
   deps_.coordinator.flush();
-  if (auto gate = deps_.permits.make_gate(pending, command)) {
-    deps_.pipeline.enqueue(session, {std::move(gate), pending.arrived}, {});
+  auto verdict = deps_.admission.decide({.stage = AdmissionStage::kQueue,
+                                         .session = session,
+                                         .command = &command,
+                                         .pending = &pending});
+  CHECK(verdict.proceeds() || verdict.waits(), "only its gate can refuse a write that is routed");
+  if (verdict.waits()) {
+    deps_.pipeline.enqueue(session, {std::move(verdict.gate), pending.arrived}, {});
   }
   deps_.pipeline.enqueue(session, std::move(pending), command);
 }

@@ -5,9 +5,7 @@
 #include <utility>
 
 #include "model/command.h"
-#include "node/admission/busy_scripts.h"
-#include "node/admission/client_pause.h"
-#include "node/admission/write_permits.h"
+#include "node/admission/admission.h"
 #include "node/advisor/sampler.h"
 #include "node/auth/authorizer.h"
 #include "node/auth/quotas.h"
@@ -22,10 +20,10 @@
 #include "node/dispatch/replica_admission.h"
 #include "node/dispatch/router.h"
 #include "node/dispatch/transaction_builder.h"
-#include "node/eviction/module.h"
 #include "node/leaderless/coordinator.h"
 #include "node/observer.h"
 #include "node/pubsub/dispatch_hooks.h"
+#include "node/session/admission_observer.h"
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
 #include "node/session/request.h"
@@ -33,13 +31,6 @@
 #include "node/session/sessions.h"
 
 namespace kvorum::node {
-
-// Sees each data request of this node's clients, when it is routed and before it is queued.
-class AdmissionObserver {
- public:
-  virtual ~AdmissionObserver() = default;
-  virtual void on_admitted(const Session& session, const Command& command, Request& request) = 0;
-};
 
 class Dispatcher {
  public:
@@ -59,15 +50,11 @@ class Dispatcher {
     TransactionBuilder& transactions;
     OnceBuilder& once;
     OnceRefusals& once_refusals;
-    const Keyspaces& keyspaces;
-    EvictionModule& eviction;
-    KeyLimit& key_limit;
-    ClientPause& pause;
-    const BusyScripts& busy;
+    Admission& admission;
     CommandFeed& feed;
-    Sampler& sampler;
+    // An AdmissionObserver that is always there. Naming its class saves a virtual call per request.
+    Sampler& advisor;
     AdmissionBatch& batch;
-    WritePermits& permits;
   };
 
   // Null leaves the request to the command table.
@@ -86,9 +73,8 @@ class Dispatcher {
   void readmit(Session& session, Pending&& pending);
 
  private:
-  // During a pause, a long script, at the memory limit or behind a slow disk: the request that
-  // holds the command, or null.
-  Result<RequestPtr> hold(const Session& session, const Invocation& call);
+  // Queues `gate` in the command's place. The connection's later commands wait behind it.
+  void hold(Session& session, const Invocation& call, RequestPtr gate, Pending& pending);
   void refuse_request(Session& session, const Invocation& call, Error error, bool is_exec,
                       Pending& pending);
   void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);

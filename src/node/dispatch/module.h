@@ -1,6 +1,7 @@
 // Builds the parts of dispatch/.
 #pragma once
 
+#include "node/admission/admission.h"
 #include "node/advisor/sampler.h"
 #include "node/auth/module.h"
 #include "node/blocking/module.h"
@@ -22,7 +23,6 @@
 #include "node/ordered/partitions.h"
 #include "node/pubsub/module.h"
 #include "node/query/module.h"
-#include "node/resources/disk_budget.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
@@ -36,8 +36,7 @@ struct DispatchModule {
     Sessions& sessions;
     Pipeline& pipeline;
     Handlers& handlers;
-    DiskBudget& disk;
-    MemoryBudget& memory;
+    Admission& admission;
     Partitions& partitions;
     ClusterModule& cluster;
     AuthModule& auth;
@@ -57,18 +56,14 @@ struct DispatchModule {
   DispatchModule(const DispatchModule&) = delete;  // its parts refer to one another
 
   Levels levels;
-  KeyLimit key_limit;
   Router router;
   CommandBuilder builder;
   TransactionBuilder transactions;
   OnceBuilder once;
   OnceRefusals once_refusals;
   ReplicaAdmission replica;
-  ClientPause pause;
-  BusyScripts busy;
   CommandFeed feed;
   AdmissionBatch batch;
-  WritePermits permits;
   Dispatcher dispatcher;
   ConsistencyCommands consistency_commands;
   ReplicaWaits replica_waits;

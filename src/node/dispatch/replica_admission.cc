@@ -46,10 +46,11 @@ Result<RequestPtr> ReplicaAdmission::admit(Session& lane, Command& command, cons
 
 Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, const Terms& terms,
                                            bool touches) {
-  auto& eviction = deps_.eviction;
-  if (eviction.limit.is_reached() && !resumes_wait(lane)) {
-    if (const auto proceeds = eviction.limit.admits(lane, command); !proceeds || !*proceeds) {
-      return proceeds.map([](bool) { return RequestPtr(); });
+  if (deps_.admission.may_limit<AdmissionStage::kHost>()) {
+    auto verdict = deps_.admission.decide(
+        {.stage = AdmissionStage::kHost, .session = lane, .command = &command});
+    if (!verdict.proceeds()) {
+      return verdict.waits() ? Result<RequestPtr>() : tl::unexpected(std::move(verdict.error));
     }
   }
   auto routed = deps_.router.route_here(lane, command, terms);
@@ -60,8 +61,15 @@ Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, cons
   return routed;
 }
 
-Error ReplicaAdmission::held_too_long(const Session& lane) const {
-  return deps_.eviction.limit.refusal(lane.keyspace);
+Error ReplicaAdmission::held_too_long(const Session& lane, const Command& command) const {
+  return deps_.admission.timeout_error(lane, command);
+}
+
+bool ReplicaAdmission::declines(const Session& lane, const Command& command) {
+  return deps_.admission.may_limit<AdmissionStage::kOffer>() &&
+         !deps_.admission
+              .decide({.stage = AdmissionStage::kOffer, .session = lane, .command = &command})
+              .proceeds();
 }
 
 // An attempt that was delayed on a broken link must not replace the refusal of a later attempt.

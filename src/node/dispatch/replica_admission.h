@@ -1,6 +1,7 @@
 // The steps that a request takes on the node of its replica, wherever its client is.
 #pragma once
 
+#include "node/admission/admission.h"
 #include "node/advisor/sampler.h"
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/router.h"
@@ -14,6 +15,7 @@ namespace kvorum::node {
 class ReplicaAdmission final : public CallAdmission {
  public:
   struct Deps {
+    Admission& admission;
     const Router& router;
     OnceRefusals& once_refusals;
     EvictionModule& eviction;
@@ -24,11 +26,12 @@ class ReplicaAdmission final : public CallAdmission {
 
   explicit ReplicaAdmission(const Deps& deps) : deps_(deps) {}
 
+  bool tracks_access() const { return deps_.eviction.access.is_on(); }
   // For every routed request. Eviction skips one that runs elsewhere. `touches`: it counts the
   // command as a use of its keys.
   void prepare(Command& command, Request& request, bool touches) const {
     request.may_redirect = command.has(kMayRedirect);
-    if (deps_.eviction.access.is_on() && request.partition) {
+    if (tracks_access() && request.partition) {
       deps_.eviction.access.on_command(*request.partition, command, touches);
     }
     deps_.eviction.limit.on_dispatched(command, request);
@@ -39,7 +42,8 @@ class ReplicaAdmission final : public CallAdmission {
   // CallAdmission
   Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms,
                            bool touches) override;
-  Error held_too_long(const Session& lane) const override;
+  Error held_too_long(const Session& lane, const Command& command) const override;
+  bool declines(const Session& lane, const Command& command) override;
   bool needs_confirmation(Command& once, PartitionId partition) override;
 
  private:

@@ -60,49 +60,17 @@ bool flushes_all_databases(const Command& command) {
 
 bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
 
-// Its next log entry closes them all.
-bool has_only_idle_clients(const Partition& partition, const Runtime& runtime) {
-  return partition.machine().log_time() + runtime.options().kv.client_idle_ms <
-         partition.clock().at(runtime.now().mono);
-}
-
-// A stored reply can be neither dropped nor refused, so the limit stops new KV.ONCE clients.
-Result<void> check_once_room(const Keyspace& keyspace, const Command& open,
-                             const OrderedRead::Deps& deps) {
-  std::size_t bytes = 0;
-  for (const auto id : partitions_of(keyspace)) {
-    const auto* const partition = deps.partitions.find(id);
-    if (partition == nullptr || has_only_idle_clients(*partition, deps.runtime)) {
-      continue;
-    }
-    if (partition->machine().has_once_client(ClientId(static_cast<std::uint64_t>(open.number)))) {
-      return {};
-    }
-    bytes += partition->machine().once_bytes();
-  }
-  if (bytes < once_reply_limit(deps.runtime.options().memory_budget)) {
-    return {};
-  }
-  return fail(ErrorCode::kOom,
-              "the stored KV.ONCE replies of keyspace '{}' take {} bytes on node {}; close unused "
-              "client ids with KV.ONCE CLOSE",
-              keyspace.name, bytes, deps.runtime.self().value());
-}
-
 }  // namespace
 
-[[gnu::always_inline]] inline Result<void> Router::check_room(const Keyspace& keyspace,
-                                                              const Command& command) const {
-  if (opens_or_closes_client(command.op) && !closes_client(command)) [[unlikely]] {
-    if (auto fits = check_once_room(keyspace, command, deps_.ordered_reads); !fits) {
-      return fits;
+[[gnu::always_inline]] inline Result<void> Router::admit(const Session& session,
+                                                         const Command& command) const {
+  constexpr auto kStage = AdmissionStage::kReplica;
+  if (is_write(command.op) && deps_.admission.may_limit<kStage>(&command)) [[unlikely]] {
+    auto verdict =
+        deps_.admission.decide({.stage = kStage, .session = session, .command = &command});
+    if (!verdict.proceeds()) {
+      return tl::unexpected(std::move(verdict.error));
     }
-  }
-  if (is_write(command.op) && !deps_.disk.accepts(command)) {
-    return tl::unexpected(deps_.disk.refusal());
-  }
-  if (is_write(command.op) && deps_.key_limit.is_reached()) {
-    return deps_.key_limit.check(keyspace, command);
   }
   return {};
 }
@@ -405,8 +373,7 @@ inline RequestPtr Router::make_plain(const Session& session, const Keyspace& key
     }
   }
   auto* const target = partitions.find(terms.partition);
-  if (target == nullptr || !target->serves() ||
-      (write && (!deps_.disk.accepts(command) || !deps_.key_limit.accepts(keyspace, command)))) {
+  if (target == nullptr || !target->serves() || (write && !admit(session, command))) {
     return nullptr;
   }
   if (write) {
@@ -466,8 +433,8 @@ RequestPtr Router::make_script_change(const Session& session, const Terms& terms
 Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& keyspace,
                                       const Command& command, Terms& terms,
                                       std::span<const PartitionId> only) const {
-  if (auto fits = check_room(keyspace, command); !fits && !resumes_wait(session)) {
-    return tl::unexpected(std::move(fits.error()));
+  if (auto admitted = admit(session, command); !admitted) {
+    return tl::unexpected(std::move(admitted.error()));
   }
   if (command.op == Op::kWatch) {
     return deps_.quarantine.replicas(keyspace, only)
@@ -525,8 +492,8 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
                                             const Command& command, Terms& terms,
                                             const Wrappers& around,
                                             std::unique_ptr<KeyLevels> mixed) const {
-  if (auto fits = check_room(keyspace, command); !fits) {
-    return tl::unexpected(std::move(fits.error()));
+  if (auto admitted = admit(session, command); !admitted) {
+    return tl::unexpected(std::move(admitted.error()));
   }
   terms.merges = keyspace.conflict == Conflict::kMerge;
   auto needed = terms.merges

@@ -7,7 +7,7 @@
 
 #include "model/command.h"
 #include "model/keyspace.h"
-#include "node/admission/key_limit.h"
+#include "node/admission/admission.h"
 #include "node/blocking/request.h"
 #include "node/cluster/keyspaces.h"
 #include "node/commands/prefixes.h"
@@ -21,7 +21,6 @@
 #include "node/ordered/read.h"
 #include "node/ordered/write.h"
 #include "node/query/scatter_read.h"
-#include "node/resources/disk_budget.h"
 #include "node/scripts/module.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
@@ -32,8 +31,7 @@ namespace kvorum::node {
 class Router {
  public:
   struct Deps {
-    DiskBudget& disk;
-    const KeyLimit& key_limit;
+    Admission& admission;
     const Keyspaces& keyspaces;
     const Quarantine& quarantine;
     const OrderedRead::Deps& ordered_reads;
@@ -102,8 +100,8 @@ class Router {
   // For a script on the Cluster port whose first key has turned out to be in that slot.
   Result<RequestPtr> route_to_owner(const Session& session, const Keyspace& keyspace,
                                     const Command& script, const Terms& terms, Slot slot) const;
-  // Refuses a write for which this node lacks disk space or memory.
-  Result<void> check_room(const Keyspace& keyspace, const Command& command) const;
+  // For a command that runs in this node's replica.
+  Result<void> admit(const Session& session, const Command& command) const;
   RequestPtr make_plain(const Session& session, const Keyspace& keyspace, const Command& command,
                         const Terms& terms) const;
   Result<RequestPtr> make_forwarded(const Keyspace& keyspace, const Command& command,

@@ -20,9 +20,11 @@ struct DispatchFixture : QueryFixture {
       {runtime, sessions, pipeline, handlers, partitions, cluster, ordered, cluster_port.slots()}};
   EvictionModule eviction{{runtime, partitions, cluster, ordered}};
   AdvisorModule advisor{{runtime, sessions, handlers, partitions, cluster, leaderless}};
-  ForwardingModule forwarding{{runtime, sessions, pipeline, disk, memory, partitions, cluster,
-                               auth.authorizer, ordered.groups}};
-  DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, memory, partitions, cluster,
+  ForwardingModule forwarding{
+      {runtime, sessions, pipeline, memory, partitions, cluster, auth.authorizer, ordered.groups}};
+  Admission admission{{runtime, sessions, disk, memory, partitions, cluster, ordered.groups,
+                       scripts.running, leaderless, eviction}};
+  DispatchModule dispatch{{runtime, sessions, pipeline, handlers, admission, partitions, cluster,
                            auth, ordered, scripts, blocking, leaderless, query, pubsub, eviction,
                            advisor.sampler, cluster_port, forwarding}};
 };

@@ -132,11 +132,8 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
   Terms terms;
   terms.met = {head.level, head.bound_ms, head.bound_versions, head.w, head.r};
   terms.partition = partition_;
-  const bool is_throttled =
-      is_write(command.op) && deps.sessions.is_throttled() && !wait_.is_resumed();
-  auto request = is_throttled ? Result<RequestPtr>()
-                              : all_.admission_->admit(session_, command, terms,
-                                                       (head.flags & CallHead::kTouches) != 0);
+  auto request =
+      all_.admission_->admit(session_, command, terms, (head.flags & CallHead::kTouches) != 0);
   if (!request || *request != nullptr) {
     held_since_.reset();
   } else if (const auto since = held_since_.value_or(now);
@@ -144,8 +141,7 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     held_since_ = since;
     return false;
   } else {
-    request = is_throttled ? fail(ErrorCode::kBusy)
-                           : tl::unexpected(all_.admission_->held_too_long(session_));
+    request = tl::unexpected(all_.admission_->held_too_long(session_, command));
   }
   ++open_calls_;
   deps.runtime.pacer().on_request();
@@ -167,8 +163,8 @@ bool HostedLane::accepts(const CallHead& head, Command& command) {
       (peer() != deps.runtime.self() &&
        (all_.is_stopping_ || !deps.partitions.group0().serves()))) {
     return_calls({});
-  } else if (is_write(command.op) && (head.flags & CallHead::kHasOtherHosts) != 0 &&
-             !deps.disk.accepts(command)) {
+  } else if ((head.flags & CallHead::kHasOtherHosts) != 0 &&
+             all_.admission_->declines(session_, command)) {
     is_refusing_ = true;
     return_calls({});
   } else if (command.op == Op::kWatch && !are_keys_in(*keyspace, partition_, command)) {

@@ -13,7 +13,6 @@
 #include "node/forwarding/messages.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
-#include "node/resources/disk_budget.h"
 #include "node/session/pipeline.h"
 #include "node/session/sessions.h"
 
@@ -94,11 +93,13 @@ class HostedLane final : public LaneStream, public HostedOutlet {
 class CallAdmission {
  public:
   virtual ~CallAdmission() = default;
-  // Returns the call's request, or null if it has to wait for eviction.
+  // Returns the call's request, or null if a limit makes it wait.
   virtual Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms,
                                    bool touches) = 0;
   // The error for a call that has waited for the request timeout.
-  virtual Error held_too_long(const Session& lane) const = 0;
+  virtual Error held_too_long(const Session& lane, const Command& command) const = 0;
+  // Whether the call should go to another host, if there is one.
+  virtual bool declines(const Session& lane, const Command& command) = 0;
   // Changes a KV.ONCE write that may run only if its origin still waits for it. Returns whether it
   // did.
   virtual bool needs_confirmation(Command& once, PartitionId partition) = 0;
@@ -113,7 +114,6 @@ class HostedLanes {
     const ClusterModule& cluster;
     const Partitions& partitions;
     const GroupDirectory& groups;
-    const DiskBudget& disk;
   };
 
   explicit HostedLanes(const Deps& deps) : deps_(deps) {}

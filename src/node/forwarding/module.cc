@@ -8,8 +8,8 @@ ForwardingModule::ForwardingModule(const Deps& deps)
       hosts(deps.runtime, deps.cluster, deps.partitions, deps.groups),
       local({deps.runtime, deps.sessions, deps.pipeline}),
       remote({deps.runtime, deps.sessions, deps.cluster, links, hosts}),
-      hosted({deps.runtime, deps.sessions, deps.pipeline, deps.cluster, deps.partitions,
-              deps.groups, deps.disk}),
+      hosted(
+          {deps.runtime, deps.sessions, deps.pipeline, deps.cluster, deps.partitions, deps.groups}),
       requests{deps.runtime,    deps.sessions, deps.memory, deps.cluster,
                deps.authorizer, local,         remote} {}
 

@@ -13,7 +13,6 @@ class ForwardingModule {
     Runtime& runtime;
     Sessions& sessions;
     Pipeline& pipeline;
-    const DiskBudget& disk;
     const MemoryBudget& memory;
     const Partitions& partitions;
     ClusterModule& cluster;

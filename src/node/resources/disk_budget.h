@@ -30,6 +30,8 @@ class DiskBudget {
 
   void on_space(const store::Space& space);
   bool is_low() const { return known_.low; }
+  // If not, it accepts every command.
+  bool is_restricted() const { return is_restricted_; }
   bool accepts(const Command& command) const;
   // For a command that is not accepted.
   Error refusal() const;

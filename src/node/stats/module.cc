@@ -43,7 +43,7 @@ bool may_read_slow_log(const access::User* user) {
 void define_settings(const StatsModule::Deps& deps) {
   define_node_settings(deps.cluster.settings,
                        {deps.runtime.options(), deps.cluster.metadata, deps.sessions,
-                        deps.statistics.slow_log().settings, deps.dispatch.busy.threshold_ms(),
+                        deps.statistics.slow_log().settings, deps.admission.busy.threshold_ms(),
                         deps.pubsub.tracking.max_keys()});
 }
 
@@ -74,7 +74,7 @@ StatsModule::StatsModule(const Deps& deps)
               catch_ups}),
       health({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
               deps.leaderless.replica, deps.members.observer, deps.eviction.limit,
-              deps.dispatch.key_limit.monitor(), deps.staleness,
+              deps.admission.key_limit.monitor(), deps.staleness,
               std::bind_front(levels_of_users, deps),
               [this] { return status.configuration_notes(); }}),
       topology({deps.runtime, deps.disk, deps.memory, deps.sessions.memory(), deps.cluster,
@@ -96,7 +96,7 @@ StatsModule::StatsModule(const Deps& deps)
             deps.leaderless.replica,
             deps.statistics,
             deps.dispatch.levels,
-            deps.dispatch.key_limit.monitor(),
+            deps.admission.key_limit.monitor(),
             readiness,
             deps.pubsub,
             deps.eviction,

@@ -1,6 +1,7 @@
 // Builds the parts of stats/, except Statistics, which the pipeline needs first.
 #pragma once
 
+#include "node/admission/admission.h"
 #include "node/auth/module.h"
 #include "node/cluster/module.h"
 #include "node/dispatch/module.h"
@@ -42,6 +43,7 @@ struct StatsModule {
     OrderedModule& ordered;
     LeaderlessModule& leaderless;
     MembersModule& members;
+    Admission& admission;
     DispatchModule& dispatch;
     PubSubModule& pubsub;
     EvictionModule& eviction;

@@ -56,7 +56,7 @@ struct StatsModuleTest : DispatchFixture {
   StalenessModule staleness{
       {runtime, partitions, cluster, ordered.groups, leaderless.replica, leaderless.fencing, disk}};
   StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,
-                     auth, ordered, leaderless, members, dispatch, pubsub, eviction,
+                     auth, ordered, leaderless, members, admission, dispatch, pubsub, eviction,
                      staleness.meter(), cluster_port.slots()}};
 };
 
