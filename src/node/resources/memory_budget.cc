@@ -84,18 +84,24 @@ void MemoryBudget::free_discarded() {
   }
 }
 
-void MemoryBudget::drain(Output& out, std::size_t unsent_bytes) {
+void MemoryBudget::drain(Output& out, std::size_t unsent_bytes, std::size_t client_limit) {
   free_discarded();
-  if (runtime_.options().memory_budget == 0) {
-    return;
+  work_.set_limits({runtime_.options().kv.command_memory_bytes, client_limit});
+  if (runtime_.options().memory_budget != 0) {
+    drain_data(out, unsent_bytes);
   }
+  if (work_.drain(runtime_.now().mono)) {
+    runtime_.continue_at_once();
+  }
+}
+
+void MemoryBudget::drain_data(Output& out, std::size_t unsent_bytes) {
   auto reserved = unsent_bytes + writing_.bytes() + runtime_.windows().held_bytes();
   for (auto* user : tracked_) {
     reserved += user->unwritten_bytes();
     user->fetch(work_, out);
   }
   work_.set_reserved(reserved);
-  work_.set_command_limit(runtime_.options().kv.command_memory_bytes);
   runtime_.windows().set_limit(work_.transfer_limit());
   evict();
   if (available() > 0) {

@@ -67,9 +67,11 @@ class MemoryBudget {
   void discard(std::unique_ptr<kv::Machine> machine);
 
   // `unsent_bytes`: published messages and invalidations that peers have not acknowledged.
-  void drain(Output& out, std::size_t unsent_bytes = 0);
+  // `client_limit`: that of ClientMemory.
+  void drain(Output& out, std::size_t unsent_bytes = 0, std::size_t client_limit = SIZE_MAX);
 
  private:
+  void drain_data(Output& out, std::size_t unsent_bytes);
   void evict();
   void free_discarded();
 

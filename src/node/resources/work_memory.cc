@@ -2,97 +2,141 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 
 WorkMemory::~WorkMemory() {
-  for (Item* item : queue_) {
-    item->is_queued_ = false;
+  for (const auto* items : {&holders_, &waiters_}) {
+    for (Item* item : *items) {
+      item->state_ = Item::State::kIdle;
+    }
   }
 }
 
 std::size_t WorkMemory::transfer_limit() const {
-  return std::clamp(limit_ - std::min(limit_, admitted_), limit_ / 8, limit_ / 2);
+  return std::clamp(limit_ - std::min(limit_, charged_), limit_ / 8, limit_ / 2);
+}
+
+bool WorkMemory::drain(Instant now) {
+  if (std::exchange(has_progressed_, false)) {
+    progressed_at_ = now;
+  }
+  if (waiters_.empty()) {
+    return false;
+  }
+  check_invariants();
+  bool has_woken = false;
+  for (Item* item : waiters_) {
+    if (!item->is_woken() && (item->may_take_overdraft() || item->fits(item->bytes_))) {
+      item->state_ = Item::State::kWoken;
+      has_woken = true;
+      if (item->wake_) {
+        item->wake_();
+      }
+    }
+  }
+  return has_woken;
+}
+
+void WorkMemory::check_invariants() const {
+  std::size_t held = 0;
+  std::size_t charged = 0;
+  for (const Item* item : holders_) {
+    held += item->bytes_;
+    charged += item->charged_;
+  }
+  CHECK(held == held_ && charged == charged_, "work memory differs from what its items hold");
+  for (const Item* item : {overdrawn_, overdrawn_fetch_}) {
+    CHECK(item == nullptr || item->holds(), "an overdraft belongs to an item that holds nothing");
+  }
 }
 
 bool WorkMemory::Item::admit(std::size_t bytes) {
-  auto& queue = memory_.queue_;
-  if (!std::exchange(is_queued_, true)) {
-    queue.push_back(this);
+  ticket_ = ticket_ != 0 ? ticket_ : ++memory_.last_ticket_;
+  if (overdraft() == this || (holds() && bytes <= bytes_) || fits(bytes)) {
+    hold(bytes);
+    return true;
   }
-  waits_ = queue.front() != this && !fits_in_order(bytes) && !fits_among_small(bytes) &&
-           !is_oldest_fetch() && !fits_beside_oldest(bytes) && !fits_beside_scripts(bytes);
-  if (!waits_) {
-    force(bytes);
+  if (may_take_overdraft()) {
+    hold(bytes);
+    overdraft() = this;
+    note_progress();
+    return true;
   }
-  return !waits_;
-}
-
-bool WorkMemory::Item::is_oldest_fetch() const {
-  return kind_ == Kind::kFetch && *std::ranges::find(memory_.queue_, kind_, &Item::kind_) == this;
-}
-
-bool WorkMemory::Item::fits_in_order(std::size_t bytes) const {
-  const auto next = std::ranges::find_if(
-      memory_.queue_, [this](const Item* one) { return one == this || one->waits_; });
-  return *next == this && memory_.used() - bytes_ + bytes <= memory_.limit_;
-}
-
-bool WorkMemory::Item::fits_among_small(std::size_t bytes) const {
-  const auto small = memory_.limit_ / 8;
-  auto total = bytes;
-  for (const Item* item : memory_.queue_) {
-    total += item != this && !item->waits_ && item->bytes_ <= small ? item->bytes_ : 0;
+  if (!waits()) {
+    pause();
+    auto& waiters = memory_.waiters_;
+    waiters.insert(std::ranges::upper_bound(waiters, ticket_, {}, &Item::ticket_), this);
   }
-  return bytes <= small && total <= 2 * small;
-}
-
-bool WorkMemory::Item::fits_beside_oldest(std::size_t bytes) {
-  const auto oldest = memory_.queue_.front()->database();
-  auto total = bytes;
-  for (Item* item : memory_.queue_) {
-    total += item != this && item->bytes_ > 0 && item->database() != oldest ? item->bytes_ : 0;
-  }
-  return total <= memory_.limit_ / 2 && database() != oldest;
-}
-
-// Either the read is the only item above the limit, or all take no more than one command may.
-bool WorkMemory::Item::fits_beside_scripts(std::size_t bytes) const {
-  std::size_t scripts = 0;
-  for (const Item* item : memory_.queue_) {
-    if (item->kind_ == Kind::kRead) {
-      return item == this &&
-             (scripts <= memory_.limit_ || scripts + bytes <= memory_.command_limit_);
-    }
-    scripts += item->bytes_;
-  }
+  state_ = State::kWaiting;
+  bytes_ = bytes;
   return false;
 }
 
-PartitionId WorkMemory::Item::database() {
-  if (!database_) {
-    database_ = memory_.database_of_(partition_);
-  }
-  return *database_;
+void WorkMemory::Item::charge(std::size_t bytes) {
+  hold(bytes);
+  memory_.charged_ += bytes - std::exchange(charged_, bytes);
 }
 
-void WorkMemory::Item::force(std::size_t bytes) {
-  if (!std::exchange(is_queued_, true)) {
-    memory_.queue_.push_back(this);
+bool WorkMemory::Item::fits(std::size_t bytes) const {
+  if (bytes <= kSmallBytes) {
+    return true;
   }
-  waits_ = false;
-  memory_.admitted_ += bytes - std::exchange(bytes_, bytes);
+  const auto limit = memory_.limit_;
+  const Item* const overdrawn = memory_.overdrawn_;
+  std::size_t others = 0;
+  std::size_t commands = 0;
+  for (const Item* item : memory_.holders_) {
+    if (item != this && item != overdrawn) {
+      others += item->bytes_;
+      commands += item->kind_ == Kind::kCommand ? item->bytes_ : 0;
+    }
+  }
+  const auto overdraft = overdrawn != nullptr ? overdrawn->bytes_ : 0;
+  // A script may keep the overdraft for minutes, so one command may use what it leaves of it.
+  if (kind_ == Kind::kCommand && overdrawn != nullptr && overdrawn->kind_ == Kind::kScript &&
+      commands == 0 &&
+      (overdraft <= limit / 2 || overdraft + bytes <= memory_.limits_.command_bytes)) {
+    return true;
+  }
+  // Beyond this, finished replies would get their clients disconnected.
+  if (kind_ == Kind::kCommand && commands + bytes > memory_.limits_.client_bytes / 2) {
+    return false;
+  }
+  // However large the overdraft is, it leaves half of the account to the others.
+  return memory_.unqueued_bytes() + std::min(overdraft, limit / 2) + others + bytes <= limit;
+}
+
+bool WorkMemory::Item::may_take_overdraft() const {
+  if (overdraft() != nullptr) {
+    return false;
+  }
+  const auto oldest = std::ranges::find_if(
+      memory_.waiters_, [this](const Item* item) { return &item->overdraft() == &overdraft(); });
+  return oldest == memory_.waiters_.end() || (*oldest)->ticket_ >= ticket_;
+}
+
+void WorkMemory::Item::hold(std::size_t bytes) {
+  if (!holds()) {
+    pause();
+    state_ = State::kHolding;
+    memory_.holders_.push_back(this);
+  }
+  if (bytes > bytes_) {
+    memory_.held_ += bytes - std::exchange(bytes_, bytes);
+  }
 }
 
 void WorkMemory::Item::leave() {
-  memory_.admitted_ -= std::exchange(bytes_, 0);
-  is_queued_ = waits_ = false;
-  database_.reset();
-  std::erase(memory_.queue_, this);
-  for (const Item* item : memory_.queue_) {
-    if (item->waits_ && item->wake_) {
-      item->wake_();
-    }
+  if (holds()) {
+    memory_.held_ -= bytes_;
+    memory_.charged_ -= charged_;
+    overdraft() = overdraft() == this ? nullptr : overdraft();
   }
+  std::erase(holds() ? memory_.holders_ : memory_.waiters_, this);
+  bytes_ = charged_ = 0;
+  state_ = State::kIdle;
 }
 
 }  // namespace kvorum::node

@@ -1,21 +1,21 @@
-// The memory of work in progress, across all keyspaces. Reads from disk, long replies and scripts
-// wait for it in the order of their arrival, and the oldest proceeds at any size. So that one
-// database cannot stop the others, these pass the queue:
-//  - small items, up to a quarter of the limit together;
-//  - items of other databases than the oldest one's, up to half of the limit together;
-//  - the oldest read from disk, because it is brief and unrelated requests share it;
-//  - the oldest long read, if the scripts ahead of it leave room. They may run for minutes.
-// What frees memory, such as a checkpoint, is counted and never waits.
+// The one account for memory in transit, shared by all keyspaces (docs/internals/memory.md).
+//
+// Work that can wait asks for its bytes before it allocates them. If they do not fit, it waits
+// without holding memory or a lock, and the oldest waiter gets the overdraft, which has no limit.
+// Work that cannot wait, such as applying the log, is only charged.
+//
+// Invariants:
+//  - An item waits or holds bytes, never both, so no waiter delays the holder of an overdraft.
+//  - An overdraft has at most one holder, which keeps it until it releases its bytes.
+//  - The totals are the sums over the holders.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <utility>
 #include <vector>
 
-#include "base/ids.h"
 #include "base/time.h"
 #include "node/resources/memory_plan.h"
 
@@ -23,49 +23,71 @@ namespace kvorum::node {
 
 class WorkMemory {
  public:
-  enum class Kind : std::uint8_t { kFetch, kRead, kScript };
-  // Returns the first partition of the same keyspace.
-  using DatabaseOf = std::function<PartitionId(PartitionId)>;
+  // Work up to this size never waits. A partition runs one task and one fetch at a time.
+  static constexpr std::size_t kSmallBytes = std::size_t{1} << 20;
+
+  enum class Kind : std::uint8_t {
+    kFetch,    // brief, and shared by unrelated requests, so fetches have their own overdraft
+    kCommand,  // its reply becomes client memory
+    kScript    // may run for minutes
+  };
 
   class Item {
    public:
-    // `wake` is called when a denied admit() is worth repeating.
-    Item(WorkMemory& memory, PartitionId partition, Kind kind, std::function<void()> wake = {})
-        : memory_(memory), wake_(std::move(wake)), partition_(partition), kind_(kind) {}
+    // `wake` is called once when a denied admit() is worth repeating. The owner must then call
+    // admit(), pause() or release(), because younger items wait behind it.
+    Item(WorkMemory& memory, Kind kind, std::function<void()> wake = {})
+        : memory_(memory), wake_(std::move(wake)), kind_(kind) {}
     ~Item() { release(); }
     Item(const Item&) = delete;
     Item& operator=(const Item&) = delete;
 
-    // Whether it may hold this much in all. If not, it keeps its place until release().
+    // Reserves this much in all. If it is denied, the item holds nothing, and waits.
     bool admit(std::size_t bytes);
-    // Takes the bytes without waiting.
-    void force(std::size_t bytes);
-    void release() {
-      if (is_queued_) {
+    // This much is allocated in all. It never waits.
+    void charge(std::size_t bytes);
+    // Holds nothing and stops waiting, but keeps its age for the next admit().
+    void pause() {
+      if (state_ != State::kIdle) {
         leave();
       }
     }
-    bool waits() const { return waits_; }
+    void release() {
+      pause();
+      ticket_ = 0;
+    }
+    // The work has advanced, so whoever waits for it need not time out.
+    void note_progress() { memory_.has_progressed_ |= memory_.overdrawn_ == this; }
+
+    bool holds() const { return state_ == State::kHolding; }
+    bool waits() const { return state_ == State::kWaiting || is_woken(); }
+    bool is_woken() const { return state_ == State::kWoken; }
 
    private:
     friend class WorkMemory;
+    enum class State : std::uint8_t { kIdle, kHolding, kWaiting, kWoken };
 
-    bool is_oldest_fetch() const;
-    bool fits_in_order(std::size_t bytes) const;
-    bool fits_among_small(std::size_t bytes) const;
-    bool fits_beside_oldest(std::size_t bytes);
-    bool fits_beside_scripts(std::size_t bytes) const;
-    PartitionId database();
+    Item*& overdraft() const {
+      return kind_ == Kind::kFetch ? memory_.overdrawn_fetch_ : memory_.overdrawn_;
+    }
+    bool fits(std::size_t bytes) const;
+    bool may_take_overdraft() const;
+    void hold(std::size_t bytes);
     void leave();
 
     WorkMemory& memory_;
     std::function<void()> wake_;
-    PartitionId partition_;
-    std::optional<PartitionId> database_;  // looked up only when memory is short
-    std::size_t bytes_ = 0;
+    std::uint64_t ticket_ = 0;  // lower is older; 0: none yet
+    std::size_t bytes_ = 0;     // reserved, or wanted while it waits
+    std::size_t charged_ = 0;   // the allocated part of `bytes_`
     Kind kind_;
-    bool is_queued_ = false;
-    bool waits_ = false;
+    State state_ = State::kIdle;
+  };
+
+  // The limits that can change while a node runs.
+  struct Limits {
+    std::size_t command_bytes = 0;
+    std::size_t client_bytes = SIZE_MAX;
   };
 
   explicit WorkMemory(std::size_t limit) : limit_(limit) {}
@@ -74,34 +96,53 @@ class WorkMemory {
   WorkMemory(const WorkMemory&) = delete;
   WorkMemory& operator=(const WorkMemory&) = delete;
 
-  void set_databases(DatabaseOf database_of) { database_of_ = std::move(database_of); }
-  void set_command_limit(std::size_t bytes) { command_limit_ = bytes; }
-  // What is held by work that has no Item.
+  void set_limits(const Limits& limits) { limits_ = limits; }
+  // What is held by work that has no Item: checkpoints, transfers and published messages.
   void set_reserved(std::size_t bytes) { reserved_ = bytes; }
   // Other nodes' writes that the leaders on this node have yet to propose.
   SharedTotal& forwarded() { return forwarded_; }
   // Replies that wait until their commands are applied.
   SharedTotal& replies() { return replies_; }
 
-  std::size_t used() const { return admitted_ + reserved_ + forwarded_.bytes() + replies_.bytes(); }
-  bool is_idle() const { return queue_.empty(); }
+  std::size_t limit() const { return limit_; }
+  // What is allocated. Reservations that are not used yet do not count.
+  std::size_t used() const { return charged_ + unqueued_bytes(); }
+  bool has_waiters() const { return !waiters_.empty(); }
+  // Whether no request, task or entry holds or awaits memory.
+  bool is_idle() const {
+    return holders_.empty() && waiters_.empty() && forwarded_.bytes() + replies_.bytes() == 0;
+  }
   // What the windows of all transfers may hold. They yield to the items, but never stop.
   std::size_t transfer_limit() const;
 
-  // When a long read last made progress. Those that wait for their turn do not time out meanwhile.
+  // When the holder of the overdraft last advanced.
   Instant progressed_at() const { return progressed_at_; }
-  void note_progress(Instant now) { progressed_at_ = now; }
+  // Whether the overdraft is taken, and its holder has not advanced since then.
+  bool is_stalled_since(Instant time) const {
+    return overdrawn_ != nullptr && !has_progressed_ && progressed_at_ <= time;
+  }
+
+  // Wakes the waiters that can go on, and returns whether there were any. Once in each iteration.
+  bool drain(Instant now);
 
  private:
+  std::size_t unqueued_bytes() const { return reserved_ + forwarded_.bytes() + replies_.bytes(); }
+  void check_invariants() const;
+
   const std::size_t limit_;
-  std::size_t command_limit_ = 0;
-  std::size_t admitted_ = 0;
+  Limits limits_;
+  std::size_t held_ = 0;
+  std::size_t charged_ = 0;
   std::size_t reserved_ = 0;
   SharedTotal forwarded_;
   SharedTotal replies_;
+  std::vector<Item*> holders_;
+  std::vector<Item*> waiters_;  // oldest first
+  Item* overdrawn_ = nullptr;   // a command or a script
+  Item* overdrawn_fetch_ = nullptr;
+  std::uint64_t last_ticket_ = 0;
+  bool has_progressed_ = false;  // since the last drain()
   Instant progressed_at_;
-  DatabaseOf database_of_ = std::identity();
-  std::vector<Item*> queue_;  // oldest first
 };
 
 }  // namespace kvorum::node
