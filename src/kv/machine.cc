@@ -458,6 +458,11 @@ bool Machine::has_once_client(ClientId id) const {
 
 std::size_t Machine::once_bytes() const { return state_->once_clients.reply_bytes(); }
 
+std::size_t Machine::once_bytes(ClientId id) const {
+  const auto* const client = state_->once_clients.find(id);
+  return client != nullptr ? client->reply_bytes() : 0;
+}
+
 std::size_t Machine::memory_bytes() const {
   auto bytes = state_->table.memory_bytes() + state_->scripts.loaded_bytes() + once_bytes();
   for (const auto& rows : state_->garbage) {

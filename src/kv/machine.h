@@ -190,7 +190,8 @@ class Machine {
   std::size_t size() const;          // live rows
   std::size_t memory_bytes() const;  // estimate of what the rows take
   std::size_t once_bytes() const;    // of that, the stored replies of KV.ONCE
-  std::size_t key_bytes() const;     // of that, what cannot be evicted
+  std::size_t once_bytes(ClientId id) const;
+  std::size_t key_bytes() const;  // of that, what cannot be evicted
   std::optional<WallMs> next_deadline()
       const;  // of the key or field that expires first: the leader then proposes an empty entry
   std::size_t count_due(WallMs now, std::size_t limit) const;  // keys that expire by then

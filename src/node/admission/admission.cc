@@ -4,7 +4,6 @@
 #include <optional>
 
 #include "base/check.h"
-#include "node/admission/once_room.h"
 #include "node/commands/radius_store.h"
 
 namespace kvorum::node {
@@ -61,6 +60,7 @@ Admission::Admission(const Deps& deps)
       busy(deps.partitions, deps.scripts, deps.cluster.keyspaces),
       key_limit({deps.runtime, deps.memory, deps.partitions, deps.cluster, deps.groups,
                  deps.leaderless.replica, deps.eviction}),
+      once_room(deps.runtime, deps.partitions),
       permits({deps.runtime, deps.sessions, deps.partitions, deps.cluster, deps.disk, deps.memory,
                deps.leaderless.coordinator}),
       deps_(deps) {}
@@ -131,9 +131,8 @@ Admission::Verdict Admission::ask(WriteLimit limit, const Candidate& candidate,
       }
       break;
     case WriteLimit::kOnceRoom:
-      if (writes && !closes_client(*command)) {
-        return verdict_from(
-            admit_once_client(deps_.runtime, deps_.partitions, *keyspace, *command));
+      if (writes) {
+        return verdict_from(once_room.admit(*keyspace, *command));
       }
       break;
     case WriteLimit::kDisk:

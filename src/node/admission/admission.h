@@ -10,6 +10,7 @@
 #include "node/admission/client_pause.h"
 #include "node/admission/key_limit.h"
 #include "node/admission/limits.h"
+#include "node/admission/once_room.h"
 #include "node/admission/write_permits.h"
 #include "node/commands/prefixes.h"
 #include "node/eviction/module.h"
@@ -76,6 +77,7 @@ class Admission {
   ClientPause pause;
   BusyScripts busy;
   KeyLimit key_limit;
+  OnceRoom once_room;
   WritePermits permits;
 
  private:
@@ -103,7 +105,7 @@ class Admission {
       case WriteLimit::kMaxmemory:
         return deps_.eviction.limit.is_reached();
       case WriteLimit::kOnceRoom:
-        return command != nullptr && opens_or_closes_client(command->op);
+        return command != nullptr && OnceRoom::applies_to(command->op);
       case WriteLimit::kDisk:
         return deps_.disk.is_restricted();
       case WriteLimit::kPermits:

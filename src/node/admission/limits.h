@@ -15,7 +15,7 @@ enum class WriteLimit : std::uint8_t {
   kOutboxes,     // too many bytes wait for the leaders
   kJournal,      // too many leaderless writes wait for the disk
   kMaxmemory,
-  kOnceRoom,  // the stored KV.ONCE replies leave no room for a new client
+  kOnceRoom,  // the stored KV.ONCE replies leave no room for a new client or a long reply
   kDisk,      // full or stalled
   kKeyLimit,  // a replica is at its limit for keys, and cannot evict
   kPermits,   // a large write needs memory on all nearby replicas

@@ -1,16 +1,50 @@
-// A stored KV.ONCE reply can be neither dropped nor refused, so their limit stops new clients.
+// Limits the stored KV.ONCE replies. Applying the log can neither drop nor refuse one, so the limit
+// acts earlier: it refuses new clients, and writes that may return much data. A retry that is
+// refused still gets its stored reply (dispatch/once_refusals.h).
 #pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <utility>
 
 #include "base/error.h"
 #include "model/command.h"
 #include "model/keyspace.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
+#include "node/session/request.h"
 
 namespace kvorum::node {
 
-// `open` is KV.ONCE OPEN.
-Result<void> admit_once_client(const Runtime& runtime, const Partitions& partitions,
-                               const Keyspace& keyspace, const Command& open);
+class OnceRoom {
+ public:
+  OnceRoom(const Runtime& runtime, const Partitions& partitions)
+      : runtime_(runtime), partitions_(partitions) {}
+
+  static bool applies_to(Op op) { return is_once(op) || opens_or_closes_client(op); }
+  Result<void> admit(const Keyspace& keyspace, const Command& command) const;
+  // Counts the long strings that a KV.ONCE write will return, until its request is destroyed.
+  void on_dispatched(const Command& command, Request& request) {
+    if (is_once(command.op)) [[unlikely]] {
+      expect_reply(command, request);
+    }
+  }
+
+ private:
+  using Client = std::pair<PartitionId, ClientId>;
+
+  void expect_reply(const Command& once, Request& request);
+  bool is_open(const Keyspace& keyspace, ClientId id) const;
+  // The stored and the expected replies of a partition, without those of `except`.
+  std::size_t bytes_of(const Partition& partition, Client except) const;
+  Result<void> check_room(const Keyspace& keyspace, Client except) const;
+
+  const Runtime& runtime_;
+  const Partitions& partitions_;
+  // The longest reply among each client's writes in flight, whose requests own the number. A client
+  // that has stored a long reply must give it up before it can store another.
+  std::map<Client, std::weak_ptr<std::size_t>> expected_;
+};
 
 }  // namespace kvorum::node

@@ -35,6 +35,7 @@ class ReplicaAdmission final : public CallAdmission {
       deps_.eviction.access.on_command(*request.partition, command, touches);
     }
     deps_.eviction.limit.on_dispatched(command, request);
+    deps_.admission.once_room.on_dispatched(command, request);
   }
   // For Pipeline::reroute(). The new request inherits the results of the origin's steps.
   Result<RequestPtr> readmit(const Session& session, const Request& old) const;

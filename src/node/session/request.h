@@ -124,7 +124,7 @@ class Request {
   std::optional<LevelClass> level_class;  // of a data command
   std::unique_ptr<Reads> reads;
   std::unique_ptr<ReplyProbe> probe;
-  std::shared_ptr<const void> pending_write;  // its part of maxmemory, and its write permit
+  std::shared_ptr<const void> pending_write;  // what it has reserved under the limits on writes
   // Requests to the same ordered partition are pipelined.
   std::optional<PartitionId> partition;
   // A script whose partition is not final (dispatch/router.cc). It keeps `saved_command`,

@@ -294,6 +294,59 @@ TEST_F(KeptData, StoredOnceRepliesStopNewClientsButNoRetry) {
   EXPECT_EQ(client.ask("KV.ONCE OPEN 5"), "5");
 }
 
+TEST_F(KeptData, StoredOnceRepliesStopOnlyTheLongRepliesOfOpenClients) {
+  TestClient client(cluster, 1, "main");
+  ASSERT_EQ(client.ask("SET k " + Bytes(4 * kMega, 'v')), "OK");
+  ASSERT_EQ(client.ask("RPUSH l " + Bytes(kMega, 'v')), "1");
+  for (int id = 1; id <= 5; ++id) {
+    ASSERT_EQ(client.ask(fmt::format("KV.ONCE OPEN {}", id)), std::to_string(id));
+  }
+  for (int id = 1; id <= 4; ++id) {
+    ASSERT_GT(client.ask(fmt::format("KV.ONCE {} 1 GETEX k PERSIST", id)).size(), 4 * kMega);
+  }
+  const auto is_refused = StartsWith("-OOM the stored KV.ONCE replies");
+  EXPECT_THAT(client.ask("KV.ONCE 5 1 GETDEL k"), is_refused);
+  EXPECT_THAT(client.ask("KV.ONCE 5 2 LPOP l"), is_refused);
+  EXPECT_THAT(client.ask("KV.ONCE 5 3 EVAL return(1) 0"), is_refused);
+  EXPECT_EQ(client.ask("EXISTS k l"), "2");
+  EXPECT_EQ(client.ask("KV.ONCE 5 4 INCR n"), "1");
+  EXPECT_GT(client.ask("KV.ONCE 4 2 GETEX k PERSIST").size(), 4 * kMega)
+      << "it replaces its own reply";
+  EXPECT_EQ(client.ask("KV.ONCE CLOSE 1"), "1");
+  EXPECT_GT(client.ask("KV.ONCE 5 5 LPOP l").size(), kMega);
+}
+
+TEST_F(KeptData, AnOnceRetryGetsItsReplyAtTheLimit) {
+  TestClient client(cluster, 1, "main");
+  ASSERT_EQ(client.ask("SET k " + Bytes(4 * kMega, 'v')), "OK");
+  for (int id = 1; id <= 5; ++id) {
+    ASSERT_EQ(client.ask(fmt::format("KV.ONCE OPEN {}", id)), std::to_string(id));
+  }
+  const std::string increment = "KV.ONCE 5 1 EVAL return(redis.call('INCR','n')) 0";
+  ASSERT_EQ(client.ask(increment), "1");
+  for (int id = 1; id <= 4; ++id) {
+    ASSERT_GT(client.ask(fmt::format("KV.ONCE {} 1 GETEX k PERSIST", id)).size(), 4 * kMega);
+  }
+  EXPECT_EQ(TestClient(cluster, 2, "main").ask(increment), "1");
+  EXPECT_EQ(client.ask("INCR n"), "2");
+}
+
+TEST_F(KeptData, OnceRepliesCountBeforeTheyAreStored) {
+  TestClient client(cluster, 1, "main");
+  ASSERT_EQ(client.ask("SET k " + Bytes(4 * kMega, 'v')), "OK");
+  for (int id = 1; id <= 10; ++id) {
+    ASSERT_EQ(client.ask(fmt::format("KV.ONCE OPEN {}", id)), std::to_string(id));
+  }
+  for (int id = 1; id <= 10; ++id) {
+    cluster.send(1, cluster.connect(1),
+                 {"KV.ONCE", std::to_string(id), "1", "GETEX", "k", "PERSIST"});
+  }
+  cluster.run_for(2s);
+  const auto stored = cluster.node(1).node->machine(PartitionId(1))->once_bytes();
+  EXPECT_GT(stored, 16 * kMega);
+  EXPECT_LT(stored, 17 * kMega);
+}
+
 TEST_F(KeptData, TheAclLogShortensLongNames) {
   TestClient client(cluster, 1, "main");
   ASSERT_EQ(client.ask("CLIENT SETNAME " + Bytes(100'000, 'n')), "OK");
