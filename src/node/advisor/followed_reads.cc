@@ -3,13 +3,15 @@
 #include <functional>
 #include <iterator>
 
+#include "node/resources/memory_plan.h"
+
 namespace kvorum::node {
 namespace {
 
 constexpr Duration kMaxRewriteDelay = 1s;
 constexpr Duration kMaxFillDelay = 10s;
 constexpr std::uint64_t kMaxRepeatedMisses = 32;  // beyond that, the client is polling
-constexpr std::size_t kMaxFollowedBytes = std::size_t{512} << 10;
+constexpr std::size_t kMaxFollowedBytes = kAdvisorBytes / 2;
 // Misses stay longer, and must leave room for the other reads.
 constexpr std::size_t kMaxFollowedMissBytes = kMaxFollowedBytes / 4 * 3;
 

@@ -5,9 +5,15 @@
 #include <utility>
 
 #include "node/advisor/key_prefix.h"
+#include "node/resources/memory_plan.h"
 
 namespace kvorum::node {
 namespace {
+
+// The other half is for FollowedReads.
+static_assert(Observations::kMaxRows * (sizeof(Observations::Rows::value_type) +
+                                        sizeof(PrefixCounts::Load) + KeyPrefix::kMaxBytes) <=
+              kAdvisorBytes / 2);
 
 // The order of these lists is that of the encoding.
 constexpr std::array kSummedCounts = {

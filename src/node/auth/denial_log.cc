@@ -6,12 +6,15 @@
 #include <chrono>
 #include <utility>
 
+#include "node/resources/memory_plan.h"
+
 namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kKeptDenials = 128;
 constexpr Duration kSameDenial = 60s;
 constexpr std::size_t kMaxDenialFieldBytes = 4096;
+static_assert(kKeptDenials * (sizeof(DenialLog::Entry) + 3 * kMaxDenialFieldBytes) <= kAclLogBytes);
 
 }  // namespace
 

@@ -10,6 +10,7 @@
 #include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
 #include "node/commands/subcommands.h"
+#include "node/resources/memory_plan.h"
 
 namespace kvorum::node {
 namespace {
@@ -89,7 +90,7 @@ void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>
       entries_.push_front({next_id_, seconds, microseconds(one->arrived), one->brief,
                            client(one->conn), one->keyspace});
       bytes_ += entries_.front().memory_bytes();
-      while (std::ssize(entries_) > settings.most_kept || bytes_ > kMaxBytes) {
+      while (std::ssize(entries_) > settings.most_kept || bytes_ > kSlowLogBytes) {
         bytes_ -= entries_.back().memory_bytes();
         entries_.pop_back();
       }

@@ -43,9 +43,6 @@ class SlowLog {
   // Whether the asking client may see a request that was sent in that keyspace. Null: it sees all.
   using Filter = std::function<bool(const CommandSpec&, KeyspaceId)>;
 
-  // Of the entries, however many slowlog-max-len allows.
-  static constexpr std::size_t kMaxBytes = std::size_t{16} << 20;
-
   Settings settings;
 
   void answered(const Brief& brief, Instant arrived, ConnId conn, KeyspaceId keyspace = {}) {
