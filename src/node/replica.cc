@@ -70,13 +70,10 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.subscribers = &pubsub_.subscribers;
   options_.kv.node = &stats_.script_commands;
   options_.kv.lookups = &statistics_.lookups();
+  options_.kv.script_reads = &eviction_.access;
   options_.kv.script_directory = &ordered_.script_directory;
   admission_.limit_scripts(options_.kv);
   define_command_limits(cluster_.settings, options_, cluster_.version);
-  memory_.work().set_databases([this](PartitionId id) {
-    const auto* keyspace = cluster_.metadata.keyspace_of(id);
-    return keyspace != nullptr ? keyspace->first_partition : id;
-  });
   memory_.add(partitions_);
   memory_.add(scripts_.cache);
   sweep_.set(now.mono);
@@ -222,7 +219,7 @@ void Replica::drain(Output& out, Now now) {
   // Limits.
   disk_.drain(out);
   sessions_.throttle(partitions_.outbox_bytes());
-  memory_.drain(out, pubsub_.relay.backlog_bytes());
+  memory_.drain(out, pubsub_.relay.backlog_bytes(), sessions_.memory().limit());
   admission_.key_limit.drain();
   // Send.
   cluster_.bootstrap.vouch(out);

@@ -43,6 +43,7 @@ class Admission {
     const Invocation* call = nullptr;  // at kArrival
     const Command* command = nullptr;  // at all other stages, where the keyspace must exist
     Pending* pending = nullptr;        // at kQueue
+    Instant arrived = {};  // at kArrival and kHost: no earlier than the command reached this node
   };
   struct Verdict {
     enum class Action : std::uint8_t { kProceed, kWait, kRefuse };

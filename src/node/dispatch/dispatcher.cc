@@ -122,8 +122,10 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
     }
   }
   if (deps_.admission.may_limit<AdmissionStage::kArrival>()) {
-    auto verdict = deps_.admission.decide(
-        {.stage = AdmissionStage::kArrival, .session = session, .call = &call});
+    auto verdict = deps_.admission.decide({.stage = AdmissionStage::kArrival,
+                                           .session = session,
+                                           .call = &call,
+                                           .arrived = pending.arrived});
     if (verdict.waits()) {
       hold(session, call, std::move(verdict.gate), pending);
       return {};

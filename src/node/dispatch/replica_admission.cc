@@ -25,8 +25,8 @@ Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Reque
 }
 
 Result<RequestPtr> ReplicaAdmission::admit(Session& lane, Command& command, const Terms& terms,
-                                           bool touches) {
-  auto routed = route(lane, command, terms, touches);
+                                           bool touches, Instant arrived) {
+  auto routed = route(lane, command, terms, touches, arrived);
   if (routed && *routed != nullptr) {
     deps_.sampler.on_hosted_command(lane, command, **routed, touches);
   }
@@ -41,14 +41,14 @@ Result<RequestPtr> ReplicaAdmission::admit(Session& lane, Command& command, cons
              .args = {once_user(command), unknown_}};
   auto lookup = terms;
   lookup.met = Level{};
-  return route(lane, command, lookup, false);
+  return route(lane, command, lookup, false, arrived);
 }
 
 Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, const Terms& terms,
-                                           bool touches) {
+                                           bool touches, Instant arrived) {
   if (deps_.admission.may_limit<AdmissionStage::kHost>()) {
     auto verdict = deps_.admission.decide(
-        {.stage = AdmissionStage::kHost, .session = lane, .command = &command});
+        {.stage = AdmissionStage::kHost, .session = lane, .command = &command, .arrived = arrived});
     if (!verdict.proceeds()) {
       return verdict.waits() ? Result<RequestPtr>() : tl::unexpected(std::move(verdict.error));
     }

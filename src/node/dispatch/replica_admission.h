@@ -41,14 +41,15 @@ class ReplicaAdmission final : public CallAdmission {
   Result<RequestPtr> readmit(const Session& session, const Request& old) const;
 
   // CallAdmission
-  Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms,
-                           bool touches) override;
+  Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms, bool touches,
+                           Instant arrived) override;
   Error held_too_long(const Session& lane, const Command& command) const override;
   bool declines(const Session& lane, const Command& command) override;
   bool needs_confirmation(Command& once, PartitionId partition) override;
 
  private:
-  Result<RequestPtr> route(Session& lane, Command& command, const Terms& terms, bool touches);
+  Result<RequestPtr> route(Session& lane, Command& command, const Terms& terms, bool touches,
+                           Instant arrived);
 
   Deps deps_;
   Bytes unknown_;  // the error text of the last lookup

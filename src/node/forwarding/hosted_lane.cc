@@ -57,7 +57,7 @@ HostedLane::HostedLane(HostedLanes& all)
 }
 
 void HostedLane::consume(ByteView bytes) {
-  active_at_ = all_.deps_.runtime.now().mono;
+  active_at_ = received_at_ = all_.deps_.runtime.now().mono;
   input_ += bytes;
   admit_calls();
 }
@@ -133,7 +133,8 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
   terms.met = {head.level, head.bound_ms, head.bound_versions, head.w, head.r};
   terms.partition = partition_;
   auto request =
-      all_.admission_->admit(session_, command, terms, (head.flags & CallHead::kTouches) != 0);
+      all_.admission_->admit(session_, command, terms, (head.flags & CallHead::kTouches) != 0,
+                             held_since_.value_or(received_at_));
   if (!request || *request != nullptr) {
     held_since_.reset();
   } else if (const auto since = held_since_.value_or(now);

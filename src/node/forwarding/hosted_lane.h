@@ -85,6 +85,7 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   std::size_t output_offset_ = 0;  // in the first buffer
   std::size_t unsent_bytes_ = 0;
   Instant active_at_;
+  Instant received_at_;  // of the last input
   Charge input_charge_;
   Charge output_charge_;
 };
@@ -95,7 +96,7 @@ class CallAdmission {
   virtual ~CallAdmission() = default;
   // Returns the call's request, or null if a limit makes it wait.
   virtual Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms,
-                                   bool touches) = 0;
+                                   bool touches, Instant arrived) = 0;
   // The error for a call that has waited for the request timeout.
   virtual Error held_too_long(const Session& lane, const Command& command) const = 0;
   // Whether the call should go to another host, if there is one.
