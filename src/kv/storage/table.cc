@@ -358,6 +358,7 @@ Rows Table::drop(bool lists_keys) {
   expiring_hashes_ = {};
   sketch_counts_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;
+  lists_ = 0;
   dirty_.clear();
   dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
   long_keys_.reset();
@@ -394,6 +395,9 @@ void Table::include(const KeyRef& ref, const Row& row) {
   const auto* const collection = large(row);
   add_to_digest(ref, fingerprint(ref.hash, row, collection));
   logical_bytes_ += logical_bytes(row, collection);
+  if (row.type() == Type::kList) {
+    ++lists_;
+  }
   const bool is_paged = collection != nullptr && row.is_paged();
   longest_value_ =
       std::max(longest_value_, is_paged ? collection->size() * page_bytes_ : row.value_size());
@@ -410,6 +414,9 @@ void Table::before_change(const Spot& spot) {
   const auto* const collection = large(row);
   add_to_digest(spot.ref, -fingerprint(spot.ref.hash, row, collection));
   logical_bytes_ -= logical_bytes(row, collection);
+  if (row.type() == Type::kList) {
+    --lists_;
+  }
   if (const FieldTtls ttls(collection); !ttls.empty()) {
     expiring_hashes_.remove(ttls.earliest(), row.key());
   }

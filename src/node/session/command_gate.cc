@@ -27,9 +27,11 @@ class CommandGate::HeldCommand final : public Request {
   }
   bool is_blocked() const override { return !gate_.on_timeout_; }
   void reply(Session& session) override {
+    auto& held = session.queue.front();
+    const bool keeps_arrival = gate_.arrival_ == Arrival::kKept;
     Pending next{.request = std::move(command_),
-                 .arrived = gate_.runtime_.now().mono,
-                 .upcoming = std::move(session.queue.front().upcoming)};
+                 .arrived = keeps_arrival ? held.arrived : gate_.runtime_.now().mono,
+                 .upcoming = std::move(held.upcoming)};
     session.queue.insert(session.queue.begin() + 1, std::move(next));
   }
   std::optional<Error> cancel(Session& session) override {

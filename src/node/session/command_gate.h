@@ -1,6 +1,7 @@
 // Holds commands, unparsed, while a condition lasts, and then has them dispatched again.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <set>
@@ -13,10 +14,17 @@ namespace kvorum::node {
 
 class CommandGate {
  public:
+  // Whether a command counts as having arrived when it is dispatched again.
+  enum class Arrival : std::uint8_t { kRenewed, kKept };
+
   // Without `on_timeout` a command waits indefinitely, and counts as blocked: it is dropped if its
   // client disconnects.
-  CommandGate(Runtime& runtime, std::function<bool()> is_closed, std::optional<Error> on_timeout)
-      : runtime_(runtime), is_closed_(std::move(is_closed)), on_timeout_(std::move(on_timeout)) {}
+  CommandGate(Runtime& runtime, std::function<bool()> is_closed, std::optional<Error> on_timeout,
+              Arrival arrival = Arrival::kRenewed)
+      : runtime_(runtime),
+        is_closed_(std::move(is_closed)),
+        on_timeout_(std::move(on_timeout)),
+        arrival_(arrival) {}
   CommandGate(const CommandGate&) = delete;  // its requests refer to it
 
   // Queue the request as a setting, so that the connection's later commands wait behind it.
@@ -34,6 +42,7 @@ class CommandGate {
   Runtime& runtime_;
   std::function<bool()> is_closed_;
   std::optional<Error> on_timeout_;
+  Arrival arrival_;
   std::set<ConnId> waiting_;
 };
 

@@ -40,6 +40,7 @@ class TenantDrill {
   void reset();
 
   void check_own_limits();
+  void check_full_queue();
   void check_coldest_first();
 
   // A hash tag stands for its partition of the cache.
@@ -135,6 +136,38 @@ void TenantDrill::check_own_limits() {
   ++counts_["own limits checked"];
 }
 
+void TenantDrill::check_full_queue() {
+  constexpr std::size_t kLimitBytes = 10 * kDrillValueBytes;
+  const auto push = [](std::size_t bytes) {
+    return Caller::Args{"RPUSH", "jobs", std::string(bytes, '_')};
+  };
+  const auto record = [](std::size_t bytes) {
+    return Caller::Args{"HMSET", "running", "job", std::string(bytes, '_')};
+  };
+  const auto script = [](std::size_t bytes) {
+    return Caller::Args{"EVAL",
+                        "redis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[1], ARGV[1])",
+                        "1", "lock", std::string(bytes, '_')};
+  };
+  alter(kQueueTenant, fmt::to_string(kLimitBytes));
+  caller_.insist(any(kQueueTenant), push(kLimitBytes));
+  caller_.run_for(kLimitReportTime);
+  invariant_ = "only workers use a queue's reserve";
+  expect(any(kQueueTenant), push(1), "OOM");
+  expect(any(kQueueTenant), record(1));
+  expect(any(kQueueTenant), script(1));
+  invariant_ = "the ceiling holds";
+  expect(any(kQueueTenant), record(kDrillValueBytes), "OOM");
+  expect(any(kQueueTenant), script(kDrillValueBytes), "OOM");
+  invariant_ = "a refusal sees the deletions before it";
+  for (const auto node : cluster_.nodes_in_service()) {
+    expect(any(kQueueTenant), {"FLUSHDB"});
+    expect({node, kQueueTenant}, {"SET", "filler", std::string(kLimitBytes, '_')});
+    caller_.run_for(kLimitReportTime);
+  }
+  ++counts_["full queues checked"];
+}
+
 void TenantDrill::check_coldest_first() {
   constexpr std::int64_t kSamplingErrors = 2;
   invariant_ = "the coldest keys go first";
@@ -227,6 +260,8 @@ void TenantDrill::check_key_eviction(const std::string& tag) {
 std::map<std::string, std::uint64_t> TenantDrill::run() {
   reset();
   check_own_limits();
+  reset();
+  check_full_queue();
   reset();
   check_coldest_first();
   reset();
