@@ -27,6 +27,17 @@ using MakeTranslate = std::function<Translate(ByteView rights, std::size_t max_v
 inline constexpr std::size_t kMinCommandValues = 4;
 Error over_memory_limit(std::size_t limit, bool names_setting = true);
 
+// Of a keyspace's own maxmemory: how far a queue's workers may fill it.
+inline constexpr unsigned kCeilingPercent = 110;
+
+// Learns of the keys that a script reads without declaring them, on the node that runs it.
+class ScriptReadObserver {
+ public:
+  virtual ~ScriptReadObserver() = default;
+  virtual bool observes(PartitionId partition) const = 0;
+  virtual void on_read(PartitionId partition, ByteView key) = 0;
+};
+
 class NodeHost;
 class ScriptDirectory;
 class Subscribers;
@@ -58,6 +69,7 @@ struct Options {
   std::function<std::optional<KeyRefusal>(PartitionId)> key_refusal = {};
   const Subscribers* subscribers = nullptr;
   const NodeHost* node = nullptr;
+  ScriptReadObserver* script_reads = nullptr;
   Lookups* lookups = nullptr;  // where the commands that this node runs for clients are counted
   // The error if maxmemory is reached, and nothing can be evicted, when the partition has this
   // logical size. Only an evaluation consults it.

@@ -135,8 +135,9 @@ TEST(FeaturesTest, UpgradesStartFromTheChosenVersion) {
 
 TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
   auto counts = run_seeds(1, "tenants=1 key_limit_kb=64 upgrade_ms=1500 faults_end_ms=6000");
-  for (const auto* name : {"limits before the upgrade", "limits altered", "tenant evictions seen",
-                           "refused at the key limit", "key evictions checked"}) {
+  for (const auto* name :
+       {"limits before the upgrade", "limits altered", "tenant evictions seen",
+        "refused at the key limit", "key evictions checked", "full queues checked"}) {
     EXPECT_GT(counts[name], 0U) << name;
   }
 }

@@ -1,5 +1,6 @@
 // What a script has added to a full partition, which decides whether it is undone. Only the
-// leader's evaluation asks, and it logs the outcome, so all replicas agree.
+// leader's evaluation asks, and it logs the outcome, so all replicas agree. Every guess from a
+// script's shape is in this file.
 #pragma once
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include <set>
 #include <span>
 
+#include "kv/options.h"
 #include "kv/storage/table.h"
 #include "model/calls.h"
 
@@ -28,6 +30,10 @@ class ScriptGrowth {
         last_bytes_(bytes_before_),
         last_digest_(table.digest()) {}
 
+  // For a script without a shebang line, which Redis never refuses if it begins with a deletion.
+  void before_first_write(const cmd::CommandSpec& write) {
+    begins_by_taking_ = !write.has(cmd::kDenyOom) || write.behavior.growth == cmd::Growth::kMove;
+  }
   void after_call(const Command& call, const Table& table) {
     const auto& behavior = cmd::spec_of(call).behavior;
     const bool has_removed =
@@ -53,6 +59,14 @@ class ScriptGrowth {
            (has_lease_ && declared_before_ > 0 &&
             table.size() - count_declared(table) <= keys_before_ - declared_before_);
   }
+  // How far it may fill a keyspace that was at its own limit, in percent of that.
+  unsigned allowed_percent(const Table& table) const {
+    constexpr unsigned kUpdatePercent = 101;  // pausing a queue sets a flag and appends an event
+    if (begins_by_taking_ || is_consumer(table)) {
+      return kCeilingPercent;
+    }
+    return has_added_keys(table) ? 100 : kUpdatePercent;
+  }
 
  private:
   std::size_t count_declared(const Table& table) const {
@@ -67,6 +81,7 @@ class ScriptGrowth {
   std::uint64_t bytes_before_;
   std::uint64_t last_bytes_;
   std::uint64_t last_digest_;
+  bool begins_by_taking_ = false;
   bool has_consumed_ = false;
   bool has_lease_ = false;
 };

@@ -209,6 +209,11 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
     reply.use_released_types();
   }
   declared_keys_ = args.first(keys);
+  if (options.script_reads != nullptr && options.script_reads->observes(scripts_.partition)) {
+    read_observer_ = options.script_reads;
+    sorted_keys_.assign(declared_keys_.begin(), declared_keys_.end());
+    std::ranges::sort(sorted_keys_);
+  }
   if (options.key_refusal && may_write_) {
     if (auto refusal = options.key_refusal(scripts_.partition)) {
       key_refusal_ = std::move(refusal);
@@ -265,37 +270,36 @@ std::optional<Error> ScriptHost::memory_refusal(std::uint64_t partition_bytes,
 }
 
 // The shared limit has the bare error of Redis, and raises it where Redis does.
-std::optional<Error> ScriptHost::check_maxmemory(bool only_moves) {
+std::optional<Error> ScriptHost::check_maxmemory(const cmd::CommandSpec* first_write) {
   auto refusal = memory_refusal(runner_.logical_bytes_before_, 100);
   if (!refusal || refusal->detail.empty()) {
-    return refusal;
+    return first_write == nullptr || first_write->has(cmd::kDenyOom) ? refusal : std::nullopt;
   }
-  is_at_own_limit_ = !only_moves;
+  is_at_own_limit_ = true;
   growth_.emplace(*runner_.table_, declared_keys_);
+  if (first_write != nullptr) {
+    growth_->before_first_write(*first_write);
+  }
   return std::nullopt;
 }
 
 std::optional<Error> ScriptHost::growth_refusal() const {
   const auto& table = *runner_.table_;
-  const bool has_added_keys = growth_->has_added_keys(table);
-  const bool is_consumer = growth_->is_consumer(table);
-  if (key_refusal_ && has_added_keys && !(is_consumer && key_refusal_->spares_consumers)) {
+  if (key_refusal_ && growth_->has_added_keys(table) &&
+      !(key_refusal_->spares_consumers && growth_->is_consumer(table))) {
     return key_refusal_->error;
   }
-  if (!is_at_own_limit_ || !growth_->has_added_data(table)) {
+  if (!is_at_own_limit_ || !growth_->has_added_data(table) ||
+      KVORUM_MUTANT(kScriptIgnoresCeiling)) {
     return std::nullopt;
   }
-  // Pausing or cleaning a queue sets a flag or appends an event.
-  constexpr unsigned kUpdatePercent = 101;
-  constexpr unsigned kConsumerPercent = 110;
-  const auto percent = has_added_keys ? 100 : kUpdatePercent;
-  return memory_refusal(table.logical_bytes(), is_consumer ? kConsumerPercent : percent);
+  return memory_refusal(table.logical_bytes(), growth_->allowed_percent(table));
 }
 
 // A script that declares its flags is checked against maxmemory once, before it runs.
 bool ScriptHost::admit_shebang() {
   if (may_write_ && !std::exchange(ignores_maxmemory_, true) && !interruption_) {
-    interruption_ = check_maxmemory(false);
+    interruption_ = check_maxmemory(nullptr);
   }
   return !interruption_;
 }
@@ -319,9 +323,7 @@ Result<void> ScriptHost::prepare(Command& command) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
   }
   if (is_write(command.op) && !ignores_maxmemory_) {
-    const auto& spec = cmd::spec_of(command);
-    const bool moves = spec.behavior.growth == cmd::Growth::kMove;
-    if (auto refusal = spec.has(cmd::kDenyOom) ? check_maxmemory(moves) : std::nullopt) {
+    if (auto refusal = check_maxmemory(&cmd::spec_of(command))) {
       return tl::unexpected(std::move(*refusal));
     }
     ignores_maxmemory_ = true;
@@ -391,6 +393,9 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
     walk_keys(*command, args, recorder);
   } else {
     runner_.run(*command, recorded);
+    if (read_observer_ != nullptr) {
+      report_reads(*command);
+    }
     if (growth_) {
       growth_->after_call(*command, *runner_.table_);
       if (key_refusal_ && growth_->has_added_keys(*runner_.table_, ScriptGrowth::kMaxKeyBytes)) {
@@ -418,6 +423,18 @@ void ScriptHost::report_call(std::span<const ByteView> args, const Result<Comman
     const auto ran = is_recorded_error(recorded) ? kFailed : kSucceeded;
     node->on_call(scripts_.partition, args, command ? ran : kRejected);
   }
+}
+
+// The caller's node has counted the declared keys, and every node sees the writes in the log.
+void ScriptHost::report_reads(const Command& call) {
+  if (is_write(call.op) || cmd::spec_of(call).has(cmd::kNoTouch)) {
+    return;
+  }
+  each_key(call, [this](ByteView key) {
+    if (!std::ranges::binary_search(sorted_keys_, key)) {
+      read_observer_->on_read(scripts_.partition, key);
+    }
+  });
 }
 
 void ScriptHost::ask_node(std::span<const ByteView> args, ReplyWriter& reply) const {

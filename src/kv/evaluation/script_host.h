@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "base/prng.h"
 #include "kv/evaluation/runner.h"
@@ -33,7 +34,8 @@ class ScriptHost final : private script::Host {
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
   std::optional<Error> memory_refusal(std::uint64_t partition_bytes, unsigned percent) const;
   // At maxmemory, refuses the script or leaves the decision to growth_refusal().
-  std::optional<Error> check_maxmemory(bool only_moves);
+  // `first_write` is null for a script with a shebang line.
+  std::optional<Error> check_maxmemory(const cmd::CommandSpec* first_write);
   std::optional<Error> growth_refusal() const;
   // Ends the whole command if this call has its first key, and that is in another partition.
   void redirect_by_first_key(const Command& call);
@@ -42,6 +44,7 @@ class ScriptHost final : private script::Host {
   void ask_node(std::span<const ByteView> args, ReplyWriter& reply) const;
   void report_call(std::span<const ByteView> args, const Result<Command>& command,
                    ByteView recorded);
+  void report_reads(const Command& call);
   void reply_time(ReplyWriter& reply);
 
   // script::Host
@@ -65,6 +68,8 @@ class ScriptHost final : private script::Host {
   std::optional<std::int64_t> time_;  // constant while the script runs
   std::optional<Error> interruption_;
   std::span<const ByteView> declared_keys_;
+  ScriptReadObserver* read_observer_ = nullptr;
+  std::vector<ByteView> sorted_keys_;   // the declared ones, if there is an observer
   std::optional<ScriptGrowth> growth_;  // only at one of these limits:
   std::optional<KeyRefusal> key_refusal_;
   bool is_at_own_limit_ = false;

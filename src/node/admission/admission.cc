@@ -155,9 +155,9 @@ Admission::Verdict Admission::ask_maxmemory(const Candidate& candidate, const Su
   auto& limit = deps_.eviction.limit;
   const auto& session = candidate.session;
   if (candidate.stage == Stage::kArrival) {
-    return verdict_from(limit.admit(session, *subject.row, candidate.call->args()));
+    return verdict_from(limit.admit(session, *subject.row, *candidate.call, candidate.arrived));
   }
-  auto proceeds = limit.admits(session, *candidate.command);
+  auto proceeds = limit.admit(session, *candidate.command, candidate.arrived);
   if (!proceeds) {
     return refusal_verdict(std::move(proceeds.error()));
   }

@@ -88,13 +88,20 @@ void AccessTracker::on_command(PartitionId partition, Command& command, bool is_
   if (!reads || !is_use) {
     return;
   }
-  each_key(command, [&](ByteView key) {
-    const auto hash = access_hash(partition, key);
-    if (tracked->table.touch(hash, runtime_.now().mono) &&
-        tracked->unsent.size() < kMaxReportedKeys) {
-      tracked->unsent.push_back(hash);
-    }
-  });
+  each_key(command, [&](ByteView key) { record_read(*tracked, partition, key); });
+}
+
+void AccessTracker::on_read(PartitionId partition, ByteView key) {
+  if (auto* const tracked = tracked_pool(limit_.pool_of(partition).id())) {
+    record_read(*tracked, partition, key);
+  }
+}
+
+void AccessTracker::record_read(Tracked& tracked, PartitionId partition, ByteView key) {
+  const auto hash = access_hash(partition, key);
+  if (tracked.table.touch(hash, runtime_.now().mono) && tracked.unsent.size() < kMaxReportedKeys) {
+    tracked.unsent.push_back(hash);
+  }
 }
 
 void AccessTracker::on_message(const Query& /*query*/, const KeysReadReport& report) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <vector>
 
+#include "kv/options.h"
 #include "model/peer_command.h"
 #include "node/cluster/module.h"
 #include "node/eviction/access_table.h"
@@ -26,7 +27,7 @@ struct KeysReadReport {
   }
 };
 
-class AccessTracker final : public KeyObserver {
+class AccessTracker final : public KeyObserver, public kv::ScriptReadObserver {
  public:
   AccessTracker(Runtime& runtime, ClusterModule& cluster, const MemoryLimit& limit)
       : runtime_(runtime), cluster_(cluster), limit_(limit) {}
@@ -46,8 +47,11 @@ class AccessTracker final : public KeyObserver {
   void on_message(const Query& query, const KeysReadReport& report);
   void drain();
 
-  // KeyObserver
+  // Of both observers.
   bool observes(PartitionId partition) const override;
+  // kv::ScriptReadObserver
+  void on_read(PartitionId partition, ByteView key) override;
+  // KeyObserver
   void before_write(PartitionId partition, const Command& command, const kv::Table&) override;
 
  private:
@@ -59,6 +63,7 @@ class AccessTracker final : public KeyObserver {
   };
 
   Tracked* tracked_pool(PoolId id);
+  void record_read(Tracked& tracked, PartitionId partition, ByteView key);
 
   Runtime& runtime_;
   ClusterModule& cluster_;

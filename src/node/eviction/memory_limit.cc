@@ -2,12 +2,15 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <functional>
 #include <iterator>
 
 #include "base/mutant.h"
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "model/transaction.h"
+#include "node/eviction/queue_reserve.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -36,15 +39,25 @@ ByteView remedy_for(const MemoryPool& pool) {
              : "retry when eviction has caught up";
 }
 
+bool has_writes_in_progress(const Session& session) {
+  return std::ranges::any_of(session.queue, [](const Pending& earlier) {
+    return !earlier.request->is_immediate() && earlier.request->access != Request::Access::kRead;
+  });
+}
+
 }  // namespace
 
-MemoryLimit::MemoryLimit(Runtime& runtime, const Metadata& metadata, const Partitions& partitions,
-                         const GroupDirectory& groups)
-    : runtime_(runtime),
+struct MemoryLimit::Write {
+  const CommandSpec& spec;
+  std::optional<ByteView> queued;  // the commands of the transaction, if this is its EXEC
+  Instant arrived;
+  std::function<std::optional<std::uint64_t>()> reserve_needed;
+};
+
+MemoryLimit::MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata)
+    : deps_(deps),
       metadata_(metadata),
-      partitions_(partitions),
-      groups_(groups),
-      shared_(std::make_shared<MemoryPool>(runtime, kSharedPool, PendingWrites())),
+      shared_(std::make_shared<MemoryPool>(deps, kSharedPool, PendingWrites())),
       pools_{{kSharedPool, shared_}} {}
 
 void MemoryLimit::configure(std::uint64_t shared_bytes, const EvictionPolicy& shared_policy) {
@@ -59,7 +72,7 @@ void MemoryLimit::configure(std::uint64_t shared_bytes, const EvictionPolicy& sh
     }
     auto& pool = pools_[keyspace.first_partition];
     if (pool == nullptr) {
-      pool = std::make_shared<MemoryPool>(runtime_, keyspace.first_partition,
+      pool = std::make_shared<MemoryPool>(deps_, keyspace.first_partition,
                                           shared_->pending().sibling());
     }
     pool->set_bytes(KVORUM_MUTANT(kIgnoreKeyspaceLimit) ? 0 : *keyspace.maxmemory);
@@ -68,7 +81,7 @@ void MemoryLimit::configure(std::uint64_t shared_bytes, const EvictionPolicy& sh
   is_on_ = std::ranges::any_of(pools_, [](const auto& item) { return item.second->bytes() != 0; });
   // This also empties the pools that are no longer used, and resumes their writes.
   measured_revision_.reset();
-  refresh();
+  drain();
   std::erase_if(pools_, [](const auto& item) {
     return item.first != kSharedPool && item.second->by_partition().empty();
   });
@@ -95,9 +108,9 @@ void MemoryLimit::measure_all() {
   }
   const auto add = [&](const Keyspace& keyspace, MemoryPool& pool) {
     for (const auto id : partitions_of(keyspace)) {
-      const auto* const replica = partitions_.find(id);
+      const auto* const replica = deps_.partitions.find(id);
       pool.add_partition(id, replica != nullptr ? known[id] : MemoryPool::Usage(),
-                         groups_.find(id));
+                         deps_.groups.find(id));
       if (replica != nullptr) {
         pool.measure(*replica);
       }
@@ -115,7 +128,7 @@ void MemoryLimit::measure_all() {
 }
 
 void MemoryLimit::refresh() {
-  if (const auto revision = partitions_.revision() + groups_.revision();
+  if (const auto revision = deps_.partitions.revision() + deps_.groups.revision();
       std::exchange(measured_revision_, revision) != revision ||
       KVORUM_MUTANT(kOwnLimitCountsAsShared)) {
     measure_all();
@@ -123,7 +136,7 @@ void MemoryLimit::refresh() {
   for (const auto& [id, pool] : pools_) {
     pool->begin_refresh();
   }
-  partitions_.ready().each([this](Partition& partition) {
+  deps_.partitions.ready().each([this](Partition& partition) {
     if (partition.id() != kMetaPartition) {
       auto& pool = *find(partition.id());
       pool.measure(partition);
@@ -132,13 +145,20 @@ void MemoryLimit::refresh() {
   });
   is_reached_ = false;
   for (const auto& [id, pool] : pools_) {
-    pool->end_refresh(partitions_);
+    pool->end_refresh(deps_.partitions);
     is_reached_ = is_reached_ || pool->is_reached();
   }
 }
 
+void MemoryLimit::drain() {
+  refresh();
+  for (const auto& [id, pool] : pools_) {
+    pool->confirmation().drain();
+  }
+}
+
 void MemoryLimit::refresh_all() {
-  for (const auto& [id, partition] : partitions_) {
+  for (const auto& [id, partition] : deps_.partitions) {
     find(id)->measure(*partition);
   }
   refresh();
@@ -164,9 +184,10 @@ MemoryPool::Usage MemoryLimit::usage_of(const Keyspace& keyspace) const {
 bool MemoryLimit::can_evict(KeyspaceId id) const {
   const auto* const keyspace = metadata_.keyspaces().find(id);
   const auto& pool = pool_of(id);
-  return keyspace != nullptr && pool.bytes() != 0 && partitions_.any([&](const Partition& one) {
-    return keyspace->has(one.id()) && pool.usage_of(one.id()).candidates > 0;
-  });
+  return keyspace != nullptr && pool.bytes() != 0 &&
+         deps_.partitions.any([&](const Partition& one) {
+           return keyspace->has(one.id()) && pool.usage_of(one.id()).candidates > 0;
+         });
 }
 
 void MemoryLimit::count_write(const Command& command, Request& request) {
@@ -205,51 +226,94 @@ std::optional<Error> MemoryLimit::script_refusal(PartitionId id, std::uint64_t p
   return owner != nullptr ? refusal(owner->id) : Error{ErrorCode::kOom, {}};
 }
 
+Error MemoryLimit::refusal(KeyspaceId id, const Write& write) const {
+  auto error = refusal(id);
+  return write.queued
+             ? Error{ErrorCode::kExecAbort, "Transaction discarded because of: " + to_string(error)}
+             : error;
+}
+
 // The leader decides on a script when it sees the script's first write.
-Result<bool> MemoryLimit::admits(const Session& session, const CommandSpec& spec,
-                                 std::optional<ByteView> queued) const {
-  const auto& pool = pool_of(session.keyspace);
-  const bool is_exhausted =
-      pool.is_exhausted() ||
-      (KVORUM_MUTANT(kRefuseAllKeyspaces) &&
-       std::ranges::any_of(pools_, [](const auto& item) { return item.second->is_exhausted(); }));
-  if (!is_exhausted && !pool.is_reached()) {
-    return true;
+MemoryLimit::Decision MemoryLimit::decide(const Session& session, const Write& write) {
+  auto& pool = *find(session.keyspace);
+  const auto& spec = write.spec;
+  if (KVORUM_MUTANT(kRefuseAllKeyspaces) && adds_data(pool, spec) && !pool.is_exhausted() &&
+      std::ranges::any_of(pools_, [](const auto& item) { return item.second->is_exhausted(); })) {
+    return Decision::kRefuse;
+  }
+  if (!pool.is_reached()) {
+    return Decision::kProceed;
   }
   const bool may_write_in_script = spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
-  const bool adds = queued ? adds_data(pool, *queued) : adds_data(pool, spec);
-  if (may_write_in_script ? is_exhausted : !adds) {
-    return true;
+  const bool adds = write.queued ? adds_data(pool, *write.queued) : adds_data(pool, spec);
+  if (may_write_in_script ? pool.is_exhausted() : !adds) {
+    return Decision::kProceed;
   }
-  if (is_exhausted) {
-    auto error = refusal(session.keyspace);
-    return queued ? fail(ErrorCode::kExecAbort, "Transaction discarded because of: {}",
-                         to_string(error))
-                  : tl::unexpected(std::move(error));
+  if (!pool.is_exhausted()) {
+    return session.queue.empty() && !pool.must_wait() ? Decision::kProceed : Decision::kAwaitRoom;
   }
-  return session.queue.empty() && !pool.must_wait();
+  if (pool.has_reserve() && !KVORUM_MUTANT(kNoQueueReserve)) {
+    if (!write.queued && session.transaction.is_open()) {  // EXEC decides on all its commands
+      return Decision::kProceed;
+    }
+    if (const auto bytes = write.reserve_needed(); bytes && pool.fits_below_ceiling(*bytes)) {
+      return Decision::kProceed;
+    }
+  }
+  auto& confirmation = pool.confirmation();
+  if (has_writes_in_progress(session)) {
+    confirmation.forget(session.id);
+  }
+  return confirmation.covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize)
+             ? Decision::kRefuse
+             : Decision::kAwaitSize;
 }
 
-Result<bool> MemoryLimit::admits(const Session& lane, const Command& command) const {
-  if (is_once(command.op)) {
-    return admits(lane, decoded(command.args[0]));
+// KV.ONCE never uses the reserve: only its origin can log a refusal, and may not know of a queue.
+Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Instant arrived) {
+  const bool is_numbered = is_once(command.op);
+  const auto unwrapped = is_numbered ? decoded(command.args[0]) : Command();
+  const auto& inner = is_numbered ? unwrapped : command;
+  const Write write{cmd::spec_of(inner),
+                    is_transaction(inner.op) ? std::optional(inner.args[1]) : std::nullopt, arrived,
+                    [&] { return is_numbered ? std::nullopt : reserve_needed(command); }};
+  const auto decision = decide(lane, write);
+  if (decision == Decision::kRefuse) {
+    return tl::unexpected(refusal(lane.keyspace, write));
   }
-  return admits(lane, cmd::spec_of(command),
-                is_transaction(command.op) ? std::optional(command.args[1]) : std::nullopt);
+  if (decision == Decision::kAwaitSize && !has_writes_in_progress(lane)) {
+    find(lane.keyspace)->confirmation().request(lane.id);
+  }
+  return decision == Decision::kProceed;
 }
 
-Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec& spec, Args args) {
+Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec& spec,
+                                      const Invocation& call, Instant arrived) {
   const auto& transaction = session.transaction;
   const bool executes =
       spec.handler == Handler::kExec && transaction.state == Transaction::State::kOpen;
-  const auto hold = [&] {
-    const auto& pool = find(session.keyspace);
-    // The copy of `pool` keeps the gate alive if the limit is removed meanwhile.
-    return pool->gate().hold(args, [this, pool, id = session.keyspace] { return refusal(id); });
+  const auto needed = [&]() -> std::optional<std::uint64_t> {
+    if (call.is_once_write()) {
+      return std::nullopt;
+    }
+    return executes ? reserve_needed_by_transaction(transaction.commands)
+                    : reserve_needed(spec, call.command().args);
   };
-  return admits(session, spec,
-                executes ? std::optional<ByteView>(transaction.commands) : std::nullopt)
-      .map([&](bool proceeds) { return proceeds ? nullptr : hold(); });
+  const Write write{spec, executes ? std::optional<ByteView>(transaction.commands) : std::nullopt,
+                    arrived, std::cref(needed)};
+  const auto decision = decide(session, write);
+  if (decision == Decision::kProceed) {
+    return nullptr;
+  }
+  if (decision == Decision::kRefuse) {
+    return tl::unexpected(refusal(session.keyspace, write));
+  }
+  const auto& pool = find(session.keyspace);
+  // The copy of `pool` keeps the gate alive if the limit is removed meanwhile.
+  const auto on_timeout = [this, pool, id = session.keyspace] { return refusal(id); };
+  return decision == Decision::kAwaitRoom
+             ? pool->gate().hold(call.args(), on_timeout)
+             : pool->confirmation().hold(session.id, call.args(), arrived, on_timeout);
 }
 
 }  // namespace kvorum::node

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "node/cluster/metadata.h"
+#include "node/commands/prefixes.h"
 #include "node/eviction/memory_pool.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
@@ -20,8 +21,7 @@ class MemoryLimit {
  public:
   using Pools = std::map<PoolId, std::shared_ptr<MemoryPool>>;  // held commands share them
 
-  MemoryLimit(Runtime& runtime, const Metadata& metadata, const Partitions& partitions,
-              const GroupDirectory& groups);
+  MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata);
 
   // Takes the other limits from the keyspace table.
   void configure(std::uint64_t shared_bytes, const EvictionPolicy& shared_policy);
@@ -33,10 +33,10 @@ class MemoryLimit {
   const MemoryPool& pool_of(PartitionId id) const { return *find(id); }
   const MemoryPool& pool_of(KeyspaceId id) const { return *find(id); }
 
-  // Measures the partitions that may have changed, and resumes the writes that waited for
-  // eviction. Must be called in every iteration while is_on().
-  void refresh();
-  // The same for a report, which also finds the changes that no iteration has measured.
+  // Measures the partitions that may have changed, and resumes the writes that waited. Must be
+  // called in every iteration while is_on().
+  void drain();
+  // Measures for a report, and also finds the changes that no iteration has measured.
   void refresh_all();
   MemoryPool::Usage total() const;
   MemoryPool::Usage usage_of(const Keyspace& keyspace) const;
@@ -52,11 +52,12 @@ class MemoryLimit {
   // Whether any pool is at its limit.
   bool is_reached() const { return is_reached_; }
   // For a command in an ordered keyspace while a limit is reached. Returns null to let it
-  // proceed, a request that holds it until keys are evicted or earlier writes are applied, or the
-  // error kOom.
-  Result<RequestPtr> admit(const Session& session, const CommandSpec& spec, Args args);
+  // proceed, a request that holds it until keys are evicted or the size is confirmed, or the error
+  // kOom.
+  Result<RequestPtr> admit(const Session& session, const CommandSpec& spec, const Invocation& call,
+                           Instant arrived);
   // The same for a forwarded command: false if it has to wait.
-  Result<bool> admits(const Session& lane, const Command& command) const;
+  Result<bool> admit(const Session& lane, const Command& command, Instant arrived);
   // For kv::Options::memory_refusal.
   std::optional<Error> script_refusal(PartitionId id, std::uint64_t partition_bytes,
                                       unsigned percent) const;
@@ -64,18 +65,19 @@ class MemoryLimit {
   Error refusal(KeyspaceId id) const;
 
  private:
+  struct Write;
+  enum class Decision : std::uint8_t { kProceed, kAwaitRoom, kAwaitSize, kRefuse };
+
   const std::shared_ptr<MemoryPool>& find(PartitionId id) const;
   const std::shared_ptr<MemoryPool>& find(KeyspaceId id) const;
-  // `queued` has the commands of the transaction, if this is its EXEC.
-  Result<bool> admits(const Session& session, const CommandSpec& spec,
-                      std::optional<ByteView> queued) const;
+  Decision decide(const Session& session, const Write& write);
+  Error refusal(KeyspaceId id, const Write& write) const;
+  void refresh();
   void count_write(const Command& command, Request& request);
   void measure_all();
 
-  Runtime& runtime_;
+  SizeConfirmation::Deps deps_;
   const Metadata& metadata_;
-  const Partitions& partitions_;
-  const GroupDirectory& groups_;
   std::shared_ptr<MemoryPool> shared_;
   Pools pools_;  // includes the shared one
   bool is_on_ = false;

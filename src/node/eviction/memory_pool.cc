@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "kv/options.h"
+#include "node/eviction/queue_reserve.h"
 #include "node/ordered/partition.h"
 #include "node/ordered/write.h"
 
@@ -15,11 +17,13 @@ MemoryPool::Usage& MemoryPool::Usage::operator+=(const Usage& other) {
   return *this;
 }
 
-MemoryPool::MemoryPool(Runtime& runtime, PoolId id, PendingWrites pending)
-    : id_(id),
+MemoryPool::MemoryPool(const SizeConfirmation::Deps& deps, PoolId id, PendingWrites pending)
+    : runtime_(deps.runtime),
+      id_(id),
       pending_(std::move(pending)),
       gate_(
-          runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}) {}
+          deps.runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}),
+      confirmation_(deps, *this) {}
 
 std::size_t MemoryPool::candidates(std::size_t keys, std::size_t expiring) const {
   if (policy_.order == EvictionPolicy::Order::kNone) {
@@ -45,7 +49,7 @@ PartitionId MemoryPool::largest() const {
 std::map<PartitionId, MemoryPool::Usage> MemoryPool::take_partitions() {
   total_ = {};
   largest_.reset();
-  is_distributed_ = false;
+  is_distributed_ = has_replica_ = false;
   return std::exchange(by_partition_, {});
 }
 
@@ -59,10 +63,17 @@ void MemoryPool::add_partition(PartitionId id, Usage known, const GroupReport* r
   total_ += known;
 }
 
+bool MemoryPool::is_measured_locally(const Partition& partition) {
+  return partition.is_resident() || partition.raft().role() == raft::Role::kLeader;
+}
+
 void MemoryPool::measure(const Partition& partition) {
   const auto found = by_partition_.find(partition.id());
-  if (found == by_partition_.end() || partition.is_locked() ||
-      (!partition.is_resident() && partition.raft().role() != raft::Role::kLeader)) {
+  if (found == by_partition_.end() || !is_measured_locally(partition)) {
+    return;
+  }
+  has_replica_ = true;
+  if (partition.is_locked()) {
     return;
   }
   auto& usage = found->second;
@@ -73,6 +84,9 @@ void MemoryPool::measure(const Partition& partition) {
       {usage.bytes - before.bytes, usage.keys - before.keys, usage.candidates - before.candidates};
   if (usage.bytes != before.bytes) {
     largest_.reset();
+  }
+  if (table.lists() > 0) {
+    holds_queue_until_ = runtime_.now().mono + kQueueAfterLastList;
   }
 }
 
@@ -97,6 +111,14 @@ void MemoryPool::on_dispatched(const Command& command, Request& request) {
                                          usage_of(*request.partition).bytes);
     is_writing_ = true;
   }
+}
+
+bool MemoryPool::has_reserve() const {
+  return id_ != kSharedPool && (!has_replica_ || runtime_.now().mono < holds_queue_until_);
+}
+
+bool MemoryPool::fits_below_ceiling(std::uint64_t added_bytes) const {
+  return (expected_bytes() + added_bytes) * 100 / kv::kCeilingPercent < full_at();
 }
 
 bool MemoryPool::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes,

@@ -9,6 +9,7 @@
 #include "kv/storage/table.h"
 #include "model/eviction_policy.h"
 #include "node/eviction/pending_writes.h"
+#include "node/eviction/size_confirmation.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
@@ -34,7 +35,7 @@ class MemoryPool {
     Usage& operator+=(const Usage& other);
   };
 
-  MemoryPool(Runtime& runtime, PoolId id, PendingWrites pending);
+  MemoryPool(const SizeConfirmation::Deps& deps, PoolId id, PendingWrites pending);
 
   PoolId id() const { return id_; }
   void set_bytes(std::uint64_t bytes) { bytes_ = bytes; }
@@ -55,6 +56,8 @@ class MemoryPool {
   std::map<PartitionId, Usage> take_partitions();
   // Takes the size from the report if there is one.
   void add_partition(PartitionId id, Usage known, const GroupReport* report);
+  // Otherwise its size comes from its leader's reports.
+  static bool is_measured_locally(const Partition& partition);
   void measure(const Partition& partition);
 
   // Each refresh passes all partitions with work to note_writes(). Its end resumes held writes.
@@ -64,9 +67,7 @@ class MemoryPool {
 
   const PendingWrites& pending() const { return pending_; }
   void on_dispatched(const Command& command, Request& request);
-  bool is_reached() const {
-    return bytes_ != 0 && total_.bytes + std::max(pending_.bytes(), outbox_bytes_) >= full_at();
-  }
+  bool is_reached() const { return bytes_ != 0 && expected_bytes() >= full_at(); }
   bool is_exhausted() const {
     return bytes_ != 0 && total_.bytes >= full_at() && total_.candidates == 0;
   }
@@ -76,13 +77,22 @@ class MemoryPool {
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
   }
+  // Whether writes of a queue's workers may exceed the limit (queue_reserve.h). A node without any
+  // replica cannot know, and leaves the decision to the host.
+  bool has_reserve() const;
+  bool fits_below_ceiling(std::uint64_t added_bytes) const;
   CommandGate& gate() { return gate_; }
+  SizeConfirmation& confirmation() { return confirmation_; }
 
  private:
   // A limit in which no key fits is reached even without data. Applications test OOM that way.
   std::uint64_t full_at() const { return bytes_ < kv::Table::kKeyOverhead ? 0 : bytes_; }
+  std::uint64_t expected_bytes() const {
+    return total_.bytes + std::max(pending_.bytes(), outbox_bytes_);
+  }
   std::size_t candidates(std::size_t keys, std::size_t expiring) const;
 
+  Runtime& runtime_;
   PoolId id_;
   std::uint64_t bytes_ = 0;
   EvictionPolicy policy_;
@@ -91,9 +101,12 @@ class MemoryPool {
   std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
   bool is_writing_ = false;
   bool is_distributed_ = false;
+  bool has_replica_ = false;
+  Instant holds_queue_until_ = Instant::min();
   std::map<PartitionId, Usage> by_partition_;
   mutable std::optional<PartitionId> largest_;
   CommandGate gate_;
+  SizeConfirmation confirmation_;
 };
 
 }  // namespace kvorum::node

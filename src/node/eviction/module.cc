@@ -8,7 +8,8 @@
 namespace kvorum::node {
 
 EvictionModule::EvictionModule(const Deps& deps)
-    : limit(deps.runtime, deps.cluster.metadata, deps.partitions, deps.ordered.groups),
+    : limit({deps.runtime, deps.cluster.queries, deps.partitions, deps.ordered.groups},
+            deps.cluster.metadata),
       access(deps.runtime, deps.cluster, limit),
       counter(deps.partitions),
       evictor({deps.runtime, deps.cluster, deps.partitions, limit, access, counter}),
@@ -54,7 +55,7 @@ void EvictionModule::drain() {
   if (!limit.is_on() && !access.is_on()) {
     return;
   }
-  limit.refresh();
+  limit.drain();
   access.drain();
   evictor.drain();
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 
 #include "kv/storage/table.h"
 #include "model/command.h"
@@ -16,6 +17,9 @@ class PendingWrites {
   PendingWrites();
   // For another pool. It has its own total, and shares the large tables.
   PendingWrites sibling() const;
+
+  // For a command that stores only its arguments, of which the first is its key.
+  static std::uint64_t most_stored_by(std::span<const ByteView> args);
 
   std::uint64_t bytes() const;
   // Counts the write until the result is destroyed and its partition has been measured again.

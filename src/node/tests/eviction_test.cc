@@ -66,6 +66,22 @@ TEST_F(EvictionTest, KeysReadOnAFollowerSurviveUnderLruAndLfu) {
   }
 }
 
+TEST_F(EvictionTest, KeysThatAScriptReadsWithoutDeclaringThemCountAsUsed) {
+  for (const std::string eval : {"EVAL", "EVAL_RO"}) {
+    cluster.ask(leader, "FLUSHDB");
+    limit("allkeys-lru");
+    fill('h', 10);
+    for (char kind = 'i'; kind < 'y'; ++kind) {
+      for (int i = 0; i < 10; ++i) {
+        cluster.ask(follower, eval + " return(redis.call('STRLEN',ARGV[1])) 0 " + key('h', i));
+      }
+      fill(kind, 20);
+    }
+    EXPECT_EQ(present('h', 10), 10) << eval;
+    EXPECT_LT(present('i', 20), 3) << eval;
+  }
+}
+
 TEST_F(EvictionTest, VolatilePoliciesSpareKeysWithoutATtl) {
   for (const auto* policy : {"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}) {
     cluster.ask(leader, "FLUSHDB");

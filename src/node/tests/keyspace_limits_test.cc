@@ -102,7 +102,6 @@ TEST_F(KeyspaceLimits, AFullKeyspaceRefusesOnlyItsOwnWritesOnEveryNode) {
     }
   }
   EXPECT_EQ(early.ask("DEL k000"), "1");
-  cluster->run_for(500ms);
   EXPECT_EQ(early.ask("SET a 1"), "OK");
 }
 
@@ -125,9 +124,121 @@ TEST_F(KeyspaceLimits, AFullKeyspaceJudgesAScriptByItsResult) {
   }
   alter("db1 maxmemory=5000");
   EXPECT_EQ(full.ask("LMOVE wait active LEFT LEFT"), "\"a\"");
-  EXPECT_EQ(run("r('RPOPLPUSH', 'wait', 'active') r('SET', 'job:lock', 1)"), "1");
+  EXPECT_EQ(run("r('RPOPLPUSH', 'wait', 'active')"), "1");
+  EXPECT_THAT(run("r('RPOPLPUSH', 'wait', 'active') r('SET', 'job:lock', ('v'):rep(99))"),
+              StartsWith("-OOM"));
   EXPECT_EQ(run("r('INCR', 'cleaned') r('DEL', 'k001')"), "1");
   EXPECT_EQ(full.ask("EXISTS new k001"), "0");
+}
+
+TEST_F(KeyspaceLimits, AScriptThatBeginsByTakingDataStopsAtTheCeiling) {
+  start_with(3);
+  auto full = in("db1");
+  alter("db1 maxmemory=20000");
+  fill(full, 20);
+  const auto run = [&](const std::string& first, const std::string& key, int bytes) {
+    const auto script =
+        fmt::format("{} return redis.call('SET', '{}', ('v'):rep({}))", first, key, bytes);
+    return call(1, {"EVAL", script, "0"}, full.conn());
+  };
+  for (const std::string first :
+       {"redis.call('DEL', 'none')", "redis.call('RPOPLPUSH', 'none', 'other')"}) {
+    EXPECT_EQ(run(first, "a", 1900), "OK") << first;
+    EXPECT_THAT(run(first, "b", 100), StartsWith("-OOM")) << first;
+    EXPECT_EQ(full.ask("DEL a b"), "1");
+  }
+  EXPECT_EQ(run("#!lua flags=allow-oom\n", "a", 9000), "OK");
+  EXPECT_EQ(full.ask("DEL a k000"), "2");
+  EXPECT_EQ(run("", "a", 9000), "OK") << "it begins below the limit";
+}
+
+TEST_F(KeyspaceLimits, OnlyAQueuesWorkersUseTheReserveOnEveryNode) {
+  start_with(4);
+  alter("db1 replicas=3");
+  alter("db1 maxmemory=20000");
+  fill(in("db1"), 20);
+  for (const auto at : nodes) {
+    EXPECT_THAT(in("db1", at).ask("SADD workers 1"), StartsWith("-OOM")) << "there is no queue";
+  }
+  alter("db1 maxmemory=30000");
+  ASSERT_EQ(in("db1").ask("RPUSH jobs a b c d e"), "5");
+  alter("db1 maxmemory=20000");
+  const auto large = std::string(1000, 'v');
+  for (const auto at : nodes) {
+    auto one = in("db1", at);
+    EXPECT_EQ(one.ask(fmt::format("SADD workers {}", at)), "1");
+    EXPECT_EQ(one.ask(fmt::format("SET lock{} 1 NX EX 9999", at)), "OK");
+    EXPECT_EQ(one.packet({"MULTI", "ZADD taken 1 a", "HSET running a 1", "EXEC"}).back(), "[1 1]");
+    EXPECT_EQ(
+        one.packet({"MULTI", "ZREM taken a", "HDEL running a", "RPUSH back a", "DEL back", "EXEC"})
+            .back(),
+        "[1 1 1 1]");
+    for (const auto& line :
+         std::vector<std::string>{"RPUSH jobs f", "SET a 1", "HSET running a " + large + large}) {
+      EXPECT_THAT(one.ask(line), StartsWith("-OOM")) << at;
+    }
+    for (const auto& second :
+         std::vector<std::string>{"RPUSH jobs f", "HSET job b " + large, "COPY k000 copy"}) {
+      EXPECT_THAT(one.packet({"MULTI", "HSET job a " + large, second, "EXEC"}).back(),
+                  AllOf(StartsWith("-EXECABORT"), HasSubstr("OOM")))
+          << at;
+    }
+  }
+  auto worker = in("db1");
+  EXPECT_EQ(worker.ask("LTRIM jobs 1 0"), "OK");
+  cluster->run_for(5s);
+  EXPECT_EQ(worker.ask("HSET done e 1"), "1") << "the last job can finish";
+}
+
+TEST_F(KeyspaceLimits, APipelineOfAWorkerStopsAtTheCeiling) {
+  start_with(3);
+  auto worker = in("db1");
+  worker.ask("RPUSH jobs a");
+  fill(worker, 20);
+  alter("db1 maxmemory=20000");
+  std::vector<std::string> lines(50);
+  std::ranges::generate(lines, [i = 0]() mutable {
+    return fmt::format("HSET running {} {}", i++, std::string(500, 'v'));
+  });
+  const auto replies = worker.packet(lines);
+  ASSERT_EQ(replies.size(), lines.size());
+  EXPECT_THAT(replies.back(), StartsWith("-OOM"));
+  EXPECT_EQ(worker.ask("HLEN running"), "3");
+}
+
+TEST_F(KeyspaceLimits, ARefusalSeesTheDeletionsBeforeIt) {
+  start_with(4);
+  alter("db1 replicas=3");
+  alter("db1 maxmemory=1000");
+  const auto first = leader(2);
+  auto deleter = in("db1", first);
+  ASSERT_EQ(deleter.ask(set(0)), "OK");
+  for (const auto at : nodes) {
+    auto writer = in("db1", at);
+    cluster->run_for(1s);
+    EXPECT_THAT(writer.packet({set(1), "DEL k000", set(0), set(1)}),
+                ElementsAre(StartsWith("-OOM"), "1", "OK", StartsWith("-OOM")))
+        << at;
+    if (at != first) {
+      cluster->delays[{NodeId(first), NodeId(at)}] = 50ms;
+    }
+    cluster->run_for(1s);
+    ASSERT_EQ(deleter.ask("FLUSHDB"), "OK");
+    EXPECT_EQ(writer.ask(set(0)), "OK") << at;
+    cluster->delays.clear();
+  }
+}
+
+TEST_F(KeyspaceLimits, WithoutALeaderAWriteIsRefusedByTheKnownSize) {
+  start_with(3);
+  alter("db1 maxmemory=1000");
+  auto writer = in("db1");
+  fill(writer, 1);
+  for (const auto at : nodes) {
+    cluster->deaf.emplace(NodeId(at), PartitionId(2));
+  }
+  EXPECT_THAT(writer.packet({"SET a 1", "SET b 1"}),
+              ElementsAre(StartsWith("-OOM"), StartsWith("-OOM")));
 }
 
 TEST_F(KeyspaceLimits, HeldWritesStopNoNeighbourAndOutliveTheirLimit) {

@@ -149,7 +149,7 @@ void TenantDrill::check_full_queue() {
                         "redis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[1], ARGV[1])",
                         "1", "lock", std::string(bytes, '_')};
   };
-  alter(kQueueTenant, fmt::to_string(kLimitBytes));
+  alter(kQueueTenant, fmt::to_string(kLimitBytes), "noeviction");
   caller_.insist(any(kQueueTenant), push(kLimitBytes));
   caller_.run_for(kLimitReportTime);
   invariant_ = "only workers use a queue's reserve";

@@ -1,0 +1,28 @@
+// Which commands and transactions may use the reserve of a keyspace that holds a queue: the room
+// between its own limit and the ceiling. A producer pushes onto a list. A worker registers itself,
+// takes locks and records its jobs, also before its first pop and on other connections, so the
+// rules look only at the commands. The rules for scripts are in kv/evaluation/script_growth.h.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+#include "base/time.h"
+#include "model/command.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+
+namespace kvorum::node {
+
+// A keyspace holds a queue while it has a list, and for so long afterwards: its last job has yet to
+// finish.
+inline constexpr Duration kQueueAfterLastList = std::chrono::hours(1);
+
+// Each returns the most that the write can add, or nothing if it may not use the reserve.
+std::optional<std::uint64_t> reserve_needed(const CommandSpec& spec, Args args);
+std::optional<std::uint64_t> reserve_needed(const Command& command);
+// For the encoded commands of a transaction.
+std::optional<std::uint64_t> reserve_needed_by_transaction(ByteView commands);
+
+}  // namespace kvorum::node
