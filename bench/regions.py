@@ -41,11 +41,13 @@ class Case(NamedTuple):
     keyspace: str
     needs_leader: bool = False
     replicas: int = 1  # that must answer the leader, or else the client's node
+    client_counts: bool = False  # the client's node is one of those that answer the leader
 
     def floor_ms(self, node: int, leader: int) -> int:
         origin = leader if self.needs_leader else node
         trips = sorted(round_trip_ms(origin, other) for other in NODES)
-        return round_trip_ms(node, origin) + trips[self.replicas - 1]
+        others = self.replicas - (self.client_counts and node != origin)
+        return round_trip_ms(node, origin) + trips[others - 1]
 
     def title(self) -> str:
         prefix = {"main": "", "etcd": "etcd: "}.get(self.keyspace, "Leaderless ")
@@ -55,8 +57,8 @@ class Case(NamedTuple):
 CASES = (
     Case("SET", "linearizable", "main", True, 2),
     Case("put", "linearizable", "etcd", True, 2),
-    Case("GET", "linearizable", "main", True, 2),
-    Case("range", "linearizable", "etcd", True, 2),
+    Case("GET", "linearizable", "main", True, 2, client_counts=True),
+    Case("range", "linearizable", "etcd", True, 2, client_counts=True),
     Case("GET", "lease", "main", True),
     *(Case("GET", level, "main") for level in ("bounded:1s", "sequential", "prefix")),
     Case("range", "serializable", "etcd"),

@@ -6,6 +6,7 @@
 KVORUM is the program of the `mutants` build. The search begins in the corner case that a bug's row
 names, and continues with the default seeds. Exit 0: each one was caught within N seeds, by a seed
 that finds nothing while all of them sleep. "audit:NAME" is a bug that the audit must catch.
+A bug whose row says "raft-test" must fail a scripted test of that build's raft_test instead.
 """
 import argparse
 import functools
@@ -19,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 VIOLATION, NOT_CONVERGED = 1, 4
 CORNER_SEEDS = 150  # tried before the default seeds
+RAFT_TESTS = "Asker*:Offer*"  # the suites for the rows that say "raft-test"
 # The audit must catch these too, without the invariants and the history checker, in these runs.
 AUDITED = {
     "audit:read-without-quorum": "corner=frozen-leader",
@@ -64,6 +66,19 @@ def run_without_mutant(program, seed, out, settings):
     return run(program, None, seed, out, settings)
 
 
+def failed_raft_test(program, mutant):
+    """The name of the first scripted test that fails, or None."""
+    command = [os.path.join(os.path.dirname(program), "..", "raft", "raft_test"),
+               "--gtest_filter=" + RAFT_TESTS, "--gtest_fail_fast"]
+    done = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=300,
+                          env=os.environ | ({"KVORUM_MUTANT": mutant} if mutant else {}))
+    started = re.findall(r"^\[ RUN +\] (\S+)", done.stdout, re.M)
+    failed = re.findall(r"^\[ +FAILED +\] (\S+)", done.stdout, re.M)
+    if not started:
+        sys.exit("no test of %s has run:\n%s" % (" ".join(command), done.stderr))
+    return (failed or started[-1:])[0] if done.returncode else None
+
+
 def runs_for(name, corner, seeds):
     """(where, its arguments, seed) of each run, in the order of the search."""
     if name in AUDITED:
@@ -82,6 +97,11 @@ def runs_for(name, corner, seeds):
 def look(program, name, corner, seeds, out):
     """(where, seed, how, the reason in words) of the first run that notices, and finds nothing
     without the mutant."""
+    if corner == "raft-test":
+        if failed := failed_raft_test(program, None):
+            sys.exit("%s fails without any planted bug" % failed)
+        failed = failed_raft_test(program, name)
+        return failed and (corner, "-", "test", failed)
     mutant = name.removeprefix("audit:")
     for where, settings, seed in runs_for(name, corner, seeds):
         how, why = run(program, mutant, seed, os.path.join(out, name), settings)

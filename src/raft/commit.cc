@@ -82,7 +82,7 @@ void Raft::Core::send_heartbeat(Peer& peer) {
   Message beat = make(MessageType::kHeartbeat, peer.node);
   beat.commit =
       KVORUM_MUTANT(kHeartbeatPastMatch) ? log_.commit() : std::min(peer.match, log_.commit());
-  beat.round = reads_.last_round();
+  beat.round = rounds_.last();
   beat.sent_at = lease_.is_enabled() ? now_.mono : Instant();
   peer.commit_told = std::max(peer.commit_told, beat.commit);
   send(std::move(beat));
@@ -110,7 +110,7 @@ void Raft::Core::on_heartbeat_reply(const Message& message) {
     on_lost_data(*peer, message);
   } else {
     peer->wants_commits = message.wants_commits;
-    on_round_answered(*peer, std::min(message.round, reads_.last_round()));
+    on_round_answered(*peer, std::min(message.round, rounds_.last()));
     peer->promised_at = std::max(peer->promised_at, Lease::start_of_promise(message, now_.mono));
   }
 }

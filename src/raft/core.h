@@ -20,6 +20,7 @@
 #include "raft/raft.h"
 #include "raft/read_fanout.h"
 #include "raft/read_queue.h"
+#include "raft/read_rounds.h"
 
 namespace kvorum::raft {
 
@@ -188,11 +189,13 @@ class Raft::Core {
   // read.cc
   void on_read_index(const Message& message);
   void on_read_index_reply(const Message& message);
+  bool knows_commit() const;
   bool open_read_round();
   bool is_asked_to_confirm(const Peer& peer) const;
   void on_round_answered(Peer& peer, std::uint64_t round);
-  std::uint64_t confirmed_round() const;
+  std::uint64_t confirmed_round(NodeId asker) const;
   void confirm_reads();
+  void fail_open_reads();
   void add_read(const ReadQueue::Read& read);
   void answer_read(const ReadQueue::Read& read, Index index, bool by_lease);
   void ask_leader_for_reads();
@@ -266,6 +269,7 @@ class Raft::Core {
       chunk_reads_;  // asked of the host and not answered, earlier leaderships included
 
   ReadQueue reads_{options_, now_};
+  ReadRounds rounds_;
   ReadFanout fanout_;
   Lease lease_{options_, now_.mono};
 

@@ -92,7 +92,7 @@ void Raft::Core::become_follower(Term term, NodeId leader) {
   const bool waited = role_ != Role::kFollower;
   if (led) {
     trace("steps down");
-    reads_.on_step_down();
+    fail_open_reads();
     fanout_ = {};
     peers_.clear();
     transfer_.reset();

@@ -206,13 +206,11 @@ TEST(Lease, OfTheOnlyVoterLastsUntilItAddsAnother) {
 }
 
 TEST(Lease, AnswersOnlyTheFollowersReadsThatAcceptIt) {
-  LeasedCluster cluster;
+  LeasedCluster cluster({.voters = {1, 2, 3, 4, 5}});
   cluster.raft(2).read_barrier(1, cluster.now());
   cluster.raft(2).lease_barrier(2, cluster.now());
   cluster.drain(2);
-  for (int i = 0; i < 2; ++i) {
-    cluster.deliver_at(0);
-  }
+  cluster.deliver_between(2, 1);
   std::erase_if(cluster.network(),
                 [](const Message& message) { return message.type == MessageType::kHeartbeat; });
   cluster.deliver_at(0);

@@ -214,7 +214,7 @@ class Raft {
 
   // A barrier for every read the caller holds under `tag`: comes back in Output::reads or
   // failed_reads. At a follower it asks the leader. Never before the leader committed an entry of
-  // its own term; never with a confirmation round that began before this call (thesis, 6.4).
+  // its own term; never with a confirmation that began before this call (thesis, 6.4).
   void read_barrier(std::uint64_t tag, Now now);
   // The same, but a leader that has a lease answers without a round.
   void lease_barrier(std::uint64_t tag, Now now);

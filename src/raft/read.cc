@@ -20,6 +20,9 @@ void Raft::Core::lease_barrier(std::uint64_t tag, Now now) {
 void Raft::Core::add_read(const ReadQueue::Read& read) {
   if (read.accepts_lease && has_lease(now_.mono)) {
     answer_read(read, log_.commit(), true);
+  } else if (read.from != options_.self && knows_commit() &&
+             confirmed_round(read.from) > rounds_.last()) {
+    answer_read(read, log_.commit(), false);  // the asker and this node are a majority
   } else {
     reads_.add(read);
   }
@@ -29,6 +32,9 @@ void Raft::Core::add_read(const ReadQueue::Read& read) {
 
 void Raft::Core::on_read_index(const Message& message) {
   if (role_ == Role::kLeader) {
+    if (Peer* peer = KVORUM_MUTANT(kQuestionConfirmsOthers) ? find_peer(message.from) : nullptr) {
+      peer->read_round = rounds_.last();
+    }
     add_read({message.from, message.tag, message.by_lease});
     return;
   }
@@ -38,17 +44,21 @@ void Raft::Core::on_read_index(const Message& message) {
   send(std::move(reply));
 }
 
+// Before an entry of its own term is committed, a leader does not know what is (thesis, 6.4,
+// step 1).
+bool Raft::Core::knows_commit() const {
+  return KVORUM_MUTANT(kReadBeforeOwnEntry) || log_.commit() >= first_own_;
+}
+
 // The round begins after every read that it confirms, and after its index was taken: the
-// confirmation can only be newer. Before an entry of its own term is committed a leader does not
-// know what is (thesis, 6.4, step 1).
+// confirmation can only be newer.
 bool Raft::Core::open_read_round() {
-  const bool ready = KVORUM_MUTANT(kReadBeforeOwnEntry) || log_.commit() >= first_own_;
-  if (!reads_.has_waiting() || !ready) {
+  if (!reads_.has_waiting() || !knows_commit()) {
     return false;
   }
-  reads_.open_round(log_.commit());
+  rounds_.open(log_.commit(), reads_.take_waiting());
   fanout_.on_opened(now_.mono);
-  trace("opens read round {} at {}", reads_.last_round(), log_.commit().value());
+  trace("opens read round {} at {}", rounds_.last(), log_.commit().value());
   return true;
 }
 
@@ -60,32 +70,48 @@ bool Raft::Core::is_asked_to_confirm(const Peer& peer) const {
 
 void Raft::Core::on_round_answered(Peer& peer, std::uint64_t round) {
   if (round > peer.read_round) {
-    peer.confirms_first = round > confirmed_round();
+    peer.confirms_first = round > confirmed_round(options_.self);
     peer.read_round = round;
   }
 }
 
-std::uint64_t Raft::Core::confirmed_round() const {
-  return quorum::reached(voters(), [this](NodeId id) -> std::uint64_t {
+// The newest round that is confirmed for the asker's reads. A question carries its sender's term,
+// and was sent after its reads arrived, so for these reads it proves as much as a heartbeat reply.
+// It may be older than any other read.
+std::uint64_t Raft::Core::confirmed_round(NodeId asker) const {
+  constexpr auto kEveryRound = UINT64_MAX;
+  if (KVORUM_MUTANT(kAskerIsMajority) && asker != options_.self && is_voter(asker)) {
+    return kEveryRound;
+  }
+  if (KVORUM_MUTANT(kAskerWithoutVote) && asker != options_.self && config().voters.size() <= 3) {
+    return kEveryRound;
+  }
+  return quorum::reached(voters(), [this, asker](NodeId id) -> std::uint64_t {
     if (!counts(id)) {
       return 0;
     }
     const auto peer = peers_.find(id);
-    return peer == peers_.end() ? reads_.last_round() : peer->second.read_round;
+    return peer == peers_.end() || id == asker ? kEveryRound : peer->second.read_round;
   });
 }
 
 void Raft::Core::confirm_reads() {
-  if (!reads_.has_rounds()) {
+  if (rounds_.empty()) {
     return;
   }
-  const auto confirmed = confirmed_round();
-  while (const auto round = reads_.take_round(confirmed)) {
-    fanout_.on_confirmed(reads_.has_rounds(), now_.mono);
-    trace("read round {} is confirmed at {}", round->number, round->index.value());
-    for (const auto& read : round->reads) {
-      answer_read(read, round->index, false);
-    }
+  const auto answer = [this](const ReadRounds::Round& round, const ReadQueue::Read& read) {
+    trace("read round {} is confirmed at {}", round.number, round.index.value());
+    answer_read(read, round.index, false);
+  };
+  if (rounds_.confirm([this](NodeId asker) { return confirmed_round(asker); }, answer)) {
+    fanout_.on_confirmed(!rounds_.empty(), now_.mono);
+  }
+}
+
+void Raft::Core::fail_open_reads() {
+  reads_.fail_own(reads_.take_waiting());
+  for (const auto& round : rounds_.take_all()) {
+    reads_.fail_own(round.reads);
   }
 }
 

@@ -21,31 +21,6 @@ std::uint64_t first_batch_number(std::uint64_t seed, Now now) {
 ReadQueue::ReadQueue(const Options& options, Now now)
     : self_(options.self), last_batch_(first_batch_number(options.seed, now)) {}
 
-void ReadQueue::open_round(Index commit) {
-  last_round_ += KVORUM_MUTANT(kReuseConfirmation) && last_round_ > 0 ? 0 : 1;
-  rounds_.push_back({last_round_, commit, std::exchange(waiting_, {})});
-}
-
-std::optional<ReadQueue::Round> ReadQueue::take_round(std::uint64_t confirmed) {
-  if (rounds_.empty() ||
-      (rounds_.front().number > confirmed && !KVORUM_MUTANT(kReadWithoutQuorum))) {
-    return std::nullopt;
-  }
-  auto round = std::move(rounds_.front());
-  rounds_.pop_front();
-  return round;
-}
-
-// The followers fail their reads themselves, when they see the term or the leader change.
-void ReadQueue::on_step_down() {
-  fail_own(waiting_);
-  waiting_.clear();
-  for (const auto& round : rounds_) {
-    fail_own(round.reads);
-  }
-  rounds_.clear();
-}
-
 std::optional<std::uint64_t> ReadQueue::open_batch(bool accepts_lease, Instant deadline) {
   std::vector<std::uint64_t> tags;
   std::erase_if(waiting_, [&](const Read& read) {

@@ -1,12 +1,12 @@
 // The read barriers of one group, from their arrival to their result (thesis, 6.4). A leader
-// collects them in rounds that a majority confirms, and a follower in batches that its leader
-// answers. read.cc connects it to the messages.
+// passes them to ReadRounds, and a follower collects them in batches that its leader answers.
+// read.cc connects it to the messages.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "raft/raft.h"
@@ -23,11 +23,6 @@ class ReadQueue {
     std::uint64_t tag = 0;
     bool accepts_lease = false;
   };
-  struct Round {
-    std::uint64_t number = 0;
-    Index index;
-    std::vector<Read> reads;
-  };
 
   ReadQueue(const Options& options, Now now);
 
@@ -37,12 +32,9 @@ class ReadQueue {
   void succeed(const ReadReady& read) { ready_.push_back(read); }
 
   // The leader.
-  std::uint64_t last_round() const { return last_round_; }
-  bool has_rounds() const { return !rounds_.empty(); }
-  void open_round(Index commit);
-  // Removes the oldest round, unless it is newer than `confirmed`.
-  std::optional<Round> take_round(std::uint64_t confirmed);
-  void on_step_down();
+  std::vector<Read> take_waiting() { return std::exchange(waiting_, {}); }
+  // The followers fail their reads themselves, when they see the term or the leader change.
+  void fail_own(const std::vector<Read>& reads);
 
   // The follower. Returns the batch's number, or nothing if no read of this kind is waiting.
   std::optional<std::uint64_t> open_batch(bool accepts_lease, Instant deadline);
@@ -65,12 +57,9 @@ class ReadQueue {
   };
 
   void fail(const Batch& batch);
-  void fail_own(const std::vector<Read>& reads);
 
   NodeId self_;
   std::vector<Read> waiting_;
-  std::deque<Round> rounds_;
-  std::uint64_t last_round_ = 0;
   std::vector<Batch> batches_;
   std::vector<Batch> overdue_;  // reported as failed, but their answers are still accepted
   std::uint64_t last_batch_;

@@ -251,6 +251,26 @@ bool Cluster::deliver_at(std::size_t position) {
   return arrives;
 }
 
+void Cluster::deliver_between(unsigned from, unsigned to) {
+  std::vector<Message> arriving;
+  std::erase_if(network_, [&](const Message& one) {
+    const bool arrives = one.from == NodeId(from) && one.to == NodeId(to);
+    if (arrives) {
+      arriving.push_back(one);
+    }
+    return arrives;
+  });
+  for (auto& one : arriving) {
+    deliver(std::move(one));
+  }
+}
+
+void Cluster::finish_writes(unsigned id) {
+  while (!node(id).writes.empty()) {
+    write(id);
+  }
+}
+
 bool Cluster::propose(unsigned id, const std::string& payload, unsigned notify) {
   return raft(id).propose(EntryType::kCommands, share(payload), NodeId(notify), now_);
 }
@@ -408,9 +428,12 @@ std::string to_string(const Message& m) {
                           m.force ? " forced" : "");
       break;
     case MessageType::kAppend:
-      text += fmt::format(" prev {}/{} entries {}..{} commit {}", m.log_index.value(),
-                          m.log_term.value(), m.entries.front().index.value(),
-                          m.entries.back().index.value(), m.commit.value());
+      text += fmt::format(" prev {}/{}", m.log_index.value(), m.log_term.value());
+      if (!m.entries.empty()) {
+        text += fmt::format(" entries {}..{}", m.entries.front().index.value(),
+                            m.entries.back().index.value());
+      }
+      text += fmt::format(" commit {}", m.commit.value());
       break;
     case MessageType::kAppendReply:
       text += m.reject ? fmt::format(" {} does not fit, try {}/{}", m.log_index.value(),

@@ -93,8 +93,10 @@ class Cluster {
   void deliver(Message message);  // even over a cut link
   bool deliver_at(
       std::size_t position);  // from the network; false if the link is cut or the node down
-  void write(unsigned id);    // the disk finishes its oldest batch
-  void answer(unsigned id);   // the host answers its oldest load or chunk request
+  void deliver_between(unsigned from, unsigned to);  // all that is under way, even over a cut link
+  void finish_writes(unsigned id);
+  void write(unsigned id);   // the disk finishes its oldest batch
+  void answer(unsigned id);  // the host answers its oldest load or chunk request
   bool propose(unsigned id, const std::string& payload, unsigned notify = 0);
   bool propose_config(unsigned id, const Config& config);
   void read(unsigned id, std::uint64_t tag);

@@ -104,7 +104,8 @@ TEST_F(DistantFollower, ARequestDoesNotWaitForAnEarlierOne) {
     cluster.run_for(10ms);
     const auto start = cluster.now().mono;
     EXPECT_NE(cluster.ask(2, line)[0], '-');
-    EXPECT_LT(cluster.now().mono - start, 3 * 160ms) << line;  // it needs two round trips
+    const int round_trips = line[0] == 'G' ? 1 : 2;
+    EXPECT_LT(cluster.now().mono - start, (round_trips + 1) * 160ms) << line;
   }
 }
 

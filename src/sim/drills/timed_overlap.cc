@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -27,9 +28,12 @@ class TimedOverlap {
     return *cluster_.servers().at(leader_)->node().group(partition_);
   }
   Duration distance(NodeId node) const { return round_trip(cluster_.options(), leader_, node); }
-  Duration floor(NodeId node) const { return distance(node) + to_majority_; }
+  Duration floor(NodeId node, bool is_read) const {
+    return distance(node) + (node != leader_ && is_read ? to_rest_of_majority_ : to_majority_);
+  }
   void pause() {
-    caller_.run_for(floor(follower_) / kBatchesInFlight + node::Overlap::kMinInterval);
+    caller_.run_for((distance(follower_) + to_majority_) / kBatchesInFlight +
+                    node::Overlap::kMinInterval);
   }
   void request(NodeId node, const char* command, bool is_timed);
   void await_replies();
@@ -42,7 +46,8 @@ class TimedOverlap {
   NodeId leader_;
   NodeId follower_;
   Duration to_majority_{};
-  std::int64_t acknowledged_ = 0;  // the counter's highest value in any reply
+  Duration to_rest_of_majority_{};  // if the follower is part of it
+  std::int64_t acknowledged_ = 0;   // the counter's highest value in any reply
   int unanswered_ = 0;
   std::string complaint_;
 };
@@ -57,10 +62,12 @@ TimedOverlap::TimedOverlap(Caller& caller, std::string keyspace, NodeId leader)
   std::ranges::stable_sort(voters, {}, [this](NodeId node) { return distance(node); });
   follower_ = voters.back();
   to_majority_ = distance(voters[voters.size() / 2]);
+  to_rest_of_majority_ = distance(voters[std::max<std::size_t>(voters.size() / 2, 1) - 1]);
 }
 
 void TimedOverlap::request(NodeId node, const char* command, bool is_timed) {
-  const auto limit = floor(node) + floor(node) / kBatchesInFlight + kOverlapLocalWork;
+  const auto trips = floor(node, std::string_view(command) == "GET");
+  const auto limit = trips + trips / kBatchesInFlight + kOverlapLocalWork;
   const auto done = [=, this, start = cluster_.now(),
                      least = acknowledged_](const wire::Reply& reply) {
     --unanswered_;

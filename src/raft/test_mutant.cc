@@ -1,0 +1,29 @@
+// In the mutants build, the variable KVORUM_MUTANT enables a mutant for all tests of this directory
+// (tests/mutants.py).
+#ifdef KVORUM_MUTANTS
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+
+#include "base/check.h"
+#include "base/mutant.h"
+
+namespace kvorum::raft::test {
+namespace {
+
+class MutantEnvironment : public testing::Environment {
+ public:
+  void SetUp() override {
+    if (const char* word = std::getenv("KVORUM_MUTANT")) {
+      CHECK(pick_mutant(word), "there is no mutant called {}", word);
+    }
+  }
+};
+
+const auto* const kMutantEnvironment = testing::AddGlobalTestEnvironment(new MutantEnvironment);
+
+}  // namespace
+}  // namespace kvorum::raft::test
+
+#endif
