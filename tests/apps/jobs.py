@@ -1,8 +1,10 @@
 """The interface to tests/e2e/queue_harness.py, which describes it."""
 
+import itertools
 import json
 import os
 import pathlib
+import secrets
 import time
 
 URL = f"redis://127.0.0.1:{os.environ['PORT']}/0"
@@ -20,3 +22,15 @@ def perform(number, text, due):
     with open("done.log", "a") as log:
         log.write(f"{number} {len(text)} {time.time() - due}\n")
     return 2 * number
+
+
+def fill(enqueue):
+    """Enqueues jobs until one gets -OOM. They are random, because RQ compresses them."""
+    for number in itertools.count():
+        try:
+            enqueue(number, secrets.token_urlsafe(int(os.environ["JOB_BYTES"])), 0)
+        except Exception as error:
+            if "OOM" not in str(error):
+                raise
+            pathlib.Path("accepted").write_text(str(number))
+            return
