@@ -6,6 +6,18 @@ if(GTest_FOUND)
   add_test(NAME bench/readme_figures COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/readme_figures.py)
 endif()
 
+# For instructions.py. It links the same code and allocator as the program.
+find_path(CALLGRIND_INCLUDE valgrind/callgrind.h)
+if(CALLGRIND_INCLUDE AND JEMALLOC)
+  add_executable(request_path request_path.cc ../src/node/tests/test_cluster.cc
+                 ../src/node/session/test_connections.cc)
+  target_link_libraries(request_path PRIVATE kvorum_front kvorum_node kvorum_wire ${JEMALLOC})
+  kvorum_precompile(request_path source_headers)
+  list(TRANSFORM request_path PREPEND kvorum_ OUTPUT_VARIABLE libraries)
+  list(REMOVE_ITEM libraries kvorum_net)
+  kvorum_link_first(request_path ${libraries})
+endif()
+
 find_package(benchmark QUIET)
 if(NOT benchmark_FOUND)
   return()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Instructions per request, counted with callgrind on a three-node cluster.
+"""Instructions per request, counted with callgrind on three nodes in one thread.
 
 usage: instructions.py [--against BIN | --audit [N]] [--only TEXT] [--pipeline N] [--profiles DIR]
   --against   also count another build, and print this build's count divided by that one's
@@ -7,64 +7,52 @@ usage: instructions.py [--against BIN | --audit [N]] [--only TEXT] [--pipeline N
               default, 256, gives 2,000 records a second at half a million requests a second
   --only      run only the loads whose name contains TEXT
   --pipeline  pipeline depth of each of the 50 connections, 1 to 64 (16)
-  --profiles  keep the leader's profile of each load there, for callgrind_annotate
+  --profiles  keep the profiles of each load there, for callgrind_annotate
 
-The leader is suspended while the connections send a batch, so the batching does not depend on the
-machine's load. A count is the lowest of five rounds, which leaves out warm-up and occasional
-background work such as scrubbing. It includes all threads, and excludes the kernel, start-up and
-the work of an idle node. Followers batch by timing, so their counts vary more than the leader's.
-KVORUM_BIN is the program.
+KVORUM_BIN and BIN each name a build's bench/request_path, or the kvorum in that build's directory.
+bench/README.md describes what is counted.
 """
 
 import argparse
-import contextlib
-import operator
+import hashlib
 import os
+import pathlib
 import random
 import re
 import shutil
-import signal
-import statistics
 import subprocess
 import sys
 import tempfile
-import time
-from typing import Any, Callable, Iterator, NamedTuple, Optional
+from typing import Callable, NamedTuple, Optional
 
 from systems import LIMITER, NODES, VALUE, key
 
-from harness import BINARY, Connection, RespError, encode, free_base_port, wait_for
+from harness import BINARY, encode
 
 KEYS = 2000
 CONNECTIONS = 50
-ROUNDS = 5
+ROUNDS = 2  # for each role, after one to warm up
 REQUESTS = 3200  # per round
-SETTLE_SECONDS = 0.2  # for followers to apply the last batch
-IDLE_SECONDS = 0.5
 AUDIT_SAMPLE = 256
-TIMEOUT_SECONDS = 180
-# Long timeouts, because callgrind slows a node down about fifty times.
-CONFIG = """cluster = "1257c0de"
-election_timeout_ms = 4000
-heartbeat_ms = 1000
-request_timeout_ms = 60000
-"""
+LIMITER_SHA = hashlib.sha1(LIMITER.encode()).hexdigest()
+DRIVER = "request_path"
+ERROR_REPLY = 3  # an exit code of the driver
 
 
 class Load(NamedTuple):
     name: str
-    request: Callable[[int, str], tuple[object, ...]]  # from a key's number and the script's SHA
+    request: Callable[[int], tuple[object, ...]]  # from a key's number
     keyspace: str = "main"
     reads: bool = False
     level: str = "default"  # of reads
     policies: tuple[str, ...] = ()  # prefixes that get the level `linearizable`
 
 
-def set_request(number: int, _: str) -> tuple[object, ...]:
+def set_request(number: int) -> tuple[object, ...]:
     return ("SET", key(number), VALUE)
 
 
-def get_request(number: int, _: str) -> tuple[object, ...]:
+def get_request(number: int) -> tuple[object, ...]:
     return ("GET", key(number))
 
 
@@ -73,13 +61,13 @@ LOADS = (
     Load("GET", get_request, reads=True),
     Load("GET with policies", get_request, reads=True, policies=("cache:", "key:", "lock:")),
     Load("lease GET", get_request, reads=True, level="lease"),
-    Load("HSET", lambda number, _: ("HSET", "hash", f"element:{number:012d}", VALUE)),
-    Load("ZADD", lambda number, _: ("ZADD", "zset", 0, f"element:{number:012d}")),
-    Load("LPUSH", lambda *_: ("LPUSH", "list", VALUE)),
-    Load("rate-limiter script", lambda number, sha: ("EVALSHA", sha, 1, f"r:{number:012d}")),
+    Load("HSET", lambda number: ("HSET", "hash", f"element:{number:012d}", VALUE)),
+    Load("ZADD", lambda number: ("ZADD", "zset", 0, f"element:{number:012d}")),
+    Load("LPUSH", lambda _: ("LPUSH", "list", VALUE)),
+    Load("rate-limiter script", lambda number: ("EVALSHA", LIMITER_SHA, 1, f"r:{number:012d}")),
     Load("eventual SET", set_request, "fast"),
     Load("eventual GET", get_request, "fast", reads=True),
-    Load("merging INCR", lambda number, _: ("INCR", f"n:{number:012d}"), "merged"),
+    Load("merging INCR", lambda number: ("INCR", f"n:{number:012d}"), "merged"),
 )
 
 
@@ -88,192 +76,101 @@ class Count(NamedTuple):
     follower: float  # the mean of the two
 
 
-class CountedNode:
-    """A server process under callgrind."""
-
-    def __init__(self, binary: str, folder: str, node: int) -> None:
-        self.profile = os.path.join(folder, f"callgrind{node}")
-        self.log = os.path.join(folder, f"output{node}")
-        self.dumps = 0
-        self.idle_per_second = 0.0
-        self.since = time.monotonic()
-        cores = sorted(os.sched_getaffinity(0))
-        # On one core, no version of the program starts I/O threads.
-        command = ["taskset", "-c", str(cores[node % len(cores)]), "valgrind", "--tool=callgrind",
-                   "--instr-atstart=no", f"--callgrind-out-file={self.profile}", binary, "server",
-                   "--node", str(node), "--config", os.path.join(folder, "cluster.toml"),
-                   "--data", os.path.join(folder, f"node{node}"), "--init"]
-        with open(self.log, "wb") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
-
-    def control(self, *command: str) -> None:
-        subprocess.run(["vgdb", f"--pid={self.process.pid}", *command], check=True,
-                       capture_output=True, timeout=TIMEOUT_SECONDS)
-
-    def check_alive(self) -> None:
-        if self.process.poll() is not None:
-            with open(self.log, encoding="utf-8", errors="replace") as log:
-                raise SystemExit(f"instructions.py: a node exited:\n{log.read()}")
-
-    def last_profile(self) -> str:
-        return f"{self.profile}.{self.dumps}"
-
-    def count(self) -> tuple[int, float]:
-        """Instructions and seconds since the last call."""
-        before, self.since = self.since, time.monotonic()
-        self.control("dump")
-        self.dumps += 1
-        with open(self.last_profile(), encoding="utf-8", errors="replace") as file:
-            return int(re.findall(r"^totals: (\d+)", file.read(), re.M)[0]), self.since - before
-
-    def busy_count(self) -> float:
-        instructions, seconds = self.count()
-        return max(instructions - self.idle_per_second * seconds, 0)
-
-    @contextlib.contextmanager
-    def suspended(self) -> Iterator[None]:
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-        yield
-        self.process.send_signal(signal.SIGCONT)
-
-    def stop(self) -> None:
-        self.process.kill()
-        self.process.wait()
+def fill_requests(load: Load) -> list[bytes]:
+    fill = set_request if load.reads else load.request
+    return [encode(*fill(number)) for number in range(KEYS)]
 
 
-class CountedCluster:
-    def __init__(self, binary: str, depth: int, cleanup: contextlib.ExitStack) -> None:
-        self.depth = depth
-        self.auditors: list[Any] = []
-        self.base = free_base_port()
-        folder = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="instructions-"))
-        with open(os.path.join(folder, "cluster.toml"), "w", encoding="utf-8") as file:
-            file.write(CONFIG)
-            for node in NODES:
-                file.write(f"[[node]]\nid = {node}\nresp_port = {self.base + node - 1}\n"
-                           f"peer_port = {self.base + node + 999}\n")
-        self.nodes = {}
-        for node in NODES:
-            self.nodes[node] = CountedNode(binary, folder, node)
-            cleanup.callback(self.nodes[node].stop)
-        for keyspace in ("main", "fast"):
-            wait_for(lambda: self.write_once(keyspace), "the first write", TIMEOUT_SECONDS)
-        self.leader = wait_for(self.find_leader, "a leader", TIMEOUT_SECONDS)
-        self.clients = [cleanup.enter_context(self.connect(self.leader))
-                        for _ in range(CONNECTIONS)]
-        wait_for(lambda: all(" refilling:0" in self.status(node) for node in NODES),
-                 "complete replicas", TIMEOUT_SECONDS)
-
-    def connect(self, node: int) -> Any:
-        self.nodes[node].check_alive()
-        return Connection(self.base + node - 1, TIMEOUT_SECONDS)
-
-    def write_once(self, keyspace: str) -> Any:
-        with self.connect(NODES[0]) as connection:
-            connection.ask("SELECT", keyspace)
-            return connection.ask("SET", key(0), VALUE)
-
-    def status(self, node: int) -> str:
-        with self.connect(node) as connection:
-            return str(connection.ask("KV.STATUS"))
-
-    def find_leader(self) -> Optional[int]:
-        leaders = [node for node in NODES if "role:leader" in self.status(node).splitlines()[0]]
-        return leaders[0] if leaders else None
-
-    def send(self, requests: list[bytes], depth: int) -> None:
-        pipelines = [requests[first:first + depth] for first in range(0, len(requests), depth)]
-        for first in range(0, len(pipelines), CONNECTIONS):
-            batch = list(zip(self.clients, pipelines[first:], strict=False))
-            with self.nodes[self.leader].suspended():
-                for client, pipeline in batch:
-                    client.send_raw(b"".join(pipeline))
-            for reply in [client.read() for client, pipeline in batch for _ in pipeline]:
-                if isinstance(reply, RespError):
-                    raise reply
-
-    def select(self, load: Load) -> None:
-        self.send([encode("KV.LEVEL", "read", "default")] * CONNECTIONS, 1)
-        self.send([encode("SELECT", load.keyspace)] * CONNECTIONS, 1)
-        if load.policies:
-            self.clients[0].ask("KV.POLICY", "LIST")  # fails if the build lacks it
-        if load.level != "default":
-            self.clients[0].ask("KV.AT", load.level, "GET", key(0))  # fails if the build lacks it
-            self.send([encode("KV.LEVEL", "read", load.level)] * CONNECTIONS, 1)
-
-    def prepare(self, load: Load) -> Optional[list[bytes]]:
-        """Creates the load's keys and returns its requests; None if the build lacks the command."""
-        try:
-            if load.keyspace == "merged":
-                self.clients[0].ask("KV.KEYSPACE", "CREATE", "merged", "leaderless",
-                                    "conflict=merge")
-                wait_for(lambda: self.write_once("merged"), "the keyspace", TIMEOUT_SECONDS)
-            self.select(load)
-            sha = self.clients[0].ask("SCRIPT", "LOAD", LIMITER) if "script" in load.name else ""
-            fill = set_request if load.reads else load.request
-            self.send([encode(*fill(number, sha)) for number in range(KEYS)], KEYS // CONNECTIONS)
-        except RespError as error:
-            print(f"{load.name} is skipped: {str(error).split(',')[0]}", file=sys.stderr)
-            return None
-        numbers = random.Random(1).choices(range(KEYS), k=REQUESTS)
-        return [encode(*load.request(number, sha)) for number in numbers]
-
-    def start_audit(self, one_in: int, cleanup: contextlib.ExitStack) -> None:
-        self.auditors = [cleanup.enter_context(self.connect(node)) for node in NODES]
-        for auditor in self.auditors:
-            auditor.ask("KV.AUDIT", "START", 1, one_in)
-
-    def start_counting(self) -> None:
-        for node in self.nodes.values():
-            node.control("instrumentation", "on")
-        rates = []
-        for node in self.nodes.values():
-            node.count()
-        for _ in range(ROUNDS):
-            time.sleep(IDLE_SECONDS)
-            rates.append([operator.truediv(*node.count()) for node in self.nodes.values()])
-        for node, idle in zip(self.nodes.values(), zip(*rates, strict=True), strict=True):
-            node.idle_per_second = min(idle)
-
-    def run_round(self, requests: list[bytes]) -> Count:
-        self.send(requests, self.depth)
-        for auditor in self.auditors:  # at full speed, the tool polls about once in a round
-            auditor.ask("KV.AUDIT", "READ")
-        time.sleep(SETTLE_SECONDS)
-        counts = {number: node.busy_count() / len(requests) for number, node in self.nodes.items()}
-        return Count(counts.pop(self.leader), statistics.mean(counts.values()))
-
-    def measure(self, load: Load, requests: list[bytes]) -> Count:
-        self.select(load)
-        for prefix in load.policies:
-            self.clients[0].ask("KV.POLICY", "SET", load.keyspace, prefix, "linearizable")
-        rounds = [self.run_round(requests) for _ in range(ROUNDS)]
-        for prefix in load.policies:
-            self.clients[0].ask("KV.POLICY", "DEL", load.keyspace, prefix)
-        return Count(min(one.leader for one in rounds), min(one.follower for one in rounds))
+def round_requests(load: Load) -> list[bytes]:
+    numbers = random.Random(1).choices(range(KEYS), k=REQUESTS)
+    return [encode(*load.request(number)) for number in numbers]
 
 
-def count_all(binary: str, loads: list[Load], options: argparse.Namespace,
+def send(node: int, client: int, requests: list[bytes]) -> bytes:
+    data = b"".join(requests)
+    return b"send %d %d %d %d\n%s" % (node, client, len(requests), len(data), data)
+
+
+def batches(requests: list[bytes], depth: int) -> bytes:
+    """In each batch, every connection sends one pipeline to the leader."""
+    pipelines = [requests[first:first + depth] for first in range(0, len(requests), depth)]
+    return b"".join(
+        b"".join(send(0, client, pipeline)
+                 for client, pipeline in enumerate(pipelines[first:first + CONNECTIONS]))
+        + b"wait\n" for first in range(0, len(pipelines), CONNECTIONS))
+
+
+def administer(*command: object, nodes: int = 1) -> bytes:
+    """On a connection that sends no load."""
+    return b"".join(send(node, CONNECTIONS, [encode(*command)])
+                    for node in range(nodes)) + b"wait\n"
+
+
+def setup_steps(load: Load) -> bytes:
+    commands: list[tuple[object, ...]] = [("SCRIPT", "LOAD", LIMITER)]
+    if load.keyspace == "merged":
+        commands.append(("KV.KEYSPACE", "CREATE", "merged", "leaderless", "conflict=merge"))
+    commands += [("KV.POLICY", "SET", load.keyspace, prefix, "linearizable")
+                 for prefix in load.policies]
+    steps = [send(0, CONNECTIONS, [encode(*command)]) + b"settle\nwait\n" for command in commands]
+    steps += [batches([encode(*command)] * CONNECTIONS, 1)
+              for command in (("SELECT", load.keyspace), ("KV.LEVEL", "read", load.level))]
+    return b"".join(steps) + batches(fill_requests(load), KEYS // CONNECTIONS) + b"settle\n"
+
+
+def all_steps(load: Load, depth: int, audit: Optional[int]) -> bytes:
+    """The input of bench/request_path.cc. It makes one profile for each field of Count."""
+    steps = setup_steps(load)
+    one_round = batches(round_requests(load), depth)
+    if audit is not None:
+        steps += administer("KV.AUDIT", "START", 1, audit, nodes=len(NODES))
+        # At full speed, the tool polls about once in a round.
+        one_round += administer("KV.AUDIT", "READ", nodes=len(NODES))
+    steps += one_round + b"instrument\n"
+    for role in Count._fields:
+        steps += b"count %s\n%sdump\n" % (role.encode(), one_round * ROUNDS)
+    return steps
+
+
+def read_total(profile: str) -> int:
+    with open(profile, encoding="utf-8", errors="replace") as file:
+        return int(re.findall(r"^totals: (\d+)", file.read(), re.M)[0])
+
+
+def find_driver(program: str) -> str:
+    path = pathlib.Path(shutil.which(program) or program).resolve()
+    if not path.name.startswith(DRIVER):
+        path = path.parent.parent.parent / "bench" / DRIVER  # from src/app/kvorum
+    if not shutil.which(path):
+        sys.exit(f"instructions.py: the build of {program} has no bench/{DRIVER}; "
+                 "run `./dev bench --instructions` in its checkout first")
+    return str(path)
+
+
+def count_all(driver: str, loads: list[Load], options: argparse.Namespace,
               label: str, audit: Optional[int] = None) -> dict[str, Count]:
+    """Each load gets a new cluster, so its count does not depend on the others."""
     counts = {}
-    with contextlib.ExitStack() as cleanup:
-        cluster = CountedCluster(binary, options.pipeline, cleanup)
-        prepared = [(load, cluster.prepare(load)) for load in loads]
-        if audit is not None:
-            cluster.start_audit(audit, cleanup)
-        cluster.start_counting()
-        for load, requests in prepared:
-            if requests is None:
+    for load in loads:
+        with tempfile.TemporaryDirectory(prefix="instructions-") as folder:
+            run = subprocess.run(
+                ["valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no",
+                 "--collect-atstart=no", f"--callgrind-out-file={folder}/profile", driver],
+                input=all_steps(load, options.pipeline, audit), capture_output=True, check=False)
+            if run.returncode == ERROR_REPLY and label == "other":  # it may lack the command
+                print(f"{load.name} is skipped: {run.stdout.decode().strip()}", file=sys.stderr)
                 continue
-            counts[load.name] = cluster.measure(load, requests)
+            if run.returncode != 0:
+                output = (run.stdout + run.stderr).decode(errors="replace")
+                sys.exit(f"instructions.py: {load.name} failed:\n{output}")
+            profiles = [f"{folder}/profile.{number}" for number in (1, 2)]
+            leader, followers = (read_total(one) / (ROUNDS * REQUESTS) for one in profiles)
+            counts[load.name] = Count(leader, followers / (len(NODES) - 1))
             if options.profiles:
                 os.makedirs(options.profiles, exist_ok=True)
-                name = f"{label}.{load.name}".replace(" ", "-")
-                shutil.copy(cluster.nodes[cluster.leader].last_profile(),
-                            os.path.join(options.profiles, name))
-        if cluster.find_leader() != cluster.leader:
-            sys.exit("instructions.py: the leader changed during the run; run it again")
+                for role, profile in zip(Count._fields, profiles, strict=True):
+                    name = f"{label}.{load.name}.{role}".replace(" ", "-")
+                    shutil.copy(profile, os.path.join(options.profiles, name))
     return counts
 
 
@@ -303,11 +200,11 @@ def main() -> None:
     loads = [load for load in LOADS if options.only.lower() in load.name.lower()]
     if not loads:
         sys.exit(f"instructions.py: no load's name contains '{options.only}'")
-    for program in filter(None, ("valgrind", "vgdb", "taskset", BINARY, options.against)):
-        if not shutil.which(program):
-            sys.exit(f"instructions.py: {program} is not an executable program")
-    ours = count_all(BINARY, loads, options, "this", options.audit)
-    other = BINARY if options.audit else options.against
+    if not shutil.which("valgrind"):
+        sys.exit("instructions.py: valgrind is not installed")
+    driver = find_driver(BINARY)
+    other = driver if options.audit else options.against and find_driver(options.against)
+    ours = count_all(driver, loads, options, "this", options.audit)
     theirs = count_all(other, loads, options, "other") if other else {}
     comparison = ["no audit" if options.audit else "other", "ratio"] if other else []
     rows = [["instructions per request", "leader", *comparison, "follower", *comparison]]
