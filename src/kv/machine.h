@@ -274,8 +274,8 @@ class Machine {
   bool restore(const ColdRow& row, const std::optional<Bytes>& stored);
   // Looks at `count` rows and makes those cold that are used least; only when the last checkpoint
   // is written. False: none is left that could become cold before the next checkpoint or
-  // restore().
-  bool evict(std::size_t count);
+  // restore(). It spares those whose ColdRow::version is in `kept`, which is ascending.
+  bool evict(std::size_t count, std::span<const std::uint64_t> kept = {});
 
   bool free_some();  // frees a slice of what FLUSHDB left behind; true while more is left
   void drop_keys();  // before destruction: hands all keys to free_some()

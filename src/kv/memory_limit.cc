@@ -124,8 +124,25 @@ bool MemoryScope::fits(const MemoryNeed& need) const {
   return std::max(need.input, total) <= limit_;
 }
 
+bool MemoryScope::ignores(const MemoryNeed& at_most) const {
+  const auto* const observer = table_.memory_observer();
+  return !in_transaction() && fits(at_most) &&
+         !(observer != nullptr && observer->is_interested_in(at_most.working + at_most.output) &&
+           observer->may_refuse());
+}
+
+bool MemoryScope::report(const MemoryNeed& need) const {
+  auto* const observer = table_.memory_observer();
+  if (observer == nullptr || need.working + need.output == 0) {
+    return true;
+  }
+  const auto bytes = std::max(need.working, need_.working) + std::max(need.output, need_.output) +
+                     (in_transaction() ? outer_->write_output_ + outer_->read_output_ : 0);
+  return !observer->is_interested_in(bytes) || observer->allocate(bytes);
+}
+
 bool MemoryScope::reserve(const MemoryNeed& need) {
-  if (!fits(need)) {
+  if (!fits(need) || !report(need)) {
     need_ = {};
     refused_ = true;
     reply_.error(over_memory_limit(limit_, names_setting_));

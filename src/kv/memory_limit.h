@@ -6,6 +6,7 @@
 
 #include <cstddef>
 
+#include "kv/memory_observer.h"
 #include "kv/scripts.h"
 #include "kv/storage/table.h"
 #include "model/command.h"
@@ -46,7 +47,7 @@ class MemoryScope {
   bool admit(Scripts& scripts);
   bool reserve(const MemoryNeed& need);
   // Whether this upper limit of a need makes it unnecessary to compute the exact one.
-  bool ignores(const MemoryNeed& at_most) const { return !in_transaction() && fits(at_most); }
+  bool ignores(const MemoryNeed& at_most) const;
   // Whether the command counts its reply at the real size. Entries before cluster version 7 only
   // use the formulas, which miss some parts of some replies.
   bool is_exact() const { return exact_; }
@@ -55,6 +56,8 @@ class MemoryScope {
  private:
   bool in_transaction() const { return outer_ != nullptr && is_transaction(outer_->command_.op); }
   bool fits(const MemoryNeed& need) const;
+  // Reports the need to the table's observer, and returns whether that accepts it.
+  bool report(const MemoryNeed& need) const;
 
   const Command& command_;
   const Table& table_;

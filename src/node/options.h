@@ -80,6 +80,8 @@ struct Options {
   std::size_t memory_share = 0;  // of the machine; 0: unknown
   // That rows may take in memory; above, values stay on disk alone. 0: no bound.
   std::size_t memory_budget = 0;
+  // For the simulator: work that is so many times smaller than usual waits for WorkMemory.
+  std::size_t work_memory_divisor = 1;
   // Keys cannot move to disk. At this size, the largest keyspace evicts or is refused. 0: none.
   std::size_t key_memory_limit = 0;
   std::size_t outbox_bytes = std::size_t{64}

@@ -61,6 +61,8 @@ void on_instructions(lua_State* lua, lua_Debug*) {
   State::of(lua).add_work(lua, kHookInstructions * (kStepNs + varargs / 8));
 }
 
+constexpr std::size_t kReportStepBytes = std::size_t{1} << 20;
+
 }  // namespace
 
 State::State() : Run(false) {
@@ -73,7 +75,7 @@ State::State() : Run(false) {
 State::~State() { lua_close(lua_); }
 
 void State::begin(Host* host, std::size_t memory_limit, bool charged) {
-  reported_ = 0;
+  reported_ = reported_output_ = 0;
   static_cast<RunVariables&>(*this) = {};
   host_ = host;
   charged_ = charged;
@@ -127,15 +129,22 @@ void State::add_work(lua_State* lua, std::size_t work) {
   }
 }
 
+void State::report_memory(lua_State* lua) {
+  host_->hold_memory(std::min(reported_, limit_) + reported_output_);
+  if (host_->must_stop()) {
+    stop(lua, Stop::kRequested);
+  }
+}
+
 void State::require_memory(lua_State* lua, std::size_t bytes) {
   for (const auto* buffer = buffers; buffer != nullptr; buffer = buffer->older()) {
     bytes += buffer->size();
   }
-  constexpr std::size_t kReportStepBytes = std::size_t{1} << 20;
-  if (used_ + bytes > retained_ + reported_ + kReportStepBytes && host_ != nullptr && charged_ &&
-      !compiling) {
-    reported_ = used_ + bytes - retained_;
-    host_->hold_memory(std::min(reported_, limit_));
+  // The garbage of earlier scripts does not count.
+  const auto held = std::min(used_ - std::min(used_, retained_), allocated_) + bytes;
+  if (held > reported_ + kReportStepBytes && host_ != nullptr && charged_ && !compiling) {
+    reported_ = held;
+    report_memory(lua);
   }
   if (used_ + bytes <= (compiling ? refuse_at_ : collect_at_)) {
     return;
@@ -173,6 +182,10 @@ void State::add_output(lua_State* lua, std::size_t bytes) {
   output_ += bytes;
   if (output_ > limit_) {
     stop(lua, Stop::kMemory);
+  }
+  if (output_ > reported_output_ + kReportStepBytes && host_ != nullptr && charged_) {
+    reported_output_ = output_;
+    report_memory(lua);
   }
 }
 

@@ -50,6 +50,8 @@ class State final : public Run {
   static void* allocate(void* run, void* block, std::size_t old_size, std::size_t size);
   // Reports the pending work, and ends the script if it has to stop.
   void poll(lua_State* lua);
+  // Ends the script if the host has no memory for it.
+  void report_memory(lua_State* lua);
   [[noreturn]] void stop(lua_State* lua, Stop reason);
 
   lua_State* lua_ = nullptr;
@@ -69,7 +71,9 @@ class State final : public Run {
   std::size_t retained_ = 0;
   std::size_t allocated_ = 0;  // since begin(), freed or not
   std::size_t output_ = 0;
-  std::size_t reported_ = 0;  // to Host::hold_memory()
+  // To Host::hold_memory(), which gets their sum.
+  std::size_t reported_ = 0;
+  std::size_t reported_output_ = 0;
   bool collecting_ = false;
 };
 

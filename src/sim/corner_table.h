@@ -94,6 +94,11 @@ inline constexpr Corner kCommonCorners[] = {
      "other_percent=10 disk_mean_us=5000 delay_mean_us=2000 loss_ppm=10000 checkpoint_ms=50 "
      "log_keep_kb=1 crash_ms=300 power_percent=100 cut_ms=500 fault_for_ms=300 "
      "faults_end_ms=6000"},
+    // Distant followers commit their own writes, while disks are slow and lose power.
+    {"offers",
+     "preview=1 distance_ms=12 clients=8 operations=3000 keys=4 think_us=20000 give_up_ms=300 "
+     "disk_mean_us=5000 loss_ppm=10000 clog_ms=1000 crash_ms=2000 power_percent=100 cut_ms=2000 "
+     "fault_for_ms=300 faults_end_ms=10000"},
     // Every write needs permits, while messages are lost and nodes fail.
     {"write-permits",
      "clients=8 operations=1500 keys=4 think_us=20000 pipeline=4 once_percent=40 write_window_kb=4 "
@@ -154,6 +159,11 @@ inline constexpr Corner kCommonCorners[] = {
      "clients=8 operations=1000 keys=2 think_us=20000 give_up_ms=300 exec_percent=30 "
      "script_percent=40 slice_us=3 part_bytes=32 disk_mean_us=2000 checkpoint_ms=50 crash_ms=300 "
      "cut_ms=500 fault_for_ms=300 faults_end_ms=4000"},
+    // Scripts, transactions and fetches take turns for work memory.
+    {"scarce-work-memory",
+     "clients=6 operations=300 keys=3 think_us=20000 exec_percent=30 script_percent=30 slice_us=3 "
+     "value_bytes=40 memory_budget=1 work_memory_divisor=131072 checkpoint_ms=50 crash_ms=1000 "
+     "cut_ms=1000 fault_for_ms=300 faults_end_ms=4000"},
     // Leaders fail in the middle of a series of log entries.
     {"series",
      "part_bytes=32 exec_percent=40 script_percent=50 clients=8 think_us=10000 value_bytes=1000 "

@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/prefetch.h"
@@ -35,6 +36,12 @@ struct ChunkRoom {
   std::size_t most = 1024;  // bytes of a chunk that has more than one element
   // While something is on trial: where cold chunks that it needs are noted. It finds zeros there.
   std::vector<ColdRow>* missing = nullptr;
+  // The versions of rows and the digests of chunks that must not be evicted, ascending.
+  std::span<const std::uint64_t> kept = {};
+
+  bool keeps(std::uint64_t version) const {
+    return std::binary_search(kept.begin(), kept.end(), version);
+  }
 };
 
 // Of the row that holds a chunk (kv/storage/durable.cc).

@@ -74,7 +74,8 @@ std::uint64_t Chunks::evict(std::uint64_t place, bool& any) {
   std::uint64_t passed = 0;
   reach(top_, height_, place, [&](Branch& chunk) {
     passed = chunk.sums.elements;
-    if (!std::exchange(chunk.used, false) && !chunk.dirty && !chunk.cold) {
+    if (!std::exchange(chunk.used, false) && !chunk.dirty && !chunk.cold &&
+        !room_->keeps(chunk.sums.digest)) {
       chill(type_, chunk);
       any = any || chunk.cold;
     }

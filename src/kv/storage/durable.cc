@@ -224,7 +224,12 @@ bool Machine::load_row(ByteView key, ByteView value, bool cold) {
 bool Machine::is_client_key(ByteView stored_key) { return stored_key.starts_with(kRowType); }
 
 std::size_t Machine::cold() const { return state_->table.cold(); }
-bool Machine::evict(std::size_t count) { return state_->table.evict(count); }
+bool Machine::evict(std::size_t count, std::span<const std::uint64_t> kept) {
+  state_->table.keep(kept);
+  const bool has_more = state_->table.evict(count);
+  state_->table.keep({});
+  return has_more;
+}
 
 void Machine::missing(const Command& command, std::vector<ColdRow>& out) const {
   if (cold() > 0) {

@@ -326,7 +326,7 @@ bool Table::evict(std::size_t count) {
       const auto link = rows_.find(KeyRef(row->key()));
       const bool used = row->used();
       (*link)->set_used(false);
-      if (!used && !row->dirty()) {
+      if (!used && !row->dirty() && !room_.keeps(row->version().packed)) {
         chill(link);
         laps_ = 0;
       }

@@ -45,6 +45,7 @@ struct StoredRow {
 };
 
 class CheckpointEncoder;
+class MemoryObserver;
 class MemoryScope;
 class Undo;
 
@@ -154,6 +155,8 @@ class Table {
   // the last time round. Only of rows that the disk knows: call it only while no checkpoint is in
   // progress. False: no row is left that could become cold, until the next checkpoint or restore().
   bool evict(std::size_t count);
+  // As ChunkRoom::kept. It must stay valid until it is replaced.
+  void keep(std::span<const std::uint64_t> versions) { room_.kept = versions; }
   // Gives a cold row its value back.
   void restore(const Spot& spot, ByteView value);
   // The same of a chunk, from its row on the disk. False: damage.
@@ -170,6 +173,7 @@ class Table {
 
   // Of the running command; null if it has no limit (kv/memory_limit.h).
   MemoryScope*& memory_scope() const { return memory_scope_; }
+  MemoryObserver*& memory_observer() const { return memory_observer_; }
 
   SketchCounts& sketch_counts() const { return sketch_counts_; }
 
@@ -268,6 +272,7 @@ class Table {
   Undo* undo_ = nullptr;    // whoever notes how rows were
   KeyListener* listener_ = nullptr;
   mutable MemoryScope* memory_scope_ = nullptr;
+  mutable MemoryObserver* memory_observer_ = nullptr;
   mutable SketchCounts sketch_counts_;
 
   ChunkRoom room_;

@@ -14,9 +14,14 @@ class FetchMemory {
  public:
   // A fetch that is denied has to be offered again in each pass, or it loses its place.
   bool admit(WorkMemory& memory, PartitionId partition, std::size_t bytes) {
-    auto& fetch = fetches_.try_emplace(partition, memory, partition).first->second;
+    auto& fetch = fetches_.try_emplace(partition, memory).first->second;
     fetch.is_offered = true;
-    return fetch.item.admit(2 * bytes);  // a copy from the store, and one into the table
+    const auto held = 2 * bytes;  // a copy from the store, and one into the table
+    if (!fetch.item.admit(held)) {
+      return false;
+    }
+    fetch.item.charge(held);
+    return true;
   }
   void end_pass() {
     for (auto at = fetches_.begin(); at != fetches_.end();) {
@@ -28,8 +33,7 @@ class FetchMemory {
 
  private:
   struct Fetch {
-    Fetch(WorkMemory& memory, PartitionId partition)
-        : item(memory, partition, WorkMemory::Kind::kFetch) {}
+    explicit Fetch(WorkMemory& memory) : item(memory, WorkMemory::Kind::kFetch) {}
 
     WorkMemory::Item item;
     bool is_offered = false;

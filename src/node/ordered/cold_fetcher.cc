@@ -23,12 +23,55 @@ constexpr std::int64_t kRestoreNs = 3000;
 bool ColdFetcher::fetch_values(const Command& command, ConnId conn) {
   std::vector<kv::ColdRow> missing;
   state_.machine->missing(command, missing);
-  if (conn && !missing.empty() && is_next_fetch_full()) {
-    postponed_.push_back(conn);
-  } else {
-    request(missing, conn);
+  auto requested = take_requested(conn);
+  if (missing.empty()) {
+    return true;
   }
-  return missing.empty();
+  requested.has_missed_again = !requested.versions.empty();
+  // A read that keeps values goes first, so that few of them do at a time.
+  if (conn && !requested.has_missed_again && is_next_fetch_full()) {
+    postponed_.push_back(conn);
+    return false;
+  }
+  request(missing, conn);
+  if (conn) {
+    auto& versions = requested.versions;
+    for (const auto& row : missing) {
+      versions.push_back(row.version.packed);
+    }
+    std::ranges::sort(versions);
+    versions.erase(std::unique(versions.begin(), versions.end()), versions.end());
+    requested_.emplace(conn, std::move(requested));
+  }
+  return false;
+}
+
+ColdFetcher::Requested ColdFetcher::take_requested(ConnId conn) {
+  auto found = requested_.extract(conn);
+  if (!found) {
+    found = delivered_.extract(conn);
+  }
+  if (!found) {
+    return {};
+  }
+  kept_.reset();
+  return std::move(found.mapped());
+}
+
+// A read that lacks nothing after its first fetch runs before the next eviction.
+std::span<const std::uint64_t> ColdFetcher::kept() {
+  if (!kept_) {
+    auto& kept = kept_.emplace();
+    for (const auto* reads : {&requested_, &delivered_}) {
+      for (const auto& [conn, read] : *reads) {
+        if (read.has_missed_again) {
+          kept.insert(kept.end(), read.versions.begin(), read.versions.end());
+        }
+      }
+    }
+    std::ranges::sort(kept);
+  }
+  return *kept_;
 }
 
 // Nothing is evicted until a whole fetch has arrived, so its size is added to the memory budget.
@@ -92,17 +135,20 @@ bool ColdFetcher::prepare(const std::deque<Entry>& entries) {
 }
 
 void ColdFetcher::drain(bool has_task, Output& out) {
+  if (!delivered_.empty() && !has_task) {
+    delivered_.clear();
+    kept_.reset();
+  }
   if (!part_.empty() || (remaining_.empty() && wanted_.empty())) {
     return pause();
   }
   // A value is copied once from the store, and once into its table.
   const auto held =
       2 * (remaining_.empty() ? std::min(wanted_bytes_, 2 * kFetchBytes) : kFetchBytes);
-  if (has_task || apply_waits_ || partly_restored_) {
-    memory_.force(held);
-  } else if (!memory_.admit(held)) {
+  if (!has_task && !apply_waits_ && !partly_restored_ && !memory_.admit(held)) {
     return;
   }
+  memory_.charge(held);
   if (remaining_.empty()) {
     remaining_.swap(wanted_);
   }
@@ -225,6 +271,7 @@ void ColdFetcher::each_owner(const Entry& entry, const std::function<void(ConnId
 }
 
 void ColdFetcher::wake_value_waiters() {
+  delivered_.merge(requested_);
   for (const auto conn : std::exchange(postponed_, {})) {
     runtime_.wake(conn);
   }

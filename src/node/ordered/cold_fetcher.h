@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <vector>
 
 #include "kv/machine.h"
@@ -31,10 +33,11 @@ class ColdFetcher {
         state_(state),
         outbox_(outbox),
         listener_(listener),
-        memory_(memory, state.id, WorkMemory::Kind::kFetch, std::move(wake)) {}
+        memory_(memory, WorkMemory::Kind::kFetch, std::move(wake)) {}
 
   // Whether the command's values are in memory. If not, `conn` is woken after the next fetch. That
-  // fetch takes only so many clients' values, and the others get their turn in order.
+  // fetch takes only so many clients' values, and the others get their turn in order. If the
+  // command then lacks more, it keeps what it has fetched.
   bool fetch_values(const Command& command, ConnId conn);
   // Starts to fetch the keys that the command names, so that they come while it waits.
   void prefetch(const Command& command);
@@ -60,6 +63,8 @@ class ColdFetcher {
   bool restore_arrived();
   // If so, nothing may be evicted: whoever waits needs all parts at once.
   bool is_partly_restored() const { return partly_restored_; }
+  // What must not be evicted, because waiting reads have fetched it: ColdRow::version, ascending.
+  std::span<const std::uint64_t> kept();
   void on_state_replaced();
   // Keys requested from the disk since the start.
   std::uint64_t fetches() const { return fetches_; }
@@ -69,11 +74,18 @@ class ColdFetcher {
     bool operator()(const kv::ColdRow& a, const kv::ColdRow& b) const { return a.key < b.key; }
   };
   using RowSet = std::set<kv::ColdRow, ByKey>;
+  // What a connection's read has asked for, as in kept().
+  struct Requested {
+    std::vector<std::uint64_t> versions;
+    bool has_missed_again = false;
+  };
 
   // Runs the entry and undoes it, to find values that depend on its earlier commands.
   void try_out(const Entry& entry, std::vector<kv::ColdRow>& missing);
   // Visits the connections that wait for the entry, some more than once.
   void each_owner(const Entry& entry, const std::function<void(ConnId)>& visit) const;
+  // Returns an empty record if the connection has none.
+  Requested take_requested(ConnId conn);
   void wake_value_waiters();
   bool is_next_fetch_full() const;
 
@@ -91,6 +103,9 @@ class ColdFetcher {
   std::size_t wanted_bytes_ = 0;   // at least those of `wanted_`
   std::vector<ConnId> value_waiters_;
   std::vector<ConnId> postponed_;  // their values did not fit into the next fetch
+  std::map<ConnId, Requested> requested_;
+  std::map<ConnId, Requested> delivered_;  // dropped unless the woken read asks again at once
+  std::optional<std::vector<std::uint64_t>> kept_;  // derived from those two
   std::optional<FetchDone> arrived_;
   std::uint64_t fetches_ = 0;
 };

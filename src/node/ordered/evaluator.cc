@@ -98,6 +98,10 @@ void Evaluator::drain(bool quarantined, Output& out, Now now) {
     return;
   }
   follow_term();
+  const bool is_running = batch_ && !results_;
+  if (!is_running && (quarantined || !has_queue() || !is_ready())) {
+    memory_.pause();
+  }
   if (series_ || quarantined) {
     return continue_series(now);  // what waits for its end goes before the next one
   }
@@ -112,6 +116,16 @@ void Evaluator::drain(bool quarantined, Output& out, Now now) {
 }
 
 bool Evaluator::may_start() const {
+  return is_ready() && (!memory_.waits() || memory_.is_woken() || has_waited_in_vain());
+}
+
+// The script then fails before its client, and those of the writes behind it, time out.
+bool Evaluator::has_waited_in_vain() const {
+  return worker_.memory().is_stalled_since(runtime_.now().mono -
+                                           runtime_.options().request_timeout / 2);
+}
+
+bool Evaluator::is_ready() const {
   return !is_evaluating() && !retry_.is_set() && worker_.is_free() &&
          state_.machine->scripts().is_current() &&
          (state_.machine->applied() == group_.raft().last_index() || KVORUM_MUTANT(kEvaluateStale));
@@ -127,21 +141,37 @@ void Evaluator::start(Now now) {
     expiry_proposed_ = propose(EntryType::kEmpty, share({}), NodeId(), {now.mono, stamp});
     return;
   }
+  const bool is_last_attempt = needed_bytes_ > 0 && !memory_.admit(needed_bytes_);
+  if (is_last_attempt) {
+    if (!has_waited_in_vain()) {
+      return;
+    }
+    memory_.pause();
+  }
   batch_ = {{}, raft.last_index().next(), stamp, runtime_.options().series_part_bytes};
   batch_term_ = term_;
   const auto last = std::find_if(queue_.rbegin(), queue_.rend(),
                                  [](const Queued& one) { return one.needs_evaluation; });
   std::for_each(queue_.begin(), last.base(),
                 [this](const Queued& one) { batch_->runs.push_back(one.run); });
-  worker_.start(Worker::Task::kEvaluate,
-                [this] { results_ = state_.machine->evaluate(*batch_, worker_); });
+  worker_.start(Worker::Task::kEvaluate, [this, is_last_attempt] {
+    worker_.begin_claim(memory_, is_last_attempt);
+    auto results = state_.machine->evaluate(*batch_, worker_);
+    needed_bytes_ = worker_.end_claim();
+    results_ = needed_bytes_ == 0 ? std::move(results) : std::vector<kv::EvaluatedRun>();
+  });
 }
 
 // Any prefix of the entries is valid, since each depends only on those before it.
 void Evaluator::propose_results(Output& out, Now now) {
   const auto batch = *std::exchange(batch_, std::nullopt);
   auto results = *std::exchange(results_, std::nullopt);
-  if (batch_term_ != term_ || group_.raft().last_index().next() != batch.first_index) {
+  if (batch_term_ != term_) {
+    memory_.release();
+    needed_bytes_ = 0;
+    return;
+  }
+  if (group_.raft().last_index().next() != batch.first_index) {
     return;
   }
   std::size_t done = 0;
@@ -240,6 +270,10 @@ void Evaluator::dequeue(std::size_t count) {
   const auto end = queue_.begin() + static_cast<std::ptrdiff_t>(count);
   std::for_each(queue_.begin(), end, [this](const Queued& one) { release(one); });
   queue_.erase(queue_.begin(), end);
+  if (count > 0 && !batch_) {  // the next run has not been denied anything
+    memory_.release();
+    needed_bytes_ = 0;
+  }
 }
 
 }  // namespace kvorum::node

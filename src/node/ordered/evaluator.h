@@ -28,6 +28,7 @@ class Evaluator {
         worker_(worker),
         long_replies_(worker.memory().replies(), long_reply_limit(runtime.options().memory_budget)),
         forwarded_(worker.memory().forwarded()),
+        memory_(worker.memory(), WorkMemory::Kind::kScript, on_timer),
         retry_(runtime.timers(), std::move(on_timer)) {}
 
   // Proposes the run, or queues it. False: it was not taken, and has to be submitted again.
@@ -37,6 +38,8 @@ class Evaluator {
   // Ends the evaluation in progress early, after such an entry. Its commands stay in the queue.
   void abandon_batch();
   bool has_queue() const { return !queue_.empty(); }
+  // Whether the first run has a script that was denied memory, and waits for its turn.
+  bool waits_for_memory() const { return memory_.waits(); }
   LongReplies& long_replies() { return long_replies_; }
 
   // A quarantined replica begins nothing, but it finishes its series.
@@ -58,6 +61,9 @@ class Evaluator {
   void follow_term();
   bool has_room(NodeId from) const;
   void release(const Queued& queued);
+  // Whether only memory could be missing.
+  bool is_ready() const;
+  bool has_waited_in_vain() const;
   bool may_start() const;
   void start(Now now);
   void propose_results(Output& out, Now now);
@@ -80,7 +86,9 @@ class Evaluator {
   Term term_;  // in which this node leads; 0 if it does not
   std::vector<Queued> queue_;
   std::size_t queued_bytes_ = 0;
-  SharedTotal::Part forwarded_;   // this node's own runs count in its outbox
+  SharedTotal::Part forwarded_;  // this node's own runs count in its outbox
+  WorkMemory::Item memory_;
+  std::size_t needed_bytes_ = 0;  // to reserve for the next evaluation
   Timer retry_;                   // after Raft has refused an entry
   bool expiry_proposed_ = false;  // for the next batch
 

@@ -49,6 +49,7 @@ Partition::Partition(PartitionId id, const Deps& deps)
       cold_(deps.runtime, state_, proposer_.outbox(), deps.listener, deps.memory.work(),
             [this] { wake(); }),
       worker_(deps.runtime, state_, cold_, deps.memory.work()),
+      reply_turns_(deps.runtime, worker_),
       progress_(id, deps.runtime, deps.membership, deps.version),
       evaluator_(deps.runtime, state_, group_, worker_, on_timer()),
       events_(id, deps.observers),
@@ -223,10 +224,13 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   worker_.resume();
   restore_fetched();
   propose(out, now);
-  progress_.drain(worker_, evaluator_.is_evaluating(), raft(), out);
+  progress_.drain(worker_, evaluator_, raft(), out);
   read_index_.start_rounds(group_, now);
   if (deps_.version.allows(kLeasesSince)) {
     group_.raft().enable_leases();
+  }
+  if (deps_.version.allows(kCommitOffersSince) && id() != kMetaPartition) {
+    group_.raft().allow_offers(!events_.must_apply_at_leader_first());
   }
   if (lease_index_.has_rounds()) {
     lease_index_.start_rounds(group_, now);
@@ -367,7 +371,8 @@ bool Partition::evict(std::size_t rows) {
   const bool is_awaited =
       cold_.blocks_apply() || (cold_.has_fetched_for_entry() && !integrity_.quarantined());
   const bool more = id() != kMetaPartition && written && !is_replacing_state() && !is_awaited &&
-                    !cold_.is_partly_restored() && !is_locked() && state_.machine->evict(rows);
+                    !cold_.is_partly_restored() && !is_locked() &&
+                    state_.machine->evict(rows, cold_.kept());
   recorded_.set(memory_bytes());
   return more;
 }

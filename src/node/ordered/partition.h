@@ -29,6 +29,7 @@
 #include "node/ordered/raft_group.h"
 #include "node/ordered/read_index.h"
 #include "node/ordered/read_prefetcher.h"
+#include "node/ordered/reply_turns.h"
 #include "node/ordered/snapshot_receiver.h"
 #include "node/ordered/state_loader.h"
 #include "node/ordered/write_listener.h"
@@ -107,6 +108,7 @@ class Partition {
   std::shared_ptr<ScanCheck> check_for(const store::RowCursor& cursor) const;
   // Null unless a snapshot or a repair is being loaded from the disk.
   const StateLoader* loader() const { return loader_ ? &*loader_ : nullptr; }
+  ReplyTurns& reply_turns() { return reply_turns_; }
   LogWriter& log() { return log_; }
   Progress& progress() { return progress_; }
   const Progress& progress() const { return progress_; }
@@ -131,8 +133,8 @@ class Partition {
   }
 
   // Whether this node has the lease, and has applied every acknowledged write.
-  bool can_read_by_lease(Instant now) const {
-    return raft().has_lease(now) && machine().applied() >= raft().commit();
+  bool can_read_by_lease(Instant now) {
+    return group_.raft().try_lease_read(machine().applied(), now);
   }
   // Committed entries that are not applied, as far as this node knows.
   std::uint64_t lag() const { return group_.known_commit().value() - machine().applied().value(); }
@@ -244,6 +246,7 @@ class Partition {
   ReadPrefetcher prefetcher_;
   ColdFetcher cold_;
   Worker worker_;
+  ReplyTurns reply_turns_;
   Progress progress_;
   Evaluator evaluator_;
   KeyEvents events_;

@@ -7,9 +7,13 @@
 
 namespace kvorum::node {
 
-void Progress::drain(const Worker& worker, bool is_evaluating, const raft::Raft& raft,
+void Progress::drain(const Worker& worker, const Evaluator& evaluator, const raft::Raft& raft,
                      Output& out) {
   const auto before = last_;
+  const bool is_evaluating = evaluator.is_evaluating();
+  if (evaluator.waits_for_memory()) {  // it gives up by itself
+    last_ = runtime_.now().mono;
+  }
   if (worker.is_long()) {
     last_ = std::max(last_, worker.progressed_at());
     evaluates_long_ = evaluates_long_ || is_evaluating;

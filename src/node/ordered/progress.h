@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/version_gate.h"
+#include "node/ordered/evaluator.h"
 #include "node/ordered/worker.h"
 #include "node/output.h"
 #include "node/runtime.h"
@@ -23,7 +24,7 @@ class Progress {
 
   // Notes the progress of a long task, and of committing the entries of a long evaluation. A leader
   // reports it to the other nodes.
-  void drain(const Worker& worker, bool is_evaluating, const raft::Raft& raft, Output& out);
+  void drain(const Worker& worker, const Evaluator& evaluator, const raft::Raft& raft, Output& out);
   // The leader has sent a PeerOp::kProgress, or a long write is crossing a slow link.
   void on_report() { last_ = runtime_.now().mono; }
   // Of a series (node/ordered/series.h). Every node sees that for itself.

@@ -156,8 +156,8 @@ class OrderedRead : public DataRequest {
   std::size_t reply_bytes(const Command& command) const;
   // Returns false, for a read that has to wait for something other than WorkMemory.
   bool leave_queue();
-  // Whether it waits for memory that other long reads hold, which are making progress.
-  bool awaits_turn(const Session& session) const;
+  // When the large commands that it waits for last advanced, if that restarts its timeout.
+  std::optional<Instant> progress_ahead() const;
   bool continue_task(Session& session);
   // Reads the next slice, and returns true after the last. Each partition is read atomically.
   bool continue_scan(ConnId conn);

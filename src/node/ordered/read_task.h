@@ -27,16 +27,17 @@ struct ReadTask {
   kv::LongRead result = {};
   Index index = {};  // the applied index that it saw
   kv::PartialReplay unsent = {};
-  // While it waits for its turn, or runs for long. The finished reply is client memory.
+  // Once it has needed much memory, and until it is done. The finished reply is client memory.
   std::unique_ptr<WorkMemory::Item> memory = {};
-  bool is_large = false;  // it did not fit into the limit for reads that pass the queue
+  std::size_t needed_bytes = 0;  // to reserve before it starts again, after it was denied memory
 
   // Whoever waits for something else must not hold up the queue of WorkMemory.
   void leave_queue() {
-    if (state == State::kWaiting) {
-      memory.reset();
+    if (state == State::kWaiting && memory != nullptr) {
+      memory->pause();
     }
   }
+  bool waits_for_memory() const { return memory != nullptr && memory->waits(); }
   bool is_done() const { return state == State::kDone; }
   bool is_streaming() const { return unsent.remaining_bytes() < result.reply.size(); }
 };

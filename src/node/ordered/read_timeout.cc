@@ -13,13 +13,15 @@ bool OrderedRead::extend_timeout(Session& session) const {
   return progress.has_value();
 }
 
-bool OrderedRead::awaits_turn(const Session& session) const {
-  constexpr int kMaxTimeouts = 6;
-  const auto now = deps_.runtime.now().mono;
-  const auto timeout = deps_.runtime.options().request_timeout;
-  return task_ != nullptr && task_->is_large && task_->state == ReadTask::State::kWaiting &&
-         now - deps_.memory.work().progressed_at() < timeout &&
-         now - session.queue.front().arrived < kMaxTimeouts * timeout;
+std::optional<Instant> OrderedRead::progress_ahead() const {
+  const bool has_task = task_ != nullptr && task_->state == ReadTask::State::kWaiting;
+  if (!is_new_enough() || (!has_task && !target_.is_locked())) {
+    return std::nullopt;
+  }
+  return target_.worker().progress_ahead(
+      has_task && task_->waits_for_memory(),
+      deps_.sessions.memory().is_half_full() &&
+          reply_bytes(command()) > deps_.memory.work().small_bytes());
 }
 
 std::optional<Error> OrderedRead::cancel(Session& session) {
@@ -38,11 +40,11 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
     session.stalled = progress;
     return std::nullopt;
   }
-  if (awaits_turn(session)) {
-    session.stalled = deps_.memory.work().progressed_at();
+  if (const auto progress = progress_ahead()) {
+    session.stalled = *progress;
     return std::nullopt;
   }
-  if (task_ != nullptr && task_->memory != nullptr && task_->memory->waits()) {
+  if (task_ != nullptr && task_->waits_for_memory()) {
     return Error{ErrorCode::kTimeout, "the read waited for memory that other commands were using"};
   }
   if (target_.is_locked() && target_.raft().leader()) {

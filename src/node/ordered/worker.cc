@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
 #include "base/shown_text.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/effects.h"
+#include "kv/storage/table.h"
 #include "model/calls.h"
 #include "model/meta.h"
-#include "model/transaction.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
@@ -21,22 +22,12 @@ constexpr Duration kKillableAfter = 100ms;
 // A read that still lacks cold data then keeps the lock, so that nothing is evicted in between. So
 // does one that lacks much.
 constexpr int kUnlockedFetches = 3;
-constexpr std::size_t kSmallWorkBytes = std::size_t{1} << 20;  // never waits for WorkMemory
-constexpr std::size_t kMaxScriptLogLines = 1000;               // of one command
-constexpr std::size_t kMaxScriptLogBytes = 1024;               // of one line
-
-// The commands of a transaction carry limits of their own. It then borrows them from `nested`.
-void limit_to_small(Command& read, Bytes& nested) {
-  read.memory_limit_kb = kSmallWorkBytes >> 10;
-  if (is_transaction(read.op)) {
-    each_command(read, [&nested](Command inner) {
-      inner.memory_limit_kb = kSmallWorkBytes >> 10;
-      encode(inner, nested);
-      return true;
-    });
-    read.args[1] = nested;
-  }
-}
+// A denied task reserves this multiple, so one that grows step by step needs few attempts.
+constexpr std::size_t kRetryFactor = 2;
+// After so many request timeouts, a script's progress no longer keeps others waiting for memory.
+constexpr int kAwaitedScriptTimeouts = 6;
+constexpr std::size_t kMaxScriptLogLines = 1000;  // of one command
+constexpr std::size_t kMaxScriptLogBytes = 1024;  // of one line
 
 }  // namespace
 
@@ -70,7 +61,9 @@ void Worker::start(Task task, std::function<void()> work) {
   task_ = task;
   started_ = runtime_.now().mono;
   before_ = state_.machine->summary();
-  yielded_ = cancelled_ = is_finishing_ = holds_memory_ = false;
+  yielded_ = cancelled_ = is_finishing_ = false;
+  usage_ = {};
+  state_.machine->table().memory_observer() = this;
   state_.machine->set_memory_limits(runtime_.options().kv);
   // Every module reads group 0 at any time, so it is never locked.
   const auto slice = state_.id == kMetaPartition ? Duration::max() : runtime_.options().work_slice;
@@ -111,6 +104,9 @@ void Worker::end_slice(bool done) {
     yielded_ = true;
     return state_.machine->lock(before_);
   }
+  if (!KVORUM_MUTANT(kKeptTaskMemory)) {
+    charged_.pause();
+  }
   if (yielded_) {
     paused_in_ = task_ == Task::kRead || task_ == Task::kRestore ? paused_in_ : ran_in_;
     wake_waiters();
@@ -119,12 +115,33 @@ void Worker::end_slice(bool done) {
 
 void Worker::note_progress() {
   progressed_at_ = runtime_.now().mono;
-  if (holds_memory_) {
-    memory_.note_progress(progressed_at_);
+  if (task_memory().holds()) {
+    note_large_progress();
   }
   if (task_ == Task::kApply || task_ == Task::kRestore) {
     applied_at_ = progressed_at_;
   }
+}
+
+void Worker::note_large_progress() {
+  const auto now = runtime_.now().mono;
+  if (command_.script == nullptr ||
+      now - started_ < kAwaitedScriptTimeouts * runtime_.options().request_timeout) {
+    large_progressed_at_ = now;
+    task_memory().note_progress();
+  }
+}
+
+std::optional<Instant> Worker::progress_ahead(bool waits_for_memory, bool waits_for_clients) const {
+  const auto now = runtime_.now().mono;
+  const auto since = now - runtime_.options().request_timeout;
+  if (waits_for_memory) {
+    return memory_.is_stalled_since(since) ? std::nullopt : std::optional(now);
+  }
+  const auto progress = waits_for_clients && !is_busy()
+                            ? std::max(large_progressed_at_, memory_.progressed_at())
+                            : large_progressed_at_;
+  return progress > since ? std::optional(progress) : std::nullopt;
 }
 
 bool Worker::is_long() const {
@@ -140,7 +157,8 @@ bool Worker::is_long() const {
 
 std::optional<Duration> Worker::killable_script_time() const {
   const Duration time = runtime_.now().mono - command_.timer.started();
-  const bool is_killable = command_.script != nullptr && !command_.killed && time >= kKillableAfter;
+  const bool is_killable = command_.script != nullptr && !command_.killed &&
+                           claim_.denied_bytes == 0 && time >= kKillableAfter;
   return is_killable ? std::optional(time) : std::nullopt;
 }
 
@@ -179,18 +197,16 @@ bool Worker::try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
   return read->is_done();
 }
 
-// A read that has no competitor is measured only if it outlasts its first slice. The estimate can
-// be far too high, as for a range of scores, so a read that is denied first tries with little.
 void Worker::start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
-  const auto bytes = memory_.is_idle() ? 0 : work_bytes(*read);
-  const bool is_denied = bytes > 0 && !memory_of(*read).admit(bytes);
-  if (is_denied && read->is_large) {
+  if (read->needed_bytes > 0 && !memory_of(*read).admit(read->needed_bytes)) {
     return;
   }
-  auto task = [this, read = read, log_time, is_denied] {
+  auto task = [this, read = read, log_time] {
     const bool restarts = read->attempts++ < kUnlockedFetches && !read->holds_script;
     restartable_ = restarts ? read.get() : nullptr;
-    run_read(*read, log_time, is_denied);
+    claim_ = {.item = read->memory.get(), .read = read.get()};
+    run_read(*read, log_time);
+    claim_ = {};
     restartable_ = nullptr;
   };
   // The task moves to the fiber's stack in the first slice, which saves an allocation.
@@ -198,78 +214,111 @@ void Worker::start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) 
     const auto own = std::move(task);
     own();
   });
-  if (is_busy() && !is_denied) {
-    if (const auto held = bytes > 0 ? bytes : work_bytes(*read); held > 0) {
-      memory_of(*read).force(held);
-      holds_memory_ = true;
-    }
-  }
-}
-
-std::size_t Worker::work_bytes(const ReadTask& read) const {
-  const auto& options = runtime_.options();
-  if (options.memory_budget == 0 || !read.conn || read.holds_script) {
-    return 0;
-  }
-  const auto command = decoded(read.command);
-  const auto& table = state_.machine->table();
-  const auto bytes = std::min(kv::value_bytes(command, table), options.kv.command_memory_bytes);
-  return bytes <= kSmallWorkBytes ? 0 : bytes * (table.cold() > 0 ? 2 : 1);
 }
 
 WorkMemory::Item& Worker::memory_of(ReadTask& read) {
   if (read.memory == nullptr) {
-    read.memory = std::make_unique<WorkMemory::Item>(memory_, state_.id, WorkMemory::Kind::kRead,
-                                                     [&runtime = runtime_, conn = read.conn] {
-                                                       runtime.wake(conn);
-                                                       runtime.continue_at_once();
-                                                     });
+    read.memory = std::make_unique<WorkMemory::Item>(
+        memory_, read.holds_script ? WorkMemory::Kind::kScript : WorkMemory::Kind::kCommand,
+        [&runtime = runtime_, conn = read.conn] { runtime.wake(conn); });
   }
   return *read.memory;
 }
 
-void Worker::run_read(ReadTask& read, WallMs log_time, bool only_if_small) {
+void Worker::run_read(ReadTask& read, WallMs log_time) {
   read.state = ReadTask::State::kRunning;
-  auto command = decoded(read.command);
-  Bytes nested;
-  if (only_if_small) {
-    limit_to_small(command, nested);
+  const auto command = decoded(read.command);
+  // These two have no memory limit, so they do not report their size.
+  const bool is_string = command.op == Op::kGet || command.op == Op::kGetRange;
+  kv::LongRead result;
+  if (!is_string || allocate(kv::value_bytes(command, state_.machine->table()))) {
+    result = state_.machine->read_supervised(command, {log_time}, *this);
   }
-  auto result = state_.machine->read_supervised(command, {log_time}, *this);
-  // The error may be inside a transaction's reply. A value with the same text only has to wait.
-  if (only_if_small &&
-      result.reply.find(kv::over_memory_limit(kSmallWorkBytes, false).detail) != Bytes::npos) {
+  if (claim_.denied_bytes > 0) {
     read.state = ReadTask::State::kWaiting;
-    read.is_large = true;
+    read.needed_bytes = kRetryFactor * claim_.denied_bytes;
     return;
   }
-  if (read.state == ReadTask::State::kRunning) {
-    read.state = ReadTask::State::kDone;
-    read.result = std::move(result);
-    read.unsent = kv::PartialReplay(read.result.reply);
-    read.index = state_.machine->applied();
+  if (read.state != ReadTask::State::kRunning) {  // it waits for the disk
+    return read.leave_queue();
   }
+  read.state = ReadTask::State::kDone;
+  read.result = std::move(result);
+  read.unsent = kv::PartialReplay(read.result.reply);
+  read.index = state_.machine->applied();
   if (read.memory != nullptr) {
-    if (read.is_done()) {  // its client is charged for the reply before the next read starts
-      runtime_.wake(read.conn);
-    }
+    runtime_.wake(read.conn);  // its client is charged for the reply before the next read starts
     read.memory.reset();
   }
 }
 
+std::size_t Worker::end_claim() {
+  const auto claim = std::exchange(claim_, {});
+  if (claim.denied_bytes == 0) {
+    claim.item->release();
+  }
+  return kRetryFactor * claim.denied_bytes;
+}
+
+// An evaluation must run its other commands exactly as applying them will.
+bool Worker::may_refuse() const {
+  return claim_.read != nullptr || (claim_.item != nullptr && command_.script != nullptr);
+}
+
+bool Worker::allocate(std::size_t bytes) {
+  if (!is_busy()) {  // a short read, which writes straight to its connection
+    return true;
+  }
+  usage_.call = std::max(usage_.call, bytes);
+  return take_memory();
+}
+
+void Worker::hold_memory(std::size_t bytes) {
+  usage_.lua = std::max(usage_.lua, bytes);
+  take_memory();
+}
+
+bool Worker::take_memory() {
+  const bool script_ends = command_.script != nullptr && (command_.killed || command_.lacks_memory);
+  if (claim_.denied_bytes > 0 || (script_ends && may_refuse())) {
+    return false;
+  }
+  const auto bytes = usage_.call + usage_.lua + usage_.fetched;
+  if (bytes <= memory_.small_bytes()) {
+    return true;
+  }
+  if (claim_.read != nullptr) {
+    claim_.item = &memory_of(*claim_.read);
+  }
+  if (!may_refuse() || task_memory().admit(bytes)) {
+    task_memory().charge(bytes);
+    note_large_progress();
+    return true;
+  }
+  if (claim_.is_last_attempt) {
+    command_.lacks_memory = true;
+    task_memory().pause();
+  } else {
+    claim_.denied_bytes = bytes;
+  }
+  return false;
+}
+
 bool Worker::fetch(const std::vector<kv::ColdRow>& rows) {
+  if (claim_.denied_bytes > 0) {
+    return false;
+  }
   if (restartable_ != nullptr && ColdFetcher::is_one_part(rows)) {
     restartable_->state = ReadTask::State::kWaiting;
     cold_.request(rows, restartable_->conn);
     return false;
   }
-  if (command_.script != nullptr) {  // nothing is evicted before it ends
-    for (const auto& row : rows) {
-      command_.fetched_bytes += row.bytes;
-    }
-    if (command_.fetched_bytes > kSmallWorkBytes) {
-      hold_memory(command_.lua_bytes);
-    }
+  for (const auto& row : rows) {
+    usage_.fetched += row.bytes;
+  }
+  // Without the rows, an evaluation is void. A script that only has to fail therefore gets them.
+  if (!take_memory() && claim_.denied_bytes > 0) {
+    return false;
   }
   cold_.request(rows, ConnId());
   do {
@@ -286,15 +335,9 @@ bool Worker::fetch(const std::vector<kv::ColdRow>& rows) {
   return true;
 }
 
-void Worker::begin_command() { command_ = {ScriptTimer(runtime_.now().mono)}; }
-
-// Older work is running meanwhile, so the event loop does not sleep, and no wake-up is needed.
-void Worker::hold_memory(std::size_t bytes) {
-  command_.lua_bytes = bytes;
-  while (!script_memory_.admit(bytes + command_.fetched_bytes) && !script_interruption()) {
-    command_.waited_for_memory = true;
-    Fiber::suspend();
-  }
+void Worker::begin_command() {
+  command_ = {ScriptTimer(runtime_.now().mono)};
+  usage_ = {};
 }
 
 std::optional<Error> Worker::script_interruption() const {
@@ -304,15 +347,15 @@ std::optional<Error> Worker::script_interruption() const {
   if (command_.killed) {
     return Error{ErrorCode::kGeneric, "Script killed by user with SCRIPT KILL; nothing was done"};
   }
-  auto late = command_.timer.check(runtime_.options(), runtime_.now().mono);
-  if (late && command_.waited_for_memory) {
-    late->detail += "; it waited for memory that other commands were using";
+  if (command_.lacks_memory || claim_.denied_bytes > 0) {
+    return Error{ErrorCode::kOom,
+                 "the script waited for memory that other commands were using; nothing was done"};
   }
-  return late;
+  return command_.timer.check(runtime_.options(), runtime_.now().mono);
 }
 
 bool Worker::is_batch_over() const {
-  return cancelled_ || runtime_.now().mono - started_ >= kMaxBatchTime;
+  return cancelled_ || claim_.denied_bytes > 0 || runtime_.now().mono - started_ >= kMaxBatchTime;
 }
 
 // The levels are redis.LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE and LOG_WARNING.

@@ -1,5 +1,8 @@
 // Runs a partition's work on a fiber, one task at a time and one slice in each event-loop
 // iteration. While a task is suspended, the partition's state machine is locked.
+//
+// A task therefore never waits for WorkMemory. A read or a script that is denied memory ends
+// without effect, and starts again when it has reserved some. Every other task is only charged.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +13,7 @@
 
 #include "base/fiber.h"
 #include "kv/evaluation/supervisor.h"
+#include "kv/memory_observer.h"
 #include "node/ordered/applied_state.h"
 #include "node/ordered/cold_fetcher.h"
 #include "node/ordered/read_task.h"
@@ -18,16 +22,16 @@
 
 namespace kvorum::node {
 
-class Worker final : public kv::Supervisor {
+class Worker final : public kv::Supervisor, private kv::MemoryObserver {
  public:
   enum class Task : std::uint8_t { kApply, kEvaluate, kRead, kRestore, kCheckpoint, kLoad };
 
   Worker(Runtime& runtime, AppliedState& state, ColdFetcher& cold, WorkMemory& memory)
-      : runtime_(runtime),
+      : MemoryObserver(memory.small_bytes()),
+        runtime_(runtime),
         state_(state),
         cold_(cold),
-        memory_(memory),
-        script_memory_(memory, state.id, WorkMemory::Kind::kScript) {}
+        memory_(memory) {}
 
   WorkMemory& memory() { return memory_; }
   bool is_busy() const { return fiber_.is_active(); }
@@ -42,6 +46,9 @@ class Worker final : public kv::Supervisor {
   // Whether the current task may outlast the timeout of the requests that wait for it. A script
   // that ends within the default limit does not count, so a queue of endless loops times out.
   bool is_long() const;
+  // For a request that has reached its timeout: when the large commands ahead of it last advanced,
+  // if that is recent. It waits for WorkMemory, for client memory, or else for this worker.
+  std::optional<Instant> progress_ahead(bool waits_for_memory, bool waits_for_clients) const;
   // Whether the keys may be read. If not, the connection is woken once they may.
   bool await_unlocked(ConnId conn);
 
@@ -71,8 +78,14 @@ class Worker final : public kv::Supervisor {
 
   // For the task itself.
   bool has_yielded() const { return yielded_; }
-  // `only_if_small`: a large read goes back to waiting.
-  void run_read(ReadTask& read, WallMs log_time, bool only_if_small = false);
+  void run_read(ReadTask& read, WallMs log_time);
+  // The scripts of an evaluation take their memory from `item`. On the last attempt, one that is
+  // denied fails with an error.
+  void begin_claim(WorkMemory::Item& item, bool is_last_attempt) {
+    claim_ = {.item = &item, .is_last_attempt = is_last_attempt};
+  }
+  // Returns 0, or else the results are void, and this is what to reserve for the next attempt.
+  std::size_t end_claim();
 
   // kv::Supervisor
   bool fetch(const std::vector<kv::ColdRow>& rows) override;
@@ -83,8 +96,7 @@ class Worker final : public kv::Supervisor {
   }
   void set_script(const Command* command) override {
     command_.script = command;
-    command_.lua_bytes = command_.fetched_bytes = 0;
-    script_memory_.release();
+    command_.lacks_memory = false;
   }
   void hold_memory(std::size_t bytes) override;
   std::optional<Error> script_interruption() const override;
@@ -96,15 +108,32 @@ class Worker final : public kv::Supervisor {
     ScriptTimer timer;
     const Command* script = nullptr;
     bool killed = false;
-    bool waited_for_memory = false;
+    bool lacks_memory = false;  // its script has to fail
     std::size_t log_lines = 0;
-    std::size_t lua_bytes = 0;
-    std::size_t fetched_bytes = 0;  // by the script
+  };
+  // The peaks of the running command, in bytes.
+  struct Usage {
+    std::size_t call = 0;  // the reply and working memory of a command, or of a script's call
+    std::size_t lua = 0;
+    std::size_t fetched = 0;  // nothing is evicted before the task ends
+  };
+  // Of a task that can start again.
+  struct Claim {
+    WorkMemory::Item* item = nullptr;  // a read gets one when it needs much memory
+    ReadTask* read = nullptr;
+    bool is_last_attempt = false;
+    std::size_t denied_bytes = 0;
   };
 
+  // kv::MemoryObserver
+  bool may_refuse() const override;
+  bool allocate(std::size_t bytes) override;
+
+  // Takes `usage_` from the account. False: the command must not allocate it.
+  bool take_memory();
+  WorkMemory::Item& task_memory() { return claim_.item != nullptr ? *claim_.item : charged_; }
+  void note_large_progress();
   void start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time);
-  // An upper bound for its reply and the data that it fetches. 0 if it is short, or a script.
-  std::size_t work_bytes(const ReadTask& read) const;
   WorkMemory::Item& memory_of(ReadTask& read);
   void add_waiter(ConnId conn);
   void wake_waiters();
@@ -115,12 +144,13 @@ class Worker final : public kv::Supervisor {
   AppliedState& state_;
   ColdFetcher& cold_;
   WorkMemory& memory_;
-  WorkMemory::Item script_memory_;
+  WorkMemory::Item charged_{memory_, WorkMemory::Kind::kCommand};  // of a task without a claim
   Fiber fiber_;
   std::uint64_t ran_in_ = 0;  // iterations
   std::uint64_t paused_in_ = 0;
   Instant applied_at_;
   Instant progressed_at_;
+  Instant large_progressed_at_ = Instant::min();  // of a task that held much memory
   std::vector<ConnId> waiters_;
   bool defers_read_scripts_ = false;
   std::shared_ptr<const void> read_token_ = std::make_shared<char>();
@@ -130,12 +160,13 @@ class Worker final : public kv::Supervisor {
   Instant started_;
   kv::Machine::Summary before_;
   bool yielded_ = false;
-  bool holds_memory_ = false;  // it is a long read
   bool cancelled_ = false;
   bool is_finishing_ = false;
   bool waits_for_disk_ = false;
   ReadTask* restartable_ = nullptr;  // a read that ends instead of waiting for the disk
   RunningCommand command_;
+  Usage usage_;
+  Claim claim_;
 };
 
 }  // namespace kvorum::node

@@ -4,16 +4,20 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "kv/commands/execute.h"
+#include "kv/opcodes.h"
+#include "kv/storage/table.h"
+#include "model/calls.h"
+#include "model/keys.h"
 #include "model/partitions.h"
 #include "node/cluster/keyspace_change.h"
+#include "node/commands/arguments.h"
 #include "node/options.h"
 #include "node/ordered/read.h"
 
 namespace kvorum::node {
 namespace {
 
-// Of Session::owed: above, no further write begins.
-constexpr std::size_t kOwedBytes = std::size_t{4} << 20;
 // From this size, the outbox takes over the buffer of a saved command.
 constexpr std::size_t kAdoptedBytes = std::size_t{1} << 20;
 
@@ -25,6 +29,44 @@ std::size_t advance_charge(const ClientMemory& memory, Op op, std::size_t estima
   }
   const auto half = memory.limit() / 2;
   return std::min(estimate, half - std::min(memory.used(), half));
+}
+
+void owe_reply(Session& session, Pending& pending, Op op, std::size_t bytes) {
+  session.owed += bytes - std::exchange(pending.owed, bytes);
+  // In advance, because one log entry may produce the replies of many clients.
+  pending.charge.add(advance_charge(session.account->memory(), op, bytes));
+}
+
+// A script takes its memory while the leader evaluates it.
+bool may_return_data(const Command& write) {
+  return kv::any_command(write, [](const Command& one) {
+    return one.op == Op::kCall ? !is_script(one) && !cmd::spec_of(one).has(cmd::kShortReply)
+           : one.op == Op::kSet
+               ? one.has(kReturnOld)
+               : one.op == Op::kGetDel || one.op == Op::kGetEx || !is_write(one.op);
+  });
+}
+
+std::size_t write_reply_bytes(const kv::Machine& machine, const Command& write) {
+  if (!is_once(write.op)) [[likely]] {
+    return machine.value_bytes(write);
+  }
+  Reader reader(write.args[0]);
+  Command inner;
+  return decode(reader, inner) && kv::well_formed(inner) ? machine.value_bytes(inner) : 0;
+}
+
+// A script may read all of the keys that it declares.
+std::size_t read_reply_bytes(const kv::Machine& machine, const OrderedRead& read) {
+  const auto command = read.command();
+  auto bytes = machine.value_bytes(command);
+  if (read.task() != nullptr && read.task()->holds_script) {
+    each_key(command, [&](ByteView key) {
+      const auto* const row = machine.table().find(key);
+      bytes += row != nullptr ? machine.table().value_bytes(*row) : 0;
+    });
+  }
+  return bytes;
 }
 
 }  // namespace
@@ -53,16 +95,82 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
     }
     return {};
   }
-  if (const auto bytes = target_.is_locked() ? 0 : target_.machine().value_bytes(command);
-      bytes > 0) {
-    auto& pending = session.queue[session.started - 1];
-    pending.owed = bytes;
-    // In advance, because one log entry may produce the replies of many clients.
-    pending.charge.add(advance_charge(session.account->memory(), command.op, bytes));
-    session.owed += bytes;
+  // The keys of a locked partition cannot be measured.
+  const auto bytes = target_.is_locked() ? target_.machine().table().logical_bytes()
+                                         : write_reply_bytes(target_.machine(), command);
+  if (bytes > 0) {
+    if (target_.reply_turns().is_large(bytes) && may_return_data(command)) {
+      start_large(session, command);
+      return {};
+    }
+    if (!target_.is_locked()) {
+      owe_reply(session, session.queue[session.started - 1], command.op, bytes);
+    }
   }
   submit(target_, command, session.id);
   return {};
+}
+
+void OrderedWrite::start_large(Session& session, const Command& command) {
+  auto& pending = session.queue[session.started - 1];
+  if (take_turn(session, command)) {
+    owe_reply(session, pending, command.op, *reply_bytes_);
+    return submit(target_, command, session.id);
+  }
+  if (session.started > 1) {  // it would not hear of its turn
+    turn_.reset();
+    reply_bytes_.reset();
+  }
+  is_deferred_ = true;
+  pending.owed = kOwedBytes + 1;
+  session.owed += pending.owed;
+  if (saved_command.empty()) {
+    encode(command, saved_command);
+  }
+}
+
+void OrderedWrite::resume(Session& session) {
+  if (!target_.serves()) {  // it times out without effect
+    return turn_.reset();
+  }
+  const auto command = decoded(saved_command);
+  if (take_turn(session, command)) {
+    is_deferred_ = false;
+    owe_reply(session, session.queue.front(), command.op, *reply_bytes_);
+    submit(target_, command, session.id);
+  }
+}
+
+bool OrderedWrite::take_turn(const Session& session, const Command& command) {
+  if (!reply_bytes_) {
+    if (!target_.worker().await_unlocked(session.id)) {
+      return false;
+    }
+    reply_bytes_ = write_reply_bytes(target_.machine(), command);
+  }
+  auto& turns = target_.reply_turns();
+  if (!turns.is_large(*reply_bytes_)) {
+    return true;
+  }
+  if (turns.expects_large() && !deps_.sessions.has_memory(session, *reply_bytes_)) {
+    ReplyTurns::pause(turn_);
+    return false;
+  }
+  return turns.admit(turn_, *reply_bytes_, session.id);
+}
+
+Error OrderedWrite::refusal() const {
+  if (ReplyTurns::waits(turn_)) {
+    return {ErrorCode::kOom,
+            "the write waited for memory that other commands were using; nothing was done"};
+  }
+  if (is_deferred_ && reply_bytes_ && target_.serves()) {
+    return deps_.sessions.memory().refuse();
+  }
+  return target_.is_locked() && target_.raft().leader()
+             ? Error{ErrorCode::kNoLeader,
+                     "the database is busy with a long command; nothing was done"}
+             : deps_.groups.no_leader(target_.id());
 }
 
 void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn) {
@@ -85,6 +193,10 @@ std::optional<Error> OrderedWrite::cancel(Session& session) {
   for (const auto* const target : partitions) {
     recent = std::max(recent, target->progress().recent());
   }
+  if (is_deferred_) {
+    recent = std::max(recent, target_.worker().progress_ahead(ReplyTurns::waits(turn_),
+                                                              reply_bytes_.has_value()));
+  }
   if (const auto progress = applying ? applying : recent) {
     session.stalled = *progress;
     return std::nullopt;
@@ -104,13 +216,10 @@ std::optional<Error> OrderedWrite::cancel(Session& session) {
     }
     read->on_write_cancelled(session);
   }
-  if (!never_sent && !KVORUM_MUTANT(kUnknownAsFailure)) {
+  if (!never_sent && !is_deferred_ && !KVORUM_MUTANT(kUnknownAsFailure)) {
     return Error{ErrorCode::kUnknown, {}};
   }
-  return target_.is_locked() && target_.raft().leader()
-             ? Error{ErrorCode::kNoLeader,
-                     "the database is busy with a long command; nothing was done"}
-             : deps_.groups.no_leader(target_.id());
+  return refusal();
 }
 
 std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool started) {
@@ -119,9 +228,10 @@ std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool st
       target->outbox().abandon(session.id);
     }
   }
-  return started ? Error{ErrorCode::kUnknown,
-                         "the keyspace was dropped while the command was in progress"}
-                 : deps_.keyspaces.missing();
+  return started && !is_deferred_
+             ? Error{ErrorCode::kUnknown,
+                     "the keyspace was dropped while the command was in progress"}
+             : deps_.keyspaces.missing();
 }
 
 bool OrderedWrite::uses(PartitionId id) const {
@@ -173,7 +283,7 @@ std::size_t OrderedWrite::count_reads_ahead(Session& session) {
     if (read == nullptr || ahead.owed > 0) {
       break;
     }
-    ahead.owed = 1 + target_.machine().value_bytes(read->command());
+    ahead.owed = 1 + read_reply_bytes(target_.machine(), *read);
     session.owed += ahead.owed;
   }
   return session.owed;

@@ -13,6 +13,7 @@
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partition_scope.h"
 #include "node/ordered/partitions.h"
+#include "node/ordered/reply_turns.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
 #include "node/session/sessions.h"
@@ -22,6 +23,8 @@ namespace kvorum::node {
 class OrderedWrite final : public DataRequest {
  public:
   static constexpr Kind kKind = Kind::kOrderedWrite;
+  // Of Session::owed: above, no further write begins.
+  static constexpr std::size_t kOwedBytes = std::size_t{4} << 20;
   enum class Scope : std::uint8_t { kPartition, kKeyspace, kAllDatabases };
   // Shared by all requests of this type, which it outlives.
   struct Deps {
@@ -50,7 +53,12 @@ class OrderedWrite final : public DataRequest {
   // The databases of a FLUSHALL, and the replicas of a FLUSHDB, may have changed.
   bool needs_new_route() const override { return !partition || !target_.serves(); }
   Result<void> start(Session& session, const Command& command) override;
-  bool ready(Session&) override { return false; }
+  bool ready(Session& session) override {
+    if (is_deferred_) {
+      resume(session);
+    }
+    return false;
+  }
   void reply(Session&) override {}
   // The reads that relied on this write need a ReadIndex round of their own now.
   std::optional<Error> cancel(Session& session) override;
@@ -58,13 +66,27 @@ class OrderedWrite final : public DataRequest {
   bool uses(PartitionId id) const override;
 
   Partition& target() const { return target_; }
-  bool is_sent() const { return seals_ != target_.outbox().seals(); }
+  bool is_sent() const { return !is_deferred_ && seals_ != target_.outbox().seals(); }
   // The partitions that have not applied it.
   std::size_t outstanding() const { return outstanding_; }
   // Returns whether that was the last partition.
   bool on_applied() { return --outstanding_ == 0; }
+  // `long_bytes`: the size of its reply if that is longer than kReplyPartBytes.
+  void on_replied(std::size_t long_bytes) const {
+    if (turn_ != nullptr) {
+      target_.reply_turns().on_reply(long_bytes);
+    }
+  }
 
  private:
+  // For a write whose reply may be large. It submits the write, or defers it until its turn.
+  void start_large(Session& session, const Command& command);
+  // Tries again, once it is first in its queue.
+  void resume(Session& session);
+  // Whether it may be submitted. If not, the session is woken when that may have changed.
+  bool take_turn(const Session& session, const Command& command);
+  // Why a write has timed out before it was sent.
+  Error refusal() const;
   void submit(Partition& target, const Command& command, ConnId conn);
   // Fills `flushed_`, unless this node lacks one of the replicas.
   Result<void> list_databases(const Session& session);
@@ -80,6 +102,10 @@ class OrderedWrite final : public DataRequest {
   std::unique_ptr<std::vector<PartitionId>> flushed_;  // with Scope::kAllDatabases, once started
   std::uint64_t seals_ = 0;                            // Outbox::seals() when it was added
   std::size_t outstanding_ = 0;
+  // It has started, and is not in the outbox yet. No write starts behind it.
+  bool is_deferred_ = false;
+  std::optional<std::size_t> reply_bytes_;  // an upper limit, if it has needed one for its turn
+  std::shared_ptr<ReplyTurns::Turn> turn_;
 };
 
 }  // namespace kvorum::node

@@ -109,6 +109,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   receipt.client = applied.client.value();
   receipt.seq = applied.seq;
   session->see(applied.partition, applied.version.index());
+  write.on_replied(long_reply.size());
   if (!long_reply.empty()) {
     auto streamed = std::make_unique<StreamedReply>(deps_.runtime, deps_.sessions, write.terms(),
                                                     share(std::move(long_reply)));
@@ -134,7 +135,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
     deps_.pipeline.reply_first(*session);
   }
   if (session->queue.size() > session->started || next_read() != nullptr || is_part() ||
-      session->ends) {
+      session->ends || session->owed > OrderedWrite::kOwedBytes) {  // as with a deferred write
     deps_.runtime.wake(conn);
   }
 }

@@ -83,7 +83,8 @@ class MemoryBudget {
   SharedTotal writing_;
   SharedTotal log_cache_;
   WorkMemory work_{
-      work_memory_limit(runtime_.options().memory_share, runtime_.options().memory_budget)};
+      work_memory_limit(runtime_.options().memory_share, runtime_.options().memory_budget),
+      runtime_.options().work_memory_divisor};
   std::vector<std::unique_ptr<kv::Machine>> discarded_;
   Timer free_pause_{runtime_.timers()};
 };

@@ -40,13 +40,11 @@ bool WorkMemory::drain(Instant now) {
 }
 
 void WorkMemory::check_invariants() const {
-  std::size_t held = 0;
   std::size_t charged = 0;
   for (const Item* item : holders_) {
-    held += item->bytes_;
     charged += item->charged_;
   }
-  CHECK(held == held_ && charged == charged_, "work memory differs from what its items hold");
+  CHECK(charged == charged_, "work memory differs from what its items hold");
   for (const Item* item : {overdrawn_, overdrawn_fetch_}) {
     CHECK(item == nullptr || item->holds(), "an overdraft belongs to an item that holds nothing");
   }
@@ -80,10 +78,10 @@ void WorkMemory::Item::charge(std::size_t bytes) {
 }
 
 bool WorkMemory::Item::fits(std::size_t bytes) const {
-  if (bytes <= kSmallBytes) {
+  if (bytes <= memory_.small_bytes_) {
     return true;
   }
-  const auto limit = memory_.limit_;
+  const auto shared = memory_.shared_bytes_;
   const Item* const overdrawn = memory_.overdrawn_;
   std::size_t others = 0;
   std::size_t commands = 0;
@@ -93,19 +91,18 @@ bool WorkMemory::Item::fits(std::size_t bytes) const {
       commands += item->kind_ == Kind::kCommand ? item->bytes_ : 0;
     }
   }
-  const auto overdraft = overdrawn != nullptr ? overdrawn->bytes_ : 0;
   // A script may keep the overdraft for minutes, so one command may use what it leaves of it.
-  if (kind_ == Kind::kCommand && overdrawn != nullptr && overdrawn->kind_ == Kind::kScript &&
-      commands == 0 &&
-      (overdraft <= limit / 2 || overdraft + bytes <= memory_.limits_.command_bytes)) {
+  if (kind_ == Kind::kCommand && commands == 0 && overdrawn != nullptr &&
+      overdrawn->kind_ == Kind::kScript &&
+      (overdrawn->bytes_ <= shared || overdrawn->bytes_ + bytes <= memory_.limits_.command_bytes)) {
     return true;
   }
   // Beyond this, finished replies would get their clients disconnected.
   if (kind_ == Kind::kCommand && commands + bytes > memory_.limits_.client_bytes / 2) {
     return false;
   }
-  // However large the overdraft is, it leaves half of the account to the others.
-  return memory_.unqueued_bytes() + std::min(overdraft, limit / 2) + others + bytes <= limit;
+  // One database's backlog must leave some room for the others.
+  return std::min(memory_.unqueued_bytes(), shared / 2) + others + bytes <= shared;
 }
 
 bool WorkMemory::Item::may_take_overdraft() const {
@@ -123,14 +120,11 @@ void WorkMemory::Item::hold(std::size_t bytes) {
     state_ = State::kHolding;
     memory_.holders_.push_back(this);
   }
-  if (bytes > bytes_) {
-    memory_.held_ += bytes - std::exchange(bytes_, bytes);
-  }
+  bytes_ = std::max(bytes_, bytes);
 }
 
 void WorkMemory::Item::leave() {
   if (holds()) {
-    memory_.held_ -= bytes_;
     memory_.charged_ -= charged_;
     overdraft() = overdraft() == this ? nullptr : overdraft();
   }

@@ -1,13 +1,14 @@
 // The one account for memory in transit, shared by all keyspaces (docs/internals/memory.md).
 //
-// Work that can wait asks for its bytes before it allocates them. If they do not fit, it waits
-// without holding memory or a lock, and the oldest waiter gets the overdraft, which has no limit.
+// Work that can wait asks for its bytes before it allocates them. It shares half of the account.
+// The other half is set aside for the overdraft, with which one item at a time may have any size.
+// An item that does not fit waits without memory or locks, and the oldest gets the overdraft next.
 // Work that cannot wait, such as applying the log, is only charged.
 //
 // Invariants:
 //  - An item waits or holds bytes, never both, so no waiter delays the holder of an overdraft.
 //  - An overdraft has at most one holder, which keeps it until it releases its bytes.
-//  - The totals are the sums over the holders.
+//  - What is charged is the sum over the holders.
 #pragma once
 
 #include <cstddef>
@@ -23,9 +24,6 @@ namespace kvorum::node {
 
 class WorkMemory {
  public:
-  // Work up to this size never waits. A partition runs one task and one fetch at a time.
-  static constexpr std::size_t kSmallBytes = std::size_t{1} << 20;
-
   enum class Kind : std::uint8_t {
     kFetch,    // brief, and shared by unrelated requests, so fetches have their own overdraft
     kCommand,  // its reply becomes client memory
@@ -90,7 +88,9 @@ class WorkMemory {
     std::size_t client_bytes = SIZE_MAX;
   };
 
-  explicit WorkMemory(std::size_t limit) : limit_(limit) {}
+  // With a `divisor`, work that is so many times smaller has to wait (Options).
+  explicit WorkMemory(std::size_t limit, std::size_t divisor = 1)
+      : limit_(limit), shared_bytes_(limit / 2 / divisor), small_bytes_(kSmallBytes / divisor) {}
   // The items of requests may be destroyed later.
   ~WorkMemory();
   WorkMemory(const WorkMemory&) = delete;
@@ -101,16 +101,20 @@ class WorkMemory {
   void set_reserved(std::size_t bytes) { reserved_ = bytes; }
   // Other nodes' writes that the leaders on this node have yet to propose.
   SharedTotal& forwarded() { return forwarded_; }
+  // Large writes that are on their way to this node's disk.
+  SharedTotal& incoming() { return incoming_; }
   // Replies that wait until their commands are applied.
   SharedTotal& replies() { return replies_; }
 
   std::size_t limit() const { return limit_; }
+  // Work up to this size never waits. A partition runs one task and one fetch at a time.
+  std::size_t small_bytes() const { return small_bytes_; }
   // What is allocated. Reservations that are not used yet do not count.
   std::size_t used() const { return charged_ + unqueued_bytes(); }
   bool has_waiters() const { return !waiters_.empty(); }
-  // Whether no request, task or entry holds or awaits memory.
+  // Whether no request or task holds or awaits memory.
   bool is_idle() const {
-    return holders_.empty() && waiters_.empty() && forwarded_.bytes() + replies_.bytes() == 0;
+    return holders_.empty() && waiters_.empty() && charged_ + forwarded_.bytes() == 0;
   }
   // What the windows of all transfers may hold. They yield to the items, but never stop.
   std::size_t transfer_limit() const;
@@ -126,15 +130,21 @@ class WorkMemory {
   bool drain(Instant now);
 
  private:
-  std::size_t unqueued_bytes() const { return reserved_ + forwarded_.bytes() + replies_.bytes(); }
+  static constexpr std::size_t kSmallBytes = std::size_t{1} << 20;
+
+  std::size_t unqueued_bytes() const {
+    return reserved_ + forwarded_.bytes() + incoming_.bytes() + replies_.bytes();
+  }
   void check_invariants() const;
 
   const std::size_t limit_;
+  const std::size_t shared_bytes_;
+  const std::size_t small_bytes_;
   Limits limits_;
-  std::size_t held_ = 0;
   std::size_t charged_ = 0;
   std::size_t reserved_ = 0;
   SharedTotal forwarded_;
+  SharedTotal incoming_;
   SharedTotal replies_;
   std::vector<Item*> holders_;
   std::vector<Item*> waiters_;  // oldest first

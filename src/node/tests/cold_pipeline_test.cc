@@ -58,6 +58,36 @@ TEST_F(ColdPipeline, ScriptsAndSortFindTheKeysThatAWriteNamed) {
             "[\"" + std::string(100, 'v') + "\"]");
 }
 
+TEST_F(ColdPipeline, AReadKeepsTheChunkThatLeadsItToTheNext) {
+  std::string add = "ZADD scores";
+  for (int i = 0; i < 200; ++i) {
+    add += " " + std::to_string(i) + " player" + std::to_string(i);
+  }
+  ASSERT_EQ(cluster_.ask(1, add), "200");
+  for (int i = 0; i < 200; i += 40) {
+    EXPECT_EQ(last_reply({"ZRANK scores player" + std::to_string(i)}), std::to_string(i));
+  }
+}
+
+// The two values arrive in different fetches.
+TEST_F(ColdPipeline, AnMgetKeepsOneValueWhileItFetchesAnother) {
+  const std::string value(100, 'v');
+  ASSERT_EQ(cluster_.ask(1, "SET other " + value), "OK");
+  cluster_.run_for(300ms);
+  const auto& machine = *cluster_.node(1).node->machine(PartitionId(1));
+  const auto cold = machine.cold();
+  cluster_.node(1).fetches_held = true;
+  cluster_.send(1, cluster_.connect(1), words("GET long"));
+  cluster_.run_for(20ms);
+  const auto conn = cluster_.connect(1);
+  cluster_.send(1, conn, words("MGET long other"));
+  cluster_.run_for(20ms);
+  cluster_.node(1).fetches_held = false;
+  ASSERT_TRUE(cluster_.run_until([&] { return !cluster_.replies(1, conn).empty(); }));
+  EXPECT_THAT(cluster_.replies(1, conn).back(), testing::StartsWith("[\"" + value));
+  EXPECT_TRUE(cluster_.run_until([&] { return machine.cold() == cold; })) << "nothing is kept";
+}
+
 // The write's key arrives while the partition still looks for the keys of the reads behind it.
 TEST(ColdEntry, KeepsTheValuesThatHaveArrivedUntilItIsApplied) {
   TestCluster cluster(1, 1, [](Options& options) {

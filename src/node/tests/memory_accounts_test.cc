@@ -52,6 +52,16 @@ struct SharedWorkMemory : testing::Test {
     cluster.run_for(20ms);
     return cluster.node(1).fetches.size();
   }
+  // All but the EXEC of a transaction that writes, and returns the list.
+  static void queue_transaction(TestClient& client) {
+    client.packet({"MULTI", "INCR n", "LRANGE list 0 -1"});
+  }
+  std::string ask(const std::string& keyspace, const std::string& line) {
+    return TestClient(cluster, 1, keyspace).ask(line);
+  }
+  bool is_idle() {
+    return cluster.run_until([&] { return !cluster.node(1).node->uses_work_memory(); }, 1s);
+  }
   bool receives(const TestClient& client, std::size_t bytes) {
     cluster.node(1).fetches_held = false;
     return cluster.run_until([&] { return client.last().size() >= bytes; }, 2s);
@@ -177,13 +187,13 @@ TEST_F(SharedWorkMemory, AScriptWaitsBeforeItFetchesMuch) {
 }
 
 TEST_F(SharedWorkMemory, ALeaderlessFetchWaitsForItsTurn) {
-  auto first = with_list("0");
+  auto first = with_string("0", 5 * kMega);
   auto second = with_string("fast", 5 * kMega);
-  start(first, "LRANGE list 0 -1");
+  start(first, "GET k");
   EXPECT_EQ(start(second, "GET k"), 1U);
   EXPECT_EQ(second.last().size(), 2U);
   EXPECT_TRUE(receives(second, 5 * kMega));
-  EXPECT_TRUE(receives(first, 10 * kMega));
+  EXPECT_TRUE(receives(first, 5 * kMega));
   EXPECT_FALSE(cluster.node(1).node->uses_work_memory());
 }
 
@@ -201,6 +211,140 @@ TEST_F(SharedWorkMemory, ALongScriptDoesNotDelayReadsOfOtherDatabases) {
   EXPECT_TRUE(receives(small, 3 * kMega));
   EXPECT_TRUE(receives(large, 10 * kMega));
   EXPECT_EQ(runner.last(), "OK") << "it is still running";
+}
+
+TEST_F(SharedWorkMemory, WritesWithLongRepliesTakeTurnsInTheOrderOfTheirConnection) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  queue_transaction(first);
+  queue_transaction(second);
+  EXPECT_EQ(start(first, "EXEC"), 1U);
+  const auto before = second.count();
+  EXPECT_EQ(start(second, "EXEC"), 1U);
+  second.send("INCR n");
+  second.send("GET n");
+  EXPECT_EQ(ask("1", "SET other 1"), "OK") << "a waiting write delays no other client";
+  EXPECT_EQ(ask("1", "EXISTS n"), "0");
+  EXPECT_TRUE(receives(first, 10 * kMega));
+  ASSERT_TRUE(cluster.run_until([&] { return second.count() == before + 3; }));
+  const auto& replies = cluster.replies(1, second.conn());
+  EXPECT_GT(replies[before].size(), 10 * kMega);
+  EXPECT_EQ(replies[before + 1], "2");
+  EXPECT_EQ(replies[before + 2], "\"2\"");
+  EXPECT_TRUE(is_idle());
+}
+
+TEST_F(SharedWorkMemory, AWriteBehindAnotherWriteOfItsConnectionGetsItsTurn) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  second.send("SET other 1");
+  EXPECT_EQ(start(second, "LPOP list 100"), 1U);
+  EXPECT_EQ(second.last(), "OK");
+  EXPECT_TRUE(receives(second, 10 * kMega));
+}
+
+TEST_F(SharedWorkMemory, AWriteThatWaitsInVainHasNoEffect) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  queue_transaction(second);
+  EXPECT_THAT(second.ask("EXEC"), StartsWith("-OOM the write waited for memory"));
+  cluster.node(1).fetches_held = false;
+  EXPECT_TRUE(is_idle());
+  EXPECT_EQ(second.ask("EXISTS n"), "0");
+}
+
+TEST_F(SharedWorkMemory, AWriteThatIsNotCommittedGivesUpItsTurn) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  queue_transaction(first);
+  cluster.node(1).disk_held = true;
+  first.send("EXEC");
+  EXPECT_EQ(start(second, "LRANGE list 0 -1"), 0U);
+  EXPECT_TRUE(receives(second, 10 * kMega));
+  cluster.node(1).disk_held = false;
+  EXPECT_TRUE(receives(first, 10 * kMega));
+}
+
+TEST_F(SharedWorkMemory, WritesWhoseRepliesTurnOutShortShareALogEntry) {
+  std::vector<TestClient> clients(1, TestClient(cluster, 1, "0"));
+  for (int i = 1; i <= 100; ++i) {
+    cluster.send(1, clients[0].conn(),
+                 {"XADD", "s", std::to_string(i), "f", Bytes(kMega / 10, 'v')});
+  }
+  cluster.run_for(3s);
+  clients[0].packet({"MULTI", "INCR n", "XRANGE s 50 50", "EXEC"});
+  while (clients.size() < 20) {
+    clients.emplace_back(cluster, 1, "0");
+  }
+  for (auto& client : clients) {
+    client.packet({"MULTI", "INCR n", "XRANGE s 50 50"});
+  }
+  const auto& machine = *cluster.node(1).node->machine(PartitionId(1));
+  const auto before = machine.applied().value();
+  for (auto& client : clients) {
+    client.send("EXEC");
+  }
+  ASSERT_TRUE(receives(clients.back(), kMega / 10));
+  EXPECT_THAT(clients.back().last(), StartsWith("[21"));
+  EXPECT_LT(machine.applied().value() - before, 10U);
+}
+
+TEST_F(SharedWorkMemory, AScriptJustBeforeAWriteWaitsForItsTurn) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  const auto before = second.count();
+  second.send("EVAL_RO return#redis.call('LRANGE',KEYS[1],0,-1) 1 list");
+  EXPECT_EQ(start(second, "SET other 1"), 1U);
+  cluster.node(1).fetches_held = false;
+  ASSERT_TRUE(cluster.run_until([&] { return second.count() == before + 2; }));
+  EXPECT_EQ(cluster.replies(1, second.conn())[before], "100");
+}
+
+TEST_F(SharedWorkMemory, AScriptWaitsWithoutItsLockAndTakesEffectOnce) {
+  auto first = with_list("0");
+  TestClient second(cluster, 1, "1");
+  start(first, "LRANGE list 0 -1");
+  start(second, "EVAL redis.call('INCR','n')return(string.rep(string.rep('x',1e4),1e3)) 0");
+  EXPECT_EQ(ask("1", "EXISTS n"), "0");
+  EXPECT_EQ(second.last(), "OK") << "it is still waiting";
+  EXPECT_TRUE(receives(second, 10'000'000));
+  EXPECT_EQ(second.ask("GET n"), "\"1\"");
+  EXPECT_TRUE(is_idle());
+}
+
+TEST_F(SharedWorkMemory, AScriptThatWaitsInVainFailsBeforeTheWritesBehindIt) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  start(second, "EVAL redis.call('INCR','n')return#redis.call('LRANGE','list',0,-1) 0");
+  EXPECT_EQ(ask("1", "INCR n"), "1");
+  EXPECT_THAT(second.last(), StartsWith("-OOM the script waited for memory"));
+  cluster.node(1).fetches_held = false;
+  EXPECT_TRUE(is_idle());
+}
+
+TEST_F(SharedWorkMemory, ManyLargeReadsDoNotTimeOutWhileTheQueueAdvances) {
+  std::vector<TestClient> clients = {with_list("0"), with_list("1"), with_list("2")};
+  while (clients.size() < 12) {
+    clients.emplace_back(cluster, 1, std::to_string(clients.size() % 3));
+  }
+  for (auto& client : clients) {
+    start(client, "LRANGE list 0 -1");
+  }
+  const auto started = cluster.now().mono;
+  auto next_fetch = started;
+  const auto is_served = [](const TestClient& client) { return client.last().size() > 10 * kMega; };
+  EXPECT_TRUE(cluster.run_until(
+      [&] {
+        cluster.node(1).fetches_held = cluster.now().mono < next_fetch;
+        next_fetch += cluster.node(1).fetches_held ? 0s : 2s;
+        return std::ranges::all_of(clients, is_served);
+      },
+      200s));
+  EXPECT_GT(cluster.now().mono - started, 30s);
 }
 
 struct KeptData : testing::Test {

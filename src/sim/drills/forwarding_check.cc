@@ -144,7 +144,7 @@ void check_work_memory(Caller& caller) {
   require_at_rest(caller, "work memory is released", [&] {
     for (const auto& [id, server] : caller.cluster().servers()) {
       if (server->running() && server->node().uses_work_memory()) {
-        return fmt::format("node {} holds work memory although the load has ended", id.value());
+        return fmt::format("node {} holds or awaits work memory after the load", id.value());
       }
     }
     return std::string();

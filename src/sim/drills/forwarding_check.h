@@ -12,7 +12,7 @@ void check_forwarding(Caller& caller);
 
 // Closes all connections. No node may then hold memory for clients.
 void check_client_memory(Caller& caller);
-// In any run, the queue for work memory must become empty.
+// In any run, work memory must return to zero, and nothing may still wait for it.
 void check_work_memory(Caller& caller);
 
 }  // namespace kvorum::sim

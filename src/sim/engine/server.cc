@@ -64,6 +64,7 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.fence_after = std::chrono::milliseconds(from.fence_ms);
   options.vote_again_after = std::chrono::milliseconds(from.vote_again_ms);
   options.memory_budget = static_cast<std::size_t>(from.memory_budget);
+  options.work_memory_divisor = static_cast<std::size_t>(from.work_memory_divisor);
   options.key_memory_limit = key_limit_of(from, self);
   options.kv.max_value_bytes = static_cast<std::size_t>(from.max_value_kb) << 10;
   options.write_window_bytes = static_cast<std::size_t>(from.write_window_kb) << 10;

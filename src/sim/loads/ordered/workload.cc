@@ -354,7 +354,8 @@ void Workload::answered(Client& client, const wire::Reply& reply) {
   client.waiting.pop_front();
   const bool recorded = waiting.open.request.answer != Answer::kNotRecorded;
   if (recorded && reply.is_error() && !is_expected(reply.text) &&
-      !((options_.eviction > 0 || options_.write_window_kb > 0) &&
+      !((options_.eviction > 0 || options_.write_window_kb > 0 ||
+         options_.work_memory_divisor > 1) &&
         has_code(reply, ErrorCode::kOom))) {
     return fail(fmt::format("{} {} was answered -{}", waiting.open.request.args.front(),
                             waiting.open.request.record.key, reply.text));

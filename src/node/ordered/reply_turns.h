@@ -1,0 +1,49 @@
+// Reserves WorkMemory for a partition's writes whose replies may be large. Applying the log never
+// waits, so such a write gets its turn before it is proposed, and keeps it until it has its reply.
+//
+// The size of a reply is then known only as an upper limit, such as a whole sorted set for a range
+// of scores. While the replies turn out to be short, the partition's writes share their turns.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+
+#include "node/ordered/worker.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class ReplyTurns {
+ public:
+  // It ends with the last write that refers to it, which must not outlive the partition.
+  class Turn;
+
+  ReplyTurns(Runtime& runtime, Worker& worker)
+      : runtime_(runtime),
+        worker_(worker),
+        large_bytes_(kLargeFactor * worker.memory().small_bytes()) {}
+
+  bool is_large(std::size_t reply_bytes) const { return reply_bytes > large_bytes_; }
+  // False if the last reply that had a turn was short.
+  bool expects_large() const { return expects_large_; }
+  void on_reply(std::size_t bytes) { expects_large_ = is_large(bytes); }
+
+  // Whether the write may be proposed. If not, `conn` is woken to ask again with the same `turn`,
+  // which is null at first.
+  bool admit(std::shared_ptr<Turn>& turn, std::size_t reply_bytes, ConnId conn);
+  // For a write that has to wait for something else first.
+  static void pause(std::shared_ptr<Turn>& turn);
+  static bool waits(const std::shared_ptr<Turn>& turn);
+
+ private:
+  // Of WorkMemory::small_bytes(). A turn lasts for a commit, so it costs more than that of a read.
+  static constexpr std::size_t kLargeFactor = 4;
+
+  Runtime& runtime_;
+  Worker& worker_;
+  const std::size_t large_bytes_;
+  std::weak_ptr<Turn> latest_;
+  bool expects_large_ = true;
+};
+
+}  // namespace kvorum::node
