@@ -95,6 +95,10 @@ void Raft::Core::on_append(const Message& message) {
   accept_entries(message.entries);
   acknowledge(end);
   follow_commit(std::min(message.commit, end));
+  if (message.offer) {
+    offers_.on_append(message, disk_of(options_.self));
+    accept_offer();
+  }
   if (grace() > Duration()) {
     arm_election_timer();
   }
@@ -428,7 +432,7 @@ bool Raft::Core::ask_what_came(Peer& peer) {
   return true;
 }
 
-bool Raft::Core::send_empty_append(Peer& peer, Index behind) {
+bool Raft::Core::send_empty_append(Peer& peer, Index behind, Index offer) {
   const bool is_last_sent =
       peer.last_sent && peer.last_sent->index == behind && !KVORUM_MUTANT(kSlowAckIsLoss);
   const auto term = is_last_sent ? peer.last_sent->term : log_.term_at(behind);
@@ -439,6 +443,8 @@ bool Raft::Core::send_empty_append(Peer& peer, Index behind) {
   append.log_index = behind;
   append.log_term = *term;
   append.commit = log_.commit();
+  append.offer = offer;
+  append.disk = offer ? disk_of(peer.node) : Incarnation();
   send(std::move(append));
   return true;
 }

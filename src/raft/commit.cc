@@ -3,8 +3,24 @@
 
 #include "base/mutant.h"
 #include "raft/core.h"
+#include "raft/transfer_windows.h"
 
 namespace kvorum::raft {
+
+// What the disks of a majority have, if the follower `complete` had the whole log. The leader sends
+// entries before it has synced them.
+Index Raft::Core::majority_index(NodeId complete) const {
+  return quorum::reached(voters(), [this, complete](NodeId id) {
+    if (!counts(id)) {
+      return Index();
+    }
+    const auto peer = peers_.find(id);
+    if (peer == peers_.end()) {
+      return KVORUM_MUTANT(kOfferBeforeLeaderSync) && complete ? log_.last() : log_.persisted();
+    }
+    return id == complete ? log_.last() : peer->second.match;
+  });
+}
 
 // Raft paper, 5.4.2: only an entry of the leader's own term commits by counting; those before it
 // commit with it.
@@ -12,14 +28,7 @@ void Raft::Core::advance_commit() {
   if (role_ != Role::kLeader) {
     return;
   }
-  const Index counted = quorum::reached(voters(), [this](NodeId id) {
-    if (!counts(id)) {
-      return Index();
-    }
-    const auto peer = peers_.find(id);
-    return peer == peers_.end() ? log_.persisted() : peer->second.match;
-  });
-  const Index at = KVORUM_MUTANT(kCommitAlone) ? log_.persisted() : counted;
+  const Index at = KVORUM_MUTANT(kCommitAlone) ? log_.persisted() : majority_index();
   const bool own_term = KVORUM_MUTANT(kCommitOldTerm) || log_.term_at(at) == term_;
   if (at <= log_.commit() || !own_term) {
     return;
@@ -34,6 +43,53 @@ void Raft::Core::advance_commit() {
       peer->notify = notify_.front().first;
     }
     notify_.pop_front();
+  }
+}
+
+// The follower must not wait for the next heartbeat to apply that far.
+void Raft::Core::notify_on_commit(Index index, Peer& peer) {
+  if (index <= log_.commit()) {
+    peer.notify = std::max(peer.notify, index);
+    return;
+  }
+  const std::pair awaited(index, peer.node);
+  if (const auto at = std::ranges::lower_bound(notify_, awaited);
+      at == notify_.end() || *at != awaited) {
+    notify_.insert(at, awaited);
+  }
+}
+
+// An offer travels in an append, behind its entries. A heartbeat could overtake the long reply of a
+// script, which must arrive before its entry is applied.
+void Raft::Core::make_offers() {
+  for (auto& [id, peer] : peers_) {
+    if (const Index offer = offer_for(peer); offer && send_empty_append(peer, offer, offer)) {
+      trace("offers {} to n{}", offer.value(), id.value());
+      offers_.on_offered(offer, log_);
+      peer.offered = offer;
+    }
+  }
+}
+
+// The last entry that the follower waits for and would commit; 0 if that is nothing new. More would
+// only delay reads.
+Index Raft::Core::offer_for(const Peer& peer) const {
+  if (peer.state != PeerState::kReplicate || options_.windows == nullptr ||
+      options_.windows->round_trip(peer.node) < CommitOffers::kMinRoundTrip ||
+      !disk_of(peer.node)) {
+    return {};
+  }
+  const Index limit = std::min(majority_index(peer.node), peer.sent_through());
+  const auto last = std::find_if(notify_.rbegin(), notify_.rend(), [&](const auto& awaited) {
+    return awaited.first <= peer.offered || (awaited.first <= limit && awaited.second == peer.node);
+  });
+  return last != notify_.rend() && last->first > peer.offered ? last->first : Index();
+}
+
+void Raft::Core::accept_offer() {
+  if (const Index index = offers_.committable(log_, term_); index > log_.commit()) {
+    log_.commit_to(index);
+    trace("commits {} by an offer", index.value());
   }
 }
 

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "quorum/quorum.h"
+#include "raft/commit_offers.h"
 #include "raft/grace.h"
 #include "raft/lease.h"
 #include "raft/log.h"
@@ -49,6 +50,7 @@ class Raft::Core {
   void read_barrier(std::uint64_t tag, Now now);
   void lease_barrier(std::uint64_t tag, Now now);
   bool has_lease(Instant now) const;
+  bool try_lease_read(Index applied, Instant now);
   // elect.cc
   void transfer(NodeId target, Now now);
   void stand(Now now);
@@ -64,6 +66,7 @@ class Raft::Core {
   void set_loading(bool is_loading) { is_loading_ = is_loading; }
   void set_tracing(bool on) { tracing_ = on; }
   void enable_leases() { lease_.enable(); }
+  void allow_offers(bool is_allowed) { offers_.allow(is_allowed); }
   Role role() const { return role_; }
   Term term() const { return term_; }
   NodeId leader() const { return leader_; }
@@ -172,11 +175,16 @@ class Raft::Core {
   void on_retry(Peer& peer);
   void send_again(Peer& peer);
   bool ask_what_came(Peer& peer);
-  bool send_empty_append(Peer& peer, Index behind);
+  bool send_empty_append(Peer& peer, Index behind, Index offer = {});
   void arm_retry(Peer& peer);
 
   // commit.cc
+  Index majority_index(NodeId complete = {}) const;
   void advance_commit();
+  void notify_on_commit(Index index, Peer& peer);
+  void make_offers();
+  Index offer_for(const Peer& peer) const;
+  void accept_offer();
   void follow_commit(Index index);
   bool awaits_commit(const Peer& peer) const;
   Index sent_commit(const Peer& peer) const;
@@ -213,6 +221,7 @@ class Raft::Core {
   // member.cc
   bool is_member(NodeId id) const;
   bool is_voter(NodeId id) const;
+  Incarnation disk_of(NodeId id) const;
   bool trusts(NodeId id) const;
   bool counts(NodeId id) const;
   quorum::Joint voters() const { return {config().voters, config().outgoing}; }
@@ -263,7 +272,7 @@ class Raft::Core {
   Instant heartbeat_at_;
   Index first_own_;  // our term's first entry
   std::optional<Transfer> transfer_;
-  std::deque<std::pair<Index, NodeId>> notify_;
+  std::deque<std::pair<Index, NodeId>> notify_;  // uncommitted entries that followers await, sorted
   std::uint64_t snapshot_stream_ = 0;
   std::map<NodeId, std::size_t>
       chunk_reads_;  // asked of the host and not answered, earlier leaderships included
@@ -272,6 +281,7 @@ class Raft::Core {
   ReadRounds rounds_;
   ReadFanout fanout_;
   Lease lease_{options_, now_.mono};
+  CommitOffers offers_{term_};
 
   // Follower.
   std::optional<Index> ack_;            // the turn's acks are cumulative: one goes out

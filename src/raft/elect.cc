@@ -104,6 +104,7 @@ void Raft::Core::become_follower(Term term, NodeId leader) {
   if (term > term_) {
     term_ = term;
     vote_ = NodeId();
+    offers_.on_term_changed(term);
     // What these entries were is the old leader's story; the new one may replace them in this very
     // turn.
     ack_.reset();

@@ -46,6 +46,7 @@ class Storm {
   std::size_t committed() const { return committed_.size(); }
   std::size_t reads() const { return reads_done_; }
   std::size_t snapshots() const { return snapshots_; }
+  std::size_t offers() const { return offers_; }
 
  private:
   static ClusterSetup setup(Prng& prng, std::uint64_t seed, TransferWindows& windows) {
@@ -60,6 +61,7 @@ class Storm {
       setup.learners.push_back(static_cast<unsigned>(voters + 1));
     }
     setup.seed = seed;
+    setup.offers = seed % 4 != 0;
     setup.options.windows = &windows;
     setup.options.append_bytes = 50 + prng.below(400);
     setup.options.inflight_messages = 1 + prng.below(8);
@@ -220,6 +222,7 @@ class Storm {
       ++reads_done_;
     }
     for (const Message& message : node.last.send_now) {
+      offers_ += message.type == MessageType::kAppend && message.offer ? 1 : 0;
       ASSERT_NE(message.type, MessageType::kVote);
       ASSERT_NE(message.type, MessageType::kVoteReply);
       ASSERT_FALSE(message.type == MessageType::kAppendReply && !message.reject);
@@ -296,6 +299,7 @@ class Storm {
   std::uint64_t tags_ = 0;
   std::size_t reads_done_ = 0;
   std::size_t snapshots_ = 0;
+  std::size_t offers_ = 0;
   Index applied_;
   unsigned frozen_ = 0;
   std::uint64_t frozen_events_ = 0;
@@ -318,6 +322,7 @@ TEST(Fuzz, SafeAlwaysAndLiveOnceHealed) {
   std::size_t committed = 0;
   std::size_t reads = 0;
   std::size_t snapshots = 0;
+  std::size_t offers = 0;
   for (std::uint64_t seed = only ? only : 1; seed <= (only ? only : runs); ++seed) {
     SCOPED_TRACE(fmt::format("KVORUM_SEED={}", seed));
     Storm run(seed);
@@ -328,14 +333,17 @@ TEST(Fuzz, SafeAlwaysAndLiveOnceHealed) {
     committed += run.committed();
     reads += run.reads();
     snapshots += run.snapshots();
+    offers += run.offers();
   }
   // A fuzz in which nothing happens proves nothing.
   if (!only) {
     EXPECT_GT(committed, runs * 20);
     EXPECT_GT(reads, runs * 5);
     EXPECT_GT(snapshots, runs / 10);
+    EXPECT_GT(offers, runs / 2);
   }
-  fmt::print("{} committed, {} reads, {} snapshots\n", committed, reads, snapshots);
+  fmt::print("{} committed, {} reads, {} snapshots, {} offers\n", committed, reads, snapshots,
+             offers);
 }
 
 }  // namespace

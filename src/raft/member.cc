@@ -103,11 +103,16 @@ bool Raft::Core::is_voter(NodeId id) const {
 
 bool Raft::Core::is_member(NodeId id) const { return is_voter(id) || holds(config().learners, id); }
 
+// 0 until the host has reported it.
+Incarnation Raft::Core::disk_of(NodeId id) const {
+  const auto disk = disks_.find(id);
+  return disk == disks_.end() ? Incarnation() : disk->second;
+}
+
 // Whether the disk that answers for the node is the one that this group goes by.
 bool Raft::Core::trusts(NodeId id) const {
   const auto named = config().disk(id);
-  const auto disk = disks_.find(id);
-  return named ? disk != disks_.end() && disk->second == named : !untrusted_.contains(id);
+  return named ? disk_of(id) == named : !untrusted_.contains(id);
 }
 
 // Whether a voter's votes, acks and heartbeat replies count. The size of a quorum stays what it is.

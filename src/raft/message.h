@@ -70,6 +70,9 @@ struct Message {
                     // the index to wait for
   Term log_term;    // term of the entry at log_index
   Index commit;     // leader's commit index, as far as the receiver may know of it
+  // kAppend: committed once the receiver has synced it (raft/commit_offers.h). kReadIndexReply:
+  // equals log_index if that is only offered, and may never be committed. Otherwise 0.
+  Index offer;
   bool reject = false;
   bool force = false;
   // kReadIndex: the leader may answer from its lease; kReadIndexReply: it did.
@@ -87,7 +90,8 @@ struct Message {
   std::uint64_t tag = 0;  // kReadIndex and reply: the follower's own number for its batch of reads;
                           // kSnapshot and reply: the leader's number for this stream of chunks;
                           // votes asked for: the disk whose vote the candidate counts. 0: see Trust
-  Incarnation disk;       // votes asked for: the candidate's own, if its configuration names it
+  Incarnation disk;       // votes asked for: the candidate's own, if its configuration names it;
+                          // kAppend: the receiver's, on which the offer counts
   // Of the sender, for node/cluster/log_clock.h: nothing here looks at them. 0: unknown.
   WallMs wall;
   WallMs log_time;

@@ -101,6 +101,7 @@ struct Peer {
   bool confirms_first = true;    // that round still lacked a majority when the answer arrived
   Index commit_told;             // the commit index it knows of once all that was sent arrives
   Index notify;                  // it waits for this one's commit: tell it at once
+  Index offered;                 // the highest offer that it was sent
   bool wants_commits = false;    // as of its last reply
 
   // Its log ended below what it had acknowledged. Until match is here again, nothing that it says

@@ -65,6 +65,10 @@ void Raft::read_barrier(std::uint64_t tag, Now now) { core_->read_barrier(tag, n
 void Raft::lease_barrier(std::uint64_t tag, Now now) { core_->lease_barrier(tag, now); }
 void Raft::enable_leases() { core_->enable_leases(); }
 bool Raft::has_lease(Instant now) const { return core_->has_lease(now); }
+bool Raft::try_lease_read(Index applied, Instant now) {
+  return core_->try_lease_read(applied, now);
+}
+void Raft::allow_offers(bool is_allowed) { core_->allow_offers(is_allowed); }
 void Raft::transfer(NodeId target, Now now) { core_->transfer(target, now); }
 void Raft::set_loading(bool is_loading) { core_->set_loading(is_loading); }
 void Raft::stand(Now now) { core_->stand(now); }
@@ -122,6 +126,7 @@ Raft::Core::Core(const Options& options, Restored restored, Now now)
     given_.term = term_ = deleted.term;
     given_.vote = vote_ = KVORUM_MUTANT(kForgottenVote) ? NodeId() : deleted.vote;
   }
+  offers_ = CommitOffers(term_);
   if (!KVORUM_MUTANT(kForgottenPosition)) {
     deleted_end_ = {deleted.last_term, deleted.last_index};
   }
@@ -294,6 +299,9 @@ void Raft::Core::step(const Persisted& persisted, Now now) {
     count_votes();
   }
   advance_commit();
+  if (offers_.has_open_offer(log_)) {
+    accept_offer();
+  }
 }
 
 void Raft::Core::tick(Now now) {
@@ -336,6 +344,9 @@ void Raft::Core::drain(Output& out, Now now) {
         send_heartbeat(peer);
       }
     }
+    if (!notify_.empty() && offers_.may_offer(log_, now.mono)) {
+      make_offers();
+    }
     if (now.mono >= heartbeat_at_) {
       heartbeat_at_ = next_heartbeat(now.mono, options_.heartbeat);
     }
@@ -350,6 +361,7 @@ void Raft::Core::drain(Output& out, Now now) {
   }
   drain_persist(out);
   out.send_now.swap(send_now_);
+  reads_.release_held(log_.commit());
   reads_.drain(out);
   out.unled.swap(unled_);
   out.false_leader = std::exchange(false_leader_, NodeId());

@@ -220,9 +220,14 @@ class Raft {
   void lease_barrier(std::uint64_t tag, Now now);
   // From now on, this node's heartbeats ask for a lease. All members must understand them.
   void enable_leases();
-  // Whether this node leads and no other can, so that commit() covers every acknowledged write.
-  // `now` must have been read after the request arrived.
+  // Whether this node leads and no other can. `now` must have been read after the request arrived.
   bool has_lease(Instant now) const;
+  // For a read without a barrier: whether it has the lease, and `applied` covers every acknowledged
+  // write.
+  bool try_lease_read(Index applied, Instant now);
+  // Whether the leader may make commit offers (raft/commit_offers.h). All members must understand
+  // them. It makes none to a follower whose disk or round trip it does not know.
+  void allow_offers(bool is_allowed);
 
   // While the host loads its state machine, this node votes and accepts entries. It does not stand
   // for election, and ignores snapshots.

@@ -19,10 +19,11 @@ void Raft::Core::lease_barrier(std::uint64_t tag, Now now) {
 
 void Raft::Core::add_read(const ReadQueue::Read& read) {
   if (read.accepts_lease && has_lease(now_.mono)) {
-    answer_read(read, log_.commit(), true);
+    offers_.on_lease_read(now_.mono);
+    answer_read(read, offers_.read_index(log_), true);
   } else if (read.from != options_.self && knows_commit() &&
              confirmed_round(read.from) > rounds_.last()) {
-    answer_read(read, log_.commit(), false);  // the asker and this node are a majority
+    answer_read(read, offers_.read_index(log_), false);  // the asker and this node are a majority
   } else {
     reads_.add(read);
   }
@@ -56,9 +57,10 @@ bool Raft::Core::open_read_round() {
   if (!reads_.has_waiting() || !knows_commit()) {
     return false;
   }
-  rounds_.open(log_.commit(), reads_.take_waiting());
+  const Index index = offers_.read_index(log_);
+  rounds_.open(index, reads_.take_waiting());
   fanout_.on_opened(now_.mono);
-  trace("opens read round {} at {}", rounds_.last(), log_.commit().value());
+  trace("opens read round {} at {}", rounds_.last(), index.value());
   return true;
 }
 
@@ -116,8 +118,9 @@ void Raft::Core::fail_open_reads() {
 }
 
 void Raft::Core::answer_read(const ReadQueue::Read& read, Index index, bool by_lease) {
+  const bool is_only_offered = index > log_.commit();
   if (read.from == options_.self) {
-    reads_.succeed({read.tag, index, by_lease});
+    reads_.succeed({read.tag, index, by_lease}, is_only_offered);
     return;
   }
   Peer* peer = find_peer(read.from);
@@ -127,11 +130,11 @@ void Raft::Core::answer_read(const ReadQueue::Read& read, Index index, bool by_l
   Message reply = make(MessageType::kReadIndexReply, read.from);
   reply.tag = read.tag;
   reply.log_index = index;
+  reply.offer = is_only_offered ? index : Index();
   reply.by_lease = by_lease;
   reply.commit = std::min(peer->match, log_.commit());
   peer->commit_told = std::max(peer->commit_told, reply.commit);
-  peer->notify =
-      std::max(peer->notify, index);  // it must not wait for the next heartbeat to apply that far
+  notify_on_commit(index, *peer);
   send(std::move(reply));
 }
 
@@ -149,6 +152,14 @@ bool Raft::Core::has_lease(Instant now) const {
     return peer == peers_.end() ? Instant::max() : peer->second.promised_at;
   });
   return lease_.holds(start, now);
+}
+
+bool Raft::Core::try_lease_read(Index applied, Instant now) {
+  if (!has_lease(now)) {
+    return false;
+  }
+  offers_.on_lease_read(now);
+  return applied >= offers_.read_index(log_);
 }
 
 // ---- The follower.

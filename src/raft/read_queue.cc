@@ -21,6 +21,19 @@ std::uint64_t first_batch_number(std::uint64_t seed, Now now) {
 ReadQueue::ReadQueue(const Options& options, Now now)
     : self_(options.self), last_batch_(first_batch_number(options.seed, now)) {}
 
+void ReadQueue::succeed(const ReadReady& read, bool is_only_offered) {
+  (is_only_offered && !KVORUM_MUTANT(kReadAwaitsLostOffer) ? held_ : ready_).push_back(read);
+}
+
+void ReadQueue::release_through(Index commit) {
+  std::erase_if(held_, [&](const ReadReady& read) {
+    if (read.index <= commit) {
+      ready_.push_back(read);
+    }
+    return read.index <= commit;
+  });
+}
+
 std::optional<std::uint64_t> ReadQueue::open_batch(bool accepts_lease, Instant deadline) {
   std::vector<std::uint64_t> tags;
   std::erase_if(waiting_, [&](const Read& read) {
@@ -46,7 +59,7 @@ bool ReadQueue::on_reply(const Message& reply) {
     if (!reply.reject) {
       const bool serves_newest = KVORUM_MUTANT(kAnswerForNewerReads) && !batches_.empty();
       for (const auto tag : serves_newest ? batches_.back().tags : batch->tags) {
-        succeed({tag, reply.log_index, reply.by_lease});
+        succeed({tag, reply.log_index, reply.by_lease}, reply.offer != Index());
       }
     } else if (batches == &batches_) {
       fail(*batch);
@@ -63,6 +76,9 @@ void ReadQueue::on_leader_changed() {
   }
   batches_.clear();
   overdue_.clear();
+  for (const auto& read : std::exchange(held_, {})) {
+    failed_.push_back(read.tag);
+  }
 }
 
 // The question or its answer may be lost, or the leader may only be far away.

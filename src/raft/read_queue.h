@@ -29,7 +29,15 @@ class ReadQueue {
   void add(const Read& read) { waiting_.push_back(read); }
   // Whether any read is in no round or batch yet.
   bool has_waiting() const { return !waiting_.empty(); }
-  void succeed(const ReadReady& read) { ready_.push_back(read); }
+  // An index that is only offered may never be committed. Its result is held until it is, and fails
+  // if the leader changes first.
+  void succeed(const ReadReady& read, bool is_only_offered);
+  void release_held(Index commit) {
+    if (!held_.empty()) {
+      release_through(commit);
+    }
+  }
+  void on_leader_changed();
 
   // The leader.
   std::vector<Read> take_waiting() { return std::exchange(waiting_, {}); }
@@ -40,7 +48,6 @@ class ReadQueue {
   std::optional<std::uint64_t> open_batch(bool accepts_lease, Instant deadline);
   // Returns whether the reply belongs to a known batch.
   bool on_reply(const Message& reply);
-  void on_leader_changed();
   Instant deadline() const { return batches_.empty() ? Instant::max() : batches_.front().deadline; }
   void expire(Instant now);
 
@@ -56,6 +63,7 @@ class ReadQueue {
     std::vector<std::uint64_t> tags;
   };
 
+  void release_through(Index commit);
   void fail(const Batch& batch);
 
   NodeId self_;
@@ -63,6 +71,7 @@ class ReadQueue {
   std::vector<Batch> batches_;
   std::vector<Batch> overdue_;  // reported as failed, but their answers are still accepted
   std::uint64_t last_batch_;
+  std::vector<ReadReady> held_;
   std::vector<ReadReady> ready_;
   std::vector<std::uint64_t> failed_;
 };

@@ -51,9 +51,10 @@ Config config_of(const std::vector<unsigned>& voters, const std::vector<unsigned
   return config;
 }
 
-Cluster::Cluster(const ClusterSetup& setup) : seed_(setup.seed) {
+Cluster::Cluster(const ClusterSetup& setup) : seed_(setup.seed), offers_(setup.offers) {
   auto all = setup.voters;
   all.insert(all.end(), setup.learners.begin(), setup.learners.end());
+  members_ = config_of(all).voters;
   for (const unsigned id : all) {
     Node& node = nodes_[NodeId(id)];
     node.id = NodeId(id);
@@ -87,6 +88,12 @@ void Cluster::start(Node& node) {
   node.applied.clear();
   node.raft = std::make_unique<Raft>(node.options, std::move(restored), now_);
   node.raft->step(Trust{node.id, node.may_vote});
+  if (offers_) {
+    for (const auto id : members_) {
+      node.raft->step(Trust{id, id != node.id || node.may_vote, Incarnation(id.value())});
+    }
+    node.raft->allow_offers(true);
+  }
   node.raft->set_tracing(true);
   collect(node);
 }
@@ -434,6 +441,7 @@ std::string to_string(const Message& m) {
                             m.entries.back().index.value());
       }
       text += fmt::format(" commit {}", m.commit.value());
+      text += m.offer ? fmt::format(" offer {}", m.offer.value()) : "";
       break;
     case MessageType::kAppendReply:
       text += m.reject ? fmt::format(" {} does not fit, try {}/{}", m.log_index.value(),

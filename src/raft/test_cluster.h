@@ -74,6 +74,7 @@ struct ClusterSetup {
   std::vector<unsigned> learners = {};
   std::uint64_t seed = 1;
   Options options = {};
+  bool offers = false;  // they are allowed, and each node's disk has the number of the node
 };
 
 class Cluster {
@@ -135,6 +136,8 @@ class Cluster {
 
   Now now_{Instant(1s), WallMs(1000)};
   std::uint64_t seed_;
+  bool offers_;
+  std::vector<NodeId> members_;
   Output output_;
   std::map<NodeId, Node> nodes_;
   std::deque<Message> network_;

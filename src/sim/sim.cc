@@ -143,6 +143,9 @@ void Run::tell(Outcome& outcome) {
   outcome.counts["timestamps checked closely"] = cluster_.timestamps().closely_checked();
   outcome.counts["elections"] = cluster_.watch().elections();
   outcome.counts["entries"] = cluster_.watch().committed();
+  if (const auto commits = cluster_.watch().committed_by_offer(); commits > 0) {
+    outcome.counts["commits by offer"] = commits;
+  }
   outcome.counts["series"] = cluster_.watch().series();
   outcome.counts["series discarded"] = cluster_.watch().discarded_series();
   outcome.counts["snapshots"] = cluster_.watch().snapshots();

@@ -133,6 +133,14 @@ void draw_memory(Draw& draw, Options& options) {
   }
 }
 
+// Commit offers need the preview version, and links that are longer than those of a LAN.
+void draw_offers(Options& options) {
+  if (const auto distance_ms = Draw(chance_of(options.seed, "offers")).maybe(30, {6, 12})) {
+    options.preview = 1;
+    options.distance_ms = std::max(options.distance_ms, distance_ms);
+  }
+}
+
 Options draw(std::uint64_t seed) {
   if (seed % kLivenessEvery == kLivenessEvery - 1) {
     return draw_liveness_run(seed);
@@ -165,6 +173,7 @@ Options draw(std::uint64_t seed) {
   draw_disk_outages(options);
   apply_to_options(&LoadType::draw_first, options);
   apply_to_options(&LoadType::draw, options);
+  draw_offers(options);
   return options;
 }
 

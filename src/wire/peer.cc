@@ -95,6 +95,7 @@ pb::Head make_head(PartitionId partition, const raft::Message& message) {
   head.set_log_index(message.log_index.value());
   head.set_log_term(message.log_term.value());
   head.set_commit(message.commit.value());
+  head.set_offer(message.offer.value());
   head.set_reject(message.reject);
   head.set_force(message.force);
   head.set_by_lease(message.by_lease);
@@ -129,6 +130,7 @@ Result<Frame> get_message(const pb::Head& head, ByteView body) {
   message.log_index = Index(head.log_index());
   message.log_term = Term(head.log_term());
   message.commit = Index(head.commit());
+  message.offer = Index(head.offer());
   message.reject = head.reject();
   message.force = head.force();
   message.by_lease = head.by_lease();

@@ -72,6 +72,7 @@ raft::Message random_message(Prng& prng) {
   message.log_index = Index(number(prng));
   message.log_term = Term(number(prng));
   message.commit = Index(number(prng));
+  message.offer = Index(message.commit.value() / 2);
   message.reject = prng.chance(1, 2);
   message.force = prng.chance(1, 2);
   message.wants_commits = !message.force;
@@ -109,6 +110,7 @@ void expect_same(const raft::Message& a, const raft::Message& b) {
   EXPECT_EQ(a.log_index, b.log_index);
   EXPECT_EQ(a.log_term, b.log_term);
   EXPECT_EQ(a.commit, b.commit);
+  EXPECT_EQ(a.offer, b.offer);
   EXPECT_EQ(a.reject, b.reject);
   EXPECT_EQ(a.force, b.force);
   EXPECT_EQ(a.wants_commits, b.wants_commits);

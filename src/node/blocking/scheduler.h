@@ -54,6 +54,10 @@ class WaitScheduler final : public KeyObserver {
   void on_key_changed(PartitionId partition, ByteView key) override;
   void on_flush(PartitionId partition) override;
   void on_state_replaced(PartitionId partition) override { on_flush(partition); }
+  bool reserves_elements(PartitionId partition) const override {
+    const auto queue = queues_.find(partition);
+    return queue != queues_.end() && queue->second.has_pops();
+  }
 
  private:
   LeaderLink& link_of(PartitionId partition);

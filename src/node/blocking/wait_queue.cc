@@ -102,7 +102,9 @@ std::map<NodeId, WaitNotice> WaitQueue::take_notices() { return std::exchange(no
 
 void WaitQueue::enqueue(const Position& position, Demand demand) {
   for (const auto& source : demand.sources) {
-    auto& line = lines_[source];
+    const auto [found, is_new] = lines_.try_emplace(source);
+    pop_lines_ += is_new && source.kind != WaitSource::Kind::kStream ? 1 : 0;
+    auto& line = found->second;
     line.wanted += line.waiting.insert(position).second ? demand.count : 0;
     changed_.insert(source);
   }
@@ -134,7 +136,8 @@ void WaitQueue::forget(NodeId node) {
     remove(node, waiters.granted.begin()->first);
   }
   nodes_.erase(node);
-  CHECK(!nodes_.empty() || (lines_.empty() && changed_.empty()), "a queue outlives its waiters");
+  CHECK(!nodes_.empty() || (lines_.empty() && changed_.empty() && !has_pops()),
+        "a queue outlives its waiters");
 }
 
 void WaitQueue::end_reservation(Granted& granted) {
@@ -151,6 +154,7 @@ void WaitQueue::end_reservation(Granted& granted) {
 void WaitQueue::erase_if_unused(Lines::iterator line) {
   if (line->second.waiting.empty() && line->second.reserved == 0) {
     CHECK_EQ(line->second.wanted, 0U);
+    pop_lines_ -= line->first.kind != WaitSource::Kind::kStream ? 1 : 0;
     changed_.erase(line->first);
     lines_.erase(line);
   }

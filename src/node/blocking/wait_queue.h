@@ -31,6 +31,8 @@ class WaitQueue {
   std::map<NodeId, WaitNotice> take_notices();
 
   bool has_waiters() const { return !lines_.empty(); }
+  // Whether a waiter takes elements. One of XREAD does not.
+  bool has_pops() const { return pop_lines_ > 0; }
   bool empty() const { return nodes_.empty(); }
 
  private:
@@ -83,6 +85,7 @@ class WaitQueue {
 
   std::map<NodeId, NodeWaiters> nodes_;
   Lines lines_;
+  std::size_t pop_lines_ = 0;     // of lines_, those of another kind than kStream
   std::set<WaitSource> changed_;  // a subset of lines_
   std::map<NodeId, WaitNotice> notices_;
 };

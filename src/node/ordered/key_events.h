@@ -36,6 +36,8 @@ class KeyObserver {
   virtual void add_reads(PartitionId, Reads&) {}
   // A snapshot or a repair has replaced the keys; the entries in between were not reported.
   virtual void on_state_replaced(PartitionId) {}
+  // Whether it reserves new elements for blocked clients when the leader applies them.
+  virtual bool reserves_elements(PartitionId) const { return false; }
 };
 using KeyObservers = std::vector<KeyObserver*>;
 
@@ -58,6 +60,12 @@ class KeyEvents final : private kv::KeyListener {
   }
 
   bool is_observed() const { return !active_.empty(); }
+  // A follower that applied an entry before the leader would see its elements without their
+  // reservations, and let a new client overtake the blocked ones.
+  bool must_apply_at_leader_first() const {
+    return std::ranges::any_of(
+        all_, [this](const KeyObserver* one) { return one->reserves_elements(partition_); });
+  }
 
   KeyObserver::Reads after_command(Version version) {
     KeyObserver::Reads reads;

@@ -9,6 +9,7 @@
 
 #include "base/parse.h"
 #include "node/ordered/overlap.h"
+#include "node/version.h"
 
 namespace kvorum::sim {
 namespace {
@@ -29,7 +30,8 @@ class TimedOverlap {
   }
   Duration distance(NodeId node) const { return round_trip(cluster_.options(), leader_, node); }
   Duration floor(NodeId node, bool is_read) const {
-    return distance(node) + (node != leader_ && is_read ? to_rest_of_majority_ : to_majority_);
+    const bool counts = node != leader_ && (is_read || has_offers_);
+    return distance(node) + (counts ? to_rest_of_majority_ : to_majority_);
   }
   void pause() {
     caller_.run_for((distance(follower_) + to_majority_) / kBatchesInFlight +
@@ -44,6 +46,7 @@ class TimedOverlap {
   std::string keyspace_;
   PartitionId partition_;
   NodeId leader_;
+  bool has_offers_;
   NodeId follower_;
   Duration to_majority_{};
   Duration to_rest_of_majority_{};  // if the follower is part of it
@@ -57,7 +60,8 @@ TimedOverlap::TimedOverlap(Caller& caller, std::string keyspace, NodeId leader)
       cluster_(caller.cluster()),
       keyspace_(std::move(keyspace)),
       partition_(cluster_.partition_of(keyspace_, "")),
-      leader_(leader) {
+      leader_(leader),
+      has_offers_(cluster_.servers().at(leader)->hello().version >= node::kCommitOffersSince) {
   auto voters = group().config().voters;
   std::ranges::stable_sort(voters, {}, [this](NodeId node) { return distance(node); });
   follower_ = voters.back();

@@ -31,5 +31,6 @@ class Draw {
 void draw_load(Draw& draw, Options& options);
 void draw_faults(Draw& draw, Options& options);
 void draw_memory(Draw& draw, Options& options);
+void draw_offers(Options& options);
 
 }  // namespace kvorum::sim

@@ -222,6 +222,8 @@ void Watch::check_message(const Server& server, const node::Output::PeerMessage&
       }
       return;
     case raft::MessageType::kAppend:
+      note_offer(server, sent.partition, message);
+      [[fallthrough]];
     case raft::MessageType::kHeartbeat:
     case raft::MessageType::kSnapshot:
       return check_leader(server, sent.partition, message.term);
@@ -332,6 +334,23 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
   decided.push_back({term, now_, server.node().group(id)->term()});
   ++committed_;
   follow_committed(groups_[id], index, term);
+  check_durability(server, id, index, term);
+  std::erase_if(groups_[id].offers, [index](const Offer& offer) { return offer.index <= index; });
+}
+
+// The turn that made the offer may also have begun the next configuration.
+void Watch::note_offer(const Server& server, PartitionId id, const raft::Message& append) {
+  if (!append.offer) {
+    return;
+  }
+  auto& offers = groups_[id].offers;
+  offers.push_back({append.to, append.offer, logs_[{server.id(), id}].voters});
+  if (const auto* group = server.node().group(id)) {
+    offers.push_back({append.to, append.offer, group->config().voters});
+  }
+}
+
+void Watch::check_durability(const Server& server, PartitionId id, Index index, Term term) {
   const auto holds = [&](NodeId voter) {
     const auto& other = *servers_.at(voter);
     // An acknowledgement may be older than the loss of the disk that it spoke of.
@@ -339,17 +358,28 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
     return on_disk(other.store().durable(), id, index, term) ||
            (lost != nullptr && on_disk(lost->durable(), id, index, term));
   };
-  // The turn that committed it may also have begun the next configuration.
+  // The turn that committed it may also have begun the next configuration. A follower's own
+  // configuration may be newer than that of its offer.
+  auto& group = groups_[id];
   const auto& voters = server.node().group(id)->config().voters;
   const auto& before = logs_[{server.id(), id}].voters;
-  const auto holders = std::ranges::count_if(voters, holds);
-  groups_[id].deciders = 2 * holders > std::ssize(voters) ? voters : before;
-  if (2 * holders <= std::ssize(voters) &&
-      2 * std::ranges::count_if(before, holds) <= std::ssize(before)) {
-    fail_("durable commitment",
-          fmt::format("entry {} of partition {} is committed by node {} on {} of {} disks",
-                      index.value(), id.value(), server.id().value(), holders, voters.size()));
+  std::vector<const std::vector<NodeId>*> candidates = {&voters, &before};
+  for (const auto& offer : group.offers) {
+    if (offer.to == server.id() && offer.index >= index) {
+      candidates.push_back(&offer.voters);
+    }
   }
+  committed_by_offer_ += candidates.size() > 2 ? 1 : 0;
+  const auto deciders = std::ranges::find_if(candidates, [&](const auto* one) {
+    return 2 * std::ranges::count_if(*one, holds) > std::ssize(*one);
+  });
+  if (deciders == candidates.end()) {
+    return fail_("durable commitment",
+                 fmt::format("entry {} of partition {} is committed by node {} on {} of {} disks",
+                             index.value(), id.value(), server.id().value(),
+                             std::ranges::count_if(voters, holds), voters.size()));
+  }
+  group.deciders = **deciders;
 }
 
 void Watch::follow_committed(Group& group, Index index, Term term) {

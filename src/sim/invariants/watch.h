@@ -63,6 +63,7 @@ class Watch {
 
   std::uint64_t elections() const { return elections_; }
   std::uint64_t committed() const { return committed_; }
+  std::uint64_t committed_by_offer() const { return committed_by_offer_; }
   std::uint64_t snapshots() const { return snapshots_; }
   std::uint64_t deletions() const { return deletions_; }  // of replicas
   // Committed series: the complete ones, and those that another entry has interrupted.
@@ -112,6 +113,11 @@ class Watch {
     Index series_last = {};
     raft::Config config = {};
   };
+  struct Offer {
+    NodeId to;
+    Index index;
+    std::vector<NodeId> voters;  // of the leader, when it made the offer
+  };
   struct Group {
     std::map<Term, NodeId> leaders;
     std::map<std::tuple<Term, NodeId, Incarnation>, NodeId> votes;
@@ -122,6 +128,7 @@ class Watch {
     std::vector<NodeId> deciders;  // the voters under which the last entry was committed
     std::map<std::pair<Term, NodeId>, std::pair<Term, Index>> candidates;  // with their log ends
     std::set<NodeId> holders;
+    std::vector<Offer> offers;  // of entries that are not decided
   };
 
   static bool on_disk(const store::Store& store, PartitionId id, Index index, Term term);
@@ -133,6 +140,8 @@ class Watch {
   void check_leader(const Server& server, PartitionId id, Term term);
   void check_commit(const Server& server, PartitionId id);
   void decide(const Server& server, PartitionId id, Index index, Term term);
+  void note_offer(const Server& server, PartitionId id, const raft::Message& append);
+  void check_durability(const Server& server, PartitionId id, Index index, Term term);
   void follow_committed(Group& group, Index index, Term term);
   void check_state(const Server& server, PartitionId id);
   void vote(PartitionId id, Term term, const Server& voter, NodeId candidate);
@@ -157,6 +166,7 @@ class Watch {
   std::uint64_t deletions_ = 0;
   std::uint64_t elections_ = 0;
   std::uint64_t committed_ = 0;
+  std::uint64_t committed_by_offer_ = 0;
   std::uint64_t snapshots_ = 0;
   std::uint64_t series_ = 0;
   std::uint64_t discarded_series_ = 0;

@@ -127,6 +127,7 @@ Options draw_forwarded_run(std::uint64_t seed) {
   options.policy_ms = draw.maybe(30, {200});
   options.slice_us = draw.of({10, 2000});
   options.part_bytes = draw.of({64, 1 << 20});
+  draw_offers(options);
   return options;
 }
 

@@ -26,6 +26,7 @@ Options draw_upgrade_run(std::uint64_t seed) {
   auto options = kRuns.at(seed % kRuns.size())(seed);
   options.upgrade_ms = draw.of({2'500, 4'500});
   draw_release(options);
+  draw_offers(options);
   return options;
 }
 
