@@ -186,6 +186,7 @@ bool Worker::try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
     read->leave_queue();
   } else if (read->state == ReadTask::State::kWaiting) {
     if (defers_read_scripts_ && read->conn && read->holds_script) {
+      read->leave_queue();
       add_waiter(read->conn);
       return false;
     }
@@ -290,7 +291,8 @@ bool Worker::take_memory() {
   if (claim_.read != nullptr) {
     claim_.item = &memory_of(*claim_.read);
   }
-  if (!may_refuse() || task_memory().admit(bytes)) {
+  // A transaction must not start again after SCRIPT KILL has stopped one of its scripts.
+  if (!may_refuse() || command_.killed || task_memory().admit(bytes)) {
     task_memory().charge(bytes);
     note_large_progress();
     return true;

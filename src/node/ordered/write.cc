@@ -38,12 +38,21 @@ void owe_reply(Session& session, Pending& pending, Op op, std::size_t bytes) {
 }
 
 // A script takes its memory while the leader evaluates it.
-bool may_return_data(const Command& write) {
-  return kv::any_command(write, [](const Command& one) {
-    return one.op == Op::kCall ? !is_script(one) && !cmd::spec_of(one).has(cmd::kShortReply)
-           : one.op == Op::kSet
-               ? one.has(kReturnOld)
-               : one.op == Op::kGetDel || one.op == Op::kGetEx || !is_write(one.op);
+bool may_return_data(const Command& one) {
+  return one.op == Op::kCall  ? !is_script(one) && !cmd::spec_of(one).has(cmd::kShortReply)
+         : one.op == Op::kSet ? one.has(kReturnOld)
+                              : one.op == Op::kGetDel || one.op == Op::kGetEx || !is_write(one.op);
+}
+
+// It looks up no key, so the partition may be locked.
+bool may_return_long_value(const kv::Table& table, const Command& write) {
+  return kv::any_command(write, [&table](const Command& one) {
+    if (!may_return_data(one)) {
+      return false;
+    }
+    bool is_long = one.op == Op::kKeys || one.op == Op::kScan;
+    each_key(one, [&](ByteView key) { is_long = is_long || table.may_be_long(key); });
+    return is_long;
   });
 }
 
@@ -95,17 +104,19 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
     }
     return {};
   }
-  // The keys of a locked partition cannot be measured.
-  const auto bytes = target_.is_locked() ? target_.machine().table().logical_bytes()
-                                         : write_reply_bytes(target_.machine(), command);
-  if (bytes > 0) {
-    if (target_.reply_turns().is_large(bytes) && may_return_data(command)) {
+  const auto& machine = target_.machine();
+  if (target_.is_locked()) {  // its keys cannot be measured yet
+    if (target_.reply_turns().is_large(machine.table().logical_bytes()) &&
+        may_return_long_value(machine.table(), command)) {
       start_large(session, command);
       return {};
     }
-    if (!target_.is_locked()) {
-      owe_reply(session, session.queue[session.started - 1], command.op, bytes);
+  } else if (const auto bytes = write_reply_bytes(machine, command); bytes > 0) {
+    if (target_.reply_turns().is_large(bytes) && kv::any_command(command, may_return_data)) {
+      start_large(session, command);
+      return {};
     }
+    owe_reply(session, session.queue[session.started - 1], command.op, bytes);
   }
   submit(target_, command, session.id);
   return {};

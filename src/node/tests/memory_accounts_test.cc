@@ -291,6 +291,21 @@ TEST_F(SharedWorkMemory, WritesWhoseRepliesTurnOutShortShareALogEntry) {
   EXPECT_LT(machine.applied().value() - before, 10U);
 }
 
+TEST_F(SharedWorkMemory, ATransactionOnShortValuesIsProposedWhileItsPartitionIsLocked) {
+  auto reader = with_list("0");
+  TestClient writer(cluster, 1, "0");
+  writer.packet({"MULTI", "INCR n", "GET n"});
+  start(reader, "LRANGE list 0 -1");
+  ASSERT_TRUE(cluster.node(1).node->machine(PartitionId(1))->is_locked());
+  cluster.node(1).disk_held = true;
+  ASSERT_TRUE(cluster.node(1).jobs.empty());
+  start(writer, "EXEC");
+  EXPECT_FALSE(cluster.node(1).jobs.empty());
+  cluster.node(1).disk_held = false;
+  EXPECT_TRUE(receives(reader, 10 * kMega));
+  EXPECT_TRUE(cluster.run_until([&] { return writer.last().starts_with("[1"); }));
+}
+
 TEST_F(SharedWorkMemory, AScriptJustBeforeAWriteWaitsForItsTurn) {
   auto first = with_list("0");
   auto second = with_list("1");
