@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "kv/machine.h"
 #include "node/disk.h"
 
 namespace kvorum::node {
