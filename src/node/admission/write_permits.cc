@@ -18,6 +18,8 @@ namespace {
 using PermitType = PermitMessage::Type;
 
 constexpr std::size_t kLargeWritesPerWindow = 16;
+// What a replica holds of a write: the peer's frame, the log entry and the store's batch.
+constexpr std::size_t kCopiesPerWrite = 3;
 constexpr Duration kPermitRenewal = 500ms;
 
 }  // namespace
@@ -134,17 +136,34 @@ bool WritePermits::is_absent(NodeId node) const {
          deps_.cluster.peer_health.silent_for(node) >= kPermitSilence;
 }
 
+// Log entries that are not yet stored or applied. They outlive their permits, which end with the
+// reply or a timeout. Both numbers contain the entries that wait for the disk.
+std::size_t WritePermits::backlog_bytes() const {
+  const auto entries = deps_.memory.log_cache().bytes();
+  return std::max(deps_.disk.queue().bytes(),
+                  entries - std::min(entries, deps_.memory.plan().log_cache_bytes));
+}
+
+// Values that cannot be evicted before their checkpoint take the data beyond its part of the share.
+std::size_t WritePermits::excess_data_bytes() const {
+  const auto& options = deps_.runtime.options();
+  const auto used = options.memory_budget != 0 ? deps_.memory.used() : 0;
+  return used - std::min(used, std::max(options.key_memory_limit, options.memory_budget));
+}
+
+void WritePermits::charge_account() {
+  incoming_.set(kCopiesPerWrite * window_.admitted_bytes() + backlog_bytes());
+}
+
 // Whether the copies of completed writes are still on their way to the disk or to other replicas.
 bool WritePermits::is_behind() const {
   if (deps_.disk.is_low() || deps_.disk.queue().is_stalled()) {
     return false;  // waiting would not help, and the node drops what it cannot store
   }
-  const auto& options = deps_.runtime.options();
-  const auto allowed = window_of(options.self) / 2;
-  const auto data_limit = std::max(options.key_memory_limit, options.memory_budget);
-  return deps_.disk.queue().bytes() + deps_.memory.work().used() > allowed ||
-         deps_.coordinator.throttles() ||
-         (options.memory_budget != 0 && deps_.memory.used() > data_limit + allowed) ||
+  const auto allowed = window_of(deps_.runtime.self()) / 2;
+  const auto unwritten =
+      backlog_bytes() + deps_.memory.writing().bytes() + deps_.memory.work().forwarded().bytes();
+  return unwritten > allowed || deps_.coordinator.throttles() || excess_data_bytes() > allowed ||
          std::ranges::any_of(deps_.cluster.membership.nodes(), [this](NodeId node) {
            return deps_.runtime.windows().link_state(node).has_backlog && !is_absent(node) &&
                   !deps_.cluster.peer_health.is_distant(node);
@@ -172,17 +191,24 @@ void WritePermits::tick() {
     }
   }
   window_.expire(now);
+  charge_account();
 }
 
 void WritePermits::advance() {
   for (auto at = writes_.begin(); at != writes_.end();) {
     at = advance(at->first, at->second) ? std::next(at) : writes_.erase(at);
   }
-  if (window_.has_waiting()) {
-    for (const auto& id : window_.admit(is_behind(), deps_.runtime.now().mono)) {
-      send(id.origin, {PermitType::kGrant, id.number});
-    }
+  if (!window_.has_waiting()) {
+    return;
   }
+  charge_account();
+  const auto& account = deps_.memory.work();
+  const auto taken = std::min(account.limit(), account.used() + excess_data_bytes());
+  const auto room = (account.limit() - taken) / kCopiesPerWrite;
+  for (const auto& id : window_.admit(room, is_behind(), deps_.runtime.now().mono)) {
+    send(id.origin, {PermitType::kGrant, id.number});
+  }
+  charge_account();
 }
 
 bool WritePermits::advance(std::int64_t id, Write& write) {
@@ -235,6 +261,7 @@ void WritePermits::receive(NodeId from, const PermitMessage& message) {
   const auto id = message.write_id;
   if (message.type == PermitType::kRelease) {
     window_.release({from, id});
+    charge_account();
   } else if (message.type == PermitType::kRequest) {
     extend_timeouts(message.bytes);
     if (window_.request({from, id}, message.bytes, deps_.runtime.now().mono)) {

@@ -98,7 +98,10 @@ class WritePermits {
   std::size_t window_of(NodeId node) const;
   std::size_t large_bytes_of(NodeId node) const;
   bool is_absent(NodeId node) const;
+  std::size_t backlog_bytes() const;
+  std::size_t excess_data_bytes() const;
   bool is_behind() const;
+  void charge_account();
   void advance();
   // Returns false if the write has ended.
   bool advance(std::int64_t id, Write& write);
@@ -108,6 +111,7 @@ class WritePermits {
 
   Deps deps_;
   WriteWindow window_;
+  SharedTotal::Part incoming_{deps_.memory.work().incoming()};
   std::size_t large_bytes_ = SIZE_MAX;    // the least of all nodes
   std::map<std::int64_t, Write> writes_;  // at most two per connection
   std::int64_t next_id_;

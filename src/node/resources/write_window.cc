@@ -5,6 +5,12 @@
 #include "base/mutant.h"
 
 namespace kvorum::node {
+namespace {
+
+// No write is larger. It keeps a peer's numbers from overflowing the sums.
+constexpr std::size_t kMaxPermitBytes = std::size_t{4} << 30;
+
+}  // namespace
 
 bool WriteWindow::request(WriteId id, std::size_t bytes, Instant now) {
   if (const auto known = std::ranges::find(requests_, id, &Entry::id); known != requests_.end()) {
@@ -15,7 +21,7 @@ bool WriteWindow::request(WriteId id, std::size_t bytes, Instant now) {
     held_since_.reset();
   }
   if (requests_.size() < kMaxRequests) {
-    requests_.push_back({id, std::min(bytes, bytes_), now + kLease});
+    requests_.push_back({id, std::min(bytes, kMaxPermitBytes), now + kLease});
   }
   return false;
 }
@@ -32,7 +38,16 @@ void WriteWindow::expire(Instant now) {
   std::erase_if(requests_, [now](const Entry& entry) { return entry.expires_at <= now; });
 }
 
-std::vector<WriteWindow::WriteId> WriteWindow::admit(bool is_behind, Instant now) {
+std::size_t WriteWindow::admitted_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto& entry : requests_) {
+    bytes += entry.is_admitted ? entry.bytes : 0;
+  }
+  return bytes;
+}
+
+std::vector<WriteWindow::WriteId> WriteWindow::admit(std::size_t room, bool is_behind,
+                                                     Instant now) {
   if (!is_behind || (held_since_ && now - *held_since_ >= kSlowInterval)) {
     slow_credit_ = is_behind ? bytes_ : 0;
     held_since_.reset();
@@ -40,18 +55,23 @@ std::vector<WriteWindow::WriteId> WriteWindow::admit(bool is_behind, Instant now
   std::vector<WriteId> admitted;
   std::size_t total = 0;
   for (auto& entry : requests_) {
-    total += entry.bytes;
+    const auto part = std::min(entry.bytes, bytes_);
+    total += part;
     if (entry.is_admitted) {
       continue;
     }
     if (total > bytes_ && !KVORUM_MUTANT(kUnlimitedWriteWindow)) {
       break;
     }
-    if (is_behind && slow_credit_ < entry.bytes && !KVORUM_MUTANT(kPermitWhileBehind)) {
+    if (entry.bytes > room && (is_behind || &entry != &requests_.front())) {
+      break;
+    }
+    if (is_behind && slow_credit_ < part && !KVORUM_MUTANT(kPermitWhileBehind)) {
       held_since_ = held_since_.value_or(now);
       break;
     }
-    slow_credit_ -= std::min(slow_credit_, entry.bytes);
+    slow_credit_ -= std::min(slow_credit_, part);
+    room -= std::min(room, entry.bytes);
     entry.is_admitted = true;
     admitted.push_back(entry.id);
   }

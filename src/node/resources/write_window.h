@@ -1,5 +1,6 @@
 // The large writes that a node lets the cluster send to it (docs/internals/large-writes.md). They
-// are admitted in the order of their requests, and one of any size fits into an empty window.
+// are admitted in the order of their requests, while they fit into the window and into the node's
+// free work memory. One of any size fits into an empty window, unless the node is behind.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +24,8 @@ class WriteWindow {
 
   // A request that is not repeated within this time ends.
   static constexpr Duration kLease = 3s;
-  // A node that stays behind admits one window per interval, so that it cannot stop the majority.
+  // A node that stays behind admits one window per interval while it has the memory, so that a slow
+  // disk or link does not stop the majority.
   static constexpr Duration kSlowInterval = 2s;
   static constexpr std::size_t kMaxRequests = 4096;
 
@@ -35,8 +37,10 @@ class WriteWindow {
   void release_all(NodeId origin);
   void expire(Instant now);
   bool has_waiting() const { return !requests_.empty() && !requests_.back().is_admitted; }
-  // Returns those that may start now. `is_behind`: earlier writes still take much memory.
-  std::vector<WriteId> admit(bool is_behind, Instant now);
+  std::size_t admitted_bytes() const;
+  // Returns those that may start now. The node has memory for further writes of `room` bytes.
+  // `is_behind`: earlier writes have not reached the disk, the table or the other replicas yet.
+  std::vector<WriteId> admit(std::size_t room, bool is_behind, Instant now);
 
  private:
   struct Entry {
@@ -47,7 +51,7 @@ class WriteWindow {
   };
 
   std::size_t bytes_;
-  std::vector<Entry> requests_;  // oldest first
+  std::vector<Entry> requests_;  // oldest first, and so the admitted ones before the others
   std::optional<Instant> held_since_;
   std::size_t slow_credit_ = 0;  // bytes that may be admitted although the node is behind
 };

@@ -13,9 +13,9 @@ class WriteWindowTest : public testing::Test {
     return window_.request({NodeId(1), number}, bytes, now_);
   }
   void release(std::int64_t number) { window_.release({NodeId(1), number}); }
-  std::string admit(bool is_behind = false) {
+  std::string admit(bool is_behind = false, std::size_t room = SIZE_MAX) {
     std::string numbers;
-    for (const auto& id : window_.admit(is_behind, now_)) {
+    for (const auto& id : window_.admit(room, is_behind, now_)) {
       numbers += std::to_string(id.number);
     }
     return numbers;
@@ -61,11 +61,31 @@ TEST_F(WriteWindowTest, ANodeThatStaysBehindAdmitsOneWindowPerInterval) {
   EXPECT_EQ(admit(false), "3");
 }
 
+TEST_F(WriteWindowTest, OnlyTheOldestWriteMayExceedTheFreeMemory) {
+  for (const auto number : {1, 2, 3, 4}) {
+    request(number, 20);
+  }
+  EXPECT_EQ(admit(false, 0), "1");
+  EXPECT_EQ(admit(false, 19), "");
+  EXPECT_EQ(admit(false, 59), "23");
+  EXPECT_EQ(window_.admitted_bytes(), 60U);
+  window_.release_all(NodeId(1));
+  EXPECT_EQ(window_.admitted_bytes(), 0U);
+}
+
+TEST_F(WriteWindowTest, ANodeThatIsBehindAndHasNoMemoryAdmitsNothing) {
+  request(1, 50);
+  EXPECT_EQ(admit(true), "");
+  now_ += WriteWindow::kSlowInterval;
+  EXPECT_EQ(admit(true, 49), "");
+  EXPECT_EQ(admit(true, 50), "1");
+}
+
 TEST_F(WriteWindowTest, TheNumberOfRequestsIsLimited) {
   for (std::size_t i = 0; i <= WriteWindow::kMaxRequests; ++i) {
     request(static_cast<std::int64_t>(i), 0);
   }
-  EXPECT_EQ(window_.admit(false, now_).size(), WriteWindow::kMaxRequests);
+  EXPECT_EQ(window_.admit(0, false, now_).size(), WriteWindow::kMaxRequests);
 }
 
 }  // namespace

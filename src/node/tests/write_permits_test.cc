@@ -180,6 +180,32 @@ TEST_F(WritePermitsTest, AWriteBehindQuitGetsOneError) {
   EXPECT_EQ(cluster_.ask(1, "EXISTS k"), "0");
 }
 
+TEST(WritePermits, TheyAreChargedToWorkMemoryAndWaitWhileItIsFull) {
+  TestCluster cluster(3, 1, [](Options& options) {
+    options.memory_budget = std::size_t{40} << 20;  // work memory has 16 MB
+    options.write_window_bytes = 100'000'000;
+  });
+  cluster.wait_leader();
+  cluster.run_for(3s);
+  const auto used_megabytes = [&cluster] {
+    const std::string field = "used_memory_work:";
+    const auto info = cluster.ask(2, "INFO memory");
+    return std::stoull(info.substr(info.find(field) + field.size())) / 1'000'000;
+  };
+  TestClient first(cluster, 1, "0");
+  TestClient second(cluster, 1, "0");
+  cluster.intercept = [](const Query& query) { return is_permit(query) && query.to == NodeId(3); };
+  first.send("APPEND a " + std::string(7'000'000, 'v'));
+  second.send("APPEND b " + std::string(7'000'000, 'v'));
+  cluster.run_for(500ms);
+  EXPECT_EQ(used_megabytes(), 21U) << "three copies of one write";
+  cluster.intercept = nullptr;
+  cluster.run_for(5s);
+  EXPECT_EQ(first.last(), "7000000");
+  EXPECT_EQ(second.last(), "7000000");
+  EXPECT_LT(used_megabytes(), 21U);
+}
+
 TEST(WritePermits, OnlyASmallNodeIsAsked) {
   TestCluster cluster(3, 1, [](Options& options) {
     options.key_memory_limit = std::size_t{options.self == NodeId(3) ? 40U : 4000U} << 20;
