@@ -77,6 +77,7 @@ e2e_sample(peers wait_for_all_and_then_restart never_bootstraps_again)
 set_tests_properties(e2e/hosts e2e/names e2e/zones
                      PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
 set_tests_properties(e2e/survival PROPERTIES TIMEOUT 1800 RUN_SERIAL ON)  # about 100 processes
+set_tests_properties(e2e/memory_in_transit PROPERTIES RUN_SERIAL ON)  # it takes all cores
 set_tests_properties(e2e/dashboard PROPERTIES SKIP_RETURN_CODE 77)  # no Prometheus
 
 # Once more with I/O threads, which a machine with few cores does not start by default.
