@@ -53,7 +53,8 @@ struct EmptyMessage {
 
 // Asks the receiver to transfer the leadership of the query's partitions to the sender.
 using LeadMessage = EmptyMessage<PeerOp::kLead>;
-// Asks the receiver to send its placement report now.
+// Asks the receiver to send its placement report now. If the query names partitions, it need do so
+// only if one of their sizes has changed.
 using ReportRequest = EmptyMessage<PeerOp::kReportWanted>;
 // The sender, which leads the query's partition, is still working on a long command.
 using ProgressNotice = EmptyMessage<PeerOp::kProgress>;

@@ -1,5 +1,8 @@
 #include "node/dispatch/replica_admission.h"
 
+#include <memory>
+#include <utility>
+
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
@@ -19,6 +22,10 @@ Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Reque
       deps_.scripts.prepare_redirected(session, command, *request.partition);
     }
     prepare(command, request, false);
+    if (old.pending_write != nullptr) {  // it may hold the permit for a large write
+      auto both = std::pair(old.pending_write, std::move(request.pending_write));
+      request.pending_write = std::make_shared<decltype(both)>(std::move(both));
+    }
     encode(command, request.saved_command);
   }
   return routed;

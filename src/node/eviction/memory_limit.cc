@@ -39,6 +39,10 @@ ByteView remedy_for(const MemoryPool& pool) {
              : "retry when eviction has caught up";
 }
 
+bool may_write_in_script(const CommandSpec& spec) {
+  return spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
+}
+
 bool has_writes_in_progress(const Session& session) {
   return std::ranges::any_of(session.queue, [](const Pending& earlier) {
     return !earlier.request->is_immediate() && earlier.request->access != Request::Access::kRead;
@@ -50,6 +54,7 @@ bool has_writes_in_progress(const Session& session) {
 struct MemoryLimit::Write {
   const CommandSpec& spec;
   std::optional<ByteView> queued;  // the commands of the transaction, if this is its EXEC
+  bool is_once;
   Instant arrived;
   std::function<std::optional<std::uint64_t>()> reserve_needed;
 };
@@ -233,7 +238,6 @@ Error MemoryLimit::refusal(KeyspaceId id, const Write& write) const {
              : error;
 }
 
-// The leader decides on a script when it sees the script's first write.
 MemoryLimit::Decision MemoryLimit::decide(const Session& session, const Write& write) {
   auto& pool = *find(session.keyspace);
   const auto& spec = write.spec;
@@ -244,15 +248,31 @@ MemoryLimit::Decision MemoryLimit::decide(const Session& session, const Write& w
   if (!pool.is_reached()) {
     return Decision::kProceed;
   }
-  const bool may_write_in_script = spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
-  const bool adds = write.queued ? adds_data(pool, *write.queued) : adds_data(pool, spec);
-  if (may_write_in_script ? pool.is_exhausted() : !adds) {
+  const auto decision = decide_at_limit(pool, session, write);
+  const bool may_delete =
+      write.queued.has_value() ||
+      (!session.transaction.is_open() && (spec.has(cmd::kWrite) || may_write_in_script(spec)));
+  if (decision == Decision::kProceed && may_delete) {
+    pool.confirmation().forget(session.id);
+  }
+  return decision;
+}
+
+// The leader decides on a script when it sees the script's first write.
+MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Session& session,
+                                                   const Write& write) const {
+  const bool adds = write.queued ? adds_data(pool, *write.queued) : adds_data(pool, write.spec);
+  if (may_write_in_script(write.spec) ? pool.is_exhausted() : !adds) {
     return Decision::kProceed;
   }
   if (!pool.is_exhausted()) {
     return session.queue.empty() && !pool.must_wait() ? Decision::kProceed : Decision::kAwaitRoom;
   }
-  if (pool.has_reserve() && !KVORUM_MUTANT(kNoQueueReserve)) {
+  if (is_decided_by_host(pool, session, write)) {
+    return Decision::kProceed;
+  }
+  // KV.ONCE never uses the reserve: only its origin can log a refusal, and may not know of a queue.
+  if (pool.has_reserve() && !write.is_once && !KVORUM_MUTANT(kNoQueueReserve)) {
     if (!write.queued && session.transaction.is_open()) {  // EXEC decides on all its commands
       return Decision::kProceed;
     }
@@ -260,23 +280,30 @@ MemoryLimit::Decision MemoryLimit::decide(const Session& session, const Write& w
       return Decision::kProceed;
     }
   }
-  auto& confirmation = pool.confirmation();
-  if (has_writes_in_progress(session)) {
-    confirmation.forget(session.id);
-  }
-  return confirmation.covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize)
+  return pool.confirmation().covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize)
              ? Decision::kRefuse
              : Decision::kAwaitSize;
 }
 
-// KV.ONCE never uses the reserve: only its origin can log a refusal, and may not know of a queue.
+// The host's ReadIndex round also sees a deletion that a follower has acknowledged before its
+// leader applied it. The leader's report does not.
+bool MemoryLimit::is_decided_by_host(const MemoryPool& pool, const Session& session,
+                                     const Write& write) const {
+  const auto& partitions = pool.by_partition();
+  const bool is_forwarded = write.queued.has_value() || (!session.transaction.is_open() &&
+                                                         write.spec.handler == Handler::kData &&
+                                                         write.spec.group != cmd::Group::kScript);
+  return is_forwarded && !write.is_once && partitions.size() == 1 &&
+         deps_.partitions.find(partitions.begin()->first) == nullptr;
+}
+
 Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Instant arrived) {
   const bool is_numbered = is_once(command.op);
   const auto unwrapped = is_numbered ? decoded(command.args[0]) : Command();
   const auto& inner = is_numbered ? unwrapped : command;
   const Write write{cmd::spec_of(inner),
-                    is_transaction(inner.op) ? std::optional(inner.args[1]) : std::nullopt, arrived,
-                    [&] { return is_numbered ? std::nullopt : reserve_needed(command); }};
+                    is_transaction(inner.op) ? std::optional(inner.args[1]) : std::nullopt,
+                    is_numbered, arrived, [&] { return reserve_needed(command); }};
   const auto decision = decide(lane, write);
   if (decision == Decision::kRefuse) {
     return tl::unexpected(refusal(lane.keyspace, write));
@@ -292,15 +319,12 @@ Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec&
   const auto& transaction = session.transaction;
   const bool executes =
       spec.handler == Handler::kExec && transaction.state == Transaction::State::kOpen;
-  const auto needed = [&]() -> std::optional<std::uint64_t> {
-    if (call.is_once_write()) {
-      return std::nullopt;
-    }
+  const auto needed = [&] {
     return executes ? reserve_needed_by_transaction(transaction.commands)
                     : reserve_needed(spec, call.command().args);
   };
   const Write write{spec, executes ? std::optional<ByteView>(transaction.commands) : std::nullopt,
-                    arrived, std::cref(needed)};
+                    call.is_once_write(), arrived, std::cref(needed)};
   const auto decision = decide(session, write);
   if (decision == Decision::kProceed) {
     return nullptr;

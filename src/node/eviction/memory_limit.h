@@ -71,6 +71,8 @@ class MemoryLimit {
   const std::shared_ptr<MemoryPool>& find(PartitionId id) const;
   const std::shared_ptr<MemoryPool>& find(KeyspaceId id) const;
   Decision decide(const Session& session, const Write& write);
+  Decision decide_at_limit(MemoryPool& pool, const Session& session, const Write& write) const;
+  bool is_decided_by_host(const MemoryPool& pool, const Session& session, const Write& write) const;
   Error refusal(KeyspaceId id, const Write& write) const;
   void refresh();
   void count_write(const Command& command, Request& request);

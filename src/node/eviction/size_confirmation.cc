@@ -50,7 +50,7 @@ void SizeConfirmation::begin(std::set<ConnId> conns) {
   running_ = {std::move(conns), now};
   // Without a leader, the write is refused by the known size before its client's timeout.
   deadline_.set(now + runtime.options().request_timeout / 2);
-  std::set<NodeId> leaders;
+  std::map<NodeId, std::vector<PartitionId>> remote;  // by leader
   for (const auto& [id, usage] : pool_.by_partition()) {
     if (usage.bytes == 0) {
       continue;
@@ -59,12 +59,13 @@ void SizeConfirmation::begin(std::set<ConnId> conns) {
         replica != nullptr && MemoryPool::is_measured_locally(*replica)) {
       read_rounds_[id] = replica->read_index().request(ConnId(), now);
     } else if (const auto leader = deps_.groups.leadership(id).leader) {
-      leaders.insert(leader);
+      remote[leader].push_back(id);
     }
   }
-  // A report names no request. It precedes the answer to a later query on the same link.
-  for (const auto leader : leaders) {
-    deps_.queries.tell(make_query(runtime.self(), leader, ReportRequest{}));
+  // A report names no request. It precedes the answer to a later query, because a link keeps the
+  // order of short messages.
+  for (auto& [leader, ids] : remote) {
+    deps_.queries.tell(make_query(runtime.self(), leader, ReportRequest{}, std::move(ids)));
     queries_.push_back(
         deps_.queries.ask(ConnId(), make_query(runtime.self(), leader, HearRequest{})));
   }

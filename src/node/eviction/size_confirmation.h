@@ -35,7 +35,7 @@ class SizeConfirmation {
   bool covers(ConnId conn, Instant arrived) const;
   // Joins a round, unless the connection waits for one already.
   void request(ConnId conn);
-  // The connection has a write in progress, which the last round has not seen.
+  // The connection has begun a write, which the last round has not seen.
   void forget(ConnId conn) { last_.conns.erase(conn); }
   // Returns a request that waits for the connection's earlier ones, and then for a round.
   RequestPtr hold(ConnId conn, Args args, Instant arrived, std::function<Error()> on_timeout);

@@ -57,7 +57,7 @@ HostedLane::HostedLane(HostedLanes& all)
 }
 
 void HostedLane::consume(ByteView bytes) {
-  active_at_ = received_at_ = all_.deps_.runtime.now().mono;
+  active_at_ = all_.deps_.runtime.now().mono;
   input_ += bytes;
   admit_calls();
 }
@@ -75,8 +75,16 @@ void HostedLane::admit_calls() {
       incomplete_bytes = sizeof head + head.context_bytes + head.command_bytes;
       break;
     }
+    const auto record_bytes = rest.size() - reader.rest().size();
+    if (record_bytes > batch_bytes_) {
+      batch_bytes_ = rest.size();
+      batch_arrived_ = all_.deps_.runtime.now().mono;
+    }
     proceeds = wait_.on_record(head) || admit(head, context, command);
-    rest = proceeds ? reader.rest() : rest;
+    if (proceeds) {
+      batch_bytes_ -= record_bytes;
+      rest = reader.rest();
+    }
   }
   if (const auto taken = input_.size() - rest.size(); taken > 0) {
     input_.capacity() > kKeptBufferBytes ? Bytes(rest).swap(input_) : void(input_.erase(0, taken));
@@ -132,9 +140,8 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
   Terms terms;
   terms.met = {head.level, head.bound_ms, head.bound_versions, head.w, head.r};
   terms.partition = partition_;
-  auto request =
-      all_.admission_->admit(session_, command, terms, (head.flags & CallHead::kTouches) != 0,
-                             held_since_.value_or(received_at_));
+  auto request = all_.admission_->admit(session_, command, terms,
+                                        (head.flags & CallHead::kTouches) != 0, batch_arrived_);
   if (!request || *request != nullptr) {
     held_since_.reset();
   } else if (const auto since = held_since_.value_or(now);

@@ -68,6 +68,10 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   PartitionId partition_;
   Bytes user_;
   Bytes input_;
+  // The first `batch_bytes_` of the input had arrived by that time. Later input does not change it,
+  // so one confirmation of the size at maxmemory serves all these calls.
+  std::size_t batch_bytes_ = 0;
+  Instant batch_arrived_;
   std::size_t open_calls_ = 0;
   std::optional<Instant> held_since_;  // by maxmemory, or by full outboxes
   Bytes unblock_reply_;
@@ -85,7 +89,6 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   std::size_t output_offset_ = 0;  // in the first buffer
   std::size_t unsent_bytes_ = 0;
   Instant active_at_;
-  Instant received_at_;  // of the last input
   Charge input_charge_;
   Charge output_charge_;
 };

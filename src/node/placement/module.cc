@@ -36,11 +36,14 @@ PlacementModule::PlacementModule(const Deps& deps)
                  deps.ordered.groups, retirement_, deps.limit, deps.evictions}) {
   auto& cluster = deps.cluster;
   cluster.query_router.add<PlacementReport>(reporter_);
-  cluster.query_router.add(PeerOp::kReportWanted, QueryRouter::Handler([this](const Query&) {
-                             reporter_.expedite();
-                             tick();
-                             return true;
-                           }));
+  cluster.query_router.add(
+      PeerOp::kReportWanted, QueryRouter::Handler([this](const Query& query) {
+        if (query.partitions.empty() || !reporter_.has_reported_sizes(query.partitions)) {
+          reporter_.expedite();
+          tick();
+        }
+        return true;
+      }));
   cluster.keyspaces.on_place(
       std::bind_front(&ReplicasChange::make, std::cref(cluster), std::cref(deps.members.observer)));
   cluster.settings.define({"replica-move-rate", Settings::Scope::kCluster, "0", normalize_move_rate,

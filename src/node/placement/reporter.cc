@@ -51,6 +51,16 @@ void PlacementReporter::report(const std::vector<const Keyspace*>& placed) {
   sender_.send(std::move(own));
 }
 
+bool PlacementReporter::has_reported_sizes(const std::vector<PartitionId>& ids) const {
+  const auto& led = sender_.last().led;
+  return std::ranges::all_of(ids, [&](PartitionId id) {
+    const auto* const partition = deps_.partitions.find(id);
+    const auto reported = led.find(id);
+    return partition != nullptr && reported != led.end() &&
+           reported->second.bytes == partition->logical_bytes();
+  });
+}
+
 void PlacementReporter::on_message(const Query& query, PlacementReport report) {
   std::erase_if(report.led,
                 [this](const auto& one) { return deps_.cluster.metadata.is_dropped(one.first); });

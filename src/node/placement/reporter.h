@@ -32,6 +32,8 @@ class PlacementReporter {
   void report(const std::vector<const Keyspace*>& placed);
   // Makes the next report() send, even if nothing has changed.
   void expedite() { sender_.expedite(); }
+  // Whether the last report has the current sizes of these partitions.
+  bool has_reported_sizes(const std::vector<PartitionId>& ids) const;
   void on_message(const Query& query, PlacementReport report);
 
  private:

@@ -229,6 +229,21 @@ TEST_F(KeyspaceLimits, ARefusalSeesTheDeletionsBeforeIt) {
   }
 }
 
+TEST_F(KeyspaceLimits, ARefusalAtTheSharedLimitSeesDeletionsInPartitionsOfOtherNodes) {
+  start_with(4);
+  alter("db1 replicas=3");
+  ASSERT_EQ(admin("CONFIG SET maxmemory 1000"), "OK");
+  auto deleter = in("db1", leader(2));
+  auto writer = in("db2", outsider(2));
+  for (int i = 0; i < 3; ++i) {  // a periodic report could arrive in time once
+    fill(deleter, 1);
+    EXPECT_THAT(writer.ask("SET a 1"), StartsWith("-OOM"));
+    ASSERT_EQ(deleter.ask("FLUSHDB"), "OK");
+    EXPECT_EQ(writer.ask("SET a 1"), "OK");
+    EXPECT_EQ(writer.ask("DEL a"), "1");
+  }
+}
+
 TEST_F(KeyspaceLimits, WithoutALeaderAWriteIsRefusedByTheKnownSize) {
   start_with(3);
   alter("db1 maxmemory=1000");
