@@ -141,6 +141,10 @@ enum CommandFlag : std::int32_t {
   kHasAccess = 1 << 4,   // OBJECT IDLETIME and FREQ: number2 is the reply
   kFromRadius = 1 << 4,  // GEOSEARCHSTORE: the client sent GEORADIUS with STORE
   kOnlyLoads = 1 << 4,   // EVAL, kCacheScript: SCRIPT LOAD in a transaction, from version 7 on
+  // A transaction or KV.ONCE, on its way to the leader: its keyspace is at its own maxmemory, so
+  // the leader evaluates it, and undoes it if it adds too much. Applying an entry ignores it.
+  kLimitsGrowth = 1 << 4,
+  kUsesReserve = 1 << 5,  // with kLimitsGrowth: up to the ceiling
   kIfLess = 1 << 5,
   kNegated = 1 << 5,  // kSet with kIfEqual: the value must differ
   kPersistTtl = 1 << 6,
@@ -215,6 +219,10 @@ inline void raise_value_limit(Command& command, std::size_t bytes) {
 }
 inline std::size_t value_limit_of(const Command& command, std::size_t configured) {
   return std::max<std::size_t>(command.value_limit, configured);
+}
+
+inline bool limits_growth(const Command& command) {
+  return (is_transaction(command.op) || is_once(command.op)) && command.has(kLimitsGrowth);
 }
 
 inline bool closes_client(const Command& command) {

@@ -3,10 +3,16 @@
 #pragma once
 
 #include "base/codec.h"
+#include "base/error.h"
 #include "model/command.h"
 #include "model/entry.h"
 
 namespace kvorum {
+
+// The reply of EXEC if a limit refuses the whole transaction.
+inline Error discarded_because_of(const Error& error) {
+  return {ErrorCode::kExecAbort, "Transaction discarded because of: " + to_string(error)};
+}
 
 // That the row has this version; packed 0: that there is none.
 inline void put_condition(ByteView key, Version version, Bytes& out) {

@@ -69,6 +69,7 @@ inline constexpr std::uint32_t kKeyspaceLimitsSince = 17;  // maxmemory=, and Co
 inline constexpr std::uint32_t kWritePermitsSince = 17;
 inline constexpr std::uint32_t kSplitValuesSince = 17;
 inline constexpr std::uint32_t kStoredDigestsSince = 18;
+inline constexpr std::uint32_t kGrowthLimitsSince = 18;  // older leaders ignore kLimitsGrowth
 inline constexpr std::uint32_t kCommitOffersSince = kPreviewVersion;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.

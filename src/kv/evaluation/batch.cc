@@ -169,7 +169,7 @@ class BatchEvaluation {
     } else if (is_once(command.op)) {
       add_once(command, version, result.payload);
     } else {
-      auto effects = runner_.evaluate(command, version);
+      auto effects = runner_.evaluate(command, command, version);
       Bytes lost;
       if (effects.reply.size() > kMaxLoggedReplyBytes &&
           (effects.reply.size() <= kMaxSentReplyBytes || legacy::fits_one_entry(command))) {
@@ -200,16 +200,40 @@ class BatchEvaluation {
     Bytes unknown;
     ReplyRecorder(unknown).error({ErrorCode::kUnknown, {}});
     effects.reply = unknown;
+    std::optional<Error> refusal;
     state_.execute_for_client(command, {version, nobody_}, [&](Command inner) {
       inner.flags |= command.flags & kMayRedirect;
-      effects = runner_.evaluate(inner, version);
+      effects = runner_.evaluate(inner, command, version);
+      refusal = runner_.growth_refusal();
       return work::copy(effects.reply);
     });
+    auto logged = command;
+    logged.flags &= ~static_cast<std::uint32_t>(kLimitsGrowth | kUsesReserve);
+    if (refusal) {
+      return add_once_refusal(logged, *refusal, out);
+    }
     Bytes wrapper;
     encode_in_steps(effects.command(), wrapper);
-    auto logged = command;
     logged.args[0] = wrapper;
     encode_in_steps(logged, out);
+  }
+
+  // In the form in which a node logs its own refusals, so that the number can be used again. The
+  // batch has stored an ordinary reply instead, and therefore ends here.
+  void add_once_refusal(Command once, const Error& error, Bytes& out) {
+    Bytes refusal;
+    encode(Command{.op = Op::kRefuse,
+                   .number = static_cast<std::int64_t>(error.code),
+                   .args = {error.detail}},
+           refusal);
+    Bytes mark(once.args[1]);
+    if (mark.find(':') == Bytes::npos) {
+      mark += ":0";  // it replaces no earlier refusal
+    }
+    once.args[0] = refusal;
+    once.args[1] = mark;
+    encode(once, out);
+    closed_ = true;
   }
 
   Machine::State& state_;

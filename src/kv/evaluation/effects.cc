@@ -122,10 +122,10 @@ void encode_in_steps(const Command& command, Bytes& out) {
 }
 
 bool needs_evaluation(const Command& command) {
-  return any_command(command, [](const Command& one) {
-    return !legacy::runs_on_every_replica(one) && cmd::spec_of(one).has(cmd::kEvaluated) &&
-           !is_integer_increx(one);
-  });
+  return limits_growth(command) || any_command(command, [](const Command& one) {
+           return !legacy::runs_on_every_replica(one) && cmd::spec_of(one).has(cmd::kEvaluated) &&
+                  !is_integer_increx(one);
+         });
 }
 
 bool holds_script(const Command& command) { return any_command(command, is_script); }

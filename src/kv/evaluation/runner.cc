@@ -14,6 +14,7 @@
 #include "kv/memory_limit.h"
 #include "kv/storage/undo.h"
 #include "model/keys.h"
+#include "model/transaction.h"
 
 namespace kvorum::kv {
 namespace {
@@ -91,7 +92,7 @@ void Runner::begin(Version version) {
   failure_.reset();
 }
 
-Effects Runner::evaluate(const Command& command, Version version) {
+Effects Runner::evaluate(const Command& command, const Command& outermost, Version version) {
   begin(version);
   extends_time_ = !legacy::has_fixed_time_limit(command);
   may_redirect_ = command.has(kMayRedirect);
@@ -105,6 +106,11 @@ Effects Runner::evaluate(const Command& command, Version version) {
   script_undo_ = is_script(command) ? &undo : nullptr;
   run(command, reply_);
   script_undo_ = nullptr;
+  growth_refusal_.reset();
+  if (limits_growth(outermost) && within_limits()) {
+    growth_refusal_ = check_growth(command, outermost.has(kUsesReserve) ? kCeilingPercent : 100);
+    failure_ = growth_refusal_;
+  }
   if (!within_limits()) {
     undo.roll_back();
     table_ = &state_.table;
@@ -345,6 +351,21 @@ bool Runner::within_limits() {
     failure_ = over_memory_limit(options.command_memory_bytes);
   }
   return !failure_;
+}
+
+// A write that begins below the limit runs whatever its size, and so does one that adds nothing.
+std::optional<Error> Runner::check_growth(const Command& command, unsigned percent) const {
+  const auto& refusal_at = state_.options.memory_refusal;
+  const auto partition = state_.scripts.partition;
+  if (!refusal_at || table_->logical_bytes() <= logical_bytes_before_ ||
+      !refusal_at(partition, logical_bytes_before_, 100)) {
+    return std::nullopt;
+  }
+  auto refusal = refusal_at(partition, table_->logical_bytes(), percent);
+  if (refusal && is_transaction(command.op)) {
+    return discarded_because_of(*refusal);
+  }
+  return refusal;
 }
 
 LongRead Machine::read_supervised(const Command& command, const ReadContext& context,

@@ -18,8 +18,10 @@ class Runner {
   Runner(Machine::State& state, Supervisor& supervisor, WallMs now);
 
   // Returned views last until the next call. A command that passes a limit is undone, and its reply
-  // is the error.
-  Effects evaluate(const Command& command, Version version);
+  // is the error. `outermost` is the command itself, or the KV.ONCE around it.
+  Effects evaluate(const Command& command, const Command& outermost, Version version);
+  // Why maxmemory has undone the command that was evaluated last, if that has kLimitsGrowth.
+  const std::optional<Error>& growth_refusal() const { return growth_refusal_; }
   void read(const Command& command, LongRead& result);
   // Runs a replayable command exactly as applying it will.
   ByteView rehearse(const Command& command, Version version);
@@ -58,6 +60,7 @@ class Runner {
   bool fetch(const std::vector<ColdRow>& rows);
   // Sets `failure_` if the command has passed a limit. Returns whether it may go on.
   bool within_limits();
+  std::optional<Error> check_growth(const Command& command, unsigned percent) const;
   std::size_t memory_bytes() const { return table_->memory_bytes() + table_->undo_bytes(); }
 
   Machine::State& state_;
@@ -88,6 +91,7 @@ class Runner {
   Bytes denials_;
   RowRead found_;  // by the last read
   std::optional<Error> failure_;
+  std::optional<Error> growth_refusal_;
 };
 
 }  // namespace kvorum::kv

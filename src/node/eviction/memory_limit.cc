@@ -12,6 +12,7 @@
 #include "model/transaction.h"
 #include "node/eviction/queue_reserve.h"
 #include "node/ordered/partition.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 
@@ -28,6 +29,16 @@ bool adds_data(const MemoryPool& pool, ByteView commands) {
   return !each_command({.op = Op::kExec, .args = {"", commands}}, [&pool](const Command& one) {
     return is_script(one) || !adds_data(pool, cmd::spec_of(one));
   });
+}
+
+// For a transaction or KV.ONCE. Other writes under KV.ONCE are refused before they are logged.
+bool needs_growth_check(const MemoryPool& pool, const Command& command) {
+  if (!is_once(command.op)) {
+    return is_transaction(command.op) && adds_data(pool, command.args[1]);
+  }
+  const auto inner = decoded(command.args[0]);
+  return is_transaction(inner.op) ? adds_data(pool, inner.args[1])
+                                  : adds_data(pool, cmd::spec_of(inner)) && reserve_needed(inner);
 }
 
 ByteView remedy_for(const MemoryPool& pool) {
@@ -54,14 +65,17 @@ bool has_writes_in_progress(const Session& session) {
 struct MemoryLimit::Write {
   const CommandSpec& spec;
   std::optional<ByteView> queued;  // the commands of the transaction, if this is its EXEC
+  std::optional<ByteView> key;     // of a single command, at its origin
   bool is_once;
   Instant arrived;
   std::function<std::optional<std::uint64_t>()> reserve_needed;
 };
 
-MemoryLimit::MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata)
+MemoryLimit::MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata,
+                         const VersionGate& version)
     : deps_(deps),
       metadata_(metadata),
+      version_(version),
       shared_(std::make_shared<MemoryPool>(deps, kSharedPool, PendingWrites())),
       pools_{{kSharedPool, shared_}} {}
 
@@ -195,9 +209,15 @@ bool MemoryLimit::can_evict(KeyspaceId id) const {
          });
 }
 
-void MemoryLimit::count_write(const Command& command, Request& request) {
+void MemoryLimit::count_write(Command& command, Request& request) {
   if (request.kind == Request::Kind::kOrderedWrite && request.partition) {
     auto& pool = *find(*request.partition);
+    if (pool.is_exhausted() && leader_checks_growth(pool) && needs_growth_check(pool, command)) {
+      command.flags |= kLimitsGrowth;
+      if (pool.has_reserve() && reserve_needed(command)) {
+        command.flags |= kUsesReserve;
+      }
+    }
     pool.on_dispatched(command, request);
     is_reached_ = is_reached_ || pool.is_reached();
   }
@@ -233,9 +253,7 @@ std::optional<Error> MemoryLimit::script_refusal(PartitionId id, std::uint64_t p
 
 Error MemoryLimit::refusal(KeyspaceId id, const Write& write) const {
   auto error = refusal(id);
-  return write.queued
-             ? Error{ErrorCode::kExecAbort, "Transaction discarded because of: " + to_string(error)}
-             : error;
+  return write.queued ? discarded_because_of(error) : error;
 }
 
 MemoryLimit::Decision MemoryLimit::decide(const Session& session, const Write& write) {
@@ -271,18 +289,40 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
   if (is_decided_by_host(pool, session, write)) {
     return Decision::kProceed;
   }
-  // KV.ONCE never uses the reserve: only its origin can log a refusal, and may not know of a queue.
-  if (pool.has_reserve() && !write.is_once && !KVORUM_MUTANT(kNoQueueReserve)) {
-    if (!write.queued && session.transaction.is_open()) {  // EXEC decides on all its commands
-      return Decision::kProceed;
-    }
-    if (const auto bytes = write.reserve_needed(); bytes && pool.fits_below_ceiling(*bytes)) {
-      return Decision::kProceed;
-    }
+  const bool has_leader_check = leader_checks_growth(pool);
+  if (!write.queued && session.transaction.is_open() && (has_leader_check || pool.has_reserve())) {
+    return Decision::kProceed;  // EXEC decides on all its commands
   }
-  return pool.confirmation().covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize)
-             ? Decision::kRefuse
-             : Decision::kAwaitSize;
+  const auto needed = write.reserve_needed();
+  const bool fits =
+      needed && pool.fits_below_ceiling(*needed) && may_have_reserve(pool, session, write);
+  const bool is_confirmed =
+      pool.confirmation().covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize);
+  if (has_leader_check && (write.queued || (write.is_once && needed))) {
+    // The leader sees all deletions only in its own partition.
+    return fits || is_confirmed || pool.by_partition().size() == 1 ? Decision::kProceed
+                                                                   : Decision::kAwaitSize;
+  }
+  if (fits && !write.is_once) {  // a host cannot log the refusal of KV.ONCE
+    return Decision::kProceed;
+  }
+  return is_confirmed ? Decision::kRefuse : Decision::kAwaitSize;
+}
+
+// Whether transactions, and a worker's commands under KV.ONCE, are checked by their effect.
+bool MemoryLimit::leader_checks_growth(const MemoryPool& pool) const {
+  return pool.id() != kSharedPool && !pool.evicts_any_key() && version_.allows(kGrowthLimitsSince);
+}
+
+// A command for a partition of other nodes is checked again by its host, which may have a list.
+bool MemoryLimit::may_have_reserve(const MemoryPool& pool, const Session& session,
+                                   const Write& write) const {
+  if (pool.has_reserve()) {
+    return true;
+  }
+  const auto* const keyspace = metadata_.keyspaces().find(session.keyspace);
+  return pool.id() != kSharedPool && keyspace != nullptr && write.key &&
+         deps_.partitions.find(keyspace->partition_of(slot_of(*write.key))) == nullptr;
 }
 
 // The host's ReadIndex round also sees a deletion that a follower has acknowledged before its
@@ -303,7 +343,10 @@ Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Ins
   const auto& inner = is_numbered ? unwrapped : command;
   const Write write{cmd::spec_of(inner),
                     is_transaction(inner.op) ? std::optional(inner.args[1]) : std::nullopt,
-                    is_numbered, arrived, [&] { return reserve_needed(command); }};
+                    std::nullopt,
+                    is_numbered,
+                    arrived,
+                    [&] { return reserve_needed(command); }};
   const auto decision = decide(lane, write);
   if (decision == Decision::kRefuse) {
     return tl::unexpected(refusal(lane.keyspace, write));
@@ -319,12 +362,17 @@ Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec&
   const auto& transaction = session.transaction;
   const bool executes =
       spec.handler == Handler::kExec && transaction.state == Transaction::State::kOpen;
+  const auto args = call.innermost().args;
   const auto needed = [&] {
     return executes ? reserve_needed_by_transaction(transaction.commands)
-                    : reserve_needed(spec, call.command().args);
+                    : reserve_needed(spec, args);
   };
-  const Write write{spec, executes ? std::optional<ByteView>(transaction.commands) : std::nullopt,
-                    call.is_once_write(), arrived, std::cref(needed)};
+  const Write write{spec,
+                    executes ? std::optional<ByteView>(transaction.commands) : std::nullopt,
+                    args.size() > 1 ? std::optional<ByteView>(args[1]) : std::nullopt,
+                    call.is_once_write(),
+                    arrived,
+                    std::cref(needed)};
   const auto decision = decide(session, write);
   if (decision == Decision::kProceed) {
     return nullptr;

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "node/cluster/metadata.h"
+#include "node/cluster/version_gate.h"
 #include "node/commands/prefixes.h"
 #include "node/eviction/memory_pool.h"
 #include "node/ordered/group_directory.h"
@@ -21,7 +22,8 @@ class MemoryLimit {
  public:
   using Pools = std::map<PoolId, std::shared_ptr<MemoryPool>>;  // held commands share them
 
-  MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata);
+  MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata,
+              const VersionGate& version);
 
   // Takes the other limits from the keyspace table.
   void configure(std::uint64_t shared_bytes, const EvictionPolicy& shared_policy);
@@ -43,8 +45,8 @@ class MemoryLimit {
   // Whether a limit and a policy apply to it, and this node's replicas have candidates.
   bool can_evict(KeyspaceId id) const;
 
-  // This node's writes count from when they are dispatched.
-  void on_dispatched(const Command& command, Request& request) {
+  // This node's writes count from when they are dispatched. It also sets kLimitsGrowth.
+  void on_dispatched(Command& command, Request& request) {
     if (is_on_) {
       count_write(command, request);
     }
@@ -73,13 +75,16 @@ class MemoryLimit {
   Decision decide(const Session& session, const Write& write);
   Decision decide_at_limit(MemoryPool& pool, const Session& session, const Write& write) const;
   bool is_decided_by_host(const MemoryPool& pool, const Session& session, const Write& write) const;
+  bool leader_checks_growth(const MemoryPool& pool) const;
+  bool may_have_reserve(const MemoryPool& pool, const Session& session, const Write& write) const;
   Error refusal(KeyspaceId id, const Write& write) const;
   void refresh();
-  void count_write(const Command& command, Request& request);
+  void count_write(Command& command, Request& request);
   void measure_all();
 
   SizeConfirmation::Deps deps_;
   const Metadata& metadata_;
+  const VersionGate& version_;
   std::shared_ptr<MemoryPool> shared_;
   Pools pools_;  // includes the shared one
   bool is_on_ = false;

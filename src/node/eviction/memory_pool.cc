@@ -49,7 +49,7 @@ PartitionId MemoryPool::largest() const {
 std::map<PartitionId, MemoryPool::Usage> MemoryPool::take_partitions() {
   total_ = {};
   largest_.reset();
-  is_distributed_ = has_replica_ = false;
+  is_distributed_ = false;
   return std::exchange(by_partition_, {});
 }
 
@@ -72,7 +72,6 @@ void MemoryPool::measure(const Partition& partition) {
   if (found == by_partition_.end() || !is_measured_locally(partition)) {
     return;
   }
-  has_replica_ = true;
   if (partition.is_locked()) {
     return;
   }
@@ -114,7 +113,8 @@ void MemoryPool::on_dispatched(const Command& command, Request& request) {
 }
 
 bool MemoryPool::has_reserve() const {
-  return id_ != kSharedPool && (!has_replica_ || runtime_.now().mono < holds_queue_until_);
+  return id_ != kSharedPool && runtime_.now().mono < holds_queue_until_ &&
+         !KVORUM_MUTANT(kNoQueueReserve);
 }
 
 bool MemoryPool::fits_below_ceiling(std::uint64_t added_bytes) const {
@@ -123,11 +123,9 @@ bool MemoryPool::fits_below_ceiling(std::uint64_t added_bytes) const {
 
 bool MemoryPool::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes,
                                  unsigned percent) const {
-  const bool evicts_any_key =
-      policy_.order != EvictionPolicy::Order::kNone && !policy_.only_volatile;
   return bytes_ != 0 &&
          (total_.bytes - usage_of(id).bytes + partition_bytes) * 100 / percent >= full_at() &&
-         total_.candidates == 0 && !evicts_any_key;
+         total_.candidates == 0 && !evicts_any_key();
 }
 
 }  // namespace kvorum::node

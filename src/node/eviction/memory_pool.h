@@ -43,6 +43,9 @@ class MemoryPool {
   std::uint64_t bytes() const { return bytes_; }  // 0: no limit
   std::uint64_t percent(std::uint64_t part) const { return bytes_ - bytes_ / 100 * (100 - part); }
   const EvictionPolicy& policy() const { return policy_; }
+  bool evicts_any_key() const {
+    return policy_.order != EvictionPolicy::Order::kNone && !policy_.only_volatile;
+  }
 
   const Usage& total() const { return total_; }
   const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
@@ -77,8 +80,8 @@ class MemoryPool {
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
   }
-  // Whether writes of a queue's workers may exceed the limit (queue_reserve.h). A node without any
-  // replica cannot know, and leaves the decision to the host.
+  // Whether writes of a queue's workers may exceed the limit (queue_reserve.h), as far as this
+  // node's replicas show.
   bool has_reserve() const;
   bool fits_below_ceiling(std::uint64_t added_bytes) const;
   CommandGate& gate() { return gate_; }
@@ -101,7 +104,6 @@ class MemoryPool {
   std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
   bool is_writing_ = false;
   bool is_distributed_ = false;
-  bool has_replica_ = false;
   Instant holds_queue_until_ = Instant::min();
   std::map<PartitionId, Usage> by_partition_;
   mutable std::optional<PartitionId> largest_;

@@ -36,6 +36,9 @@ std::optional<std::uint64_t> reserve_needed(const CommandSpec& spec, Args args) 
 }
 
 std::optional<std::uint64_t> reserve_needed(const Command& command) {
+  if (is_once(command.op)) {
+    return reserve_needed(decoded(command.args[0]));
+  }
   if (is_transaction(command.op)) {
     return reserve_needed_by_transaction(command.args[1]);
   }

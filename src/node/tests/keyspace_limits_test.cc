@@ -190,6 +190,90 @@ TEST_F(KeyspaceLimits, OnlyAQueuesWorkersUseTheReserveOnEveryNode) {
   EXPECT_EQ(worker.ask("HSET done e 1"), "1") << "the last job can finish";
 }
 
+TEST_F(KeyspaceLimits, ATransactionThatAddsNothingRunsAboveTheCeiling) {
+  start_with(4);
+  alter("db1 replicas=3");
+  fill(in("db1"), 20);
+  alter("db1 maxmemory=5000");
+  for (const auto at : nodes) {
+    auto one = in("db1", at);
+    EXPECT_EQ(one.packet({"MULTI", set(0), "EXEC"}).back(), "[OK]") << at;
+    EXPECT_EQ(one.packet({"MULTI", set(99), "DEL k099", "EXEC"}).back(), "[OK 1]") << at;
+    EXPECT_THAT(one.packet({"MULTI", "DEL k001", set(98), set(99), "EXEC"}).back(),
+                AllOf(StartsWith("-EXECABORT"), HasSubstr("OOM")))
+        << at;
+    EXPECT_EQ(one.ask("EXISTS k001"), "1");
+    EXPECT_EQ(one.ask("EXISTS k098 k099"), "0");
+  }
+}
+
+TEST_F(KeyspaceLimits, ANodeDecidesOnATransactionIfAnOlderLeaderWouldNot) {
+  start_with(3, kGrowthLimitsSince - 1);
+  fill(in("db1"), 5);
+  alter("db1 maxmemory=5000");
+  EXPECT_THAT(in("db1").packet({"MULTI", set(0), "EXEC"}),
+              ElementsAre("OK", StartsWith("-OOM"), StartsWith("-EXECABORT")));
+}
+
+TEST_F(KeyspaceLimits, SimultaneousTransactionsOfSeveralNodesStopAtTheCeiling) {
+  start_with(3);
+  in("db1").ask("RPUSH jobs a");
+  fill(in("db1"), 20);
+  alter("db1 maxmemory=20000");
+  std::array workers{in("db1", 1), in("db1", 2), in("db1", 3)};
+  int field = 0;
+  for (auto& worker : workers) {
+    worker.packet({"MULTI", fmt::format("HSET running {} {}", ++field, std::string(1200, 'v'))});
+  }
+  for (auto& worker : workers) {
+    worker.send("EXEC");
+  }
+  cluster->run_for(2s);
+  EXPECT_EQ(in("db1").ask("HLEN running"), "1");
+}
+
+TEST_F(KeyspaceLimits, KvOnceUsesTheReserveAndCanRepeatARefusedNumber) {
+  start_with(4);
+  alter("db1 replicas=3");
+  in("db1").ask("RPUSH jobs a");
+  fill(in("db1"), 20);
+  ASSERT_EQ(in("db1").ask("KV.ONCE OPEN 7"), "7");
+  int seq = 0;
+  const auto once = [&seq](const std::string& line) {
+    return fmt::format("KV.ONCE 7 {} {}", ++seq, line);
+  };
+  for (const auto at : nodes) {
+    alter("db1 maxmemory=20000");
+    auto worker = in("db1", at);
+    const auto count = once("HINCRBY running count 1");
+    EXPECT_EQ(worker.ask(count), "1") << at;
+    EXPECT_EQ(worker.ask(count), "1") << at;
+    EXPECT_EQ(worker.packet({"MULTI", "HSET running a 1", once("EXEC")}).back(), "[1]") << at;
+    EXPECT_THAT(worker.ask(once("RPUSH jobs b")), StartsWith("-OOM")) << at;
+    const auto large = once("HSET running b " + std::string(3000, 'v'));
+    EXPECT_THAT(worker.ask(large), StartsWith("-OOM")) << at;
+    alter("db1 maxmemory=30000");
+    EXPECT_EQ(worker.ask(large), "1") << at;
+    EXPECT_EQ(worker.ask("DEL running"), "1");
+  }
+}
+
+TEST_F(KeyspaceLimits, TheHostOfAQueuesPartitionGrantsTheReserve) {
+  start(5);
+  place();
+  ASSERT_EQ(in("main").ask("RPUSH {b}jobs " + std::string(20000, 'v')), "1");
+  alter("main maxmemory=20000");
+  cluster->run_for(2s);
+  for (const auto at : nodes) {
+    auto worker = in("main", at);
+    EXPECT_EQ(worker.ask(fmt::format("SADD {{b}}workers {}", at)), "1") << at;
+    EXPECT_EQ(worker.packet({"MULTI", fmt::format("SADD {{b}}running {}", at), "EXEC"}).back(),
+              "[1]")
+        << at;
+    EXPECT_THAT(worker.ask("RPUSH {b}jobs b"), StartsWith("-OOM")) << at;
+  }
+}
+
 TEST_F(KeyspaceLimits, APipelineOfAWorkerStopsAtTheCeiling) {
   start_with(3);
   auto worker = in("db1");
