@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/pages.h"
 #include "base/short_bytes.h"
 #include "base/work_containers.h"
 
@@ -192,6 +193,21 @@ void ReplyRecorder::pairs(std::size_t count) {
 
 void replay_own(ByteView recorded, ReplyWriter& reply) {
   CHECK(replay_all(recorded, reply), "it was recorded here");
+}
+
+void replay_and_discard(Bytes&& recorded, ReplyWriter& reply) {
+  constexpr std::size_t kPartBytes = std::size_t{4} << 20;
+  if (recorded.size() <= kPartBytes) {
+    return replay_own(recorded, reply);
+  }
+  auto own = std::move(recorded);
+  PartialReplay rest(own);
+  for (std::size_t done = 0; done < own.size();) {
+    rest.write_elements(kPartBytes, reply);
+    const auto end = own.size() - rest.remaining_bytes();
+    discard_pages(own.data() + done, end - done);
+    done = end;
+  }
 }
 
 void PartialReplay::write(std::size_t bytes, std::size_t slice_bytes, ReplyWriter& reply) {

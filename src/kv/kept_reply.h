@@ -53,6 +53,8 @@ bool replay(ByteView recorded, ReplyWriter& reply);
 bool replay_in_steps(ByteView recorded, ReplyWriter& reply);
 // The same of what this process has just recorded: in one pass.
 void replay_own(ByteView recorded, ReplyWriter& reply);
+// The same, and frees a long reply part by part, so that it and its copy do not coexist.
+void replay_and_discard(Bytes&& recorded, ReplyWriter& reply);
 
 // Replays a reply that this process has recorded or checked, a part at a time.
 class PartialReplay {

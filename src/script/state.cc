@@ -1,7 +1,5 @@
 #include "script/state.h"
 
-#include <sys/mman.h>
-
 #include <algorithm>
 #include <bit>
 #include <climits>
@@ -10,6 +8,7 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "base/pages.h"
 #include "base/work.h"
 
 namespace kvorum::script {
@@ -33,11 +32,8 @@ constexpr std::size_t kHugeBlockBytes = std::size_t{2} << 20;
 // The allocator keeps freed blocks for seconds. A script that doubles a string can reuse none of
 // them, and would take twice the memory that it is charged for.
 void free_block(void* block, std::size_t size) {
-  constexpr std::size_t kAlignment = std::size_t{64} << 10;  // the largest size of a page
   if (size >= kHugeBlockBytes) {
-    const auto skipped = -reinterpret_cast<std::uintptr_t>(block) % kAlignment;
-    ::madvise(static_cast<char*>(block) + skipped, (size - skipped) / kAlignment * kAlignment,
-              MADV_DONTNEED);
+    discard_pages(block, size);
   }
   std::free(block);
 }

@@ -408,7 +408,7 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
   if (must_stop()) {
     return false;
   }
-  replay_own(recorded, reply);
+  replay_and_discard(std::move(recorded), reply);
   return true;
 }
 
