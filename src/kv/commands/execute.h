@@ -36,6 +36,9 @@ enum class Reach : std::uint8_t { kAnswer, kWork };
 std::size_t value_bytes(const Command& command, const Table& table, Reach reach = Reach::kAnswer);
 // The same of a large collection and a call.
 std::size_t reached_bytes(const Command& command, const Large& large, Reach reach);
+// Like Reach::kAnswer, but it also looks up ranges of scores and stream IDs. The result depends on
+// where chunks begin, so it differs between replicas.
+std::size_t replied_bytes(const Command& command, ByteView key, const Large& large);
 // Whether it is an XINFO or XPENDING about so few groups, consumers and pending entries that it is
 // short, and that its reply has at most kMaxShortGroupReplyBytes.
 bool is_short_group_read(const Command& command, const Table& table);

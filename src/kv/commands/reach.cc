@@ -1,9 +1,11 @@
-// How much of a large collection a command goes through, from its arguments alone.
+// How much of a large collection a command goes through, without reading its elements.
 #include <algorithm>
 
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/stream_call.h"
+#include "kv/commands/stream_wait.h"
 #include "kv/number.h"
 #include "kv/storage/stream.h"
 #include "model/calls.h"
@@ -82,7 +84,84 @@ std::optional<ByteView> key_of_group_read(const Command& command) {
   return is_bounded ? std::optional(args[0]) : std::nullopt;
 }
 
+std::optional<double> score_of_bound(ByteView bound) {
+  return parse_double(bound.substr(bound.starts_with('(') ? 1 : 0));
+}
+
+std::size_t sorted_range_bytes(const Command& command, const Large& set) {
+  const auto& args = command.args;
+  const auto call = static_cast<Call>(command.number);
+  bool by_score = call == Call::zrangebyscore || call == Call::zrevrangebyscore;
+  bool by_rank = call == Call::zrange || call == Call::zrevrange;
+  auto bytes = set.value_bytes();
+  for (std::size_t i = 3; i < args.size(); ++i) {
+    by_score = by_score || same_word(args[i], "BYSCORE");
+    by_rank = by_rank && !by_score && !same_word(args[i], "BYLEX");
+    if (same_word(args[i], "LIMIT") && i + 2 < args.size()) {
+      const auto count = parse_integer(args[i + 2]).value_or(-1);
+      bytes = count < 0 ? set.value_bytes() : bytes_of(set, count);
+    }
+  }
+  if (by_rank) {
+    return bytes_between(set, parse_integer(args[1]).value_or(0),
+                         parse_integer(args[2]).value_or(0));
+  }
+  const auto from = score_of_bound(args[1]);
+  const auto to = score_of_bound(args[2]);
+  if (!by_score || !from || !to) {
+    return bytes;
+  }
+  return std::min<std::size_t>(
+      bytes, kFewBytes +
+                 set.bytes_between(order_of(std::min(*from, *to)), order_of(std::max(*from, *to))));
+}
+
+// The IDs that an XRANGE, XREVRANGE, XREAD or XREADGROUP can return from this stream.
+IdRange returned_ids(const Command& command, ByteView key, const Stream& stream) {
+  constexpr std::size_t kMaxStreams = 64;  // each of them is compared with all the others
+  const auto& args = command.args;
+  const auto call = static_cast<Call>(command.number);
+  if (call == Call::xrange || call == Call::xrevrange) {
+    const bool is_reversed = call == Call::xrevrange;
+    return streams::parse_range(args[is_reversed ? 2 : 1], args[is_reversed ? 1 : 2])
+        .value_or(IdRange{});
+  }
+  const auto read = parse_stream_read(command);
+  if (!read || read->claim_idle_ms || read->streams > kMaxStreams) {
+    return {};
+  }
+  const auto group = read->group ? stream.group(*read->group) : std::nullopt;
+  auto first = kMaxStreamId;
+  for (std::size_t i = 0; i < read->streams; ++i) {
+    if (args[read->first_key + i] == key) {
+      const auto id = streams::parse_id(args[read->first_id + i]);  // or else "$", "+" or ">"
+      first = std::min(first, id.value_or(group ? group->last_delivered : kMaxStreamId));
+    }
+  }
+  return {first};
+}
+
 }  // namespace
+
+std::size_t replied_bytes(const Command& command, ByteView key, const Large& large) {
+  constexpr std::size_t kMinSearchedBytes = std::size_t{256} << 10;
+  const auto reach = cmd::spec_of_call(command.number).behavior.reach;
+  const auto bytes = reached_bytes(command, large, Reach::kAnswer);
+  if (large.value_bytes() < kMinSearchedBytes || command.args.size() < 3) {
+    return bytes;
+  }
+  if (large.type() == Type::kZset &&
+      (reach == cmd::Reach::kScoreRange || reach == cmd::Reach::kEitherRange)) {
+    return sorted_range_bytes(command, large);
+  }
+  if (large.type() == Type::kStream && reach == cmd::Reach::kCountOrAll &&
+      bytes >= kMinSearchedBytes) {
+    const Stream stream(large);
+    return std::min<std::size_t>(
+        bytes, kFewBytes + stream.chunk_bytes(returned_ids(command, key, stream)));
+  }
+  return bytes;
+}
 
 bool is_short_group_read(const Command& command, const Table& table) {
   constexpr std::size_t kMaxRecordBytes = 2048;

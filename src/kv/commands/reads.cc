@@ -314,7 +314,8 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     const bool called = command.op == Op::kCall || command.op == Op::kAsk;
     // The step costs of scripts do not depend on whether a string is paged.
     if (large != nullptr && called && !(row->is_paged() && reach == Reach::kWork)) {
-      return reached_bytes(command, *large, reach);
+      return reach == Reach::kAnswer ? replied_bytes(command, key, *large)
+                                     : reached_bytes(command, *large, reach);
     }
     return row != nullptr ? table.value_bytes(*row) : 0;
   };

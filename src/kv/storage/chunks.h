@@ -113,6 +113,8 @@ class Chunks {
   Part part(std::uint64_t place) const;
   // Bytes of all elements before this one. Reads one chunk at most.
   std::uint64_t offset_of(std::uint64_t place) const;
+  // Of the chunks that may have an element with an order in this range. Needs no cold data.
+  std::uint64_t bytes_between(std::uint64_t least, std::uint64_t most) const;
   // Available even if its chunk is cold, except in a list. There must be an element.
   ByteView first_name() const { return first_of(top_, height_).name; }
   // Of a sorted map: the first chunk whose first name is not below `name`. Needs no cold data.

@@ -87,6 +87,24 @@ std::uint64_t Chunks::first_order(Type type, ByteView elements) {
   return has_scores(type) ? order_of(first.score) : order_of(first.name);
 }
 
+std::uint64_t Chunks::bytes_between(std::uint64_t least, std::uint64_t most) const {
+  // The offsets of the last chunk whose first order is accepted, or of the first chunk.
+  const auto last_chunk = [this](const auto& accepts) {
+    const Branch* at = &top_;
+    std::uint64_t offset = 0;
+    for (auto height = height_; height > 0; --height) {
+      const auto& branches = at->node->branches;
+      for (at = branches.data(); at != &branches.back() && accepts(at[1].sums.first); ++at) {
+        offset += at->sums.bytes;
+      }
+    }
+    return Span{offset, offset + at->sums.bytes};
+  };
+  const auto first = last_chunk([least](std::uint64_t order) { return order < least; }).first;
+  const auto end = last_chunk([most](std::uint64_t order) { return order <= most; }).end;
+  return end - std::min(first, end);
+}
+
 // Recomputes the sums and the index from the elements. The node must not be shared.
 void Chunks::sum_up(Type type, Branch& chunk) {
   const ByteView bytes = chunk.node->bytes;

@@ -44,6 +44,9 @@ class Large {
 
   Chunks::Part part(std::uint64_t place) const { return order_.part(place); }
   std::uint64_t offset_of(std::uint64_t place) const { return order_.offset_of(place); }
+  std::uint64_t bytes_between(std::uint64_t least, std::uint64_t most) const {
+    return order_.bytes_between(least, most);
+  }
   template <class Before>
   std::uint64_t lower(std::optional<double> score, const Before& is_before) const {
     const auto order = score ? std::optional(order_of(*score)) : std::nullopt;

@@ -145,6 +145,11 @@ StreamId Stream::first_id() const {
   return size() == 0 ? kMinStreamId : decode_stream_entry({large_->order_.first_name(), {}}).id;
 }
 
+std::size_t Stream::chunk_bytes(IdRange range) const {
+  return large_->bytes_between(prefix_order_of(entry_name(range.first)),
+                               prefix_order_of(entry_name(range.last)));
+}
+
 Span Stream::entries(IdRange range) const {
   if (range.first > header().newest_id) {
     return {size(), size()};

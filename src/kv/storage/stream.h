@@ -90,6 +90,8 @@ class Stream {
 
   Span entries(IdRange range) const;
   Span entries_after(StreamId id) const;
+  // Of the chunks that may have entries in the range. Needs no cold data.
+  std::size_t chunk_bytes(IdRange range) const;
   std::optional<StreamEntry> find(StreamId id) const;
   void each(Span positions, const VisitEntry& visit) const;
   void each_reversed(Span positions, const VisitEntry& visit) const;
