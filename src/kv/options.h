@@ -76,6 +76,9 @@ struct Options {
   // The keyspace may grow to `percent` of its limit.
   std::function<std::optional<Error>(PartitionId, std::uint64_t bytes, unsigned percent)>
       memory_refusal = {};
+  // The error if the stored KV.ONCE replies of other clients are at their limit. Only an evaluation
+  // consults it.
+  std::function<std::optional<Error>(PartitionId, ClientId)> once_refusal = {};
 };
 
 // The limit on the live Lua objects of one script, and on all loaded scripts and libraries.

@@ -194,6 +194,13 @@ class BatchEvaluation {
     });
   }
 
+  // The size of a script's reply is unknown when it is admitted, so the limit is checked again.
+  std::optional<Error> check_stored_replies(const Command& once, const Command& inner) const {
+    const auto& check = state_.options.once_refusal;
+    const ClientId client(static_cast<std::uint64_t>(once.number));
+    return check && holds_script(inner) ? check(state_.scripts.partition, client) : std::nullopt;
+  }
+
   // If KV.ONCE answers without running the command, it will do the same when it is applied.
   void add_once(const Command& command, Version version, Bytes& out) {
     Effects effects;
@@ -203,8 +210,11 @@ class BatchEvaluation {
     std::optional<Error> refusal;
     state_.execute_for_client(command, {version, nobody_}, [&](Command inner) {
       inner.flags |= command.flags & kMayRedirect;
-      effects = runner_.evaluate(inner, command, version);
-      refusal = runner_.growth_refusal();
+      refusal = check_stored_replies(command, inner);
+      if (!refusal) {
+        effects = runner_.evaluate(inner, command, version);
+        refusal = runner_.growth_refusal();
+      }
       return work::copy(effects.reply);
     });
     auto logged = command;

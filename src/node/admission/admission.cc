@@ -175,6 +175,10 @@ void Admission::limit_scripts(kv::Options& options) const {
   options.memory_refusal = [&limit = deps_.eviction.limit](auto... args) {
     return limit.is_on() ? limit.script_refusal(args...) : std::nullopt;
   };
+  options.once_refusal = [this](PartitionId id, ClientId client) {
+    const auto* const keyspace = deps_.cluster.metadata.keyspace_of(id);
+    return keyspace != nullptr ? once_room.script_refusal(*keyspace, id, client) : std::nullopt;
+  };
 }
 
 }  // namespace kvorum::node

@@ -53,16 +53,22 @@ bool may_have_long_reply(const Command& command, const Partition& partition) {
                                  partition.machine().value_bytes(command) > kShortOnceReplyBytes));
 }
 
-// For a collection, the machine knows only an upper limit, which must not get a write refused.
-std::size_t returned_string_bytes(const Command& command, const kv::Machine& machine) {
+bool is_pop(const Command& command) {
+  const auto reach = cmd::spec_of(command).behavior.reach;
+  return command.op == Op::kCall &&
+         (reach == cmd::Reach::kCount || reach == cmd::Reach::kCountLast);
+}
+
+// For other calls, the machine knows only an upper limit, which must not get a write refused.
+std::size_t expected_reply_bytes(const Command& command, const kv::Machine& machine) {
   if (!is_transaction(command.op)) {
     const bool is_exact = !cmd::is_call(command.op) && command.op != Op::kKeys &&
                           command.op != Op::kScan && command.op != Op::kDump;
-    return is_exact ? machine.value_bytes(command) : 0;
+    return is_exact || is_pop(command) ? machine.value_bytes(command) : 0;
   }
   std::size_t bytes = 0;
   each_command(command, [&](const Command& one) {
-    bytes += returned_string_bytes(one, machine);
+    bytes += expected_reply_bytes(one, machine);
     return true;
   });
   return bytes;
@@ -89,12 +95,21 @@ Result<void> OnceRoom::admit(const Keyspace& keyspace, const Command& command) c
              : Result<void>();
 }
 
+std::optional<Error> OnceRoom::script_refusal(const Keyspace& keyspace, PartitionId id,
+                                              ClientId client) const {
+  if (runtime_.options().memory_budget == 0) {
+    return std::nullopt;
+  }
+  const auto room = check_room(keyspace, {id, client});
+  return room ? std::nullopt : std::optional(room.error());
+}
+
 void OnceRoom::expect_reply(const Command& once, Request& request) {
   const auto* const partition = request.partition ? partitions_.find(*request.partition) : nullptr;
   if (partition == nullptr || partition->is_locked() || runtime_.options().memory_budget == 0) {
     return;
   }
-  const auto bytes = returned_string_bytes(decoded(once.args[0]), partition->machine());
+  const auto bytes = expected_reply_bytes(decoded(once.args[0]), partition->machine());
   if (bytes < kExpectedOnceReplyBytes) {
     return;
   }

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "base/error.h"
@@ -24,7 +25,11 @@ class OnceRoom {
 
   static bool applies_to(Op op) { return is_once(op) || opens_or_closes_client(op); }
   Result<void> admit(const Keyspace& keyspace, const Command& command) const;
-  // Counts the long strings that a KV.ONCE write will return, until its request is destroyed.
+  // For the leader, which knows the replies of all the writes before the script.
+  std::optional<Error> script_refusal(const Keyspace& keyspace, PartitionId id,
+                                      ClientId client) const;
+  // Counts the long strings and popped elements that a KV.ONCE write will return, until its request
+  // is destroyed.
   void on_dispatched(const Command& command, Request& request) {
     if (is_once(command.op)) [[unlikely]] {
       expect_reply(command, request);
