@@ -174,6 +174,9 @@ bool BlockingRequest::ready(Session& session) {
   if (successor_ == nullptr && waiter_->origin != nullptr) {
     deps_.waiters.follow_origin(*waiter_);
   }
+  if (successor_ == nullptr) {
+    deps_.waiters.resume_pop(*waiter_);
+  }
   if (successor_ == nullptr && waiter_->error && waiter_->error->code == ErrorCode::kMoved) {
     start_redirect(session);
     return false;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "kv/storage/table.h"
 
 namespace kvorum::node {
 namespace {
@@ -18,6 +19,10 @@ WaiterId waiter_of(ConnId owner) { return owner.value() & ~kDetachedWrite; }
 
 bool has_write(const Waiter& waiter) {
   return waiter.phase == Waiter::Phase::kPopping || waiter.phase == Waiter::Phase::kPuttingBack;
+}
+
+Command pop_command(const Waiter& waiter) {
+  return waiter.source ? waiter.command->for_source(*waiter.source) : waiter.command->command();
 }
 
 // A forwarded pop may have waited for long on another host, so a slow round does not end it. It
@@ -71,7 +76,7 @@ Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<Blocking
 
 bool Waiters::may_repeat(const Waiter& waiter) const {
   return waiter.phase == Waiter::Phase::kPopping && waiter.barrier == 0 && !waiter.missed_at &&
-         !waiter.source && !waiter.error && !stopping_ &&
+         !waiter.source && !waiter.error && !stopping_ && waiter.deferred_bytes == 0 &&
          waiter.seals == waiter.replica->outbox().seals();
 }
 
@@ -122,9 +127,9 @@ void Waiters::follow_origin(Waiter& waiter) {
 }
 
 bool Waiters::interrupt(Waiter& waiter, std::optional<Error> error) {
-  const bool waiting =
-      waiter.is_waiting() || (waiter.origin != nullptr && waiter.phase == Waiter::Phase::kPopping &&
-                              !waiter.error && withdraw(waiter));
+  const bool waiting = waiter.is_waiting() || waiter.deferred_bytes > 0 ||
+                       (waiter.origin != nullptr && waiter.phase == Waiter::Phase::kPopping &&
+                        !waiter.error && withdraw(waiter));
   if (waiting) {
     finish(waiter, std::move(error));
   }
@@ -135,6 +140,7 @@ void Waiters::release(Waiter& waiter, bool delivered) {
   CHECK(waiter.conn, "a waiter is released twice");
   waiter.conn = ConnId();
   waiter.origin = nullptr;
+  waiter.turn.reset();
   deps_.scheduler.remove(waiter.partition, waiter.id);
   if (waiter.phase == Waiter::Phase::kPopping && !withdraw(waiter)) {
     return;  // on_written() continues
@@ -341,20 +347,52 @@ void Waiters::pop(Waiter& waiter) {
   CHECK(waiter.is_waiting() && waiter.reply.empty(),
         "a second pop would lose the first one's elements");
   enter(waiter, Waiter::Phase::kPopping, request_deadline());
+  auto& replica = *waiter.replica;
+  const auto& turns = replica.reply_turns();
+  const auto command = pop_command(waiter);
+  if (!waiter.is_pipelined && !replica.is_locked() &&
+      turns.is_large(replica.machine().table().logical_bytes())) {
+    if (const auto bytes = replica.machine().value_bytes(command); turns.is_large(bytes)) {
+      waiter.deferred_bytes = bytes;
+      return resume_pop(waiter);
+    }
+  }
+  send_pop(waiter, command);
+}
+
+void Waiters::resume_pop(Waiter& waiter) {
+  if (waiter.deferred_bytes == 0) {
+    return;
+  }
+  auto& turns = waiter.replica->reply_turns();
+  if ((waiter.origin != nullptr && waiter.origin->is_silent()) ||
+      (turns.expects_large() &&
+       !deps_.sessions.has_memory(deps_.sessions.at(waiter.conn), waiter.deferred_bytes))) {
+    return ReplyTurns::pause(waiter.turn);
+  }
+  if (turns.admit(waiter.turn, waiter.deferred_bytes, waiter.conn)) {
+    waiter.deferred_bytes = 0;
+    send_pop(waiter, pop_command(waiter));
+  }
+}
+
+void Waiters::send_pop(Waiter& waiter, const Command& command) {
   auto& outbox = waiter.replica->outbox();
   waiter.seals = outbox.seals();
-  outbox.push(
-      waiter.source ? waiter.command->for_source(*waiter.source) : waiter.command->command(),
-      outbox_owner(waiter));
+  outbox.push(command, outbox_owner(waiter));
 }
 
 bool Waiters::withdraw(const Waiter& waiter) {
   auto& outbox = waiter.replica->outbox();
-  return outbox.seals() == waiter.seals && outbox.abandon(outbox_owner(waiter));
+  return waiter.deferred_bytes > 0 ||
+         (outbox.seals() == waiter.seals && outbox.abandon(outbox_owner(waiter)));
 }
 
 void Waiters::on_written(Waiter& waiter) {
   CHECK(has_write(waiter), "a write is applied for a waiter that has none");
+  if (waiter.turn != nullptr) {
+    waiter.replica->reply_turns().on_reply(waiter.reply.size());
+  }
   if (waiter.phase == Waiter::Phase::kPuttingBack) {
     erase(waiter);
   } else if (!waiter.conn) {
@@ -382,6 +420,10 @@ void Waiters::on_timer(Waiter& waiter) {
     waiter.saw_empty ? finish(waiter) : confirm(waiter);
   } else if (waiter.phase == Waiter::Phase::kAsking) {
     finish(waiter);
+  } else if (waiter.deferred_bytes > 0) {
+    waiter.replica->worker().progress_ahead(ReplyTurns::waits(waiter.turn), true)
+        ? enter(waiter, waiter.phase, request_deadline())
+        : finish(waiter, ReplyTurns::refusal());
   } else if (waiter.replica->progress().recent()) {
     waiter.phase == Waiter::Phase::kConfirming ? confirm(waiter)
                                                : enter(waiter, waiter.phase, request_deadline());
@@ -456,6 +498,10 @@ void Waiters::enter(Waiter& waiter, Waiter::Phase phase, Instant timer) {
   }
   waiter.phase = phase;
   waiter.timer = timer;
+  if (phase != Waiter::Phase::kPopping) {
+    waiter.turn.reset();
+    waiter.deferred_bytes = 0;
+  }
   if (phase == Waiter::Phase::kDone) {
     deps_.readers.remove(waiter.partition, waiter.id);
   }

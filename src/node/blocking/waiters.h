@@ -30,7 +30,7 @@ struct Waiter {
     kConfirming,  // a ReadIndex round is under way
     kBlocked,
     kAsking,   // its origin has not confirmed the pop yet
-    kPopping,  // its command is in the outbox or the log
+    kPopping,  // its command waits for memory, or is in the outbox or the log
     kMissed,   // it is pipelined and found nothing; its request decides what follows
     kDone,
     kPuttingBack,
@@ -59,6 +59,10 @@ struct Waiter {
   Index missed_at;            // of its last pop that found nothing
   bool is_suspended = false;  // out of the leader's queue, because its origin is silent
   std::optional<std::size_t> source;  // that its next pop is restricted to
+
+  // Of a pop with a large reply, in Phase::kPopping and while it has `conn`.
+  std::shared_ptr<ReplyTurns::Turn> turn;
+  std::size_t deferred_bytes = 0;  // of that reply, until the pop is in the outbox
 
   // Pipelined pops (request.h).
   bool is_pipelined = false;
@@ -100,6 +104,8 @@ class Waiters final : public WriteListener {
   Waiter& repeat(Waiter& ahead, std::unique_ptr<BlockingCommand> command);
   // After a pop that has found nothing.
   void wait_again(Waiter& waiter);
+  // Sends a pop that has waited for memory, if its turn has come.
+  void resume_pop(Waiter& waiter);
   // Reacts to a confirmation from the waiter's origin, and to its silence.
   void follow_origin(Waiter& waiter);
   // Ends the wait with the error, or else as a timeout. False if it does not wait any more.
@@ -133,6 +139,7 @@ class Waiters final : public WriteListener {
   // Pops at once, or when the origin confirms. Without a source, the whole command runs.
   void request_pop(Waiter& waiter, std::optional<std::size_t> source = std::nullopt);
   void pop(Waiter& waiter);
+  void send_pop(Waiter& waiter, const Command& command);
   // Returns whether the pop was never sent, and now never will be.
   bool withdraw(const Waiter& waiter);
   void on_written(Waiter& waiter);

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -271,15 +272,15 @@ TEST_F(SharedWorkMemory, WritesWhoseRepliesTurnOutShortShareALogEntry) {
   std::vector<TestClient> clients(1, TestClient(cluster, 1, "0"));
   for (int i = 1; i <= 100; ++i) {
     cluster.send(1, clients[0].conn(),
-                 {"XADD", "s", std::to_string(i), "f", Bytes(kMega / 10, 'v')});
+                 {"XADD", "s", fmt::format("1700000000000-{}", i), "f", Bytes(kMega / 10, 'v')});
   }
   cluster.run_for(3s);
-  clients[0].packet({"MULTI", "INCR n", "XRANGE s 50 50", "EXEC"});
+  clients[0].packet({"MULTI", "INCR n", "XRANGE s 1700000000000-50 1700000000000-50", "EXEC"});
   while (clients.size() < 20) {
     clients.emplace_back(cluster, 1, "0");
   }
   for (auto& client : clients) {
-    client.packet({"MULTI", "INCR n", "XRANGE s 50 50"});
+    client.packet({"MULTI", "INCR n", "XRANGE s 1700000000000-50 1700000000000-50"});
   }
   const auto& machine = *cluster.node(1).node->machine(PartitionId(1));
   const auto before = machine.applied().value();
@@ -316,6 +317,110 @@ TEST_F(SharedWorkMemory, AScriptJustBeforeAWriteWaitsForItsTurn) {
   cluster.node(1).fetches_held = false;
   ASSERT_TRUE(cluster.run_until([&] { return second.count() == before + 2; }));
   EXPECT_EQ(cluster.replies(1, second.conn())[before], "100");
+}
+
+TEST_F(SharedWorkMemory, ABlockingPopWaitsForItsTurn) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  EXPECT_THAT(second.ask("BLMPOP 0 1 list LEFT COUNT 100"),
+              StartsWith("-OOM the write waited for memory"));
+  EXPECT_EQ(start(second, "BLMPOP 0 1 list LEFT COUNT 100"), 1U);
+  EXPECT_TRUE(receives(second, 10 * kMega));
+  EXPECT_TRUE(is_idle());
+}
+
+// The first script holds the overdraft of applying while it waits for the disk.
+struct RepliesWhileApplying : SharedWorkMemory {
+  void SetUp() override {
+    SharedWorkMemory::SetUp();
+    holder.emplace(with_list("0"));
+  }
+  std::size_t start_script_and_write(TestClient& client) {
+    client.send("EVAL_RO return#redis.call('LRANGE','list',0,-1) 0");
+    return start(client, "SET other 1");
+  }
+
+  std::optional<TestClient> holder;
+};
+
+TEST_F(RepliesWhileApplying, ScriptsWithUndeclaredKeysTakeTurns) {
+  auto second = with_list("1");
+  const auto before = second.count();
+  EXPECT_EQ(start_script_and_write(*holder), 1U);
+  EXPECT_EQ(start_script_and_write(second), 1U);
+  cluster.node(1).fetches_held = false;
+  ASSERT_TRUE(cluster.run_until([&] { return second.count() == before + 2; }));
+  EXPECT_EQ(cluster.replies(1, second.conn())[before], "100");
+  EXPECT_TRUE(is_idle());
+}
+
+TEST_F(RepliesWhileApplying, AScriptThatWaitsInVainFailsAndTheLogGoesOn) {
+  auto second = with_list("1");
+  const auto before = second.count();
+  start_script_and_write(*holder);
+  start_script_and_write(second);
+  ASSERT_TRUE(cluster.run_until([&] { return second.count() == before + 2; }, 2s));
+  EXPECT_THAT(cluster.replies(1, second.conn())[before],
+              StartsWith("-TIMEOUT the read waited for memory"));
+  EXPECT_EQ(second.last(), "OK");
+}
+
+TEST_F(RepliesWhileApplying, AWriteWhoseDataCameJustBeforeItWaitsForALimitedTime) {
+  TestClient pusher(cluster, 1, "1");
+  TestClient popper(cluster, 1, "1");
+  start_script_and_write(*holder);
+  cluster.node(1).disk_held = true;
+  cluster.send(1, pusher.conn(), {"SETRANGE", "k", "0", Bytes(5 * kMega, 'v')});
+  cluster.run_for(100ms);
+  popper.send("GETDEL k");
+  cluster.run_for(20ms);
+  cluster.node(1).disk_held = false;
+  const auto has_reply = [&] { return popper.last().size() > 5 * kMega; };
+  EXPECT_FALSE(cluster.run_until(has_reply, 800ms));
+  EXPECT_TRUE(cluster.run_until(has_reply, 2s));
+}
+
+TEST_F(SharedWorkMemory, ATransactionWithAShortRangeOfALargeCollectionDoesNotWait) {
+  auto first = with_list("0");
+  TestClient second(cluster, 1, "1");
+  for (int i = 1; i <= 100; ++i) {
+    const auto number = std::to_string(i);
+    cluster.send(1, second.conn(), {"XADD", "s", number, "f", Bytes(kMega / 10, 'v')});
+    cluster.send(1, second.conn(), {"ZADD", "z", number, number + Bytes(kMega / 10, 'v')});
+  }
+  cluster.run_for(5s);
+  start(first, "LRANGE list 0 -1");
+  second.packet({"MULTI", "INCR n", "XRANGE s 50 51", "XREVRANGE s 51 50", "XREAD STREAMS s 98",
+                 "ZRANGEBYSCORE z (50 52", "ZRANGE z 52 50 BYSCORE REV",
+                 "ZRANGEBYSCORE z -inf +inf LIMIT 0 2"});
+  EXPECT_EQ(start(second, "EXEC"), 2U);
+  EXPECT_TRUE(receives(second, kMega));
+}
+
+TEST_F(SharedWorkMemory, ATransactionWithALongRangeOfScoresWaits) {
+  auto first = with_list("0");
+  TestClient second(cluster, 1, "1");
+  for (int i = 1; i <= 100; ++i) {
+    const auto number = std::to_string(i);
+    cluster.send(1, second.conn(), {"ZADD", "z", number, number + Bytes(kMega / 10, 'v')});
+  }
+  cluster.run_for(3s);
+  start(first, "LRANGE list 0 -1");
+  second.packet({"MULTI", "INCR n", "ZRANGE z 90 11 BYSCORE REV"});
+  EXPECT_THAT(second.ask("EXEC"), StartsWith("-OOM the write waited for memory"));
+}
+
+TEST_F(SharedWorkMemory, AScriptGetsAllOfAReplyThatIsFreedInParts) {
+  auto client = with_list("0");
+  cluster.send(1, client.conn(),
+               {"EVAL_RO",
+                "local n = 0 for _, v in ipairs(redis.call('LRANGE', KEYS[1], 0, -1)) do "
+                "if v == string.rep('v', 104857) then n = n + 1 end end return n",
+                "1", "list"});
+  const auto before = client.count();
+  ASSERT_TRUE(cluster.run_until([&] { return client.count() > before; }));
+  EXPECT_EQ(client.last(), "100");
 }
 
 TEST_F(SharedWorkMemory, AScriptWaitsWithoutItsLockAndTakesEffectOnce) {
@@ -504,6 +609,33 @@ TEST_F(KeptData, OnceRepliesCountBeforeTheyAreStored) {
   const auto stored = cluster.node(1).node->machine(PartitionId(1))->once_bytes();
   EXPECT_GT(stored, 16 * kMega);
   EXPECT_LT(stored, 17 * kMega);
+}
+
+TEST_F(KeptData, SimultaneousOnceScriptsAndPopsStopAtTheLimit) {
+  TestClient client(cluster, 1, "main");
+  for (int id = 1; id <= 10; ++id) {
+    ASSERT_EQ(client.ask("RPUSH list " + Bytes(2 * kMega, 'v')), std::to_string(id));
+  }
+  const std::vector<std::vector<std::string>> writes = {
+      {"EVAL", "return string.rep(string.rep('x', 1024), 2048)", "0"}, {"LPOP", "list"}};
+  for (const auto& write : writes) {
+    for (int id = 1; id <= 10; ++id) {
+      client.ask(fmt::format("KV.ONCE CLOSE {}", id));
+    }
+    const int first = write[0] == "EVAL" ? 1 : 11;
+    for (int id = first; id < first + 10; ++id) {
+      ASSERT_EQ(client.ask(fmt::format("KV.ONCE OPEN {}", id)), std::to_string(id));
+    }
+    for (int id = first; id < first + 10; ++id) {
+      std::vector<std::string> once = {"KV.ONCE", std::to_string(id), "1"};
+      once.insert(once.end(), write.begin(), write.end());
+      cluster.send(1, cluster.connect(1), once);
+    }
+    cluster.run_for(3s);
+    const auto stored = cluster.node(1).node->machine(PartitionId(1))->once_bytes();
+    EXPECT_GT(stored, 15 * kMega) << write[0];
+    EXPECT_LT(stored, 19 * kMega) << write[0];
+  }
 }
 
 TEST_F(KeptData, TheAclLogShortensLongNames) {
