@@ -1,4 +1,5 @@
 // How the sums of chunks and forks are computed, and updated after a change.
+#include <algorithm>
 #include <array>
 
 #include "base/checksum.h"
