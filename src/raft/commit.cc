@@ -28,7 +28,8 @@ void Raft::Core::advance_commit() {
   if (role_ != Role::kLeader) {
     return;
   }
-  const Index at = KVORUM_MUTANT(kCommitAlone) ? log_.persisted() : majority_index();
+  const Index at =
+      limit_to_leaseholders(KVORUM_MUTANT(kCommitAlone) ? log_.persisted() : majority_index());
   const bool own_term = KVORUM_MUTANT(kCommitOldTerm) || log_.term_at(at) == term_;
   if (at <= log_.commit() || !own_term) {
     return;
@@ -79,7 +80,8 @@ Index Raft::Core::offer_for(const Peer& peer) const {
       !disk_of(peer.node)) {
     return {};
   }
-  const Index limit = std::min(majority_index(peer.node), peer.sent_through());
+  const Index limit =
+      limit_to_leaseholders(std::min(majority_index(peer.node), peer.sent_through()), peer.node);
   const auto last = std::find_if(notify_.rbegin(), notify_.rend(), [&](const auto& awaited) {
     return awaited.first <= peer.offered || (awaited.first <= limit && awaited.second == peer.node);
   });

@@ -14,8 +14,10 @@
 
 #include "quorum/quorum.h"
 #include "raft/commit_offers.h"
+#include "raft/follower_lease.h"
 #include "raft/grace.h"
 #include "raft/lease.h"
+#include "raft/leaseholders.h"
 #include "raft/log.h"
 #include "raft/progress.h"
 #include "raft/raft.h"
@@ -51,6 +53,8 @@ class Raft::Core {
   void lease_barrier(std::uint64_t tag, Now now);
   bool has_lease(Instant now) const;
   bool try_lease_read(Index applied, Instant now);
+  // grant.cc
+  bool has_follower_lease(Instant now) const;
   // elect.cc
   void transfer(NodeId target, Now now);
   void stand(Now now);
@@ -207,6 +211,14 @@ class Raft::Core {
   void add_read(const ReadQueue::Read& read);
   void answer_read(const ReadQueue::Read& read, Index index, bool by_lease);
   void ask_leader_for_reads();
+  void ask_leader(std::uint64_t batch, bool accepts_lease);
+
+  // grant.cc
+  bool grant_lease(NodeId asker);
+  Index limit_to_leaseholders(Index index, NodeId complete = {}) const;
+  bool try_follower_lease(Instant now);
+  void renew_lease();
+  void on_lease_granted(const Message& answer);
 
   // snapshot.cc
   void begin_snapshot(Peer& peer);
@@ -282,6 +294,8 @@ class Raft::Core {
   ReadFanout fanout_;
   Lease lease_{options_, now_.mono};
   CommitOffers offers_{term_};
+  Leaseholders leaseholders_;
+  FollowerLease follower_lease_;
 
   // Follower.
   std::optional<Index> ack_;            // the turn's acks are cumulative: one goes out

@@ -95,6 +95,7 @@ void Raft::Core::become_follower(Term term, NodeId leader) {
     fail_open_reads();
     fanout_ = {};
     peers_.clear();
+    leaseholders_.on_stepped_down();
     transfer_.reset();
     notify_.clear();
   }
@@ -105,6 +106,7 @@ void Raft::Core::become_follower(Term term, NodeId leader) {
     term_ = term;
     vote_ = NodeId();
     offers_.on_term_changed(term);
+    follower_lease_.on_term_changed(term, log_);
     // What these entries were is the old leader's story; the new one may replace them in this very
     // turn.
     ack_.reset();
@@ -189,6 +191,7 @@ void Raft::Core::become_leader() {
   incoming_.reset();
   led_since_ = now_.mono;
   lease_.on_elected();
+  leaseholders_.on_elected(configs_, options_.self, now_.mono);
   heartbeat_at_ = now_.mono + options_.heartbeat;  // the first entry goes out at once
   // Raft paper, section 8: entries of earlier terms commit with the first one of this term, and so
   // do reads begin.

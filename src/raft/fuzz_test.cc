@@ -30,6 +30,7 @@ class Storm {
  public:
   explicit Storm(std::uint64_t seed) : prng_(seed), cluster_(setup(prng_, seed, windows_)) {
     learners_ = cluster_.raft(1).config().learners;
+    uses_leases_ = cluster_.raft(1).config().follower_leases;
     cluster_.on_drain = [this](Node& node) { judge(node); };
     odds_ = {prng_.below(20), prng_.below(10),     prng_.below(60),     prng_.below(6),
              prng_.below(6),  5 + prng_.below(40), 2 + prng_.below(20), 10 + prng_.below(80),
@@ -47,6 +48,7 @@ class Storm {
   std::size_t reads() const { return reads_done_; }
   std::size_t snapshots() const { return snapshots_; }
   std::size_t offers() const { return offers_; }
+  std::size_t local_reads() const { return local_reads_; }
 
  private:
   static ClusterSetup setup(Prng& prng, std::uint64_t seed, TransferWindows& windows) {
@@ -62,6 +64,7 @@ class Storm {
     }
     setup.seed = seed;
     setup.offers = seed % 4 != 0;
+    setup.follower_leases = seed % 3 == 0;
     setup.options.windows = &windows;
     setup.options.append_bytes = 50 + prng.below(400);
     setup.options.inflight_messages = 1 + prng.below(8);
@@ -178,6 +181,7 @@ class Storm {
     if (in) {
       config.learners = learners_;
     }
+    config.follower_leases = uses_leases_ && percent(70);
     return cluster_.propose_config(id, config);
   }
 
@@ -191,7 +195,12 @@ class Storm {
   void read(Node& node) {
     const auto tag = ++tags_;
     asked_[{node.id, tag}] = applied_;
-    node.raft->read_barrier(tag, cluster_.now());
+    if (uses_leases_ && percent(80)) {
+      local_reads_ += node.raft->try_lease_read(node.machine.applied, cluster_.now().mono) ? 1 : 0;
+      node.raft->lease_barrier(tag, cluster_.now());
+    } else {
+      node.raft->read_barrier(tag, cluster_.now());
+    }
     cluster_.drain(node.id.value());
   }
 
@@ -229,6 +238,11 @@ class Storm {
       ASSERT_FALSE(message.type == MessageType::kSnapshotReply && !message.reject);
     }
     log_matching(node);
+    for (const auto& [id, other] : cluster_.nodes()) {
+      if (other.raft && other.raft->has_follower_lease(cluster_.now().mono)) {
+        ASSERT_GE(other.raft->last_index(), raft.commit()) << "n" << id.value() << " has a lease";
+      }
+    }
   }
 
   // Raft paper, figure 3: equal index and term, equal entry. The disks are compared, which lag the
@@ -300,6 +314,8 @@ class Storm {
   std::size_t reads_done_ = 0;
   std::size_t snapshots_ = 0;
   std::size_t offers_ = 0;
+  bool uses_leases_ = false;
+  std::size_t local_reads_ = 0;
   Index applied_;
   unsigned frozen_ = 0;
   std::uint64_t frozen_events_ = 0;
@@ -323,6 +339,7 @@ TEST(Fuzz, SafeAlwaysAndLiveOnceHealed) {
   std::size_t reads = 0;
   std::size_t snapshots = 0;
   std::size_t offers = 0;
+  std::size_t local_reads = 0;
   for (std::uint64_t seed = only ? only : 1; seed <= (only ? only : runs); ++seed) {
     SCOPED_TRACE(fmt::format("KVORUM_SEED={}", seed));
     Storm run(seed);
@@ -334,6 +351,7 @@ TEST(Fuzz, SafeAlwaysAndLiveOnceHealed) {
     reads += run.reads();
     snapshots += run.snapshots();
     offers += run.offers();
+    local_reads += run.local_reads();
   }
   // A fuzz in which nothing happens proves nothing.
   if (!only) {
@@ -341,9 +359,10 @@ TEST(Fuzz, SafeAlwaysAndLiveOnceHealed) {
     EXPECT_GT(reads, runs * 5);
     EXPECT_GT(snapshots, runs / 10);
     EXPECT_GT(offers, runs / 2);
+    EXPECT_GT(local_reads, runs / 10);
   }
-  fmt::print("{} committed, {} reads, {} snapshots, {} offers\n", committed, reads, snapshots,
-             offers);
+  fmt::print("{} committed, {} reads, {} snapshots, {} offers, {} local reads\n", committed, reads,
+             snapshots, offers, local_reads);
 }
 
 }  // namespace

@@ -35,13 +35,15 @@ bool take_ids(Reader& reader, std::vector<NodeId>& ids) {
   return true;
 }
 
+constexpr std::uint64_t kFollowerLeasesFlag = 1;
+
 bool holds(const std::vector<NodeId>& ids, NodeId id) {
   return std::binary_search(ids.begin(), ids.end(), id);
 }
 
 // Behind the lists, and only if there are any: the first release reads no such configuration.
 void put_disks(Bytes& out, const Config& config) {
-  if (!config.disks.empty() || config.placement != 0) {
+  if (!config.disks.empty() || config.placement != 0 || config.follower_leases) {
     put_varint(out, config.disks.size());
   }
   for (const auto& [id, disk] : config.disks) {
@@ -65,10 +67,15 @@ bool take_disks(Reader& reader, Config& config) {
   return reader.ok();
 }
 
-bool take_placement(Reader& reader, Config& config) {
-  const bool is_present = !reader.rest().empty();
-  config.placement = is_present ? reader.varint() : 0;
-  return reader.done() && is_present == (config.placement != 0);
+// The encoding ends with the last field that is set.
+bool take_options(Reader& reader, Config& config) {
+  const bool has_placement = !reader.rest().empty();
+  config.placement = has_placement ? reader.varint() : 0;
+  config.follower_leases = reader.ok() && !reader.rest().empty();
+  if (config.follower_leases) {
+    return reader.varint() == kFollowerLeasesFlag && reader.done();
+  }
+  return reader.done() && has_placement == (config.placement != 0);
 }
 
 bool overlap(const std::vector<NodeId>& a, const std::vector<NodeId>& b) {
@@ -83,8 +90,11 @@ Bytes encode(const Config& config) {
   put_ids(out, config.outgoing);
   put_ids(out, config.learners);
   put_disks(out, config);
-  if (config.placement != 0) {
+  if (config.placement != 0 || config.follower_leases) {
     put_varint(out, config.placement);
+  }
+  if (config.follower_leases) {
+    put_varint(out, kFollowerLeasesFlag);
   }
   return out;
 }
@@ -93,7 +103,7 @@ bool decode(ByteView bytes, Config& config) {
   Reader reader(bytes);
   return take_ids(reader, config.voters) && take_ids(reader, config.outgoing) &&
          take_ids(reader, config.learners) && take_disks(reader, config) &&
-         take_placement(reader, config) && !config.voters.empty() &&
+         take_options(reader, config) && !config.voters.empty() &&
          !overlap(config.voters, config.learners) && !overlap(config.outgoing, config.learners);
 }
 

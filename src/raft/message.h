@@ -21,6 +21,8 @@ struct Config {
   std::map<NodeId, Incarnation> disks;
   // The newest placement that a leader has followed (docs/internals/placement.md); 0: none.
   std::uint64_t placement = 0;
+  // Whether followers get leases (raft/follower_lease.h). All members must understand them.
+  bool follower_leases = false;
 
   // Named for the voter; 0: none is.
   Incarnation disk(NodeId voter) const {
@@ -82,7 +84,8 @@ struct Message {
   // A snapshot chunk, or entries that were committed without their receiver. Not sent.
   bool is_bulk = false;
   // kHeartbeat: the leader's clock, if it asks for a lease; the reply echoes it as its promise
-  // (raft/lease.h). Otherwise zero.
+  // (raft/lease.h). kReadIndex: the follower's clock, if it asks for a lease; the reply echoes it
+  // as the grant (raft/follower_lease.h). Otherwise zero.
   Instant sent_at;
   Index hint_index;  // kAppendReply on rejection: best guess where the logs agree, and its term
   Term hint_term;

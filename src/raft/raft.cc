@@ -65,6 +65,7 @@ void Raft::read_barrier(std::uint64_t tag, Now now) { core_->read_barrier(tag, n
 void Raft::lease_barrier(std::uint64_t tag, Now now) { core_->lease_barrier(tag, now); }
 void Raft::enable_leases() { core_->enable_leases(); }
 bool Raft::has_lease(Instant now) const { return core_->has_lease(now); }
+bool Raft::has_follower_lease(Instant now) const { return core_->has_follower_lease(now); }
 bool Raft::try_lease_read(Index applied, Instant now) {
   return core_->try_lease_read(applied, now);
 }
@@ -311,11 +312,17 @@ void Raft::Core::tick(Now now) {
     if (now.mono >= election_at_) {
       on_election_timeout();
     }
+    if (now.mono >= follower_lease_.renew_at()) {
+      renew_lease();
+    }
     return;
   }
   check_quorum();
   if (role_ != Role::kLeader) {
     return;
+  }
+  if (leaseholders_.expire(now.mono)) {
+    advance_commit();
   }
   if (transfer_ && now.mono >= transfer_->deadline) {
     trace("gives up handing over to n{}", transfer_->target.value());
@@ -428,10 +435,10 @@ void Raft::Core::drain_apply(Output& out) {
 Instant Raft::Core::wake_at() const {
   Instant at = reads_.deadline();
   if (role_ != Role::kLeader) {
-    return std::min(at, election_at_);
+    return std::min({at, election_at_, follower_lease_.renew_at()});
   }
-  at = std::min(
-      {at, peers_.empty() ? Instant::max() : heartbeat_at_, quorum_lost_at(), fanout_.deadline()});
+  at = std::min({at, peers_.empty() ? Instant::max() : heartbeat_at_, quorum_lost_at(),
+                 fanout_.deadline(), leaseholders_.deadline()});
   if (transfer_) {
     at = std::min(at, transfer_->deadline);
   }

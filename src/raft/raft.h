@@ -216,14 +216,17 @@ class Raft {
   // failed_reads. At a follower it asks the leader. Never before the leader committed an entry of
   // its own term; never with a confirmation that began before this call (thesis, 6.4).
   void read_barrier(std::uint64_t tag, Now now);
-  // The same, but a leader that has a lease answers without a round.
+  // The same, but a leader that has a lease answers without a round. With Config::follower_leases,
+  // a follower asks for a lease of its own, and then answers by itself if its log is committed.
   void lease_barrier(std::uint64_t tag, Now now);
   // From now on, this node's heartbeats ask for a lease. All members must understand them.
   void enable_leases();
   // Whether this node leads and no other can. `now` must have been read after the request arrived.
   bool has_lease(Instant now) const;
-  // For a read without a barrier: whether it has the lease, and `applied` covers every acknowledged
-  // write.
+  // Whether no entry can be committed before this node has it.
+  bool has_follower_lease(Instant now) const;
+  // For a read without a barrier: whether it has either lease, and `applied` covers every
+  // acknowledged write.
   bool try_lease_read(Index applied, Instant now);
   // Whether the leader may make commit offers (raft/commit_offers.h). All members must understand
   // them. It makes none to a follower whose disk or round trip it does not know.

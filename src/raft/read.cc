@@ -14,7 +14,11 @@ void Raft::Core::read_barrier(std::uint64_t tag, Now now) {
 
 void Raft::Core::lease_barrier(std::uint64_t tag, Now now) {
   now_ = now;
-  add_read({options_.self, tag, true});
+  if (try_follower_lease(now.mono)) {
+    reads_.succeed({tag, log_.commit(), true}, false);
+  } else {
+    add_read({options_.self, tag, true});
+  }
 }
 
 void Raft::Core::add_read(const ReadQueue::Read& read) {
@@ -36,7 +40,9 @@ void Raft::Core::on_read_index(const Message& message) {
     if (Peer* peer = KVORUM_MUTANT(kQuestionConfirmsOthers) ? find_peer(message.from) : nullptr) {
       peer->read_round = rounds_.last();
     }
-    add_read({message.from, message.tag, message.by_lease});
+    const bool is_granted = message.sent_at != Instant() && grant_lease(message.from);
+    add_read(
+        {message.from, message.tag, message.by_lease, is_granted ? message.sent_at : Instant()});
     return;
   }
   Message reply = make(MessageType::kReadIndexReply, message.from);
@@ -132,6 +138,7 @@ void Raft::Core::answer_read(const ReadQueue::Read& read, Index index, bool by_l
   reply.log_index = index;
   reply.offer = is_only_offered ? index : Index();
   reply.by_lease = by_lease;
+  reply.sent_at = read.grant;
   reply.commit = std::min(peer->match, log_.commit());
   peer->commit_told = std::max(peer->commit_told, reply.commit);
   notify_on_commit(index, *peer);
@@ -156,7 +163,7 @@ bool Raft::Core::has_lease(Instant now) const {
 
 bool Raft::Core::try_lease_read(Index applied, Instant now) {
   if (!has_lease(now)) {
-    return false;
+    return try_follower_lease(now) && applied >= log_.commit();
   }
   offers_.on_lease_read(now);
   return applied >= offers_.read_index(log_);
@@ -173,17 +180,28 @@ void Raft::Core::ask_leader_for_reads() {
   for (const bool accepts_lease : {false, true}) {
     if (const auto batch =
             reads_.open_batch(accepts_lease, now_.mono + options_.election_timeout)) {
-      Message ask = make(MessageType::kReadIndex, leader_);
-      ask.tag = *batch;
-      ask.by_lease = accepts_lease;
-      send(std::move(ask));
+      ask_leader(*batch, accepts_lease);
     }
   }
+}
+
+void Raft::Core::ask_leader(std::uint64_t batch, bool accepts_lease) {
+  Message ask = make(MessageType::kReadIndex, leader_);
+  ask.tag = batch;
+  ask.by_lease = accepts_lease;
+  if (accepts_lease && config().follower_leases) {
+    ask.sent_at = now_.mono;
+    follower_lease_.on_asked(now_.mono);
+  }
+  send(std::move(ask));
 }
 
 void Raft::Core::on_read_index_reply(const Message& message) {
   if (reads_.on_reply(message) && !message.reject) {
     follow_commit(message.commit);
+    if (message.sent_at != Instant()) {
+      on_lease_granted(message);
+    }
   }
 }
 

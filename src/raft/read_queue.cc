@@ -49,6 +49,11 @@ std::optional<std::uint64_t> ReadQueue::open_batch(bool accepts_lease, Instant d
   return last_batch_;
 }
 
+std::uint64_t ReadQueue::open_empty_batch(Instant deadline) {
+  batches_.push_back({++last_batch_, deadline, {}});
+  return last_batch_;
+}
+
 // However late it is, an answer is valid for the reads that preceded its question.
 bool ReadQueue::on_reply(const Message& reply) {
   for (auto* const batches : {&batches_, &overdue_}) {

@@ -22,6 +22,7 @@ class ReadQueue {
     NodeId from;
     std::uint64_t tag = 0;
     bool accepts_lease = false;
+    Instant grant = {};  // the question's send time, if the answer grants a lease
   };
 
   ReadQueue(const Options& options, Now now);
@@ -46,6 +47,8 @@ class ReadQueue {
 
   // The follower. Returns the batch's number, or nothing if no read of this kind is waiting.
   std::optional<std::uint64_t> open_batch(bool accepts_lease, Instant deadline);
+  // For a question that only renews a lease.
+  std::uint64_t open_empty_batch(Instant deadline);
   // Returns whether the reply belongs to a known batch.
   bool on_reply(const Message& reply);
   Instant deadline() const { return batches_.empty() ? Instant::max() : batches_.front().deadline; }

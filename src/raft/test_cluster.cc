@@ -60,7 +60,9 @@ Cluster::Cluster(const ClusterSetup& setup) : seed_(setup.seed), offers_(setup.o
     node.id = NodeId(id);
     node.options = setup.options;
     node.options.self = node.id;
-    node.disk.config = node.disk.base.config = config_of(setup.voters, setup.learners);
+    node.disk.config = config_of(setup.voters, setup.learners);
+    node.disk.config.follower_leases = setup.follower_leases;
+    node.disk.base.config = node.disk.config;
     start(node);
   }
 }

@@ -75,6 +75,7 @@ struct ClusterSetup {
   std::uint64_t seed = 1;
   Options options = {};
   bool offers = false;  // they are allowed, and each node's disk has the number of the node
+  bool follower_leases = false;
 };
 
 class Cluster {

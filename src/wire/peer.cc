@@ -60,6 +60,7 @@ void put_snapshot(const raft::SnapshotMeta& meta, pb::Snapshot& out) {
   out.set_index(meta.index.value());
   out.set_term(meta.term.value());
   out.set_placement(meta.config.placement);
+  out.set_follower_leases(meta.config.follower_leases);
   put_nodes(meta.config.voters, *out.mutable_voters());
   put_nodes(meta.config.outgoing, *out.mutable_outgoing());
   put_nodes(meta.config.learners, *out.mutable_learners());
@@ -78,6 +79,7 @@ raft::SnapshotMeta get_snapshot(const pb::Snapshot& in) {
   meta.config.outgoing = get_nodes(in.outgoing());
   meta.config.learners = get_nodes(in.learners());
   meta.config.placement = in.placement();
+  meta.config.follower_leases = in.follower_leases();
   for (const auto& disk : in.disks()) {
     meta.config.disks[NodeId(disk.node())] = Incarnation(disk.incarnation());
   }

@@ -93,6 +93,7 @@ raft::Message random_message(Prng& prng) {
                                random_nodes(prng),
                                random_nodes(prng),
                                {{NodeId(3), random_disk(prng)}}};
+    message.snapshot.config.follower_leases = message.force;
   }
   message.chunk = number(prng);
   message.last_chunk = prng.chance(1, 2);
