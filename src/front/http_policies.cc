@@ -189,7 +189,8 @@ Routed keyspace_policies_exchange(Method method, const HttpTarget& target) {
   if (method == Method::kPut) {
     return policy_command(
         {"KV.KEYSPACE", "ALTER"},
-        policy_arguments(target, {"keyspace"}, {"level", "w", "r", "durability", "leaders"}),
+        policy_arguments(target, {"keyspace"},
+                         {"level", "w", "r", "durability", "leaders", "leaseholders"}),
         policy_changed);
   }
   if (const auto arguments = policy_arguments(target, {}); !arguments) {

@@ -28,6 +28,7 @@ constexpr ByteView kCausalWord = "level=causal";
 constexpr ByteView kLevelOption = "level=";
 constexpr ByteView kLocalConditionsLine = "+conditions local";
 constexpr ByteView kPartitionScopeLine = "+scope partition";
+constexpr ByteView kFollowerLeasesLine = "+leaseholders all";
 
 bool is_name(ByteView name) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
@@ -148,6 +149,9 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
   if (!keyspace.leader_zones.empty()) {
     out += fmt::format("+leaders {}\n", fmt::join(keyspace.leader_zones, ","));
   }
+  if (keyspace.follower_leases) {
+    out += fmt::format("{}\n", kFollowerLeasesLine);
+  }
   out += encode_limit(keyspace);
   if (keyspace.local_conditions) {
     out += fmt::format("{}\n", kLocalConditionsLine);
@@ -173,6 +177,10 @@ bool decode_policy(ByteView line, Keyspace& keyspace) {
   if (line == kPartitionScopeLine) {
     keyspace.partition_scope = true;
     return true;
+  }
+  if (line == kFollowerLeasesLine) {
+    keyspace.follower_leases = true;
+    return !keyspace.leaderless();
   }
   if (line == kLocalConditionsLine) {
     keyspace.local_conditions = true;
@@ -233,6 +241,11 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
                  : fmt::format("use any, or up to {} different zones with commas between them",
                                kMaxLeaderZones);
     return !keyspace.leaderless() && take_leader_zones(value, keyspace.leader_zones);
+  }
+  if (name == "leaseholders") {
+    reason = keyspace.leaderless() ? "it has no leases" : "use leader or all";
+    keyspace.follower_leases = value == "all";
+    return !keyspace.leaderless() && (keyspace.follower_leases || value == "leader");
   }
   if (name == "scope" && !keyspace.leaderless()) {
     reason = "use keyspace or partition";
@@ -548,11 +561,11 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
     const auto name = option.substr(0, option.find('='));
     if (name == "n" || name == "conflict" || name == "partitions" || name == "id" ||
         name == "ordered" || name == "leaderless") {
-      return fail(
-          ErrorCode::kGeneric,
-          "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, "
-          "durability, conditions, replicas, scope, leaders, maxmemory and maxmemory-policy",
-          name);
+      return fail(ErrorCode::kGeneric,
+                  "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, "
+                  "durability, conditions, replicas, scope, leaders, leaseholders, maxmemory and "
+                  "maxmemory-policy",
+                  name);
     }
     if (auto taken =
             option.starts_with(kLevelOption) ? Result<void>() : take_option(option, keyspace);

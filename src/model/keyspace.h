@@ -56,6 +56,7 @@ struct Keyspace {
   bool partition_scope = false;
   // leaders=: the zones in which the leaders should be, best first. Empty: any.
   std::vector<std::string> leader_zones;
+  bool follower_leases = false;  // leaseholders=all: every replica serves `lease` reads by itself
   // Its own limit in bytes, where 0 is unlimited. Without one, the shared limit and policy apply.
   std::optional<std::uint64_t> maxmemory;
   EvictionPolicy eviction;

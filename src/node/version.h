@@ -70,6 +70,7 @@ inline constexpr std::uint32_t kWritePermitsSince = 17;
 inline constexpr std::uint32_t kSplitValuesSince = 17;
 inline constexpr std::uint32_t kStoredDigestsSince = 18;
 inline constexpr std::uint32_t kCommitOffersSince = kPreviewVersion;
+inline constexpr std::uint32_t kFollowerLeasesSince = kPreviewVersion;  // leaseholders=all
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

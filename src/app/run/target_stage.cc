@@ -64,6 +64,9 @@ Result<void> check(const lab::Scenario& scenario, const Target& target) {
   if (!scenario.leaders.empty()) {
     return fail(ErrorCode::kConfig, "'leaders' is not supported with --target");
   }
+  if (scenario.follower_leases) {
+    return fail(ErrorCode::kConfig, "'leaseholders' is not supported with --target");
+  }
   if (scenario.pool.value_or(false)) {
     return fail(ErrorCode::kConfig, "'pool' is not supported with --target");
   }

@@ -87,6 +87,16 @@ std::string node_table(std::vector<status::NodeHealth> nodes) {
   return compact_table(rows);
 }
 
+std::string leaders_cell(const status::KeyspaceHealth& keyspace) {
+  if (keyspace.core == "leaderless") {
+    return keyspace.core;
+  }
+  const auto leaders = join_nodes(keyspace.leaders);
+  return keyspace.leaseholders
+             ? fmt::format("{} (leaseholders={})", leaders, *keyspace.leaseholders)
+             : leaders;
+}
+
 std::string partitions_cell(const status::KeyspaceHealth& keyspace) {
   const auto unavailable = keyspace.unavailable_partitions;
   const auto count = unavailable > 0 ? unavailable : keyspace.under_replicated_partitions;
@@ -110,7 +120,7 @@ std::string keyspace_table(std::vector<status::KeyspaceHealth> keyspaces, bool a
     rows.push_back({one.name, partitions_cell(one), one.keys ? with_commas(*one.keys) : "",
                     size_cell(one.bytes),
                     size_cell(one.limit_bytes) + (one.limit_shared ? " shared" : ""), one.placement,
-                    one.core == "leaderless" ? one.core : join_nodes(one.leaders)});
+                    leaders_cell(one)});
   }
   return compact_table(rows) + rest;
 }

@@ -18,5 +18,15 @@ TEST(HealthScreen, ListsRunningAndStalledCatchUps) {
   EXPECT_THAT(screen, ContainsRegex("log +4 +db1 +1 .* 0.*/s +5m +stalled"));
 }
 
+TEST(HealthScreen, ShowsWhichKeyspacesHaveLeasesAtFollowers) {
+  status::Health health;
+  auto& keyspace = health.keyspaces.emplace_back();
+  keyspace.name = "main";
+  keyspace.leaders = {NodeId(2)};
+  EXPECT_THAT(health_screen(health, true), testing::Not(ContainsRegex("leaseholders")));
+  keyspace.leaseholders = "all";
+  EXPECT_THAT(health_screen(health, true), ContainsRegex("main .* 2 .leaseholders=all."));
+}
+
 }  // namespace
 }  // namespace kvorum::app::health_screen_test

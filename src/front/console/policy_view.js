@@ -107,6 +107,7 @@ function keyspaceTable(all) {
             ` conflict=${conflict}`, conditions && ` conditions=${conditions}`)],
         keyspace.replicas && [" ", html("small", `replicas=${keyspace.replicas}`)],
         keyspace.leaders && [" ", html("small", `leaders=${keyspace.leaders}`)],
+        keyspace.leaseholders && [" ", html("small", `leaseholders=${keyspace.leaseholders}`)],
         keyspace.scope === "partition" && [" ", html("small", "scope=partition")]),
         html("td", rowButton("Edit", name, { "data-keyspace": name })));
     }));

@@ -22,8 +22,8 @@ function orderedMeaning(receipt) {
       return `${node} replied after the leader had confirmed with a majority that its data was ` +
         "current, so no acknowledged write is missing.";
     case "lease":
-      return `${node} relied on the leader's lease, so no acknowledged write is missing unless a ` +
-        "clock runs too slowly.";
+      return `${node} relied on a lease, so no acknowledged write is missing unless a clock ` +
+        "runs too slowly.";
     case "none":
       return "No replica has served this request.";
     default:

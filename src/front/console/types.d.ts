@@ -267,6 +267,7 @@ interface KeyspacePolicy {
   replicas?: number;
   scope?: "keyspace" | "partition";
   leaders?: string;
+  leaseholders?: string;
   n?: number;
   w?: number;
   r?: number;

@@ -46,6 +46,8 @@ class Director {
  private:
   Result<void> set_up();
   Result<void> place_leader();
+  Result<void> allow_follower_leases();
+  bool is_main_leaderless() const;
   Result<ExpandedFault> put_links(const std::string& words);
   Result<void> put_delays();
   Result<void> attend(Recorder& recorder, std::size_t clients);
@@ -75,14 +77,26 @@ Result<void> Director::set_up() {
       return tl::unexpected(quiet.error());
     }
   }
-  return place_leader().and_then([this] { return put_delays(); });
+  return place_leader().and_then([this] { return allow_follower_leases(); }).and_then([this] {
+    return put_delays();
+  });
+}
+
+bool Director::is_main_leaderless() const {
+  const auto formation = form(scenario_);
+  return formation && formation->main.leaderless();
+}
+
+Result<void> Director::allow_follower_leases() {
+  if (!scenario_.follower_leases || is_main_leaderless()) {
+    return {};
+  }
+  const auto altered = venue_.ask({"KV.KEYSPACE", "ALTER", "main", "leaseholders=all"}, true);
+  return altered ? Result<void>() : tl::unexpected(altered.error());
 }
 
 Result<void> Director::place_leader() {
-  if (scenario_.leaders.empty()) {
-    return {};
-  }
-  if (const auto formation = form(scenario_); formation && formation->main.leaderless()) {
+  if (scenario_.leaders.empty() || is_main_leaderless()) {
     return {};
   }
   const auto option = fmt::format("leaders={}", fmt::join(scenario_.leaders, ","));

@@ -77,6 +77,12 @@ void read_keyspace(const Object& file, Scenario& scenario) {
   if (scenario.conditions && scenario.conditions != "local" && scenario.conditions != "refused") {
     file.problem().add(file.path_of("conditions"), "must be local or refused");
   }
+  std::string leaseholders = "leader";
+  file.text("leaseholders", leaseholders);
+  scenario.follower_leases = leaseholders == "all";
+  if (!scenario.follower_leases && leaseholders != "leader") {
+    file.problem().add(file.path_of("leaseholders"), "must be leader or all");
+  }
   file.text("durability", scenario.durability);
   if (scenario.durability) {
     const auto word = "durability=" + *scenario.durability;

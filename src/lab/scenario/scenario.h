@@ -134,6 +134,7 @@ struct Scenario {
   std::vector<std::uint16_t> ports;  // per node for clients; 0 or empty: chosen
   std::vector<std::string> zones;    // assigned to the nodes in turn
   std::vector<std::string> leaders;  // preferred zones, best first; ignored at leaderless levels
+  bool follower_leases = false;      // "leaseholders": "all"; ignored there too
   // The keyspace `main`, in the words of `kvorum cluster start`.
   Level level;
   std::optional<std::uint32_t> partitions;

@@ -18,6 +18,7 @@ constexpr Word kScenarioFields[] = {
     {"num_servers", "nodes"},
     {"zones", "zones"},
     {"leaders", "leaders"},
+    {"leaseholders", "leaseholders"},
     {"level", "level"},
     {"consistency_level", "level"},
     {"partitions", "partitions"},

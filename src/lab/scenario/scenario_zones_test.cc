@@ -41,6 +41,17 @@ TEST(ScenarioZones, AnUnknownZoneIsRefusedWithTheKnownOnes) {
   }
 }
 
+TEST(ScenarioZones, LeaseholdersAreTheLeaderOrAllReplicas) {
+  const auto with_holders = [](const std::string& value) {
+    return with_zones(R"("clients": [{"requests": []}], "leaseholders": )" + value);
+  };
+  EXPECT_TRUE(with_holders(R"("all")").value().follower_leases);
+  EXPECT_FALSE(with_holders(R"("leader")").value().follower_leases);
+  const auto refused = with_holders(R"("eu")");
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().detail, "leaseholders: must be leader or all");
+}
+
 // Without zones, all four nodes would vote, and two would be no majority.
 TEST(ScenarioZones, TheSimulatedClusterSurvivesTheLossOfAZone) {
   const auto scenario = with_zones(R"("clients": [{"node": "us", "requests": [

@@ -82,6 +82,9 @@ KeyspaceHealth describe_keyspace(const KeyspaceFacts& keyspace,
   }
   result.nodes.assign(nodes.begin(), nodes.end());
   result.leaders.assign(leaders.begin(), leaders.end());
+  if (keyspace.has_follower_leases) {
+    result.leaseholders = "all";
+  }
   result.replicas = keyspace.replicas != 0 ? keyspace.replicas : nodes.size();
   result.placed = keyspace.is_placed;
   result.placement = keyspace.replicas == 0 ? "every node"
@@ -100,7 +103,8 @@ KeyspaceHealth describe_keyspace(const KeyspaceFacts& keyspace,
 bool is_in_use(const KeyspaceFacts& keyspace) {
   const ByteView name = keyspace.name;
   const bool is_numbered = name.starts_with("db") && parse_number<std::uint32_t>(name.substr(2));
-  return !is_numbered || keyspace.keys != 0U || keyspace.has_own_limit || keyspace.replicas != 0;
+  return !is_numbered || keyspace.keys != 0U || keyspace.has_own_limit || keyspace.replicas != 0 ||
+         keyspace.has_follower_leases;
 }
 
 std::string summary_line(const Health& health) {

@@ -106,6 +106,7 @@ struct KeyspaceHealth {
   std::string placement;
   NodeIds nodes;
   NodeIds leaders;
+  std::optional<std::string> leaseholders;  // only if it is not the default
   std::optional<std::uint64_t> keys;
   std::optional<std::uint64_t> bytes;
   std::optional<std::uint64_t> limit_bytes;
@@ -123,6 +124,7 @@ struct KeyspaceHealth {
     field("placement", self.placement);
     field("nodes", self.nodes);
     field("leaders", self.leaders);
+    field("leaseholders", self.leaseholders);
     field("keys", self.keys);
     field("bytes", self.bytes);
     field("limit_bytes", self.limit_bytes);

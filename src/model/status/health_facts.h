@@ -107,6 +107,7 @@ struct KeyspaceFacts {
   bool is_leaderless = false;
   bool is_placed = false;    // ordered, with replicas=
   std::size_t replicas = 0;  // wanted; 0: one on every node
+  bool has_follower_leases = false;
   std::vector<PartitionFacts> partitions;
   std::optional<std::uint64_t> keys;
   std::optional<std::uint64_t> bytes;

@@ -32,7 +32,7 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
   reply.map((keyspace.leaderless() ? 10 : 4) + (has_level ? 1 : 0) + (keyspace.transition ? 1 : 0) +
             (keyspace.local_conditions ? 1 : 0) + (keyspace.is_placed() ? 1 : 0) +
             (keyspace.partition_scope ? 1 : 0) + (keyspace.leader_zones.empty() ? 0 : 2) +
-            (keyspace.maxmemory ? 4 : 0));
+            (keyspace.follower_leases ? 1 : 0) + (keyspace.maxmemory ? 4 : 0));
   text("name", keyspace.name);
   number("id", keyspace.id.value());
   text("core", keyspace.leaderless() ? "leaderless" : "ordered");
@@ -46,6 +46,9 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
   if (!keyspace.leader_zones.empty()) {
     text("leaders", fmt::to_string(fmt::join(keyspace.leader_zones, ",")));
     number("leaders-away", static_cast<std::int64_t>(leaders_away));
+  }
+  if (keyspace.follower_leases) {
+    text("leaseholders", "all");
   }
   if (keyspace.maxmemory) {
     const auto usage = usage_of(keyspace);
@@ -154,6 +157,10 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
       return fail(ErrorCode::kRefused,
                   "maxmemory= is not available until all nodes run this version");
     }
+    if (keyspace->follower_leases && !version_.allows(kFollowerLeasesSince)) {
+      return fail(ErrorCode::kRefused,
+                  "leaseholders=all is not available until all nodes run this version");
+    }
     if (keyspace->level) {
       if (!version_.allows(kPoliciesSince)) {
         return fail(ErrorCode::kRefused,
@@ -204,9 +211,9 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
         {ErrorCode::kGeneric,
          "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | CREATE name "
          "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
-         "[partitions=] [durability=] [level=] [scope=] [leaders=] [maxmemory=] "
+         "[partitions=] [durability=] [level=] [scope=] [leaders=] [leaseholders=] [maxmemory=] "
          "[maxmemory-policy=] | ALTER name [level=] [w=] [r=] [durability=] [conditions=] "
-         "[replicas=] [scope=] [leaders=] [maxmemory=] [maxmemory-policy=]"});
+         "[replicas=] [scope=] [leaders=] [leaseholders=] [maxmemory=] [maxmemory-policy=]"});
   }
   const auto* keyspace = metadata_.keyspaces().find(args[2]);
   keyspace != nullptr ? describe_one(*keyspace) : reply.error({ErrorCode::kNoKeyspace, {}});

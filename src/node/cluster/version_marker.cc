@@ -27,7 +27,11 @@ std::uint32_t version_of_runs(ByteView runs) {
 
 std::uint32_t version_of_config(ByteView encoded) {
   raft::Config config;
-  return raft::decode(encoded, config) && config.placement != 0 ? kPlacementSince : 0;
+  if (!raft::decode(encoded, config)) {
+    return 0;
+  }
+  return std::max(config.placement != 0 ? kPlacementSince : 0,
+                  config.follower_leases ? kFollowerLeasesSince : 0);
 }
 
 bool are_runs_supported(ByteView runs, bool& needs_evaluation) {

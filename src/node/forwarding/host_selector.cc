@@ -13,15 +13,16 @@ constexpr Duration kAvoidance = 300ms;
 
 }  // namespace
 
-NodeId HostSelector::choose(PartitionId id, bool needs_leader) const {
+NodeId HostSelector::choose(PartitionId id, HostNeed need) const {
   if (takes_requests(partitions_.find(id))) {
     return runtime_.self();
   }
-  const auto host = choose_other(id, needs_leader, !KVORUM_MUTANT(kKeepFullHost));
-  return host ? host : choose_other(id, needs_leader, false);
+  const auto host = choose_other(id, need, !KVORUM_MUTANT(kKeepFullHost));
+  return host ? host : choose_other(id, need, false);
 }
 
-NodeId HostSelector::choose_other(PartitionId id, bool needs_leader, bool needs_disk_room) const {
+NodeId HostSelector::choose_other(PartitionId id, HostNeed need, bool needs_disk_room) const {
+  const bool needs_leader = need != HostNeed::kNothing;  // also to renew a lease
   const auto is_usable = [&](NodeId node) {
     return cluster_.membership.is_up(node) && !avoided_.contains({id, node}) &&
            !(needs_leader && unled_.contains({id, node})) &&
@@ -36,7 +37,8 @@ NodeId HostSelector::choose_other(PartitionId id, bool needs_leader, bool needs_
   if (has_leader && !is_ranked) {
     return leader;
   }
-  const bool heads_for_leader = has_leader && needs_leader && !ranking.is_silent(leader);
+  const bool heads_for_leader = has_leader && needs_leader && !ranking.is_silent(leader) &&
+                                !(need == HostNeed::kLease && has_follower_leases(id));
   auto hosts = groups_.holders(id, Residence::kResident);
   std::erase_if(hosts, [&](NodeId node) {
     return node == leader || !is_usable(node) || groups_.report_of(node) == nullptr ||
@@ -47,6 +49,11 @@ NodeId HostSelector::choose_other(PartitionId id, bool needs_leader, bool needs_
   }
   ranking.sort(id, hosts);
   return hosts.empty() ? NodeId() : hosts.front();
+}
+
+bool HostSelector::has_follower_leases(PartitionId id) const {
+  const auto* keyspace = cluster_.metadata.keyspace_of(id);
+  return keyspace != nullptr && keyspace->follower_leases;
 }
 
 bool HostSelector::is_on_the_way(NodeId host, NodeId leader) const {

@@ -1,6 +1,7 @@
 // Chooses the node that runs the commands of a partition.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <utility>
 
@@ -17,6 +18,9 @@ inline bool takes_requests(const Partition* replica) {
          (replica->is_resident() || replica->raft().role() == raft::Role::kLeader);
 }
 
+// What a call needs besides a replica.
+enum class HostNeed : std::uint8_t { kNothing, kLease, kLeader };
+
 class HostSelector {
  public:
   HostSelector(const Runtime& runtime, const ClusterModule& cluster, const Partitions& partitions,
@@ -24,8 +28,9 @@ class HostSelector {
       : runtime_(runtime), cluster_(cluster), partitions_(partitions), groups_(groups) {}
 
   // This node, else the best replica by PeerRanking, and the leader on a tie. Other nodes with a
-  // full disk come last. A call that needs the leader takes no detour. 0: none.
-  NodeId choose(PartitionId id, bool needs_leader) const;
+  // full disk come last. A call that needs the leader, or a lease that only the leader has,
+  // takes no detour. 0: none.
+  NodeId choose(PartitionId id, HostNeed need) const;
   // Whether a blocked call should leave its host for the chosen one.
   bool is_worth_moving(PartitionId id, NodeId host, NodeId chosen) const;
   NodeId leader(PartitionId id) const { return groups_.leadership(id).leader; }
@@ -42,7 +47,8 @@ class HostSelector {
   void tick();
 
  private:
-  NodeId choose_other(PartitionId id, bool needs_leader, bool needs_disk_room) const;
+  NodeId choose_other(PartitionId id, HostNeed need, bool needs_disk_room) const;
+  bool has_follower_leases(PartitionId id) const;
   bool is_on_the_way(NodeId host, NodeId leader) const;
 
   const Runtime& runtime_;

@@ -17,10 +17,11 @@ bool is_valid(const ReplyHead& head) {
          std::max(head.body_bytes, head.appendix_bytes) < kMaxForwardedReplyBytes;
 }
 
-bool involves_leader(const LaneCall& call) {
-  const auto level = call.head.level;
-  return call.writes || call.blocks || level == LevelKind::kLinearizable ||
-         level == LevelKind::kLease;
+HostNeed need_of(const LaneCall& call) {
+  if (call.writes || call.blocks || call.head.level == LevelKind::kLinearizable) {
+    return HostNeed::kLeader;
+  }
+  return call.head.level == LevelKind::kLease ? HostNeed::kLease : HostNeed::kNothing;
 }
 
 ByteView take_up_to(ByteView& bytes, std::size_t count) {
@@ -81,7 +82,7 @@ void RemoteLane::unblock(Bytes reply) {
 
 void RemoteLane::tick() {
   if (is_at_host()) {
-    const auto best = deps_.hosts.choose(partition_, needs_leader_);
+    const auto best = deps_.hosts.choose(partition_, need_);
     const bool is_replaced = best && best != host_;
     is_draining_ = is_draining_ || is_replaced;
     const bool moves_wait = is_replaced && wait_ && received_bytes_ == 0 &&
@@ -110,8 +111,8 @@ void RemoteLane::tick() {
 void RemoteLane::connect() {
   CHECK(!is_at_host(), "a lane changes its host while a call is there");
   is_draining_ = false;
-  needs_leader_ = involves_leader(first());
-  host_ = deps_.hosts.choose(partition_, needs_leader_);
+  need_ = need_of(first());
+  host_ = deps_.hosts.choose(partition_, need_);
   has_other_hosts_ = host_ != deps_.runtime.self() &&
                      deps_.cluster.version.allows(kFullHostsSince) &&
                      (!deps_.hosts.has_full_disk(host_) || deps_.hosts.has_disk_room(partition_));

@@ -64,9 +64,9 @@ class RemoteLane final : public Lane, private LaneStream {
   ByteView unsent_command_;
   bool needs_context_ = true;
   bool has_other_hosts_ = false;
-  bool needs_leader_ = false;     // the call for which the host was chosen
-  bool is_draining_ = false;      // it sends no further call, because there is a better host
-  bool awaits_elements_ = false;  // its last call blocks, is sent, and is not finished
+  HostNeed need_ = HostNeed::kNothing;  // of the call for which the host was chosen
+  bool is_draining_ = false;            // it sends no further call, because there is a better host
+  bool awaits_elements_ = false;        // its last call blocks, is sent, and is not finished
 
   std::optional<RemoteWait> wait_;  // for a blocking call, which is the only open one
   Bytes unblock_reply_;

@@ -132,7 +132,7 @@ class Partition {
     return integrity_;
   }
 
-  // Whether this node has the lease, and has applied every acknowledged write.
+  // Whether this node has a lease, and has applied every acknowledged write.
   bool can_read_by_lease(Instant now) {
     return group_.raft().try_lease_read(machine().applied(), now);
   }

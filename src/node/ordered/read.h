@@ -4,7 +4,7 @@
 // The commit of a write that was sent after the read arrived confirms the leader. Without such a
 // write, a linearizable read needs a ReadIndex round.
 //
-// A read at `lease` follows the same rules, but the leader's lease can replace the round.
+// A read at `lease` follows the same rules, but a lease can replace the round.
 //
 // Pipelined linearizable reads of several partitions start their rounds together. Such a round does
 // not cover a write that a read ahead of it sees later, nor the writes that preceded that one in

@@ -71,6 +71,7 @@ void Reconfigurer::propose_next(Partition& partition) {
   auto next = with_learners(partition);
   next = next ? next : with_voter(partition, peers);
   next = next ? next : without_voter(partition, peers);
+  next = next ? next : with_lease_option(partition);
   if (next) {
     partition.mutable_raft().propose(EntryType::kConfig, share(raft::encode(*next)), NodeId(),
                                      partition.log_now(deps_.runtime.now()));
@@ -207,6 +208,18 @@ std::optional<raft::Config> Reconfigurer::without_voter(Partition& partition,
     }
   }
   return std::nullopt;
+}
+
+// A leader with an older keyspace table may restore the earlier value for a moment, which is safe.
+std::optional<raft::Config> Reconfigurer::with_lease_option(const Partition& partition) const {
+  const auto* keyspace = deps_.metadata.keyspace_of(partition.id());
+  if (keyspace == nullptr ||
+      keyspace->follower_leases == partition.raft().config().follower_leases) {
+    return std::nullopt;
+  }
+  auto next = partition.raft().config();
+  next.follower_leases = keyspace->follower_leases;
+  return next;
 }
 
 }  // namespace kvorum::node

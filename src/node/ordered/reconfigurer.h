@@ -57,6 +57,7 @@ class Reconfigurer {
   std::optional<raft::Config> with_learners(const Partition& partition) const;
   std::optional<raft::Config> with_voter(const Partition& partition, const Peers& peers) const;
   std::optional<raft::Config> without_voter(Partition& partition, const Peers& peers) const;
+  std::optional<raft::Config> with_lease_option(const Partition& partition) const;
   // False while a replica that is moved to the node has not applied what it has received.
   bool has_applied(PartitionId id, NodeId node) const;
   bool answers(const raft::Progress& peer) const;

@@ -113,6 +113,10 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
     return fail(ErrorCode::kRefused,
                 "maxmemory= is not available until all nodes run this version");
   }
+  if (keyspace.follower_leases && !version_.allows(kFollowerLeasesSince)) {
+    return fail(ErrorCode::kRefused,
+                "leaseholders=all is not available until all nodes run this version");
+  }
   if (keyspace.leader_zones != before.leader_zones) {
     const auto& list = deps_.metadata.keyspaces().members;
     if (auto valid = check_leader_zones(keyspace, list, version_); !valid) {

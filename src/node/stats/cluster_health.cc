@@ -173,6 +173,7 @@ status::KeyspaceFacts ClusterHealth::ordered_facts(const Keyspace& keyspace) con
   facts.name = keyspace.name;
   facts.is_placed = keyspace.is_placed();
   facts.replicas = keyspace.is_placed() ? keyspace.placement.wanted_n : 0;
+  facts.has_follower_leases = keyspace.follower_leases;
   facts.keys = usage.keys;
   facts.bytes = usage.bytes;
   facts.limit_bytes = pool.bytes();

@@ -98,6 +98,23 @@ TEST_F(NearestHostTest, OnlyWeakReadsUseAReplicaThatIsNotOnTheWayToTheLeader) {
   EXPECT_EQ(one.ask("KV.AT sequential GET b"), "\"new\"");
 }
 
+class NearestLeaseholderTest : public NearestHostTest {
+ protected:
+  NearestLeaseholderTest() { uses_preview = true; }
+};
+
+TEST_F(NearestLeaseholderTest, LeaseReadsUseTheNearestReplicaIfItMayHoldALease) {
+  set_trip(origin, near_, kFarTrip / 2);
+  cluster->run_for(3s);
+  auto one = plain(origin);
+  EXPECT_EQ(host_of(one, "KV.AT lease GET b"), leader_);
+  ASSERT_EQ(one.ask("KV.KEYSPACE ALTER main leaseholders=all"), "OK");
+  cluster->run_for(1s);
+  EXPECT_EQ(host_of(one, "KV.AT lease GET b"), near_);
+  EXPECT_LT(time_of(one, "KV.AT lease GET b"), kFarTrip);
+  EXPECT_EQ(host_of(one, "GET b"), leader_);
+}
+
 TEST_F(NearestHostTest, TrackedReadsStayInTheRegionAndAreInvalidated) {
   auto one = plain(origin);
   one.ask("HELLO 3");
