@@ -20,11 +20,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 VIOLATION, NOT_CONVERGED = 1, 4
 CORNER_SEEDS = 150  # tried before the default seeds
-RAFT_TESTS = "Asker*:Offer*"  # the suites for the rows that say "raft-test"
+RAFT_TESTS = "Asker*:Offer*:Grant*"  # the suites for the rows that say "raft-test"
 # The audit must catch these too, without the invariants and the history checker, in these runs.
 AUDITED = {
     "audit:read-without-quorum": "corner=frozen-leader",
     "audit:long-lease": "corner=replaced-lease",
+    "audit:commit-past-leaseholder": "corner=leaseholders",
     "audit:stale-bounded": "corner=isolated-reads",
     "audit:stale-sequential": (
         "corner=forwarded-levels policy_ms=0 token_percent=0 move_percent=0 reader_percent=0 "

@@ -141,6 +141,14 @@ void draw_offers(Options& options) {
   }
 }
 
+void draw_leaseholders(Options& options) {
+  Draw draw(chance_of(options.seed, "leaseholders"));
+  options.leaseholders_ms = options.lease_percent > 0 ? draw.maybe(60, {300, 1'000}) : 0;
+  if (options.leaseholders_ms > 0) {
+    options.preview = 1;
+  }
+}
+
 Options draw(std::uint64_t seed) {
   if (seed % kLivenessEvery == kLivenessEvery - 1) {
     return draw_liveness_run(seed);
@@ -174,6 +182,7 @@ Options draw(std::uint64_t seed) {
   apply_to_options(&LoadType::draw_first, options);
   apply_to_options(&LoadType::draw, options);
   draw_offers(options);
+  draw_leaseholders(options);
   return options;
 }
 

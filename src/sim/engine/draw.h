@@ -32,5 +32,6 @@ void draw_load(Draw& draw, Options& options);
 void draw_faults(Draw& draw, Options& options);
 void draw_memory(Draw& draw, Options& options);
 void draw_offers(Options& options);
+void draw_leaseholders(Options& options);
 
 }  // namespace kvorum::sim

@@ -20,18 +20,38 @@ FaultCommand one_way_rule(FaultKind kind, NodeId from, NodeId to) {
   return rule;
 }
 
+const raft::Raft* group_of(const Server& server, PartitionId id) {
+  return server.running() && !server.lists_alone() ? server.node().group(id) : nullptr;
+}
+
 // Null unless the server leads the partition of the cluster.
 const raft::Raft* group_led_by(const Server& server, PartitionId id) {
-  const auto* group = server.running() && !server.lists_alone() ? server.node().group(id) : nullptr;
+  const auto* group = group_of(server, id);
   return group != nullptr && group->role() == raft::Role::kLeader ? group : nullptr;
 }
 
 }  // namespace
 
 void Leases::on_iteration(const Server& server) {
-  if (options_.lease_percent == 0) {
-    return;
+  if (options_.lease_percent > 0) {
+    check_leader(server);
   }
+  if (options_.leaseholders_ms > 0) {
+    for (const auto id : cluster_.partitions()) {
+      if (group_of(server, id) != nullptr) {
+        check_leaseholders(id);
+      }
+    }
+  }
+}
+
+void Leases::report(Outcome& outcome) {
+  if (leaseholders_checked_ > 0) {
+    outcome.counts["follower leases checked"] = leaseholders_checked_;
+  }
+}
+
+void Leases::check_leader(const Server& server) {
   for (const auto id : cluster_.partitions()) {
     const auto* group = group_led_by(server, id);
     if (group == nullptr) {
@@ -51,7 +71,43 @@ void Leases::on_iteration(const Server& server) {
   }
 }
 
+void Leases::check_leaseholders(PartitionId id) {
+  const auto [index, term] = cluster_.watch().last_committed(id);
+  for (const auto& [node, server] : cluster_.servers()) {
+    const auto* group = group_of(*server, id);
+    if (group == nullptr || !group->has_follower_lease(server->clock().now(cluster_.now()).mono)) {
+      continue;
+    }
+    ++leaseholders_checked_;
+    if (group->last_index() < index || group->last_term() < term) {
+      cluster_.fail(Failure::kSafety, "a leaseholder has every committed entry",
+                    fmt::format("partition {}: entry {} of term {} is committed, and node {} has a "
+                                "lease with a log that ends at entry {} of term {}",
+                                id.value(), index.value(), term.value(), node.value(),
+                                group->last_index().value(), group->last_term().value()));
+    }
+  }
+}
+
+// The cluster refuses it without the version, and for a leaderless keyspace.
+void Leases::change_leaseholders() {
+  const auto& keyspaces = cluster_.table().keyspaces;
+  if (keyspaces.empty()) {
+    return;
+  }
+  const auto& keyspace = keyspaces[random_.chance(2, 3) ? 0 : random_.below(keyspaces.size())];
+  if (!keyspace.follower_leases || random_.chance(1, 4)) {
+    caller_.call({caller_.any_node(random_)},
+                 {"KV.KEYSPACE", "ALTER", keyspace.name,
+                  keyspace.follower_leases ? "leaseholders=leader" : "leaseholders=all"},
+                 [](const wire::Reply&) {});
+  }
+}
+
 void Leases::start() {
+  if (options_.leaseholders_ms > 0) {
+    repeat(options_.leaseholders_ms * 1ms, [this] { change_leaseholders(); });
+  }
   if (options_.lease_fault_ms > 0) {
     repeat(options_.lease_fault_ms * 1ms, [this] { inject_fault(); });
   }

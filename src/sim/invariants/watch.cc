@@ -314,6 +314,14 @@ void Watch::check_commit(const Server& server, PartitionId id) {
   log.voters = group.config().voters;
 }
 
+std::pair<Index, Term> Watch::last_committed(PartitionId id) const {
+  const auto group = groups_.find(id);
+  if (group == groups_.end() || group->second.decided.empty()) {
+    return {};
+  }
+  return {Index(group->second.decided.size()), group->second.decided.back().term};
+}
+
 void Watch::decide(const Server& server, PartitionId id, Index index, Term term) {
   auto& decided = groups_[id].decided;
   if (index.value() <= decided.size()) {

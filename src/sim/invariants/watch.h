@@ -60,6 +60,8 @@ class Watch {
   const std::set<NodeId>& holders(PartitionId id) const { return groups_.at(id).holders; }
   // The newest committed one; empty if the partition still has its first.
   const raft::Config& config(PartitionId id) const { return groups_.at(id).config; }
+  // Of the last entry that any node has committed; zeros if there is none.
+  std::pair<Index, Term> last_committed(PartitionId id) const;
 
   std::uint64_t elections() const { return elections_; }
   std::uint64_t committed() const { return committed_; }

@@ -21,6 +21,7 @@ Options draw_audit_run(std::uint64_t seed) {
   options.faults_end_ms = 5'000;
   options.weak_percent = options.pipeline == 1 ? draw.of({30, 80}) : 0;
   options.lease_percent = draw.of({0, 50});
+  draw_leaseholders(options);
   options.operations = std::min<std::int64_t>(options.operations, 1'000);
   options.think_us = 1'000 * options.faults_end_ms * options.clients / options.operations;
   // Leaderless requests are not checked while their partitions move.

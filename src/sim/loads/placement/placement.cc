@@ -128,6 +128,7 @@ Options draw_forwarded_run(std::uint64_t seed) {
   options.slice_us = draw.of({10, 2000});
   options.part_bytes = draw.of({64, 1 << 20});
   draw_offers(options);
+  draw_leaseholders(options);
   return options;
 }
 
