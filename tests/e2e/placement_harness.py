@@ -145,6 +145,7 @@ class Workload:
 
     CLIENTS = 3
     KEY_SECONDS = 5  # then new keys are used, so that values stay short
+    operations = ("append", "get")  # each is equally likely
 
     def __init__(self, addresses, partitions):
         self.addresses = addresses
@@ -177,7 +178,7 @@ class Workload:
             while not self.stopping.wait(0.01):
                 tag = self.tags[len(times) % len(self.tags)]
                 key = f"{{{tag}}}{int(time.monotonic() / self.KEY_SECONDS)}"
-                if self.record(client, name, random.choice(("append", "get")), key):
+                if self.record(client, name, random.choice(self.operations), key):
                     times.append(time.monotonic())
                 else:
                     name = next(self.numbers)  # its last operation may still be pending
