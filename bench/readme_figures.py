@@ -20,7 +20,8 @@ WORKLOADS = {
 }
 DISTANT_REQUESTS = (
     "`SET` at `linearizable`", "`GET` at `linearizable`", "`GET` at `lease`",
-    "`GET` at `bounded:1s`", "Leaderless `SET` at `quorum`", "Leaderless `SET` at `eventual`")
+    "`GET` at `lease`, with `leaseholders=all`", "`GET` at `bounded:1s`",
+    "Leaderless `SET` at `quorum`", "Leaderless `SET` at `eventual`")
 
 
 def table_rows(page: str, begin: str, end: str) -> dict[str, list[str]]:

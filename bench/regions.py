@@ -42,6 +42,7 @@ class Case(NamedTuple):
     needs_leader: bool = False
     replicas: int = 1  # that must answer the leader, or else the client's node
     client_counts: bool = False  # the client's node is one of those that answer the leader
+    leaseholders: str = "leader"  # with "all", every region reads at `lease` during a SET
 
     def floor_ms(self, node: int, leader: int) -> int:
         origin = leader if self.needs_leader else node
@@ -51,15 +52,19 @@ class Case(NamedTuple):
 
     def title(self) -> str:
         prefix = {"main": "", "etcd": "etcd: "}.get(self.keyspace, "Leaderless ")
-        return f"{prefix}`{self.command}` at `{self.level}`"
+        suffix = ", with `leaseholders=all`" if self.leaseholders == "all" else ""
+        return f"{prefix}`{self.command}` at `{self.level}`{suffix}"
 
 
-CASES = (
-    Case("SET", "linearizable", "main", True, 2),
-    Case("put", "linearizable", "etcd", True, 2),
+LOCAL_LEASE_READ = Case("GET", "lease", "main", leaseholders="all")
+CASES = (  # the first SET must precede the reads at `lease`, which stop commit offers for a minute
+    Case("SET", "linearizable", "main", True, 2, client_counts=True),
+    Case("put", "linearizable", "etcd", True, 2, client_counts=True),
     Case("GET", "linearizable", "main", True, 2, client_counts=True),
     Case("range", "linearizable", "etcd", True, 2, client_counts=True),
     Case("GET", "lease", "main", True),
+    LOCAL_LEASE_READ,
+    Case("SET", "linearizable", "main", True, 3, leaseholders="all"),
     *(Case("GET", level, "main") for level in ("bounded:1s", "sequential", "prefix")),
     Case("range", "serializable", "etcd"),
     *(Case(command, level, "causal" if level == "causal" else "fast", replicas=replicas)
@@ -75,6 +80,7 @@ Connect = Callable[[Case, int, str], contextlib.AbstractContextManager[Request]]
 class System(NamedTuple):
     connect: Connect
     leader: Callable[[], int | None]
+    prepare: Callable[[Case], None] = lambda _: None
 
 
 @contextlib.contextmanager
@@ -109,6 +115,9 @@ def etcd_client(etcd: Etcd, case: Case, node: int, key: str) -> Iterator[Request
 
 @contextlib.contextmanager
 def distant_kvorum(leader: int) -> Iterator[System]:
+    def prepare(case: Case) -> None:
+        cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", f"leaseholders={case.leaseholders}")
+
     cluster = Cluster(len(NODES), "--zones", ",".join(ZONES.values()))
     try:
         cluster.ask(1, "KV.KEYSPACE", "CREATE", "causal", "level=causal")
@@ -119,7 +128,7 @@ def distant_kvorum(leader: int) -> Iterator[System]:
         for (a, b), trip in ROUND_TRIPS_MS.items():
             cluster.ask(1, "KV.FAULT", "delay", ZONES[a], ZONES[b], f"{trip * 500}us")
         time.sleep(SETTLE_SECONDS)
-        yield System(functools.partial(kvorum_client, cluster), cluster.leader)
+        yield System(functools.partial(kvorum_client, cluster), cluster.leader, prepare)
     finally:
         cluster.destroy()
 
@@ -156,9 +165,15 @@ def summary(latencies: list[float]) -> str:
 
 def measure(system: System, case: Case, leader: int, flags: argparse.Namespace) -> list[str]:
     """Runs the clients of all regions at once, and returns the row of the table."""
-    with ThreadPoolExecutor(len(NODES) * flags.clients) as pool:
+    system.prepare(case)
+    readers = NODES if case.command == "SET" and case.leaseholders == "all" else ()
+    with ThreadPoolExecutor(len(NODES) * flags.clients + len(readers)) as pool:
+        reads = [pool.submit(run_client, system.connect(LOCAL_LEASE_READ, node, "key"),
+                             flags.seconds) for node in readers]
         runs = {node: [pool.submit(run_client, system.connect(case, node, f"key:{node}:{i}"),
                                    flags.seconds) for i in range(flags.clients)] for node in NODES}
+    for read in reads:
+        read.result()  # raises what a reader has raised
     if case.needs_leader and system.leader() != leader:
         raise SystemExit(f"{case.title()}: the leader changed during the measurement")
     row = [case.title()]

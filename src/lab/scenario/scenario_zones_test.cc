@@ -52,6 +52,19 @@ TEST(ScenarioZones, LeaseholdersAreTheLeaderOrAllReplicas) {
   EXPECT_EQ(refused.error().detail, "leaseholders: must be leader or all");
 }
 
+TEST(ScenarioZones, LeaseholdersReadInTheirOwnZone) {
+  const auto scenario = with_zones(R"("level": "lease", "leaders": ["eu"], "leaseholders": "all",
+      "delays": [{"from": "ap", "ms": 20}, {"to": "ap", "ms": 20}],
+      "clients": [{"node": "ap", "requests": [{"type": "sleep", "ms": 1000},
+      {"type": "get", "key": "a"}, {"type": "get", "key": "a"}]}])");
+  ASSERT_TRUE(scenario) << scenario.error().detail;
+  const auto record = play_simulated(*scenario, {});
+  ASSERT_TRUE(record) << record.error().detail;
+  std::vector<ZoneLatency> zones;
+  add_zone_latencies(*record, zones);
+  EXPECT_THAT(zones.at(2).read_ms, testing::UnorderedElementsAre(testing::Ge(40), testing::Lt(20)));
+}
+
 // Without zones, all four nodes would vote, and two would be no majority.
 TEST(ScenarioZones, TheSimulatedClusterSurvivesTheLossOfAZone) {
   const auto scenario = with_zones(R"("clients": [{"node": "us", "requests": [
