@@ -69,9 +69,9 @@ inline constexpr std::uint32_t kKeyspaceLimitsSince = 17;  // maxmemory=, and Co
 inline constexpr std::uint32_t kWritePermitsSince = 17;
 inline constexpr std::uint32_t kSplitValuesSince = 17;
 inline constexpr std::uint32_t kStoredDigestsSince = 18;
-inline constexpr std::uint32_t kGrowthLimitsSince = 18;  // older leaders ignore kLimitsGrowth
-inline constexpr std::uint32_t kCommitOffersSince = kPreviewVersion;
-inline constexpr std::uint32_t kFollowerLeasesSince = kPreviewVersion;  // leaseholders=all
+inline constexpr std::uint32_t kGrowthLimitsSince = 19;  // kLimitsGrowth
+inline constexpr std::uint32_t kCommitOffersSince = 19;
+inline constexpr std::uint32_t kFollowerLeasesSince = 19;  // leaseholders=all
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

@@ -96,18 +96,18 @@ inline constexpr Corner kCommonCorners[] = {
      "faults_end_ms=6000"},
     // Distant followers commit their own writes, while disks are slow and lose power.
     {"offers",
-     "preview=1 distance_ms=12 clients=8 operations=3000 keys=4 think_us=20000 give_up_ms=300 "
+     "distance_ms=12 clients=8 operations=3000 keys=4 think_us=20000 give_up_ms=300 "
      "disk_mean_us=5000 loss_ppm=10000 clog_ms=1000 crash_ms=2000 power_percent=100 cut_ms=2000 "
      "fault_for_ms=300 faults_end_ms=10000"},
     // Followers read from their leases, while they are cut off, leaders change and clocks drift.
     {"leaseholders",
-     "preview=1 leaseholders_ms=300 distance_ms=12 drift_ppm=200000 clients=8 operations=4000 "
+     "leaseholders_ms=300 distance_ms=12 drift_ppm=200000 clients=8 operations=4000 "
      "keys=1 think_us=20000 give_up_ms=300 read_percent=95 change_percent=0 lease_percent=100 "
      "lease_fault_ms=3000 clog_ms=500 cut_ms=2000 pause_ms=3000 crash_ms=4000 fault_for_ms=600 "
      "faults_end_ms=12000"},
     // ... or replicas move, and their nodes join and leave.
     {"moving-leaseholders",
-     "preview=1 leaseholders_ms=300 forwarding=1 nodes=6 member_ms=500 clients=12 keys=2 "
+     "leaseholders_ms=300 forwarding=1 nodes=6 member_ms=500 clients=12 keys=2 "
      "operations=3000 think_us=40000 read_percent=90 lease_percent=100 cut_ms=1500 clog_ms=300 "
      "fault_for_ms=500 faults_end_ms=10000"},
     // Every write needs permits, while messages are lost and nodes fail.

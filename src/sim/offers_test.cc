@@ -1,4 +1,4 @@
-// The simulator reaches commit offers, but only with the preview version.
+// The simulator reaches commit offers.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -29,10 +29,6 @@ TEST(SimulatedOffers, CommitEntriesAtDistantFollowers) {
 
 TEST(SimulatedOffers, BeginAfterAnUpgrade) {
   EXPECT_GT(commits_by_offer({"corner=offers", "upgrade_from=17", "upgrade_ms=2500"}), 0U);
-}
-
-TEST(SimulatedOffers, NeedThePreview) {
-  EXPECT_EQ(commits_by_offer({"corner=offers", "preview=0"}), 0U);
 }
 
 }  // namespace

@@ -133,10 +133,9 @@ void draw_memory(Draw& draw, Options& options) {
   }
 }
 
-// Commit offers need the preview version, and links that are longer than those of a LAN.
+// Commit offers need links that are longer than those of a LAN.
 void draw_offers(Options& options) {
   if (const auto distance_ms = Draw(chance_of(options.seed, "offers")).maybe(30, {6, 12})) {
-    options.preview = 1;
     options.distance_ms = std::max(options.distance_ms, distance_ms);
   }
 }
@@ -144,9 +143,6 @@ void draw_offers(Options& options) {
 void draw_leaseholders(Options& options) {
   Draw draw(chance_of(options.seed, "leaseholders"));
   options.leaseholders_ms = options.lease_percent > 0 ? draw.maybe(60, {300, 1'000}) : 0;
-  if (options.leaseholders_ms > 0) {
-    options.preview = 1;
-  }
 }
 
 Options draw(std::uint64_t seed) {

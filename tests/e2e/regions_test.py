@@ -6,12 +6,10 @@ commits by an offer, and the reads from a follower's lease.
 # Test group: processes
 
 import itertools
-import pathlib
-import subprocess
 import unittest
 
 from audit_harness import audited
-from harness import BINARY, ClusterTest, wait_for
+from harness import ClusterTest, wait_for
 from placement_harness import DataPortClient, DataPortWorkload
 from sentinel_harness import NODES, FailoverCluster, others
 
@@ -19,36 +17,15 @@ ZONES = {1: "eu", 2: "us", 3: "ap"}
 DELAYS = {(1, 2): "35ms", (1, 3): "75ms", (2, 3): "75ms"}
 
 
-class PreviewCluster(FailoverCluster):
-    """`kvorum cluster` does not pass --preview, so this restarts the nodes by itself."""
-
+class RegionalCluster(FailoverCluster):
     def start(self, *extra):
-        self.processes = []
         super().start("--zones", ",".join(ZONES.values()), *extra)
-        for node in NODES:
-            self.crash(node)
-            self.revive(node)
-
-    def revive(self, node):
-        wait_for(lambda: self.pid(node) is None, "the node's exit")
-        data = pathlib.Path(self.data)
-        self.processes.append(subprocess.Popen(
-            [BINARY, "server", "--node", str(node), "--config", data / "cluster.toml",
-             "--data", data / f"node{node}", "--zone", ZONES[node], "--faults", "--preview"],
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-        wait_for(lambda: self.ask(node, "SET", "probe", 1), f"a write at node {node}")
 
     def add_distances(self):
         """A restart and a heal both remove them."""
         for (one, other), delay in DELAYS.items():
             wait_for(lambda a=one, b=other, d=delay: self.ask(a, "KV.FAULT", "DELAY", a, b, d),
                      "a delay")
-
-    def stop(self):
-        for process in self.processes:
-            process.kill()
-            process.wait()
-        super().stop()
 
 
 class RegionalWorkload(DataPortWorkload):
@@ -65,7 +42,7 @@ class RegionalWorkload(DataPortWorkload):
 
 
 class Regions(ClusterTest):
-    cluster_type = PreviewCluster
+    cluster_type = RegionalCluster
     audited_share = 0.8
 
     def await_writes_without(self, victim):

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "node/tests/test_client.h"
+#include "node/version.h"
 
 namespace kvorum::node::commit_offers_test {
 
@@ -15,10 +16,18 @@ class CommitOffersTest : public testing::Test {
  protected:
   static constexpr Duration kTrip = 80ms;
 
-  // The first `previews` nodes run with --preview.
-  void start(std::uint32_t previews = 3) {
-    cluster.emplace(
-        3, 1, [previews](Options& options) { options.preview = options.self.value() <= previews; });
+  void start(bool has_old_program = false) {
+    cluster.emplace(3, 1);
+    if (has_old_program) {
+      cluster->old_programs = {3};
+      cluster->old_version = kCommitOffersSince - 1;
+      for (const auto id : {1U, 2U, 3U}) {
+        cluster->crash(id);
+      }
+      for (const auto id : {1U, 2U, 3U}) {
+        cluster->start(id);
+      }
+    }
     cluster->wait_leader();
     cluster->run_for(2s);
     ASSERT_EQ(cluster->ask(1, "KV.LEAD"), "OK");
@@ -51,8 +60,8 @@ TEST_F(CommitOffersTest, WritesAndScriptsTakeOneRoundTrip) {
   EXPECT_EQ(round_trips("GET k"), 1);
 }
 
-TEST_F(CommitOffersTest, NeedThePreviewOnEveryNode) {
-  start(2);
+TEST_F(CommitOffersTest, NeedTheirVersionOnEveryNode) {
+  start(true);
   EXPECT_EQ(round_trips("SET k 1"), 2);
 }
 

@@ -8,7 +8,7 @@ namespace kvorum::node {
 class ForwardingFixture : public PlacementFixture {
  protected:
   void SetUp() override {
-    start(6, [this](Options& options) { options.preview = uses_preview; });
+    start(6);
     place();
 
     origin = outsider(1);
@@ -52,7 +52,6 @@ class ForwardingFixture : public PlacementFixture {
     return waiting;
   }
 
-  bool uses_preview = false;
   std::uint32_t origin = 0;
 };
 

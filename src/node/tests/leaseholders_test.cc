@@ -20,12 +20,7 @@ class Leaseholders : public PlacementFixture {
  protected:
   void start_nodes(std::uint32_t count = 3, std::uint32_t version = kNewestVersion) {
     start(
-        count,
-        [version](Options& options) {
-          options.preview = version == kNewestVersion;
-          options.main.partitions = 1;
-        },
-        version);
+        count, [](Options& options) { options.main.partitions = 1; }, version);
   }
   std::string alter(const std::string& value) {
     auto reply = cluster->ask(any(), "KV.KEYSPACE ALTER main leaseholders=" + value);

@@ -98,12 +98,7 @@ TEST_F(NearestHostTest, OnlyWeakReadsUseAReplicaThatIsNotOnTheWayToTheLeader) {
   EXPECT_EQ(one.ask("KV.AT sequential GET b"), "\"new\"");
 }
 
-class NearestLeaseholderTest : public NearestHostTest {
- protected:
-  NearestLeaseholderTest() { uses_preview = true; }
-};
-
-TEST_F(NearestLeaseholderTest, LeaseReadsUseTheNearestReplicaIfItMayHoldALease) {
+TEST_F(NearestHostTest, LeaseReadsUseTheNearestReplicaIfItMayHoldALease) {
   set_trip(origin, near_, kFarTrip / 2);
   cluster->run_for(3s);
   auto one = plain(origin);

@@ -260,12 +260,8 @@ void TestCluster::turn() {
     for (const auto& line : node.out.log) {
       node.notes += line.text + '\n';
     }
-    for (auto& job : node.out.disk) {
-      node.jobs.push_back(std::move(job));
-    }
-    for (auto& job : node.out.fetches) {
-      node.fetches.push_back(std::move(job));
-    }
+    std::ranges::move(node.out.disk, std::back_inserter(node.jobs));
+    std::ranges::move(node.out.fetches, std::back_inserter(node.fetches));
     std::ranges::move(node.out.checkpoints, std::back_inserter(node.ingests));
     for (auto& message : node.out.messages) {
       const auto to = message.message.to;

@@ -133,7 +133,6 @@ Options draw_liveness_run(std::uint64_t seed) {
     options.zones = static_cast<Transfer>(options.transfer) == Transfer::kMove ? 0 : options.zones;
   }
   draw_slow_links(options);
-  options.preview = Draw(chance_of(seed, "offers")).maybe(30, {1});
   // Other clients check safety meanwhile.
   options.clients = 3;
   options.operations = 100;

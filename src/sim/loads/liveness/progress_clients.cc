@@ -158,12 +158,6 @@ void ProgressClients::send_request(NodeId node) {
   operation.level = cost.level;
   operation.quorum = quorum_of(1, cost.share, operation.replicas.size());
   operation.round_trips = cost.round_trips;
-  // A voter of three is a majority together with the leader. But its read waits for the leader's
-  // commit if a consumer or a lease read stops commit offers while one is open.
-  if (!keyspace.leaderless() && cost.kind == Kind::kRead && operation.has_replica() &&
-      operation.majority() <= 2 && cluster_.options().preview == 0) {
-    operation.round_trips = std::min(cost.round_trips, 1);
-  }
   if (cost.kind == Kind::kWrite) {
     written_at_[{keyspace.name, key}] = cluster_.now();
   }
