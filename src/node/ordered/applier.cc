@@ -142,7 +142,6 @@ ReplyWriter& Applier::before(ClientId client, std::uint64_t seq, const Command& 
     take_from_outbox(seq);
     return begin_reply();
   }
-  deps_.reply_turns.before_reply(*deps_.state.machine, command);
   applying_ = outbox().owner(seq);
   denials_ = kv::Effects::of(command).value_or(kv::Effects{}).denials;
   return recorder_;
@@ -159,7 +158,7 @@ void Applier::reply_ahead(std::uint64_t seq) {
     if (read == nullptr) {
       return;
     }
-    read->is_done() ? work::charge(Fiber::kSliceNs) : deps_.worker.run_read_before_write(*read);
+    read->is_done() ? work::charge(Fiber::kSliceNs) : deps_.worker.run_read(*read, WallMs());
   }
 }
 
@@ -179,7 +178,6 @@ ReplyWriter& Applier::begin_reply() {
 }
 
 Bytes Applier::write_recorded(std::uint64_t seq, Version version) {
-  deps_.worker.release_reply();
   if (auto reply =
           deps_.long_replies.take({version.index(), deps_.state.machine->applied_term(), seq})) {
     recorded_ = std::move(*reply);

@@ -17,7 +17,6 @@
 #include "node/ordered/key_events.h"
 #include "node/ordered/marker_gate.h"
 #include "node/ordered/proposer.h"
-#include "node/ordered/reply_turns.h"
 #include "node/ordered/series.h"
 #include "node/ordered/write_listener.h"
 
@@ -33,7 +32,6 @@ class Applier final : private kv::Observer {
     Proposer& proposer;
     ColdFetcher& cold;
     Worker& worker;
-    ReplyTurns& reply_turns;
     LongReplies& long_replies;
     WriteListener& listener;
     Runtime& runtime;

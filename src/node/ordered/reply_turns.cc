@@ -5,28 +5,8 @@
 #include <utility>
 
 #include "base/check.h"
-#include "kv/commands/execute.h"
-#include "kv/opcodes.h"
-#include "kv/storage/table.h"
-#include "model/calls.h"
 
 namespace kvorum::node {
-
-// A script takes its memory while the leader evaluates it.
-bool may_return_data(const Command& one) {
-  return one.op == Op::kCall  ? !is_script(one) && !cmd::spec_of(one).has(cmd::kShortReply)
-         : one.op == Op::kSet ? one.has(kReturnOld)
-                              : one.op == Op::kGetDel || one.op == Op::kGetEx || !is_write(one.op);
-}
-
-std::size_t write_reply_bytes(const kv::Machine& machine, const Command& write) {
-  if (!is_once(write.op)) [[likely]] {
-    return machine.value_bytes(write);
-  }
-  Reader reader(write.args[0]);
-  Command inner;
-  return decode(reader, inner) && kv::well_formed(inner) ? machine.value_bytes(inner) : 0;
-}
 
 class ReplyTurns::Turn {
  public:
@@ -103,17 +83,6 @@ bool ReplyTurns::admit(std::shared_ptr<Turn>& turn, std::size_t reply_bytes, Con
   }
   // The values may have to be fetched, and the reply is a copy of them.
   return turn->admit(2 * std::min(reply_bytes, runtime_.options().kv.command_memory_bytes), conn);
-}
-
-void ReplyTurns::before_reply(const kv::Machine& machine, const Command& write) {
-  if (!is_large(machine.table().logical_bytes()) || write.op == Op::kEffects ||
-      !kv::well_formed(write)) {
-    return;
-  }
-  if (const auto bytes = write_reply_bytes(machine, write); is_large(bytes)) {
-    // A committed write cannot fail, so it goes on even without the reservation.
-    worker_.reserve_reply(std::min(bytes, runtime_.options().kv.command_memory_bytes));
-  }
 }
 
 void ReplyTurns::pause(std::shared_ptr<Turn>& turn) {

@@ -1,6 +1,5 @@
-// Reserves WorkMemory for a partition's writes whose replies may be large. Applying the log cannot
-// wait for clients or scripts, so such a write gets its turn before it is proposed, and keeps it
-// until it has its reply. It is measured again when it is applied, because its keys may have grown.
+// Reserves WorkMemory for a partition's writes whose replies may be large. Applying the log never
+// waits, so such a write gets its turn before it is proposed, and keeps it until it has its reply.
 //
 // The size of a reply is then known only as an upper limit, such as a whole sorted set for a range
 // of names. While the replies turn out to be short, the partition's writes share their turns.
@@ -13,10 +12,6 @@
 #include "node/runtime.h"
 
 namespace kvorum::node {
-
-bool may_return_data(const Command& one);
-// An upper limit. The machine must not be locked.
-std::size_t write_reply_bytes(const kv::Machine& machine, const Command& write);
 
 class ReplyTurns {
  public:
@@ -36,8 +31,6 @@ class ReplyTurns {
   // Whether the write may be proposed. If not, `conn` is woken to ask again with the same `turn`,
   // which is null at first.
   bool admit(std::shared_ptr<Turn>& turn, std::size_t reply_bytes, ConnId conn);
-  // For the task that applies this node's write. It must call Worker::release_reply() afterwards.
-  void before_reply(const kv::Machine& machine, const Command& write);
   // For a write that has to wait for something else first.
   static void pause(std::shared_ptr<Turn>& turn);
   static bool waits(const std::shared_ptr<Turn>& turn);

@@ -63,7 +63,6 @@ void Worker::start(Task task, std::function<void()> work) {
   before_ = state_.machine->summary();
   yielded_ = cancelled_ = is_finishing_ = false;
   usage_ = {};
-  reply_deadline_.reset();
   state_.machine->table().memory_observer() = this;
   state_.machine->set_memory_limits(runtime_.options().kv);
   // Every module reads group 0 at any time, so it is never locked.
@@ -108,7 +107,6 @@ void Worker::end_slice(bool done) {
   if (!KVORUM_MUTANT(kKeptTaskMemory)) {
     charged_.pause();
   }
-  release_reply();  // a partition that closes skips its replies
   if (yielded_) {
     paused_in_ = task_ == Task::kRead || task_ == Task::kRestore ? paused_in_ : ran_in_;
     wake_waiters();
@@ -245,43 +243,6 @@ void Worker::run_read(ReadTask& read, WallMs log_time) {
   if (read.state != ReadTask::State::kRunning) {  // it waits for the disk
     return read.leave_queue();
   }
-  finish_read(read, std::move(result));
-}
-
-void Worker::run_read_before_write(ReadTask& read) {
-  read.memory.reset();
-  while (!read.is_done()) {
-    if (read.needed_bytes == 0 || reserve_reply(read.needed_bytes)) {
-      usage_ = {};
-      claim_ = {.item = &reply_memory_, .read = &read};
-      run_read(read, WallMs());
-      claim_ = {};
-    } else {
-      kv::LongRead failure;
-      kv::ReplyRecorder(failure.reply)
-          .error(
-              {ErrorCode::kTimeout, "the read waited for memory that other commands were using"});
-      finish_read(read, std::move(failure));
-    }
-  }
-  release_reply();
-}
-
-// The holder of this overdraft is a running task, which needs no other partition.
-bool Worker::reserve_reply(std::size_t bytes) {
-  while (!reply_memory_.admit(bytes)) {
-    const auto now = runtime_.now().mono;
-    reply_deadline_ = reply_deadline_.value_or(now + runtime_.options().request_timeout / 5);
-    if (cancelled_ || now >= *reply_deadline_ || state_.id == kMetaPartition) {
-      release_reply();
-      return false;
-    }
-    Fiber::suspend();
-  }
-  return true;
-}
-
-void Worker::finish_read(ReadTask& read, kv::LongRead result) {
   read.state = ReadTask::State::kDone;
   read.result = std::move(result);
   read.unsent = kv::PartialReplay(read.result.reply);
@@ -327,7 +288,7 @@ bool Worker::take_memory() {
   if (bytes <= memory_.small_bytes()) {
     return true;
   }
-  if (claim_.read != nullptr && claim_.item == nullptr) {
+  if (claim_.read != nullptr) {
     claim_.item = &memory_of(*claim_.read);
   }
   // A transaction must not start again after SCRIPT KILL has stopped one of its scripts.

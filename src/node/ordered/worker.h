@@ -1,9 +1,8 @@
 // Runs a partition's work on a fiber, one task at a time and one slice in each event-loop
 // iteration. While a task is suspended, the partition's state machine is locked.
 //
-// A read or a script that is denied WorkMemory therefore ends without effect, and starts again when
-// it has reserved some. Applying the log waits briefly, and only for a large reply that another
-// partition is building while it applies its own log. Every other task is only charged.
+// A task therefore never waits for WorkMemory. A read or a script that is denied memory ends
+// without effect, and starts again when it has reserved some. Every other task is only charged.
 #pragma once
 
 #include <cstdint>
@@ -80,13 +79,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   // For the task itself.
   bool has_yielded() const { return yielded_; }
   void run_read(ReadTask& read, WallMs log_time);
-  // For a read that must be answered before the write that is being applied. It fails if it gets
-  // no memory in time.
-  void run_read_before_write(ReadTask& read);
-  // Around an applied command whose reply is large. The first suspends the task until the reply
-  // may be built, and returns false if that takes too long.
-  bool reserve_reply(std::size_t bytes);
-  void release_reply() { reply_memory_.release(); }
   // The scripts of an evaluation take their memory from `item`. On the last attempt, one that is
   // denied fails with an error.
   void begin_claim(WorkMemory::Item& item, bool is_last_attempt) {
@@ -142,7 +134,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   WorkMemory::Item& task_memory() { return claim_.item != nullptr ? *claim_.item : charged_; }
   void note_large_progress();
   void start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time);
-  void finish_read(ReadTask& read, kv::LongRead result);
   WorkMemory::Item& memory_of(ReadTask& read);
   void add_waiter(ConnId conn);
   void wake_waiters();
@@ -154,7 +145,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   ColdFetcher& cold_;
   WorkMemory& memory_;
   WorkMemory::Item charged_{memory_, WorkMemory::Kind::kCommand};  // of a task without a claim
-  WorkMemory::Item reply_memory_{memory_, WorkMemory::Kind::kApply};
   Fiber fiber_;
   std::uint64_t ran_in_ = 0;  // iterations
   std::uint64_t paused_in_ = 0;
@@ -168,7 +158,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   // Of the current task.
   Task task_ = Task::kApply;
   Instant started_;
-  std::optional<Instant> reply_deadline_;  // of all its waits in reserve_reply()
   kv::Machine::Summary before_;
   bool yielded_ = false;
   bool cancelled_ = false;

@@ -37,6 +37,13 @@ void owe_reply(Session& session, Pending& pending, Op op, std::size_t bytes) {
   pending.charge.add(advance_charge(session.account->memory(), op, bytes));
 }
 
+// A script takes its memory while the leader evaluates it.
+bool may_return_data(const Command& one) {
+  return one.op == Op::kCall  ? !is_script(one) && !cmd::spec_of(one).has(cmd::kShortReply)
+         : one.op == Op::kSet ? one.has(kReturnOld)
+                              : one.op == Op::kGetDel || one.op == Op::kGetEx || !is_write(one.op);
+}
+
 // It looks up no key, so the partition may be locked.
 bool may_return_long_value(const kv::Table& table, const Command& write) {
   return kv::any_command(write, [&table](const Command& one) {
@@ -47,6 +54,15 @@ bool may_return_long_value(const kv::Table& table, const Command& write) {
     each_key(one, [&](ByteView key) { is_long = is_long || table.may_be_long(key); });
     return is_long;
   });
+}
+
+std::size_t write_reply_bytes(const kv::Machine& machine, const Command& write) {
+  if (!is_once(write.op)) [[likely]] {
+    return machine.value_bytes(write);
+  }
+  Reader reader(write.args[0]);
+  Command inner;
+  return decode(reader, inner) && kv::well_formed(inner) ? machine.value_bytes(inner) : 0;
 }
 
 // A script may read all of the keys that it declares.

@@ -45,7 +45,7 @@ void WorkMemory::check_invariants() const {
     charged += item->charged_;
   }
   CHECK(charged == charged_, "work memory differs from what its items hold");
-  for (const Item* item : {overdrawn_, overdrawn_fetch_, overdrawn_apply_}) {
+  for (const Item* item : {overdrawn_, overdrawn_fetch_}) {
     CHECK(item == nullptr || item->holds(), "an overdraft belongs to an item that holds nothing");
   }
 }

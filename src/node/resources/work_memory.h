@@ -2,8 +2,8 @@
 //
 // Work that can wait asks for its bytes before it allocates them. It shares half of the account.
 // The other half is set aside for the overdraft, with which one item at a time may have any size.
-// An item that does not fit waits without memory, and the oldest gets the overdraft next.
-// Work that cannot wait, such as a checkpoint, is only charged.
+// An item that does not fit waits without memory or locks, and the oldest gets the overdraft next.
+// Work that cannot wait, such as applying the log, is only charged.
 //
 // Invariants:
 //  - An item waits or holds bytes, never both, so no waiter delays the holder of an overdraft.
@@ -26,7 +26,6 @@ class WorkMemory {
  public:
   enum class Kind : std::uint8_t {
     kFetch,    // brief, and shared by unrelated requests, so fetches have their own overdraft
-    kApply,    // keeps its partition locked, so it has its own overdraft too
     kCommand,  // its reply becomes client memory
     kScript    // may run for minutes
   };
@@ -67,9 +66,7 @@ class WorkMemory {
     enum class State : std::uint8_t { kIdle, kHolding, kWaiting, kWoken };
 
     Item*& overdraft() const {
-      return kind_ == Kind::kFetch   ? memory_.overdrawn_fetch_
-             : kind_ == Kind::kApply ? memory_.overdrawn_apply_
-                                     : memory_.overdrawn_;
+      return kind_ == Kind::kFetch ? memory_.overdrawn_fetch_ : memory_.overdrawn_;
     }
     bool fits(std::size_t bytes) const;
     bool may_take_overdraft() const;
@@ -153,7 +150,6 @@ class WorkMemory {
   std::vector<Item*> waiters_;  // oldest first
   Item* overdrawn_ = nullptr;   // a command or a script
   Item* overdrawn_fetch_ = nullptr;
-  Item* overdrawn_apply_ = nullptr;
   std::uint64_t last_ticket_ = 0;
   bool has_progressed_ = false;  // since the last drain()
   Instant progressed_at_;

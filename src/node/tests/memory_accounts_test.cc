@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 
 #include <algorithm>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -328,57 +327,6 @@ TEST_F(SharedWorkMemory, ABlockingPopWaitsForItsTurn) {
   EXPECT_EQ(start(second, "BLMPOP 0 1 list LEFT COUNT 100"), 1U);
   EXPECT_TRUE(receives(second, 10 * kMega));
   EXPECT_TRUE(is_idle());
-}
-
-// The first script holds the overdraft of applying while it waits for the disk.
-struct RepliesWhileApplying : SharedWorkMemory {
-  void SetUp() override {
-    SharedWorkMemory::SetUp();
-    holder.emplace(with_list("0"));
-  }
-  std::size_t start_script_and_write(TestClient& client) {
-    client.send("EVAL_RO return#redis.call('LRANGE','list',0,-1) 0");
-    return start(client, "SET other 1");
-  }
-
-  std::optional<TestClient> holder;
-};
-
-TEST_F(RepliesWhileApplying, ScriptsWithUndeclaredKeysTakeTurns) {
-  auto second = with_list("1");
-  const auto before = second.count();
-  EXPECT_EQ(start_script_and_write(*holder), 1U);
-  EXPECT_EQ(start_script_and_write(second), 1U);
-  cluster.node(1).fetches_held = false;
-  ASSERT_TRUE(cluster.run_until([&] { return second.count() == before + 2; }));
-  EXPECT_EQ(cluster.replies(1, second.conn())[before], "100");
-  EXPECT_TRUE(is_idle());
-}
-
-TEST_F(RepliesWhileApplying, AScriptThatWaitsInVainFailsAndTheLogGoesOn) {
-  auto second = with_list("1");
-  const auto before = second.count();
-  start_script_and_write(*holder);
-  start_script_and_write(second);
-  ASSERT_TRUE(cluster.run_until([&] { return second.count() == before + 2; }, 2s));
-  EXPECT_THAT(cluster.replies(1, second.conn())[before],
-              StartsWith("-TIMEOUT the read waited for memory"));
-  EXPECT_EQ(second.last(), "OK");
-}
-
-TEST_F(RepliesWhileApplying, AWriteWhoseDataCameJustBeforeItWaitsForALimitedTime) {
-  TestClient pusher(cluster, 1, "1");
-  TestClient popper(cluster, 1, "1");
-  start_script_and_write(*holder);
-  cluster.node(1).disk_held = true;
-  cluster.send(1, pusher.conn(), {"SETRANGE", "k", "0", Bytes(5 * kMega, 'v')});
-  cluster.run_for(100ms);
-  popper.send("GETDEL k");
-  cluster.run_for(20ms);
-  cluster.node(1).disk_held = false;
-  const auto has_reply = [&] { return popper.last().size() > 5 * kMega; };
-  EXPECT_FALSE(cluster.run_until(has_reply, 800ms));
-  EXPECT_TRUE(cluster.run_until(has_reply, 2s));
 }
 
 TEST_F(SharedWorkMemory, ATransactionWithAShortRangeOfALargeCollectionDoesNotWait) {
