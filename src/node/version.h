@@ -42,10 +42,11 @@ inline constexpr std::uint32_t kPoliciesSince = 7;
 inline constexpr std::uint32_t kMergeSince = 7;  // conflict=merge
 inline constexpr std::uint32_t kLastBackupSince = 7;
 inline constexpr std::uint32_t kQueuedScriptLoadSince = 7;
-inline constexpr std::uint32_t kHorizonsSince = 8;         // dynamo::Core::enable_version8()
-inline constexpr std::uint32_t kInheritedCountsSince = 8;  // of a level such as r=3
-inline constexpr std::uint32_t kDatabaseRulesSince = 8;    // db= and resetdbs
-inline constexpr std::uint32_t kAdviceEvidenceSince = 8;   // Observations::Format
+inline constexpr std::uint32_t kReplaceableRefusalsSince = 7;  // of KV.ONCE
+inline constexpr std::uint32_t kHorizonsSince = 8;             // dynamo::Core::enable_version8()
+inline constexpr std::uint32_t kInheritedCountsSince = 8;      // of a level such as r=3
+inline constexpr std::uint32_t kDatabaseRulesSince = 8;        // db= and resetdbs
+inline constexpr std::uint32_t kAdviceEvidenceSince = 8;       // Observations::Format
 // conditions=local, and with conflict=merge transactions, ZADD GT and PFADD.
 inline constexpr std::uint32_t kLocalConditionsSince = 9;
 inline constexpr std::uint32_t kScriptRedirectsSince = 10;

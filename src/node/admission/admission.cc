@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "node/commands/radius_store.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -177,7 +178,9 @@ void Admission::limit_scripts(kv::Options& options) const {
   };
   options.once_refusal = [this](PartitionId id, ClientId client) {
     const auto* const keyspace = deps_.cluster.metadata.keyspace_of(id);
-    return keyspace != nullptr ? once_room.script_refusal(*keyspace, id, client) : std::nullopt;
+    return keyspace != nullptr && deps_.cluster.version.allows(kReplaceableRefusalsSince)
+               ? once_room.script_refusal(*keyspace, id, client)
+               : std::nullopt;
   };
 }
 

@@ -16,8 +16,6 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::uint32_t kReplaceableRefusalsSince = 7;  // cluster version
-
 // Errors in the request itself, and that of a connection which has not said whose it is.
 bool refuses_every_attempt(ErrorCode code, bool is_exec) {
   // A failed WATCH can cause CROSSSLOT.
