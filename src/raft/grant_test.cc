@@ -122,6 +122,16 @@ TEST_F(Grants, AreRenewedUntilTenSecondsAfterTheLastRead) {
   EXPECT_EQ(commit_time(), Duration());
 }
 
+TEST_F(Grants, SetNoTimerInThePastBeforeALeaderIsKnown) {
+  cluster->crash(3);
+  cluster->restart(3);
+  ASSERT_EQ(cluster->raft(3).leader(), NodeId());
+  ask(3);
+  EXPECT_EQ(cluster->node(3).last.wake_at, now());
+  cluster->tick(3);
+  EXPECT_GT(cluster->node(3).last.wake_at, now());
+}
+
 TEST_F(Grants, MakeTheLeaderAnnounceEachCommitAtOnce) {
   acquire(3);
   cluster->run_for(5s);

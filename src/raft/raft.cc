@@ -435,7 +435,8 @@ void Raft::Core::drain_apply(Output& out) {
 Instant Raft::Core::wake_at() const {
   Instant at = reads_.deadline();
   if (role_ != Role::kLeader) {
-    return std::min({at, election_at_, follower_lease_.renew_at()});
+    // The first renewal is due at Instant::min(), from which the host cannot subtract its clock.
+    return std::min({at, election_at_, std::max(follower_lease_.renew_at(), now_.mono)});
   }
   at = std::min({at, peers_.empty() ? Instant::max() : heartbeat_at_, quorum_lost_at(),
                  fanout_.deadline(), leaseholders_.deadline()});
