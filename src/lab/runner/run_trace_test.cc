@@ -74,7 +74,10 @@ std::vector<std::string> sent(const RunRecord& record, Delivery delivery) {
 }
 
 constexpr const char* kFailover = R"({"initial": {"x": 0}, "until_quiet": true, "clients": [
-  {"requests": [{"type": "put", "key": "x", "value": 1},
+  {"requests": [{"type": "put", "key": "x", "value": 1}, {"type": "move", "node": 3},
+                {"type": "get", "key": "x"}, {"type": "move", "node": 2},
+                {"type": "get", "key": "x"}, {"type": "move", "node": 1},
+                {"type": "get", "key": "x"},
                 {"type": "fault", "do": "kill", "node": "leader"}, {"type": "sleep", "ms": 1500},
                 {"type": "put", "key": "x", "value": 2}, {"type": "get", "key": "x"}]}]})";
 

@@ -311,7 +311,9 @@ TEST_F(ColdStream, ARunningReadOutlastsItToo) {
 
 TEST_F(ColdStream, RequestsTimeOutIfTheDiskDoesNotAnswer) {
   EXPECT_THAT(ask("XRANGE s - +"), HasSubstr("TIMEOUT"));
-  EXPECT_THAT(ask("XREADGROUP GROUP g c STREAMS s >"), HasSubstr("UNKNOWN"));
+  // A write with a large reply waits for the lock before it is proposed.
+  EXPECT_THAT(ask("XREADGROUP GROUP g c STREAMS s >"), HasSubstr("nothing was done"));
+  EXPECT_THAT(ask("XDEL s 1"), HasSubstr("UNKNOWN"));
   disk().fetches_held = false;
 }
 

@@ -141,9 +141,9 @@ TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
   EXPECT_GT(counts["merge records with expired entries"], 0U);
 }
 
-// A session writes to a node during a network partition, and that node is then removed by force.
+// A node is destroyed and removed by force, and an acknowledged write is lost.
 TEST(MergeLoadTest, ASessionMayLoseTheWritesOfARemovedNode) {
-  auto outcome = run(draw_merge_run(92149));
+  auto outcome = run(draw_merge_run(92160));
   EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
   EXPECT_GT(outcome.counts["merge writes lost"], 0U);
   EXPECT_GT(outcome.counts["members removed"], 0U);
