@@ -173,8 +173,8 @@ TEST_F(KeyspaceLimits, OnlyAQueuesWorkersUseTheReserveOnEveryNode) {
         one.packet({"MULTI", "ZREM taken a", "HDEL running a", "RPUSH back a", "DEL back", "EXEC"})
             .back(),
         "[1 1 1 1]");
-    for (const auto& line :
-         std::vector<std::string>{"RPUSH jobs f", "SET a 1", "HSET running a " + large + large}) {
+    for (const auto& line : std::vector<std::string>{"RPUSH jobs f", "SET a 1",
+                                                     fmt::format("HSET running a {0}{0}", large)}) {
       EXPECT_THAT(one.ask(line), StartsWith("-OOM")) << at;
     }
     for (const auto& second :
