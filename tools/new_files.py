@@ -56,13 +56,13 @@ def with_includes(path: str, seen: dict[str, bytes]) -> dict[str, bytes]:
 def batches(paths: list[str]) -> list[list[str]]:
     """Most of a run is reading headers, so the files of a library are looked at together, as they
     are compiled: its tests, and the rest. The partial program defines some functions again, and
-    so does a fuzz target among a library's tests."""
+    so do a fuzz target among a library's tests and each benchmark."""
     found = collections.defaultdict(list)
     for path in paths:
         folder, name = tuple(os.path.dirname(path).split("/")[:2]), os.path.basename(path)
         if path.startswith("src/app/partial/"):
             folder += ("partial",)
-        elif "/tests/" in path and name.endswith("_fuzz.cc"):
+        elif path.startswith("bench/") or ("/tests/" in path and name.endswith("_fuzz.cc")):
             folder += (name,)
         found[folder, name.startswith("test_") or name.endswith("_test.cc")].append(path)
     return list(found.values())
