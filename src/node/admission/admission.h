@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <type_traits>
 #include <utility>
 
 #include "kv/options.h"
@@ -87,7 +88,10 @@ class Admission {
   template <Stage kStage, std::size_t... kIndex>
   [[gnu::always_inline]] bool is_any_active(const Command* command, const Pending* pending,
                                             std::index_sequence<kIndex...> /*all*/) const {
-    return (is_active(limits_at(kStage)[kIndex], command, pending) || ...);
+    // Unless it is forced to be a constant, GCC reads the table and runs the switch each time.
+    return (is_active(std::integral_constant<WriteLimit, limits_at(kStage)[kIndex]>::value, command,
+                      pending) ||
+            ...);
   }
   [[gnu::always_inline]] bool is_active(WriteLimit limit, const Command* command,
                                         const Pending* pending) const {

@@ -23,7 +23,9 @@ class OnceRoom {
   OnceRoom(const Runtime& runtime, const Partitions& partitions)
       : runtime_(runtime), partitions_(partitions) {}
 
-  static bool applies_to(Op op) { return is_once(op) || opens_or_closes_client(op); }
+  [[gnu::always_inline]] static bool applies_to(Op op) {
+    return is_once(op) || opens_or_closes_client(op);
+  }
   Result<void> admit(const Keyspace& keyspace, const Command& command) const;
   // For the leader, which knows the replies of all the writes before the script.
   std::optional<Error> script_refusal(const Keyspace& keyspace, PartitionId id,

@@ -65,7 +65,7 @@ class Coordinator {
 
   // While the disk is behind, commands that add data wait, so that its queue does not fill memory.
   // Once it has stalled, they are refused instead.
-  bool throttles() const {
+  [[gnu::always_inline]] bool throttles() const {
     return deps_.leaderless.is_disk_behind() && !deps_.leaderless.is_disk_stalled();
   }
   RequestPtr throttle(Args args) { return gate_.hold(args); }

@@ -124,7 +124,7 @@ class Leaderless final : public MemoryUser {
              Now now);
   bool waits_for_disk() const { return pending_.has_value(); }
   // Whether so much waits for the disk that clients must not add more.
-  bool is_disk_behind() const {
+  [[gnu::always_inline]] bool is_disk_behind() const {
     return unwritten_bytes_ > plan_.writing_bytes || (unwritten_bytes_ > 0 && is_overrun());
   }
   void set_disk_state(dynamo::DiskState state) {
