@@ -108,7 +108,8 @@ void RequestParser::expect_needed() {
   }
 }
 
-bool RequestParser::is_within_limits(std::size_t bytes, std::size_t args) const {
+[[gnu::always_inline]] inline bool RequestParser::is_within_limits(std::size_t bytes,
+                                                                   std::size_t args) const {
   return args <= std::min(limits_.args, kKeptArgs) &&
          bytes + args * kPieceBytes <=
              std::min({limits_.bulk_bytes, limits_.request_bytes, limits_.drain_bytes});

@@ -147,8 +147,8 @@ kv::MakeTranslate Authorizer::script_translator() {
   };
 }
 
-void Authorizer::log_script_denials(const Session& caller) {
-  if (!refused_.empty() && caller.hosted != nullptr) {
+void Authorizer::log_refused(const Session& caller) {
+  if (caller.hosted != nullptr) {
     return caller.hosted->on_script_denials(take_script_denials());
   }
   for (auto& [reason, object] : refused_) {

@@ -62,7 +62,11 @@ class Authorizer {
   kv::MakeTranslate script_translator();
   // These two bracket a command of the session that may be a script.
   void clear_script_denials() { refused_.clear(); }
-  void log_script_denials(const Session& caller);
+  [[gnu::always_inline]] void log_script_denials(const Session& caller) {
+    if (!refused_.empty()) {
+      log_refused(caller);
+    }
+  }
   // For a script that runs on another node, or in another iteration.
   Bytes take_script_denials();
   void log_script_denials(const Session& session, ByteView taken);
@@ -72,6 +76,7 @@ class Authorizer {
   Result<void> deny(const Session& session, const Denial& denial);
   void log_denial(const Session& session, Denial::Reason reason, ByteView context,
                   std::string object);
+  void log_refused(const Session& caller);
 
   Deps deps_;
   std::vector<Refused> refused_;  // inside the last script

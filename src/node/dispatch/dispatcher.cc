@@ -39,10 +39,12 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived, Pending*
     pending.trace = tracer_->on_request(session, args);
   }
   const auto word = session.transaction.is_open() ? transaction_word(call) : ByteView();
-  if (auto admitted = admit(session, call, !word.empty(), pending); !admitted) {
-    refuse_request(session, call, std::move(admitted.error()), word == "EXEC", pending);
+  const bool controls = !word.empty();
+  const bool is_exec = controls && word == "EXEC";
+  if (auto admitted = admit(session, call, controls, pending); !admitted) {
+    refuse_request(session, call, std::move(admitted.error()), is_exec, pending);
   }
-  if (word == "EXEC") {
+  if (is_exec) {
     deps_.transactions.release();
     deps_.once.release();
   }
@@ -337,7 +339,7 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command,
   return {};
 }
 
-inline void Dispatcher::submit(Session& session, Command& command, RequestPtr routed,
+inline void Dispatcher::submit(Session& session, Command& command, RequestPtr&& routed,
                                Pending& pending) {
   pending.request = std::move(routed);
   auto& request = *pending.request;

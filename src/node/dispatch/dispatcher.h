@@ -96,7 +96,7 @@ class Dispatcher {
   Result<void> admit_data_command(Session& session, Command& command, const Wrappers& around,
                                   Pending& pending);
   // Where all paths end.
-  void submit(Session& session, Command& command, RequestPtr routed, Pending& pending);
+  void submit(Session& session, Command& command, RequestPtr&& routed, Pending& pending);
   void admit_node_command(Session& session, Handler handler, Args args, Pending& pending);
   // Moves from `pending`.
   void enqueue(Session& session, Pending& pending, const Command& command);

@@ -35,15 +35,19 @@ class BlockPool {
   }
 
   // Brings as much as a typical request takes into the processor's cache. `block` may be null.
-  static void prefetch(const void* block) {
+  [[gnu::always_inline]] static void prefetch(const void* block) {
+    if (block == nullptr) {
+      return;
+    }
     const auto address = reinterpret_cast<std::uintptr_t>(block);
-    for (std::size_t at = 0; block != nullptr && at < 5 * kSizeStep; at += kSizeStep) {
+#pragma GCC unroll 5
+    for (std::size_t at = 0; at < 5 * kSizeStep; at += kSizeStep) {
       // NOLINTNEXTLINE(performance-no-int-to-ptr): the address may be past a small block
       bring_near(reinterpret_cast<const void*>(address + at));
     }
   }
 
-  void* allocate(std::size_t bytes) {
+  [[gnu::always_inline]] void* allocate(std::size_t bytes) {
     const auto size = round_up(bytes);
     if (size > kMaxBlockBytes || list_of(size).first == nullptr) {
       return ::operator new(size);

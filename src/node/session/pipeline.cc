@@ -18,6 +18,11 @@ Error behind_timeout() {
           "an earlier request of this connection took too long; nothing was done"};
 }
 
+bool may_follow_last(Session& session, Request& request) {
+  const auto& last = *--session.queue.end();  // back() uses the slower random access
+  return last.started && request.may_follow(session, *last.request);
+}
+
 }  // namespace
 
 void Pipeline::enqueue(Session& session, Pending&& pending, const Command& command) {
@@ -33,8 +38,7 @@ void Pipeline::enqueue(Session& session, Pending&& pending, const Command& comma
     return finish(session, pending);
   }
   const bool first = session.queue.empty();
-  const bool starts = first || (session.queue.size() == session.started &&
-                                request.may_follow(session, *session.queue.back().request));
+  const bool starts = first || may_follow_last(session, request);
   if (!starts && command.op != Op::kNoop && request.saved_command.empty()) {
     encode(command, request.saved_command);
   }
@@ -231,7 +235,8 @@ void Pipeline::broadcast(std::span<Session* const> receivers, Args elements) {
   sessions_.connections().broadcast(direct_, elements);
 }
 
-void Pipeline::finish(const Session& session, const Pending& pending) {
+[[gnu::always_inline]] inline void Pipeline::finish(const Session& session,
+                                                    const Pending& pending) {
   if (pending.request->probe != nullptr) {
     pending.request->probe->on_replied(session);
   }
