@@ -140,7 +140,7 @@ struct Arity {
 constexpr std::size_t kMany = SIZE_MAX;
 
 // tidy: allow function-length, because it is a table with one line per opcode
-Arity arity(Op op) {
+[[gnu::always_inline]] inline Arity arity(Op op) {
   switch (op) {
     case Op::kNoop:
     case Op::kFlush:

@@ -173,6 +173,9 @@ void Rows::reshape(Link link, std::size_t value_size, Room room, std::size_t kee
     old->set_value_size(Row::kSumBytes);  // a value like any other, for its memory's sake
     --cold_;
   }
+  if (old->value_size() == value_size && old->room() == room) {
+    return;
+  }
   const auto before = block_bytes(need_of(old->key_size(), old->value_size(), old->room()));
   const auto after = block_bytes(need_of(old->key_size(), value_size, room));
   if (old->room() == room && before == after) {

@@ -151,7 +151,9 @@ void Table::put(const Spot& spot, ByteView value, Version version, std::optional
     bytes_before = (*link)->bytes();
     if (spot.row != nullptr) {
       before_change(spot);
-      leave(*spot.row);
+      if (!spot.row->is_flat_string()) {
+        leave(*spot.row);
+      }
     } else {
       (*link)->set_gone(false);
       rows_.count_gone(spot.ref, false);
