@@ -14,7 +14,9 @@ end
 case $PROGRAM_NAME == __FILE__ && ARGV[0]
 when "fill"
   (0..).each do |number|
-    RecordJob.perform_async(number, "x" * Integer(ENV.fetch("JOB_BYTES")))
+    job = [number, "x" * Integer(ENV.fetch("JOB_BYTES"))]
+    is_scheduled = number < Integer(ENV.fetch("SCHEDULED_JOBS", 0))
+    is_scheduled ? RecordJob.perform_in(1, *job) : RecordJob.perform_async(*job)
   rescue Redis::CommandError => error
     raise unless error.message.include?("OOM")
 

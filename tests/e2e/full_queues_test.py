@@ -82,6 +82,9 @@ class Sidekiq(FullQueue):
     def test_finishes_the_last_job(self):
         self.check_while_full("full_sidekiq.rb", self.running)
 
+    def test_runs_the_jobs_that_become_due(self):
+        self.check_while_full("full_sidekiq.rb", self.running, SCHEDULED_JOBS="5")
+
 
 class Celery(FullQueue):
     running = ("HLEN", "unacked")

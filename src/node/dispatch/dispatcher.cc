@@ -351,6 +351,7 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr&& 
   }
   deps_.advisor.on_admitted(session, command, request);
   if (request.kind == Request::Kind::kOrderedWrite || request.kind == Request::Kind::kForwarded) {
+    deps_.replica.on_write(session, command, request);
     if (is_transaction(command.op)) {
       deps_.transactions.move_if_long(command, request);
     } else if (pending.is_once) {

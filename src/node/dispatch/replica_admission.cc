@@ -64,6 +64,7 @@ Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, cons
   if (routed) {
     deps_.pubsub.note_reads(lane, command, **routed);
     prepare(command, **routed, touches);
+    on_write(lane, command, **routed);
   }
   return routed;
 }

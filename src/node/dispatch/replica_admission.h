@@ -37,6 +37,10 @@ class ReplicaAdmission final : public CallAdmission {
     deps_.eviction.limit.on_dispatched(command, request);
     deps_.admission.once_room.on_dispatched(command, request);
   }
+  // Follows prepare(), except for a rerouted request.
+  void on_write(Session& session, const Command& command, const Request& request) const {
+    deps_.eviction.limit.on_write(session, command, request);
+  }
   // For Pipeline::reroute(). The new request inherits the results of the origin's steps.
   Result<RequestPtr> readmit(const Session& session, const Request& old) const;
 

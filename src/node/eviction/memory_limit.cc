@@ -65,7 +65,7 @@ bool has_writes_in_progress(const Session& session) {
 struct MemoryLimit::Write {
   const CommandSpec& spec;
   std::optional<ByteView> queued;  // the commands of the transaction, if this is its EXEC
-  std::optional<ByteView> key;     // of a single command, at its origin
+  Args args;                       // after the name
   bool is_once;
   Instant arrived;
   std::function<std::optional<std::uint64_t>()> reserve_needed;
@@ -223,6 +223,21 @@ void MemoryLimit::count_write(Command& command, Request& request) {
   }
 }
 
+void MemoryLimit::track_due_job(Session& session, const Command& command,
+                                const Request& request) const {
+  if (request.kind != Request::Kind::kOrderedWrite || !request.partition ||
+      pool_of(*request.partition).id() == kSharedPool) {
+    return;
+  }
+  const auto* const replica = deps_.partitions.find(*request.partition);
+  const bool has_table = replica != nullptr && !replica->is_locked();
+  if (may_take_due_job(command, has_table ? &replica->machine().table() : nullptr)) {
+    session.has_due_job = true;
+  } else if (is_push(cmd::spec_of(command))) {
+    session.has_due_job = false;
+  }
+}
+
 // Clients recognize the error by the text of Redis, so that comes first.
 Error MemoryLimit::refusal(KeyspaceId id) const {
   const auto* const keyspace = metadata_.keyspaces().find(id);
@@ -293,9 +308,12 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
   if (!write.queued && session.transaction.is_open() && (has_leader_check || pool.has_reserve())) {
     return Decision::kProceed;  // EXEC decides on all its commands
   }
-  const auto needed = write.reserve_needed();
-  const bool fits =
-      needed && pool.fits_below_ceiling(*needed) && may_have_reserve(pool, session, write);
+  const bool pushes_due_job = session.has_due_job && is_push(write.spec) && !write.is_once &&
+                              pool.id() != kSharedPool && !KVORUM_MUTANT(kNoQueueReserve);
+  const auto needed = pushes_due_job ? std::optional(PendingWrites::most_stored_by(write.args))
+                                     : write.reserve_needed();
+  const bool uses_reserve = pushes_due_job || (needed && pool.has_reserve());
+  const bool fits = uses_reserve && pool.fits_below_ceiling(*needed);
   const bool is_confirmed =
       pool.confirmation().covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize);
   if (has_leader_check && (write.queued || (write.is_once && needed))) {
@@ -303,8 +321,16 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
     return fits || is_confirmed || pool.by_partition().size() == 1 ? Decision::kProceed
                                                                    : Decision::kAwaitSize;
   }
-  if (fits && !write.is_once) {  // a host cannot log the refusal of KV.ONCE
-    return Decision::kProceed;
+  if (uses_reserve && !write.is_once) {  // a host cannot log the refusal of KV.ONCE
+    if (fits) {
+      return Decision::kProceed;
+    }
+    // The writes in flight may be those of producers, which the leader is about to refuse.
+    if (pool.may_fit_after_writes(*needed) &&
+        deps_.runtime.now().mono - write.arrived < pool.confirmation().timeout()) {
+      pool.confirmation().forget(session.id);
+      return Decision::kAwaitSize;
+    }
   }
   return is_confirmed ? Decision::kRefuse : Decision::kAwaitSize;
 }
@@ -312,17 +338,6 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
 // Whether transactions, and a worker's commands under KV.ONCE, are checked by their effect.
 bool MemoryLimit::leader_checks_growth(const MemoryPool& pool) const {
   return pool.id() != kSharedPool && !pool.evicts_any_key() && version_.allows(kGrowthLimitsSince);
-}
-
-// A command for a partition of other nodes is checked again by its host, which may have a list.
-bool MemoryLimit::may_have_reserve(const MemoryPool& pool, const Session& session,
-                                   const Write& write) const {
-  if (pool.has_reserve()) {
-    return true;
-  }
-  const auto* const keyspace = metadata_.keyspaces().find(session.keyspace);
-  return pool.id() != kSharedPool && keyspace != nullptr && write.key &&
-         deps_.partitions.find(keyspace->partition_of(slot_of(*write.key))) == nullptr;
 }
 
 // The host's ReadIndex round also sees a deletion that a follower has acknowledged before its
@@ -343,7 +358,7 @@ Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Ins
   const auto& inner = is_numbered ? unwrapped : command;
   const Write write{cmd::spec_of(inner),
                     is_transaction(inner.op) ? std::optional(inner.args[1]) : std::nullopt,
-                    std::nullopt,
+                    {inner.args.data(), inner.args.size()},
                     is_numbered,
                     arrived,
                     [&] { return reserve_needed(command); }};
@@ -369,7 +384,7 @@ Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec&
   };
   const Write write{spec,
                     executes ? std::optional<ByteView>(transaction.commands) : std::nullopt,
-                    args.size() > 1 ? std::optional<ByteView>(args[1]) : std::nullopt,
+                    args.subspan(1),
                     call.is_once_write(),
                     arrived,
                     std::cref(needed)};

@@ -51,6 +51,12 @@ class MemoryLimit {
       count_write(command, request);
     }
   }
+  // Maintains Session::has_due_job.
+  void on_write(Session& session, const Command& command, const Request& request) const {
+    if (is_on_) {
+      track_due_job(session, command, request);
+    }
+  }
   // Whether any pool is at its limit.
   bool is_reached() const { return is_reached_; }
   // For a command in an ordered keyspace while a limit is reached. Returns null to let it
@@ -76,10 +82,10 @@ class MemoryLimit {
   Decision decide_at_limit(MemoryPool& pool, const Session& session, const Write& write) const;
   bool is_decided_by_host(const MemoryPool& pool, const Session& session, const Write& write) const;
   bool leader_checks_growth(const MemoryPool& pool) const;
-  bool may_have_reserve(const MemoryPool& pool, const Session& session, const Write& write) const;
   Error refusal(KeyspaceId id, const Write& write) const;
   void refresh();
   void count_write(Command& command, Request& request);
+  void track_due_job(Session& session, const Command& command, const Request& request) const;
   void measure_all();
 
   SizeConfirmation::Deps deps_;

@@ -112,13 +112,17 @@ void MemoryPool::on_dispatched(const Command& command, Request& request) {
   }
 }
 
+// Reports do not count lists, so a node must assume some in the partitions of other nodes. With one
+// partition, the node that decides has a replica.
 bool MemoryPool::has_reserve() const {
-  return id_ != kSharedPool && runtime_.now().mono < holds_queue_until_ &&
+  const bool may_have_remote_lists = is_distributed_ && by_partition_.size() > 1;
+  return id_ != kSharedPool &&
+         (may_have_remote_lists || runtime_.now().mono < holds_queue_until_) &&
          !KVORUM_MUTANT(kNoQueueReserve);
 }
 
-bool MemoryPool::fits_below_ceiling(std::uint64_t added_bytes) const {
-  return (expected_bytes() + added_bytes) * 100 / kv::kCeilingPercent < full_at();
+bool MemoryPool::is_below_ceiling(std::uint64_t size) const {
+  return size * 100 / kv::kCeilingPercent < full_at();
 }
 
 bool MemoryPool::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes,

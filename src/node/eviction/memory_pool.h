@@ -80,10 +80,16 @@ class MemoryPool {
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
   }
-  // Whether writes of a queue's workers may exceed the limit (queue_reserve.h), as far as this
-  // node's replicas show.
+  // Whether writes of a queue's workers may exceed the limit (queue_reserve.h).
   bool has_reserve() const;
-  bool fits_below_ceiling(std::uint64_t added_bytes) const;
+  // Counts the writes in flight.
+  bool fits_below_ceiling(std::uint64_t added_bytes) const {
+    return is_below_ceiling(expected_bytes() + added_bytes);
+  }
+  // Whether there are writes in flight, and it fits if they add nothing.
+  bool may_fit_after_writes(std::uint64_t added_bytes) const {
+    return is_writing_ && is_below_ceiling(total_.bytes + added_bytes);
+  }
   CommandGate& gate() { return gate_; }
   SizeConfirmation& confirmation() { return confirmation_; }
 
@@ -93,6 +99,7 @@ class MemoryPool {
   std::uint64_t expected_bytes() const {
     return total_.bytes + std::max(pending_.bytes(), outbox_bytes_);
   }
+  bool is_below_ceiling(std::uint64_t size) const;
   std::size_t candidates(std::size_t keys, std::size_t expiring) const;
 
   Runtime& runtime_;

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "model/calls.h"
+#include "model/keys.h"
 #include "model/transaction.h"
 #include "node/eviction/pending_writes.h"
 
@@ -68,6 +69,29 @@ std::optional<std::uint64_t> reserve_needed_by_transaction(ByteView commands) {
         return is_script(one) || spec.behavior.growth == cmd::Growth::kArguments;
       });
   return is_size_known && (!pushes || removes) ? std::optional(bytes) : std::nullopt;
+}
+
+bool is_push(const CommandSpec& spec) {
+  return spec.group == cmd::Group::kList && spec.behavior.growth == cmd::Growth::kArguments;
+}
+
+bool may_take_due_job(const Command& write, const kv::Table* table) {
+  if (!is_script(write)) {
+    const auto& spec = cmd::spec_of(write);
+    return spec.group == cmd::Group::kZset && spec.behavior.frees == cmd::Frees::kYes &&
+           !spec.has(cmd::kDenyOom);
+  }
+  std::size_t keys = 0;
+  ByteView only_key;
+  each_key(write, [&](ByteView key) {
+    ++keys;
+    only_key = key;
+  });
+  if (keys != 1 || table == nullptr) {
+    return keys == 1;
+  }
+  const auto* const row = table->find(only_key);
+  return row != nullptr && row->type() == kv::Type::kZset;
 }
 
 }  // namespace kvorum::node

@@ -48,8 +48,7 @@ void SizeConfirmation::begin(std::set<ConnId> conns) {
   auto& runtime = deps_.runtime;
   const auto now = runtime.now().mono;
   running_ = {std::move(conns), now};
-  // Without a leader, the write is refused by the known size before its client's timeout.
-  deadline_.set(now + runtime.options().request_timeout / 2);
+  deadline_.set(now + timeout());
   std::map<NodeId, std::vector<PartitionId>> remote;  // by leader
   for (const auto& [id, usage] : pool_.by_partition()) {
     if (usage.bytes == 0) {

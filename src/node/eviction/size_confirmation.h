@@ -32,10 +32,12 @@ class SizeConfirmation {
 
   SizeConfirmation(const Deps& deps, const MemoryPool& pool);
 
+  // After it, a write is refused by the known size, before its client's own timeout.
+  Duration timeout() const { return deps_.runtime.options().request_timeout / 2; }
   bool covers(ConnId conn, Instant arrived) const;
   // Joins a round, unless the connection waits for one already.
   void request(ConnId conn);
-  // The connection has begun a write, which the last round has not seen.
+  // The connection needs another round, for example because it has begun a write.
   void forget(ConnId conn) { last_.conns.erase(conn); }
   // Returns a request that waits for the connection's earlier ones, and then for a round.
   RequestPtr hold(ConnId conn, Args args, Instant arrived, std::function<Error()> on_timeout);

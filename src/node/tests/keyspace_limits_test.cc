@@ -274,6 +274,73 @@ TEST_F(KeyspaceLimits, TheHostOfAQueuesPartitionGrantsTheReserve) {
   }
 }
 
+TEST_F(KeyspaceLimits, APlacedKeyspaceGrantsTheReserveOutsideTheQueuesPartition) {
+  start(5);
+  place();
+  ASSERT_EQ(in("main").ask("RPUSH b " + std::string(20000, 'v')), "1");
+  alter("main maxmemory=20000");
+  cluster->run_for(2s);
+  for (const auto at : nodes) {
+    auto worker = in("main", at);
+    for (const auto* key : {"c", "d", "a"}) {
+      EXPECT_EQ(worker.ask(fmt::format("SADD {} {}", key, at)), "1") << at << key;
+      EXPECT_EQ(worker.packet({"MULTI", fmt::format("SADD {} x{}", key, at), "EXEC"}).back(), "[1]")
+          << at << key;
+    }
+    EXPECT_THAT(worker.ask("SADD c " + std::string(2000, 'v')), StartsWith("-OOM")) << at;
+  }
+}
+
+TEST_F(KeyspaceLimits, AConnectionCanPushTheJobThatItHasTakenFromASortedSet) {
+  start_with(4);
+  alter("db1 replicas=3");
+  ASSERT_EQ(in("db1").ask("ZADD due 1 a1 1 a2 1 a3 1 a4 1 b1 1 b2 1 b3 1 b4 1 last"), "9");
+  fill(in("db1"), 20);
+  alter("db1 maxmemory=20000");
+  const auto is_refusal = StartsWith("-OOM");
+  for (const auto at : nodes) {
+    auto poller = in("db1", at);
+    ASSERT_EQ(poller.ask("EVAL return(redis.call('DEL',KEYS[1])) 1 lock"), "0");
+    EXPECT_THAT(poller.ask("LPUSH jobs new"), is_refusal) << at;
+    for (const auto& take :
+         {fmt::format("EVAL return(redis.call('ZREM',KEYS[1],ARGV[1])) 1 due a{}", at),
+          fmt::format("ZREM due b{}", at)}) {
+      ASSERT_EQ(poller.ask(take), "1");
+      EXPECT_THAT(in("db1", at).ask("LPUSH jobs new"), is_refusal) << "another connection";
+      EXPECT_THAT(poller.ask("LPUSH jobs " + std::string(2000, 'v')), is_refusal) << "the ceiling";
+      EXPECT_THAT(poller.packet({"SADD queues jobs", "LPUSH jobs due", "LPUSH jobs new"}),
+                  ElementsAre(testing::_, Not(StartsWith("-")), is_refusal))
+          << at << take;
+    }
+  }
+  EXPECT_EQ(in("db1").ask("LLEN jobs"), "8");
+}
+
+TEST_F(KeyspaceLimits, AWorkerWaitsForTheWritesInFlightThatTheLeaderRefuses) {
+  start_with(3);
+  in("db1").ask("RPUSH jobs a");
+  fill(in("db1"), 20);
+  alter("db1 maxmemory=20000");
+  const auto follower = leader(2) % 3 + 1;
+  auto worker = in("db1", follower);
+  std::vector<TestClient> producers;
+  for (int i = 0; i < 20; ++i) {
+    producers.push_back(in("db1", follower));
+    producers.back().packet({"MULTI", "RPUSH jobs " + std::string(3000, 'v')});
+  }
+  cluster->delays[{NodeId(leader(2)), NodeId(follower)}] = 50ms;
+  for (auto& producer : producers) {
+    producer.send("EXEC");
+    cluster->run_for(10ms);
+    if (&producer == &producers.front()) {
+      worker.send("ZADD retry 1 a");
+    }
+  }
+  cluster->run_for(2s);
+  EXPECT_EQ(worker.last(), "1");
+  EXPECT_EQ(in("db1").ask("LLEN jobs"), "1");
+}
+
 TEST_F(KeyspaceLimits, APipelineOfAWorkerStopsAtTheCeiling) {
   start_with(3);
   auto worker = in("db1");
