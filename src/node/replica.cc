@@ -124,6 +124,7 @@ Result<void> Replica::restore(const store::Store& store) {
 }
 
 void Replica::tick(Now now) {
+  cluster_.clock.walls().on_turn(now.mono);
   runtime_.set_now(now);
   if (pace_sample_.is_pending() && pace_sample_.is_due(now.mono)) {
     runtime_.pacer().on_timer_delay(now.mono - pace_sample_.at());

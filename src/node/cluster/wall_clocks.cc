@@ -33,8 +33,18 @@ bool WallClocks::Interval::overlaps(const Interval& other) const {
          other.lowest <= lowest + width + kReadingResolution;
 }
 
+void WallClocks::on_turn(Instant now) {
+  const auto gap = now - std::exchange(last_turn_, now).value_or(now);
+  if (gap > assumed_round_trip_) {
+    last_pause_ = gap;
+    resumed_at_ = now;
+  }
+}
+
 void WallClocks::on_handshake(NodeId node, WallMs wall, Instant now) {
+  on_turn(now);
   auto& peer = peers_[node];
+  peer.handshake_delay = now - resumed_at_ <= assumed_round_trip_ ? last_pause_ : Duration();
   peer.has_reconnected = true;
   peer.newest.reset();
   on_reading(node, wall, now);
@@ -89,7 +99,7 @@ WallClocks::Interval WallClocks::recent_interval(const Peer& peer) const {
   recent.tighten(peer.current);
   recent.lowest = std::max(recent.lowest, peer.newest.value_or(Duration::min()));
   if (recent.width == Duration::max()) {
-    recent.width = peer.round_trip.value_or(assumed_round_trip_);
+    recent.width = peer.round_trip.value_or(assumed_round_trip_ + peer.handshake_delay);
   }
   return recent;
 }

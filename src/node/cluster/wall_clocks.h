@@ -33,6 +33,8 @@ class WallClocks {
   WallClocks(NodeId self, Duration assumed_round_trip)
       : self_(self), assumed_round_trip_(assumed_round_trip) {}
 
+  // For each turn of the event loop, to notice pauses of this process.
+  void on_turn(Instant now);
   // The peer may have restarted with another clock, so the next round trip begins a new interval.
   void on_handshake(NodeId node, WallMs wall, Instant now);
   void on_reading(NodeId node, WallMs wall, Instant now);
@@ -62,6 +64,7 @@ class WallClocks {
     Instant period_began;
     std::optional<Duration> newest;  // the highest reading since the last round trip
     std::optional<Duration> round_trip;
+    Duration handshake_delay{};  // the pause of this process that the handshake may have spanned
     bool has_reconnected = false;
     Interval baseline;  // the tightest of many periods
     int baseline_periods = 0;
@@ -76,6 +79,9 @@ class WallClocks {
 
   NodeId self_;
   Duration assumed_round_trip_;
+  std::optional<Instant> last_turn_;
+  Duration last_pause_{};
+  Instant resumed_at_;
   boost::container::flat_map<NodeId, Peer> peers_;  // those with a reading
 };
 

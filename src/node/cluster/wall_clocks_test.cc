@@ -176,6 +176,19 @@ TEST(WallClocks, AStepBackIsStaleUntilTheIntervalHasFollowedIt) {
   EXPECT_EQ(link.error_ms(), 0);
 }
 
+TEST(WallClocks, OnlyAPauseOfThisProcessExplainsAnOldHandshake) {
+  for (const bool is_paused : {false, true}) {
+    Link link{.inbound = 5s};
+    for (; link.elapsed < 5s; link.elapsed += is_paused ? 5s : 100ms) {
+      link.clocks.on_turn(link.now().mono);
+    }
+    link.clocks.on_turn(link.now().mono);
+    link.clocks.on_handshake(kPeer, link.reading(), link.now().mono);
+    EXPECT_EQ(link.age().estimate_ms, is_paused ? 5000 : 0);
+    EXPECT_FALSE(link.age().is_stale);
+  }
+}
+
 TEST(WallClocks, APeerThatRestartsWithAnEarlierClockIsMeasuredAgain) {
   Link link{.peer_error_ms = 600'000};
   link.run_for(3s);
