@@ -29,6 +29,7 @@ class Refusals {
       : servers_(servers), options_(options), fail_(std::move(fail)) {}
 
   void on_start(NodeId node, bool same_disk);
+  void on_destroyed(NodeId node) { unprovable_.insert(node); }
   // After on_start(): the disk lacks this write, which the node had coordinated.
   void on_missing_write(const std::string& keyspace, PartitionId partition, const Dot& dot);
   void on_iteration(const Server& server, const dynamo::Stats& stats, Instant now);

@@ -42,7 +42,7 @@ class Versions {
 
   void started(const Server& server);  // with what its disk has kept
   void turn(const Server& server, Instant now);
-  void retired(const Server& server);
+  void retired(const Server& server, bool is_destroyed);
   static bool is_fenced(const Server& server, NodeId node);
   // Whether the node receives the partition in a move, but no read asks it yet. A write that only
   // such nodes have is as good as lost.

@@ -94,7 +94,10 @@ void Versions::hand_over(NodeId node, Key& key) {
   key.at.erase(at);
 }
 
-void Versions::retired(const Server& server) {
+void Versions::retired(const Server& server, bool is_destroyed) {
+  if (is_destroyed) {
+    refusals_.on_destroyed(server.id());
+  }
   for (auto& [partition, keys] : keys_) {
     for (auto& key : keys) {
       const auto before = lost_.size();

@@ -129,7 +129,9 @@ class LeaderlessLoad final : public FreeLoad {
   void on_iteration(const Server& server) override {
     world_.tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
   }
-  void on_retired(const Server& server) override { versions_.retired(server); }
+  void on_retired(const Server& server) override {
+    versions_.retired(server, cluster_.is_destroyed(server.id()));
+  }
   void on_disaster() override { stop(); }  // the checks assume that a majority survives
   std::string unfinished() const override {
     return world_.tracks_versions() && cluster_.unrest().empty() ? versions_.unrest() : "";
