@@ -214,7 +214,7 @@ class Raft::Core {
   void ask_leader(std::uint64_t batch, bool accepts_lease);
 
   // grant.cc
-  bool grant_lease(NodeId asker);
+  bool grant_lease(const Message& question);
   Index limit_to_leaseholders(Index index, NodeId complete = {}) const;
   bool try_follower_lease(Instant now);
   void renew_lease();

@@ -9,14 +9,21 @@ namespace kvorum::raft {
 // The asker becomes a leaseholder before the index of its answer is taken, so each entry is either
 // covered by that index or waits for the asker. Under an uncommitted configuration, the next leader
 // might not know of the asker or of the option.
-bool Raft::Core::grant_lease(NodeId asker) {
-  const Peer* peer = find_peer(asker);
+bool Raft::Core::grant_lease(const Message& question) {
+  const Peer* peer = find_peer(question.from);
   const bool is_settled = config_index() <= log_.commit() || KVORUM_MUTANT(kGrantInConfigChange);
   if (peer == nullptr || !config().follower_leases || !knows_commit() || !is_settled ||
       !Leaseholders::keeps_up(peer->match, log_, now_.wall)) {
     return false;
   }
-  leaseholders_.add(asker, now_.mono);
+  // Commits do not wait for entries that the asker has already acknowledged. It lacks those if it
+  // has restarted from an older copy of its disk.
+  const bool has_acknowledged_entries =
+      question.log_index >= peer->match && log_.term_at(question.log_index) == question.log_term;
+  if (!has_acknowledged_entries && !KVORUM_MUTANT(kGrantToOlderDisk)) {
+    return false;
+  }
+  leaseholders_.add(question.from, now_.mono);
   return true;
 }
 

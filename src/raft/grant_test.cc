@@ -107,7 +107,10 @@ TEST_F(Grants, NeedTheOption) {
   set_option(false);
   ask(3);
   ASSERT_EQ(cluster->network().back().sent_at, Instant());
-  cluster->network().back().sent_at = now();
+  auto& question = cluster->network().back();
+  question.sent_at = now();
+  question.log_index = leader().last_index();
+  question.log_term = leader().last_term();
   cluster->settle();
   EXPECT_TRUE(cluster->node(3).reads.contains(tag));
   EXPECT_FALSE(has_lease(3));
@@ -340,6 +343,42 @@ TEST_F(Grants, AreNotMadeToAReplicaThatLacksEntriesWhichLeftMemory) {
   ask(3);
   cluster->settle();
   EXPECT_EQ(commit_time(), Duration());
+}
+
+// The acknowledgement from before the restart lets the leader commit entry 2 without waiting.
+TEST_F(Grants, AreNotMadeToAReplicaThatRestartsFromAnOlderCopyOfItsDisk) {
+  const auto copy = cluster->node(3).disk;
+  cluster->node(1).disk_paused = cluster->node(2).disk_paused = true;
+  propose();
+  cluster->settle();
+  ASSERT_EQ(cluster->node(3).disk.last(), Index(2));
+  cluster->crash(3);
+  cluster->node(3).disk = copy;
+  cluster->restart(3);
+  ASSERT_TRUE(cluster->run_until([this] { return cluster->raft(3).leader() == NodeId(1); }));
+  ask(3);
+  cluster->settle();
+  ASSERT_EQ(cluster->node(3).reads.at(tag), Index(1));
+
+  cluster->node(1).disk_paused = cluster->node(2).disk_paused = false;
+  cluster->settle();
+  ASSERT_EQ(commit(1), Index(2));
+  EXPECT_FALSE(reads_locally(3) && commit(3) < Index(2));
+  EXPECT_TRUE(cluster->run_until([this] { return reads_locally(3); }, 2s));
+  EXPECT_EQ(commit(3), Index(2));
+}
+
+// An older copy can also have the entries of an earlier leader in place of the acknowledged ones.
+TEST_F(Grants, AreNotMadeToAReplicaWhoseLogDiffersFromTheLeaders) {
+  transfer_to(2);
+  cluster->run_for(2s);
+  ask(3);
+  auto& question = cluster->network().back();
+  ASSERT_EQ((Position{question.log_index, question.log_term}), test::at(2, 2));
+  question.log_term = Term(1);
+  cluster->settle();
+  EXPECT_TRUE(cluster->node(3).reads.contains(tag));
+  EXPECT_FALSE(has_lease(3));
 }
 
 TEST(GrantOption, AddsBytesToAConfigurationOnlyIfItIsSet) {

@@ -69,7 +69,7 @@ struct Message {
   Term term;        // sender's term (kPreVote: the term it would run in)
   Index log_index;  // votes: candidate's last; kAppend: entry before the first; kAppendReply: last
                     // one held, or on rejection the log_index that did not fit; kReadIndexReply:
-                    // the index to wait for
+                    // the index to wait for; kReadIndex with `sent_at`: the follower's last
   Term log_term;    // term of the entry at log_index
   Index commit;     // leader's commit index, as far as the receiver may know of it
   // kAppend: committed once the receiver has synced it (raft/commit_offers.h). kReadIndexReply:

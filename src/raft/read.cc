@@ -40,7 +40,7 @@ void Raft::Core::on_read_index(const Message& message) {
     if (Peer* peer = KVORUM_MUTANT(kQuestionConfirmsOthers) ? find_peer(message.from) : nullptr) {
       peer->read_round = rounds_.last();
     }
-    const bool is_granted = message.sent_at != Instant() && grant_lease(message.from);
+    const bool is_granted = message.sent_at != Instant() && grant_lease(message);
     add_read(
         {message.from, message.tag, message.by_lease, is_granted ? message.sent_at : Instant()});
     return;
@@ -191,6 +191,8 @@ void Raft::Core::ask_leader(std::uint64_t batch, bool accepts_lease) {
   ask.by_lease = accepts_lease;
   if (accepts_lease && config().follower_leases) {
     ask.sent_at = now_.mono;
+    ask.log_index = log_.end().index;
+    ask.log_term = log_.end().term;
     follower_lease_.on_asked(now_.mono);
   }
   send(std::move(ask));
