@@ -17,6 +17,13 @@ class CommitOffersTest : public testing::Test {
   static constexpr Duration kTrip = 80ms;
 
   void start(bool has_old_program = false) {
+    start_on_a_lan(has_old_program);
+    set_round_trips(kTrip);
+    cluster->run_for(3s);  // the nodes measure the distances
+    ASSERT_EQ(cluster->leader(), 1U);
+    ASSERT_EQ(cluster->ask(2, "SET k 0"), "OK");
+  }
+  void start_on_a_lan(bool has_old_program = false) {
     cluster.emplace(3, 1);
     if (has_old_program) {
       cluster->old_programs = {3};
@@ -31,14 +38,13 @@ class CommitOffersTest : public testing::Test {
     cluster->wait_leader();
     cluster->run_for(2s);
     ASSERT_EQ(cluster->ask(1, "KV.LEAD"), "OK");
+  }
+  void set_round_trips(Duration time) {
     for (const auto from : {1U, 2U, 3U}) {
       for (const auto to : {1U, 2U, 3U}) {
-        cluster->delays[{NodeId(from), NodeId(to)}] = kTrip / 2;
+        cluster->delays[{NodeId(from), NodeId(to)}] = time / 2;
       }
     }
-    cluster->run_for(3s);  // the nodes measure the distances
-    ASSERT_EQ(cluster->leader(), 1U);
-    ASSERT_EQ(cluster->ask(2, "SET k 0"), "OK");
   }
   std::int64_t round_trips(const std::string& line) {
     cluster->run_for(2 * kTrip);
@@ -58,6 +64,15 @@ TEST_F(CommitOffersTest, WritesAndScriptsTakeOneRoundTrip) {
   EXPECT_EQ(round_trips("SET k 1"), 1);
   EXPECT_EQ(round_trips("EVAL return(redis.call('INCR',KEYS[1])) 1 k"), 1);
   EXPECT_EQ(round_trips("GET k"), 1);
+}
+
+TEST_F(CommitOffersTest, BeginSoonAfterALinkHasBecomeLong) {
+  start_on_a_lan();
+  cluster->run_for(3s);
+  ASSERT_EQ(cluster->ask(2, "SET k 0"), "OK");
+  set_round_trips(kTrip);
+  cluster->run_for(200ms);
+  EXPECT_EQ(round_trips("SET k 1"), 1);
 }
 
 TEST_F(CommitOffersTest, NeedTheirVersionOnEveryNode) {
