@@ -93,7 +93,7 @@ void Liveness::run_late() {
   }
   time_transfer(caller_, check_, kPlainKeyspace);
   await_health();
-  clients_.connect_waiters();
+  clients_.connect_waiters(kPlainKeyspace);
   cluster_.network().resume();
   caller_.run_for(kTimeBeforeOutage);
   nemesis_.begin_outage();

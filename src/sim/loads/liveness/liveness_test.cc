@@ -38,6 +38,15 @@ TEST(LivenessTest, TheCoreOfALocalClusterServesEverythingWithoutADeadNode) {
   }
 }
 
+TEST(LivenessTest, DistantVotersOfThreeWriteInOneRoundTripWithoutADeadNode) {
+  auto options = three_nodes();
+  options.distance_ms = 150;
+  options.dead_nodes = 1;
+  auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_GT(outcome.counts["timed write in one round trip"], 0U);
+}
+
 TEST(LivenessTest, LateRepliesThatNoKnownFaultExplainsFailTheRun) {
   auto options = three_nodes();
   options.expect_failures = 1;

@@ -53,6 +53,10 @@ void ProgressCheck::finish(TimedOperation operation, std::string error) {
   operation.took = cluster_.now() - operation.start;
   operation.error = std::move(error);
   ++counts_[fmt::format("timed {}", operation_name(operation.kind))];
+  if (operation.leader && operation.round_trips == 1 &&
+      operation.kind == TimedOperation::Kind::kWrite) {
+    ++counts_["timed write in one round trip"];
+  }
   if (!is_local(operation)) {
     ++counts_[operation.is_leaderless ? "timed leaderless forwarding" : "timed ordered forwarding"];
   }

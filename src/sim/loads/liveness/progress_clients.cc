@@ -26,7 +26,8 @@ struct RequestCost {
   int round_trips;
 };
 
-// Two round trips: to the leader, and from there to a majority.
+// Two round trips: to the leader, and from there to a majority. A read needs the second one too if
+// commit offers stop while one is open. send_request() allows only one where they never stop.
 constexpr std::array<RequestCost, 7> kOrderedCosts = {{
     {TimedOperation::Kind::kWrite, "linearizable", Share::kMajority, 2},
     {TimedOperation::Kind::kWrite, "sequential", Share::kMajority, 2},
@@ -62,12 +63,17 @@ ProgressClients::ProgressClients(Caller& caller, ProgressCheck& check)
       check_(check),
       random_(chance_of(cluster_.options().seed, "timed clients")) {}
 
-void ProgressClients::connect_waiters() {
+void ProgressClients::connect_waiters(const std::string& idle_keyspace) {
   const auto table = cluster_.table();  // the original may change while the simulation runs
+  const auto* idle = table.find(ByteView(idle_keyspace));
+  if (idle != nullptr && check_.begin(Kind::kWrite, NodeId(), *idle, "").majority() <= 2 &&
+      cluster_.options().upgrade_ms == 0 && cluster_.options().leaseholders_ms == 0) {
+    keyspace_with_offers_ = idle_keyspace;
+  }
   for (const auto node : cluster_.nodes_in_service()) {
     subscribe(node);
     for (const auto& keyspace : table.keyspaces) {
-      if (keyspace.leaderless()) {
+      if (keyspace.leaderless() || keyspace.name == keyspace_with_offers_) {
         continue;
       }
       const JobQueue queue{static_cast<JobQueue::Kind>(random_.below(JobQueue::kKinds)),
@@ -158,11 +164,21 @@ void ProgressClients::send_request(NodeId node) {
   operation.level = cost.level;
   operation.quorum = quorum_of(1, cost.share, operation.replicas.size());
   operation.round_trips = cost.round_trips;
+  if (keyspace.name == keyspace_with_offers_) {
+    if (operation.level == "lease") {
+      operation.level = "linearizable";
+    }
+    // A voter of three is a majority together with the leader.
+    if (operation.has_replica() && operation.majority() <= 2) {
+      operation.round_trips = std::min(cost.round_trips, 1);
+    }
+  }
   if (cost.kind == Kind::kWrite) {
     written_at_[{keyspace.name, key}] = cluster_.now();
   }
-  call(operation, cost.kind == Kind::kWrite ? Caller::Args{"KV.AT", cost.level, "SET", key, "v"}
-                                            : Caller::Args{"KV.AT", cost.level, "GET", key});
+  const auto& level = operation.level;
+  call(operation, cost.kind == Kind::kWrite ? Caller::Args{"KV.AT", level, "SET", key, "v"}
+                                            : Caller::Args{"KV.AT", level, "GET", key});
 }
 
 void ProgressClients::publish(NodeId node) {

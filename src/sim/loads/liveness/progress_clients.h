@@ -19,8 +19,9 @@ class ProgressClients {
   ProgressClients(Caller& caller, ProgressCheck& check);
 
   // Before the faults: gives each node a subscriber, and a blocked consumer in each ordered
-  // keyspace. Runs the simulation.
-  void connect_waiters();
+  // keyspace. Consumers and lease reads stop commit offers, so `idle_keyspace`, which no other load
+  // uses, gets neither if its voters can answer in one round trip. Runs the simulation.
+  void connect_waiters(const std::string& idle_keyspace);
   // Each core node gets reads and writes at all levels, and PUBLISH. They are not checked yet.
   void start_requests();
   // Checks the requests that start within `duration`, and sends one job to each consumer.
@@ -67,6 +68,7 @@ class ProgressClients {
   Phase phase_ = Phase::kHealthy;
   ClientLoop<NodeId> senders_{caller_, [this](NodeId) { return phase_ > Phase::kMeasuring; },
                               [this](NodeId& node) { send_next(node); }};
+  std::string keyspace_with_offers_;  // empty if there is none
   std::deque<Consumer> consumers_;
   std::map<NodeId, Subscriber> subscribers_;
   // When the last write began, by keyspace and key.
