@@ -78,8 +78,7 @@ bool is_push(const CommandSpec& spec) {
 bool may_take_due_job(const Command& write, const kv::Table* table) {
   if (!is_script(write)) {
     const auto& spec = cmd::spec_of(write);
-    return spec.group == cmd::Group::kZset && spec.behavior.frees == cmd::Frees::kYes &&
-           !spec.has(cmd::kDenyOom);
+    return spec.group == cmd::Group::kZset && spec.behavior.frees == cmd::Frees::kYes;
   }
   std::size_t keys = 0;
   ByteView only_key;

@@ -298,7 +298,7 @@ TEST_F(KeyspaceLimits, AConnectionCanPushTheJobThatItHasTakenFromASortedSet) {
   fill(in("db1"), 20);
   alter("db1 maxmemory=20000");
   const auto is_refusal = StartsWith("-OOM");
-  for (const auto at : nodes) {
+  for (const auto at : holders(2)) {
     auto poller = in("db1", at);
     ASSERT_EQ(poller.ask("EVAL return(redis.call('DEL',KEYS[1])) 1 lock"), "0");
     EXPECT_THAT(poller.ask("LPUSH jobs new"), is_refusal) << at;
@@ -313,7 +313,18 @@ TEST_F(KeyspaceLimits, AConnectionCanPushTheJobThatItHasTakenFromASortedSet) {
           << at << take;
     }
   }
-  EXPECT_EQ(in("db1").ask("LLEN jobs"), "8");
+  EXPECT_THAT(in("db1", outsider(2)).packet({"ZREM due last", "LPUSH jobs due", "LPUSH jobs new"}),
+              ElementsAre("1", "7", is_refusal));
+}
+
+TEST_F(KeyspaceLimits, PopsFromSeveralKeysRunAboveTheCeiling) {
+  start_with(3);
+  auto worker = in("db1");
+  worker.packet({"RPUSH jobs a", "ZADD due 1 a"});
+  fill(worker, 20);
+  alter("db1 maxmemory=5000");
+  worker.packet({"LMPOP 1 jobs LEFT", "ZMPOP 1 due MIN"});
+  EXPECT_EQ(worker.ask("EXISTS jobs due"), "0");
 }
 
 TEST_F(KeyspaceLimits, AWorkerWaitsForTheWritesInFlightThatTheLeaderRefuses) {
