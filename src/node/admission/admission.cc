@@ -61,7 +61,7 @@ Admission::Admission(const Deps& deps)
       busy(deps.partitions, deps.scripts, deps.cluster.keyspaces),
       key_limit({deps.runtime, deps.memory, deps.partitions, deps.cluster, deps.groups,
                  deps.leaderless.replica, deps.eviction}),
-      once_room(deps.runtime, deps.partitions),
+      once_room(deps.runtime, deps.partitions, deps.cluster.metadata),
       permits({deps.runtime, deps.sessions, deps.partitions, deps.cluster, deps.disk, deps.memory,
                deps.leaderless.coordinator}),
       deps_(deps) {}

@@ -3,19 +3,22 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "kv/opcodes.h"
+#include "kv/storage/table.h"
 #include "model/calls.h"
+#include "model/keys.h"
 #include "model/partitions.h"
 #include "model/transaction.h"
 #include "node/commands/arguments.h"
 #include "node/ordered/partition.h"
+#include "node/ordered/write.h"
 #include "node/resources/memory_plan.h"
 #include "node/session/transaction.h"
 
 namespace kvorum::node {
 namespace {
 
-constexpr std::size_t kShortOnceReplyBytes = 1024;                      // never refused
-constexpr std::size_t kExpectedOnceReplyBytes = std::size_t{64} << 10;  // counted in flight
+constexpr std::size_t kShortOnceReplyBytes = 1024;  // neither refused nor counted in flight
 // All keyspaces together may store so many times the limit of one. Beyond that, only those with
 // less than this fraction of the limit continue.
 constexpr std::size_t kOnceLimitsPerNode = 2;
@@ -53,6 +56,17 @@ bool may_have_long_reply(const Command& command, const Partition& partition) {
                                  partition.machine().value_bytes(command) > kShortOnceReplyBytes));
 }
 
+// It looks up no key, so the partition may be locked. The leader checks a script.
+bool returns_long_key(const Command& write, const kv::Table& table) {
+  return kv::any_command(write, [&table](const Command& one) {
+    bool is_long = false;
+    if (may_return_data(one)) {
+      each_key(one, [&](ByteView key) { is_long = is_long || table.may_be_long(key); });
+    }
+    return is_long;
+  });
+}
+
 bool is_pop(const Command& command) {
   const auto reach = cmd::spec_of(command).behavior.reach;
   return command.op == Op::kCall &&
@@ -75,6 +89,17 @@ std::size_t expected_reply_bytes(const Command& command, const kv::Machine& mach
 }
 
 }  // namespace
+
+struct OnceRoom::Expected {
+  explicit Expected(std::shared_ptr<std::size_t> its_total) : total(std::move(its_total)) {}
+  ~Expected() { *total -= added; }
+  Expected(const Expected&) = delete;
+  Expected& operator=(const Expected&) = delete;
+
+  std::shared_ptr<std::size_t> total;
+  std::size_t longest = 0;
+  std::size_t added = 0;  // beyond the client's stored reply, whose place it takes
+};
 
 Result<void> OnceRoom::admit(const Keyspace& keyspace, const Command& command) const {
   CHECK(applies_to(command.op), "the command does not belong to KV.ONCE");
@@ -106,19 +131,53 @@ std::optional<Error> OnceRoom::script_refusal(const Keyspace& keyspace, Partitio
 
 void OnceRoom::expect_reply(const Command& once, Request& request) {
   const auto* const partition = request.partition ? partitions_.find(*request.partition) : nullptr;
-  if (partition == nullptr || partition->is_locked() || runtime_.options().memory_budget == 0) {
+  if (partition == nullptr || runtime_.options().memory_budget == 0) {
     return;
   }
-  const auto bytes = expected_reply_bytes(decoded(once.args[0]), partition->machine());
-  if (bytes < kExpectedOnceReplyBytes) {
+  if (!partition->is_locked()) {
+    return count_reply(once, *partition, request);
+  }
+  if (request.kind != Request::Kind::kOrderedWrite ||
+      !returns_long_key(decoded(once.args[0]), partition->machine().table())) {
     return;
   }
-  std::erase_if(expected_, [](const auto& entry) { return entry.second.expired(); });
-  auto& known = expected_[{partition->id(), once_client_of(once)}];
-  auto longest = known.expired() ? std::make_shared<std::size_t>(0) : known.lock();
-  *longest = std::max(*longest, bytes);
-  known = longest;
-  auto held = std::pair(std::move(request.pending_write), std::move(longest));
+  auto& write = static_cast<OrderedWrite&>(request);
+  write.check_when_unlocked([this, &write](const Command& command) -> Result<void> {
+    const auto* const keyspace = metadata_.keyspace_of(write.target().id());
+    if (const auto room = keyspace != nullptr ? admit(*keyspace, command) : Result<void>(); !room) {
+      return tl::unexpected(unknown_outcome(room.error()));
+    }
+    count_reply(command, write.target(), write);
+    return {};
+  });
+}
+
+void OnceRoom::count_reply(const Command& once, const Partition& partition, Request& request) {
+  const auto bytes = expected_reply_bytes(decoded(once.args[0]), partition.machine());
+  if (bytes <= kShortOnceReplyBytes) {
+    return;
+  }
+  if (expected_.size() >= sweep_at_) {
+    std::erase_if(expected_, [](const auto& entry) { return entry.second.expired(); });
+    std::erase_if(expected_bytes_, [](const auto& entry) { return entry.second.use_count() == 1; });
+    sweep_at_ = 2 * expected_.size() + 1;
+  }
+  const auto client = once_client_of(once);
+  auto& known = expected_[{partition.id(), client}];
+  auto reply = known.lock();
+  if (reply == nullptr) {
+    auto& total = expected_bytes_[partition.id()];
+    if (total == nullptr) {
+      total = std::make_shared<std::size_t>(0);
+    }
+    reply = std::make_shared<Expected>(total);
+    known = reply;
+  }
+  reply->longest = std::max(reply->longest, bytes);
+  const auto added =
+      reply->longest - std::min(reply->longest, partition.machine().once_bytes(client));
+  *reply->total += added - std::exchange(reply->added, added);
+  auto held = std::pair(std::move(request.pending_write), std::move(reply));
   request.pending_write = std::make_shared<decltype(held)>(std::move(held));
 }
 
@@ -136,12 +195,10 @@ std::size_t OnceRoom::bytes_of(const Partition& partition, Client except) const 
   const auto& machine = partition.machine();
   auto bytes = has_only_idle_clients(partition, runtime_) ? 0 : machine.once_bytes();
   bytes -= id == except.first ? std::min(bytes, machine.once_bytes(except.second)) : 0;
-  for (auto at = expected_.lower_bound({id, ClientId()});
-       at != expected_.end() && at->first.first == id; ++at) {
-    if (const auto longest = at->second.lock(); longest != nullptr && at->first != except) {
-      // It takes the place of the client's stored reply.
-      bytes += *longest - std::min(*longest, machine.once_bytes(at->first.second));
-    }
+  if (const auto total = expected_bytes_.find(id); total != expected_bytes_.end()) {
+    const auto known = id == except.first ? expected_.find(except) : expected_.end();
+    const auto own = known != expected_.end() ? known->second.lock() : nullptr;
+    bytes += *total->second - (own != nullptr ? own->added : 0);
   }
   return bytes;
 }

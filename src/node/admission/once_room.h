@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "model/command.h"
 #include "model/keyspace.h"
+#include "node/cluster/metadata.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/request.h"
@@ -20,8 +21,8 @@ namespace kvorum::node {
 
 class OnceRoom {
  public:
-  OnceRoom(const Runtime& runtime, const Partitions& partitions)
-      : runtime_(runtime), partitions_(partitions) {}
+  OnceRoom(const Runtime& runtime, const Partitions& partitions, const Metadata& metadata)
+      : runtime_(runtime), partitions_(partitions), metadata_(metadata) {}
 
   [[gnu::always_inline]] static bool applies_to(Op op) {
     return is_once(op) || opens_or_closes_client(op);
@@ -31,7 +32,7 @@ class OnceRoom {
   std::optional<Error> script_refusal(const Keyspace& keyspace, PartitionId id,
                                       ClientId client) const;
   // Counts the long strings and popped elements that a KV.ONCE write will return, until its request
-  // is destroyed.
+  // is destroyed. If its keys are locked, the write waits, and is checked again before it is sent.
   void on_dispatched(const Command& command, Request& request) {
     if (is_once(command.op)) [[unlikely]] {
       expect_reply(command, request);
@@ -40,8 +41,10 @@ class OnceRoom {
 
  private:
   using Client = std::pair<PartitionId, ClientId>;
+  struct Expected;
 
   void expect_reply(const Command& once, Request& request);
+  void count_reply(const Command& once, const Partition& partition, Request& request);
   bool is_open(const Keyspace& keyspace, ClientId id) const;
   // The stored and the expected replies of a partition, without those of `except`.
   std::size_t bytes_of(const Partition& partition, Client except) const;
@@ -49,9 +52,13 @@ class OnceRoom {
 
   const Runtime& runtime_;
   const Partitions& partitions_;
+  const Metadata& metadata_;
   // The longest reply among each client's writes in flight, whose requests own the number. A client
   // that has stored a long reply must give it up before it can store another.
-  std::map<Client, std::weak_ptr<std::size_t>> expected_;
+  std::map<Client, std::weak_ptr<Expected>> expected_;
+  std::size_t sweep_at_ = 0;  // the size of `expected_` at which its expired entries are erased
+  // What they add to each partition's stored replies. Requests can outlive this object.
+  std::map<PartitionId, std::shared_ptr<std::size_t>> expected_bytes_;
 };
 
 }  // namespace kvorum::node

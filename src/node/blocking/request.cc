@@ -105,7 +105,7 @@ bool BlockingRequest::may_follow(Session& session, const Request&) {
 BlockingRequest::Repeats BlockingRequest::plan_repeats() const {
   constexpr std::size_t kMaxRepeats = 63;
   constexpr std::size_t kMaxRepeatedBytes = std::size_t{1} << 20;
-  const auto bytes = waiting_bytes_ + target_.machine().value_bytes(waiter_->command->command());
+  const auto bytes = waiting_bytes_ + popped_bytes(target_, waiter_->command->command());
   return {deps_.waiters.count_repeats(*waiter_, std::min(kMaxRepeats, kMaxRepeatedBytes / bytes)),
           bytes};
 }

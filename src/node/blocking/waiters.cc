@@ -7,12 +7,16 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "kv/storage/table.h"
+#include "model/keys.h"
 
 namespace kvorum::node {
 namespace {
 
 // Longer timeouts would overflow Instant, and mean none.
 constexpr std::chrono::milliseconds kLongestWait = std::chrono::years(100);
+
+// As Waiter::deferred_bytes: the pop waits for its partition's lock.
+constexpr std::size_t kUnmeasuredPop = SIZE_MAX;
 
 ConnId outbox_owner(const Waiter& waiter) { return ConnId(waiter.id | kDetachedWrite); }
 WaiterId waiter_of(ConnId owner) { return owner.value() & ~kDetachedWrite; }
@@ -25,6 +29,19 @@ Command pop_command(const Waiter& waiter) {
   return waiter.source ? waiter.command->for_source(*waiter.source) : waiter.command->command();
 }
 
+// It looks up no key, so the partition may be locked.
+bool may_return_much(Partition& replica, const Command& pop) {
+  auto& turns = replica.reply_turns();
+  const auto& table = replica.machine().table();
+  const auto gained = turns.growth().bytes_for(pop);
+  bool is_long = gained > 0;
+  if (turns.is_large(table.logical_bytes() + gained)) {
+    each_key(pop, [&](ByteView key) { is_long = is_long || table.may_be_long(key); });
+    return is_long;
+  }
+  return false;
+}
+
 // A forwarded pop may have waited for long on another host, so a slow round does not end it. It
 // needs the round only before it times out.
 bool may_skip_read_index(const Waiter& waiter) {
@@ -33,6 +50,10 @@ bool may_skip_read_index(const Waiter& waiter) {
 }
 
 }  // namespace
+
+std::size_t popped_bytes(Partition& replica, const Command& pop) {
+  return replica.machine().value_bytes(pop) + replica.reply_turns().growth().bytes_for(pop);
+}
 
 Waiter& Waiters::add(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
                      Instant arrived) {
@@ -348,14 +369,10 @@ void Waiters::pop(Waiter& waiter) {
         "a second pop would lose the first one's elements");
   enter(waiter, Waiter::Phase::kPopping, request_deadline());
   auto& replica = *waiter.replica;
-  const auto& turns = replica.reply_turns();
   const auto command = pop_command(waiter);
-  if (!waiter.is_pipelined && !replica.is_locked() &&
-      turns.is_large(replica.machine().table().logical_bytes())) {
-    if (const auto bytes = replica.machine().value_bytes(command); turns.is_large(bytes)) {
-      waiter.deferred_bytes = bytes;
-      return resume_pop(waiter);
-    }
+  if (!waiter.is_pipelined && may_return_much(replica, command)) {
+    waiter.deferred_bytes = kUnmeasuredPop;
+    return resume_pop(waiter);
   }
   send_pop(waiter, command);
 }
@@ -365,6 +382,17 @@ void Waiters::resume_pop(Waiter& waiter) {
     return;
   }
   auto& turns = waiter.replica->reply_turns();
+  if (waiter.deferred_bytes == kUnmeasuredPop) {
+    if (!waiter.replica->worker().await_unlocked(waiter.conn)) {
+      return;
+    }
+    const auto command = pop_command(waiter);
+    const auto bytes = popped_bytes(*waiter.replica, command);
+    waiter.deferred_bytes = turns.is_large(bytes) ? bytes : 0;
+    if (waiter.deferred_bytes == 0) {
+      return send_pop(waiter, command);
+    }
+  }
   if ((waiter.origin != nullptr && waiter.origin->is_silent()) ||
       (turns.expects_large() &&
        !deps_.sessions.has_memory(deps_.sessions.at(waiter.conn), waiter.deferred_bytes))) {
@@ -420,7 +448,7 @@ void Waiters::on_timer(Waiter& waiter) {
     waiter.saw_empty ? finish(waiter) : confirm(waiter);
   } else if (waiter.phase == Waiter::Phase::kAsking) {
     finish(waiter);
-  } else if (waiter.deferred_bytes > 0) {
+  } else if (waiter.deferred_bytes > 0 && waiter.deferred_bytes != kUnmeasuredPop) {
     waiter.replica->worker().progress_ahead(ReplyTurns::waits(waiter.turn), true)
         ? enter(waiter, waiter.phase, request_deadline())
         : finish(waiter, ReplyTurns::refusal());

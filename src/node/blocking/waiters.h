@@ -77,6 +77,9 @@ struct Waiter {
   std::optional<Error> error;
 };
 
+// An estimate of a pop's reply. The replica must not be locked.
+std::size_t popped_bytes(Partition& replica, const Command& pop);
+
 // Each pop is a detached write, whose owner in the outbox stands for the waiter.
 class Waiters final : public WriteListener {
  public:

@@ -49,7 +49,7 @@ Partition::Partition(PartitionId id, const Deps& deps)
       cold_(deps.runtime, state_, proposer_.outbox(), deps.listener, deps.memory.work(),
             [this] { wake(); }),
       worker_(deps.runtime, state_, cold_, deps.memory.work()),
-      reply_turns_(deps.runtime, worker_),
+      reply_turns_(deps.runtime, worker_, proposer_.outbox()),
       progress_(id, deps.runtime, deps.membership, deps.version),
       evaluator_(deps.runtime, state_, group_, worker_, on_timer()),
       events_(id, deps.observers),

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <memory>
 
+#include "node/ordered/pending_growth.h"
 #include "node/ordered/worker.h"
 #include "node/runtime.h"
 
@@ -18,11 +19,13 @@ class ReplyTurns {
   // It ends with the last write that refers to it, which must not outlive the partition.
   class Turn;
 
-  ReplyTurns(Runtime& runtime, Worker& worker)
+  ReplyTurns(Runtime& runtime, Worker& worker, const Outbox& outbox)
       : runtime_(runtime),
         worker_(worker),
-        large_bytes_(kLargeFactor * worker.memory().small_bytes()) {}
+        large_bytes_(kLargeFactor * worker.memory().small_bytes()),
+        growth_(outbox, worker.memory().small_bytes() / kGrowthDivisor) {}
 
+  PendingGrowth& growth() { return growth_; }
   bool is_large(std::size_t reply_bytes) const { return reply_bytes > large_bytes_; }
   // False if the last reply that had a turn was short.
   bool expects_large() const { return expects_large_; }
@@ -40,10 +43,12 @@ class ReplyTurns {
  private:
   // Of WorkMemory::small_bytes(). A turn lasts for a commit, so it costs more than that of a read.
   static constexpr std::size_t kLargeFactor = 4;
+  static constexpr std::size_t kGrowthDivisor = 16;  // of the same
 
   Runtime& runtime_;
   Worker& worker_;
   const std::size_t large_bytes_;
+  PendingGrowth growth_;
   std::weak_ptr<Turn> latest_;
   bool expects_large_ = true;
 };

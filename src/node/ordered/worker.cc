@@ -26,6 +26,8 @@ constexpr int kUnlockedFetches = 3;
 constexpr std::size_t kRetryFactor = 2;
 // After so many request timeouts, a script's progress no longer keeps others waiting for memory.
 constexpr int kAwaitedScriptTimeouts = 6;
+// A script that has fetched no more than this has all of its limit for Lua objects.
+constexpr std::size_t kUncountedFetchBytes = std::size_t{1} << 20;
 constexpr std::size_t kMaxScriptLogLines = 1000;  // of one command
 constexpr std::size_t kMaxScriptLogBytes = 1024;  // of one line
 
@@ -348,6 +350,11 @@ std::optional<Error> Worker::script_interruption() const {
   }
   if (command_.killed) {
     return Error{ErrorCode::kGeneric, "Script killed by user with SCRIPT KILL; nothing was done"};
+  }
+  // Fetched data stays in memory beside the Lua objects and the reply that are made of it.
+  if (const auto limit = runtime_.options().kv.command_memory_bytes;
+      usage_.fetched > kUncountedFetchBytes && usage_.fetched + usage_.lua > limit) {
+    return kv::over_memory_limit(limit);
   }
   if (command_.lacks_memory || claim_.denied_bytes > 0) {
     return Error{ErrorCode::kOom,

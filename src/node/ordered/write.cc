@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/mutant.h"
 #include "kv/commands/execute.h"
 #include "kv/opcodes.h"
@@ -37,17 +38,10 @@ void owe_reply(Session& session, Pending& pending, Op op, std::size_t bytes) {
   pending.charge.add(advance_charge(session.account->memory(), op, bytes));
 }
 
-// A script takes its memory while the leader evaluates it.
-bool may_return_data(const Command& one) {
-  return one.op == Op::kCall  ? !is_script(one) && !cmd::spec_of(one).has(cmd::kShortReply)
-         : one.op == Op::kSet ? one.has(kReturnOld)
-                              : one.op == Op::kGetDel || one.op == Op::kGetEx || !is_write(one.op);
-}
-
-// It looks up no key, so the partition may be locked.
-bool may_return_long_value(const kv::Table& table, const Command& write) {
+// Whether it may return or store a long value. It looks up no key, so the partition may be locked.
+bool may_use_long_value(const kv::Table& table, const Command& write) {
   return kv::any_command(write, [&table](const Command& one) {
-    if (!may_return_data(one)) {
+    if (!may_return_data(one) && !stores_other_keys(one)) {
       return false;
     }
     bool is_long = one.op == Op::kKeys || one.op == Op::kScan;
@@ -65,17 +59,24 @@ std::size_t write_reply_bytes(const kv::Machine& machine, const Command& write) 
   return decode(reader, inner) && kv::well_formed(inner) ? machine.value_bytes(inner) : 0;
 }
 
-// A script may read all of the keys that it declares.
-std::size_t read_reply_bytes(const kv::Machine& machine, const OrderedRead& read) {
+std::size_t read_reply_bytes(Partition& partition, const OrderedRead& read) {
   const auto command = read.command();
-  auto bytes = machine.value_bytes(command);
-  if (read.task() != nullptr && read.task()->holds_script) {
-    each_key(command, [&](ByteView key) {
-      const auto* const row = machine.table().find(key);
-      bytes += row != nullptr ? machine.table().value_bytes(*row) : 0;
-    });
+  return partition.machine().value_bytes(command) +
+         partition.reply_turns().growth().bytes_for(command);
+}
+
+// The reads directly behind the first request have relied on it for their ReadIndex round.
+void restart_reads_behind(const Session& session) {
+  for (std::size_t i = 1; i < session.started; ++i) {
+    if (session.queue[i].is_part()) {
+      continue;
+    }
+    auto* read = session.queue[i].as<OrderedRead>();
+    if (read == nullptr) {
+      break;
+    }
+    read->on_write_cancelled(session);
   }
-  return bytes;
 }
 
 }  // namespace
@@ -105,18 +106,25 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
     return {};
   }
   const auto& machine = target_.machine();
-  if (target_.is_locked()) {  // its keys cannot be measured yet
-    if (target_.reply_turns().is_large(machine.table().logical_bytes()) &&
-        may_return_long_value(machine.table(), command)) {
+  auto& turns = target_.reply_turns();
+  if (target_.is_locked() || late_check_ != nullptr) {  // its keys cannot be measured yet
+    if (late_check_ != nullptr ||
+        (turns.is_large(machine.table().logical_bytes()) &&
+         may_use_long_value(machine.table(), command)) ||
+        turns.is_large(turns.growth().add(command, nullptr))) {
       start_large(session, command);
       return {};
     }
-  } else if (const auto bytes = write_reply_bytes(machine, command); bytes > 0) {
-    if (target_.reply_turns().is_large(bytes) && kv::any_command(command, may_return_data)) {
-      start_large(session, command);
-      return {};
+  } else {
+    gained_bytes_ = turns.growth().add(command, &machine.table());
+    if (const auto bytes = write_reply_bytes(machine, command); bytes + gained_bytes_ > 0) {
+      if (turns.is_large(bytes + gained_bytes_) && kv::any_command(command, may_return_data)) {
+        reply_bytes_ = bytes;
+        start_large(session, command);
+        return {};
+      }
+      owe_reply(session, session.queue[session.started - 1], command.op, bytes);
     }
-    owe_reply(session, session.queue[session.started - 1], command.op, bytes);
   }
   submit(target_, command, session.id);
   return {};
@@ -124,7 +132,7 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
 
 void OrderedWrite::start_large(Session& session, const Command& command) {
   auto& pending = session.queue[session.started - 1];
-  if (take_turn(session, command)) {
+  if (late_check_ == nullptr && take_turn(session, command)) {
     owe_reply(session, pending, command.op, *reply_bytes_);
     return submit(target_, command, session.id);
   }
@@ -145,29 +153,59 @@ void OrderedWrite::resume(Session& session) {
     return turn_.reset();
   }
   const auto command = decoded(saved_command);
-  if (take_turn(session, command)) {
+  const bool was_measured = reply_bytes_.has_value();
+  if (passes_late_check(session, command) && take_turn(session, command)) {
+    if (was_measured) {  // its record may have expired while it waited
+      target_.reply_turns().growth().add(
+          command, target_.is_locked() ? nullptr : &target_.machine().table());
+    }
     is_deferred_ = false;
     owe_reply(session, session.queue.front(), command.op, *reply_bytes_);
     submit(target_, command, session.id);
   }
 }
 
+bool OrderedWrite::passes_late_check(const Session& session, const Command& command) {
+  if (late_check_ == nullptr) {
+    return true;
+  }
+  if (late_check_->refusal || !target_.worker().await_unlocked(session.id)) {
+    return false;
+  }
+  if (auto passed = late_check_->check(command); !passed) {
+    late_check_->refusal = std::move(passed.error());
+    return false;
+  }
+  late_check_.reset();
+  return true;
+}
+
+void OrderedWrite::reply(Session& session) {
+  CHECK(late_check_ != nullptr && late_check_->refusal, "a write replies before it is applied");
+  restart_reads_behind(session);
+  session.receipt = receipt();
+  session.receipt.outcome = outcome_of(late_check_->refusal->code);
+  deps_.sessions.reply(session).error(*late_check_->refusal);
+}
+
 bool OrderedWrite::take_turn(const Session& session, const Command& command) {
+  auto& turns = target_.reply_turns();
   if (!reply_bytes_) {
     if (!target_.worker().await_unlocked(session.id)) {
       return false;
     }
     reply_bytes_ = write_reply_bytes(target_.machine(), command);
+    gained_bytes_ = turns.growth().add(command, &target_.machine().table());
   }
-  auto& turns = target_.reply_turns();
-  if (!turns.is_large(*reply_bytes_)) {
+  const auto bytes = *reply_bytes_ + gained_bytes_;
+  if (!turns.is_large(bytes)) {
     return true;
   }
   if (turns.expects_large() && !deps_.sessions.has_memory(session, *reply_bytes_)) {
     ReplyTurns::pause(turn_);
     return false;
   }
-  return turns.admit(turn_, *reply_bytes_, session.id);
+  return turns.admit(turn_, bytes, session.id);
 }
 
 Error OrderedWrite::refusal() const {
@@ -216,16 +254,7 @@ std::optional<Error> OrderedWrite::cancel(Session& session) {
   for (auto* const target : partitions) {
     never_sent = target->outbox().abandon(session.id) && never_sent;
   }
-  for (std::size_t i = 1; i < session.started; ++i) {
-    if (session.queue[i].is_part()) {
-      continue;
-    }
-    auto* read = session.queue[i].as<OrderedRead>();
-    if (read == nullptr) {
-      break;
-    }
-    read->on_write_cancelled(session);
-  }
+  restart_reads_behind(session);
   if (!never_sent && !is_deferred_ && !KVORUM_MUTANT(kUnknownAsFailure)) {
     return Error{ErrorCode::kUnknown, {}};
   }
@@ -293,7 +322,11 @@ std::size_t OrderedWrite::count_reads_ahead(Session& session) {
     if (read == nullptr || ahead.owed > 0) {
       break;
     }
-    ahead.owed = 1 + read_reply_bytes(target_.machine(), *read);
+    // A script may need any amount of memory, and could not wait for it while the log is applied.
+    const auto& task = read->task();
+    const bool is_unknown = task != nullptr && task->holds_script && !task->is_done() &&
+                            target_.worker().memory().is_limited();
+    ahead.owed = 1 + (is_unknown ? kOwedBytes : read_reply_bytes(target_, *read));
     session.owed += ahead.owed;
   }
   return session.owed;

@@ -3,6 +3,7 @@
 
 #include <boost/container/small_vector.hpp>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -56,14 +57,23 @@ class OrderedWrite final : public DataRequest {
   bool ready(Session& session) override {
     if (is_deferred_) {
       resume(session);
+      return late_check_ != nullptr && late_check_->refusal.has_value();
     }
     return false;
   }
-  void reply(Session&) override {}
+  // Only for a write that its late check has refused.
+  void reply(Session& session) override;
   // The reads that relied on this write need a ReadIndex round of their own now.
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
   bool uses(PartitionId id) const override;
+
+  // For a limit that cannot measure the write while its partition is locked. The write waits for
+  // the lock, and is refused if `check` then fails.
+  using Check = std::function<Result<void>(const Command&)>;
+  void check_when_unlocked(Check check) {
+    late_check_ = std::make_unique<LateCheck>(LateCheck{std::move(check), std::nullopt});
+  }
 
   Partition& target() const { return target_; }
   bool is_sent() const { return !is_deferred_ && seals_ != target_.outbox().seals(); }
@@ -79,10 +89,16 @@ class OrderedWrite final : public DataRequest {
   }
 
  private:
+  struct LateCheck {
+    Check check;
+    std::optional<Error> refusal;
+  };
+
   // For a write whose reply may be large. It submits the write, or defers it until its turn.
   void start_large(Session& session, const Command& command);
   // Tries again, once it is first in its queue.
   void resume(Session& session);
+  bool passes_late_check(const Session& session, const Command& command);
   // Whether it may be submitted. If not, the session is woken when that may have changed.
   bool take_turn(const Session& session, const Command& command);
   // Why a write has timed out before it was sent.
@@ -105,7 +121,9 @@ class OrderedWrite final : public DataRequest {
   // It has started, and is not in the outbox yet. No write starts behind it.
   bool is_deferred_ = false;
   std::optional<std::size_t> reply_bytes_;  // an upper limit, if it has needed one for its turn
+  std::size_t gained_bytes_ = 0;            // what unapplied writes may add to that
   std::shared_ptr<ReplyTurns::Turn> turn_;
+  std::unique_ptr<LateCheck> late_check_;  // until it has passed
 };
 
 }  // namespace kvorum::node

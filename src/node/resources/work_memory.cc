@@ -73,7 +73,12 @@ bool WorkMemory::Item::admit(std::size_t bytes) {
 }
 
 void WorkMemory::Item::charge(std::size_t bytes) {
+  const bool is_reserved = holds() && bytes <= bytes_;
   hold(bytes);
+  if (!is_reserved && kind_ != Kind::kFetch && memory_.overdrawn_ == nullptr && !fits(bytes)) {
+    memory_.overdrawn_ = this;
+    note_progress();
+  }
   memory_.charged_ += bytes - std::exchange(charged_, bytes);
 }
 
@@ -114,6 +119,15 @@ bool WorkMemory::Item::may_take_overdraft() const {
   return oldest == memory_.waiters_.end() || (*oldest)->ticket_ >= ticket_;
 }
 
+// Another item that was charged with more than all may share, while this one had the overdraft.
+WorkMemory::Item* WorkMemory::Item::overdrawing_holder() const {
+  const auto found = std::ranges::find_if(memory_.holders_, [this](const Item* item) {
+    return item != this && item->kind_ != Kind::kFetch &&
+           item->charged_ > std::max(memory_.shared_bytes_, memory_.small_bytes_);
+  });
+  return found != memory_.holders_.end() ? *found : nullptr;
+}
+
 void WorkMemory::Item::hold(std::size_t bytes) {
   if (!holds()) {
     pause();
@@ -126,7 +140,9 @@ void WorkMemory::Item::hold(std::size_t bytes) {
 void WorkMemory::Item::leave() {
   if (holds()) {
     memory_.charged_ -= charged_;
-    overdraft() = overdraft() == this ? nullptr : overdraft();
+    if (overdraft() == this) {
+      overdraft() = kind_ == Kind::kFetch ? nullptr : overdrawing_holder();
+    }
   }
   std::erase(holds() ? memory_.holders_ : memory_.waiters_, this);
   bytes_ = charged_ = 0;

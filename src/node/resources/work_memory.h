@@ -3,7 +3,8 @@
 // Work that can wait asks for its bytes before it allocates them. It shares half of the account.
 // The other half is set aside for the overdraft, with which one item at a time may have any size.
 // An item that does not fit waits without memory or locks, and the oldest gets the overdraft next.
-// Work that cannot wait, such as applying the log, is only charged.
+// Work that cannot wait, such as applying the log, is only charged. If it does not fit, it gets the
+// overdraft ahead of all waiters.
 //
 // Invariants:
 //  - An item waits or holds bytes, never both, so no waiter delays the holder of an overdraft.
@@ -70,6 +71,7 @@ class WorkMemory {
     }
     bool fits(std::size_t bytes) const;
     bool may_take_overdraft() const;
+    Item* overdrawing_holder() const;
     void hold(std::size_t bytes);
     void leave();
 
@@ -107,6 +109,7 @@ class WorkMemory {
   SharedTotal& replies() { return replies_; }
 
   std::size_t limit() const { return limit_; }
+  bool is_limited() const { return limit_ < SIZE_MAX / 8; }
   // Work up to this size never waits. A partition runs one task and one fetch at a time.
   std::size_t small_bytes() const { return small_bytes_; }
   // What is allocated. Reservations that are not used yet do not count.

@@ -69,6 +69,17 @@ TEST_F(WorkMemoryTest, OnlyWhatIsAllocatedIsUsedAndADeniedItemGivesItUp) {
   EXPECT_TRUE(memory.is_idle());
 }
 
+TEST_F(WorkMemoryTest, WorkThatCannotWaitTakesTheOverdraftAheadOfTheWaiters) {
+  first.charge(50 * kMega);
+  EXPECT_FALSE(second.admit(50 * kMega));
+  third.charge(50 * kMega);
+  first.release();
+  EXPECT_FALSE(memory.drain(Instant()));
+  EXPECT_FALSE(second.admit(50 * kMega));
+  third.release();
+  EXPECT_TRUE(second.admit(50 * kMega));
+}
+
 TEST_F(WorkMemoryTest, BacklogsTakeAtMostHalfOfWhatIsShared) {
   ASSERT_TRUE(first.admit(50 * kMega));
   memory.set_reserved(1000 * kMega);

@@ -319,6 +319,61 @@ TEST_F(SharedWorkMemory, AScriptJustBeforeAWriteWaitsForItsTurn) {
   EXPECT_EQ(cluster.replies(1, second.conn())[before], "100");
 }
 
+TEST_F(SharedWorkMemory, AScriptWithUndeclaredKeysJustBeforeAWriteWaitsForItsTurn) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  const auto before = second.count();
+  second.send("SET before 1");
+  second.send("EVAL_RO return#redis.call('LRANGE','list',0,-1) 0");
+  EXPECT_EQ(start(second, "SET after 1"), 1U);
+  cluster.node(1).fetches_held = false;
+  ASSERT_TRUE(cluster.run_until([&] { return second.count() == before + 3; }));
+  EXPECT_EQ(cluster.replies(1, second.conn())[before + 1], "100");
+}
+
+TEST_F(SharedWorkMemory, AWriteWaitsForItsTurnIfAnUnappliedWriteAddsItsData) {
+  auto first = with_list("0");
+  TestClient pusher(cluster, 1, "1");
+  TestClient popper(cluster, 1, "1");
+  start(first, "LRANGE list 0 -1");
+  for (int i = 0; i < 50; ++i) {
+    cluster.send(1, pusher.conn(), {"RPUSH", "new", Bytes(kMega / 10, 'v')});
+  }
+  EXPECT_THAT(popper.ask("LPOP new 50"), StartsWith("-OOM the write waited for memory"));
+  EXPECT_EQ(pusher.last(), "50");
+}
+
+TEST_F(SharedWorkMemory, ATransactionThatReturnsWhatItHasRenamedWaitsForItsTurn) {
+  auto first = with_list("0");
+  auto second = with_list("1");
+  start(first, "LRANGE list 0 -1");
+  second.packet({"MULTI", "RENAME list taken", "LRANGE taken 0 -1"});
+  EXPECT_THAT(second.ask("EXEC"), StartsWith("-OOM the write waited for memory"));
+  EXPECT_EQ(second.ask("EXISTS taken"), "0");
+}
+
+TEST(ColdScript, OneLimitCoversItsFetchedDataLuaObjectsAndReply) {
+  TestCluster cluster(1, 1, [](Options& options) {
+    options.memory_budget = 1;
+    options.kv.command_memory_bytes = 25 * kMega;
+    options.checkpoint_interval = 500ms;
+  });
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  TestClient client(cluster, 1, "main");
+  for (int i = 0; i < 100; ++i) {  // equal elements would be one Lua string
+    cluster.send(1, client.conn(), {"RPUSH", "list", std::to_string(i) + Bytes(kMega / 10, 'v')});
+  }
+  for (const std::string eval : {"EVAL_RO", "EVAL"}) {
+    cluster.run_for(3s);  // the list moves to disk
+    EXPECT_THAT(client.ask(eval + " return(redis.call('LRANGE','list',0,-1)) 0").substr(0, 100),
+                HasSubstr("this command needs more than 26214400 bytes"));
+  }
+  EXPECT_GT(client.ask("EVAL_RO return(redis.call('LRANGE','list',0,49)) 0").size(), 4 * kMega);
+  EXPECT_GT(client.ask("LRANGE list 0 -1").size(), 10 * kMega);
+}
+
 TEST_F(SharedWorkMemory, ABlockingPopWaitsForItsTurn) {
   auto first = with_list("0");
   auto second = with_list("1");
@@ -328,6 +383,36 @@ TEST_F(SharedWorkMemory, ABlockingPopWaitsForItsTurn) {
   second.send("BLMPOP 0 1 list LEFT COUNT 100");
   EXPECT_TRUE(receives(second, 10 * kMega));
   EXPECT_TRUE(is_idle());
+}
+
+TEST(LockedReplica, APopThatItsLeaderGrantsMeanwhileWaitsForItsTurn) {
+  TestCluster cluster(3, 1, [](Options& options) {
+    options.memory_budget = 1;
+    options.databases = 3;
+    options.checkpoint_interval = 500ms;
+  });
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  std::vector<std::string> push = {"RPUSH", "list"};
+  push.resize(102, std::string(kMega / 10, 'v'));
+  for (const auto* keyspace : {"main", "1"}) {
+    cluster.send(1, TestClient(cluster, 1, keyspace).conn(), push);
+    cluster.run_for(3s);
+  }
+  const auto follower = cluster.leader() % 3 + 1;
+  TestClient reader(cluster, follower, "1");
+  TestClient runner(cluster, follower, "main");
+  TestClient popper(cluster, follower, "main");
+  cluster.node(follower).fetches_held = true;
+  reader.send("LRANGE list 0 -1");
+  cluster.send(follower, runner.conn(), {"EVAL_RO", "while true do end", "0"});
+  cluster.run_for(50ms);
+  const auto before = popper.count();
+  popper.send("BLMPOP 0 1 list LEFT COUNT 100");
+  cluster.run_for(200ms);
+  ASSERT_EQ(cluster.ask(follower, "SCRIPT KILL"), "OK");
+  ASSERT_TRUE(cluster.run_until([&] { return popper.count() > before; }, 20s));
+  EXPECT_THAT(popper.last().substr(0, 100), StartsWith("-OOM the write waited for memory"));
 }
 
 TEST_F(SharedWorkMemory, ATransactionWithAShortRangeOfALargeCollectionDoesNotWait) {
@@ -557,6 +642,47 @@ TEST_F(KeptData, OnceRepliesCountBeforeTheyAreStored) {
   cluster.run_for(2s);
   const auto stored = cluster.node(1).node->machine(PartitionId(1))->once_bytes();
   EXPECT_GT(stored, 16 * kMega);
+  EXPECT_LT(stored, 17 * kMega);
+}
+
+TEST_F(KeptData, OnceWritesThatArriveDuringALongCommandStopAtTheLimit) {
+  const auto leader = cluster.leader();
+  TestClient client(cluster, leader, "main");
+  ASSERT_EQ(client.ask("SET k " + Bytes(4 * kMega, 'v')), "OK");
+  std::vector<TestClient> writers;
+  for (int id = 1; id <= 10; ++id) {
+    ASSERT_EQ(client.ask(fmt::format("KV.ONCE OPEN {}", id)), std::to_string(id));
+    writers.emplace_back(cluster, leader, "main");
+  }
+  const auto& machine = *cluster.node(leader).node->machine(PartitionId(1));
+  cluster.send(leader, client.conn(), {"EVAL", "while true do end", "0"});
+  cluster.run_for(10ms);
+  ASSERT_TRUE(machine.is_locked());
+  for (std::size_t i = 0; i < writers.size(); ++i) {
+    writers[i].send(fmt::format("KV.ONCE {} 1 GETEX k PERSIST", i + 1));
+  }
+  cluster.run_for(150ms);
+  ASSERT_EQ(cluster.ask(leader, "SCRIPT KILL"), "OK");
+  cluster.run_for(2s);
+  EXPECT_GT(machine.once_bytes(), 16 * kMega);
+  EXPECT_LT(machine.once_bytes(), 17 * kMega);
+  EXPECT_THAT(writers.back().last().substr(0, 200), HasSubstr("OOM the stored KV.ONCE replies"));
+}
+
+TEST_F(KeptData, OnceRepliesOfAFewKilobytesCountBeforeTheyAreStored) {
+  constexpr int kClients = 400;
+  TestClient client(cluster, 1, "main");
+  ASSERT_EQ(client.ask("SET k " + Bytes(60'000, 'v')), "OK");
+  for (int id = 1; id <= kClients; ++id) {
+    ASSERT_EQ(client.ask(fmt::format("KV.ONCE OPEN {}", id)), std::to_string(id));
+  }
+  for (int id = 1; id <= kClients; ++id) {
+    cluster.send(1, cluster.connect(1),
+                 {"KV.ONCE", std::to_string(id), "1", "GETEX", "k", "PERSIST"});
+  }
+  cluster.run_for(2s);
+  const auto stored = cluster.node(1).node->machine(PartitionId(1))->once_bytes();
+  EXPECT_GT(stored, 15 * kMega);
   EXPECT_LT(stored, 17 * kMega);
 }
 
