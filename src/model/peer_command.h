@@ -34,7 +34,7 @@ enum class PeerOp : std::uint8_t {
   kLanes = 122,          // node/forwarding/lane_links.h
   kReportWanted = 123,   // ReportRequest
   kRunningScript = 124,  // node/scripts/running.h
-  kMonitor = 125,        // node/dispatch/command_feed.h
+  kMonitor = 125,        // node/dispatch/command_monitor.h
   kKeyPressure = 126,    // node/resources/key_pressure.h
   kColdness = 127,       // node/eviction/coldness.h
   kWritePermit = 130,    // node/admission/write_permits.h

@@ -151,7 +151,7 @@ void Replica::sweep() {
   cluster_port_.tick();
   forwarding_.tick();
   scripts_.running.tick();
-  dispatch_.feed.tick();
+  dispatch_.monitor.tick();
   admission_.permits.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);

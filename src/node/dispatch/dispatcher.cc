@@ -197,7 +197,7 @@ Result<void> Dispatcher::admit_queued(Session& session, const Invocation& call, 
   return deps_.transactions.add(session, call).map([&] {
     const auto& [args, spec] = call.command();
     note_command(session, spec, args, pending);
-    deps_.feed.publish(session, args);
+    deps_.monitor.publish(session, args);
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
     enqueue(session, pending, {});
   });
@@ -207,7 +207,7 @@ Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, 
                                      Command& command, Pending& pending) {
   pending.brief = Brief(spec, args);
   note_command(session, &spec, args, pending);
-  deps_.feed.publish(session, args);
+  deps_.monitor.publish(session, args);
   auto request = deps_.pubsub.prepares(session, command)
                      ? nullptr
                      : deps_.router.route_plain(session, command);
@@ -226,7 +226,7 @@ Result<void> Dispatcher::admit_to_batch(Session& session, Args args, Pending& pe
     }
   }
   note_parsed(session, parsed, args, pending);
-  deps_.feed.publish(session, args);
+  deps_.monitor.publish(session, args);
   return admit_call(session, parsed.command, deps_.batch.terms(), pending);
 }
 
@@ -262,10 +262,10 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
     return tl::unexpected(std::move(parsed.error()));
   }
   note_parsed(session, *parsed, args, pending);
-  if (session.client.monitors && !CommandFeed::is_allowed_in_monitor(*parsed->spec)) {
+  if (session.client.monitors && !CommandMonitor::is_allowed_in_monitor(*parsed->spec)) {
     return data_in_monitor();
   }
-  deps_.feed.publish(session, args);
+  deps_.monitor.publish(session, args);
   if (PubSubHooks::intercepts(session, *parsed)) {
     auto request = deps_.pubsub.intercept(session, *parsed, args, is_wrapped);
     if (!request || *request != nullptr) {

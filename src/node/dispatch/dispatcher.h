@@ -14,7 +14,7 @@
 #include "node/commands/prefixes.h"
 #include "node/dispatch/admission_batch.h"
 #include "node/dispatch/command_builder.h"
-#include "node/dispatch/command_feed.h"
+#include "node/dispatch/command_monitor.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/replica_admission.h"
@@ -51,7 +51,7 @@ class Dispatcher {
     OnceBuilder& once;
     OnceRefusals& once_refusals;
     Admission& admission;
-    CommandFeed& feed;
+    CommandMonitor& monitor;
     // An AdmissionObserver that is always there. Naming its class saves a virtual call per request.
     Sampler& advisor;
     AdmissionBatch& batch;

@@ -32,12 +32,12 @@ DispatchModule::DispatchModule(const Deps& deps)
                      router, deps.partitions}),
       replica({deps.admission, router, once_refusals, deps.eviction, deps.pubsub.hooks,
                deps.scripts.sharing, deps.sampler}),
-      feed(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),
+      monitor(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),
       batch(deps.runtime, deps.cluster.version, deps.cluster.value_limit),
       dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,
                   deps.auth.authorizer, deps.leaderless.coordinator, router, replica,
                   deps.cluster_port, deps.forwarding.requests, builder, transactions, once,
-                  once_refusals, deps.admission, feed, deps.sampler, batch}),
+                  once_refusals, deps.admission, monitor, deps.sampler, batch}),
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
                             deps.cluster.metadata, deps.partitions, deps.ordered.groups,
                             deps.leaderless.tokens, levels}),
@@ -49,12 +49,12 @@ DispatchModule::DispatchModule(const Deps& deps)
   deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));
   deps.pipeline.on_redirect(std::bind_front(&ReplicaAdmission::readmit, &replica));
   deps.forwarding.hosted.set_admission(replica);
-  deps.cluster.query_router.add(PeerOp::kMonitor, feed);
+  deps.cluster.query_router.add(PeerOp::kMonitor, monitor);
   consistency_commands.bind(handlers);
   replica_waits.bind(handlers);
   client_commands.bind(handlers);
   handlers.on_reply(Handler::kMonitor, [this](Session& session, Args, ReplyWriter& reply) {
-    feed.subscribe(session);
+    monitor.subscribe(session);
     reply.status("OK");
   });
   bind_quit(handlers, deps.sessions, deps.pipeline);

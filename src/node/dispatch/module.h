@@ -62,7 +62,7 @@ struct DispatchModule {
   OnceBuilder once;
   OnceRefusals once_refusals;
   ReplicaAdmission replica;
-  CommandFeed feed;
+  CommandMonitor monitor;
   AdmissionBatch batch;
   Dispatcher dispatcher;
   ConsistencyCommands consistency_commands;

@@ -56,7 +56,7 @@ bool RemoteTracking::update() {
     }
   } else if (wanted_since_ || !local_.empty()) {
     wanted_since_.reset();
-    feeds_.clear();
+    relays_.clear();
     local_.clear();
     charge_.set(0);
   }
@@ -70,19 +70,19 @@ const Partition* RemoteTracking::replica_of(PartitionId id) const {
   return serves ? replica : nullptr;
 }
 
-RemoteTracking::Feed* RemoteTracking::feed_of(PartitionId id) {
-  const auto found = feeds_.find(id);
-  return found != feeds_.end() && replica_of(id) == nullptr ? &found->second : nullptr;
+RemoteTracking::ChangeRelay* RemoteTracking::relay_of(PartitionId id) {
+  const auto found = relays_.find(id);
+  return found != relays_.end() && replica_of(id) == nullptr ? &found->second : nullptr;
 }
 
-std::vector<PartitionId> RemoteTracking::missing_feeds() const {
+std::vector<PartitionId> RemoteTracking::missing_relays() const {
   std::vector<PartitionId> missing;
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     if (!keyspace.is_placed()) {
       continue;
     }
     for (const auto id : partitions_of(keyspace)) {
-      if (!feeds_.contains(id) && replica_of(id) == nullptr) {
+      if (!relays_.contains(id) && replica_of(id) == nullptr) {
         missing.push_back(id);
       }
     }
@@ -90,10 +90,10 @@ std::vector<PartitionId> RemoteTracking::missing_feeds() const {
   return missing;
 }
 
-bool RemoteTracking::await_feeds(ConnId conn) {
+bool RemoteTracking::await_relays(ConnId conn) {
   const auto has_leader = [this](PartitionId id) { return deps_.groups.is_available(id); };
   if (!update() || deps_.runtime.now().mono - *wanted_since_ >= Tracking::kMaxLag ||
-      std::ranges::none_of(missing_feeds(), has_leader)) {
+      std::ranges::none_of(missing_relays(), has_leader)) {
     return true;
   }
   waiters_.insert(conn);
@@ -107,56 +107,56 @@ void RemoteTracking::receive(const RelayRecord& record) {
     return;
   }
   const auto now = deps_.runtime.now().mono;
-  if (const auto old = feeds_.find(id);
-      old != feeds_.end() && range->after > old->second.position) {
+  if (const auto old = relays_.find(id);
+      old != relays_.end() && range->after > old->second.position) {
     drop(old);
   }
   const auto [entry, is_new] =
-      feeds_.try_emplace(id, Feed{range->after, ChangeHistory(range->after), now});
-  auto& feed = entry->second;
+      relays_.try_emplace(id, ChangeRelay{range->after, ChangeHistory(range->after), now});
+  auto& relay = entry->second;
   if (is_new && !KVORUM_MUTANT(kCacheOverGap)) {
     deps_.tracking.invalidate_broadcast();
   }
-  if (range->flushed_at > feed.position) {
-    feed.history.add_flush(range->flushed_at);
+  if (range->flushed_at > relay.position) {
+    relay.history.add_flush(range->flushed_at);
     deps_.tracking.invalidate_all();
   }
   for (const auto& change : range->changes) {
-    if (change.version.index() > feed.position) {  // the ranges of two leaders overlap
-      feed.history.add(change.key, change.version);
+    if (change.version.index() > relay.position) {  // the ranges of two leaders overlap
+      relay.history.add(change.key, change.version);
       deps_.tracking.on_remote_change(id, change.key, change.is_exact ? change.version : Version());
     }
   }
-  if (range->through >= feed.position) {
-    feed.position = range->through;
-    feed.confirmed_at = range->is_heartbeat ? now : feed.confirmed_at;
+  if (range->through >= relay.position) {
+    relay.position = range->through;
+    relay.confirmed_at = range->is_heartbeat ? now : relay.confirmed_at;
   }
   wake_waiters();
 }
 
-RemoteTracking::Feeds::iterator RemoteTracking::drop(Feeds::iterator feed) {
+RemoteTracking::Relays::iterator RemoteTracking::drop(Relays::iterator relay) {
   if (!KVORUM_MUTANT(kCacheOverGap)) {
-    feed->second.is_used ? deps_.tracking.invalidate_all() : deps_.tracking.invalidate_broadcast();
+    relay->second.is_used ? deps_.tracking.invalidate_all() : deps_.tracking.invalidate_broadcast();
   }
-  return feeds_.erase(feed);
+  return relays_.erase(relay);
 }
 
 void RemoteTracking::tick() {
   const auto now = deps_.runtime.now().mono;
-  for (auto feed = feeds_.begin(); feed != feeds_.end();) {
-    feed = now - feed->second.confirmed_at >= Tracking::kMaxLag ? drop(feed) : std::next(feed);
+  for (auto relay = relays_.begin(); relay != relays_.end();) {
+    relay = now - relay->second.confirmed_at >= Tracking::kMaxLag ? drop(relay) : std::next(relay);
   }
   // Other connections may still read such a partition, through another of its replicas.
   if (wanted_since_ && now - checked_at_ >= Tracking::kMaxLag && !KVORUM_MUTANT(kCacheOverGap)) {
     checked_at_ = now;
-    if (!missing_feeds().empty()) {
+    if (!missing_relays().empty()) {
       deps_.tracking.invalidate_broadcast();
     }
   }
   std::erase_if(local_, [this](const auto& entry) { return replica_of(entry.first) == nullptr; });
   std::size_t bytes = 0;
-  for (const auto& [id, feed] : feeds_) {
-    bytes += kTreeNodeBytes<Feeds::value_type> + feed.history.memory_bytes();
+  for (const auto& [id, relay] : relays_) {
+    bytes += kTreeNodeBytes<Relays::value_type> + relay.history.memory_bytes();
   }
   for (const auto& [id, history] : local_) {
     bytes += kTreeNodeBytes<ChangeHistory> + history.memory_bytes();
@@ -173,8 +173,8 @@ void RemoteTracking::wake_waiters() {
 
 bool RemoteTracking::admits(Session& session, std::span<const ReplyPosition> positions) {
   for (const auto& position : positions) {
-    const auto* const feed = position.path != Path::kNone ? feed_of(position.partition) : nullptr;
-    if (feed != nullptr && feed->position < position.index) {
+    const auto* const relay = position.path != Path::kNone ? relay_of(position.partition) : nullptr;
+    if (relay != nullptr && relay->position < position.index) {
       waiters_.insert(session.id);
       return false;
     }
@@ -214,9 +214,9 @@ void RemoteTracking::track(const Session& session, const ReplyPosition& position
   const bool has_replied = position.path != Path::kNone;
   const ChangeHistory* history = nullptr;
   std::optional<PartitionId> monitored;
-  if (auto* const feed = has_replied ? feed_of(id) : nullptr) {
-    feed->is_used = true;
-    history = &feed->history;
+  if (auto* const relay = has_replied ? relay_of(id) : nullptr) {
+    relay->is_used = true;
+    history = &relay->history;
   } else if (const auto* const replica = has_replied ? replica_of(id) : nullptr) {
     monitored = id;
     history = &local_.try_emplace(id, replica->machine().applied()).first->second;

@@ -1,9 +1,9 @@
 // Client-side caching of forwarded reads. The leader of each placed partition sends its changed
-// keys to this node (change_source.h), which calls them the partition's *feed*.
+// keys to this node (change_source.h). This is the partition's *change relay*.
 //
-// A reply waits until the feed has reached its log position, so earlier invalidations precede it.
-// If the feed is ahead and has changed a key since, the key is invalidated right after the reply.
-// So is every key of a partition without a feed. A gap or a silent feed invalidates everything.
+// A reply waits until the relay has reached its log position, so earlier invalidations precede it.
+// If the relay is ahead and has changed a key since, the key is invalidated right after the reply.
+// So is every key of a partition without a relay. A gap or a silent relay invalidates everything.
 #pragma once
 
 #include <map>
@@ -50,10 +50,10 @@ class RemoteTracking final : public ReplyGate, public KeyObserver {
 
   explicit RemoteTracking(const Deps& deps);
 
-  // Starts or ends the feeds, according to the clients. Returns whether this node wants them.
+  // Starts or ends the relays, according to the clients. Returns whether this node wants them.
   bool update();
-  // Whether the feeds have begun, or are overdue. If not, the connection is woken later.
-  bool await_feeds(ConnId conn);
+  // Whether the relays have begun, or are overdue. If not, the connection is woken later.
+  bool await_relays(ConnId conn);
   // After the reply to a forwarded request with tracked reads.
   void on_read(const Session& session, const Request& request);
   void on_disconnect(ConnId conn) { positions_.erase(conn); }
@@ -69,27 +69,27 @@ class RemoteTracking final : public ReplyGate, public KeyObserver {
   void on_state_replaced(PartitionId partition) override { local_.erase(partition); }
 
  private:
-  struct Feed {
+  struct ChangeRelay {
     Index position;  // all changes up to here have been received
     ChangeHistory history;
     Instant confirmed_at;
     bool is_used = false;  // clients may have cached keys of it
   };
-  using Feeds = std::map<PartitionId, Feed>;
+  using Relays = std::map<PartitionId, ChangeRelay>;
 
   // Null if this node does not serve the partition itself.
   const Partition* replica_of(PartitionId id) const;
-  Feed* feed_of(PartitionId id);
-  std::vector<PartitionId> missing_feeds() const;
+  ChangeRelay* relay_of(PartitionId id);
+  std::vector<PartitionId> missing_relays() const;
   void receive(const RelayRecord& record);
-  Feeds::iterator drop(Feeds::iterator feed);
+  Relays::iterator drop(Relays::iterator relay);
   void track(const Session& session, const ReplyPosition& position, ByteView key);
   void wake_waiters();
 
   Deps deps_;
   std::optional<Instant> wanted_since_;
-  Instant checked_at_;  // for missing feeds
-  Feeds feeds_;
+  Instant checked_at_;  // for missing relays
+  Relays relays_;
   std::map<PartitionId, ChangeHistory> local_;
   std::map<ConnId, std::vector<ReplyPosition>> positions_;  // of the reply that is being written
   std::set<ConnId> waiters_;

@@ -55,14 +55,14 @@ Result<void> set_caching(TrackingMode& mode, ByteView choice) {
   return {};
 }
 
-// The reply to CLIENT TRACKING ON while the node's feeds begin.
+// The reply to CLIENT TRACKING ON while the node's relays begin.
 class TrackingStart final : public Request {
  public:
   TrackingStart(Sessions& sessions, Tracking& tracking, RemoteTracking& remote)
       : sessions_(sessions), tracking_(tracking), remote_(remote) {
     timeout = kNoTimeout;
   }
-  bool ready(Session& session) override { return remote_.await_feeds(session.id); }
+  bool ready(Session& session) override { return remote_.await_relays(session.id); }
   void reply(Session& session) override {
     tracking_.confirm(session.id);
     sessions_.reply(session).status("OK");
@@ -83,7 +83,7 @@ Result<RequestPtr> TrackingCommands::run(Session& session, Args args) {
   };
   if (subcommand == "tracking" && args.size() >= 3) {
     return configure(session, args.subspan(2)).map([&]() -> RequestPtr {
-      if (session.pubsub.tracking.gate != nullptr && !remote_.await_feeds(session.id)) {
+      if (session.pubsub.tracking.gate != nullptr && !remote_.await_relays(session.id)) {
         return std::make_unique<TrackingStart>(sessions_, tracking_, remote_);
       }
       tracking_.confirm(session.id);

@@ -1,5 +1,5 @@
 // CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. They take effect when they are dispatched,
-// so they do not interrupt a pipeline. Only the first tracking clients of a node wait for feeds.
+// so they do not interrupt a pipeline. Only the first tracking clients of a node wait for relays.
 #pragma once
 
 #include "node/cluster/keyspaces.h"

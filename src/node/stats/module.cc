@@ -113,7 +113,7 @@ StatsModule::StatsModule(const Deps& deps)
               deps.members.command, deps.sessions, deps.ordered.groups}),
       config(deps.cluster.settings),
       script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
-                      deps.dispatch.feed) {
+                      deps.dispatch.monitor) {
   define_settings(deps);
   deps.staleness.summarize_with([this] {
     health.observe();

@@ -23,11 +23,11 @@ void ScriptNodeCommands::on_call(PartitionId partition, Args args, CallResult re
     return;
   }
   stats_.on_script_call(row, result == CallResult::kFailed);
-  if (!feed_.wants_script_calls()) {
+  if (!monitor_.wants_script_calls()) {
     return;
   }
   const Fiber::NoYield no_yield;
-  feed_.publish_script_call(partition, args);
+  monitor_.publish_script_call(partition, args);
 }
 
 void ScriptNodeCommands::run(PartitionId partition, Args args, ReplyWriter& reply) const {

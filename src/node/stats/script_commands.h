@@ -4,7 +4,7 @@
 
 #include "kv/node_host.h"
 #include "node/cluster/metadata.h"
-#include "node/dispatch/command_feed.h"
+#include "node/dispatch/command_monitor.h"
 #include "node/stats/command_stats.h"
 #include "node/stats/info.h"
 #include "node/stats/saves.h"
@@ -14,8 +14,8 @@ namespace kvorum::node {
 class ScriptNodeCommands final : public kv::NodeHost {
  public:
   ScriptNodeCommands(const Metadata& metadata, const Info& info, const Saves& saves,
-                     CommandStats& stats, CommandFeed& feed)
-      : metadata_(metadata), info_(info), saves_(saves), stats_(stats), feed_(feed) {}
+                     CommandStats& stats, CommandMonitor& monitor)
+      : metadata_(metadata), info_(info), saves_(saves), stats_(stats), monitor_(monitor) {}
 
   bool names_keyspace_of(PartitionId partition, ByteView keyspace) const override;
   void run(PartitionId partition, Args args, ReplyWriter& reply) const override;
@@ -26,7 +26,7 @@ class ScriptNodeCommands final : public kv::NodeHost {
   const Info& info_;
   const Saves& saves_;
   CommandStats& stats_;
-  CommandFeed& feed_;
+  CommandMonitor& monitor_;
 };
 
 }  // namespace kvorum::node

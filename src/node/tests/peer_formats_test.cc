@@ -20,7 +20,7 @@
 #include "node/blocking/messages.h"
 #include "node/cluster/metadata_change.h"
 #include "node/cluster/peer_request.h"
-#include "node/dispatch/command_feed.h"
+#include "node/dispatch/command_monitor.h"
 #include "node/dispatch/replica_waits.h"
 #include "node/eviction/access_tracker.h"
 #include "node/eviction/coldness.h"

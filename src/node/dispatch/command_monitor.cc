@@ -1,4 +1,4 @@
-#include "node/dispatch/command_feed.h"
+#include "node/dispatch/command_monitor.h"
 
 #include <fmt/format.h>
 
@@ -52,7 +52,7 @@ bool wants_remote_calls(const Session& monitor) { return monitor.door != Door::k
 
 }  // namespace
 
-void CommandFeed::subscribe(Session& session) {
+void CommandMonitor::subscribe(Session& session) {
   session.client.monitors = true;
   if (std::ranges::find(subscribers_, session.id) == subscribers_.end()) {
     subscribers_.push_back(session.id);
@@ -61,7 +61,7 @@ void CommandFeed::subscribe(Session& session) {
   request_script_calls();
 }
 
-void CommandFeed::publish_command(const Session& sender, Args args) {
+void CommandMonitor::publish_command(const Session& sender, Args args) {
   const auto& spec = *find_command(args[0]);
   auto conns = receivers(sender.keyspace, spec);
   if (spec.handler == Handler::kReset) {  // a client that leaves expects the reply to that next
@@ -72,7 +72,7 @@ void CommandFeed::publish_command(const Session& sender, Args args) {
   }
 }
 
-void CommandFeed::publish_script_call(PartitionId partition, Args args) {
+void CommandMonitor::publish_script_call(PartitionId partition, Args args) {
   const auto* const keyspace = cluster_.metadata.keyspace_of(partition);
   const auto line = keyspace != nullptr ? format_line(keyspace->id, "lua", args) : std::string();
   if (line.empty()) {
@@ -90,7 +90,7 @@ void CommandFeed::publish_script_call(PartitionId partition, Args args) {
   }
 }
 
-void CommandFeed::tick() {
+void CommandMonitor::tick() {
   const auto now = runtime_.now().mono;
   relayed_bytes_ = 0;
   std::erase_if(watchers_, [&](const auto& entry) {
@@ -102,7 +102,7 @@ void CommandFeed::tick() {
   }
 }
 
-bool CommandFeed::on_query(const Query& query) {
+bool CommandMonitor::on_query(const Query& query) {
   if (decode_message<ScriptCallsRequest>(query.command)) {
     watchers_[query.from] = runtime_.now().mono + 3 * kFeedRenewalInterval;
     return true;
@@ -116,7 +116,7 @@ bool CommandFeed::on_query(const Query& query) {
   return call.has_value();
 }
 
-void CommandFeed::request_script_calls() {
+void CommandMonitor::request_script_calls() {
   const auto wants = [this](ConnId conn) { return wants_remote_calls(sessions_.at(conn)); };
   if (std::ranges::none_of(subscribers_, wants) || !cluster_.version.allows(kReplicaQueriesSince)) {
     return;
@@ -125,14 +125,14 @@ void CommandFeed::request_script_calls() {
   broadcast(cluster_, ScriptCallsRequest{});
 }
 
-void CommandFeed::forget_ended() {
+void CommandMonitor::forget_ended() {
   std::erase_if(subscribers_, [this](ConnId conn) {
     const auto* const session = sessions_.find(conn);
     return session == nullptr || !session->client.monitors || session->ends;
   });
 }
 
-std::vector<ConnId> CommandFeed::receivers(KeyspaceId keyspace, const CommandSpec& spec) {
+std::vector<ConnId> CommandMonitor::receivers(KeyspaceId keyspace, const CommandSpec& spec) {
   forget_ended();
   auto conns = subscribers_;
   std::erase_if(conns, [&](ConnId conn) {
@@ -144,7 +144,7 @@ std::vector<ConnId> CommandFeed::receivers(KeyspaceId keyspace, const CommandSpe
   return conns;
 }
 
-std::string CommandFeed::format_line(KeyspaceId keyspace, ByteView address, Args args) const {
+std::string CommandMonitor::format_line(KeyspaceId keyspace, ByteView address, Args args) const {
   const auto* const spec = find_command(args[0]);
   // A mistyped ACL subcommand may contain a password.
   if (row_of(*spec, args).acl.find("@admin") != ByteView::npos || spec->handler == Handler::kAcl ||

@@ -33,10 +33,10 @@ struct ScriptCallNotice {
   }
 };
 
-class CommandFeed {
+class CommandMonitor {
  public:
-  CommandFeed(Runtime& runtime, Sessions& sessions, ClusterModule& cluster,
-              const GroupDirectory& groups)
+  CommandMonitor(Runtime& runtime, Sessions& sessions, ClusterModule& cluster,
+                 const GroupDirectory& groups)
       : runtime_(runtime), sessions_(sessions), cluster_(cluster), groups_(groups) {}
 
   // It ends when the connection closes or its flag is reset.
