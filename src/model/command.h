@@ -116,7 +116,7 @@ constexpr bool is_transaction(Op op) {
 
 // Cluster versions (node/version.h): the newest one that this program can read, and the first one
 // that runs and snapshots name.
-inline constexpr std::uint32_t kNewestVersion = 19;
+inline constexpr std::uint32_t kNewestVersion = 20;
 inline constexpr std::uint32_t kFirstNamedVersion = 6;
 inline constexpr std::uint32_t kScriptUsesSince = 8;  // kMarksUse
 // The version of unfinished formats. A node offers it only with --preview.

@@ -73,6 +73,7 @@ inline constexpr std::uint32_t kStoredDigestsSince = 18;
 inline constexpr std::uint32_t kGrowthLimitsSince = 19;  // kLimitsGrowth
 inline constexpr std::uint32_t kCommitOffersSince = 19;
 inline constexpr std::uint32_t kFollowerLeasesSince = 19;  // leaseholders=all
+inline constexpr std::uint32_t kFeedsSince = 20;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);
