@@ -1,0 +1,61 @@
+// What a table knows of its change feed (kv/feed.h): the stored record, and the keys that the
+// running command has touched.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "base/bytes.h"
+#include "model/entry.h"
+#include "model/feed.h"
+
+namespace kvorum::kv {
+
+// Never modified: a flush replaces it. While a table has one, its key is a stream without a TTL
+// whose chunks are all in memory.
+struct Feed {
+  // It sorts before the chunks, so that loading knows which of them must stay in memory.
+  static constexpr ByteView kStoreKey = "a";
+
+  Bytes key;
+  FeedDefinition definition;
+  std::uint64_t collection = 0;  // the stream's Large::id(), which differs between replicas
+
+  Bytes encode() const;
+  static std::optional<Feed> decode(ByteView bytes);
+  std::uint64_t digest() const;  // without `collection`
+};
+
+// Keys with the versions that they had before their first change. All of it may yield.
+class TouchedKeys {
+ public:
+  // `before` is 0 if the key is absent.
+  void add(ByteView key, Version before);
+  bool empty() const { return touches_.empty(); }
+  void clear();
+
+  // Sorts by key, and keeps only the first touch of each.
+  void sort();
+  template <class Visit>
+  void each(Visit visit) const {
+    for (const auto& touch : touches_) {
+      visit(key_of(touch), touch.before);
+    }
+  }
+
+ private:
+  struct Touch {
+    std::size_t offset = 0;  // in keys_; higher for each later touch
+    std::size_t size = 0;
+    Version before;
+  };
+
+  ByteView key_of(const Touch& touch) const { return {keys_.data() + touch.offset, touch.size}; }
+
+  Bytes keys_;  // one buffer, so that freeing a million keys takes no time
+  std::vector<Touch> touches_;
+};
+
+}  // namespace kvorum::kv

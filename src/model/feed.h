@@ -1,0 +1,46 @@
+// The definition of a change feed: a stream to which a partition appends each change of its keys
+// (kv/feed.h).
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "base/bytes.h"
+
+namespace kvorum {
+
+// Logged and stored as the bits of FeedDefinition::events.
+enum class FeedEvent : std::uint8_t { kPut = 1, kDel = 2, kExpired = 4, kEvicted = 8 };
+inline constexpr std::array kFeedEvents{FeedEvent::kPut, FeedEvent::kDel, FeedEvent::kExpired,
+                                        FeedEvent::kEvicted};
+inline constexpr std::uint8_t kAllFeedEvents = 15;
+
+// As in an entry, and after EVENTS.
+ByteView name_of(FeedEvent event);
+
+// Of MAXBYTES.
+inline constexpr std::uint64_t kMinFeedBytes = std::uint64_t{1} << 10;
+inline constexpr std::uint64_t kDefaultFeedBytes = std::uint64_t{16} << 20;
+inline constexpr std::uint64_t kMaxFeedBytes = std::uint64_t{256} << 20;
+// Every write is compared with every prefix.
+inline constexpr std::size_t kMaxFeedPrefixes = 256;
+
+struct FeedDefinition {
+  std::vector<Bytes> prefixes = {};  // empty: all keys
+  std::uint8_t events = kAllFeedEvents;
+  bool has_values = false;
+  std::uint64_t max_bytes = kDefaultFeedBytes;
+
+  bool has(FeedEvent event) const { return (events & static_cast<std::uint8_t>(event)) != 0; }
+  bool covers(ByteView key) const;
+  bool operator==(const FeedDefinition&) const = default;
+};
+
+// The second argument of Op::kCreateFeed.
+Bytes encode_feed(const FeedDefinition& definition);
+// Empty if the bytes are malformed, or a field is outside its limits.
+std::optional<FeedDefinition> decode_feed(ByteView bytes);
+
+}  // namespace kvorum
