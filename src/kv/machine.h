@@ -30,6 +30,7 @@ namespace kvorum::kv {
 
 class Scripts;
 class Table;
+struct Feed;
 struct KeyRef;
 
 // Rows that one kScan or kDump looks at, however many it is asked for, so that no read takes long.
@@ -168,6 +169,8 @@ class Machine {
   // Whether its reply or result would now be larger than that.
   bool exceeds(const Command& command, std::size_t bytes) const;
   const Table& table() const;
+  // The partition's change feed, or null. While the machine is locked, it may not be committed.
+  const Feed* feed() const;
   // Of the live row; packed 0: there is none.
   Version version_of(ByteView key) const;
   // Also while it is locked, so the answer may reflect a change that is then undone.

@@ -63,6 +63,9 @@ enum class Op : std::uint8_t {
   kCatalogRemove = 36,   // args name [old ...]; number = a Removal, number2 = the next partition
   kCatalogFence = 37,    // number = a revision, number2 = that of a SCRIPT FLUSH, or 0
   kCatalogRestore = 38,  // args old names, CheckedLibrary ...; number = a RestorePolicy
+  // From cluster version 20 on, and never inside another command (kv/feed.h).
+  kCreateFeed = 39,  // args CREATE key [option ...]; number = MAXBYTES (model/feed.h)
+  kDropFeed = 40,    // args DROP key
   // Reads: served from the applied state, never logged. PeerOp has some numbers of this range.
   kGet = 64,         // args key
   kMGet = 65,        // args key ...
@@ -92,6 +95,7 @@ enum class Op : std::uint8_t {
   // The stored reply of a KV.ONCE write: number = client id, number2 = sequence; args user, and the
   // text of the kUnknown error that it returns if there is none.
   kOnceReply = 113,
+  kFeedInfo = 131,  // args [INFO]; an array with a map for the partition's feed, if any
 };
 
 enum class RestorePolicy : std::uint8_t { kAppend = 1, kReplace, kFlush };  // of FUNCTION RESTORE
@@ -103,6 +107,7 @@ constexpr bool opens_or_closes_client(Op op) {
   return op == Op::kOpenClient || op == Op::kCloseClient || op == Op::kUserClient;
 }
 
+constexpr bool changes_feed(Op op) { return op == Op::kCreateFeed || op == Op::kDropFeed; }
 constexpr bool changes_scripts(Op op) { return op >= Op::kLoadScript && op <= Op::kDropLibraries; }
 // Whether it loads or caches scripts or libraries.
 constexpr bool adds_code(Op op) {
@@ -139,6 +144,8 @@ enum CommandFlag : std::int32_t {
   kIfEqual = 1 << 4,     // kSet
   kEvicts = 1 << 4,      // kDel: for maxmemory
   kHasAccess = 1 << 4,   // OBJECT IDLETIME and FREQ: number2 is the reply
+  kWriteOnly = 1 << 4,   // XCLAIM, XAUTOCLAIM: the caller may not read the key
+  kConfirmed = 1 << 4,   // XREAD: this replica has every change that the caller can have seen
   kFromRadius = 1 << 4,  // GEOSEARCHSTORE: the client sent GEORADIUS with STORE
   kOnlyLoads = 1 << 4,   // EVAL, kCacheScript: SCRIPT LOAD in a transaction, from version 7 on
   // A transaction or KV.ONCE, on its way to the leader: its keyspace is at its own maxmemory, so

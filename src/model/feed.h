@@ -5,13 +5,15 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/error.h"
 
 namespace kvorum {
 
-// Logged and stored as the bits of FeedDefinition::events.
+// Stored as the bits of FeedDefinition::events.
 enum class FeedEvent : std::uint8_t { kPut = 1, kDel = 2, kExpired = 4, kEvicted = 8 };
 inline constexpr std::array kFeedEvents{FeedEvent::kPut, FeedEvent::kDel, FeedEvent::kExpired,
                                         FeedEvent::kEvicted};
@@ -38,9 +40,18 @@ struct FeedDefinition {
   bool operator==(const FeedDefinition&) const = default;
 };
 
-// The second argument of Op::kCreateFeed.
+struct FeedRequest {
+  FeedDefinition definition;
+  bool is_per_partition = false;  // PARTITION
+};
+
+// Parses the arguments of Op::kCreateFeed. The node logs the resulting max_bytes as
+// Command::number, and replicas pass that back, so that the log does not depend on size units.
+Result<FeedRequest> parse_feed_request(std::span<const ByteView> args,
+                                       std::optional<std::uint64_t> logged_max_bytes = {});
+
+// As it is stored.
 Bytes encode_feed(const FeedDefinition& definition);
-// Empty if the bytes are malformed, or a field is outside its limits.
 std::optional<FeedDefinition> decode_feed(ByteView bytes);
 
 }  // namespace kvorum

@@ -42,6 +42,10 @@ StreamId last_stream_id(const Table& table, ByteView key);
 // Whether the key is a stream with an entry above `id`.
 bool has_entries_after(const Table& table, ByteView key, StreamId id);
 
+// Whether the key is a change feed that cannot continue after `position`, because it lacks that
+// entry. A position above its last ID counts only if `is_confirmed`: a replica may lag.
+bool has_feed_gap(const Table& table, ByteView key, StreamId position, bool is_confirmed);
+
 enum class GroupState : std::uint8_t { kGone, kCaughtUp, kHasUndelivered };
 // kGone also if the key is not a stream.
 GroupState group_state(const Table& table, ByteView key, ByteView group);

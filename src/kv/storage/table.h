@@ -6,6 +6,7 @@
 #include <boost/unordered/unordered_map.hpp>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <span>
 #include <unordered_map>
@@ -18,6 +19,7 @@
 #include "kv/storage/deadlines.h"
 #include "kv/storage/deletions.h"
 #include "kv/storage/expiring_hashes.h"
+#include "kv/storage/feed_state.h"
 #include "kv/storage/field_ttls.h"
 #include "kv/storage/large.h"
 #include "kv/storage/rows.h"
@@ -145,8 +147,8 @@ class Table {
   // it is a large collection, and its chunks, which come first, are not all there.
   bool load(const KeyRef& key, const StoredRow& row, bool cold);
   bool load_chunk(ByteView key, ByteView value, bool cold);
-  // Whether all chunks that came belong to a row.
-  bool is_loaded() const { return loaded_.empty(); }
+  // Whether all chunks that came belong to a row, and the feed has its stream.
+  bool is_loaded() const;
 
   // Rows, and chunks, that are on the disk alone; whoever needs a value must restore() it first.
   std::size_t cold() const { return rows_.cold() + cold_chunks_; }
@@ -179,6 +181,16 @@ class Table {
 
   Deletions& deletions() { return deletions_; }
   const Deletions& deletions() const { return deletions_; }
+
+  // Null if it has no change feed (kv/feed.h). drop() removes it.
+  const std::shared_ptr<const Feed>& feed() const { return feed_; }
+  void set_feed(std::shared_ptr<const Feed> feed) { feed_ = std::move(feed); }
+  bool is_feed(ByteView key) const { return feed_ != nullptr && feed_->key == key; }
+  // While it is on, the keys that the feed covers are added to touched_keys() before they change.
+  void collect_touched_keys(bool on) { collects_touched_keys_ = on; }
+  TouchedKeys& touched_keys() { return touched_keys_; }
+  // What an evaluation, which appends nothing, can predict.
+  std::uint64_t digest_without_feed() const;
 
   const Rows& rows() const { return rows_; }
   std::size_t size() const { return rows_.live(); }
@@ -227,6 +239,10 @@ class Table {
   void include(const KeyRef& ref, const Row& row);
   const Large* large_of_collection(const Row& row) const;
   void note_before(const Spot& spot);
+  void note_for_feed(const Spot& spot);
+  bool is_feed_collection(std::uint64_t id) const {
+    return feed_ != nullptr && feed_->collection == id;
+  }
   void note_length(const KeyRef& ref, const Row& row);
   // Brackets of a change to a row that a reader sees before, or after it.
   void before_change(const Spot& spot);
@@ -271,6 +287,9 @@ class Table {
   unsigned laps_ = 0;       // times that it came round since it last found a row to make cold
   Undo* undo_ = nullptr;    // whoever notes how rows were
   KeyListener* listener_ = nullptr;
+  std::shared_ptr<const Feed> feed_;
+  bool collects_touched_keys_ = false;
+  TouchedKeys touched_keys_;
   mutable MemoryScope* memory_scope_ = nullptr;
   mutable MemoryObserver* memory_observer_ = nullptr;
   mutable SketchCounts sketch_counts_;
