@@ -413,6 +413,11 @@ inline constexpr Corner kCommonCorners[] = {
     {"distant-pages",
      "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "
      "transfer=5 transfer_kb=4096"},
+    // Replicas restart from checkpoints in which several keys share a deadline, and the feed is
+    // trimmed past slow readers.
+    {"feeds",
+     "feeds=1 feed_kb=16 checkpoint_ms=50 log_keep_kb=1 crash_ms=400 fault_for_ms=100 "
+     "request_timeout_ms=1000 faults_end_ms=6000"},
     // A stronger policy reaches some nodes late.
     {"late-policies",
      "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "
