@@ -46,6 +46,7 @@ class Guides(ClusterTest):
         "developing/queues.md": 5,
         "developing/pubsub.md": 12,
         "developing/http.md": 10,
+        "developing/feeds.md": 19,
     }
 
     def test_one_after_the_other_on_the_same_cluster(self):
