@@ -10,6 +10,7 @@
 #include "base/work.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/effects.h"
+#include "kv/feed.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
 #include "kv/number.h"
@@ -30,7 +31,9 @@ constexpr std::size_t kMaxOnceClients = 16384;
 constexpr std::size_t kKeptPrepared = 1024;
 constexpr std::size_t kKeptArgs = 64;
 
-bool may_be_numbered(Op op) { return !is_once(op) && !opens_or_closes_client(op); }
+bool may_be_numbered(Op op) {
+  return !is_once(op) && !opens_or_closes_client(op) && !changes_feed(op);
+}
 
 }  // namespace
 
@@ -44,12 +47,19 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   CHECK_EQ(entry.index, state_->applied.next());
   state_->applied = entry.index;
   state_->term = entry.term;
-  state_->table.deletions().begin_entry(entry.index);
+  auto& table = state_->table;
+  CHECK(table.touched_keys().empty());
+  table.collect_touched_keys(true);
+  table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
-  expire_fields(state_->table, state_->log_time, entry.index);
+  expire_fields(table, state_->log_time, entry.index);
+  if (!table.touched_keys().empty()) {
+    append_changes(table, FeedEvent::kExpired, expiry_version(entry.index), state_->log_time);
+  }
   if (entry.type == EntryType::kCommands) {
     state_->apply_runs(*entry.payload, entry.index, observer);
   }
+  table.collect_touched_keys(false);
 }
 
 void Machine::pass_over(const Entry& entry) {
@@ -216,6 +226,10 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
     const auto digest_before = table.digest();
     execute(command, first_keys[at], {version, observer.before(head.client, seq, command)});
     changes += table.digest() != digest_before ? 1 : 0;
+    if (!table.touched_keys().empty()) [[unlikely]] {
+      const bool evicts = command.op == Op::kDel && command.has(kEvicts);
+      append_changes(table, evicts ? FeedEvent::kEvicted : FeedEvent::kDel, version, log_time);
+    }
     observer.after(head.client, seq, version);
   }
   return true;
@@ -225,10 +239,17 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
   if (!well_formed(command)) {
     return place.reply.error({ErrorCode::kGeneric, "malformed command"});
   }
+  if (table.feed() != nullptr &&
+      refuse_feed_use(command, table, FeedCaller::kDirect, place.reply)) {
+    return;
+  }
   switch (command.op) {
+    case Op::kCreateFeed:
+    case Op::kDropFeed:
+      return change_feed(command, table, place.version, log_time, place.reply);
     case Op::kFlush:
       if (scripts.missing == nullptr) {  // a script on trial may find more than it will
-        flush(command);
+        flush(command, place.version);
       }
       return place.reply.status("OK");
     case Op::kOpenClient:
@@ -239,8 +260,10 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
       return execute_for_client(command, place, [&](const Command& inner) {
         Bytes kept;
         ReplyRecorder recorder(kept);
-        execute(inner, KeyRef(inner.args.empty() ? ByteView() : inner.args[0]),
-                {place.version, recorder});
+        if (!refuse_feed_use(inner, table, FeedCaller::kNested, recorder)) {
+          execute(inner, KeyRef(inner.args.empty() ? ByteView() : inner.args[0]),
+                  {place.version, recorder});
+        }
         return kept;
       });
     case Op::kEffects:
@@ -260,11 +283,13 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
   }
 }
 
-void Machine::State::flush(const Command& command) {
+void Machine::State::flush(const Command& command, Version version) {
   if (checkpoint) {
     checkpoint->encoder.encode(INT64_MAX);
   }
+  const FeedRestart feed(table);
   garbage.push_back(table.drop(!legacy::flushes_absent_keys(command)));
+  feed.start_in(table, version, log_time);
   dropped = dropped.value_or(generation);
   generation = generation.next();
   // Clients live on, but their rows on disk go with the old generation.
@@ -428,6 +453,7 @@ Version Machine::refusal_of(ClientId client, std::uint64_t seq) const {
 }
 
 const Table& Machine::table() const { return state_->table; }
+const Feed* Machine::feed() const { return state_->table.feed().get(); }
 Index Machine::applied() const { return locked_ ? locked_->applied : state_->applied; }
 Term Machine::applied_term() const { return locked_ ? locked_->term : state_->term; }
 WallMs Machine::log_time() const { return locked_ ? locked_->log_time : state_->log_time; }

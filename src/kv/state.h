@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -44,7 +45,7 @@ struct Machine::State {
   void prefetch_elements(std::span<const Command> commands) const;
   bool apply_run(const RunHead& head, Version first, Observer& observer);
   void execute(const Command& command, const KeyRef& first, Place place);
-  void flush(const Command& command);
+  void flush(const Command& command, Version version);
   void open_client(ClientId id, ByteView user, ReplyWriter& reply);
   // Runs the command inside a KV.ONCE, and returns its recorded reply.
   using RunInner = std::function<Bytes(const Command&)>;
@@ -77,6 +78,7 @@ struct Machine::State {
   std::vector<KeyRef> first_keys;        // of the next few of them
   std::vector<Rows> garbage;             // what FLUSHDB left behind, freed in slices
   Scripts scripts;
+  std::shared_ptr<const Feed> stored_feed;  // as of the last checkpoint
   Scrubber scrubber;
   bool digest_mismatch = false;
   bool has_stored_digest = false;

@@ -97,6 +97,7 @@ void run_and_undo(const Entry& entry, const Machine::EachRead& each_read, Machin
     return;
   }
   const auto scripts = state.scripts;
+  const auto feed = state.table.feed();
   {
     Undo undo(state.table);
     const Trial trial(state.table, state.scripts, missing);
@@ -116,6 +117,7 @@ void run_and_undo(const Entry& entry, const Machine::EachRead& each_read, Machin
     }
     undo.roll_back();
   }
+  state.table.set_feed(feed);
   const auto steps_taken = state.scripts.steps;
   state.scripts = scripts;
   state.scripts.steps = steps_taken;

@@ -82,4 +82,8 @@ struct Version {
   friend auto operator<=>(const Version&, const Version&) = default;
 };
 
+// Of what an entry's stamp expires: below the versions of its commands, so that WATCH notices both
+// changes.
+inline Version expiry_version(Index index) { return {Version::at(index, 0).packed - 1}; }
+
 }  // namespace kvorum

@@ -6,6 +6,7 @@
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
 #include "kv/commands/many_keys.h"
+#include "kv/feed.h"
 #include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
 #include "kv/nominal_size.h"
@@ -159,6 +160,7 @@ constexpr std::size_t kMany = SIZE_MAX;
     case Op::kScan:
     case Op::kDropLibraries:
     case Op::kLibraries:
+    case Op::kFeedInfo:
       return {0, 1};
     case Op::kPersist:
     case Op::kGetDel:
@@ -193,7 +195,10 @@ constexpr std::size_t kMany = SIZE_MAX;
     case Op::kStore:
     case Op::kCacheScript:
     case Op::kOnceReply:
+    case Op::kDropFeed:
       return {2, 2};
+    case Op::kCreateFeed:
+      return {2, kMany};
     case Op::kEffects:
       return {4, 4};
     case Op::kExecWatched:
@@ -424,6 +429,8 @@ void read_rest(const Command& command, const ReadStep& step) {
       return search(command, step);
     case Op::kDigest:
       return digest(step);
+    case Op::kFeedInfo:
+      return reply_feed_info(step.table, step.reply);
     case Op::kExecRead:
       return read_transaction(command, step);
     case Op::kSay:

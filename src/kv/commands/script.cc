@@ -12,6 +12,7 @@
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
 #include "kv/commands/string_match.h"
+#include "kv/feed.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/version5.h"
 #include "kv/number.h"
@@ -182,6 +183,10 @@ class Caller final : public script::v5::Host {
   }
 
   void run(const Command& command, ReplyWriter& reply) {
+    if (step_.target != nullptr &&
+        refuse_feed_use(command, step_.table, FeedCaller::kNested, reply)) {
+      return;
+    }
     const KeyRef first(command.args.empty() ? ByteView() : command.args[0]);
     if (is_write(command.op)) {
       return write(command, {*step_.target, step_.max_value_bytes, step_.now, step_.version, reply,

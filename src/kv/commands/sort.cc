@@ -4,6 +4,7 @@
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/feed.h"
 #include "kv/legacy/rules.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
@@ -227,6 +228,9 @@ namespace calls {
 
 void sort(const CallStep& step) {
   auto options = sort_options(step);
+  if (options && options->store && step.table.is_feed(*options->store)) {
+    return step.reply.error(feed_is_read_only());  // each_key() does not find this key
+  }
   auto items = options ? sortable(step) : std::nullopt;
   if (!items) {
     return;

@@ -160,6 +160,17 @@ Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGrou
   return consumer;
 }
 
+bool is_at_group_limit(const CallStep& step, ByteView key) {
+  const auto feed = step.table.is_feed(key) ? stream_at(step.table, key) : std::nullopt;
+  return feed && feed->group_bytes() > step.table.feed()->definition.max_bytes;
+}
+
+Error group_limit_error() {
+  return {ErrorCode::kOom,
+          "the consumer groups of this feed exceed its MAXBYTES; acknowledge pending entries, or "
+          "delete consumers or groups"};
+}
+
 std::uint64_t entries_up_to(const Stream& stream, StreamId id) {
   const auto& header = stream.header();
   if (header.entries_added == 0 || id == header.last_id ||

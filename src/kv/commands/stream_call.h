@@ -75,6 +75,11 @@ class Change : public StreamEditor {
 Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGroup& group,
                         ByteView name);
 
+// Whether the key is a change feed whose groups may get no more groups, consumers or pending
+// entries.
+bool is_at_group_limit(const CallStep& step, ByteView key);
+Error group_limit_error();
+
 // How many entries were ever added up to `id`. That is known only at the ends of the stream.
 std::uint64_t entries_up_to(const Stream& stream, StreamId id);
 // Moves the group to `id`, the next entry of the stream.

@@ -145,6 +145,15 @@ bool reserve_scanned(const CallStep& step, const FoundGroup& found, const ClaimO
           reserve_claimed(step, found, options));
 }
 
+Result<void> check_group_limit(const CallStep& step, const FoundGroup& found,
+                               const ClaimOptions& options) {
+  if (is_at_group_limit(step, step.arg(0)) &&
+      (options.force || !found.stream.consumer(found.group, step.arg(2)))) {
+    return tl::unexpected(group_limit_error());
+  }
+  return {};
+}
+
 // Transfers pending entries to the command's consumer.
 class Claimer {
  public:
@@ -231,6 +240,7 @@ void xclaim(const CallStep& step) {
   const auto found = existing_group(step, step.arg(0), step.arg(1));
   const auto options = parse_claim(step);
   if (!refused(step, found) && !refused(step, options) &&
+      !refused(step, check_group_limit(step, *found, *options)) &&
       reserve_listed(step, found->stream, *options)) {
     Claimer(step, found->group, *options).claim_listed();
   }
@@ -240,7 +250,9 @@ void xautoclaim(const CallStep& step) {
   using namespace streams;
   const auto options = parse_autoclaim(step);
   const auto found = existing_group(step, step.arg(0), step.arg(1));
-  if (!refused(step, options) && !refused(step, found) && reserve_scanned(step, *found, *options)) {
+  if (!refused(step, options) && !refused(step, found) &&
+      !refused(step, check_group_limit(step, *found, *options)) &&
+      reserve_scanned(step, *found, *options)) {
     Claimer(step, found->group, *options).claim_by_scan();
   }
 }

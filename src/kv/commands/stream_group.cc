@@ -40,6 +40,9 @@ void create_group(const CallStep& step, const std::optional<Stream>& stream,
   if (stream && stream->group(step.arg(2))) {
     return refuse(step, ErrorCode::kBusyGroup);
   }
+  if (is_at_group_limit(step, step.arg(1))) {
+    return step.reply.error(group_limit_error());
+  }
   ConsumerGroup group{step.arg(2), 0, *id, options.entries_read};
   Change(step, step.arg(1), Change::kGroups).save(group);
   notify(step, {kStreamEvents, "xgroup-create", step.arg(1)});
@@ -71,6 +74,9 @@ void set_group_id(const CallStep& step, const Stream& stream, ConsumerGroup grou
 void create_consumer(const CallStep& step, const Stream& stream, const ConsumerGroup& group) {
   if (stream.consumer(group, step.arg(3))) {
     return step.reply.integer(0);
+  }
+  if (is_at_group_limit(step, step.arg(1))) {
+    return step.reply.error(group_limit_error());
   }
   Change change(step, step.arg(1), Change::kGroups);
   touch_consumer(step, change, group, step.arg(3));

@@ -175,6 +175,9 @@ void xnack(const CallStep& step) {
   if (refused(step, found) || refused(step, ids)) {
     return;
   }
+  if (options->force && is_at_group_limit(step, step.arg(0))) {
+    return step.reply.error(group_limit_error());
+  }
   Change stream(step, step.arg(0), Change::kGroups);
   std::size_t released = 0;
   for (const auto id : *ids) {

@@ -1,6 +1,7 @@
 // XREAD and XREADGROUP.
 #include <tuple>
 
+#include "base/mutant.h"
 #include "kv/commands/stream_call.h"
 #include "kv/legacy/rules.h"
 
@@ -44,6 +45,30 @@ Result<StreamId> parse_read_id(const CallStep& step, const StreamRead& read, std
   return text == "$" || text == ">" ? kMaxStreamId : parse_id(text);
 }
 
+Result<void> check_feed_read(const CallStep& step, const StreamRead& read, const Source& source,
+                             ByteView id) {
+  const auto& feed = source.stream;
+  const auto group = read.group ? feed.group(*read.group) : std::nullopt;
+  const bool wants_new = source.after == kMaxStreamId;
+  bool has_gap = false;
+  if (!group) {
+    has_gap = id != "+" &&
+              has_feed_gap(step.table, source.key, source.after, step.command.has(kConfirmed));
+  } else if (wants_new && group->last_delivered == kMinStreamId) {
+    has_gap = feed.header().entries_added > feed.size() && !KVORUM_MUTANT(kSilentTrim);
+  } else if (wants_new) {
+    has_gap = has_feed_gap(step.table, source.key, group->last_delivered, false);
+  }
+  if (has_gap) {
+    return fail(ErrorCode::kGap);
+  }
+  if (group && is_at_group_limit(step, source.key) &&
+      ((wants_new && !read.no_ack) || !feed.consumer(*group, read.consumer))) {
+    return tl::unexpected(group_limit_error());
+  }
+  return {};
+}
+
 // Validates all keys and IDs, and returns the streams that exist. Nothing: it replied with an
 // error.
 std::optional<std::vector<Source>> find_sources(const CallStep& step, const StreamRead& read) {
@@ -60,6 +85,10 @@ std::optional<std::vector<Source>> find_sources(const CallStep& step, const Stre
     }
     if (*stream) {
       sources.push_back({key, **stream, *id});
+    }
+    if (step.table.is_feed(key) &&
+        refused(step, check_feed_read(step, read, sources.back(), step.arg(read.first_id + i)))) {
+      return std::nullopt;
     }
   }
   return sources;

@@ -1,6 +1,7 @@
 #include "kv/commands/stream_wait.h"
 
 #include "base/ascii.h"
+#include "base/mutant.h"
 #include "base/parse.h"
 #include "kv/legacy/rules.h"
 #include "kv/number.h"
@@ -121,6 +122,14 @@ StreamId last_stream_id(const Table& table, ByteView key) {
 bool has_entries_after(const Table& table, ByteView key, StreamId id) {
   const auto stream = stream_at(table, key);
   return stream && stream->header().newest_id > id;
+}
+
+bool has_feed_gap(const Table& table, ByteView key, StreamId position, bool is_confirmed) {
+  const auto feed = table.is_feed(key) ? stream_at(table, key) : std::nullopt;
+  if (!feed || position == kMinStreamId || position == kMaxStreamId || KVORUM_MUTANT(kSilentTrim)) {
+    return false;
+  }
+  return position > feed->header().last_id ? is_confirmed : !feed->find(position);
 }
 
 GroupState group_state(const Table& table, ByteView key, ByteView group) {

@@ -15,7 +15,9 @@ bool conditions_hold(const Command& transaction, const Table& table) {
   });
   return stayed_absent && each_condition(transaction, [&table](ByteView key, Version version) {
            const auto* row = table.find(key);
-           return (row != nullptr ? row->version() : Version()) == version ||
+           // An evaluation cannot know the feed's version.
+           return ((row != nullptr ? row->version() : Version()) == version &&
+                   !table.is_feed(key)) ||
                   KVORUM_MUTANT(kLoseCondition);
          });
 }
@@ -42,6 +44,8 @@ bool may_transact(const Command& transaction) {
       case Op::kForgetScripts:
       case Op::kLoadLibrary:
       case Op::kDropLibraries:
+      case Op::kCreateFeed:
+      case Op::kDropFeed:
       case Op::kOnce:
       case Op::kUserClient:
       case Op::kUserOnce:

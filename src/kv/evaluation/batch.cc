@@ -8,6 +8,7 @@
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/runner.h"
+#include "kv/feed.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
 #include "kv/opcodes.h"
@@ -22,9 +23,10 @@ constexpr std::size_t kMaxBatchBytes = std::size_t{8} << 20;
 // Commands whose keys are fetched, or keys that are expired, at a time.
 constexpr std::size_t kFetchAhead = 256;
 
-// Whether the savepoints of a batch cover all that a replayable command can change.
-bool can_be_undone(const Command& command) {
-  return !any_command(command, [](const Command& one) {
+// Whether the savepoints of a batch cover all that a replayable command can change, and a
+// rehearsal has the same result as applying it.
+bool can_be_undone(const Command& command, const Table& table) {
+  return !depends_on_feed(command, table) && !any_command(command, [](const Command& one) {
     return cmd::is_call(one.op)
                ? is_script(one)
                : one.op == Op::kFlush ||
@@ -161,7 +163,7 @@ class BatchEvaluation {
     if (!well_formed(command)) {
       encode(command, result.payload);  // applying refuses it
     } else if (!needs_evaluation(command)) {
-      closed_ = !can_be_undone(command);
+      closed_ = !can_be_undone(command, state_.table);
       if (!closed_) {
         rehearse(command, version);
       }

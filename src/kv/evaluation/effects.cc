@@ -151,7 +151,7 @@ bool may_take_long(const Command& read) {
 
 void Machine::State::apply_effects(const Command& wrapper, Place place) {
   const auto effects = *Effects::of(wrapper);
-  const bool matched_before = table.digest() == effects.digest_before;
+  const bool matched_before = table.digest_without_feed() == effects.digest_before;
   if (effects.tracks_deletions) {
     table.deletions().start_tracking();
   }
@@ -164,7 +164,7 @@ void Machine::State::apply_effects(const Command& wrapper, Place place) {
     });
   }
   const bool in_trial = scripts.missing != nullptr;
-  if (!in_trial && (!matched_before || table.digest() != effects.digest_after)) {
+  if (!in_trial && (!matched_before || table.digest_without_feed() != effects.digest_after)) {
     digest_mismatch = true;
   }
   if (!replay_in_steps(effects.reply, place.reply)) {

@@ -8,6 +8,7 @@
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/script_host.h"
+#include "kv/feed.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
 #include "kv/lookups.h"
@@ -96,7 +97,7 @@ Effects Runner::evaluate(const Command& command, const Command& outermost, Versi
   begin(version);
   extends_time_ = !legacy::has_fixed_time_limit(command);
   may_redirect_ = command.has(kMayRedirect);
-  const auto digest_before = table_->digest();
+  const auto digest_before = table_->digest_without_feed();
   const bool tracks = command.op == Op::kExecWatched;
   if (tracks) {
     table_->deletions().start_tracking();
@@ -121,8 +122,13 @@ Effects Runner::evaluate(const Command& command, const Command& outermost, Versi
   if (!script_effects_.empty()) {
     work::append(effects_, script_effects_);
   }
-  return {
-      effects_, reply_, denials_, digest_before, table_->digest(), tracks, command.has(kVersion7)};
+  return {effects_,
+          reply_,
+          denials_,
+          digest_before,
+          table_->digest_without_feed(),
+          tracks,
+          command.has(kVersion7)};
 }
 
 void Runner::read(const Command& command, LongRead& result) {
@@ -164,6 +170,12 @@ void Runner::fetch_keys(std::span<const Command> commands) {
 
 void Runner::run(const Command& command, Bytes& out) {
   work::charge(kCommandNs);
+  if (table_->feed() != nullptr && version_ != Version()) {
+    ReplyRecorder reply(out);
+    if (refuse_feed_use(command, *table_, FeedCaller::kNested, reply)) {
+      return;
+    }
+  }
   if (is_transaction(command.op)) {
     run_transaction(command, out);
   } else if (uses_catalog(command) && !state_.scripts.is_current()) {
@@ -177,8 +189,10 @@ void Runner::run(const Command& command, Bytes& out) {
     const MemoryScope limits_its_calls(command, *table_, nobody);
     ScriptHost(*this, command).run(out);
   } else if (command.op == Op::kFlush) {
+    const FeedRestart feed(*table_);
     flushed_ = std::make_shared<Table>(state_.options.chunk_bytes, state_.options.max_value_bytes);
     table_ = flushed_.get();
+    feed.start_in(*table_, version_, now_);
     memory_before_ = 0;
     encode(command, effects_);
     ReplyRecorder(out).status("OK");

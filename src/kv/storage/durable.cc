@@ -15,9 +15,10 @@
 //   script        's' SHA-1(40 hex digits)       when it came(u64) text
 //   library       'f' name                       text
 //   scripts' time 't'                            of the last one that asked(i64, us)
-//   deletions     'd'                            floor(varint), (index - floor(varint)
-//   hash(u64))... record                                       format(u8) generation applied
-//   term(u64)
+//   feed          'a'                            its stream's id(u64), key, definition
+//   deletions     'd'                            floor(varint), then for each deletion
+//                                                index - floor(varint) and hash(u64)
+//   record                                       format(u8) generation applied term(u64)
 //                                                log time(i64) config; format 2 adds the
 //                                                cluster version(u32), and format 3 also the
 //                                                digest of the state(u64)
@@ -127,6 +128,9 @@ void Machine::begin_checkpoint(ByteView config, bool with_digest) {
   if (const auto deletions = s.table.deletions().take_dirty()) {
     put(Deletions::kStoreKey, *deletions);
   }
+  if (const auto& feed = s.table.feed(); std::exchange(s.stored_feed, feed) != feed) {
+    feed != nullptr ? put(Feed::kStoreKey, feed->encode()) : erase(Feed::kStoreKey);
+  }
 }
 
 bool Machine::continue_checkpoint(std::int64_t budget_ns, store::Batch& batch) {
@@ -207,6 +211,12 @@ bool Machine::load_row(ByteView key, ByteView value, bool cold) {
   }
   if (key == Deletions::kStoreKey) {
     return state_->table.deletions().load(value);
+  }
+  if (key == Feed::kStoreKey) {
+    auto feed = Feed::decode(value);
+    state_->stored_feed = feed ? std::make_shared<const Feed>(std::move(*feed)) : nullptr;
+    state_->table.set_feed(state_->stored_feed);
+    return feed.has_value();
   }
   if (Scripts::has(key)) {
     return KVORUM_MUTANT(kForgetScripts) || state_->scripts.load(key, value);

@@ -94,8 +94,7 @@ void FieldTtls::set(Large& hash, ByteView field, std::optional<WallMs> deadline)
 }
 
 void expire_fields(Table& table, WallMs now, Index index) {
-  // Below the versions of the entry's commands, so that WATCH notices both changes.
-  const Version version{Version::at(index, 0).packed - 1};
+  const auto version = expiry_version(index);
   auto left = kMaxFieldsExpiredPerEntry;
   for (const auto& key : table.expiring_hashes().due_keys(now, left)) {
     if (left == 0) {

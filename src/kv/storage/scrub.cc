@@ -40,8 +40,11 @@ std::uint64_t Scripts::digest() const {
 
 std::uint64_t Machine::state_digest() const {
   const auto& s = *state_;
-  const DigestParts parts{s.log_time,       s.table.digest(),        s.table.deletions().digest(),
-                          s.nodes.digest(), s.once_clients.digest(), s.scripts.digest()};
+  DigestParts parts{s.log_time,       s.table.digest(),        s.table.deletions().digest(),
+                    s.nodes.digest(), s.once_clients.digest(), s.scripts.digest()};
+  if (const auto& feed = s.table.feed()) {
+    parts.feed = feed->digest();
+  }
   return parts.combined();
 }
 

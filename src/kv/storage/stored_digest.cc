@@ -114,6 +114,9 @@ std::uint64_t DigestParts::combined() const {
   for (const auto part : {keys, deletions, node_clients, once_clients, scripts}) {
     put_fixed(all, part);
   }
+  if (feed) {
+    put_fixed(all, *feed);
+  }
   return checksum(all);
 }
 
@@ -181,6 +184,11 @@ bool StoredDigest::add(ByteView key, ByteView value) {
   }
   if (key == Deletions::kStoreKey) {
     return state_->deletions.load(value);
+  }
+  if (key == Feed::kStoreKey) {
+    const auto feed = Feed::decode(value);
+    state_->sums.feed = feed ? std::optional(feed->digest()) : std::nullopt;
+    return feed.has_value();
   }
   return Scripts::has(key) && state_->scripts.load_for_digest(key, value);
 }

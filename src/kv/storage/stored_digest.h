@@ -19,6 +19,7 @@ struct DigestParts {
   std::uint64_t node_clients = 0;
   std::uint64_t once_clients = 0;
   std::uint64_t scripts = 0;
+  std::optional<std::uint64_t> feed = std::nullopt;  // its definition, from cluster version 20 on
 
   std::uint64_t combined() const;
 };

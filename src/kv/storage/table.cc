@@ -126,6 +126,9 @@ void Table::note_before(const Spot& spot) {
   if (undo_ != nullptr) {
     undo_->note(spot);
   }
+  if (feed_ != nullptr) [[unlikely]] {
+    note_for_feed(spot);
+  }
 }
 
 Rows::Link Table::reshape(Rows::Link link, std::size_t value_size, Room room, std::size_t keep) {
@@ -371,6 +374,8 @@ Rows Table::drop(bool lists_keys) {
   dropped_.push_back(std::exchange(larges_, {}));
   large_bytes_ = cold_chunks_ = chunk_hand_ = 0;
   gone_.clear();  // with their generation
+  feed_.reset();
+  touched_keys_.clear();
   return std::exchange(rows_, Rows());
 }
 
@@ -380,8 +385,10 @@ std::size_t Table::memory_bytes() const {
 }
 
 std::size_t Table::key_bytes() const {
+  const auto stream = feed_ != nullptr ? larges_.find(feed_->collection) : larges_.end();
   return rows_.key_bytes() + deadlines_.used_bytes() + larges_.size() * sizeof(Large) +
-         expiring_hashes_.memory_bytes();
+         expiring_hashes_.memory_bytes() +
+         (stream != larges_.end() ? stream->second.memory_bytes() : 0);
 }
 
 std::size_t Table::undo_bytes() const { return undo_ != nullptr ? undo_->bytes() : 0; }

@@ -122,10 +122,21 @@ bool Table::load_chunk(ByteView key, ByteView value, bool cold) {
   if (!place || !type) {
     return false;
   }
-  auto chunk = Chunks::load(*type, place->number, value.substr(1), cold);
+  auto chunk = Chunks::load(*type, place->number, value.substr(1),
+                            cold && !is_feed_collection(place->collection));
   large_bytes_ += Chunks::memory_of(chunk.sums);
   loaded_[place->collection].emplace_back(place->number, std::move(chunk));
   return true;
+}
+
+bool Table::is_loaded() const {
+  if (feed_ == nullptr) {
+    return loaded_.empty();
+  }
+  const auto* const row = find(feed_->key);
+  const auto* const stream = row != nullptr && row->type() == Type::kStream ? large(*row) : nullptr;
+  return loaded_.empty() && stream != nullptr && is_feed_collection(stream->id()) &&
+         stream->cold() == 0;
 }
 
 bool Table::restore(const ColdRow& chunk, const std::optional<Bytes>& stored) {
@@ -149,7 +160,7 @@ bool Table::evict_chunks(const Row& row, std::size_t& seen, std::size_t count) {
   if (chunk_hand_ != 0 && !larges_.contains(hand_in_)) {
     chunk_hand_ = 0;
   }
-  if (chunk_hand_ != 0 && hand_in_ != large.id()) {
+  if ((chunk_hand_ != 0 && hand_in_ != large.id()) || is_feed_collection(large.id())) {
     return true;
   }
   hand_in_ = large.id();
