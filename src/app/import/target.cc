@@ -136,6 +136,11 @@ void Target::flush() {
   unsent_requests_ = 0;
 }
 
+bool is_feed_refusal(const wire::Reply& reply) {
+  return client::has_error_code(reply, ErrorCode::kRefused) &&
+         reply.text.find("KV.FEED DROP") != std::string::npos;
+}
+
 // False if it is not a read, or if nothing but timeouts have come for too long.
 bool Target::repeat_first() {
   const auto now = std::chrono::steady_clock::now();
@@ -160,7 +165,8 @@ void Target::receive_one() {
       reply && writes_at_quorum_ && client::has_error_code(*reply, ErrorCode::kRefused);
   if (!reply) {
     status_ = fail(ErrorCode::kIo, "the target disconnected: {}", reply.error().detail);
-  } else if (reply->is_error() && !cannot_merge && !concerns_only_its_command(reply->text)) {
+  } else if (reply->is_error() && !cannot_merge && !is_feed_refusal(*reply) &&
+             !concerns_only_its_command(reply->text)) {
     status_ = fail(ErrorCode::kIo, "the target {} replied: {}", to_string(connection_.endpoint()),
                    client::explain_error(*reply));
   } else {

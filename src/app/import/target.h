@@ -16,6 +16,9 @@ namespace kvorum::app::importer {
 
 using Arguments = std::span<const ByteView>;
 
+// Whether the reply refuses a write because its key is a change feed.
+bool is_feed_refusal(const wire::Reply& reply);
+
 // After a broken connection, or an error that is not about one command's data, it sends nothing
 // more and status() has the error.
 class Target {

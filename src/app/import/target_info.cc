@@ -282,6 +282,7 @@ Result<TargetInfo> inspect_target(Target& target, const Destinations& destinatio
           info.evicted_keys = evicted_keys(target, info);
           info.has_sparse_strings = *version >= kLongStringsSince;
           info.has_xnack = *version >= kXnackSince;
+          info.has_feeds = *version >= node::kFeedsSince;
           info.forwards = *version >= node::kForwardingSince;
           return std::move(info);
         });
@@ -328,7 +329,7 @@ Result<void> delete_keys(Target& target, const std::set<std::uint64_t>& database
                          const std::function<bool(std::uint64_t database, ByteView key)>& matches) {
   Result<void> deleted;
   const auto on_reply = [&deleted](const wire::Reply& reply) {
-    if (reply.is_error()) {
+    if (reply.is_error() && !is_feed_refusal(reply)) {
       deleted = fail(ErrorCode::kIo, "the target refused DEL: {}", reply.text);
     }
   };

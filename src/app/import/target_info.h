@@ -41,6 +41,7 @@ struct TargetInfo {
   std::uint64_t max_string_bytes = 0;  // that SETRANGE can reach
   EvictedKeys evicted_keys;            // before the import
   bool has_xnack = false;
+  bool has_feeds = false;  // its cluster version allows them
   bool has_sparse_strings = false;
   bool forwards = false;  // otherwise only the Cluster port serves placed databases
 
@@ -69,7 +70,7 @@ std::uint64_t count_evictions(Target& target, const TargetInfo& info,
 Result<void> check_empty(Target& target, const Scope& scope);
 // Keeps the keys of other slots.
 Result<void> make_empty(Target& target, const Scope& scope, const Slots& slots = all_slots());
-// Scans the databases, and deletes the keys that match.
+// Scans the databases, and deletes the keys that match, except change feeds.
 Result<void> delete_keys(Target& target, const std::set<std::uint64_t>& databases,
                          const std::function<bool(std::uint64_t database, ByteView key)>& matches);
 

@@ -92,6 +92,7 @@ Result<void> Verifier::verify(const Dataset& dataset, const Scope& scope) {
         check_libraries(codes);
         return target_.drain();
       })
+      .and_then([this] { return discount_feeds(); })
       .map([this] {
         for (const auto& [database, surplus] : surplus_) {
           if (surplus > 0) {
@@ -111,6 +112,20 @@ Result<void> Verifier::count_keys(const Scope& scope) {
       return tl::unexpected(size.error());
     }
     surplus_[database] = size->integer;
+  }
+  return {};
+}
+
+Result<void> Verifier::discount_feeds() {
+  for (auto& [database, surplus] : surplus_) {
+    if (surplus > 0 && info_.has_feeds && !info_.merging.contains(database) && !on_difference_) {
+      target_.select(database);
+      const auto feeds = target_.call({"KV.FEED", "INFO"});
+      if (!feeds) {
+        return tl::unexpected(feeds.error());
+      }
+      surplus -= std::ssize(feeds->elements);
+    }
   }
   return {};
 }

@@ -36,6 +36,8 @@ class Verifier {
   using Matches = std::function<bool(const wire::Reply&)>;
 
   Result<void> count_keys(const Scope& scope);
+  // Change feeds are not imported, and survive --replace.
+  Result<void> discount_feeds();
   void check_libraries(const std::vector<Bytes>& codes);
   Result<void> check_key(const rdb::Key& key);
   void check_deadline(const rdb::Key& key);

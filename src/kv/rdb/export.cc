@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/shown_text.h"
+#include "kv/storage/feed_state.h"
 #include "kv/storage/stored_digest.h"
 #include "kv/storage/stored_row.h"
 #include "kv/storage/stream.h"
@@ -48,11 +49,34 @@ Result<LoadedChunks> read_chunks(store::RowCursor& cursor, std::uint64_t id, Byt
   return chunks;
 }
 
+// Moves the cursor.
+bool is_stored_feed(store::RowCursor& cursor, ByteView key) {
+  cursor.seek(Feed::kStoreKey);
+  const auto feed = cursor.valid() && cursor.key() == Feed::kStoreKey ? Feed::decode(cursor.value())
+                                                                      : std::nullopt;
+  return feed && feed->key == key;
+}
+
+// Moves the cursor back to the record of a key.
+Result<void> return_to_key(store::RowCursor& cursor, ByteView position) {
+  cursor.seek(position);
+  return cursor.valid() && cursor.key() == position ? Result<void>()
+                                                    : malformed_key(position.substr(kRowKeyHead));
+}
+
 Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::uint64_t id,
                           std::size_t max_bytes, Bytes& out, std::size_t* partial_streams) {
   const Bytes position(cursor.key());
   const Bytes record(row.value);
   const auto key = ByteView(position).substr(kRowKeyHead);
+  if (row.type == Type::kStream && is_stored_feed(cursor, key)) {
+    put_fixed(out, rdb::Opcode::kProperty);
+    rdb::put_string(out, rdb::kWarningProperty);
+    rdb::put_string(
+        out, fmt::format("the change feed {} is omitted; create it again with KV.FEED CREATE",
+                         shown(key)));
+    return return_to_key(cursor, position);
+  }
   auto chunks = read_chunks(cursor, id, key, max_bytes);
   if (!chunks) {
     return tl::unexpected(chunks.error());
@@ -69,8 +93,7 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
       ++*partial_streams;
     }
   }
-  cursor.seek(position);
-  return cursor.valid() && cursor.key() == position ? Result<void>() : malformed_key(key);
+  return return_to_key(cursor, position);
 }
 
 Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/shown_text.h"
+#include "kv/storage/feed_state.h"
 #include "kv/storage/stored_row.h"
 #include "model/keys.h"
 
@@ -29,6 +31,12 @@ Result<void> Divider::add(ByteView key, ByteView value) {
   if (key.starts_with(kChunkType)) {
     chunk_bytes_ += value.size();
     return put(division_.parent, key, value);
+  }
+  if (key == Feed::kStoreKey) {
+    return fail(ErrorCode::kConfig,
+                "--partitions: the change feed {} would cover only one of the new partitions; drop "
+                "it with KV.FEED DROP, and take another backup",
+                shown(Feed::decode(value).value_or(Feed()).key));
   }
   const bool is_accepted = shared_records_.add(key, value);
   CHECK(is_accepted, "Machine::load_row() has accepted it");

@@ -1,7 +1,7 @@
 // Divides the stored records of a partition among the partitions that replace it.
 //
 // A key and its chunks go to the child that has the key's slot. Every child gets all other records:
-// clients, scripts and the deletion map.
+// clients, scripts and the deletion map. A partition with a change feed is refused.
 #pragma once
 
 #include <cstddef>

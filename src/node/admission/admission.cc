@@ -42,8 +42,10 @@ const CommandSpec* effective_row(const Session& session, const NamedArgs& comman
   if (!as_geosearchstore(*spec, command.args).empty()) {
     return find_command("geosearchstore");
   }
-  // Only some subcommands of SCRIPT and FUNCTION write.
-  return spec->group == Group::kScript ? &row_of(*spec, command.args) : spec;
+  // Only some subcommands of SCRIPT, FUNCTION and KV.FEED write.
+  return spec->group == Group::kScript || spec->handler == Handler::kKvFeed
+             ? &row_of(*spec, command.args)
+             : spec;
 }
 
 }  // namespace

@@ -112,6 +112,16 @@ Denial Authorizer::denial_for(const access::User& user,
              : Denial{Denial::Reason::kDatabase, main.name};
 }
 
+bool Authorizer::may_read(const Session& session, ByteView key) const {
+  const auto* const user = session.login.user;
+  const auto database = selection(session.keyspace).database();
+  const auto allows = [&](const access::Selector& selector) {
+    return selector.databases.contains(database) && selector.may_use(key, access::kReads);
+  };
+  return session.login.may_do_all ||
+         (user != nullptr && std::ranges::any_of(user->selectors, allows));
+}
+
 void Authorizer::audit(const Session& session, Handler handler, Args args) {
   const bool told =
       handler == Handler::kData || is_users_change(handler, args) || handler == Handler::kKvLead ||

@@ -54,6 +54,8 @@ class Authorizer {
   Denial denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
                     Args args) const;
   Denial denial_for(const access::User& user, const access::ClusterCommand& command) const;
+  // Whether any of the user's selectors may read the key in the selected database.
+  bool may_read(const Session& session, ByteView key) const;
   Selection selection(KeyspaceId keyspace) const { return {deps_.metadata.keyspaces(), keyspace}; }
   // Logs commands that change what other clients rely on, without values, rules or passwords.
   void audit(const Session& session, Handler handler, Args args);

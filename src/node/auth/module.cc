@@ -15,16 +15,11 @@ namespace kvorum::node {
 namespace {
 
 // KV.READABLE. A key that the user may not read is not a denial, and stays out of the ACL log.
-void reply_readable_keys(const Session& session, const access::Database& database, Args args,
+void reply_readable_keys(const Session& session, const Authorizer& authorizer, Args args,
                          ReplyWriter& reply) {
-  const auto* user = session.login.user;
   std::vector<ByteView> readable;
   for (const auto key : args.subspan(1)) {
-    const auto allows = [&](const access::Selector& selector) {
-      return selector.databases.contains(database) && selector.may_use(key, access::kReads);
-    };
-    if (session.login.may_do_all ||
-        (user != nullptr && std::ranges::any_of(user->selectors, allows))) {
+    if (authorizer.may_read(session, key)) {
       readable.push_back(key);
     }
   }
@@ -60,7 +55,7 @@ AuthModule::AuthModule(const Deps& deps)
                                    : nullptr;
                       });
   handlers.on_reply(Handler::kKvReadable, [this](Session& session, Args args, ReplyWriter& reply) {
-    reply_readable_keys(session, authorizer.selection(session.keyspace).database(), args, reply);
+    reply_readable_keys(session, authorizer, args, reply);
   });
   handlers.on_reply(Handler::kAcl, std::bind_front(&AclCommand::run, &acl));
 }

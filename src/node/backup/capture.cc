@@ -38,7 +38,7 @@ void Capture::advance(Partition& partition, Output& out) {
       const auto& digests = partition.checkpointer().newest_digests();
       captured.state_digest = digests.state;
       captured.check = std::make_shared<ScanCheck>(id, digests);
-      captured.keys = machine.size();
+      captured.keys = machine.size() - (machine.feed() != nullptr ? 1 : 0);
       gate_.release(marker_, id);
       pending_.erase(id);
     } else if (!std::exchange(pending_[id], true)) {

@@ -17,7 +17,7 @@ namespace kvorum::node {
 struct CapturedPartition {
   kv::Machine::Record record;
   std::uint64_t state_digest = 0;
-  std::uint64_t keys = 0;
+  std::uint64_t keys = 0;  // without the change feed, which an export omits
   std::shared_ptr<store::RowCursor> cursor = nullptr;
   NodeId source = {};  // if another node has the cursor
   std::shared_ptr<ScanCheck> check = nullptr;

@@ -158,7 +158,9 @@ Result<std::unique_ptr<BlockingCommand>> parse_stream_command(const Command& com
   return kv::parse_stream_read(command).map(
       [&](const kv::StreamRead& read) -> std::unique_ptr<BlockingCommand> {
         if (read.block_ms && !read.group) {
-          return std::make_unique<StreamReadCommand>(command, read);
+          auto confirmed = command;  // it runs only after a ReadIndex round
+          confirmed.flags |= kConfirmed;
+          return std::make_unique<StreamReadCommand>(confirmed, read);
         }
         const auto ids = key_args(command).subspan(read.first_id);
         const bool waits =
@@ -171,7 +173,9 @@ std::size_t stream_supply(Partition& partition, const WaitSource& source, std::s
   const auto& table = partition.machine().table();
   if (source.kind == WaitSource::Kind::kStream) {
     const auto seen = kv::parse_stream_id(source.detail);
-    return seen && kv::has_entries_after(table, source.key, *seen) ? limit : 0;
+    const bool has_reply = seen && (kv::has_entries_after(table, source.key, *seen) ||
+                                    kv::has_feed_gap(table, source.key, *seen, true));
+    return has_reply ? limit : 0;
   }
   if (kv::group_state(table, source.key, source.detail) == kv::GroupState::kCaughtUp) {
     return 0;

@@ -38,9 +38,11 @@ class Keyspaces {
   struct Usage {
     std::uint64_t bytes = 0;  // that maxmemory counts
     std::uint64_t evicted_keys = 0;
+    std::uint64_t least_maxmemory = 0;  // that its change feeds need
   };
   using UsageLookup = std::function<Usage(const Keyspace&)>;
   void set_usage_lookup(UsageLookup lookup) { usage_of_ = std::move(lookup); }
+  Usage usage_of(const Keyspace& keyspace) const { return usage_of_(keyspace); }
 
   // Null if the session's keyspace was dropped, or the cluster has not formed.
   const Keyspace* of(const Session& session) const {

@@ -41,7 +41,7 @@ const cmd::CommandSpec* help_subject(std::span<const ByteView> args) {
   if (args.size() != 2 || !same_word(args[1], "HELP")) {
     return nullptr;
   }
-  for (const auto* name : {"config", "function", "kv.advise", "kv.audit", "kv.keyspace",
+  for (const auto* name : {"config", "function", "kv.advise", "kv.audit", "kv.feed", "kv.keyspace",
                            "kv.policy", "memory", "module", "object", "script"}) {
     if (same_word(args[0], name)) {
       return cmd::find_command(name);

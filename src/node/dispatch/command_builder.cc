@@ -30,6 +30,11 @@ std::uint32_t known_since(const Command& command) {
   return command.op == Op::kSet && tag_of(command) != 0 ? kTagsSince : cmd::spec_of(command).since;
 }
 
+bool claims_entries(const Command& command) {
+  const auto call = static_cast<Call>(command.number);
+  return command.op == Op::kCall && (call == Call::xclaim || call == Call::xautoclaim);
+}
+
 }  // namespace
 
 Result<Parsed> CommandBuilder::parse_checked(Session& session, const NamedArgs& named) {
@@ -133,6 +138,9 @@ void CommandBuilder::complete(Session& session, Command& command, Request* route
     command.number2 = static_cast<std::int64_t>(runtime_.random().next());
   } else if (may_trim_stream(command)) {
     command.number2 = runtime_.options().kv.trim_batch_entries;
+  } else if (!login.may_do_all && claims_entries(command) && version_.allows(kFeedsSince) &&
+             !authorizer_.may_read(session, command.args[0])) {
+    command.flags |= kWriteOnly;  // only the state machine knows whether the key is a feed
   }
 }
 

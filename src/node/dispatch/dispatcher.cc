@@ -295,6 +295,10 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
         deps_.sessions, Error{ErrorCode::kGeneric, "WATCH inside MULTI is not allowed"});
     enqueue(session, pending, {});
     return {};
+  } else if (handler == Handler::kKvFeed && FeedCommands::needs_replica(args)) {
+    return deps_.feeds.build(session, args).and_then([&](Command&& command) {
+      return admit_data_command(session, command, *around, pending);
+    });
   } else if (handler != Handler::kData && handler != Handler::kWatch) {
     if (is_wrapped) {
       return fail(ErrorCode::kGeneric,

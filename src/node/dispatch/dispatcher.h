@@ -15,6 +15,7 @@
 #include "node/dispatch/admission_batch.h"
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/command_monitor.h"
+#include "node/dispatch/feed_commands.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/replica_admission.h"
@@ -50,6 +51,7 @@ class Dispatcher {
     TransactionBuilder& transactions;
     OnceBuilder& once;
     OnceRefusals& once_refusals;
+    const FeedCommands& feeds;
     Admission& admission;
     CommandMonitor& monitor;
     // An AdmissionObserver that is always there. Naming its class saves a virtual call per request.

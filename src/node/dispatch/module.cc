@@ -30,14 +30,32 @@ DispatchModule::DispatchModule(const Deps& deps)
       once(deps.runtime, deps.cluster.version, builder, transactions),
       once_refusals({deps.sessions, deps.cluster.version, deps.cluster.keyspaces, deps.auth.users,
                      router, deps.partitions}),
+      feeds(deps.cluster.version, deps.cluster.keyspaces, deps.eviction.limit,
+            deps.auth.authorizer),
       replica({deps.admission, router, once_refusals, deps.eviction, deps.pubsub.hooks,
                deps.scripts.sharing, deps.sampler}),
       monitor(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),
       batch(deps.runtime, deps.cluster.version, deps.cluster.value_limit),
-      dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,
-                  deps.auth.authorizer, deps.leaderless.coordinator, router, replica,
-                  deps.cluster_port, deps.forwarding.requests, builder, transactions, once,
-                  once_refusals, deps.admission, monitor, deps.sampler, batch}),
+      dispatcher({deps.sessions,
+                  deps.pipeline,
+                  deps.handlers,
+                  deps.pubsub.hooks,
+                  deps.auth.quotas,
+                  deps.auth.authorizer,
+                  deps.leaderless.coordinator,
+                  router,
+                  replica,
+                  deps.cluster_port,
+                  deps.forwarding.requests,
+                  builder,
+                  transactions,
+                  once,
+                  once_refusals,
+                  feeds,
+                  deps.admission,
+                  monitor,
+                  deps.sampler,
+                  batch}),
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
                             deps.cluster.metadata, deps.partitions, deps.ordered.groups,
                             deps.leaderless.tokens, levels}),
@@ -57,6 +75,7 @@ DispatchModule::DispatchModule(const Deps& deps)
     monitor.subscribe(session);
     reply.status("OK");
   });
+  handlers.on_reply(Handler::kKvFeed, std::bind_front(&FeedCommands::reply_names, &feeds));
   bind_quit(handlers, deps.sessions, deps.pipeline);
   bind_basic_commands(handlers, deps.cluster.clock, deps.runtime.options());
 }

@@ -10,6 +10,7 @@
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/consistency_commands.h"
 #include "node/dispatch/dispatcher.h"
+#include "node/dispatch/feed_commands.h"
 #include "node/dispatch/levels.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
@@ -61,6 +62,7 @@ struct DispatchModule {
   TransactionBuilder transactions;
   OnceBuilder once;
   OnceRefusals once_refusals;
+  FeedCommands feeds;
   ReplicaAdmission replica;
   CommandMonitor monitor;
   AdmissionBatch batch;

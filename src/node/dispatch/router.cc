@@ -219,6 +219,7 @@ Result<void> Router::widen(const Session& session, const Keyspace& keyspace, Com
   facts.extent = needs_no_replica        ? Extent::kThisNode
                  : covers_everything(op) ? Extent::kAllPartitions
                                          : facts.extent;
+  facts.on_cluster_port &= op != Op::kFeedInfo;  // any node describes the feeds of all partitions
   if (facts.on_cluster_port && !facts.has_keys) {
     facts.is_sent_to_every_master = ClusterPort::is_sent_to_every_master(op);
     return deps_.port.own_partitions(session, command).map([&](std::vector<PartitionId>&& own) {

@@ -14,6 +14,7 @@ MemoryPool::Usage& MemoryPool::Usage::operator+=(const Usage& other) {
   bytes += other.bytes;
   keys += other.keys;
   candidates += other.candidates;
+  feed_limit += other.feed_limit;
   return *this;
 }
 
@@ -25,10 +26,11 @@ MemoryPool::MemoryPool(const SizeConfirmation::Deps& deps, PoolId id, PendingWri
           deps.runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}),
       confirmation_(deps, *this) {}
 
-std::size_t MemoryPool::candidates(std::size_t keys, std::size_t expiring) const {
+std::size_t MemoryPool::candidates(const Usage& partition, std::size_t expiring) const {
   if (policy_.order == EvictionPolicy::Order::kNone) {
     return 0;
   }
+  const auto keys = partition.keys - (partition.feed_limit != 0 && partition.keys > 0 ? 1 : 0);
   return policy_.only_volatile ? std::min(keys, expiring) : keys;
 }
 
@@ -56,9 +58,9 @@ std::map<PartitionId, MemoryPool::Usage> MemoryPool::take_partitions() {
 void MemoryPool::add_partition(PartitionId id, Usage known, const GroupReport* report) {
   is_distributed_ = is_distributed_ || report != nullptr;
   if (report != nullptr && !KVORUM_MUTANT(kLocalSizesOnly)) {
-    known = {report->bytes, report->keys, report->expiring_keys};
+    known = {report->bytes, report->keys, report->expiring_keys, report->feed_limit};
   }
-  known.candidates = candidates(known.keys, known.candidates);
+  known.candidates = candidates(known, known.candidates);
   by_partition_[id] = known;
   total_ += known;
 }
@@ -77,10 +79,11 @@ void MemoryPool::measure(const Partition& partition) {
   }
   auto& usage = found->second;
   const auto& table = partition.machine().table();
-  const auto before = std::exchange(usage, {table.logical_bytes(), table.size(),
-                                            candidates(table.size(), table.deadlines().size())});
-  total_ +=
-      {usage.bytes - before.bytes, usage.keys - before.keys, usage.candidates - before.candidates};
+  const auto before =
+      std::exchange(usage, {table.logical_bytes(), table.size(), 0, partition.feed_limit()});
+  usage.candidates = candidates(usage, table.deadlines().size());
+  total_ += {usage.bytes - before.bytes, usage.keys - before.keys,
+             usage.candidates - before.candidates, usage.feed_limit - before.feed_limit};
   if (usage.bytes != before.bytes) {
     largest_.reset();
   }

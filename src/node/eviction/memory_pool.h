@@ -21,12 +21,16 @@ namespace kvorum::node {
 using PoolId = PartitionId;
 inline constexpr PoolId kSharedPool{};
 
+// Feeds cannot be evicted, so those of a keyspace may use only a quarter of its limit.
+inline constexpr std::uint64_t kMaxmemoryPerFeedByte = 4;
+
 class MemoryPool {
  public:
   struct Usage {
     std::uint64_t bytes = 0;
     std::size_t keys = 0;
-    std::size_t candidates = 0;  // keys that the policy may evict
+    std::size_t candidates = 0;    // keys that the policy may evict
+    std::uint64_t feed_limit = 0;  // the sum of the feeds' MAXBYTES
 
     // An estimate, under a volatile policy.
     std::uint64_t evictable_bytes() const {
@@ -100,7 +104,7 @@ class MemoryPool {
     return total_.bytes + std::max(pending_.bytes(), outbox_bytes_);
   }
   bool is_below_ceiling(std::uint64_t size) const;
-  std::size_t candidates(std::size_t keys, std::size_t expiring) const;
+  std::size_t candidates(const Usage& partition, std::size_t expiring) const;
 
   Runtime& runtime_;
   PoolId id_;

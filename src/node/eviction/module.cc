@@ -20,7 +20,9 @@ EvictionModule::EvictionModule(const Deps& deps)
   deps.cluster.query_router.add<ColdnessReport>(evictor);
   deps.cluster.keyspaces.set_usage_lookup([this](const Keyspace& keyspace) {
     limit.refresh_all();
-    return Keyspaces::Usage{limit.usage_of(keyspace).bytes, counter.of(keyspace)};
+    const auto usage = limit.usage_of(keyspace);
+    return Keyspaces::Usage{usage.bytes, counter.of(keyspace),
+                            usage.feed_limit * kMaxmemoryPerFeedByte};
   });
   const auto normalize_size = [](ByteView text) {
     return parse_memory_value(text).map([](std::uint64_t bytes) { return std::to_string(bytes); });

@@ -43,7 +43,7 @@ std::vector<const kv::Row*> VictimSampler::sample(const EvictionPolicy& policy,
       table.rows().next_bucket(position, bucket);
       visited += bucket.size();
       std::ranges::copy_if(bucket, std::back_inserter(rows), [&](const kv::Row* row) {
-        return !row->gone() &&
+        return !row->gone() && !table.is_feed(row->key()) &&
                (position <= end || kv::Rows::position(kv::KeyRef(row->key())) < end);
       });
     }

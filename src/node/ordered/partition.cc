@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "kv/scripts.h"
+#include "kv/storage/feed_state.h"
 #include "kv/storage/table.h"
 #include "model/meta.h"
 #include "node/options.h"
@@ -333,6 +334,11 @@ void Partition::ingested(const IngestDone& done) {
   if (auto* const writer = checkpointer_.writer(); writer != nullptr && writer->on_ingested(done)) {
     integrity_.on_checkpoint_written(checkpointer_.on_written());
   }
+}
+
+std::uint64_t Partition::feed_limit() const {
+  const auto* const feed = machine().feed();
+  return feed != nullptr ? feed->definition.max_bytes : 0;
 }
 
 std::uint64_t Partition::logical_bytes() const {

@@ -89,6 +89,7 @@ class Partition {
   const raft::Config& applied_config() const { return state_.config; }
   // Of the keys and values, or of those that a snapshot has brought so far.
   std::uint64_t logical_bytes() const;
+  std::uint64_t feed_limit() const;  // MAXBYTES, or 0 without a change feed
   bool has_writes() const { return !proposer_.outbox().empty(); }
   // Whether the disk is reading values for it.
   bool is_fetching() const { return cold_.is_fetching() || integrity_.is_fetching(); }

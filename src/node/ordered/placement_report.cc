@@ -20,12 +20,28 @@ PlacementReport::Ttls PlacementReport::led_ttls() const {
   return ttls;
 }
 
-bool PlacementReport::set_led_ttls(const Ttls& ttls) {
+PlacementReport::FeedLimits PlacementReport::led_feeds() const {
+  FeedLimits feeds;
+  for (const auto& [id, group] : led) {
+    if (group.feed_limit != 0) {
+      feeds[id] = group.feed_limit;
+    }
+  }
+  return feeds;
+}
+
+bool PlacementReport::complete_led(const Ttls& ttls, const FeedLimits& feeds) {
   for (const auto& [id, one] : ttls) {
     if (!led.contains(id)) {
       return false;
     }
     led[id].ttls = one;
+  }
+  for (const auto& [id, limit] : feeds) {
+    if (!led.contains(id)) {
+      return false;
+    }
+    led[id].feed_limit = limit;
   }
   return true;
 }

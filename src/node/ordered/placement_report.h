@@ -43,8 +43,9 @@ struct GroupReport {
   std::int64_t flushed_at = 0;
   Bytes old_libraries = {};       // of cluster version 5: their names, each after its length
   std::optional<Ttls> ttls = {};  // from kReplicaQueriesSince
+  std::uint64_t feed_limit = 0;   // Partition::feed_limit(), so 0 before kFeedsSince
 
-  // PlacementReport appends the `ttls` of all its groups.
+  // PlacementReport appends the `ttls` and `feed_limit` of all its groups.
   static void each_field(auto& self, auto& field) {
     field(self.leader, self.term, self.applied, self.bytes, self.key_bytes, self.keys,
           self.expiring_keys, self.fence, self.flushed_at);
@@ -59,6 +60,7 @@ struct GroupReport {
 struct PlacementReport {
   static constexpr PeerOp kOp = PeerOp::kPlacement;
   using Ttls = std::map<PartitionId, GroupReport::Ttls>;
+  using FeedLimits = std::map<PartitionId, std::uint64_t>;
 
   std::uint64_t placement = 0;  // the number that the node knows for `main`
   // Those of the other keyspaces, by first partition. Empty, and so not encoded, before
@@ -79,23 +81,29 @@ struct PlacementReport {
 
   std::uint64_t placement_of(const Keyspace& keyspace) const;
   Ttls led_ttls() const;
+  FeedLimits led_feeds() const;
   // Returns false if one of the partitions is not in `led`.
-  bool set_led_ttls(const Ttls& ttls);
+  bool complete_led(const Ttls& ttls, const FeedLimits& feeds);
 
   static void each_field(auto& self, auto& field) {
     field(self.placement, self.can_serve, self.key_room, self.disk_room, self.led, self.arriving,
           self.unready);
     auto ttls = self.led_ttls();
-    if (field.has_tail(!self.other_placements.empty() || !self.evicted.empty() || !ttls.empty())) {
+    auto feeds = self.led_feeds();
+    const bool has_ttls = !ttls.empty() || !feeds.empty();
+    if (field.has_tail(!self.other_placements.empty() || !self.evicted.empty() || has_ttls)) {
       field(self.other_placements);
     }
-    if (field.has_tail(!self.evicted.empty() || !ttls.empty())) {
+    if (field.has_tail(!self.evicted.empty() || has_ttls)) {
       field(self.evicted);
     }
-    if (field.has_tail(!ttls.empty())) {
+    if (field.has_tail(has_ttls)) {
       field(ttls);
     }
-    field.on_decoded(self, [&](auto& report) { field.require(report.set_led_ttls(ttls)); });
+    if (field.has_tail(!feeds.empty())) {
+      field(feeds);
+    }
+    field.on_decoded(self, [&](auto& report) { field.require(report.complete_led(ttls, feeds)); });
   }
   friend bool operator==(const PlacementReport&, const PlacementReport&) = default;
 };

@@ -21,9 +21,9 @@ bool is_still_applying(const Partition& partition) {
 bool differs_in_state(const PlacementReport& a, const PlacementReport& b, bool with_sizes) {
   const auto state = [with_sizes](const auto& entry) {
     const auto& group = entry.second;
-    return std::tuple(
-        std::tie(entry.first, group.term, group.config, group.fence, group.flushed_at),
-        with_sizes ? group.bytes : 0);
+    return std::tuple(std::tie(entry.first, group.term, group.config, group.fence, group.flushed_at,
+                               group.feed_limit),
+                      with_sizes ? group.bytes : 0);
   };
   return a.placement != b.placement || a.other_placements != b.other_placements ||
          a.unready != b.unready || (a.key_room == 0) != (b.key_room == 0) ||
@@ -103,6 +103,7 @@ PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& p
       if (deps_.cluster.version.allows(kReplicaQueriesSince)) {
         own.led[id].ttls = GroupReport::Ttls{machine.expiring(), machine.expiring_hashes()};
       }
+      own.led[id].feed_limit = partition->feed_limit();
       for (const auto& [name, library] : machine.scripts().libraries()) {
         put_bytes(own.led[id].old_libraries, name);
       }

@@ -113,6 +113,14 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
     return fail(ErrorCode::kRefused,
                 "maxmemory= is not available until all nodes run this version");
   }
+  if (const auto limit = keyspace.maxmemory.value_or(0); limit != 0 && limit != before.maxmemory) {
+    if (const auto least = keyspaces_.usage_of(before).least_maxmemory; limit < least) {
+      return fail(ErrorCode::kGeneric,
+                  "the feeds of keyspace '{}' may use a quarter of its maxmemory, which must "
+                  "therefore be at least {} bytes; KV.FEED INFO lists them",
+                  keyspace.name, least);
+    }
+  }
   if (keyspace.follower_leases && !version_.allows(kFollowerLeasesSince)) {
     return fail(ErrorCode::kRefused,
                 "leaseholders=all is not available until all nodes run this version");

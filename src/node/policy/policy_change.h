@@ -9,6 +9,7 @@
 #include "model/keyspace.h"
 #include "model/level.h"
 #include "node/auth/user_store.h"
+#include "node/cluster/keyspaces.h"
 #include "node/cluster/metadata_change.h"
 #include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
@@ -22,10 +23,11 @@ class PolicyChange final : public MetadataChange {
   enum class Action : std::uint8_t { kAlter, kSet, kDelete };
 
   // `args` starts with the keyspace's name.
-  PolicyChange(const Deps& deps, const VersionGate& version, const UserStore& users, Action action,
-               Args args)
+  PolicyChange(const Deps& deps, const VersionGate& version, const Keyspaces& keyspaces,
+               const UserStore& users, Action action, Args args)
       : MetadataChange(deps, kKeyspacesRowKey, {}),
         version_(version),
+        keyspaces_(keyspaces),
         users_(users),
         action_(action),
         arguments_(pack(args)) {}
@@ -53,6 +55,7 @@ class PolicyChange final : public MetadataChange {
   Error unconfirmed() const;
 
   const VersionGate& version_;
+  const Keyspaces& keyspaces_;
   const UserStore& users_;
   Action action_;
   Bytes arguments_;  // packed

@@ -93,6 +93,8 @@ PlacementReport placement_report(int tails) {
     report.evicted = {{PartitionId(3), 16}};
   } else if (tails == 3) {
     group.ttls = GroupReport::Ttls{Expiring(17, 18), 19};
+  } else if (tails == 4) {
+    group.feed_limit = 20;
   }
   return report;
 }
@@ -239,6 +241,9 @@ std::vector<Golden> periodic_reports() {
       {placement_report(3),
        "790301ac02ffffffffffffffffff01010302040506070809ffffffffffffffffff010b050201020000020166010"
        "c0d010e00000103111213"},
+      {placement_report(4),
+       "790301ac02ffffffffffffffffff01010302040506070809ffffffffffffffffff010b050201020000020166010"
+       "c0d010e000000010314"},
       {probe(0),
        "6f0100000000000000020000000000000080bcc1960b0400000000000000c096b102809bee02010100000007080"
        "1"},

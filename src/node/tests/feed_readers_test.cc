@@ -1,0 +1,274 @@
+// What the readers of a change feed see through failures, gaps, backups and repairs.
+#include <gmock/gmock.h>
+
+#include "kv/rdb/export.h"
+#include "node/tests/feed_fixture.h"
+
+namespace kvorum::node::feed_readers_test {
+
+using testing::AllOf;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::Not;
+using testing::SizeIs;
+using testing::StartsWith;
+
+class FeedReaders : public FeedFixture {
+ protected:
+  static void with_little_memory(Options& options) {
+    options.faults = true;
+    options.memory_budget = 1;
+    options.log_keep_bytes = 4096;
+    options.checkpoint_interval = 100ms;
+    options.kv.chunk_bytes = 256;
+  }
+  static std::string read_after(const std::string& id) { return "XREAD STREAMS changes " + id; }
+  static std::string wait_after(const std::string& id) {
+    return "XREAD BLOCK 0 STREAMS changes " + id;
+  }
+  // Every replica has the whole feed, and appends to it.
+  void expect_feed_continues(std::size_t entries) {
+    expect_ok("SET next v");
+    for (const auto at : nodes) {
+      EXPECT_THAT(feed_entries(cluster->ask(at, "XRANGE changes - +")), SizeIs(entries + 1)) << at;
+    }
+    expect_equal_replicas();
+  }
+};
+
+TEST_F(FeedReaders, ReplayingReproducesTheStrings) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes VALUES");
+  plain(follower())
+      .packet({"MSET a 1 b 2 c 3", "INCR a", "RENAME b d", "SET e 5 PX 100", "MULTI", "APPEND c x",
+               "SET f 6", "DEL f", "EXEC", "EVAL redis.call('SET','g',redis.call('GET','a')) 0"});
+  cluster->run_for(1s);
+  std::map<std::string, std::string> strings;
+  replay_feed(run(read_after("0")), strings);
+  EXPECT_EQ(strings, (decltype(strings){{"a", "2"}, {"c", "3x"}, {"d", "2"}, {"g", "2"}}));
+  expect_equal_replicas();
+}
+
+TEST_F(FeedReaders, RefusedScriptsAndRetriesAddNothing) {
+  start_single(3, [](Options& options) { options.script_timeout = 100ms; });
+  expect_ok("KV.FEED CREATE changes");
+  run("KV.ONCE OPEN 7");
+  for (const auto at : nodes) {
+    EXPECT_EQ(cluster->ask(at, "KV.ONCE 7 1 INCR n"), "1");
+  }
+  EXPECT_THAT(
+      call(1, {"EVAL", "redis.call('SET', 'k', 1) while true do end", "0"}, cluster->connect(1)),
+      StartsWith("-"));
+  EXPECT_EQ(run("EXISTS k"), "0");
+  EXPECT_THAT(events(), ElementsAre("start", "put n"));
+}
+
+TEST_F(FeedReaders, ScriptsBehindWritesLeaveTheReplicasEqual) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes");
+  expect_ok("SET lock other");
+  const auto replies =
+      plain(follower())
+          .packet({"SET a 1", "EVAL return(redis.call('INCR','a')) 0", "DEL lock changes",
+                   "EVAL return(redis.call('SET','lock','me','NX')) 0", "SET b 1",
+                   "EVAL return(redis.call('INCR','b')) 0"});
+  EXPECT_THAT(replies, ElementsAre("OK", "2", StartsWith("-REFUSED"), "nil", "OK", "2"));
+  EXPECT_THAT(events(), ElementsAre("start", "put lock", "put a", "put a", "put b", "put b"));
+  cluster->run_for(5s);
+  expect_equal_replicas();
+  for (const auto at : nodes) {
+    EXPECT_THAT(cluster->node(at).notes, Not(HasSubstr("quarantin")));
+  }
+}
+
+TEST_F(FeedReaders, ARestartedReplicaAppendsExpiriesInTheSameOrder) {
+  start_single(3, [](Options& options) { options.checkpoint_interval = 100ms; });
+  expect_ok("KV.FEED CREATE changes EVENTS expired");
+  fill("k", 200, expiring_in(5000));
+  cluster->run_for(1s);
+  const auto restarted = follower();
+  cluster->crash(restarted);
+  cluster->start(restarted);
+  cluster->run_for(6s);
+  EXPECT_THAT(events(), SizeIs(201));
+  EXPECT_EQ(cluster->ask(restarted, read_after("0")), cluster->ask(leader(1), read_after("0")));
+  expect_equal_replicas();
+}
+
+TEST_F(FeedReaders, AnExpiryInAnIdlePartitionWakesReadersOnEveryNode) {
+  start_single(4);
+  place();
+  expect_ok("KV.FEED CREATE changes EVENTS expired");
+  expect_ok("XGROUP CREATE changes g $");
+  expect_ok("SET session v PX 3000");
+  std::vector<TestClient> readers;
+  for (const auto at : nodes) {
+    readers.push_back(blocked_in(at, wait_after("$")));
+  }
+  readers.push_back(blocked_in(outsider(1), "XREADGROUP GROUP g one BLOCK 0 STREAMS changes >"));
+  for (const auto& reader : readers) {
+    EXPECT_THAT(feed_events(await(reader)), ElementsAre("expired session"));
+  }
+}
+
+TEST_F(FeedReaders, AGroupThatWasOfflineThroughAFailoverGetsEachExpiryOnce) {
+  constexpr int kExpiring = 10'000;
+  start_single();
+  expect_ok("KV.FEED CREATE changes EVENTS expired");
+  expect_ok("XGROUP CREATE changes g $");
+  fill("early", kExpiring / 2, "v PX 100");
+  fill("late", kExpiring / 2, expiring_in(5000));
+  lose({leader(1)});
+  cluster->run_for(6s);
+  std::multiset<std::string> keys;
+  for (std::string reply; reply != "nil";) {
+    reply = run("XREADGROUP GROUP g one COUNT 1000 STREAMS changes >");
+    ASSERT_TRUE(reply == "nil" || reply.starts_with('[')) << reply;
+    for (const auto& entry : feed_entries(reply)) {
+      keys.insert(entry.key);
+    }
+  }
+  EXPECT_THAT(keys, SizeIs(kExpiring));
+  EXPECT_EQ(std::ranges::adjacent_find(keys), keys.end());
+}
+
+TEST_F(FeedReaders, TrimmingGivesReadersAndGroupsAGap) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes MAXBYTES 1kb");
+  expect_ok("XGROUP CREATE changes g $");
+  const auto id = last_id();
+  const auto reader = blocked_in(follower(), wait_after(id));
+  std::string many = "MSET";
+  for (int i = 0; i < 100; ++i) {
+    many += fmt::format(" k{} v", i);
+  }
+  expect_ok(many);
+  EXPECT_THAT(await(reader), StartsWith("-GAP"));
+  EXPECT_THAT(run(read_after(id)), StartsWith("-GAP"));
+  EXPECT_THAT(run("XREADGROUP GROUP g one BLOCK 0 STREAMS changes >"), StartsWith("-GAP"));
+  expect_ok("XGROUP SETID changes g $");
+  expect_ok("SET next v");
+  EXPECT_THAT(feed_events(run("XREADGROUP GROUP g one STREAMS changes >")),
+              ElementsAre("put next"));
+}
+
+TEST_F(FeedReaders, AFlushGivesBlockedReadersAGapOnEveryNode) {
+  start_single(4);
+  place();
+  expect_ok("KV.FEED CREATE changes");
+  const auto id = last_id();
+  std::vector<TestClient> readers;
+  for (const auto at : nodes) {
+    readers.push_back(blocked_in(at, wait_after("$")));
+  }
+  expect_ok("FLUSHDB");
+  for (const auto& reader : readers) {
+    EXPECT_THAT(await(reader), StartsWith("-GAP"));
+  }
+  EXPECT_THAT(run(read_after(id)), StartsWith("-GAP"));
+  EXPECT_THAT(events(), ElementsAre("start"));
+}
+
+TEST_F(FeedReaders, ALaggingReplicaReportsNoGap) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes");
+  const auto leading = leader(1);
+  const auto lagging = follower();
+  auto weak = plain(lagging);
+  auto reader = plain(lagging);
+  ASSERT_EQ(weak.packet({"XLEN changes", "KV.LEVEL READ prefix"}).back(), "OK");
+  ASSERT_EQ(reader.ask("KV.LEVEL READ prefix"), "OK");
+  cluster->deaf = {{NodeId(lagging), PartitionId(1)}};
+  ASSERT_EQ(cluster->ask(leading, "SET a 1"), "OK");
+  const auto id = feed_entries(cluster->ask(leading, read_after("0"))).at(1).id;
+  EXPECT_THAT(weak.packet({"XLEN changes", read_after(id), "MULTI", wait_after(id), "EXEC"}),
+              ElementsAre("1", "nil", "OK", "QUEUED", "[nil]"));
+  reader.send(wait_after(id));
+  cluster->run_for(100ms);
+  cluster->deaf.clear();
+  cluster->run_for(1s);
+  expect_ok("SET b 1");
+  ASSERT_TRUE(cluster->run_until([&] { return reader.count() == 3; }));
+  EXPECT_THAT(feed_events(reader.last()), ElementsAre("put b"));
+}
+
+TEST_F(FeedReaders, ARestoreGivesReadersAGapAndRewindsGroups) {
+  start_single(3, with_little_memory);
+  expect_ok("KV.FEED CREATE changes VALUES");
+  expect_ok("XGROUP CREATE changes g $");
+  fill("k", 50, std::string(100, 'v'));
+  const auto file = download(1);
+  expect_ok("SET lost v");
+  const auto id = last_id();
+  EXPECT_THAT(feed_entries(run("XREADGROUP GROUP g one STREAMS changes >")), SizeIs(51));
+  restore(file);
+  EXPECT_THAT(cluster->ask(follower(), wait_after(id)), StartsWith("-GAP"));
+  expect_feed_continues(51);
+  EXPECT_THAT(run(read_after(id)), StartsWith("-GAP"));
+  EXPECT_THAT(feed_entries(run("XREADGROUP GROUP g one STREAMS changes >")), SizeIs(51));
+}
+
+TEST_F(FeedReaders, AFeedSurvivesRestartSnapshotRepairAndRecovery) {
+  start_single(3, with_little_memory);
+  expect_ok("KV.FEED CREATE changes VALUES");
+  fill("a", 50, std::string(100, 'v'));
+  cluster->run_for(1s);
+  restart_all();
+  expect_feed_continues(51);
+
+  const auto behind = follower();
+  cluster->crash(behind);
+  for (int round = 0; round < 4; ++round) {
+    fill("b", 50, std::string(1000, 'v'));
+    cluster->run_for(1s);
+  }
+  cluster->start(behind);
+  cluster->run_for(3s);
+  expect_feed_continues(252);
+
+  const auto damaged = follower();
+  expect_ok("SET small v");
+  ASSERT_EQ(cluster->ask(damaged, "EXISTS small"), "1");
+  ASSERT_EQ(cluster->ask(damaged, "KV.FAULT CORRUPT 1 small"), "OK");
+  expect_ok("SET unrelated v");
+  ASSERT_TRUE(cluster->run_until(
+      [&] { return cluster->node(damaged).notes.find("replica is repaired") != Bytes::npos; },
+      60s));
+  expect_feed_continues(255);
+
+  recover_without({damaged % 3 + 1, (damaged + 1) % 3 + 1});
+  expect_feed_continues(256);
+}
+
+TEST_F(FeedReaders, AnExportOmitsTheFeed) {
+  start_single(1);
+  expect_ok("KV.FEED CREATE changes");
+  run("XADD ordinary * field kept");
+  expect_ok("SAVE");
+  const auto& store = *cluster->node(1).store;
+  const auto record = kv::Machine::decode(store.partition_record(PartitionId(1)).value().value());
+  const auto rows = store.rows(PartitionId(1), record.value().generation);
+  Bytes file;
+  std::uint64_t digest = 0;
+  ASSERT_TRUE(kv::export_keys(*rows, {SIZE_MAX, SIZE_MAX}, file, nullptr, &digest));
+  EXPECT_THAT(file, AllOf(HasSubstr("kept"), HasSubstr("is omitted"), Not(HasSubstr("start"))));
+  EXPECT_EQ(digest, machine(1).digest());
+}
+
+TEST_F(FeedReaders, ARestoreDoesNotDivideAFeed) {
+  start_single(1);
+  expect_ok("KV.FEED CREATE changes");
+  BackupDecoder decoder;
+  decoder.feed(download(1));
+  const auto plan = PartitionPlan::make(table(), {"main=2"}).value();
+  cluster->wipe(1);
+  Restorer restorer({NodeId(1)}, {{NodeId(1), cluster->node(1).store.get()}}, plan);
+  Result<void> added;
+  for (auto frame = decoder.next(); added && frame && *frame; frame = decoder.next()) {
+    added = restorer.add(**frame);
+  }
+  ASSERT_FALSE(added);
+  EXPECT_THAT(added.error().detail, HasSubstr("KV.FEED DROP"));
+}
+
+}  // namespace kvorum::node::feed_readers_test
