@@ -20,7 +20,7 @@ class MassExpiry(ClusterTest):
 
     def fill(self, client):
         """Gives all keys one deadline, and starts again with a later one if that passes first."""
-        seconds = 20
+        seconds = 40
         while True:
             client.ask("FLUSHDB")
             deadline = time.time() + seconds

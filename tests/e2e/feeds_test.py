@@ -87,6 +87,13 @@ class Backups(ClusterTest):
         self.assertEqual(self.client.ask("KEYS", "*"), ["saved"])
         self.assertEqual(self.client.ask("KV.FEED", "INFO"), [])
 
+    def test_import_with_replace_restarts_the_feed_of_the_destination(self):
+        self.client.ask("SET", "replaced", 1)
+        run("import", self.backup, "--only-db=0", "--replace", "--verify", *self.port)
+        entries = entries_in(self.client.ask("XREAD", "STREAMS", "changes", 0))
+        self.assertEqual([(fields["event"], fields["key"]) for _, fields in entries],
+                         [("start", ""), ("put", "saved")])
+
 
 class ClusterPort(unittest.TestCase):
     def setUp(self):
