@@ -9,7 +9,7 @@ import subprocess
 import time
 
 from page_tables import markdown
-from systems import NODES, VALUE, Etcd, Ours, installed, key
+from systems import NODES, VALUE, Etcd, Ours, fill_resp, installed, key
 from works import ETCD_LOAD, build_loads
 from harness import BINARY, thread_cpu_seconds
 
@@ -50,7 +50,7 @@ def set_cost(ours: Ours, options: tuple[str, ...] | None, requests: int) -> list
 
 
 def cost_rows(ours: Ours, rounds: int, requests: int) -> list[list[str]]:
-    ours.fill(100_000)
+    fill_resp(ours.port(ours.leader()), 100_000)
     results = [[set_cost(ours, options, requests) for options in FEEDS.values()]
                for _ in range(rounds)]
     # The mean, because a checkpoint falls into some rounds only.
@@ -111,7 +111,7 @@ def main() -> None:
         rows += [delay_row("kvorum", place, feed_delay(ours, leader, node, options.seconds))
                  for place, node in reader_nodes(leader).items()]
     if installed([Etcd]):
-        build_loads([Etcd])
+        build_loads([Etcd])  # type: ignore[no-untyped-call]
         with contextlib.closing(Etcd()) as etcd:
             leader = etcd.leader() or 1
             rows += [delay_row(f"etcd {etcd.version()}", place,
