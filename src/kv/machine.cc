@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "base/parse.h"
 #include "base/work.h"
+#include "kv/commands/blocking_pop.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/effects.h"
 #include "kv/feed.h"
@@ -214,6 +215,7 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
     return false;
   }
   nodes.touch(head.client, log_time).next = head.first_seq + head.count;
+  PopChain pops;
   for (std::size_t i = skip; i < head.count; ++i) {
     const auto at = (i - skip) % Table::kPrefetchKeys;
     if (at == 0) {
@@ -224,7 +226,9 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
     const auto& command = prepared[i];
     work::charge(kCommandNs);
     const auto digest_before = table.digest();
-    execute(command, first_keys[at], {version, observer.before(head.client, seq, command)});
+    auto& reply = observer.before(head.client, seq, command);
+    pops.admit(command, table) ? execute(command, first_keys[at], {version, reply})
+                               : reply.nil_array();
     changes += table.digest() != digest_before ? 1 : 0;
     if (!table.touched_keys().empty()) [[unlikely]] {
       const bool evicts = command.op == Op::kDel && command.has(kEvicts);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/work.h"
+#include "kv/commands/blocking_pop.h"
 #include "kv/commands/execute.h"
 #include "kv/memory_limit.h"
 #include "kv/state.h"
@@ -52,6 +53,7 @@ struct Step {
   ClientId client;
   std::uint64_t seq = 0;
   Version version;
+  bool starts_run = false;
 };
 
 // Those that will take effect, as apply_runs() finds them.
@@ -74,6 +76,7 @@ std::vector<Step> steps_of(const Entry& entry, const Machine::State& state) {
     }
     if (whole && body.done()) {
       const auto skipped = static_cast<std::ptrdiff_t>(next - head->first_seq);
+      run[next - head->first_seq].starts_run = true;
       steps.insert(steps.end(), std::make_move_iterator(run.begin() + skipped),
                    std::make_move_iterator(run.end()));
       next = head->first_seq + head->count;
@@ -108,11 +111,17 @@ void run_and_undo(const Entry& entry, const Machine::EachRead& each_read, Machin
         kv::read(command, {state.table, state.log_time, nobody, state.scripts});
       }
     };
-    for (const auto& [command, client, seq, version] : steps) {
+    PopChain pops;
+    for (const auto& [command, client, seq, version, starts_run] : steps) {
       each_read(client, seq, false, read_one);
       work::charge(kCommandNs);
-      state.execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]),
-                    {version, nobody});
+      if (starts_run) {
+        pops = {};
+      }
+      if (pops.admit(command, state.table)) {
+        state.execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]),
+                      {version, nobody});
+      }
       each_read(client, seq, true, read_one);
     }
     undo.roll_back();

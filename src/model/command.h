@@ -173,8 +173,9 @@ enum CommandFlag : std::int32_t {
   // chooses the partition (kv/evaluation/redirect.h).
   kMayRedirect = 1 << 18,
   kRestoresSparse = 1 << 19,  // RESTORE, from cluster version 18 on (kv/rdb/restore_flags.h)
+  kFollowsPop = 1 << 20,      // a blocking pop, from cluster version 20 on (kv::PopChain)
   // This bit and those above it come from a newer program (kv::is_supported()).
-  kFirstUnknownFlag = 1 << 20,
+  kFirstUnknownFlag = 1 << 21,
 };
 
 // The highest that the maximum size of a value can be set to.

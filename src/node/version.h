@@ -74,6 +74,7 @@ inline constexpr std::uint32_t kGrowthLimitsSince = 19;  // kLimitsGrowth
 inline constexpr std::uint32_t kCommitOffersSince = 19;
 inline constexpr std::uint32_t kFollowerLeasesSince = 19;  // leaseholders=all
 inline constexpr std::uint32_t kFeedsSince = 20;
+inline constexpr std::uint32_t kPopChainsSince = 20;  // kFollowsPop
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

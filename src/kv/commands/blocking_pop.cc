@@ -1,11 +1,13 @@
 // The state machine never waits: a blocking pop replies with nil if its keys are empty.
 #include "kv/commands/blocking_pop.h"
 
+#include <algorithm>
 #include <cmath>
 #include <span>
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
+#include "kv/commands/execute.h"
 #include "kv/memory_limit.h"
 #include "kv/number.h"
 
@@ -138,6 +140,16 @@ Result<BlockingPop> parse_blocking_pop(const Command& command) {
       return pop;
     });
   });
+}
+
+bool PopChain::finds_key(const Command& call, const Table& table) {
+  const auto& spec = cmd::spec_of(call);
+  if (!spec.has(cmd::kBlocking) || spec.group == cmd::Group::kStream || !well_formed(call)) {
+    return false;
+  }
+  const auto pop = parse_blocking_pop(call);
+  return pop && std::ranges::any_of(key_args(call).subspan(pop->first_key, pop->keys),
+                                    [&](ByteView key) { return table.find(key) != nullptr; });
 }
 
 namespace calls {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/work_containers.h"
+#include "kv/commands/blocking_pop.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/runner.h"
 #include "kv/feed.h"
@@ -107,12 +108,17 @@ class BatchEvaluation {
       --end;
     }
     result.payload.resize(kRunHeadBytes);
+    PopChain pops;
     std::size_t done = 0;
     for (; done < end && (done == 0 || !is_over()); ++done) {
       prefetch(std::span(commands).first(end), done);
       const auto before = result.payload.size();
-      add(commands[done], next + done, Version::at(index_, static_cast<std::uint16_t>(done)),
-          result);
+      if (pops.admit(commands[done], state_.table)) {
+        add(commands[done], next + done, Version::at(index_, static_cast<std::uint16_t>(done)),
+            result);
+      } else {
+        encode_in_steps(commands[done], result.payload);  // applying skips it too
+      }
       bytes_ += result.payload.size() - before;
     }
     for (const bool fits = done == end && bytes_ <= kMaxBatchBytes;

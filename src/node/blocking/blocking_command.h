@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "kv/commands/blocking_pop.h"
 #include "model/calls.h"
 #include "node/blocking/messages.h"
 #include "node/commands/arguments.h"
@@ -34,6 +35,8 @@ class BlockingCommand {
   // While it is blocked, it is inspected at this interval even if no key changes. 0: never.
   std::int64_t retry_ms() const { return retry_ms_; }
 
+  // Empty for a command on streams.
+  virtual std::optional<kv::BlockingPop::Form> pop_form() const { return std::nullopt; }
   // The partition must be unlocked, and at least as new as the command.
   virtual Readiness inspect(Partition& partition) = 0;
   // After inspect() has found nothing: whether the command runs anyway because time has passed.

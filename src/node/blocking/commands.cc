@@ -39,6 +39,8 @@ class PopCommand final : public BlockingCommand {
     timeout_ms_ = pop.timeout_ms;
   }
 
+  std::optional<Form> pop_form() const override { return pop_.form; }
+
   Readiness inspect(Partition& partition) override {
     for (const auto& source : demand_.sources) {
       const auto length = read_length(partition, source);

@@ -10,6 +10,20 @@
 namespace kvorum::node {
 namespace {
 
+constexpr std::size_t kMaxChainPops = 64;
+constexpr std::size_t kMaxChainBytes = std::size_t{1} << 20;
+
+// Each key is in the command, in the waiter, and twice in the leader's queue.
+std::size_t bytes_while_waiting(const Command& command) {
+  constexpr std::size_t kKeyCopies = 4;
+  constexpr std::size_t kKeyOverheadBytes = 512;
+  std::size_t bytes = 0;
+  for (const auto arg : command.args) {
+    bytes += kKeyOverheadBytes + kKeyCopies * arg.size();
+  }
+  return bytes;
+}
+
 // A read whose ReadIndex round is already over.
 class ConfirmedRead final : public OrderedRead {
  public:
@@ -91,52 +105,55 @@ BlockingRequest::BlockingRequest(const Deps& deps, const Terms& terms, Partition
 bool BlockingRequest::may_follow(Session& session, const Request&) {
   auto* const ahead = session.queue[session.started - 1].as<BlockingRequest>();
   if (ahead == nullptr || ahead->waiter_ == nullptr || &ahead->target_ != &target_ ||
-      !deps_.waiters.may_repeat(*ahead->waiter_) || !ahead->waiter_->command->is_same(*command_) ||
-      session.lane != nullptr || session.ends || !target_.serves() || target_.is_locked()) {
+      !deps_.waiters.may_extend(*ahead->waiter_) || !command_->pop_form() ||
+      session.started >= kMaxChainPops || session.lane != nullptr || session.ends ||
+      !target_.serves() || target_.is_locked() || !expects_elements(session)) {
     return false;
   }
-  if (!ahead->repeats_) {
-    ahead->repeats_ = ahead->plan_repeats();
-  }
-  return ahead->repeats_->count > 0 && session.account->has_room(ahead->repeats_->bytes) &&
-         deps_.sessions.has_room(session);
+  const auto command = command_->command();
+  waiting_bytes_ = bytes_while_waiting(command);
+  pipelined_bytes_ = waiting_bytes_ + popped_bytes(target_, command);
+  return ahead->chain_bytes_ + pipelined_bytes_ <= kMaxChainBytes &&
+         session.account->has_room(pipelined_bytes_) && deps_.sessions.has_room(session);
 }
 
-BlockingRequest::Repeats BlockingRequest::plan_repeats() const {
-  constexpr std::size_t kMaxRepeats = 63;
-  constexpr std::size_t kMaxRepeatedBytes = std::size_t{1} << 20;
-  const auto bytes = waiting_bytes_ + popped_bytes(target_, waiter_->command->command());
-  return {deps_.waiters.count_repeats(*waiter_, std::min(kMaxRepeats, kMaxRepeatedBytes / bytes)),
-          bytes};
+bool BlockingRequest::expects_elements(Session& session) const {
+  std::size_t repeats = 0;
+  bool is_behind_move = false;
+  for (std::size_t i = 0; i < session.started; ++i) {
+    const auto* const earlier = session.queue[i].as<BlockingRequest>();
+    if (earlier == nullptr || earlier->waiter_ == nullptr) {
+      return false;
+    }
+    const auto& pop = *earlier->waiter_->command;
+    repeats += pop.is_same(*command_) ? 1U : 0U;
+    is_behind_move = is_behind_move || pop.pop_form() == kv::BlockingPop::Form::kMove;
+  }
+  return deps_.waiters.count_pops(target_, command_->demand(), is_behind_move) > repeats;
 }
 
 void BlockingRequest::follow(Session& session, const BlockingRequest& ahead) {
-  repeats_ = Repeats{ahead.repeats_->count - 1, ahead.repeats_->bytes};
-  waiting_bytes_ = ahead.waiting_bytes_;
-  pipelined_charge_ = {*session.account, MemoryKind::kRequests, repeats_->bytes};
-  waiter_ = &deps_.waiters.repeat(*ahead.waiter_, std::move(command_));
+  chain_bytes_ = ahead.chain_bytes_ + pipelined_bytes_;
+  pipelined_charge_ = {*session.account, MemoryKind::kRequests, pipelined_bytes_};
+  waiter_ = &deps_.waiters.extend(*ahead.waiter_, std::move(command_));
 }
 
-void BlockingRequest::skip_missed_pop(Session& session) {
-  if (session.started == 1) {
-    return deps_.waiters.wait_again(*waiter_);
+void BlockingRequest::take_back_later_pops(Session& session) {
+  for (; session.started > 1; --session.started) {
+    auto& pending = session.queue[session.started - 1];
+    auto* const later = pending.as<BlockingRequest>();
+    CHECK(later != nullptr, "another request has started behind a blocking one");
+    auto& skipped = *std::exchange(later->waiter_, nullptr);
+    CHECK(skipped.reply.empty() || kv::is_nil(skipped.reply),
+          "a pop has run behind one that found nothing");
+    later->saved_command = encoded(skipped.command->command());
+    later->command_ = parse_blocking_command(skipped.command->command()).value();
+    later->chain_bytes_ = 0;
+    later->pipelined_charge_ = {};
+    later->starts_again_ = true;
+    pending.started = false;
+    deps_.waiters.release(skipped, false);
   }
-  auto* last = this;
-  for (std::size_t i = 1; i < session.started; ++i) {
-    auto* const next = session.queue[i].as<BlockingRequest>();
-    CHECK(next != nullptr, "another request has started behind a blocking one");
-    std::swap(last->waiter_, next->waiter_);
-    last = next;
-  }
-  auto& missed = *std::exchange(last->waiter_, nullptr);
-  last->saved_command = encoded(missed.command->command());
-  last->command_ = parse_blocking_command(missed.command->command()).value();
-  last->repeats_.reset();
-  last->waiting_bytes_ = 0;
-  last->pipelined_charge_ = {};
-  last->starts_again_ = true;
-  session.queue[--session.started].started = false;
-  deps_.waiters.release(missed, false);
 }
 
 Result<void> BlockingRequest::start(Session& session, const Command&) {
@@ -147,13 +164,7 @@ Result<void> BlockingRequest::start(Session& session, const Command&) {
   if (starts_again_ && session.ends) {  // Pipeline::close_with() has passed over it
     return fail(ErrorCode::kNoAuth);
   }
-  // Each key is in the command, in the waiter, and twice in the leader's queue.
-  constexpr std::size_t kKeyCopies = 4;
-  constexpr std::size_t kKeyOverheadBytes = 512;
-  const auto command = command_->command();
-  for (const auto arg : command.args) {
-    waiting_bytes_ += kKeyOverheadBytes + kKeyCopies * arg.size();
-  }
+  waiting_bytes_ = bytes_while_waiting(command_->command());
   if (!session.account->has_room(waiting_bytes_)) {
     return tl::unexpected(deps_.sessions.memory().refuse());
   }
@@ -165,8 +176,9 @@ Result<void> BlockingRequest::start(Session& session, const Command&) {
 }
 
 bool BlockingRequest::ready(Session& session) {
-  while (successor_ == nullptr && waiter_->phase == Waiter::Phase::kMissed) {
-    skip_missed_pop(session);
+  if (successor_ == nullptr && waiter_->phase == Waiter::Phase::kMissed) {
+    take_back_later_pops(session);
+    deps_.waiters.wait_again(*waiter_);
   }
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});

@@ -1,8 +1,8 @@
 // A blocking command in its connection's queue. Later commands start when it has replied.
 //
-// Only repetitions of a pop that seems to have elements for all are pipelined. Their results are
-// interchangeable: if one finds nothing, the later results move up, and the last request goes back
-// to not having started. So nothing has started behind a request that waits.
+// Only pops that seem to have elements are pipelined, as adjacent commands of one partition's log.
+// If one replies nil, the log skips those behind it (kv::PopChain), and their requests go back to
+// not having started. So nothing has started behind a request that waits.
 //
 // In place of -NOLEADER, a client's connection is closed. Job libraries reconnect after that, but
 // some exit after an error that they do not know. The origin of a forwarded command gets the error.
@@ -60,15 +60,10 @@ class BlockingRequest final : public DataRequest {
   bool uses(PartitionId id) const override { return id == terms_.partition; }
 
  private:
-  // What may still be pipelined behind a pop.
-  struct Repeats {
-    std::size_t count = 0;
-    std::size_t bytes = 0;  // of each, with its estimated reply
-  };
-
-  Repeats plan_repeats() const;
+  // A guess from the local replica, which allows for the pops that have started.
+  bool expects_elements(Session& session) const;
   void follow(Session& session, const BlockingRequest& ahead);
-  void skip_missed_pop(Session& session);
+  void take_back_later_pops(Session& session);
   void start_read(Session& session);
   void start_streaming(Session& session);
   // Tells the session all but the reply.
@@ -81,7 +76,8 @@ class BlockingRequest final : public DataRequest {
   std::unique_ptr<BlockingCommand> command_;  // until it starts
   Waiter* waiter_ = nullptr;                  // from then on
   std::size_t waiting_bytes_ = 0;             // of its entries in the wait queues
-  std::optional<Repeats> repeats_;
+  std::size_t pipelined_bytes_ = 0;           // with its estimated reply, if it follows a pop
+  std::size_t chain_bytes_ = 0;               // the same, summed over it and the pops ahead of it
   Charge pipelined_charge_;
   bool starts_again_ = false;
   bool closes_ = false;  // the connection, in place of a reply

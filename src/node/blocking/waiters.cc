@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "kv/storage/table.h"
 #include "model/keys.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -26,7 +27,11 @@ bool has_write(const Waiter& waiter) {
 }
 
 Command pop_command(const Waiter& waiter) {
-  return waiter.source ? waiter.command->for_source(*waiter.source) : waiter.command->command();
+  auto pop = waiter.source ? waiter.command->for_source(*waiter.source) : waiter.command->command();
+  if (waiter.follows_pop) {
+    pop.flags |= kFollowsPop;
+  }
+  return pop;
 }
 
 // It looks up no key, so the partition may be locked.
@@ -95,28 +100,32 @@ Waiter& Waiters::start(ConnId conn, Partition& replica, std::unique_ptr<Blocking
   return waiter;
 }
 
-bool Waiters::may_repeat(const Waiter& waiter) const {
+bool Waiters::may_extend(const Waiter& waiter) const {
+  const auto& outbox = waiter.replica->outbox();
   return waiter.phase == Waiter::Phase::kPopping && waiter.barrier == 0 && !waiter.missed_at &&
          !waiter.source && !waiter.error && !stopping_ && waiter.deferred_bytes == 0 &&
-         waiter.seals == waiter.replica->outbox().seals();
+         waiter.seals == outbox.seals() && waiter.open_commands == outbox.open_commands() &&
+         waiter.command->pop_form() && deps_.version.allows(kPopChainsSince);
 }
 
-std::size_t Waiters::count_repeats(const Waiter& waiter, std::size_t limit) const {
-  const auto& demand = waiter.command->demand();
+std::size_t Waiters::count_pops(Partition& replica, const Demand& demand,
+                                bool is_behind_move) const {
   std::size_t pops = 0;
   for (const auto& source : demand.sources) {
-    if (source.kind == WaitSource::Kind::kStreamGroup ||
-        deps_.scheduler.reserved(waiter.partition, source) > 0) {
+    const auto supply = supply_of(replica, source, SIZE_MAX).value_or(0);
+    // The move may fill an empty key, and other clients may be waiting for that.
+    if (deps_.scheduler.reserved(replica.id(), source) > 0 || (is_behind_move && supply == 0)) {
       return 0;
     }
-    pops += supply_of(*waiter.replica, source, SIZE_MAX).value_or(0) / demand.count;
+    pops += (supply + demand.count - 1) / demand.count;
   }
-  return std::clamp<std::size_t>(pops, 1, limit + 1) - 1;
+  return pops;
 }
 
-Waiter& Waiters::repeat(Waiter& ahead, std::unique_ptr<BlockingCommand> command) {
+Waiter& Waiters::extend(Waiter& ahead, std::unique_ptr<BlockingCommand> command) {
+  CHECK(may_extend(ahead), "a pop would depend on another client's command");
   auto& waiter = add(ahead.conn, *ahead.replica, std::move(command), deps_.runtime.now().mono);
-  ahead.is_pipelined = waiter.is_pipelined = true;
+  ahead.is_pipelined = waiter.is_pipelined = waiter.follows_pop = true;
   ahead.next = waiter.id;
   pop(waiter);
   return waiter;
@@ -128,7 +137,7 @@ void Waiters::wait_again(Waiter& waiter) {
     waiter.replica->outbox().push(decoded(command), ConnId());
   }
   enqueue(waiter);
-  block(waiter);
+  std::exchange(waiter.follows_pop, false) && !stopping_ ? confirm(waiter) : block(waiter);
 }
 
 void Waiters::follow_origin(Waiter& waiter) {
@@ -408,6 +417,7 @@ void Waiters::send_pop(Waiter& waiter, const Command& command) {
   auto& outbox = waiter.replica->outbox();
   waiter.seals = outbox.seals();
   outbox.push(command, outbox_owner(waiter));
+  waiter.open_commands = outbox.open_commands();
 }
 
 bool Waiters::withdraw(const Waiter& waiter) {
@@ -427,11 +437,12 @@ void Waiters::on_written(Waiter& waiter) {
     put_back(waiter);
   } else if (waiter.error || !kv::is_nil(waiter.reply)) {
     finish(waiter, waiter.error);
-  } else {  // another client was faster
+  } else {  // another client was faster, or the pop was skipped
     waiter.reply.clear();
     waiter.missed_at = waiter.applied->version.index();
     waiter.applied.reset();
-    waiter.saw_empty = waiter.saw_empty || waiter.command->demand().sources.size() == 1;
+    waiter.saw_empty =
+        waiter.saw_empty || (!waiter.follows_pop && waiter.command->demand().sources.size() == 1);
     waiter.is_pipelined ? enter(waiter, Waiter::Phase::kMissed, Instant::max())
                         : wait_again(waiter);
     deps_.runtime.wake(waiter.conn);  // its login may have been revoked during the pop

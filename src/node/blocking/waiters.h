@@ -16,6 +16,7 @@
 #include "node/blocking/commands.h"
 #include "node/blocking/scheduler.h"
 #include "node/blocking/stream_readers.h"
+#include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
@@ -31,7 +32,7 @@ struct Waiter {
     kBlocked,
     kAsking,   // its origin has not confirmed the pop yet
     kPopping,  // its command waits for memory, or is in the outbox or the log
-    kMissed,   // it is pipelined and found nothing; its request decides what follows
+    kMissed,   // it is pipelined and replied nil; its request decides what follows
     kDone,
     kPuttingBack,
   };
@@ -55,6 +56,7 @@ struct Waiter {
   std::optional<Instant> overdue_since;  // when its unconfirmed ReadIndex round first timed out
   std::uint64_t barrier = 0;             // its ReadIndex round
   std::uint64_t seals = 0;               // Outbox::seals() when its pop was added
+  std::size_t open_commands = 0;         // Outbox::open_commands() right after that
   bool saw_empty = false;     // at some time after its arrival, so nil is a linearizable reply
   Index missed_at;            // of its last pop that found nothing
   bool is_suspended = false;  // out of the leader's queue, because its origin is silent
@@ -66,6 +68,7 @@ struct Waiter {
 
   // Pipelined pops (request.h).
   bool is_pipelined = false;
+  bool follows_pop = false;  // its pop has kFollowsPop, so nil does not show that a key was empty
   WaiterId next = 0;
   std::vector<Bytes> earlier_put_backs;  // they follow its own, to restore the order of a list
 
@@ -90,6 +93,7 @@ class Waiters final : public WriteListener {
     Authorizer& authorizer;
     Partitions& partitions;
     const Quarantine& quarantine;
+    const VersionGate& version;
     WaitScheduler& scheduler;
     StreamReaders& readers;
   };
@@ -99,13 +103,13 @@ class Waiters final : public WriteListener {
   // The connection is woken when the waiter has a result. The waiter lives until release().
   Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
                 Duration blocked_before, WaitOrigin* origin);
-  // Whether the waiter has never waited, and its pop has not been sent yet.
-  bool may_repeat(const Waiter& waiter) const;
-  // How many more such pops the local replica has elements for, if no waiter has a claim on any.
-  std::size_t count_repeats(const Waiter& waiter, std::size_t limit) const;
-  // Pops again without awaiting the result of `ahead`.
-  Waiter& repeat(Waiter& ahead, std::unique_ptr<BlockingCommand> command);
-  // After a pop that has found nothing.
+  // Whether the waiter has never waited, and its pop is the last unsent command of the outbox.
+  bool may_extend(const Waiter& waiter) const;
+  // How many such pops the local replica has elements for, if no waiter has a claim on any.
+  std::size_t count_pops(Partition& replica, const Demand& demand, bool is_behind_move) const;
+  // Pops without awaiting the result of `ahead`. The log skips the pop if `ahead` finds nothing.
+  Waiter& extend(Waiter& ahead, std::unique_ptr<BlockingCommand> command);
+  // After a pop that has replied nil.
   void wait_again(Waiter& waiter);
   // Sends a pop that has waited for memory, if its turn has come.
   void resume_pop(Waiter& waiter);

@@ -29,12 +29,15 @@ struct BlockingTest : testing::Test {
     cluster.send(node, client.conn, words(line));
     return client;
   }
-  Client pipeline(std::uint32_t at, const std::string& line, int times) {
+  Client pipeline(std::uint32_t at, const std::vector<std::string>& lines) {
     const Client client{at, cluster.connect(at)};
-    for (int i = 0; i < times; ++i) {
+    for (const auto& line : lines) {
       cluster.send(at, client.conn, words(line));
     }
     return client;
+  }
+  Client pipeline(std::uint32_t at, const std::string& line, int times) {
+    return pipeline(at, std::vector(static_cast<std::size_t>(times), line));
   }
   std::vector<std::string> settled_replies(Client client) {
     cluster.run_for(1s);
@@ -228,6 +231,79 @@ TEST_F(BlockingTest, APopOfAnotherKeyDoesNotPassOneThatWaits) {
   cluster.send(leader, client.conn, words("BLPOP r 0"));
   EXPECT_THAT(settled_replies(client), ElementsAre());
   EXPECT_EQ(ask("LLEN r"), "1");
+}
+
+TEST_F(BlockingTest, PopsOfDifferentKeysShareAnEntry) {
+  for (const auto at : {leader, follower}) {
+    for (const char* line : {"RPUSH p a", "RPUSH q b", "RPUSH r c", "RPUSH s d", "ZADD z 1 e"}) {
+      ask(line);
+    }
+    cluster.ask(at, "DBSIZE");
+    const auto before = log_size();
+    const auto client = pipeline(at, {"BLPOP p 0", "BRPOP none q 0", "BLMPOP 0 1 r LEFT",
+                                      "BLMOVE s to LEFT LEFT 0", "BZPOPMIN z 0"});
+    EXPECT_THAT(settled_replies(client),
+                ElementsAre(R"(["p" "a"])", R"(["q" "b"])", R"(["r" ["c"]])", R"("d")",
+                            R"(["z" "e" "1"])"));
+    EXPECT_LE(log_size(), before + 2);  // with a digest check
+  }
+}
+
+TEST_F(BlockingTest, PopsBehindOneThatWaitsHaveNoEffect) {
+  // With a script behind them, the leader also runs them when it evaluates the batch.
+  for (const bool has_script : {false, true}) {
+    for (const char* line : {"DEL to", "RPUSH p a", "RPUSH q b", "RPUSH r c", "RPUSH s d"}) {
+      ask(line);
+    }
+    send(leader, "DEL q");
+    const auto client =
+        pipeline(leader, {"BLPOP p 0", "BLPOP q 0", "BLMOVE r to LEFT LEFT 0", "BLPOP s 0"});
+    if (has_script) {
+      EXPECT_EQ(reply(send(leader, "EVAL return(redis.call('RPUSH','r','x')) 1 r")), "2");
+    }
+    EXPECT_THAT(settled_replies(client), ElementsAre(R"(["p" "a"])"));
+    EXPECT_EQ(ask("EXISTS to"), "0");
+    EXPECT_EQ(ask("LLEN s"), "1");
+    ask("RPUSH q e");
+    EXPECT_THAT(settled_replies(client),
+                ElementsAre(R"(["p" "a"])", R"(["q" "e"])", R"("c")", R"(["s" "d"])"));
+  }
+}
+
+TEST_F(BlockingTest, APopDoesNotDependOnAnotherClientsPop) {
+  for (const char* line : {"RPUSH p a", "RPUSH q b", "RPUSH r c"}) {
+    ask(line);
+  }
+  send(leader, "DEL p");
+  const auto client = send(leader, "BLPOP p 0");
+  send(leader, "BLPOP q 0");
+  cluster.send(leader, client.conn, words("BLMOVE r to LEFT LEFT 0"));
+  EXPECT_THAT(settled_replies(client), ElementsAre());
+  EXPECT_EQ(ask("LLEN r"), "1");
+}
+
+TEST_F(BlockingTest, APopBehindAMoveDoesNotOvertakeAWaiter) {
+  ask("RPUSH p a");
+  ask("RPUSH r b");
+  const auto oldest = block(leader, "BLPOP q 0");
+  pipeline(leader, {"BLMOVE p q LEFT LEFT 0", "BLPOP q r 0", "PING"});
+  EXPECT_EQ(reply(oldest), R"(["q" "a"])");
+}
+
+TEST_F(BlockingTest, PopsOfDifferentKeysGoBackAfterADisconnect) {
+  ask("RPUSH q a b");
+  ask("RPUSH r c");
+  cluster.ask(follower, "DBSIZE");
+  const auto before = log_size();
+  const auto client = pipeline(follower, {"BLPOP q 0", "BLPOP r 0", "BLPOP q 1"});
+  cluster.run_until([&] { return log_size() > before; });
+  cluster.isolate(follower);
+  EXPECT_EQ(ask("DEL q r"), "0");
+  node(follower).disconnect(client.conn);
+  cluster.heal();
+  cluster.run_for(3s);
+  EXPECT_EQ(ask("LRANGE q 0 -1"), R"(["a" "b"])");
+  EXPECT_EQ(ask("LRANGE r 0 -1"), R"(["c"])");
 }
 
 TEST_F(BlockingTest, RepeatedPopsGoBackInTheirOrder) {

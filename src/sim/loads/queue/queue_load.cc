@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <utility>
 
 #include "sim/loads/cache/cache_load.h"
@@ -31,14 +32,19 @@ void exclude_consumers(Options& options) {
 
 }  // namespace
 
-void QueueLoad::start() {
+JobQueue QueueLoad::queue_of(std::uint32_t client) const {
   const auto first_kind = chance_of(options_.seed, "queue kinds").below(JobQueue::kKinds);
+  const auto queue = client % kJobQueues;
+  // Pops share a commit only within a partition.
+  return {static_cast<JobQueue::Kind>((first_kind + queue) % JobQueue::kKinds),
+          options_.pipelined_pops > 0 ? fmt::format("{{queues}}{}", queue)
+                                      : fmt::format("{{queue{}}}", queue)};
+}
+
+void QueueLoad::start() {
   const auto count = options_.consumers == 0 ? 0 : kJobQueues + bound_of(options_.consumers);
   for (std::uint32_t i = 0; i < count; ++i) {
-    const auto queue = i % kJobQueues;
-    const auto kind = static_cast<JobQueue::Kind>((first_kind + queue) % JobQueue::kKinds);
-    pause(clients_.emplace_back(Client{i,
-                                       {kind, fmt::format("{{queue{}}}", queue)},
+    pause(clients_.emplace_back(Client{i, queue_of(i),
                                        i < kJobQueues ? Task::kProduce : Task::kConsume,
                                        chance_of(options_.seed, "queue client", i)}),
           kConsumerPause);
@@ -68,7 +74,7 @@ void QueueLoad::pause(Client& client, Duration mean) {
 void QueueLoad::send_next(Client& client) {
   const auto consumes = [&](const Client& other) {
     return other.task == Task::kConsume && clients_.is_running(other) &&
-           other.queue.key == client.queue.key;
+           (other.queue.key == client.queue.key || options_.pipelined_pops > 0);
   };
   if (stopping_ && client.task == Task::kProduce &&
       std::none_of(clients_.begin(), clients_.end(), consumes)) {
@@ -85,9 +91,31 @@ void QueueLoad::send_next(Client& client) {
   client.record.start_ns = cluster_.now().time_since_epoch().count();
   client.request = next_request(client);
   const bool impatient = !stopping_ && client.random.chance(1, 20);
-  caller_.send(client.conn, client.request,
-               impatient ? draw_exponential(client.random, 2ms) : Caller::kNoTimeout,
+  const Duration timeout = impatient ? draw_exponential(client.random, 2ms) : Caller::kNoTimeout;
+  if (options_.pipelined_pops > 0 && client.task == Task::kConsume && !client.creates_group &&
+      queue_of(client.number + 1).kind != JobQueue::Kind::kStreamGroup &&
+      client.random.below(100) < bound_of(options_.pipelined_pops)) {
+    return send_behind_pop(client, timeout);
+  }
+  caller_.send(client.conn, client.request, timeout,
                [this, &client](const wire::Reply& reply) { finish(client, reply); });
+}
+
+void QueueLoad::send_behind_pop(Client& client, Duration timeout) {
+  // The two pops overlap, so the history has the first one under a client number of its own.
+  const auto ahead = std::make_shared<Client>(client);
+  ahead->queue = queue_of(client.number + 1);
+  ahead->record.client = client.number + kJobQueues + bound_of(options_.consumers);
+  ahead->record.key = ahead->queue.key;
+  ahead->request = next_request(*ahead);
+  caller_.send_all(client.conn, std::array{ahead->request, client.request}, timeout,
+                   [this, &client, ahead](const wire::Reply& reply) {
+                     if (ahead->task == Task::kDone) {
+                       return finish(client, reply);
+                     }
+                     accept(*ahead, reply);
+                     ahead->task = Task::kDone;
+                   });
 }
 
 bool QueueLoad::connect(Client& client) {
@@ -115,7 +143,7 @@ JobQueue::Args QueueLoad::next_request(Client& client) {
   }
 }
 
-void QueueLoad::finish(Client& client, const wire::Reply& reply) {
+bool QueueLoad::accept(Client& client, const wire::Reply& reply) {
   const bool ok = !reply.is_error();
   const auto error = ok ? "" : reply.text;
   const auto code = error.substr(0, error.find(' '));
@@ -126,9 +154,9 @@ void QueueLoad::finish(Client& client, const wire::Reply& reply) {
   const bool is_forbidden = dequeues && code == "NOLEADER";
   if (ok ? dequeues && jobs.size() != (reply.is_nil() ? 0 : 1)
          : is_forbidden || std::ranges::count(kQueueErrors, code) == 0) {
-    return cluster_.fail(
-        Failure::kSafety, "replies",
-        fmt::format("unexpected reply to {} {}", fmt::join(client.request, " "), error));
+    cluster_.fail(Failure::kSafety, "replies",
+                  fmt::format("unexpected reply to {} {}", fmt::join(client.request, " "), error));
+    return false;
   }
   client.record.ended = ok ? Ended::kOk : code == "UNKNOWN" ? Ended::kUnknown : Ended::kFailed;
   client.record.err = code;
@@ -136,7 +164,15 @@ void QueueLoad::finish(Client& client, const wire::Reply& reply) {
   if (!std::exchange(client.creates_group, code == "NOGROUP")) {
     record(client, jobs);
   }
-  if (const auto owner = redirect_target(error, options_.nodes)) {
+  return true;
+}
+
+void QueueLoad::finish(Client& client, const wire::Reply& reply) {
+  if (!accept(client, reply)) {
+    return;
+  }
+  const bool ok = !reply.is_error();
+  if (const auto owner = redirect_target(ok ? "" : reply.text, options_.nodes)) {
     caller_.close(client.conn);
     client.node = *owner;
     client.conn = caller_.open(*owner);

@@ -39,10 +39,15 @@ class QueueLoad final : public Load {
     HistoryRecord record = {};
   };
 
+  JobQueue queue_of(std::uint32_t client) const;
   void pause(Client& client, Duration mean);
   void send_next(Client& client);
   bool connect(Client& client);
   JobQueue::Args next_request(Client& client);
+  // Sends the client's request behind a pop of the other queue, in one packet.
+  void send_behind_pop(Client& client, Duration timeout);
+  // Returns false if the reply has failed the run.
+  bool accept(Client& client, const wire::Reply& reply);
   void finish(Client& client, const wire::Reply& reply);
   void record(Client& client, const std::vector<std::string>& jobs);
 
