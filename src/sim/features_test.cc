@@ -55,6 +55,11 @@ TEST(FeaturesTest, APlacedKeyspaceHasAllFeatures) {
   }
 }
 
+TEST(FeaturesTest, ConsumersPipelinePopsOfTwoQueues) {
+  auto counts = run_seeds(test_size(4, 48), "corner=queues consumers=3 pipelined_pops=70");
+  EXPECT_GT(counts["jobs delivered"], 0U);
+}
+
 TEST(FeaturesTest, HealingFollowsItsRules) {
   auto counts = run_seeds(test_size(3, 48), "corner=healing-rules");
   for (const char* name : {"replicas replaced", "marks cleared", "writes during healing"}) {

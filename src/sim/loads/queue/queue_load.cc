@@ -105,7 +105,8 @@ void QueueLoad::send_behind_pop(Client& client, Duration timeout) {
   // The two pops overlap, so the history has the first one under a client number of its own.
   const auto ahead = std::make_shared<Client>(client);
   ahead->queue = queue_of(client.number + 1);
-  ahead->record.client = client.number + kJobQueues + bound_of(options_.consumers);
+  ahead->record.client =
+      client.number + kJobQueues + static_cast<std::uint32_t>(options_.consumers);
   ahead->record.key = ahead->queue.key;
   ahead->request = next_request(*ahead);
   caller_.send_all(client.conn, std::array{ahead->request, client.request}, timeout,
