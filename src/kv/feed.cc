@@ -127,6 +127,37 @@ std::optional<ByteView> feed_value_of(const Row* row) {
   return row->value();
 }
 
+// Keys that are gone get the event `removal`, and `version`.
+void append_touched_keys(Table& table, FeedEvent removal, Version version, WallMs now) {
+  auto& touched = table.touched_keys();
+  if (touched.empty()) {
+    return;
+  }
+  const auto& definition = table.feed()->definition;
+  const bool is_expiry = removal == FeedEvent::kExpired;
+  // Keys with the same deadline expire in another order on a replica that has restarted.
+  if (!is_expiry || !KVORUM_MUTANT(kUnsortedExpiry)) {
+    touched.sort();
+  }
+  std::optional<FeedAppender> feed;
+  touched.each([&](ByteView key, Version before) {
+    work::charge(2 * work::kKeyChangeNs);
+    const auto* const row = table.find(key);
+    const auto event = row != nullptr ? FeedEvent::kPut : removal;
+    // The version of an expiry can be that of the previous entry's last command.
+    const bool has_changed = is_expiry || (row != nullptr ? row->version() : Version()) != before;
+    if (!has_changed || !definition.has(event)) {
+      return;
+    }
+    if (!feed) {
+      feed.emplace(table, version, now);
+    }
+    feed->add(name_of(event), key, row != nullptr ? row->version() : version,
+              definition.has_values ? feed_value_of(row) : std::nullopt);
+  });
+  touched.clear();
+}
+
 bool is_one_of(const Command& command, std::initializer_list<Call> calls) {
   return command.op == Op::kCall &&
          std::ranges::find(calls, static_cast<Call>(command.number)) != calls.end();
@@ -202,31 +233,13 @@ void reply_feed_info(const Table& table, ReplyWriter& reply) {
   text("last-id", format_stream_id(stream->header().last_id));
 }
 
-void append_changes(Table& table, FeedEvent removal, Version version, WallMs now) {
-  auto& touched = table.touched_keys();
-  const auto& definition = table.feed()->definition;
-  const bool is_expiry = removal == FeedEvent::kExpired;
-  // Keys with the same deadline expire in another order on a replica that has restarted.
-  if (!is_expiry || !KVORUM_MUTANT(kUnsortedExpiry)) {
-    touched.sort();
-  }
-  std::optional<FeedAppender> feed;
-  touched.each([&](ByteView key, Version before) {
-    work::charge(2 * work::kKeyChangeNs);
-    const auto* const row = table.find(key);
-    const auto event = row != nullptr ? FeedEvent::kPut : removal;
-    // The version of an expiry can be that of the previous entry's last command.
-    const bool has_changed = is_expiry || (row != nullptr ? row->version() : Version()) != before;
-    if (!has_changed || !definition.has(event)) {
-      return;
-    }
-    if (!feed) {
-      feed.emplace(table, version, now);
-    }
-    feed->add(name_of(event), key, row != nullptr ? row->version() : version,
-              definition.has_values ? feed_value_of(row) : std::nullopt);
-  });
-  touched.clear();
+void append_expiries(Table& table, Index index, WallMs now) {
+  append_touched_keys(table, FeedEvent::kExpired, expiry_version(index), now);
+}
+
+void append_changes(Table& table, const Command& command, Version version, WallMs now) {
+  const bool evicts = command.op == Op::kDel && command.has(kEvicts);
+  append_touched_keys(table, evicts ? FeedEvent::kEvicted : FeedEvent::kDel, version, now);
 }
 
 FeedRestart::FeedRestart(const Table& before)
@@ -241,7 +254,7 @@ void FeedRestart::start_in(Table& emptied, Version version, WallMs now) const {
 
 bool depends_on_feed(const Command& command, const Table& table) {
   const auto names_feed = [&table](const Command& one) {
-    bool names = false;
+    bool names = one.op == Op::kFeedInfo || one.op == Op::kDump;
     if (!is_transaction(one.op) && !is_once(one.op) && !is_script(one) && well_formed(one)) {
       each_key(one, [&](ByteView key) { names = names || table.is_feed(key); });
     }

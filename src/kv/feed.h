@@ -1,8 +1,8 @@
 // Change feeds: a stream key to which applying an entry appends each change of the partition's keys
 // (docs/internals/feeds.md).
 //
-// Only Machine::apply() appends changes. Evaluations and trials see the feed outdated, so nothing
-// that they decide about another key may depend on it.
+// Evaluations and most trials append nothing and see the feed outdated, so nothing that they decide
+// about another key may depend on it. Machine::try_out() has the exceptions.
 #pragma once
 
 #include <cstdint>
@@ -22,9 +22,10 @@ void change_feed(const Command& command, Table& table, Version version, WallMs n
 // Op::kFeedInfo.
 void reply_feed_info(const Table& table, ReplyWriter& reply);
 
-// Appends an entry for each of Table::touched_keys() that has changed, and clears that list. Those
-// that are gone get the event `removal`, and `version`.
-void append_changes(Table& table, FeedEvent removal, Version version, WallMs now);
+// These two append an entry for each of Table::touched_keys() that has changed, and clear that
+// list: after the expiries of a log entry, and after a command.
+void append_expiries(Table& table, Index index, WallMs now);
+void append_changes(Table& table, const Command& command, Version version, WallMs now);
 
 // Takes a table's feed, if it has one, across a flush.
 class FeedRestart {

@@ -7,6 +7,7 @@
 
 #include "base/fiber.h"
 #include "base/prng.h"
+#include "base/sanitized.h"
 #include "kv/commands/stream_wait.h"
 #include "kv/evaluation/supervisor.h"
 #include "kv/test_log.h"
@@ -158,6 +159,24 @@ class ChangeFeed : public ::testing::Test {
     ASSERT_EQ(run(create(options)), "+OK");
     ASSERT_THAT(take_events(), ElementsAre("start"));
   }
+  // The next entry, 10 ms later.
+  Entry entry_with_trial(std::vector<Spec> specs) const {
+    specs.push_back(spec_from("SORT absent"));  // it finds its keys, so the entry is tried
+    return {Term(3), leader_.applied().next(), EntryType::kCommands, log_.now + 10,
+            share(run_of(kTestClient, seq_, specs))};
+  }
+  // Returns the digest of all keys at the end of the trial. The read follows each command.
+  std::uint64_t try_out(const Entry& entry, const Spec& read = cmd_of("GET a")) {
+    std::uint64_t digest = 0;
+    std::vector<ColdRow> missing;
+    const auto each_read = [&](ClientId, std::uint64_t, bool, const Machine::Visit& visit) {
+      visit(read.command());
+      digest = leader_.table().digest();
+    };
+    leader_.try_out(entry, each_read, missing);
+    expect_agreement();
+    return digest;
+  }
   std::uint64_t feed_digest() const {
     return leader_.digest() - leader_.table().digest_without_feed();
   }
@@ -286,6 +305,7 @@ TEST_F(ChangeFeed, TransactionsScriptsAndOnceMayOnlyAcknowledge) {
   EXPECT_THAT(run(exec({cmd_of("SET x 1"), read})), StartsWith("-EXECABORT"));
   EXPECT_THAT(run(exec({eval("return 1"), cmd_of("XLEN changes")})), StartsWith("-EXECABORT"));
   EXPECT_THAT(run(once(1, read)), StartsWith("-REFUSED"));
+  EXPECT_THAT(run(once(3, Spec{Op::kFeedInfo})), StartsWith("-REFUSED"));
   EXPECT_THAT(run(eval("return redis.call('xlen', 'changes')")), HasSubstr("only XACK"));
   EXPECT_EQ(run("EXISTS x"), ":0");
   // The script's reply depends on a delivery of entries that its batch has not appended.
@@ -540,21 +560,31 @@ TEST_F(ChangeFeed, ARecordWithoutItsStreamDoesNotLoad) {
 }
 
 TEST_F(ChangeFeed, ATrialLeavesNoTrace) {
-  const auto try_out = [this](std::vector<Spec> specs) {
-    specs.push_back(spec_from("SORT absent"));  // it finds its keys, so the entry is tried
-    const Entry entry{Term(3), leader_.applied().next(), EntryType::kCommands, log_.now + 10,
-                      share(run_of(kTestClient, seq_, specs))};
-    std::vector<ColdRow> missing;
-    leader_.try_out(
-        entry, [](ClientId, std::uint64_t, bool, const Machine::Visit&) {}, missing);
-    expect_agreement();
-  };
-  try_out({create(), cmd_of("SET a 1")});
+  try_out(entry_with_trial({create(), cmd_of("SET a 1")}));
   start();
   run(set_for("t", 10));
-  try_out({cmd_of("SET t 1"), drop(), cmd_of("DEL changes"), create("VALUES")});
+  try_out(entry_with_trial({cmd_of("SET t 1")}));
+  try_out(entry_with_trial({cmd_of("SET t 1"), drop(), cmd_of("DEL changes"), create("VALUES")}));
   pass(10);
   EXPECT_THAT(take_events(), ElementsAre("put t", "expired t"));
+}
+
+TEST_F(ChangeFeed, ATrialSeesTheStreamThatDropLeaves) {
+  start("VALUES");
+  run(set_for("t", 10));
+  const auto entry = entry_with_trial({cmd_of("SET a 1"), drop()});
+  const auto tried = try_out(entry);
+  leader_.apply(entry, log_);
+  EXPECT_EQ(leader_.digest(), tried);
+  EXPECT_THAT(take_events(), ElementsAre("put t=v", "expired t", "put a=1", "end"));
+}
+
+TEST_F(ChangeFeed, APipelinedReadInATrialSeesItsNewEntries) {
+  start();
+  const auto entry = entry_with_trial({cmd_of("SET a 1")});
+  const auto tried = try_out(entry, cmd_of("XREAD STREAMS changes other 0 0"));
+  leader_.apply(entry, log_);
+  EXPECT_EQ(leader_.digest(), tried);
 }
 
 TEST_F(ChangeFeed, ItsListenerHearsOfAnExpiryInAnEmptyEntry) {
@@ -601,8 +631,10 @@ int slices_of_expiry(int keys, bool has_feed) {
   return slices;
 }
 
-TEST(FeedExpiry, SortingAndAppendingAMillionKeysYields) {
-  EXPECT_GT(slices_of_expiry(1'000'000, true), 250 * slices_of_expiry(10'000, false));
+// With sorting and appending, each key must take 2.5 times the slices of its expiry alone.
+TEST(FeedExpiry, SortingAndAppendingManyKeysYields) {
+  constexpr int kKeys = kSanitized ? 50'000 : 1'000'000;
+  EXPECT_GT(slices_of_expiry(kKeys, true), kKeys / 4'000 * slices_of_expiry(10'000, false));
 }
 
 }  // namespace

@@ -54,8 +54,8 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
   expire_fields(table, state_->log_time, entry.index);
-  if (!table.touched_keys().empty()) {
-    append_changes(table, FeedEvent::kExpired, expiry_version(entry.index), state_->log_time);
+  if (!table.touched_keys().empty()) [[unlikely]] {
+    append_expiries(table, entry.index, state_->log_time);
   }
   if (entry.type == EntryType::kCommands) {
     state_->apply_runs(*entry.payload, entry.index, observer);
@@ -231,8 +231,7 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
                                : reply.nil_array();
     changes += table.digest() != digest_before ? 1 : 0;
     if (!table.touched_keys().empty()) [[unlikely]] {
-      const bool evicts = command.op == Op::kDel && command.has(kEvicts);
-      append_changes(table, evicts ? FeedEvent::kEvicted : FeedEvent::kDel, version, log_time);
+      append_changes(table, command, version, log_time);
     }
     observer.after(head.client, seq, version);
   }

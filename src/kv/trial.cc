@@ -7,6 +7,7 @@
 #include "base/work.h"
 #include "kv/commands/blocking_pop.h"
 #include "kv/commands/execute.h"
+#include "kv/feed.h"
 #include "kv/memory_limit.h"
 #include "kv/state.h"
 #include "kv/storage/undo.h"
@@ -105,6 +106,7 @@ void run_and_undo(const Entry& entry, const Machine::EachRead& each_read, Machin
     Undo undo(state.table);
     const Trial trial(state.table, state.scripts, missing);
     expire_fields(state.table, state.log_time, entry.index);
+    append_expiries(state.table, entry.index, state.log_time);
     NoReply nobody;
     const auto read_one = [&](const Command& command) {
       if (well_formed(command)) {
@@ -121,6 +123,7 @@ void run_and_undo(const Entry& entry, const Machine::EachRead& each_read, Machin
       if (pops.admit(command, state.table)) {
         state.execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]),
                       {version, nobody});
+        append_changes(state.table, command, version, state.log_time);
       }
       each_read(client, seq, true, read_one);
     }
@@ -157,7 +160,12 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
   // Which cold data a pipelined read needs can depend on any write before it, and on expiry.
   bool needs_trial = state.table.cold_chunks() > 0 &&
                      state.table.expiring_hashes().is_due(std::max(entry.stamp, state.log_time));
+  // A feed's entries can decide what other keys need: in a read that names both, and in any command
+  // after DROP. Only then does the trial append to the feed.
+  bool appends = false;
   const Visit consider = [&](const Command& command) {
+    appends = appends || changes_feed(command.op) ||
+              (!is_write(command.op) && depends_on_feed(command, state.table));
     needs_trial = needs_trial || (well_formed(command) && state.must_try(command));
   };
   for (const auto& step : steps_of(entry, state)) {
@@ -175,9 +183,12 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
   const ClientTable<OnceClient>::Savepoint once_clients(state.once_clients);
   Deletions::Savepoint deletions(state.table.deletions());
   state.table.deletions().begin_entry(entry.index);
+  state.table.collect_touched_keys(appends);
   const auto expired = state.table.hide_due(state.log_time);
   state.close_idle_clients();
   run_and_undo(entry, each_read, state, missing);
+  state.table.collect_touched_keys(false);
+  state.table.touched_keys().clear();
   state.table.put_back(expired);
   deletions.roll_back();
   state.log_time = log_time;

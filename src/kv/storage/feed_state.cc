@@ -35,6 +35,7 @@ void TouchedKeys::add(ByteView key, Version before) {
   }
   work::make_room(touches_);
   touches_.push_back({keys_.size(), key.size(), before});
+  work::make_room(keys_, key.size() + 1);
   work::append(keys_, key);
   keys_ += '\0';  // so that the offset also rises after an empty key
 }

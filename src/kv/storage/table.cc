@@ -246,6 +246,9 @@ std::vector<Table::HiddenRow> Table::hide_due(WallMs now) {
     work::charge(kExpiryNs);
     work::push_back(hidden, {deadlines_.first_row(), *deadlines_.first()});
     const auto spot = look(hidden.back().row->key());
+    if (feed_ != nullptr) {
+      note_for_feed(spot);
+    }
     deletions_.record(spot.ref.hash);
     before_change(spot);
     deadlines_.remove(rows_.detach(spot.ref.slot, spot.link));
