@@ -186,6 +186,10 @@ Result<bool> PolicyChange::set_prefix(Keyspace& keyspace, ByteView prefix,
 bool PolicyChange::delete_prefix(Keyspace& keyspace, ByteView prefix) {
   const auto before = keyspace;
   deleted_ = keyspace.prefixes.erase(prefix);
+  if (!deleted_ && prefix.ends_with('*')) {  // set_prefix() may have dropped it
+    prefix.remove_suffix(1);
+    deleted_ = keyspace.prefixes.erase(prefix);
+  }
   return deleted_ && may_strengthen(before, keyspace, prefix);
 }
 

@@ -71,6 +71,8 @@ TEST_F(Policies, AFinalStarIsDroppedIfThatWeakensNoKey) {
     EXPECT_THAT(cluster.ask(1, "KV.POLICY LIST"), AllOf(HasSubstr("lock:"), Not(HasSubstr("*"))));
   }
   EXPECT_THAT(cluster.ask(2, "KV.STATUS"), Not(HasSubstr("literal *")));
+  EXPECT_EQ(cluster.ask(1, "KV.POLICY DEL main lock:*"), "1");
+  EXPECT_EQ(cluster.ask(1, "KV.POLICY LIST"), "[]");
   EXPECT_EQ(cluster.ask(1, "KV.POLICY DEL main lock:*"), "0");
 
   change("KV.POLICY SET fast safe:* all");
@@ -106,6 +108,13 @@ TEST_F(Policies, AStarStaysLiteralIfAnyKeyWouldLoseAGuarantee) {
   change("KV.POLICY SET fast a:* w=3,r=1");
   TestClient leaderless(cluster, 1);
   EXPECT_EQ(level_and_source(leaderless, "GET a:1"), "w=2,r=2 keyspace");
+}
+
+TEST_F(Policies, DelPrefersALiteralStar) {
+  change("KV.POLICY SET main cache: sequential");
+  change("KV.POLICY SET main cache:* prefix");
+  EXPECT_EQ(cluster.ask(1, "KV.POLICY DEL main cache:*"), "1");
+  EXPECT_THAT(cluster.ask(1, "KV.POLICY LIST"), AllOf(HasSubstr("cache:"), Not(HasSubstr("*"))));
 }
 
 TEST_F(Policies, SeveralOrderedKeysGetTheStrongestLevel) {
