@@ -119,6 +119,7 @@ Result<void> BackupModule::start_sync(ConnId conn) {
 }
 
 Result<void> BackupModule::start(ConnId conn, Backup::Format format, DatabaseNumbers requested) {
+  at_end_.erase(conn);
   if (!deps_.cluster.metadata.is_formed()) {
     return tl::unexpected(deps_.cluster.health.not_formed());
   }
@@ -142,6 +143,9 @@ Result<void> BackupModule::start(ConnId conn, Backup::Format format, DatabaseNum
 }
 
 Result<std::optional<Bytes>> BackupModule::next_piece(ConnId conn) {
+  if (at_end_.contains(conn)) {
+    return std::optional(Bytes());
+  }
   if (backup_ == nullptr || backup_->conn() != conn) {
     return fail(ErrorCode::kGeneric,
                 "this connection has no backup in progress; one ends after {} idle minutes",
@@ -155,6 +159,7 @@ Result<std::optional<Bytes>> BackupModule::next_piece(ConnId conn) {
     if (const auto time = backup_->time()) {
       downloaded_[conn] = *time;
     }
+    at_end_.insert(conn);
     end("finished");
   }
   return piece;
@@ -238,6 +243,7 @@ void BackupModule::on_cursor(CursorDone done) {
 void BackupModule::on_disconnect(ConnId conn) {
   wants_rdb_only_.erase(conn);
   downloaded_.erase(conn);
+  at_end_.erase(conn);
   if (backup_ != nullptr && backup_->conn() == conn) {
     end("cancelled: its client disconnected");
   }

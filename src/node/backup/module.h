@@ -3,6 +3,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "node/backup/backup.h"
@@ -55,6 +56,7 @@ class BackupModule {
   std::map<std::uint64_t, BackupSource> sources_;     // by the marker's id
   std::map<ConnId, DatabaseNumbers> wants_rdb_only_;  // each with its REPLCONF map-db
   std::map<ConnId, WallMs> downloaded_;  // the last file that each connection has read to its end
+  std::set<ConnId> at_end_;  // their last backup is complete, and they may have requested ahead
   std::vector<std::unique_ptr<Backup>> ended_;  // until the next drain()
 };
 

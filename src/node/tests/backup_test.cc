@@ -269,6 +269,25 @@ TEST_F(Backups, CountOnlyOnceTheirClientHasStoredTheFile) {
   EXPECT_EQ(reported_backup_time(*restored(download(cluster_, 3), 1), 1), 0);
 }
 
+TEST_F(Backups, ARequestPastTheEndGetsNilUntilTheNextStart) {
+  const auto conn = cluster_.connect(1);
+  cluster_.send(1, conn, {"KV.BACKUP", "START"});
+  ASSERT_THAT(download(cluster_, 1, conn), StartsWith("kvorum backup"));
+  const auto ask = [&](const std::string& subcommand) {
+    const auto& replies = cluster_.replies(1, conn);
+    const auto before = replies.size();
+    cluster_.send(1, conn, {"KV.BACKUP", subcommand});
+    return cluster_.run_until([&] { return replies.size() > before; }) ? replies.back()
+                                                                       : "no reply";
+  };
+  EXPECT_EQ(ask("NEXT"), "nil");
+  EXPECT_EQ(ask("NEXT"), "nil");
+  cluster_.send(1, cluster_.connect(1), {"KV.BACKUP", "START"});
+  cluster_.run_for(100ms);
+  EXPECT_THAT(ask("START"), StartsWith("-BUSY"));
+  EXPECT_THAT(ask("NEXT"), HasSubstr("no backup in progress"));
+}
+
 TEST_F(Backups, NeedAMajorityAndOneRunsAtATime) {
   const auto first = cluster_.connect(1);
   cluster_.send(1, first, {"KV.BACKUP", "START"});
