@@ -11,16 +11,16 @@ using Use = ClusterCommand::Use;
 
 constexpr Categories kSlowCommand = bit(Category::kSlow);
 constexpr ClusterCommand kClusterCommands[] = {
-    {"asking", bit(Category::kFast) | bit(Category::kConnection), Use::kDiscovery},
-    {"cluster|help", kSlowCommand, Use::kDiscovery},
-    {"cluster|info", kSlowCommand, Use::kDiscovery},
-    {"cluster|keyslot", kSlowCommand, Use::kDiscovery},
-    {"cluster|myid", kSlowCommand, Use::kDiscovery},
-    {"cluster|nodes", kSlowCommand, Use::kDiscovery},
-    {"cluster|shards", kSlowCommand, Use::kDiscovery},
-    {"cluster|slots", kSlowCommand, Use::kDiscovery},
-    {"cluster|countkeysinslot", kSlowCommand, Use::kKeys},
-    {"cluster|getkeysinslot", kSlowCommand, Use::kKeys},
+    {"asking", 1, bit(Category::kFast) | bit(Category::kConnection), Use::kDiscovery},
+    {"cluster|help", 2, kSlowCommand, Use::kDiscovery},
+    {"cluster|info", 2, kSlowCommand, Use::kDiscovery},
+    {"cluster|keyslot", 3, kSlowCommand, Use::kDiscovery},
+    {"cluster|myid", 2, kSlowCommand, Use::kDiscovery},
+    {"cluster|nodes", 2, kSlowCommand, Use::kDiscovery},
+    {"cluster|shards", 2, kSlowCommand, Use::kDiscovery},
+    {"cluster|slots", 2, kSlowCommand, Use::kDiscovery},
+    {"cluster|countkeysinslot", 3, kSlowCommand, Use::kKeys},
+    {"cluster|getkeysinslot", 4, kSlowCommand, Use::kKeys},
 };
 
 ByteView parent_of(const ClusterCommand& command) {

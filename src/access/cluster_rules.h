@@ -16,6 +16,7 @@ struct ClusterCommand {
     kKeys,  // it needs the database too
   };
   ByteView name;  // as in rules
+  int arity = 0;
   Categories categories = 0;
   Use use = Use::kKeys;
 };

@@ -388,6 +388,13 @@ class LearnedMembers(ShellTest):
         self.assertEqual((code, out[5:], err), (
             0, ['"v"', '"app"', '["read","quorum","write","quorum"]'], [self.MOVED]))
 
+    def test_a_user_without_dangerous_commands_fails_over(self):
+        self.cluster.ask(2, "ACL", "SETUSER", "default", "-@dangerous")
+        shell = self.started("PING")
+        self.cluster.kill(2)
+        shell.type("PING")
+        self.assertEqual(shell.end()[2], [self.MOVED])
+
     def test_a_write_whose_reply_was_lost_takes_effect_once(self):
         for keyspace, write, expected in (("main", "APPEND", ["(integer) 1", '"x"']),
                                           ("fast", "SET", ['"x"'])):

@@ -77,14 +77,13 @@ Result<void> CliSender::discover_members() {
       (members_connection_ == connection && std::chrono::steady_clock::now() < members_due_)) {
     return {};
   }
-  auto listing =
-      call(lists_by_health_ ? kShowHealth : kListMembers, client::Repeat::kHarmless, false);
-  if (!lists_by_health_ && listing && client::has_error_code(*listing, ErrorCode::kNoPerm)) {
-    lists_by_health_ = true;
-    listing = call(kShowHealth, client::Repeat::kHarmless, false);
+  auto listing = call(kMemberRequests[member_request_], client::Repeat::kHarmless, false);
+  while (member_request_ + 1 < std::size(kMemberRequests) && listing &&
+         client::has_error_code(*listing, ErrorCode::kNoPerm)) {
+    listing = call(kMemberRequests[++member_request_], client::Repeat::kHarmless, false);
   }
   return listing.map([this](const wire::Reply& reply) {
-    nodes_.learn(client_.endpoint(), reply);
+    nodes_.learn(client_.endpoint(), reply, member_request_);
     client_.set_endpoints(nodes_.endpoints());
     members_connection_ = client_.connections();
     // Asking again would fill the ACL log.
@@ -306,7 +305,7 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
     login_.clear();
     wire::append_request(args, login_);
     members_due_ = {};
-    lists_by_health_ = false;
+    member_request_ = 0;
     core_ = Core::kUnknown;
   } else if (verb == node::Handler::kSelect) {
     keyspace_ = args.back();

@@ -75,7 +75,7 @@ class CliSender {
   std::chrono::steady_clock::time_point members_due_;
   // Values of client_.connections().
   std::size_t members_connection_ = 0;
-  bool lists_by_health_ = false;
+  std::size_t member_request_ = 0;                   // in kMemberRequests
   std::optional<std::size_t> streaming_connection_;  // after SUBSCRIBE or MONITOR
   std::function<void(const std::string&)> say_;
   Bytes login_;     // the last successful AUTH

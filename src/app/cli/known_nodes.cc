@@ -64,13 +64,14 @@ KnownNodes::KnownNodes(const std::vector<client::Endpoint>& given,
   }
 }
 
-void KnownNodes::learn(const client::Endpoint& source, const wire::Reply& reply) {
+void KnownNodes::learn(const client::Endpoint& source, const wire::Reply& reply,
+                       std::size_t request) {
   auto listed = listed_nodes(reply);
   if (listed.addresses.empty()) {
     return;
   }
   identity_ = listed.identity;
-  uses_health_ = reply.elements.empty();
+  request_ = request;
   std::erase_if(entries_,
                 [&](const Entry& entry) { return !entry.is_given && entry.endpoint != source; });
   if (const auto own = std::ranges::find(entries_, source, &Entry::endpoint);
@@ -100,7 +101,7 @@ Result<void> KnownNodes::verify(client::Connection& connection, ByteView login) 
                    : exchange_on(connection, login, kMaxLoginDelay + kVerificationTimeout);
   if (reply && !reply->is_error()) {
     Bytes request;
-    wire::append_request(uses_health_ ? kShowHealth : kListMembers, request);
+    wire::append_request(kMemberRequests[request_], request);
     reply = exchange_on(connection, request, kVerificationTimeout);
   }
   if (!reply) {

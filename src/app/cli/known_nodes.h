@@ -10,8 +10,9 @@
 
 namespace kvorum::app {
 
-inline constexpr ByteView kListMembers[] = {"KV.MEMBERS", "LIST"};
-inline constexpr ByteView kShowHealth[] = {"INFO", "health"};  // for users without @admin
+// The shell uses the first of these that its user may run. Releases up to 0.7.0 lack the last.
+inline constexpr ByteView kMemberRequests[][2] = {
+    {"KV.MEMBERS", "LIST"}, {"INFO", "health"}, {"KV.MEMBERS", "ADDRESSES"}};
 
 class KnownNodes {
  public:
@@ -20,9 +21,9 @@ class KnownNodes {
   // `ids` are those of the endpoints, or empty.
   KnownNodes(const std::vector<client::Endpoint>& given, const std::vector<std::uint32_t>& ids);
 
-  // Replaces the learned members by those in the reply of `source` to kListMembers or kShowHealth.
+  // Replaces the learned members by those in the reply of `source` to kMemberRequests[request].
   // Any other reply changes nothing.
-  void learn(const client::Endpoint& source, const wire::Reply& reply);
+  void learn(const client::Endpoint& source, const wire::Reply& reply, std::size_t request = 0);
 
   // Whether the shell may continue on a new connection. A learned address can lead to another
   // cluster, as when the given one is a tunnel. `login` is an encoded request, or empty.
@@ -43,8 +44,8 @@ class KnownNodes {
   const Entry* find(const client::Endpoint& endpoint) const;
 
   std::vector<Entry> entries_;
-  Bytes identity_;  // of the cluster
-  bool uses_health_ = false;
+  Bytes identity_;           // of the cluster
+  std::size_t request_ = 0;  // the one that returned it
 };
 
 }  // namespace kvorum::app

@@ -16,6 +16,10 @@
 namespace kvorum::node {
 namespace {
 
+constexpr access::ClusterCommand kMemberAddresses{"kv.members|addresses", 2,
+                                                  access::bit(access::Category::kSlow),
+                                                  access::ClusterCommand::Use::kDiscovery};
+
 ByteView denied_object(Denial::Reason reason) {
   return reason == Denial::Reason::kKey        ? "key"
          : reason == Denial::Reason::kChannel  ? "channel"
@@ -93,6 +97,10 @@ Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, con
   if (parsed.spec->group == Group::kScript && !user.may_do_all() &&
       !deps_.version.allows(kCallersSince)) {
     return {Denial::Reason::kCommand, parsed.spec->name};
+  }
+  if (parsed.handler == Handler::kKvMembers && args.size() == 2 &&
+      same_word(args[1], "ADDRESSES")) {
+    return denial_for(user, kMemberAddresses);
   }
   return judge(user, parsed, args, selection(keyspace));
 }

@@ -176,12 +176,37 @@ void MembersCommand::reply(Args args, ReplyWriter& reply) const {
   if (args.size() == 1 || (args.size() == 2 && same_word(args[1], "LIST"))) {
     return list(reply);
   }
+  if (args.size() == 2 && same_word(args[1], "ADDRESSES")) {
+    return list_addresses(reply);
+  }
   if (args.size() == 2 && same_word(args[1], "SETTINGS")) {
     return reply.bulk(cluster_.changes.runtime.options().shared_config);
   }
   reply.error(
       {ErrorCode::kSyntax,
        "syntax error; try KV.MEMBERS LIST, REMOVE node [FORCE] [IGNOREZONES], or CANCEL [node]"});
+}
+
+// Users without @admin get this reply too.
+void MembersCommand::list_addresses(ReplyWriter& reply) const {
+  auto table = cluster_.metadata.keyspaces();
+  store_founders(table, cluster_.membership);
+  reply.map(3);
+  put_field(reply, "node", cluster_.changes.runtime.self().value());
+  put_field(reply, "bootstrap-id", fmt::format("{:016x}", cluster_.bootstrap.formation().value()));
+  reply.bulk("members");
+  reply.array(table.members.members.size());
+  for (const auto& member : table.members.members) {
+    const auto announced = cluster_.membership.announced().find(member.id);
+    const bool announces = announced != cluster_.membership.announced().end();
+    reply.map(announces ? 4 : 3);
+    put_field(reply, "id", member.id.value());
+    put_field(reply, "host", member.address.host);
+    put_field(reply, "port", member.address.client_port);
+    if (announces) {
+      put_field(reply, "announced", announced->second.client_text());
+    }
+  }
 }
 
 void MembersCommand::list(ReplyWriter& reply) const {

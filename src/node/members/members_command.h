@@ -33,6 +33,7 @@ class MembersCommand {
   class ProbeRequest;
 
   void list(ReplyWriter& reply) const;
+  void list_addresses(ReplyWriter& reply) const;
 
   ClusterModule& cluster_;
   const ClusterObserver& observer_;

@@ -75,6 +75,41 @@ TEST_F(SlotKeys, AScriptWithoutKeysRunsAtTheMasterOfItsFirstKey) {
   EXPECT_EQ(client(2).ask(eval("INCR a")), "1");
 }
 
+TEST_F(SlotKeys, APartitionWithoutAnOwnerDoesNotStopTheOthers) {
+  start({1, 1, 1, 1});
+  for (const auto id : {1U, 2U, 3U}) {
+    cluster->crash(id);
+    cluster->deaf.insert({NodeId(id), PartitionId(4)});
+  }
+  for (const auto id : {1U, 2U, 3U}) {
+    cluster->start(id);
+  }
+  cluster->run_for(3s);
+  auto owner = client(cluster->node(1).node->group(PartitionId(2))->leader().value());
+  ASSERT_THAT(owner.ask("CLUSTER SLOTS"), StartsWith("-CLUSTERDOWN"));
+  EXPECT_THAT(owner.packet({eval("INCR c"), "MULTI", eval("INCR c"), "EXEC", count_in("c"),
+                            list_in("c", 9), "DBSIZE"}),
+              ElementsAre("1", "OK", "QUEUED", "[2]", "1", R"(["c"])", StartsWith("-CLUSTERDOWN")));
+  cluster->deaf.clear();
+  EXPECT_EQ(owner.ask(count_in("a")), "0");
+}
+
+TEST_F(SlotKeys, ATransactionMayContainClusterCommands) {
+  start({2, 1, 1, 2});
+  auto one = client(1);
+  EXPECT_EQ(one.packet({"MULTI", "ASKING", "CLUSTER KEYSLOT a", "INCR c", count_in("c"),
+                        list_in("c", 9), count_in(tag_near_c(1)), "EXEC"})
+                .back(),
+            R"([OK 15495 1 1 ["c"] 0])");
+  EXPECT_THAT(one.packet({"MULTI", "INCR c", count_in("d"), "EXEC"}).back(),
+              StartsWith("-CROSSSLOT"));
+  EXPECT_THAT(one.packet({"MULTI", "INCR c", "CLUSTER COUNTKEYSINSLOT x", "EXEC"}).back(),
+              StartsWith("-EXECABORT"));
+  ASSERT_EQ(cluster->ask(1, "ACL SETUSER u on >p ~* +@all -cluster"), "OK");
+  EXPECT_THAT(one.packet({"AUTH u p", "MULTI", "CLUSTER MYID", "EXEC"}),
+              ElementsAre("OK", "OK", StartsWith("-NOPERM"), StartsWith("-EXECABORT")));
+}
+
 TEST_F(PlacedSlotKeys, ScriptsAndQueriesReachEveryPartition) {
   start(5);
   place();
@@ -206,6 +241,17 @@ TEST_F(SlotKeys, QueriesCheckTheirArguments) {
       ElementsAre("0", "[]", "-ERR Invalid slot", "-ERR Invalid slot",
                   "-ERR Invalid slot or number of keys", HasSubstr("not an integer"),
                   HasSubstr("wrong number of arguments")));
+}
+
+TEST_F(SlotKeys, EveryUserGetsTheAddressesUnlessARuleNamesTheCommand) {
+  start({1});
+  for (const std::string rules : {"+get", "+@all -@dangerous db=1", "+@all -kv.members"}) {
+    ASSERT_EQ(cluster->ask(1, "ACL SETUSER u reset on >p " + rules), "OK");
+    EXPECT_THAT(client(1).packet({"AUTH u p", "KV.MEMBERS ADDRESSES", "KV.MEMBERS LIST"}),
+                ElementsAre("OK", HasSubstr(rules.ends_with("members") ? "-NOPERM" : "\"h3\""),
+                            StartsWith("-NOPERM")))
+        << rules;
+  }
 }
 
 TEST_F(SlotKeys, RulesApplyToCluster) {
