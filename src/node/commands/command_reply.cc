@@ -1,4 +1,5 @@
 // COMMAND and its subcommands.
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstddef>
@@ -6,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "access/cluster_rules.h"
 #include "base/ascii.h"
 #include "kv/glob.h"
 #include "node/commands/command_table.h"
@@ -44,8 +46,7 @@ void reply_flags(const CommandSpec& spec, ReplyWriter& reply) {
   }
 }
 
-void reply_categories(const CommandSpec& spec, ReplyWriter& reply) {
-  const auto categories = categories_of(spec);
+void reply_categories(access::Categories categories, ReplyWriter& reply) {
   reply.array(static_cast<std::size_t>(std::popcount(categories)));
   for (std::size_t i = 0; i < std::size(access::kCategoryNames); ++i) {
     if ((categories >> i & 1) != 0) {
@@ -85,7 +86,7 @@ void reply_info(const CommandSpec& spec, ReplyWriter& reply) {
   reply.integer(keys.first);
   reply.integer(keys.last);
   reply.integer(keys.step);
-  reply_categories(spec, reply);
+  reply_categories(categories_of(spec), reply);
   reply_tips(spec, reply);
   reply_key_specs(spec, reply);
   const auto subcommands = cmd::subcommands_of(spec);
@@ -132,7 +133,40 @@ std::optional<CommandSpec> describe_subcommand(ByteView name) {
   return row != nullptr ? std::optional(completed_row(*command, *row)) : std::nullopt;
 }
 
-void reply_info_list(Args names, ReplyWriter& reply) {
+// The same fields for a command of the Cluster port, none of which has keys.
+void reply_port_info(const access::ClusterCommand& command, ReplyWriter& reply) {
+  reply.array(10);
+  reply.bulk(command.name);
+  reply.integer(command.arity);
+  reply.array(0);    // flags
+  reply.integer(0);  // first key
+  reply.integer(0);  // last key
+  reply.integer(0);  // step
+  reply_categories(command.categories, reply);
+  reply.array(0);  // tips
+  reply.array(0);  // key specifications
+  std::vector<const access::ClusterCommand*> subcommands;
+  for (const auto& row : access::cluster_commands()) {
+    if (row.name.starts_with(fmt::format("{}|", command.name))) {
+      subcommands.push_back(&row);
+    }
+  }
+  reply.array(subcommands.size());
+  for (const auto* row : subcommands) {
+    reply_port_info(*row, reply);
+  }
+}
+
+const access::ClusterCommand* find_port_command(ByteView name) {
+  static constexpr access::ClusterCommand kParent{"cluster", -2,
+                                                  access::bit(access::Category::kSlow)};
+  const auto rows = access::cluster_commands();
+  const auto found =
+      std::ranges::find_if(rows, [name](const auto& row) { return same_word(row.name, name); });
+  return found != rows.end() ? &*found : same_word(name, kParent.name) ? &kParent : nullptr;
+}
+
+void reply_info_list(Args names, bool on_cluster_port, ReplyWriter& reply) {
   if (names.empty()) {
     reply.array(command_table().size());
     for (const auto& spec : command_table()) {
@@ -146,6 +180,8 @@ void reply_info_list(Args names, ReplyWriter& reply) {
       reply_info(*spec, reply);
     } else if (const auto subcommand = describe_subcommand(name)) {
       reply_info(*subcommand, reply);
+    } else if (const auto* own = on_cluster_port ? find_port_command(name) : nullptr) {
+      reply_port_info(*own, reply);
     } else {
       reply.nil();
     }
@@ -285,9 +321,9 @@ constexpr ByteView kHelp[] = {
 
 }  // namespace
 
-void reply_command(std::span<const ByteView> args, ReplyWriter& reply) {
+void reply_command(std::span<const ByteView> args, ReplyWriter& reply, bool on_cluster_port) {
   if (args.size() <= 1) {
-    return reply_info_list({}, reply);
+    return reply_info_list({}, on_cluster_port, reply);
   }
   constexpr SubcommandForm kForms[] = {{"COUNT", 2, 2},
                                        {"DOCS", 2, kUnlimitedArguments},
@@ -303,7 +339,7 @@ void reply_command(std::span<const ByteView> args, ReplyWriter& reply) {
   } else if (*subcommand == "COUNT") {
     reply.integer(static_cast<std::int64_t>(command_table().size()));
   } else if (*subcommand == "INFO") {
-    reply_info_list(rest, reply);
+    reply_info_list(rest, on_cluster_port, reply);
   } else if (*subcommand == "DOCS") {
     reply_docs_list(rest, reply);
   } else if (*subcommand == "LIST") {

@@ -61,6 +61,7 @@ Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_v
 
 // COMMAND, COMMAND COUNT, COMMAND DOCS [name...], COMMAND INFO [name...], COMMAND LIST, COMMAND
 // GETKEYS ...: from the same table.
-void reply_command(std::span<const ByteView> args, ReplyWriter& reply);
+void reply_command(std::span<const ByteView> args, ReplyWriter& reply,
+                   bool on_cluster_port = false);
 
 }  // namespace kvorum::node

@@ -16,12 +16,15 @@ namespace kvorum::node {
 namespace {
 
 // COMMAND INFO and DOCS describe a command as often as it is named.
-void reply_command_within(std::size_t limit, Args args, ReplyWriter& reply) {
+void reply_command_within(std::size_t limit, const Session& session, Args args,
+                          ReplyWriter& reply) {
+  const bool on_cluster_port = session.door == Door::kCluster;
   kv::ReplyMeter meter;
   if (args.size() > 2) {
-    reply_command(args, meter);
+    reply_command(args, meter, on_cluster_port);
   }
-  meter.bytes() > limit ? reply.error(kv::over_memory_limit(limit)) : reply_command(args, reply);
+  meter.bytes() > limit ? reply.error(kv::over_memory_limit(limit))
+                        : reply_command(args, reply, on_cluster_port);
 }
 
 // The clock has milliseconds. Each reply within one of them is a microsecond later than the one
@@ -48,8 +51,8 @@ void bind_basic_commands(Handlers& handlers, const ClusterClock& clock, const Op
   });
   handlers.on_reply(Handler::kEcho,
                     [](Session&, Args args, ReplyWriter& reply) { reply.bulk(args[1]); });
-  handlers.on_reply(Handler::kCommand, [&options](Session&, Args args, ReplyWriter& reply) {
-    reply_command_within(options.kv.command_memory_bytes, args, reply);
+  handlers.on_reply(Handler::kCommand, [&options](Session& session, Args args, ReplyWriter& reply) {
+    reply_command_within(options.kv.command_memory_bytes, session, args, reply);
   });
   const auto last_time_us = std::make_shared<std::int64_t>(0);
   handlers.on_reply(Handler::kTime, [&clock, last_time_us](Session&, Args, ReplyWriter& reply) {

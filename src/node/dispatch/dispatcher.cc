@@ -176,7 +176,16 @@ Result<void> Dispatcher::admit_port_command(Session& session, Args args, Request
       return allowed;
     }
   }
-  if (known == nullptr || known->use != access::ClusterCommand::Use::kKeys) {
+  const bool queries_slot = known != nullptr && known->use == access::ClusterCommand::Use::kKeys;
+  if (session.door == Door::kCluster && session.transaction.is_open()) {
+    return deps_.transactions
+        .add_cluster_command(session, args, queries_slot ? nullptr : std::move(request))
+        .map([&] {
+          pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
+          enqueue(session, pending, {});
+        });
+  }
+  if (!queries_slot) {
     pending.request = std::move(request);
     enqueue(session, pending, {});
     return {};

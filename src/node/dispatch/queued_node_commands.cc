@@ -29,16 +29,21 @@ Result<void> QueuedNodeCommands::add(Session& session, const Parsed& parsed, Arg
     return fail(ErrorCode::kGeneric, "Command not allowed inside a transaction: '{}'",
                 row_of(*parsed.spec, args).name);
   }
+  return add_request(session, args, std::move(request)).map([&] {
+    authorizer_.audit(session, parsed.handler, args);
+  });
+}
+
+Result<void> QueuedNodeCommands::add_request(Session& session, Args args, RequestPtr request) {
   auto& transaction = session.transaction;
   if (transaction.node_commands.size() == kMaxQueuedNodeCommands) {
     return fail(ErrorCode::kGeneric,
                 "a transaction may have at most {} commands that concern a node, such as '{}'",
-                kMaxQueuedNodeCommands, parsed.spec->name);
+                kMaxQueuedNodeCommands, lower(args[0]));
   }
   if (!session.account->has_room(request_bytes(args))) {
     return tl::unexpected(session.account->memory().refuse());
   }
-  authorizer_.audit(session, parsed.handler, args);
   transaction.node_commands.push_back(std::move(request));
   transaction.node_command_bytes += request_bytes(args);
   return {};

@@ -17,6 +17,8 @@ class QueuedNodeCommands {
   // Adds the command to the session's transaction, unless it would have to wait or would change the
   // meaning of other commands.
   Result<void> add(Session& session, const Parsed& parsed, Args args) const;
+  // For a request that replies at once.
+  static Result<void> add_request(Session& session, Args args, RequestPtr request);
 
  private:
   // Null if the command is not allowed.

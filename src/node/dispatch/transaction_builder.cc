@@ -16,6 +16,7 @@
 #include "node/commands/subcommands.h"
 #include "node/leaderless/merge_commands.h"
 #include "node/session/exec_reply.h"
+#include "node/slots/slot_query.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -72,7 +73,7 @@ void move_into_request(Command& command, std::size_t at, Bytes argument, Request
   command = decoded(request.saved_command);
 }
 
-Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
+Result<void> TransactionBuilder::check_available(const Session& session) const {
   const auto* keyspace = keyspaces_.of(session);
   if (keyspace == nullptr) {
     return tl::unexpected(keyspaces_.missing());
@@ -84,6 +85,13 @@ Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
                 "transactions are not available {}: no command between MULTI and EXEC is executed",
                 lacks_them ? "in a leaderless keyspace (use an ordered one, or conflict=merge)"
                            : "until all nodes run this version");
+  }
+  return {};
+}
+
+Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
+  if (auto available = check_available(session); !available) {
+    return available;
   }
   const auto args = call.command().args;
   if (!call.wrappers()) {
@@ -124,8 +132,29 @@ Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
   } else {
     return tl::unexpected(inner.error());
   }
-  if (merges) {
-    if (auto served = check_nested_merge(command, merge_features(*keyspace, version_)); !served) {
+  return admit(session, command, args);
+}
+
+Result<void> TransactionBuilder::add_cluster_command(Session& session, Args args,
+                                                     RequestPtr request) {
+  if (auto available = check_available(session); !available) {
+    return available;
+  }
+  if (request == nullptr) {
+    return parse_slot_query(args, version_).and_then([&](Command&& query) {
+      builder_.limit(query);
+      return admit(session, query, args);
+    });
+  }
+  return QueuedNodeCommands::add_request(session, args, std::move(request)).and_then([&] {
+    auto placeholder = say(ExecReply::kPlaceholder, true);
+    return admit(session, placeholder, args);
+  });
+}
+
+Result<void> TransactionBuilder::admit(Session& session, Command& command, Args args) const {
+  if (const auto& keyspace = *keyspaces_.of(session); keyspace.leaderless()) {
+    if (auto served = check_nested_merge(command, merge_features(keyspace, version_)); !served) {
       return tl::unexpected(std::move(served.error()));
     }
   }

@@ -38,6 +38,8 @@ class TransactionBuilder {
 
   // After an error, EXEC does nothing.
   Result<void> add(Session& session, const Invocation& call);
+  // For CLUSTER and ASKING. `request` writes the reply, and is null for a slot query.
+  Result<void> add_cluster_command(Session& session, Args args, RequestPtr request);
   // The result borrows from this builder until the next call. With `logged`, a read-only
   // transaction goes through the log too.
   Result<Command> finish(Session& session, bool logged);
@@ -54,6 +56,9 @@ class TransactionBuilder {
   void abort_in_new_keyspaces(const Sessions& sessions, PartitionId first_new) const;
 
  private:
+  Result<void> check_available(const Session& session) const;
+  // Adds the nested command if it can run in the keyspace and at this node.
+  Result<void> admit(Session& session, Command& command, Args args) const;
   // The form that a command takes inside a transaction.
   Result<Command> nested(Session& session, const Parsed& parsed, Args args);
 

@@ -97,9 +97,6 @@ Result<RequestPtr> ClusterPort::make_request(const Session& session, Args args) 
   if (session.login.user == nullptr) {
     return fail(ErrorCode::kNoAuth);
   }
-  if (session.transaction.is_open()) {
-    return fail(ErrorCode::kGeneric, "Command not allowed inside a transaction: '{}'", name);
-  }
   if (session.protocol == 2 && session.pubsub.is_subscribed()) {
     return fail(ErrorCode::kGeneric, "Can't execute '{}' while subscribed in RESP2", name);
   }
@@ -147,7 +144,15 @@ Result<std::vector<PartitionId>> ClusterPort::own_partitions(const Session& sess
     return slot_view_of(session).partitions_for(command);
   }
   if (!main.is_placed() && (is_script(command) || is_transaction(command.op))) {
-    return slots_.owned();
+    // A script moves on to the partition of its first key, so it can begin in any with a leader.
+    const auto all = partitions_of(main);
+    std::copy_if(all.begin(), all.end(), std::back_inserter(own),
+                 std::bind_front(&SlotMap::owns, &slots_));
+    if (own.empty()) {
+      std::copy_if(all.begin(), all.end(), std::back_inserter(own),
+                   [this](PartitionId id) { return slots_.owner(id) != NodeId(); });
+    }
+    return own;
   }
   // A KV.ONCE write stays in the first partition, where all its attempts meet.
   if (main.is_placed() && !is_once(command.op)) {

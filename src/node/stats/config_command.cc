@@ -13,6 +13,9 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kImmutable = "can't set immutable config";
+// What CONFIG GET adds on the Cluster port.
+constexpr std::pair<ByteView, ByteView> kClusterPortSettings[] = {
+    {"cluster-enabled", "yes"}, {"cluster-require-full-coverage", "no"}};
 
 Error setting_error(const Settings::Definition& setting, ByteView why) {
   return {
@@ -78,7 +81,7 @@ Result<RequestPtr> ConfigCommand::make_request(Args args) const {
   });
 }
 
-void ConfigCommand::run(Args args, ReplyWriter& reply) const {
+void ConfigCommand::run(Args args, bool on_cluster_port, ReplyWriter& reply) const {
   constexpr SubcommandForm kForms[] = {{"GET", 3, kUnlimitedArguments},
                                        {"SET", 4, kUnlimitedArguments},
                                        {"RESETSTAT", 2, 2},
@@ -107,18 +110,25 @@ void ConfigCommand::run(Args args, ReplyWriter& reply) const {
     }
     return reply.status("OK");
   }
-  std::vector<const Settings::Definition*> found;
+  const auto is_requested = [patterns = args.subspan(2)](ByteView name) {
+    return std::ranges::any_of(
+        patterns, [name](ByteView pattern) { return kv::Glob(lower(pattern)).matches(name); });
+  };
+  std::vector<std::pair<ByteView, Bytes>> found;
   for (const auto& setting : settings_.definitions()) {
-    if (std::ranges::any_of(args.subspan(2), [&](ByteView pattern) {
-          return kv::Glob(lower(pattern)).matches(setting.name);
-        })) {
-      found.push_back(&setting);
+    if (is_requested(setting.name)) {
+      found.emplace_back(setting.name, settings_.current_value(setting));
+    }
+  }
+  for (const auto& [name, value] : kClusterPortSettings) {
+    if (on_cluster_port && is_requested(name)) {
+      found.emplace_back(name, value);
     }
   }
   reply.map(found.size());
-  for (const auto* setting : found) {
-    reply.bulk(setting->name);
-    reply.bulk(settings_.current_value(*setting));
+  for (const auto& [name, value] : found) {
+    reply.bulk(name);
+    reply.bulk(value);
   }
 }
 

@@ -14,7 +14,7 @@ class ConfigCommand {
  public:
   explicit ConfigCommand(const Settings& settings) : settings_(settings) {}
 
-  void run(Args args, ReplyWriter& reply) const;
+  void run(Args args, bool on_cluster_port, ReplyWriter& reply) const;
   // For a CONFIG SET that names a cluster-wide setting. Null leaves the command to run().
   Result<RequestPtr> make_request(Args args) const;
 

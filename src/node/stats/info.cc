@@ -316,8 +316,17 @@ void Info::add_replication(const Sample& sample, status::Section& out) const {
   out.fields = {{"role", master ? "slave" : "master"},
                 {"connected_slaves", std::min(listed.size(), copies)},
                 {"master_repl_offset", applied}};
+  if (client == nullptr) {
+    return;
+  }
+  const auto socket = deps_.sessions.connections().socket(client->id);
+  for (std::size_t i = 0; i < std::min(listed.size(), copies); ++i) {
+    const auto address = deps_.slots.endpoint(listed[i], socket.local_address);
+    out.records.push_back({"slave",
+                           std::to_string(i),
+                           {{"ip", address.host}, {"port", address.port}, {"state", "online"}}});
+  }
   if (master) {
-    const auto socket = deps_.sessions.connections().socket(client->id);
     const auto address = deps_.slots.endpoint(master, socket.local_address);
     out.fields.emplace_back("master_host", address.host);
     out.fields.emplace_back("master_port", address.port);

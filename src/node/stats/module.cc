@@ -156,9 +156,9 @@ void StatsModule::bind(const Deps& deps) {
   handlers.on_reply(Handler::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
     reply.report({readiness.collect()});
   });
-  handlers.on_reply(Handler::kConfig, [this](Session&, Args args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kConfig, [this](Session& session, Args args, ReplyWriter& reply) {
     if (args.size() != 2 || !same_word(args[1], "RESETSTAT")) {
-      return config.run(args, reply);
+      return config.run(args, session.door == Door::kCluster, reply);
     }
     info.reset_statistics();
     reply.status("OK");

@@ -58,6 +58,20 @@ TEST_F(ClusterPortTest, EveryNodeHasOneRole) {
               AllOf(HasSubstr("cluster_enabled:0"), HasSubstr("role:master")));
 }
 
+TEST_F(ClusterPortTest, OnlyThisPortDescribesItsCommandsSettingsAndReplicas) {
+  start({1, 1, 2, 1});
+  auto one = client(1);
+  EXPECT_THAT(one.ask("COMMAND INFO asking CLUSTER|KEYSLOT"),
+              AllOf(StartsWith(R"([["asking" 1 )"), HasSubstr(R"(["cluster|keyslot" 3 )")));
+  EXPECT_THAT(one.ask("COMMAND INFO cluster"), HasSubstr(R"(["cluster|slots" 2 )"));
+  EXPECT_EQ(one.ask("CONFIG GET cluster-*"),
+            R"(["cluster-enabled" "yes" "cluster-require-full-coverage" "no"])");
+  EXPECT_THAT(one.ask("INFO replication"), HasSubstr("slave0:ip=h3,port=7003,state=online"));
+  EXPECT_EQ(cluster->ask(1, "COMMAND INFO asking"), "[nil]");
+  EXPECT_EQ(cluster->ask(1, "CONFIG GET cluster-*"), "[]");
+  EXPECT_THAT(cluster->ask(1, "INFO replication"), Not(HasSubstr("slave0")));
+}
+
 TEST_F(ClusterPortTest, RefusesBadInput) {
   start({1, 1, 2, 1});
   auto one = client(1);

@@ -230,8 +230,13 @@ TEST_F(PlacedSlotsTest, AScriptWithoutKeysGetsTheRedirectOfItsKeyEvenWithoutARep
   for (const auto at : nodes) {
     without_replica += group(at, 1) || group(at, 2) || group(at, 3) || group(at, 4) ? 0 : 1;
     for (const std::string key : {"a", "b"}) {
-      EXPECT_THAT(client(at).ask("EVAL return(redis.call('SET',ARGV[1],1)) 0 " + key),
-                  testing::AnyOf("OK", client(at).ask("SET " + key + " 1")));
+      const auto script = "EVAL return(redis.call('SET',ARGV[1],1)) 0 " + key;
+      const auto plain = client(at).ask("SET " + key + " 1");
+      EXPECT_THAT(client(at).ask(script), testing::AnyOf("OK", plain));
+      EXPECT_THAT(client(at).packet({"MULTI", script, "EXEC"}).back(),
+                  testing::AnyOf("[OK]", plain));
+      EXPECT_THAT(client(at).packet({"CLIENT TRACKING ON", script}),
+                  ElementsAre("OK", testing::AnyOf("OK", plain)));
     }
   }
   EXPECT_GT(without_replica, 0);
