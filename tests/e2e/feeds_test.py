@@ -94,6 +94,18 @@ class Backups(ClusterTest):
         self.assertEqual([(fields["event"], fields["key"]) for _, fields in entries],
                          [("start", ""), ("put", "saved")])
 
+    def test_import_omits_a_key_with_the_name_of_the_destinations_feed(self):
+        self.client.ask("SELECT", 1)
+        self.client.ask("MSET", "changes", 1, "other", 2)
+        backup = os.path.join(self.cluster.dir, "second")
+        run("backup", *self.port, "--out", backup)
+        done = run("import", backup, "--only-db=1", "--map-db=1=0", "--replace", *self.port,
+                   check=False)
+        self.assertIn("this key is a change feed", done.stdout + done.stderr)
+        self.client.ask("SELECT", 0)
+        entries = entries_in(self.client.ask("XREAD", "STREAMS", "changes", 0))
+        self.assertEqual([fields["key"] for _, fields in entries], ["", "other"])
+
 
 class ClusterPort(unittest.TestCase):
     def setUp(self):

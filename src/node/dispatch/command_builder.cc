@@ -138,9 +138,11 @@ void CommandBuilder::complete(Session& session, Command& command, Request* route
     command.number2 = static_cast<std::int64_t>(runtime_.random().next());
   } else if (may_trim_stream(command)) {
     command.number2 = runtime_.options().kv.trim_batch_entries;
-  } else if (!login.may_do_all && claims_entries(command) && version_.allows(kFeedsSince) &&
+  } else if (!login.may_do_all && claims_entries(command) &&
              !authorizer_.may_read(session, command.args[0])) {
-    command.flags |= kWriteOnly;  // only the state machine knows whether the key is a feed
+    // Only the state machine knows whether the key is a feed, and it may have one before this node
+    // has learned of kFeedsSince. Older programs ignore the flag.
+    command.flags |= kWriteOnly;
   }
 }
 

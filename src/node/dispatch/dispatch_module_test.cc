@@ -64,6 +64,20 @@ TEST_F(RouterTest, PlainRouteServesOnlyOrderedKeyspaces) {
   EXPECT_EQ(dispatch.router.route_plain(session, get), nullptr);
 }
 
+struct OlderClusterTest : DispatchFixture {
+  OlderClusterTest() { first_version = kFeedsSince - 1; }
+};
+
+TEST_F(OlderClusterTest, AHostLogsNoFeedBeforeItHasLearnedTheVersion) {
+  session.keyspace = keyspace("main").id;
+  Terms terms;
+  terms.partition = keyspace("main").first_partition;
+  const Command create{.op = Op::kCreateFeed, .args = {"CREATE", "changes"}};
+  EXPECT_EQ(error_of(dispatch.router.route_here(session, create, terms)), ErrorCode::kRefused);
+  form(kFeedsSince);
+  EXPECT_TRUE(dispatch.router.route_here(session, create, terms));
+}
+
 using CommandBuilderTest = DispatchFixture;
 
 TEST_F(CommandBuilderTest, ShortcutBuildsSameCommandAsParser) {

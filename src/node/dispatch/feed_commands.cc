@@ -35,6 +35,10 @@ std::vector<std::string> feed_names(const Keyspace& keyspace, ByteView name) {
 
 }  // namespace
 
+Error feeds_need_upgrade() {
+  return {ErrorCode::kRefused, "change feeds are not available until all nodes run this version"};
+}
+
 bool FeedCommands::needs_replica(Args args) { return !same_word(args[1], "NAMES"); }
 
 Result<const Keyspace*> FeedCommands::check(const Session& session, Args args) const {
@@ -49,8 +53,7 @@ Result<const Keyspace*> FeedCommands::check(const Session& session, Args args) c
     return tl::unexpected(keyspaces_.missing());
   }
   if (!version_.allows(kFeedsSince)) {
-    return fail(ErrorCode::kRefused,
-                "change feeds are not available until all nodes run this version");
+    return tl::unexpected(feeds_need_upgrade());
   }
   if (keyspace->leaderless()) {
     return fail(ErrorCode::kRefused,

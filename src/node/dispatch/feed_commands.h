@@ -14,6 +14,8 @@
 
 namespace kvorum::node {
 
+Error feeds_need_upgrade();
+
 class FeedCommands {
  public:
   FeedCommands(const VersionGate& version, const Keyspaces& keyspaces, const MemoryLimit& limit,

@@ -16,6 +16,7 @@
 #include "model/transaction.h"
 #include "node/blocking/commands.h"
 #include "node/commands/arguments.h"
+#include "node/dispatch/feed_commands.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/leaderless_reply.h"
 #include "node/leaderless/merge_commands.h"
@@ -59,6 +60,11 @@ bool flushes_all_databases(const Command& command) {
 }
 
 bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
+
+bool asks_for_own_replicas(const Wrappers& around) {
+  return around.level &&
+         (around.level->kind == LevelKind::kEventual || around.level->kind == LevelKind::kPrefix);
+}
 
 }  // namespace
 
@@ -203,9 +209,8 @@ Result<void> Router::keep_inspection_local(const Keyspace& keyspace, const Wrapp
       own.push_back(id);
     }
   }
-  const bool is_weak = around.level && (around.level->kind == LevelKind::kEventual ||
-                                        around.level->kind == LevelKind::kPrefix);
-  if (!own.empty() && (is_weak || !deps_.operations.version.allows(kReplicaQueriesSince))) {
+  if (!own.empty() &&
+      (asks_for_own_replicas(around) || !deps_.operations.version.allows(kReplicaQueriesSince))) {
     route.destination = Destination::kLocal;
     route.only = std::move(own);
   }
@@ -226,8 +231,9 @@ Result<void> Router::widen(const Session& session, const Keyspace& keyspace, Com
       facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
       facts.may_forward = facts.is_sent_to_every_master && !deps_.port.has_replicas(own);
       route.partition = facts.may_forward ? own.front() : route.partition;
-      // Only running the script shows which slot a redirect would have to name.
-      facts.may_forward |= is_script(command) && !session.pubsub.tracking.on &&
+      // Only running a script shows which slot a redirect would have to name. Tracking needs no
+      // replica here, because it covers only declared keys.
+      facts.may_forward |= (is_script(command) || is_transaction(op)) &&
                            deps_.operations.version.allows(kForwardingSince);
       route.only = std::move(own);
     });
@@ -325,6 +331,10 @@ Result<RequestPtr> Router::route_in(const Session& session, const Keyspace& keys
 
 Result<RequestPtr> Router::route_here(const Session& session, const Command& command,
                                       Terms terms) const {
+  // A forwarded command's origin can learn of a version first. The log entry must name it too.
+  if (changes_feed(command.op) && !deps_.operations.version.allows(kFeedsSince)) {
+    return tl::unexpected(feeds_need_upgrade());
+  }
   const PartitionId only[] = {terms.partition};
   return make_local(session, *deps_.keyspaces.of(session), command, terms, only);
 }
@@ -537,7 +547,13 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
            [&](ByteView key) { first = first ? first : keyspace.partition_of(slot_of(key)); });
   terms.partition = first.value_or(keyspace.first_partition);
   if ((!first && !terms.has_blocks) || command.op == Op::kSearch) {
-    return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
+    auto inspection = ScatterRead::Inspection::kAll;
+    if (!deps_.operations.version.allows(kScatteredDumpsSince)) {
+      inspection = ScatterRead::Inspection::kOwn;
+    } else if (asks_for_own_replicas(around) || session.door == Door::kCluster) {
+      inspection = ScatterRead::Inspection::kOwnIfAny;
+    }
+    return std::make_unique<ScatterRead>(deps_.scatter_reads, terms, inspection);
   }
   return make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),
                                           std::optional(around.context), std::move(mixed));

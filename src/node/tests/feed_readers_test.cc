@@ -49,7 +49,7 @@ TEST_F(FeedReaders, ReplayingReproducesTheStrings) {
   expect_equal_replicas();
 }
 
-TEST_F(FeedReaders, RefusedScriptsAndRetriesAddNothing) {
+TEST_F(FeedReaders, FailedScriptsAndRetriesAddNothing) {
   start_single(3, [](Options& options) { options.script_timeout = 100ms; });
   expect_ok("KV.FEED CREATE changes");
   run("KV.ONCE OPEN 7");
@@ -59,6 +59,7 @@ TEST_F(FeedReaders, RefusedScriptsAndRetriesAddNothing) {
   EXPECT_THAT(
       call(1, {"EVAL", "redis.call('SET', 'k', 1) while true do end", "0"}, cluster->connect(1)),
       StartsWith("-"));
+  EXPECT_THAT(run("EVAL redis.call('SET','k',1);redis.call('LPOP','k') 0"), HasSubstr("WRONGTYPE"));
   EXPECT_EQ(run("EXISTS k"), "0");
   EXPECT_THAT(events(), ElementsAre("start", "put n"));
 }
@@ -230,7 +231,7 @@ TEST_F(FeedReaders, AFeedSurvivesRestartSnapshotRepairAndRecovery) {
   expect_ok("SET small v");
   ASSERT_EQ(cluster->ask(damaged, "EXISTS small"), "1");
   ASSERT_EQ(cluster->ask(damaged, "KV.FAULT CORRUPT 1 small"), "OK");
-  expect_ok("SET unrelated v");
+  ASSERT_EQ(cluster->ask(leader(1), "SET unrelated v"), "OK");
   ASSERT_TRUE(cluster->run_until(
       [&] { return cluster->node(damaged).notes.find("replica is repaired") != Bytes::npos; },
       60s));

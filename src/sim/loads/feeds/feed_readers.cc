@@ -253,7 +253,7 @@ void FeedLoad::drop(const Feed& feed) {
   const auto reply = caller_.insist(target, {"KV.FEED", "DROP", feed.name});
   const auto last = feed_entries_in_range(caller_.insist(target, last_entry_command(feed.name)));
   if (last.empty() || last[0].event != "end") {
-    require("a dropped feed says so", feed, "DROP was answered " + reply.text + " without `end`");
+    require("a dropped feed ends with `end`", feed, "DROP was answered " + reply.text);
   }
 }
 
