@@ -32,7 +32,7 @@ bool Cover::is_behind(const WriteRequest& request) const {
 void Cover::leave_own(Context& context, const Row& row) const {
   Context own;
   for (Context::Seen entry : context.seen()) {
-    if (!partition_->move.needs_cover(entry.replica.node, partition_->move.copied())) {
+    if (!partition_->move.expects_writes(entry.replica.node, partition_->move.copied())) {
       entry.counter = std::min(entry.counter, row.context.of(entry.replica));
     }
     if (entry.counter != 0) {
@@ -69,14 +69,24 @@ void Partitions::note_closed() {
 }
 
 bool Partitions::is_everywhere(const Context::Seen& seen) const {
-  return std::all_of(partitions_.begin(), partitions_.end(), [&](const auto& item) {
-    const Partition& partition = item.second;
-    return !partition.mine || !partition.has_replica(seen.replica.node) ||
-           partition.cover.of(seen.replica) >= seen.counter;
-  });
+  return !has_node(self_.lost, seen.replica.node) &&
+         std::all_of(partitions_.begin(), partitions_.end(), [&](const auto& item) {
+           const Partition& partition = item.second;
+           return !partition.mine || !partition.has_replica(seen.replica.node) ||
+                  partition.cover.of(seen.replica) >= seen.counter;
+         });
 }
 
 void Partitions::add_to_token(const Row& row, bool causal, WallMs now, Token& token) const {
+  // A session still depends on what it had seen of lost nodes, also after they have retired.
+  Context kept;
+  if (!self_.lost.empty()) [[unlikely]] {
+    for (const Context::Seen& entry : token.seen.seen()) {
+      if (has_node(self_.lost, entry.replica.node)) {
+        kept.append(entry);
+      }
+    }
+  }
   token.note(row, now);
   if (causal) {
     token.seen.merge(row.context);
@@ -84,6 +94,7 @@ void Partitions::add_to_token(const Row& row, bool causal, WallMs now, Token& to
   if (!self_.retired.empty()) {
     token.seen.leave_out(
         [this](const Context::Seen& entry) { return has_node(self_.retired, entry.replica.node); });
+    token.seen.merge(kept);
   }
 }
 

@@ -150,6 +150,7 @@ struct PartitionConfig {
   std::uint64_t complete = 0;
   std::vector<NodeId> others = {};
   std::vector<NodeId> skipped = {};
+  std::vector<NodeId> lost = {};
   Reconciliation reconciliation = {};
 };
 

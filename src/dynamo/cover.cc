@@ -26,8 +26,9 @@ std::uint64_t Cover::of(ReplicaId replica) const {
     return partition_->self->clock.counter();
   }
   const auto shown = proven_.of(replica);
-  const Chain* chain =
-      partition_->move.follows_chains() ? partition_->self->peers.chain(replica) : nullptr;
+  const Chain* chain = partition_->move.follows_chains() && !partition_->has_lost(replica.node)
+                           ? partition_->self->peers.chain(replica)
+                           : nullptr;
   const auto covered = chain != nullptr && chain->last != 0 && shown >= chain->from
                            ? std::max(shown, chain->upto)
                            : shown;
@@ -38,7 +39,11 @@ std::uint64_t Cover::of(ReplicaId replica) const {
 }
 
 void Cover::load(const CutWrite& saved) {
-  add_all(saved.known, proven_);
+  // Of a former owner, `known` includes single records (MoveProgress::add_foreign()).
+  Context known = saved.known;
+  known.leave_out(
+      [this](const Context::Seen& seen) { return partition_->has_lost(seen.replica.node); });
+  add_all(known, proven_);
   add(saved.cover);
 }
 
@@ -60,7 +65,7 @@ Context Cover::all() const {
 }
 
 // Of other nodes than the partition's replicas a session has seen other partitions, or what has
-// moved here (move.cc).
+// moved here, unless they were lost (move.cc).
 bool Cover::includes(const Context& since) const {
   return !partition_->lacks_moved() &&
          std::all_of(since.seen().begin(), since.seen().end(), [&](const Context::Seen& wanted) {

@@ -8,6 +8,9 @@
 // cover of them for a session, and can tell the stable cut that it has seen whatever a context
 // names of them. One that has not, because it is new or lost its disk, is refilling.
 //
+// A node that was removed while it was down is the exception, because its last writes may be lost.
+// Sessions still need a cover of them, which rounds pass on to each new replica.
+//
 // A partition may return to a former owner that still has its replica id. That node claims none of
 // its earlier dots until it has copied, or it would take them for old news when they come back.
 #include "dynamo/move.h"
@@ -30,10 +33,14 @@ bool MoveProgress::follows_chains() const {
              : partition_->owners.stays(partition_->self->id.node);
 }
 
-bool MoveProgress::needs_cover(NodeId maker, std::uint64_t copied) const {
+bool MoveProgress::expects_writes(NodeId maker, std::uint64_t copied) const {
   const PartitionConfig& config = partition_->config;
   const bool drained = config.phase == MovePhase::kDrain && copied >= config.placement;
   return has_node(drained ? partition_->owners.coordinators() : partition_->owners.makers(), maker);
+}
+
+bool MoveProgress::needs_cover(NodeId maker, std::uint64_t copied) const {
+  return expects_writes(maker, copied) || has_node(partition_->config.lost, maker);
 }
 
 bool MoveProgress::is_source(NodeId node) const {

@@ -24,8 +24,9 @@ class MoveProgress {
   // Whether the replica has all writes that it ever coordinated in this partition.
   bool claims_own() const;
   bool follows_chains() const;
-  // Whether a session that has seen writes of `maker` needs a cover of them, from replicas that
-  // have copied that placement.
+  // Whether replicas that have copied that placement may still receive writes of `maker`.
+  bool expects_writes(NodeId maker, std::uint64_t copied) const;
+  // Whether a session that has seen writes of `maker` needs a cover of them from such replicas.
   bool needs_cover(NodeId maker, std::uint64_t copied) const;
   bool owes_round(NodeId node, const Pair& pair) const;
 

@@ -254,7 +254,7 @@ bool Partition::is_fenced(ReplicaId replica) const {
 // Whether the cut needs this node's word. One that we have not met since our start is fenced if any
 // incarnation of it is: group 0 takes that back when another one is registered.
 bool Partition::waits_for(NodeId node) const {
-  if (has_node(config.skipped, node) && !self->peers.is_up(node)) {
+  if (has_lost(node) || (has_node(config.skipped, node) && !self->peers.is_up(node))) {
     return false;
   }
   if (const auto incarnation = self->peers.incarnation(node)) {

@@ -439,10 +439,14 @@ void Writes::report(Write& write) {
 
 void Writes::catch_up(const Partition& partition, std::unique_ptr<Write> write) {
   ReadRequest request{0, partition.config.id, write->request.key, 1, Context()};
-  for (const auto* seen : {&write->request.since, &write->request.seen}) {
-    if (*seen && (partition.config.causal || seen == &write->request.since)) {
-      request.since->merge(**seen);
-    }
+  if (write->request.seen && partition.config.causal) {
+    // A record's context may name lost writes forever, and must still be usable for a write.
+    request.since = write->request.seen;
+    request.since->leave_out(
+        [&](const Context::Seen& seen) { return partition.has_lost(seen.replica.node); });
+  }
+  if (write->request.since) {
+    request.since->merge(*write->request.since);
   }
   if (write->request.r > 1) {
     request.r = write->request.r;

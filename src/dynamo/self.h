@@ -94,6 +94,7 @@ struct Self {
   Stats stats;
   PartitionId last_written;       // Core::last_written()
   std::vector<NodeId> retired;    // Core::retire()
+  std::vector<NodeId> lost;       // in PartitionConfig::lost of any partition
   std::vector<ReplicaId> closed;  // Partitions::note_closed()
   std::size_t table_bytes = 0;    // the memory of all partitions' tables
   std::size_t parked_bytes = 0;   // the sum of FetchQueue::parked_bytes()

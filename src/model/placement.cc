@@ -13,6 +13,7 @@ namespace kvorum {
 namespace {
 
 constexpr std::array kPhaseNames = {"stable", "copy", "joint", "sync", "switch", "drain"};
+constexpr ByteView kLostField = "lost=";
 
 // "1,2,3;2,3,4"
 std::string join_sets(const Placement::Sets& sets) {
@@ -75,15 +76,25 @@ std::size_t Placement::min_voters() const {
 }
 
 Bytes encode(const Placement& placement) {
-  return fmt::format("placement {} {} {} {} {} {} {}{}{}\n", placement.number,
+  const auto lost = placement.lost.empty()
+                        ? std::string()
+                        : fmt::format(" {}{}", kLostField, join_sets(placement.lost));
+  return fmt::format("placement {} {} {} {} {} {} {}{}{}{}\n", placement.number,
                      to_string(placement.phase), placement.complete, placement.wanted_n,
                      join_nodes(placement.nodes), join_nodes(placement.skipped),
                      join_sets(placement.replicas), placement.is_moving() ? " " : "",
-                     join_sets(placement.others));
+                     join_sets(placement.others), lost);
 }
 
 std::optional<Placement> decode_placement(ByteView line, std::size_t partitions) {
-  const auto words = split_words(line);
+  auto words = split_words(line);
+  Placement placement;
+  if (!words.empty() && words.back().starts_with(kLostField)) {
+    if (!split_sets(words.back().substr(kLostField.size()), partitions, placement.lost)) {
+      return std::nullopt;
+    }
+    words.pop_back();
+  }
   if (words.size() < 8 || words.size() > 9) {
     return std::nullopt;
   }
@@ -96,7 +107,6 @@ std::optional<Placement> decode_placement(ByteView line, std::size_t partitions)
   if (!number || phase == kPhaseNames.end() || !complete || !wanted_n || !nodes || !skipped) {
     return std::nullopt;
   }
-  Placement placement;
   placement.number = *number;
   placement.phase = static_cast<MovePhase>(phase - kPhaseNames.begin());
   placement.complete = *complete;

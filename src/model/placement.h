@@ -54,9 +54,15 @@ struct Placement {
   std::vector<NodeId> skipped;  // lost or fenced, and not waited for by this move
   Sets replicas;                // the old ones until kSwitch, then the new ones; empty: not stored
   Sets others;                  // during a move: the other set
+  // The nodes that were removed while they were down and could coordinate the partition's writes.
+  // Empty until there is one, and in ordered keyspaces.
+  Sets lost;
 
   bool is_moving() const { return phase != MovePhase::kStable; }
   bool names(NodeId node) const;
+  std::vector<NodeId> lost_in(std::size_t i) const {
+    return lost.empty() ? std::vector<NodeId>() : lost[i];
+  }
 
   // For the i-th partition of an ordered keyspace.
   bool is_moving(std::size_t i) const { return is_moving() && !others[i].empty(); }

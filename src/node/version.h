@@ -74,7 +74,9 @@ inline constexpr std::uint32_t kGrowthLimitsSince = 19;  // kLimitsGrowth
 inline constexpr std::uint32_t kCommitOffersSince = 19;
 inline constexpr std::uint32_t kFollowerLeasesSince = 19;  // leaseholders=all
 inline constexpr std::uint32_t kFeedsSince = 20;
-inline constexpr std::uint32_t kPopChainsSince = 20;  // kFollowsPop
+inline constexpr std::uint32_t kLostWritersSince = 20;     // Placement::lost
+inline constexpr std::uint32_t kScatteredDumpsSince = 20;  // in leaderless keyspaces
+inline constexpr std::uint32_t kPopChainsSince = 20;       // kFollowsPop
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

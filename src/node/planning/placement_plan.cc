@@ -112,6 +112,22 @@ void end_phase(Keyspace& keyspace) {
   }
 }
 
+// A move cannot copy the last writes of a lost node, so sessions still need proof of them after it.
+void record_lost_writers(Placement& placement, const MemberList& list) {
+  for (const auto node : list.in_state(MemberState::kLost)) {
+    for (std::size_t i = 0; i < placement.replicas.size(); ++i) {
+      const bool may_have_written =
+          has_node(placement.replicas[i], node) ||
+          (placement.phase >= MovePhase::kSync && has_node(placement.others[i], node));
+      if (may_have_written && !has_node(placement.lost_in(i), node)) {
+        placement.lost.resize(placement.replicas.size());
+        auto& lost = placement.lost[i];
+        lost.insert(std::ranges::lower_bound(lost, node), node);
+      }
+    }
+  }
+}
+
 void check_placement_step(const Placement& before, const Placement& after) {
   const bool changed = after.phase != before.phase || after.replicas != before.replicas ||
                        after.others != before.others || after.skipped != before.skipped;
@@ -165,6 +181,9 @@ void advance_placement(Keyspace& keyspace, const MemberList& list, const Cluster
   const auto skipped = skipped_members(list, view);
   if (!progress.unaware.empty()) {
     return;
+  }
+  if (view.records_lost_writers) {
+    record_lost_writers(keyspace.placement, list);
   }
   const auto before = keyspace.placement;
   if (!keyspace.placement.is_moving()) {

@@ -47,8 +47,9 @@ class Versions {
   // Whether the node receives the partition in a move, but no read asks it yet. A write that only
   // such nodes have is as good as lost.
   static bool is_filling(const Keyspace& keyspace, PartitionId partition, NodeId node);
-  // Whether a version that only a removed node had is gone. Sessions are not told of that.
-  bool is_bereft(const std::string& keyspace) const { return bereft_.contains(keyspace); }
+  // Whether a version that only a removed node had is gone, and its partition has moved away from
+  // that node without recording the loss: before the removal, or before the cluster version could.
+  bool has_unrecorded_loss(const std::string& keyspace) const;
   std::uint64_t fenced() const { return fenced_; }    // and started over
   std::uint64_t fetches() const { return fetches_; }  // of rows whose values had left memory
   void acknowledged(const FreeWrite& write, const FreeAck& ack, Instant now);
@@ -169,7 +170,7 @@ class Versions {
   std::set<Dot> acked_;
   std::map<KeyspaceId, Moves> moves_;
   std::set<NodeId> given_up_;  // by some move
-  std::set<std::string> bereft_;
+  std::set<std::pair<PartitionId, NodeId>> lost_with_node_;
   std::uint64_t fenced_ = 0;
   std::uint64_t fetches_ = 0;
 };

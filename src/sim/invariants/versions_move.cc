@@ -103,10 +103,22 @@ void Versions::retired(const Server& server, bool is_destroyed) {
       const auto before = lost_.size();
       came_back(server, *key, {}, false);
       if (lost_.size() > before) {
-        bereft_.insert(table_.find(key->keyspace)->name);
+        lost_with_node_.emplace(key->partition, server.id());
       }
     }
   }
+}
+
+bool Versions::has_unrecorded_loss(const std::string& keyspace) const {
+  for (const auto& [partition, node] : lost_with_node_) {
+    for (const auto& one : table_.keyspaces) {
+      if (one.name == keyspace && one.has(partition) &&
+          !has_node(one.placement.lost_in(one.ordinal(partition)), node)) {
+        return true;
+      }
+    }
+  }
+  return false;
 }
 
 }  // namespace kvorum::sim

@@ -145,7 +145,7 @@ class LeaderlessLoad final : public FreeLoad {
     });
     std::erase_if(history, [this](const HistoryRecord& record) {
       const auto keyspace = record.key.substr(0, record.key.find('/'));
-      return in_session(keyspace) && versions_.is_bereft(keyspace);
+      return in_session(keyspace) && versions_.has_unrecorded_loss(keyspace);
     });
     std::ranges::move(history, std::back_inserter(outcome.history));
     counts_["versions"] = versions_.made();
