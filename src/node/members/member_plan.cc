@@ -12,6 +12,7 @@
 #include "model/status/quorum_rule.h"
 #include "node/cluster/forming.h"
 #include "node/cluster/metadata.h"
+#include "node/planning/replica_plan.h"
 #include "node/planning/voter_plan.h"
 #include "node/planning/zones.h"
 
@@ -131,17 +132,37 @@ Result<void> check_quorum_without(const MemberList& after, NodeId node, const Cl
   return {};
 }
 
-// The leaving node may be the only one that links the other voters. FORCE overrides kRefused.
-Result<void> check_links_without(const MemberList& after, NodeId node, const ClusterView& view) {
+// The leaving node may be the only one that links the other voters, of the cluster or of a placed
+// partition. FORCE overrides kRefused.
+Result<void> check_links_without(const KeyspaceTable& after, NodeId node, const ClusterView& view) {
   const auto counts = [&view](NodeId voter) { return can_vote(voter, view); };
   const auto are_linked = [&view](NodeId a, NodeId b) {
     return !view.health.broken_links.contains(std::minmax(a, b));
   };
-  if (!status::QuorumRule::majority_of(after.voters()).is_met(counts, are_linked)) {
+  const auto refusal = [node](const std::string& whom) {
     return fail(ErrorCode::kRefused,
                 "without node {}, broken links would leave {} with no majority. Repair the links "
                 "that `kvorum status` reports, or use --force",
-                node.value(), name_nodes(after.voters()));
+                node.value(), whom);
+  };
+  if (const auto voters = after.members.voters();
+      !status::QuorumRule::majority_of(voters).is_met(counts, are_linked)) {
+    return refusal(name_nodes(voters));
+  }
+  if (view.health.broken_links.empty()) {
+    return {};
+  }
+  for (const auto& [id, planned] : plan_replicas(after, view).replicas) {
+    const auto& keyspace = *after.find(id);
+    for (const auto partition : partitions_of(keyspace)) {
+      const auto i = keyspace.ordinal(partition);
+      const auto majority = status::QuorumRule::majority_of(planned[i]);
+      if (has_node(keyspace.placement.holders(i), node) && majority.is_met(counts) &&
+          !majority.is_met(counts, are_linked)) {
+        return refusal(
+            fmt::format("partition {} on {}", partition.value(), name_nodes(planned[i])));
+      }
+    }
   }
   return {};
 }
@@ -385,7 +406,7 @@ Result<void> remove_member(KeyspaceTable& table, const Removal& removal, const C
         return up && !removal.ignores_zones ? check_zones_remain(table, before) : Result<void>();
       })
       .and_then([&] {
-        return up && !removal.force ? check_links_without(list, node, working) : Result<void>();
+        return up && !removal.force ? check_links_without(table, node, working) : Result<void>();
       })
       .and_then([&]() -> Result<void> {
         if (!up && !removal.force && holds_leaderless_data(table, node) &&

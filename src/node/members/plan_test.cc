@@ -225,6 +225,40 @@ TEST_F(PlanTest, TheRemainingVotersNeedALinkedMajority) {
   EXPECT_EQ(refusal(3), "");
 }
 
+TEST_F(PlanTest, ThePlannedReplicasOfAPartitionNeedALinkedMajority) {
+  found("1,2,3,4,5,6", {"ordered", "partitions=1"});
+  auto& placement = fast().placement;
+  placement.number = placement.complete = 1;
+  placement.wanted_n = 3;
+  placement.replicas = {node_ids("1,2,3")};
+  placement.nodes = view.up;
+  view.health.broken_links.emplace(NodeId(2), NodeId(3));
+  EXPECT_EQ(refusal(1), "");  // any new replica links them
+  for (const auto other : node_ids("4,5,6")) {
+    view.health.broken_links.emplace(NodeId(2), other);
+    view.health.broken_links.emplace(NodeId(3), other);
+  }
+  EXPECT_TRUE(refusal(1).starts_with("without node 1, broken links would leave partition"))
+      << refusal(1);
+  EXPECT_EQ(refusal(1, true), "");
+  EXPECT_EQ(refusal(2), "");
+}
+
+TEST_F(PlanTest, OnlyTheRemovalOfANodeThatIsDownRecordsALostWriter) {
+  found("1,2,3,4,5");
+  view.records_lost_writers = true;
+  ASSERT_TRUE(remove_member(table, {NodeId(5)}, view));
+  finish_move();
+  EXPECT_TRUE(fast().placement.lost.empty());
+  const auto before = fast().placement.replicas;
+  std::erase(view.up, NodeId(4));
+  ASSERT_TRUE(remove_member(table, {NodeId(4), true}, view));
+  finish_move();
+  for (std::size_t i = 0; i < before.size(); ++i) {
+    EXPECT_EQ(has_node(fast().placement.lost_in(i), NodeId(4)), has_node(before[i], NodeId(4)));
+  }
+}
+
 TEST_F(PlanTest, BrokenLinksDoNotKeepAnIsolatedOrDeadNode) {
   found("1,2,3,4,5");
   for (const auto other : node_ids("1,2,3,4")) {
