@@ -80,7 +80,7 @@ void CommandMonitor::publish_script_call(PartitionId partition, Args args) {
   }
   sessions_.connections().broadcast_status(receivers(keyspace->id, *find_command(args[0])), line);
   if (watchers_.empty() || relayed_bytes_ >= kMaxRelayedFeedBytes ||
-      groups_.leadership(partition).leader != runtime_.self()) {
+      (!keyspace->leaderless() && groups_.leadership(partition).leader != runtime_.self())) {
     return;
   }
   const auto message = encode_message(ScriptCallNotice{args[0], line});

@@ -1,5 +1,5 @@
 // MONITOR: sends the commands that this node receives to the connections that asked for them.
-// Scripts run at the leaders, so a node with such connections asks the others for their calls.
+// Scripts run at leaders and coordinators, so such a node asks the others for their calls.
 #pragma once
 
 #include <cstddef>

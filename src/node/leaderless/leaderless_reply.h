@@ -44,9 +44,12 @@ Live look(const dynamo::Row& row, WallMs now);
 // version vector to each sibling, as an array with the highest version seen from each writer.
 void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector = false);
 
-// KV.DIGEST over those of the partitions that `core` holds; and SCAN, which begins at its cursor
-// and ends before the next partition that is not here. The cursor has the partition's ordinal in
-// its upper 16 bits and a range of its table below, so it is good at any node that holds it.
+// KV.DIGEST over those of the partitions that `core` holds.
+void reply_digest(const dynamo::Core& core, const std::vector<PartitionId>& partitions,
+                  ReplyWriter& reply);
+// SCAN, which begins at its cursor and ends before the next partition that is not here. The cursor
+// has the partition's ordinal in its upper 16 bits and a range of its table below, so it is good at
+// any node that holds it.
 void read_rows(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,
                WallMs now, ReplyWriter& reply);
 // A read of a walk (walk.h). Or else nothing is replied: these keys' values are on the disk alone.

@@ -112,16 +112,17 @@ void reply_found(const Found& found, ReplyWriter& reply) {
   kv::replay_own(found.rows, reply);
 }
 
-void digest(const dynamo::Core& core, const Keyspace& keyspace, ReplyWriter& reply) {
+}  // namespace
+
+void reply_digest(const dynamo::Core& core, const std::vector<PartitionId>& partitions,
+                  ReplyWriter& reply) {
   std::uint64_t sum = 0;
-  for (const auto partition : partitions_of(keyspace)) {
+  for (const auto partition : partitions) {
     const auto* table = core.table(partition);
     sum += table != nullptr ? table->digest() : 0;
   }
   reply.bulk(fmt::format("{:016x}", sum));
 }
-
-}  // namespace
 
 void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector) {
   reply.array(row.siblings.size());
@@ -154,9 +155,6 @@ std::uint64_t scan_cursor(const Keyspace& keyspace, ByteView key) {
 
 void read_rows(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,
                WallMs now, ReplyWriter& reply) {
-  if (command.op == Op::kDigest) {
-    return digest(core, keyspace, reply);
-  }
   reply_found(scan(core, keyspace, command, false, now), reply);
 }
 

@@ -74,6 +74,9 @@ void LocalReader::read(const Keyspace& keyspace, const std::vector<PartitionId>&
     return;
   }
   const auto& core = leaderless_.core();
+  if (command.op == Op::kDigest) {
+    return reply_digest(core, partitions, reply);
+  }
   if (command.op != Op::kSearch) {
     return read_rows(core, keyspace, command, clock_.now().wall, reply);
   }

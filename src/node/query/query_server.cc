@@ -141,15 +141,13 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   if (keyspace == nullptr) {
     return fail(ErrorCode::kLoading, "the node does not know that keyspace yet");
   }
+  const bool needs_walk = is_walk(command.op) || command.op == Op::kDbSize;
+  const bool spans_partitions = needs_walk || command.op == Op::kDigest;
   const bool walks =
-      decoded && keyspace->leaderless() &&
-      (command.op == Op::kKeys || command.op == Op::kDbSize || command.op == Op::kScan);
+      decoded && keyspace->leaderless() && (spans_partitions || command.op == Op::kScan);
   const bool leads = !keyspace->leaderless() && decode_message<LeadMessage>(query.command);
-  if (!walks && !one_key && !leads) {
-    return fail(ErrorCode::kRefused, "the node does not support that query");
-  }
-  if (!leads && query.partitions.size() != 1 && command.op != Op::kKeys &&
-      command.op != Op::kDbSize) {
+  if (!leads && ((!walks && !one_key) || query.partitions.empty() ||
+                 (query.partitions.size() > 1 && !spans_partitions))) {
     return fail(ErrorCode::kRefused, "the node does not support that query");
   }
   if (const auto sure = deps_.fencing.check_doubt(); !sure && walks) {
@@ -165,7 +163,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     recorder.integer(deps_.leadership.transfer(query));
     return recorded;
   }
-  if (command.op == Op::kKeys || command.op == Op::kDbSize) {
+  if (needs_walk) {
     asked_walks_.push_back({query, Walk(command, query.partitions)});
     deps_.runtime.continue_at_once();
     return std::nullopt;

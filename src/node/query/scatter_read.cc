@@ -71,7 +71,9 @@ Result<void> ScatterRead::start(Session& session, const Command& command) {
   if (is_walk(command.op) || command.op == Op::kDbSize) {
     walk_ = std::make_unique<Walk>(command, local_);
   }
-  if (command.op == Op::kDump || command.op == Op::kDigest) {
+  if ((command.op == Op::kDump || command.op == Op::kDigest) &&
+      (inspection_ == Inspection::kOwn ||
+       (inspection_ == Inspection::kOwnIfAny && !local_.empty()))) {
     return {};
   }
   if (command.op != Op::kSearch) {
@@ -238,15 +240,17 @@ std::optional<Error> ScatterRead::reply_merged(const Keyspace& keyspace,
       return error_of(*one.answer);
     }
   }
-  if (walk_ == nullptr) {  // SCAN, KV.DIGEST: here or there
-    asked.empty() ? deps_.reader.read(keyspace, looked_at(keyspace, command), command, reply)
-                  : void(kv::replay(asked.front().answer->reply, reply));
-  } else if (asked.empty()) {
-    walk_->reply(reply);
+  const auto reply_own = [&](ReplyWriter& out) {
+    walk_ != nullptr ? walk_->reply(out) : deps_.reader.read(keyspace, local_, command, out);
+  };
+  if (asked.empty()) {
+    reply_own(reply);
+  } else if (command.op == Op::kScan) {
+    kv::replay_own(parts.front(), reply);  // it was validated above
   } else {
     Bytes own;
     kv::ReplyRecorder recorder(own);
-    walk_->reply(recorder);
+    reply_own(recorder);
     parts.push_back(own);
     if (!combine_replies(command.op, parts, reply)) {
       return error_of(*asked.front().answer);

@@ -1,7 +1,8 @@
-// A read that combines the data of several nodes: KEYS, DBSIZE and SCAN in leaderless keyspaces,
-// and KV.SEARCH in all. KV.DUMP and KV.DIGEST, which compare replicas, read this node only.
+// A read that combines the data of several nodes: KEYS, DBSIZE, SCAN, KV.DUMP and KV.DIGEST in
+// leaderless keyspaces, and KV.SEARCH in all.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -44,8 +45,11 @@ class ScatterRead final : public DataRequest {
     const GroupDirectory& groups;
   };
 
-  ScatterRead(const Deps& deps, const Terms& terms)
-      : DataRequest(Kind::kOther, Access::kRead, terms), deps_(deps) {}
+  // The partitions that KV.DUMP and KV.DIGEST cover.
+  enum class Inspection : std::uint8_t { kAll, kOwnIfAny, kOwn };
+
+  ScatterRead(const Deps& deps, const Terms& terms, Inspection inspection = Inspection::kAll)
+      : DataRequest(Kind::kOther, Access::kRead, terms), deps_(deps), inspection_(inspection) {}
 
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session& session) override;
@@ -69,6 +73,7 @@ class ScatterRead final : public DataRequest {
                                     const Command& command, ReplyWriter& reply);
 
   const Deps& deps_;
+  const Inspection inspection_;
   std::vector<PartitionId> local_;
   std::unique_ptr<Walk> walk_;  // over those
 };

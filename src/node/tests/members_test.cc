@@ -150,6 +150,46 @@ TEST_F(MembersTest, ASessionOutlivesTheNodeThatWroteForIt) {
   EXPECT_EQ(in_fast(4, lines), expected);
 }
 
+TEST_F(MembersTest, ASessionEndsIfItsWriteWasLostWithARemovedNode) {
+  const auto resume_after = [this](const std::string& write) {
+    const auto token = in_fast(3, {write, "KV.SESSION"}).back();
+    return "KV.SESSION " + token.substr(1, token.size() - 2);
+  };
+  const auto replicated = resume_after("KV.AT session SET k old");
+  cluster.run_for(1s);
+  cluster.isolate(3);
+  const auto lost = resume_after("KV.AT session SET k new");
+  cluster.crash(3);
+  cluster.run_for(3s);
+  remove(3, 1, "FORCE");
+  const auto expect_only_one_ends = [&](std::uint32_t at) {
+    EXPECT_EQ(in_fast(at, {replicated, "KV.AT session GET k"}).back(), "\"old\"") << at;
+    // The weak read must not make the session forget its write.
+    const auto reply = in_fast(at, {lost, "KV.AT one GET k", "KV.AT session GET k"}).back();
+    EXPECT_TRUE(reply.starts_with("-LOST")) << reply << " at " << at;
+  };
+  expect_only_one_ends(1);
+  join(4, 1);
+  settle(1);
+  expect_only_one_ends(4);
+  cluster.crash(2);
+  cluster.start(2);
+  cluster.run_for(3s);
+  expect_only_one_ends(2);
+}
+
+TEST_F(MembersTest, DumpAndDigestCoverThePartitionsOfOtherNodes) {
+  in_fast(1, for_keys("KV.AT all SET k{0} {0}"));
+  const auto whole = in_fast(1, {"KV.DUMP", "KV.DIGEST"});
+  join(4, 1);
+  settle(1);
+  for (const std::uint32_t id : {1U, 2U, 3U, 4U}) {
+    ASSERT_LT(stats(id).rows, kKeys);
+    EXPECT_EQ(in_fast(id, {"KV.DUMP", "KV.DIGEST"}), whole) << id;
+    EXPECT_LT(in_fast(id, {"KV.AT eventual KV.DUMP"}).front().size(), whole.front().size()) << id;
+  }
+}
+
 TEST_F(MembersTest, TombstonesOfALostNodeAreDropped) {
   in_fast(3, for_keys("KV.AT all SET k{0} {0}"));
   in_fast(3, for_keys("KV.AT all DEL k{}"));

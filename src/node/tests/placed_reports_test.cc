@@ -199,6 +199,22 @@ TEST_F(PlacedReportsTest, MonitorShowsTheCallsOfScriptsOnceAtEveryNode) {
   }
 }
 
+TEST_F(PlacedReportsTest, MonitorShowsTheCallsOfLeaderlessScriptsOnceAtEveryNode) {
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE CREATE m leaderless conflict=merge"), "OK");
+  cluster->run_for(1s);
+  for (const auto at : nodes) {
+    TestClient one(*cluster, at, "m");
+    auto monitor = plain(at);
+    ASSERT_EQ(monitor.ask("MONITOR"), "OK");
+    cluster->run_for(100ms);
+    const auto before = monitor.count();
+    ASSERT_EQ(one.ask("EVAL redis.call('INCR',KEYS[1]) 1 k"), "nil");
+    cluster->run_for(100ms);
+    EXPECT_EQ(monitor.count(), before + 2) << at;
+    EXPECT_THAT(monitor.last(), EndsWith(R"( lua] "INCR" "k")")) << at;
+  }
+}
+
 TEST_F(PlacedReportsTest, MonitorHidesRemoteCallsInOtherDatabases) {
   auto one = plain(origin);
   ASSERT_EQ(one.ask("ACL SETUSER bob on >secret ~* &* +@all db=1"), "OK");
