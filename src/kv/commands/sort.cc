@@ -242,11 +242,10 @@ void sort(const CallStep& step) {
     options->texts = true;
   }
   Named named(step);
-  if (options->sorts()) {
-    if (!sort_items(step, *options, named, *items)) {
-      return;
-    }
-  } else if (options->falls) {
+  if (options->sorts() && !sort_items(step, *options, named, *items)) {
+    return;
+  }
+  if (!options->sorts() && options->falls) {
     work::reverse(*items);
   }
   cut(*options, *items);
