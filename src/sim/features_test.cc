@@ -60,6 +60,15 @@ TEST(FeaturesTest, ConsumersPipelinePopsOfTwoQueues) {
   EXPECT_GT(counts["jobs delivered"], 0U);
 }
 
+TEST(FeaturesTest, SomeDefaultSeedsPipelinePops) {
+  int seeds = 0;
+  for (std::uint64_t seed = 101; seed <= 500; ++seed) {
+    const auto options = without_conflicts(draw(seed));
+    seeds += options.consumers > 0 && options.pipelined_pops > 0 ? 1 : 0;
+  }
+  EXPECT_GE(seeds, 5);
+}
+
 TEST(FeaturesTest, HealingFollowsItsRules) {
   auto counts = run_seeds(test_size(3, 48), "corner=healing-rules");
   for (const char* name : {"replicas replaced", "marks cleared", "writes during healing"}) {

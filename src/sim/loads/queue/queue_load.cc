@@ -14,6 +14,8 @@ namespace kvorum::sim {
 namespace {
 
 constexpr std::uint32_t kJobQueues = 2;
+// Tests rely on what the default seeds up to this one do.
+constexpr std::uint64_t kLastSeedWithoutPipelinedPops = 100;
 constexpr Duration kProducerPause = 250ms;  // mean, between bursts
 constexpr Duration kConsumerPause = 100ms;  // mean
 constexpr std::array<std::uint64_t, 5> kBlockTimeoutsMs = {0, 0, 1, 50, 1000};
@@ -22,7 +24,11 @@ constexpr std::array<ByteView, 12> kQueueErrors = {
     "BUSY",    "OOM",      "NOGROUP", "BUSYGROUP", "MOVED",   "CLUSTERDOWN"};
 
 void draw_consumers(Options& options) {
-  options.consumers = Draw(chance_of(options.seed, "queues")).maybe(15, {2, 6, 12});
+  Draw draw(chance_of(options.seed, "queues"));
+  options.consumers = draw.maybe(15, {2, 6, 12});
+  if (options.consumers > 0 && options.seed > kLastSeedWithoutPipelinedPops) {
+    options.pipelined_pops = draw.maybe(40, {30, 70});
+  }
 }
 
 void exclude_consumers(Options& options) {
