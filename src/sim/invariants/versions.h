@@ -47,8 +47,7 @@ class Versions {
   // Whether the node receives the partition in a move, but no read asks it yet. A write that only
   // such nodes have is as good as lost.
   static bool is_filling(const Keyspace& keyspace, PartitionId partition, NodeId node);
-  // Whether a version that only a removed node had is gone, and its partition has moved away from
-  // that node without recording the loss: before the removal, or before the cluster version could.
+  // Whether a version that only a removed node had is gone, and sessions need not get -LOST for it.
   bool has_unrecorded_loss(const std::string& keyspace) const;
   std::uint64_t fenced() const { return fenced_; }    // and started over
   std::uint64_t fetches() const { return fetches_; }  // of rows whose values had left memory
@@ -171,6 +170,8 @@ class Versions {
   std::map<KeyspaceId, Moves> moves_;
   std::set<NodeId> given_up_;  // by some move
   std::set<std::pair<PartitionId, NodeId>> lost_with_node_;
+  // Skipped by a move before Placement::lost named them, or not the first to lose some version.
+  std::set<NodeId> may_lose_silently_;
   std::uint64_t fenced_ = 0;
   std::uint64_t fetches_ = 0;
 };

@@ -26,6 +26,12 @@ void Versions::note_placements() {
       }
     }
     given_up_.insert(placement.skipped.begin(), placement.skipped.end());
+    for (const auto node : placement.skipped) {
+      const auto names_it = [node](const auto& set) { return has_node(set, node); };
+      if (std::ranges::none_of(placement.lost, names_it)) {
+        may_lose_silently_.insert(node);
+      }
+    }
     if (moves.recent.empty() || moves.recent.back().number != placement.number) {
       std::erase_if(moves.recent,
                     [&](const Placement& one) { return one.number + 1 < placement.number; });
@@ -104,6 +110,12 @@ void Versions::retired(const Server& server, bool is_destroyed) {
       came_back(server, *key, {}, false);
       if (lost_.size() > before) {
         lost_with_node_.emplace(key->partition, server.id());
+        const auto lost_twice = [this](const Dot& dot) {
+          return lost_.contains(dot) && made_.at(dot).seen_by.size() > 1;
+        };
+        if (std::ranges::any_of(key->dots, lost_twice)) {
+          may_lose_silently_.insert(server.id());
+        }
       }
     }
   }
@@ -113,7 +125,8 @@ bool Versions::has_unrecorded_loss(const std::string& keyspace) const {
   for (const auto& [partition, node] : lost_with_node_) {
     for (const auto& one : table_.keyspaces) {
       if (one.name == keyspace && one.has(partition) &&
-          !has_node(one.placement.lost_in(one.ordinal(partition)), node)) {
+          (may_lose_silently_.contains(node) ||
+           !has_node(one.placement.lost_in(one.ordinal(partition)), node))) {
         return true;
       }
     }
