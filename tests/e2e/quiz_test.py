@@ -460,7 +460,7 @@ class DeadNode(OnCluster):
         """Until the node itself has every key of which it is a replica, without a read at it."""
         def rows(at):
             return set(re.findall(r"'((?:question|option|answer|user):[^']+)'",
-                                  str(self.cluster.ask(at, "KV.AT", "eventual", "KV.DUMP"))))
+                                  str(self.cluster.ask(at, "KV.DUMP"))))
 
         def due():
             keys = set().union(*(rows(other) for other in range(1, NODES + 1) if other != node))

@@ -178,6 +178,15 @@ TEST_F(MembersTest, ASessionEndsIfItsWriteWasLostWithARemovedNode) {
   expect_only_one_ends(2);
 }
 
+TEST_F(MembersTest, DumpAndDigestAreLocalIfTheNodeHasAllPartitions) {
+  in_fast(1, for_keys("KV.AT all SET k{0} {0}"));
+  const auto before = in_fast(3, {"KV.DUMP", "KV.DIGEST"});
+  cluster.isolate(3);
+  in_fast(1, {"SET later 1"});
+  EXPECT_EQ(in_fast(3, {"KV.DUMP", "KV.DIGEST"}), before);
+  EXPECT_EQ(in_fast(3, {"KV.AT all KV.DUMP", "KV.AT all KV.DIGEST"}), before);
+}
+
 TEST_F(MembersTest, DumpAndDigestCoverThePartitionsOfOtherNodes) {
   in_fast(1, for_keys("KV.AT all SET k{0} {0}"));
   const auto whole = in_fast(1, {"KV.DUMP", "KV.DIGEST"});
