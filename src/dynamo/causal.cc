@@ -72,8 +72,10 @@ bool Partitions::is_everywhere(const Context::Seen& seen) const {
   return !has_node(self_.lost, seen.replica.node) &&
          std::all_of(partitions_.begin(), partitions_.end(), [&](const auto& item) {
            const Partition& partition = item.second;
-           return !partition.mine || !partition.has_replica(seen.replica.node) ||
-                  partition.cover.of(seen.replica) >= seen.counter;
+           // A fenced node may have the only copy of a write in a partition that is not here.
+           return !partition.has_replica(seen.replica.node) ||
+                  (partition.mine ? partition.cover.of(seen.replica) >= seen.counter
+                                  : partition.waits_for(seen.replica.node));
          });
 }
 
