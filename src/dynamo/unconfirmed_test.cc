@@ -43,6 +43,15 @@ class UnconfirmedWrite : public testing::Test {
     rest(cluster);
   }
 
+  void remove_origin() {
+    cluster.crash(1);
+    auto& config = cluster.config();
+    config.replicas = {NodeId(2), NodeId(3)};
+    config.lost = config.skipped = {NodeId(1)};
+    ++config.placement;
+    cluster.configure();
+  }
+
   Cluster cluster{two_partitions()};
   Session session{cluster};
 };
@@ -53,6 +62,18 @@ TEST_F(UnconfirmedWrite, EndsNoSessionIfNobodyHasReadIt) {
   EXPECT_EQ(session.get(4, "key"), "old");
   EXPECT_EQ(session.get(2, "key"), "old");
   EXPECT_EQ(session.put(2, "key", "new"), "new");
+}
+
+TEST_F(UnconfirmedWrite, EndsNoOtherSessionIfItsOriginIsRemoved) {
+  EXPECT_EQ(session.get(4, "later", kOther), "acknowledged");
+  remove_origin();
+  EXPECT_EQ(session.get(2, "key"), "old");
+}
+
+TEST_F(UnconfirmedWrite, EndsTheSessionThatHasReadItIfItsOriginIsRemoved) {
+  EXPECT_EQ(session.get(1, "key"), "pending");
+  remove_origin();
+  EXPECT_THAT(session.get(2, "key"), HasSubstr("were lost"));
 }
 
 TEST_F(UnconfirmedWrite, EndsTheSessionThatHasReadItOnItsOrigin) {

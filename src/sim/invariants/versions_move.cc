@@ -121,11 +121,12 @@ void Versions::retired(const Server& server, bool is_destroyed) {
   }
 }
 
+// In a causal keyspace, the readers of a record do not inherit its dependencies on a removed node.
 bool Versions::has_unrecorded_loss(const std::string& keyspace) const {
   for (const auto& [partition, node] : lost_with_node_) {
     for (const auto& one : table_.keyspaces) {
       if (one.name == keyspace && one.has(partition) &&
-          (may_lose_silently_.contains(node) ||
+          (one.causal || may_lose_silently_.contains(node) ||
            !has_node(one.placement.lost_in(one.ordinal(partition)), node))) {
         return true;
       }
