@@ -89,6 +89,9 @@ void HostedLane::admit_calls() {
   if (const auto taken = input_.size() - rest.size(); taken > 0) {
     input_.capacity() > kKeptBufferBytes ? Bytes(rest).swap(input_) : void(input_.erase(0, taken));
   }
+  if (input_.empty()) {
+    held_since_.reset();  // a timeout counts only for the calls that have waited behind it
+  }
   if (!proceeds || !make_room(incomplete_bytes)) {
     all_.paused_.insert(session_.id);
   } else if (!returned_) {
