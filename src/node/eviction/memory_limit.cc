@@ -225,11 +225,11 @@ void MemoryLimit::count_write(Command& command, Request& request) {
 
 void MemoryLimit::track_due_job(Session& session, const Command& command,
                                 const Request& request) const {
-  if (request.kind != Request::Kind::kOrderedWrite || !request.partition ||
-      pool_of(*request.partition).id() == kSharedPool) {
+  if (request.access != Request::Access::kWrite || pool_of(session.keyspace).id() == kSharedPool) {
     return;
   }
-  const auto* const replica = deps_.partitions.find(*request.partition);
+  const bool is_local = request.kind == Request::Kind::kOrderedWrite && request.partition;
+  const auto* const replica = is_local ? deps_.partitions.find(*request.partition) : nullptr;
   const bool has_table = replica != nullptr && !replica->is_locked();
   if (may_take_due_job(command, has_table ? &replica->machine().table() : nullptr)) {
     session.has_due_job = true;
@@ -310,8 +310,12 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
   }
   const bool pushes_due_job = session.has_due_job && is_push(write.spec) && !write.is_once &&
                               pool.id() != kSharedPool && !KVORUM_MUTANT(kNoQueueReserve);
-  const auto needed = pushes_due_job ? std::optional(PendingWrites::most_stored_by(write.args))
-                                     : write.reserve_needed();
+  auto needed = pushes_due_job ? std::optional(PendingWrites::most_stored_by(write.args))
+                               : write.reserve_needed();
+  // A producer may be scheduling a job. It leaves 1% of the limit for the pushes of due jobs.
+  if (needed && write.spec.group == cmd::Group::kZset && !write.is_once) {
+    *needed += pool.bytes() / 100;
+  }
   const bool uses_reserve = pushes_due_job || (needed && pool.has_reserve());
   const bool fits = uses_reserve && pool.fits_below_ceiling(*needed);
   const bool is_confirmed =

@@ -38,6 +38,12 @@ Lane::Lane(Session& connection, PartitionId partition, std::size_t object_bytes)
       partition_(partition),
       fixed_(*connection.account, MemoryKind::kRequests, object_bytes + kEmptyDequeBytes) {}
 
+// A host knows only through the lane that the connection has a job to push.
+bool Lane::expires() {
+  constexpr int kDueJobTicks = 20;
+  return unfinished_ == 0 && (!connection_.has_due_job || ++idle_ticks_ > kDueJobTicks);
+}
+
 void Lane::await(LaneCall& call) {
   CHECK(&call == &first(), "a lane's calls are not in the order of their connection");
   call.is_oldest = true;
@@ -53,6 +59,7 @@ void Lane::finish(const LaneCall& call) {
 bool Lane::enqueue(LaneCall& call) {
   call.lane = this;
   open_.push_back(&call);
+  idle_ticks_ = 0;
   return unfinished_++ == 0;
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -53,7 +54,9 @@ class Lane {
     constexpr std::size_t kFullBytes = std::size_t{256} << 10;
     return connection.charges.lane_replies.bytes() >= kFullBytes;
   }
-  bool is_idle() const { return unfinished_ == 0; }
+  // Counts a tick of its table, and returns whether the lane has been idle for long enough to
+  // close.
+  bool expires();
 
   // These two take the open call of the connection's oldest request, which is woken when the call
   // is done. The first exempts it from is_full(), and the second is for its timeout.
@@ -83,6 +86,7 @@ class Lane {
   virtual void resume() = 0;
 
   std::size_t unfinished_ = 0;
+  int idle_ticks_ = 0;
   Charge fixed_;
 };
 
@@ -108,7 +112,9 @@ class LaneTable {
   // Every 100 ms. Closes the idle lanes.
   void tick() {
     last_ = lanes_.end();
-    std::erase_if(lanes_, [](const auto& entry) { return entry.second.is_idle(); });
+    for (auto at = lanes_.begin(); at != lanes_.end();) {
+      at = at->second.expires() ? lanes_.erase(at) : std::next(at);
+    }
     for (auto& [key, lane] : lanes_) {
       lane.tick();
     }

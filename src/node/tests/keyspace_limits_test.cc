@@ -317,6 +317,61 @@ TEST_F(KeyspaceLimits, AConnectionCanPushTheJobThatItHasTakenFromASortedSet) {
               ElementsAre("1", "7", is_refusal));
 }
 
+TEST_F(KeyspaceLimits, AHostRemembersADueJobUntilItsPush) {
+  start_with(4);
+  alter("db1 replicas=3");
+  ASSERT_EQ(in("db1").ask("ZADD due 1 a 1 b"), "2");
+  fill(in("db1"), 20);
+  alter("db1 maxmemory=20000");
+  auto poller = in("db1", outsider(2));
+  ASSERT_EQ(poller.ask("EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"), "1");
+  cluster->run_for(1s);
+  EXPECT_EQ(poller.ask("LPUSH jobs a"), "1");
+  ASSERT_EQ(poller.ask("ZREM due b"), "1");
+  cluster->run_for(3s);
+  EXPECT_THAT(poller.ask("LPUSH jobs b"), StartsWith("-OOM")) << "the lane has closed";
+}
+
+TEST_F(KeyspaceLimits, ScheduledJobsLeaveRoomForThePushOfADueOne) {
+  start_with(3);
+  auto producer = in("db1");
+  auto poller = in("db1");
+  const std::string job(300, 'v');
+  producer.packet({"RPUSH jobs a", "ZADD due 1 " + job});
+  fill(producer, 100);
+  alter("db1 maxmemory=100000");
+  const auto schedule_until_full = [&](const std::string& prefix) {
+    std::string reply = "1";
+    for (int i = 0; i < 200 && reply == "1"; ++i) {
+      reply = producer.ask(fmt::format("ZADD due 2 {}{}", prefix, i));
+    }
+    EXPECT_THAT(reply, StartsWith("-OOM"));
+  };
+  schedule_until_full(job);
+  ASSERT_EQ(poller.ask("ZREM due " + job), "1");
+  schedule_until_full("short");
+  EXPECT_EQ(poller.ask("LPUSH jobs " + job), "2");
+}
+
+TEST_F(KeyspaceLimits, AHostHoldsAWriteAgainAfterAnEarlierOneHasTimedOut) {
+  start_with(4);
+  alter("db1 replicas=3");
+  alter("db1 maxmemory=1000");
+  auto writer = in("db1", outsider(2));
+  fill(writer, 1);
+  for (const auto at : nodes) {
+    cluster->deaf.emplace(NodeId(at), PartitionId(2));
+  }
+  cluster->run_for(5s);
+  // The SET waits for the removal until both time out. The removal also keeps the lane open.
+  ASSERT_THAT(writer.packet({"ZREM due a", "SET a 1"}),
+              ElementsAre(StartsWith("-"), StartsWith("-OOM")));
+  const auto before = writer.count();
+  writer.send("SET a 1");
+  cluster->run_for(500ms);
+  EXPECT_EQ(writer.count(), before) << "it waits for a confirmation of the size";
+}
+
 TEST_F(KeyspaceLimits, PopsFromSeveralKeysRunAboveTheCeiling) {
   start_with(3);
   auto worker = in("db1");
