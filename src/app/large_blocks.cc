@@ -18,15 +18,25 @@ namespace kvorum::app {
 namespace {
 
 constexpr std::size_t kLargeBlockBytes = std::size_t{2} << 20;
-constexpr ssize_t kKeptMs = 5000;  // as others are (main.cc)
+constexpr ssize_t kKeptMs = 5000;                             // as others are (main.cc)
+constexpr std::size_t kOversizeBytes = std::size_t{1} << 20;  // as in main.cc
+constexpr std::size_t kNoThreshold = std::numeric_limits<std::size_t>::max();
 
 extent_hooks_t* plain_hooks = nullptr;  // jemalloc's own
 extent_hooks_t huge_hooks;
 unsigned large_arena = 0;
+unsigned main_arena = 0;  // of the logic thread
 
-void keep_freed_blocks(ssize_t ms) {
-  mallctl(fmt::format("arena.{}.dirty_decay_ms", large_arena).c_str(), nullptr, nullptr, &ms,
-          sizeof ms);
+template <class Value>
+void configure_arena(unsigned arena, const char* name, Value value) {
+  mallctl(fmt::format("arena.{}.{}", arena, name).c_str(), nullptr, nullptr, &value, sizeof value);
+}
+
+// jemalloc returns a free range at once when it reaches its arena's oversize_threshold. Adjacent
+// blocks count together, so that also affects the buffers of requests, entries and checkpoints.
+void keep_freed_blocks(bool on) {
+  configure_arena(large_arena, "dirty_decay_ms", on ? kKeptMs : ssize_t{0});
+  configure_arena(main_arena, "oversize_threshold", on ? kNoThreshold : kOversizeBytes);
 }
 
 void* allocate_extent(extent_hooks_t*, void* at, std::size_t size, std::size_t alignment,
@@ -49,25 +59,21 @@ void prepare_large_blocks() {
   void* at = block.get();
   unsigned arena = 0;  // that has all large blocks
   auto size = sizeof arena;
-  if (mallctl("arenas.lookup", &arena, &size, &at, sizeof at) != 0) {
+  if (mallctl("arenas.lookup", &arena, &size, &at, sizeof at) != 0 ||
+      mallctl("thread.arena", &main_arena, &size, nullptr, 0) != 0) {
     return;
   }
-  const auto setting = [arena](const char* name) {
-    return fmt::format("arena.{}.{}", arena, name);
-  };
   size = sizeof plain_hooks;
-  if (mallctl(setting("extent_hooks").c_str(), &plain_hooks, &size, nullptr, 0) != 0) {
+  if (mallctl(fmt::format("arena.{}.extent_hooks", arena).c_str(), &plain_hooks, &size, nullptr,
+              0) != 0) {
     return;
   }
   huge_hooks = *plain_hooks;
   huge_hooks.alloc = allocate_extent;
-  auto* hooks = &huge_hooks;
-  mallctl(setting("extent_hooks").c_str(), nullptr, nullptr, &hooks, sizeof hooks);
-  // Above this one, blocks are given back when they are freed, whatever the time says.
-  auto threshold = std::numeric_limits<std::size_t>::max();
-  mallctl(setting("oversize_threshold").c_str(), nullptr, nullptr, &threshold, sizeof threshold);
+  configure_arena(arena, "extent_hooks", &huge_hooks);
+  configure_arena(arena, "oversize_threshold", kNoThreshold);
   large_arena = arena;
-  keep_freed_blocks(kKeptMs);
+  keep_freed_blocks(true);
 }
 
 void economize_large_blocks(bool on) {
@@ -78,7 +84,7 @@ void economize_large_blocks(bool on) {
   if (kMayUseHugePages) {
     ::prctl(PR_SET_THP_DISABLE, on ? 1L : 0L, 0L, 0L, 0L);
   }
-  keep_freed_blocks(on ? 0 : kKeptMs);
+  keep_freed_blocks(!on);
 }
 
 }  // namespace kvorum::app

@@ -8,7 +8,8 @@
 extern "C" const char* malloc_conf;
 const char* malloc_conf =
     "background_thread:true,max_background_threads:1,dirty_decay_ms:5000,"
-    "oversize_threshold:1048576";  // above, blocks are large (app/large_blocks.h)
+    "lg_extent_max_active_fit:16,"  // a freed range is reused for blocks that are much smaller
+    "oversize_threshold:1048576";   // above, blocks are large (app/large_blocks.h)
 
 int main(int argc, char** argv) {
   kvorum::app::prepare_large_blocks();
