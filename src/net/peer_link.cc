@@ -29,14 +29,17 @@ std::string meet(const ServerOptions& ours, node::Node& node, const PeerHello& t
   return node.objection(theirs);
 }
 
-PeerLink::PeerLink(Loop& loop, const ServerOptions& options, const Peer& peer)
+PeerLink::PeerLink(Loop& loop, const ServerOptions& options, const Peer& peer,
+                   SharedPayloads& payloads)
     : loop_(loop),
       options_(options),
+      payloads_(payloads),
       peer_(peer),
       addresses_{peer.address},
       channel_(Socket(loop.io())),
       dialer_(loop, options.handshake_timeout),
       timer_(loop.io()),
+      out_(payloads),
       faults_(loop, options.peer_queue_bytes),
       backoff_(options.min_redial),
       prng_(options.incarnation.value() ^ peer.node.value()) {}
@@ -349,7 +352,7 @@ void PeerLink::send(const Forward& forward) {
   queue("batch of commands", route, [&](Bytes& out) { return wire::encode_forward(forward, out); });
 }
 
-void PeerLink::send(dynamo::Message& message, SharedPayloads& payloads) {
+void PeerLink::send(dynamo::Message& message) {
   const auto route = wire::route_of(message);
   const auto encode = [&](Bytes& out) { return wire::encode_dynamo(message, out); };
   if (message.rows.bytes().size() > wire::kPartBytes) {
@@ -361,7 +364,7 @@ void PeerLink::send(dynamo::Message& message, SharedPayloads& payloads) {
     }
     if (reads_row_parts_ && sends_in_parts(message.rows.bytes()) &&
         message.rows.size() <= wire::kMaxDynamoItems) {
-      return queue_in_parts(route, payloads.intern(message.rows.take_bytes()), encode);
+      return queue_in_parts(route, payloads_.intern(message.rows.take_bytes()), encode);
     }
   }
   queue("message", route, encode);

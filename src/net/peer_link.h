@@ -33,7 +33,7 @@ std::string meet(const ServerOptions& ours, node::Node& node, const PeerHello& t
 
 class PeerLink {
  public:
-  PeerLink(Loop& loop, const ServerOptions& options, const Peer& peer);
+  PeerLink(Loop& loop, const ServerOptions& options, const Peer& peer, SharedPayloads& payloads);
 
   NodeId node() const { return peer_.node; }
   const Address& address() const { return peer_.address; }
@@ -56,7 +56,7 @@ class PeerLink {
   void send(PartitionId partition, const raft::Message& message);
   void send(const Forward& forward);
   // Takes long rows out of the message.
-  void send(dynamo::Message& message, SharedPayloads& payloads);
+  void send(dynamo::Message& message);
   void send(const Query& query);
   void send(const Answer& answer);
   void flush();
@@ -104,6 +104,7 @@ class PeerLink {
 
   Loop& loop_;
   const ServerOptions& options_;
+  SharedPayloads& payloads_;
   Peer peer_;  // with the address in use
   std::vector<Address> addresses_;
   std::size_t next_address_ = 0;

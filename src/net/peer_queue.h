@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "net/out_buffer.h"
+#include "net/shared_payloads.h"
 #include "wire/peer.h"
 #include "wire/send_queue.h"
 
@@ -15,6 +16,8 @@ namespace kvorum::net {
 
 class PeerQueue {
  public:
+  explicit PeerQueue(SharedPayloads& payloads) : payloads_(payloads) {}
+
   // See wire::SendQueue::add().
   template <class Encode>
   bool add(wire::Route route, const Encode& encode, SharedBytes payload = nullptr) {
@@ -71,7 +74,7 @@ class PeerQueue {
     if (piece_.part.empty()) {
       now_.bytes() = std::exchange(piece_.frames, {});
     } else {
-      wire::encode_part_head(piece_.part, piece_.payload->size(), now_.bytes());
+      now_.bytes() += payloads_.part_head(piece_.payload, piece_.part);
     }
     return true;
   }
@@ -102,6 +105,7 @@ class PeerQueue {
     return begun() > 0 ? OutBuffer::Sent::kSome : OutBuffer::Sent::kAll;
   }
 
+  SharedPayloads& payloads_;
   OutBuffer now_{kKept};
   wire::SendQueue::Piece piece_;  // what is left of it follows now_
   wire::SendQueue waiting_;

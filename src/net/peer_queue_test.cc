@@ -53,7 +53,8 @@ Bytes send_all(PeerQueue& queue, const std::array<int, 2>& ends) {
 TEST(PeerQueue, UrgentFramesGoAheadOfThoseThatHaveNotBegun) {
   std::array<int, 2> ends{};
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
-  PeerQueue queue;
+  SharedPayloads shared;
+  PeerQueue queue(shared);
   add(queue, kShortRoute, "first ");
   add(queue, wire::kUrgentRoute, "second ");
   const Bytes longest(3'000'000, 'a'), next(1'000'000, 'b');
@@ -73,7 +74,8 @@ TEST(PeerQueue, UrgentFramesGoAheadOfThoseThatHaveNotBegun) {
 TEST(PeerQueue, HeartbeatPassesLongPayloadThatHasBegun) {
   std::array<int, 2> ends{};
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
-  PeerQueue queue;
+  SharedPayloads shared;
+  PeerQueue queue(shared);
   const auto payload = share(Bytes(5 * wire::kPartBytes, 'a') + "end");
   add(queue, kLongRoute, forward_frame(""), payload);
   add(queue, kShortRoute, forward_frame("next"));
@@ -100,7 +102,8 @@ TEST(PeerQueue, HeartbeatPassesLongPayloadThatHasBegun) {
 TEST(PeerQueue, OneVeryLongPayloadIsNoBacklog) {
   std::array<int, 2> ends{};
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
-  PeerQueue queue;
+  SharedPayloads shared;
+  PeerQueue queue(shared);
   const auto payload = share(Bytes(kMaxEntryBytes + 1, 'a'));
   add(queue, kLongRoute, "frame", payload);
   EXPECT_EQ(queue.backlog(), 5U);
@@ -142,6 +145,59 @@ TEST(SharedPayloads, EqualOnesShareTheirMemoryWhileInUse) {
   EXPECT_EQ(*payloads.intern("one"), "one");
 }
 
+Bytes expected_part_head(ByteView part, std::size_t payload_bytes) {
+  Bytes head;
+  wire::encode_part_head(part, payload_bytes, head);
+  return head;
+}
+
+TEST(SharedPayloads, PartHeadsAreEncodedOnceAndLimited) {
+  SharedPayloads payloads;
+  const auto payload = share(Bytes(SharedPayloads::kMaxPartHeads, 'a') + "bcd");
+  const auto check = [&](std::size_t from, std::size_t size) {
+    const auto part = ByteView(*payload).substr(from, size);
+    EXPECT_EQ(payloads.part_head(payload, part), expected_part_head(part, payload->size()));
+  };
+  check(0, 3);
+  check(0, 4);
+  check(SharedPayloads::kMaxPartHeads, 3);
+  check(0, 3);
+  EXPECT_EQ(payloads.part_heads(), 3U);
+  EXPECT_EQ(payload.use_count(), 1);
+  for (std::size_t from = 0; from < payload->size(); ++from) {
+    check(from, 1);
+  }
+  EXPECT_EQ(payloads.part_heads(), SharedPayloads::kMaxPartHeads);
+}
+
+TEST(SharedPayloads, NewPayloadAtTheSameAddressGetsItsOwnHead) {
+  SharedPayloads payloads;
+  Bytes memory(100, 'a');
+  for (const char first : {'b', 'c'}) {
+    memory.front() = first;
+    const SharedBytes payload(&memory, [](const Bytes* /*unowned*/) {});
+    EXPECT_EQ(payloads.part_head(payload, *payload), expected_part_head(memory, memory.size()));
+  }
+}
+
+TEST(PeerQueue, LinksShareTheHeadsOfParts) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
+  SharedPayloads shared;
+  const auto payload = share(Bytes(2 * wire::kPartBytes, 'a') + "end");
+  for (int link = 0; link < 2; ++link) {
+    PeerQueue queue(shared);
+    add(queue, kLongRoute, forward_frame(""), payload);
+    const auto stream = send_all(queue, ends);
+    wire::FrameParser parser;
+    parser.feed(stream);
+    EXPECT_TRUE(*std::get<Forward>(parser.next().value().value()).runs == *payload);
+    EXPECT_EQ(shared.part_heads(), 2U);
+  }
+  ::close(ends[0]);
+  ::close(ends[1]);
+}
+
 TEST(PeerQueue, PartsThatDoNotFitEndTheStream) {
   const auto fails = [](std::size_t first_total, std::size_t second_total) {
     Bytes stream;
@@ -164,7 +220,8 @@ TEST(PeerQueue, PayloadsSurviveShortWrites) {
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
   const int buffer_bytes = 5000;
   ASSERT_EQ(::setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof buffer_bytes), 0);
-  PeerQueue queue;
+  SharedPayloads shared;
+  PeerQueue queue(shared);
   Prng prng(1);
   std::vector<Bytes> payloads(20);
   bool in_parts = false;

@@ -71,7 +71,7 @@ Server::Impl::Impl(ServerOptions options, node::ClientMemory& memory)
   }
   for (const auto& peer : options_.peers) {
     if (peer.node != options_.self) {
-      links_.push_back(std::make_unique<PeerLink>(loop_, options_, peer));
+      links_.push_back(std::make_unique<PeerLink>(loop_, options_, peer, payloads_));
     }
   }
 }
@@ -265,8 +265,8 @@ void Server::Impl::apply_peers(const std::vector<node::PeerRoute>& routes) {
       known->set_addresses(std::move(addresses));
       continue;
     }
-    auto& added =
-        *links_.emplace_back(std::make_unique<PeerLink>(loop_, options_, Peer{route.node, {}}));
+    auto& added = *links_.emplace_back(
+        std::make_unique<PeerLink>(loop_, options_, Peer{route.node, {}}, payloads_));
     added.set_addresses(std::move(addresses));
     added.set_tls(tls_.current());
     added.start(*node_, [this] { return hello(); });
@@ -322,7 +322,7 @@ void Server::Impl::send_messages() {
   }
   for (auto& message : out_.leaderless) {
     if (auto* const to = link(message.to)) {
-      to->send(message, payloads_);
+      to->send(message);
     }
     if (message.rows.bytes().size() > wire::kPartBytes) {
       message.rows.take_bytes();  // before the next one is copied

@@ -289,6 +289,9 @@ bool encode_message(PartitionId partition, const raft::Message& message, Bytes& 
   if (!begin_frame(make_head(partition, message), body, out)) {
     return false;
   }
+  if (body > kMaxShortPayloadBytes) {
+    out.reserve(out.size() + body);  // or each entry might move those before it
+  }
   for (const auto& entry : message.entries) {
     encode(entry, out);
   }
