@@ -8,14 +8,17 @@ The load is half GETs and half SETs, sent to the leader or primary. The two syst
   backup      during `kvorum backup` from the leader; for Valkey, `redis-cli --rdb`
   log         while a paused follower catches up from the log
   snapshot    while a paused follower catches up from a snapshot
+  compaction  while the leader compacts its files; for Valkey, during `BGREWRITEAOF`. The load runs
+              unmeasured until it causes a compaction, which can take several minutes
 
-The last three cases measure only while their event lasts, and also run `steady` for comparison.
+The last four cases measure only while their event lasts, and also run `steady` for comparison.
 KVORUM_BIN and VALKEY_SERVER are the programs.
 """
 
 import argparse
 import contextlib
 import dataclasses
+import functools
 import json
 import pathlib
 import signal
@@ -23,12 +26,12 @@ import statistics
 import subprocess
 import sys
 import time
-from typing import Any, Callable, Iterator
+from typing import Any, Iterator
 
 import plot
 import valkey_loads
 from systems import ROOT, Ours, Valkey, installed
-from tail_events import EVENTS
+from tail_events import EVENTS, Event, await_compaction
 
 from harness import BINARY
 
@@ -39,7 +42,7 @@ WARM_UP_SECONDS = 1
 CONNECT_SECONDS = 0.1  # the time that `kvorum bench` needs before its warm-up, with a margin
 WORST_INTERVALS = 8
 
-Report = dict[str, Any]  # the JSON of `kvorum bench`
+Report = dict[str, Any]  # the JSON of `kvorum bench`, with a description under "event"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,24 +66,24 @@ class Results:
 
 
 def run_load(system: Any, flags: list[str], settings: Settings,
-             event: Callable[[], None] | None = None) -> Report:
+             event: Event | None = None) -> Report:
     """Measures for the configured duration, or for as long as `event` takes."""
     duration = "1h" if event else f"{round(settings.duration * 1000)}ms"
     command = [BINARY, "bench", f"127.0.0.1:{system.port(system.leader())}", *flags,
                "--keys", str(settings.keys), "--rate", str(settings.rate), "--duration", duration,
                "--warm-up", f"{WARM_UP_SECONDS}s", "--json", "-", "--quiet"]
+    description = None
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as bench:
         if event:
             try:
                 time.sleep(CONNECT_SECONDS + WARM_UP_SECONDS)
-                event()
+                description = event()
             finally:
                 bench.send_signal(signal.SIGINT)
         output = bench.communicate()[0]
     if bench.returncode != 0:
         sys.exit(f"tail.py: kvorum bench failed on {system.name}")
-    report: Report = json.loads(output)
-    return report
+    return {**json.loads(output), "event": description}
 
 
 def measure_keyspace(results: Results, cases: list[str]) -> None:
@@ -104,6 +107,9 @@ def measure_keyspace(results: Results, cases: list[str]) -> None:
                     print(f"{case}, round {number}: {system.name}", file=sys.stderr, flush=True)
                     with EVENTS.get(case, no_event)(system) as event:
                         time.sleep(settings.settle)
+                        if case == "compaction" and system is ours:
+                            run_load(ours, flags, settings,
+                                     functools.partial(await_compaction, ours))
                         report = run_load(system, flags, settings, event)
                     results.reports.setdefault(case, {}).setdefault(system.name, []).append(report)
 
@@ -154,6 +160,7 @@ def notes(results: Results) -> Iterator[str]:
                                  for kind in KINDS)
                 yield (f"{case}, {name}: p99 is {writes:.2f} times that of `steady` for writes, "
                        f"and {reads:.2f} times for reads.")
+            yield from (f"{case}, {name}: {one['event']}." for one in reports if one["event"])
             failed = sum(one[kind]["failed"] for one in reports for kind in KINDS)
             unsent = sum(one["not_sent"] for one in reports)
             if failed or unsent:

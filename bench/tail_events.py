@@ -1,7 +1,7 @@
 """The events during which bench/tail.py measures, for kvorum and for Valkey.
 
 Each is a context manager that prepares the event and yields a function. That function starts the
-event and returns when it is over.
+event and returns when it is over, with a description of what happened if it has one.
 """
 
 import contextlib
@@ -26,8 +26,15 @@ MISSED_WRITES = 200_000
 OVERFLOW_MB = 320
 CAUGHT_UP_LAG_SECONDS = 0.1
 TIMEOUT_SECONDS = 600
+# More than a compaction of the store's metadata writes.
+MIN_COMPACTED_BYTES = 1 << 20
+# Compactions are over once they have written nothing for this long.
+COMPACTION_IDLE_SECONDS = 2
+COMPACTION_POLL_SECONDS = 0.1
+# Compactions are deferred after a fill, until enough keys have been overwritten.
+COMPACTION_START_TIMEOUT_SECONDS = 1800
 
-Event = Callable[[], None]
+Event = Callable[[], str | None]
 
 
 @contextlib.contextmanager
@@ -113,8 +120,72 @@ def catch_up(system: Any, snapshot: bool) -> Iterator[Event]:
                  f"{'a snapshot' if snapshot else 'the log'}")
 
 
+def compacted_bytes(pid: int) -> int:
+    """What RocksDB's threads of low priority have written. They run only compactions."""
+    total = 0
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            if (thread / "comm").read_text().startswith("rocksdb:low"):
+                total += int(re.findall(r"^wchar: (\d+)", (thread / "io").read_text(), re.M)[0])
+    return total
+
+
+def await_compaction(system: Ours) -> None:
+    """Returns when the leader is compacting. The caller provides the writes that cause it."""
+    pid = system.pid(system.leader())
+    enough = compacted_bytes(pid) + MIN_COMPACTED_BYTES
+    wait_for(lambda: compacted_bytes(pid) >= enough, "a compaction",
+             COMPACTION_START_TIMEOUT_SECONDS)
+
+
+def follow_compaction(system: Ours) -> str:
+    """Returns when the leader's compactions, which must be running, are over."""
+    pid = system.pid(system.leader())
+    first = written = compacted_bytes(pid)
+    start = last_write = time.monotonic()
+    while time.monotonic() < min(last_write + COMPACTION_IDLE_SECONDS, start + TIMEOUT_SECONDS):
+        time.sleep(COMPACTION_POLL_SECONDS)
+        if (total := compacted_bytes(pid)) > written:
+            written, last_write = total, time.monotonic()
+    if written - first < MIN_COMPACTED_BYTES:
+        sys.exit("tail.py: the compaction ended before the measurement began; use more --keys")
+    return (f"the leader's compactions wrote {(written - first) / 1e6:,.0f} MB "
+            f"in the first {last_write - start:.1f} s")
+
+
+def rewrite_log(system: Any) -> str:
+    start = time.monotonic()
+    system.ask("BGREWRITEAOF")
+    await_no_rewrite(system)
+    if "aof_last_bgrewrite_status:ok" not in system.ask("INFO", "persistence"):
+        sys.exit(f"tail.py: {system.name} failed to rewrite its log")
+    seconds = time.monotonic() - start
+    size = info_number(system.port(system.leader()), "aof_base_size")
+    return f"the primary's rewrite wrote {size / 1e6:,.0f} MB in {seconds:.1f} s"
+
+
+def await_no_rewrite(system: Any) -> None:
+    def is_idle() -> bool:
+        time.sleep(COMPACTION_POLL_SECONDS)
+        return not re.search(r"aof_rewrite_(in_progress|scheduled):1",
+                             system.ask("INFO", "persistence"))
+
+    wait_for(is_idle, f"the log rewrite of {system.name}", TIMEOUT_SECONDS)
+
+
+@contextlib.contextmanager
+def compaction(system: Any) -> Iterator[Event]:
+    """No command starts a compaction in kvorum, so await_compaction() must precede the event."""
+    if isinstance(system, Ours):
+        yield functools.partial(follow_compaction, system)
+    else:
+        await_no_rewrite(system)
+        yield functools.partial(rewrite_log, system)
+
+
 EVENTS: dict[str, Callable[[Any], contextlib.AbstractContextManager[Event | None]]] = {
     "backup": backup,
     "log": functools.partial(catch_up, snapshot=False),
     "snapshot": functools.partial(catch_up, snapshot=True),
+    "compaction": compaction,
 }
