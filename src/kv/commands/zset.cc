@@ -148,8 +148,9 @@ void reply_rank(const CallStep& step, bool from_last) {
   if (!found) {
     return with_score ? step.reply.nil_array() : step.reply.nil();
   }
+  const auto is_before = [&](const Element& other) { return is_ahead(other, *found); };
   const auto rank =
-      set->lower(found->score, [&](const Element& other) { return is_ahead(other, *found); });
+      set->large() != nullptr ? set->large()->rank(*found) : set->lower(found->score, is_before);
   if (with_score) {
     step.reply.array(2);
   }

@@ -17,26 +17,37 @@ std::uint8_t index_size(std::size_t bytes) {
   return static_cast<std::uint8_t>(std::min<std::size_t>(bytes, kLongElementSize));
 }
 
-// Adds eight sizes at a time, in the 16-bit lanes of a word. Empty if an element is long.
-std::optional<std::size_t> sum_of_sizes(const std::uint8_t* sizes, std::size_t count) {
+}  // namespace
+
+// Adds eight sizes at a time, in the 16-bit lanes of a word.
+[[gnu::always_inline]] inline std::optional<std::size_t> ChunkIndex::sum_of_sizes(
+    Span positions) const {
   constexpr std::uint64_t kLowBytes = 0x00ff00ff00ff00ff;
   constexpr std::uint64_t kEachLane = 0x0001000100010001;
   constexpr std::uint64_t kEachByte = 0x0101010101010101;
   std::size_t sum = 0;
   std::uint64_t bits = 0;
-  for (std::uint64_t word = 0; count >= sizeof word; count -= sizeof word, sizes += sizeof word) {
-    std::memcpy(&word, sizes, sizeof word);
+  const auto add = [&](std::uint64_t word) {
     sum += (((word + (word >> 8)) & kLowBytes) * kEachLane) >> 48;
     bits |= word;
+  };
+  std::uint64_t word = 0;
+  auto at = size() + positions.first;
+  const auto end = size() + positions.end;
+  for (; end - at > sizeof word; at += sizeof word) {
+    std::memcpy(&word, &bytes_[at], sizeof word);
+    add(word);
   }
-  for (; count > 0; --count, ++sizes) {
-    sum += *sizes;
-    bits |= *sizes;
+  if (at < end && end >= sizeof word) {  // the word that ends with the last size
+    std::memcpy(&word, &bytes_[end - sizeof word], sizeof word);
+    add(word >> 8 * (sizeof word - (end - at)));
+  } else {
+    for (; at < end; ++at) {
+      add(bytes_[at]);
+    }
   }
   return (bits & kLongElementSize * kEachByte) == 0 ? std::optional(sum) : std::nullopt;
 }
-
-}  // namespace
 
 ChunkIndex::ChunkIndex(Type type, ByteView elements) {
   if (is_sequence(type) || has_stream_layout(type)) {
@@ -79,10 +90,21 @@ std::optional<Element> ChunkIndex::find(Type type, ByteView elements, ByteView n
   return std::nullopt;
 }
 
+std::optional<Span> ChunkIndex::guess(std::uint64_t hash) const {
+  const auto* const match = empty() ? nullptr : std::memchr(data(), index_tag(hash), size());
+  if (match == nullptr) {
+    return std::nullopt;
+  }
+  const auto position =
+      static_cast<std::size_t>(static_cast<const std::uint8_t*>(match) - bytes_.data());
+  const auto end = sum_of_sizes({0, position + 1});
+  return end ? std::optional(Span{*end - bytes_[size() + position], *end}) : std::nullopt;
+}
+
 std::size_t ChunkIndex::skip_some(Type type, ByteView elements, std::size_t offset,
                                   Span positions) const {
   if (!empty()) {
-    if (const auto sum = sum_of_sizes(bytes_.data() + size() + positions.first, positions.size())) {
+    if (const auto sum = sum_of_sizes(positions)) {
       return offset + *sum;
     }
   }

@@ -28,6 +28,9 @@ class ChunkIndex {
   // `hash` is order_of(name). The result's begin and end are positions, not offsets.
   std::optional<Element> find(Type type, ByteView elements, ByteView name,
                               std::uint64_t hash) const;
+  // The bytes of the first element that may have this hash, without reading the chunk. Empty if
+  // there is none, or if long elements hide its offset.
+  std::optional<Span> guess(std::uint64_t hash) const;
   // The offset after the elements at `positions`, of which the first starts at `offset`. An empty
   // index decodes them.
   std::size_t skip(Type type, ByteView elements, std::size_t offset, Span positions) const {
@@ -39,6 +42,8 @@ class ChunkIndex {
   void update(Type type, std::size_t position, bool removed, ByteView added);
 
  private:
+  // Empty if one of the elements is long.
+  std::optional<std::size_t> sum_of_sizes(Span positions) const;
   std::size_t skip_some(Type type, ByteView elements, std::size_t offset, Span positions) const;
 
   // All tags, then all sizes.

@@ -46,6 +46,12 @@ TEST(ChunkIndexTest, FindsEveryElementAfterEachChange) {
     }
     ASSERT_EQ(index.skip(Type::kHash, elements, 0, {0, fields.size()}), elements.size());
     ASSERT_FALSE(index.find(Type::kHash, elements, "absent", order_of("absent")));
+    const auto first = prng.below(fields.size());
+    const Span some{first,
+                    first + prng.below(std::min<std::size_t>(fields.size() - first, 20) + 1)};
+    const auto offset = skip_elements(Type::kHash, elements, 0, first);
+    ASSERT_EQ(index.skip(Type::kHash, elements, offset, some),
+              skip_elements(Type::kHash, elements, offset, some.size()));
     for (std::size_t i = 0; i < fields.size(); ++i) {
       const auto& [each, bytes] = fields[i];
       const auto found = index.find(Type::kHash, elements, each, order_of(each));
@@ -55,6 +61,17 @@ TEST(ChunkIndexTest, FindsEveryElementAfterEachChange) {
     }
   }
   EXPECT_GT(fields.size(), 256U);
+}
+
+TEST(ChunkIndexTest, GuessesTheBytesOfElementsBeforeTheFirstLongOne) {
+  const auto elements = field("a", 3) + field("b", 5) + field("c", 200) + field("d", 1);
+  const ChunkIndex index(Type::kHash, elements);
+  const auto guess = index.guess(order_of("b")).value_or(Span());
+  EXPECT_EQ(elements.substr(guess.first, guess.size()), field("b", 5));
+  for (const auto* name : {"c", "d", "absent"}) {
+    EXPECT_FALSE(index.guess(order_of(name))) << name;
+  }
+  EXPECT_FALSE(ChunkIndex().guess(0));
 }
 
 TEST(ChunkIndexTest, CountsAsMemoryAndLeavesTheDigestAsDefined) {

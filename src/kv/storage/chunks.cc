@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/mutant.h"
-#include "base/prefetch.h"
 #include "base/work_containers.h"
 
 namespace kvorum::kv {
@@ -34,6 +33,10 @@ void splice(Bytes& bytes, std::size_t begin, std::size_t end, ByteView piece) {
   made.reserve(size + size / 8);
   made.append(bytes, 0, begin).append(piece).append(bytes, end);
   bytes = std::move(made);
+}
+
+[[gnu::noinline]] void copy_shared_node(Chunks::Branch& branch) {
+  branch.node = new Chunks::Node(*branch.node);
 }
 
 }  // namespace
@@ -70,19 +73,6 @@ std::uint64_t prefix_order_of(ByteView name) {
   return name.empty() ? 0 : big_endian<std::uint64_t>(name) << 8 * (sizeof order - name.size());
 }
 
-Chunks::Sums& Chunks::Sums::operator+=(const Sums& next) {
-  first = elements == 0 ? next.first : first;
-  elements += next.elements;
-  bytes += next.bytes;
-  digest += power * next.digest;
-  power *= next.power;
-  hot += next.hot;
-  dirty += next.dirty;
-  chunks += next.chunks;
-  cold += next.cold;
-  return *this;
-}
-
 Chunks::Sums Chunks::total(const std::vector<Branch>& branches) {
   Sums sums;
   for (const auto& branch : branches) {
@@ -95,52 +85,16 @@ std::uint64_t Chunks::memory_of(const Sums& sums) {
   return sums.hot + sums.chunks * kChunkOverhead;
 }
 
-Chunks::Node& Chunks::own(Branch& branch) const {
-  if (branch.node->use_count() > 1) {
-    branch.node = new Node(*branch.node);
+inline Chunks::Node& Chunks::own(Branch& branch) const {
+  if (branch.node->use_count() > 1) [[unlikely]] {
+    copy_shared_node(branch);
   }
   return *branch.node;
 }
 
-bool Chunks::Prefetch::step() {
-  constexpr std::size_t kMaxBytes = 1024;
-  if (at_ == nullptr) {
-    return false;
-  }
-  if (count_ > 1) {
-    const auto* const middle = at_ + count_ / 2;
-    at_ = middle->sums.first <= order_ ? middle : at_;
-    count_ -= count_ / 2;
-  } else if (at_->node == nullptr) {
-    at_ = nullptr;
-    return false;
-  } else if (count_ == 1) {
-    bring_near(at_->node.get(), sizeof(Node));
-    count_ = 0;
-    return true;
-  } else if (height_ > 0) {
-    const auto& branches = at_->node->branches;
-    at_ = branches.data();
-    count_ = branches.size();
-    --height_;
-  } else {
-    const auto& chunk = *std::exchange(at_, nullptr)->node;
-    bring_near(chunk.index.data());
-    bring_near(chunk.bytes.data(), std::min(chunk.bytes.size(), kMaxBytes));
-    return false;
-  }
-  bring_near(count_ > 1 ? static_cast<const void*>(&at_[count_ / 2].sums.first) : at_);
-  return true;
-}
-
-// Of a cold chunk zeros, which are as many empty elements.
-ByteView Chunks::view(const Branch& chunk, std::uint64_t first) const {
+// Returns zeros, which decode as the same number of empty elements.
+ByteView Chunks::view_cold(const Branch& chunk, std::uint64_t first) const {
   static const Bytes kZeros(std::size_t{1} << 16, '\0');
-  work::charge(work::kLookupNs);
-  chunk.used = true;
-  if (!chunk.cold) {
-    return chunk.node->bytes;
-  }
   CHECK(room_->missing != nullptr, "the elements of a cold chunk are not in memory");
   work::push_back(*room_->missing, {chunk_key(collection_, chunk.number),
                                     Version{chunk.sums.digest}, first, chunk.sums.bytes});
@@ -149,22 +103,10 @@ ByteView Chunks::view(const Branch& chunk, std::uint64_t first) const {
   return ByteView(kZeros).substr(0, size);
 }
 
-// Counts from the nearer end.
 inline Chunks::Child Chunks::child_of(const Branch& fork, std::uint64_t count) {
-  const auto& branches = fork.node->branches;
-  const Branch* child = branches.data();
-  std::uint64_t preceding = 0;
-  if (2 * count <= fork.sums.elements) {
-    for (; preceding + child->sums.elements < count; ++child) {
-      preceding += child->sums.elements;
-    }
-  } else {
-    child += branches.size();
-    for (preceding = fork.sums.elements; preceding >= count;) {
-      preceding -= (--child)->sums.elements;
-    }
-  }
-  return {static_cast<std::size_t>(child - branches.data()), preceding};
+  const ForkIndex index(fork.node->bytes);
+  const auto child = index.by_count(count);
+  return {child, index.preceding(child)};
 }
 
 Element Chunks::first_of(const Branch& branch, unsigned height) const {
@@ -245,7 +187,11 @@ void Chunks::push(ByteView element, bool front) {
   Branch* branch = &top_;
   for (auto height = height_; height > 0; --height) {
     add_to(branch->sums);
-    branch = outermost(own(*branch).branches);
+    auto& fork = own(*branch);
+    if (front) {
+      ForkIndex::update(fork.bytes, 0, added.first, 1);
+    }
+    branch = outermost(fork.branches);
   }
   add_to(branch->sums);
   branch->used = true;
@@ -334,6 +280,7 @@ void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
     }
     branches.erase(branches.begin() + static_cast<std::ptrdiff_t>(at));
   } else if (!change.more.empty()) {
+    branches.reserve(count + change.more.size());  // doubling would waste memory in every fork
     branches.insert(branches.begin() + static_cast<std::ptrdiff_t>(at) + 1,
                     std::make_move_iterator(change.more.begin()),
                     std::make_move_iterator(change.more.end()));
@@ -356,11 +303,14 @@ void Chunks::divide_fork(Branch& fork, std::vector<Branch>& more) {
     Branch part;
     part.node = new Node;
     part.node->branches.assign(begin, begin + static_cast<std::ptrdiff_t>(count));
-    part.sums = total(part.node->branches);
+    sum_up_fork(part);
     more.push_back(std::move(part));
   }
   branches.resize(share);
-  fork.sums = total(branches);
+  if (parts > 1) {
+    branches.shrink_to_fit();
+  }
+  sum_up_fork(fork);
 }
 
 // Whether the change is an insertion at one end of a chunk that has no room for it.
@@ -427,6 +377,9 @@ void Chunks::divide(Branch& chunk, std::size_t begin, std::size_t end,
   if (size <= room_->most) {
     return;
   }
+  if (decode_element(type_, chunk.node->bytes, 0).end == size) {  // one element, such as a page
+    return chunk.node->bytes.shrink_to_fit();
+  }
   const Bytes all = std::move(chunk.node->bytes);
   const auto middle = begin == 0 ? end : end == size ? begin : size / 2;
   std::vector<std::size_t> cuts{0};
@@ -474,7 +427,7 @@ void Chunks::join(std::vector<Branch>& branches, std::size_t at, unsigned height
   } else {
     const auto& more = other.node->branches;
     node.branches.insert(node.branches.end(), more.begin(), more.end());
-    one.sums = total(node.branches);
+    sum_up_fork(one);
   }
   branches.erase(branches.begin() + static_cast<std::ptrdiff_t>(left) + 1);
 }
@@ -550,6 +503,7 @@ void Chunks::write(Branch& branch, unsigned height, const Put& put,
   }
   work::charge(work::kCompareNs);
   if (height > 0) {
+    check_index(*branch.node);
     for (auto& each : own(branch).branches) {
       write(each, height - 1, put, all);
     }

@@ -19,8 +19,10 @@
 #include <vector>
 
 #include "base/prefetch.h"
+#include "base/work_containers.h"
 #include "kv/machine.h"
 #include "kv/storage/chunk_index.h"
+#include "kv/storage/fork_index.h"
 #include "kv/storage/packed.h"
 
 namespace kvorum::kv {
@@ -85,7 +87,8 @@ class Chunks {
     mutable bool used = false;  // looked at since it was last considered for eviction
   };
   struct Node : boost::intrusive_ref_counter<Node, boost::thread_unsafe_counter> {
-    Bytes bytes;                   // a chunk's elements; of a cold one what tells its place
+    // A chunk's elements, the key of a cold chunk's first element, or a fork's ForkIndex.
+    Bytes bytes;
     ChunkIndex index;              // empty while the chunk is cold
     std::vector<Branch> branches;  // of a fork
   };
@@ -140,16 +143,25 @@ class Chunks {
   // misses of several searches overlap if they take their steps in turn.
   class Prefetch {
    public:
-    Prefetch(const Chunks& chunks, std::uint64_t order)
-        : at_(&chunks.top_), order_(order), height_(chunks.height_) {}
+    // `is_hash`: the order is order_of(name), so a chunk's index can locate the element.
+    Prefetch(const Chunks& chunks, std::uint64_t order, bool is_hash)
+        : at_(&chunks.top_),
+          order_(order),
+          height_(chunks.height_),
+          is_hash_(is_hash),
+          next_(chunks.size() > 0 ? Stage::kTop : Stage::kDone) {}
     // Returns false once it is done. The sequence must not change between the steps.
     bool step();
 
    private:
+    // What the next step prefetches.
+    enum class Stage : std::uint8_t { kTop, kNode, kIndex, kChild, kElements, kDone };
+
     const Branch* at_;
     std::uint64_t order_;
     unsigned height_;
-    std::size_t count_ = 1;  // branches from at_ on that may have it; 0: at_ has it
+    bool is_hash_;
+    Stage next_;
   };
 
   // Puts packed elements in front of the one at `place`.
@@ -207,18 +219,25 @@ class Chunks {
     std::uint64_t preceding = 0;  // elements under the branches before it
   };
 
-  // The child that holds the last of the fork's first `count` elements, or the first child.
+  // See ForkIndex::by_count().
   static Child child_of(const Branch& fork, std::uint64_t count);
   // Only the count, the digest and the power. `element` may be empty.
   static Sums sums_of_element(ByteView element);
   static std::uint64_t first_order(Type type, ByteView elements);
   static Sums total(const std::vector<Branch>& branches);
+  static void sum_up_fork(Branch& fork);
+  static void check_index(const Node& fork);
   static void divide_fork(Branch& fork, std::vector<Branch>& more);
   static void update_fork(Branch& fork, Child child, const Sums& before);
   void update_digest(Branch& chunk, const Edit& change, Span replaced) const;
   Node& own(Branch& branch) const;
   bool has(std::uint64_t place) const;
-  ByteView view(const Branch& chunk, std::uint64_t first) const;
+  ByteView view(const Branch& chunk, std::uint64_t first) const {
+    work::charge(work::kLookupNs);
+    chunk.used = true;
+    return chunk.cold ? view_cold(chunk, first) : ByteView(chunk.node->bytes);
+  }
+  ByteView view_cold(const Branch& chunk, std::uint64_t first) const;
   static void sum_up(Type type, Branch& chunk);
   void push(ByteView element, bool front);
   void edit(Edit& edit);
@@ -232,7 +251,8 @@ class Chunks {
   void divide(Branch& chunk, std::size_t begin, std::size_t end, std::vector<Branch>& more) const;
   void join(std::vector<Branch>& branches, std::size_t at, unsigned height);
   void forget(const Branch& chunk);
-  // Calls visit(chunk) for the one that has `place`.
+  // Calls visit(chunk) for the one that has `place`. It must keep the chunk's count and first
+  // order.
   void reach(Branch& branch, unsigned height, std::uint64_t place, const Visit& visit);
   void write(Branch& branch, unsigned height, const Put& put, std::vector<std::uint32_t>& all);
   std::uint32_t next_number();
@@ -254,6 +274,19 @@ class Chunks {
   std::shared_ptr<std::vector<std::uint32_t>> gone_;
 };
 
+inline Chunks::Sums& Chunks::Sums::operator+=(const Sums& next) {
+  first = elements == 0 ? next.first : first;
+  elements += next.elements;
+  bytes += next.bytes;
+  digest += power * next.digest;
+  power *= next.power;
+  hot += next.hot;
+  dirty += next.dirty;
+  chunks += next.chunks;
+  cold += next.cold;
+  return *this;
+}
+
 template <class Before>
 Chunks::Part Chunks::last_from(std::optional<std::uint64_t> order, const Before& is_before) const {
   if (size() == 0) {
@@ -263,35 +296,20 @@ Chunks::Part Chunks::last_from(std::optional<std::uint64_t> order, const Before&
   std::uint64_t below = UINT64_MAX;
   const Branch* at = &top_;
   for (auto height = height_; height > 0; --height) {
-    const auto& branches = at->node->branches;
-    const Branch* const begin = branches.data();
-    const Branch* const end = begin + branches.size();
-    const Branch* child = begin;
-    if (order) {
-      // Without jumps, since the processor cannot predict these comparisons.
-      for (auto count = branches.size(); count > 1; count -= count / 2) {
-        const auto* const middle = child + count / 2;
-        child = middle->sums.first <= *order ? middle : child;
-      }
-    }
-    if (!order || child->sums.first == *order) {
+    const ForkIndex index(at->node->bytes);
+    const Branch* const branches = at->node->branches.data();
+    auto child = order ? index.by_order(*order) : index.size() - 1;
+    if (!order || index.first(child) == *order) {
       const auto starts_before = [&](const Branch& branch) {
         return (order && branch.sums.first < *order) || is_before(first_of(branch, height - 1));
       };
-      child = std::partition_point(begin + 1, order ? child + 1 : end, starts_before) - 1;
+      const auto* const after =
+          std::partition_point(branches + 1, branches + child + 1, starts_before);
+      child = static_cast<std::size_t>(after - branches) - 1;
     }
-    if (child - begin < end - child) {
-      for (const auto* branch = begin; branch != child; ++branch) {
-        place += branch->sums.elements;
-      }
-    } else {
-      place += at->sums.elements;
-      for (const auto* branch = child; branch != end; ++branch) {
-        place -= branch->sums.elements;
-      }
-    }
-    below = child + 1 != end ? child[1].sums.first : below;
-    at = child;
+    place += index.preceding(child);
+    below = child + 1 < index.size() ? index.first(child + 1) : below;
+    at = branches + child;
   }
   return {view(*at, place), place, &at->node->index, at->sums.first, below};
 }

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/check.h"
 #include "base/checksum.h"
 #include "kv/storage/chunks.h"
 
@@ -27,13 +28,17 @@ constexpr auto kFactorPowers = [] {
 
 // Modulo 2^64, so an exponent that has wrapped around below zero gives the inverse.
 constexpr std::uint64_t factor_power(std::uint64_t exponent) {
-  std::uint64_t power = 1;
-  for (std::size_t i = 0; exponent != 0; ++i, exponent >>= 8) {
+  // Small exponents skip the loop, whose length the processor cannot predict.
+  auto power = kFactorPowers[0][exponent & 0xff] * kFactorPowers[1][exponent >> 8 & 0xff];
+  exponent >>= 16;
+  for (std::size_t i = 2; exponent != 0; ++i, exponent >>= 8) {
     power *= kFactorPowers[i][exponent & 0xff];
   }
   return power;
 }
-static_assert(factor_power(~std::uint64_t{0}) * kFactor == 1);
+constexpr std::uint64_t kOneRemoved = ~std::uint64_t{0};
+constexpr std::uint64_t kInverseFactor = factor_power(kOneRemoved);
+static_assert(kInverseFactor * kFactor == 1);
 
 // Only the count, the digest and the power.
 Chunks::Sums sums_of(Type type, ByteView elements) {
@@ -58,7 +63,7 @@ void replace_part(Chunks::Sums& whole, std::uint64_t preceding, const Chunks::Su
                   const Chunks::Sums& after, const Digest& digest_of_side) {
   const auto power = factor_power(preceding);
   if (const auto growth = after.elements - before.elements; growth != 0) {
-    const auto scale = factor_power(growth);
+    const auto scale = growth == kOneRemoved ? kInverseFactor : factor_power(growth);
     const bool use_front = 2 * preceding + before.elements <= whole.elements;
     const auto side = digest_of_side(use_front);
     const auto following =
@@ -119,6 +124,35 @@ void Chunks::sum_up(Type type, Branch& chunk) {
   chunk.sums = sums;
 }
 
+// The same for a fork, from the sums of its children.
+void Chunks::sum_up_fork(Branch& fork) {
+  auto& node = *fork.node;
+  const auto bytes = node.branches.size() * sizeof(ForkIndex::Entry);
+  if (bytes > node.bytes.capacity() || 2 * bytes < node.bytes.capacity()) {
+    Bytes(bytes, '\0').swap(node.bytes);
+  }
+  node.bytes.resize(bytes);
+  Sums sums;
+  std::size_t child = 0;
+  for (const auto& branch : node.branches) {
+    ForkIndex::set(node.bytes, child++, {branch.sums.first, sums.elements});
+    sums += branch.sums;
+  }
+  fork.sums = sums;
+}
+
+void Chunks::check_index(const Node& fork) {
+  const ForkIndex index(fork.bytes);
+  CHECK_EQ(index.size(), fork.branches.size());
+  std::uint64_t preceding = 0;
+  for (std::size_t child = 0; child < index.size(); ++child) {
+    const auto& sums = fork.branches[child].sums;
+    CHECK(index.first(child) == sums.first && index.preceding(child) == preceding,
+          "a fork's index differs from its children");
+    preceding += sums.elements;
+  }
+}
+
 // Call it before one element is inserted, removed or replaced at the bytes `replaced`.
 void Chunks::update_digest(Branch& chunk, const Edit& change, Span replaced) const {
   const ByteView bytes = chunk.node->bytes;
@@ -133,6 +167,7 @@ void Chunks::update_digest(Branch& chunk, const Edit& change, Span replaced) con
 void Chunks::update_fork(Branch& fork, Child child, const Sums& before) {
   const auto& branches = fork.node->branches;
   const auto& after = branches[child.at].sums;
+  ForkIndex::update(fork.node->bytes, child.at, after.first, after.elements - before.elements);
   auto& sums = fork.sums;
   sums.bytes += after.bytes - before.bytes;
   sums.hot += after.hot - before.hot;

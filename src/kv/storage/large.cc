@@ -184,6 +184,17 @@ std::uint64_t Large::place_of(double score, ByteView name) const {
   });
 }
 
+// The chunk's index finds the name with fewer reads than a search by score.
+std::uint64_t Large::rank(const Element& member) const {
+  const auto chunk = order_.last_from(order_of(member.score), [&](const Element& first) {
+    return first.score < member.score || (first.score == member.score && first.name <= member.name);
+  });
+  const auto found = chunk.index != nullptr
+                         ? chunk.index->find(type_, chunk.bytes, member.name, order_of(member.name))
+                         : std::nullopt;
+  return chunk.first + (found ? found->begin : 0);  // only a trial can fail to find it
+}
+
 std::optional<Element> Large::find(ByteView name) const {
   if (!has_scores(type_)) {
     return find_in(order_, type_, name);
@@ -258,18 +269,26 @@ void Large::set_score(const Element& element, double score) {
   // Both are copies, because the changes below invalidate the element's name.
   const PackedElement scored(type_, {element.name, {}, score});
   const PackedElement named(kScoreIndexChunk, {element.name, packed_score(score)});
-  const auto name = read_element(type_, scored.bytes(), 0).name;
-  order_.erase(place_of(element.score, name), 1);
-  order_.insert(place_of(score, name), scored.bytes());
-  names_.replace(place_of_member(names_, name), named.bytes());
+  const auto from = rank(element);
+  auto to = place_of(score, element.name);
+  to -= to > from ? 1 : 0;
+  if (to == from) {
+    order_.replace(from, scored.bytes());
+  } else {
+    order_.erase(from, 1);
+    order_.insert(to, scored.bytes());
+  }
+  names_.replace(element.begin, named.bytes());
 }
 
 void Large::erase(const Element& element) {
   if (is_map(type_)) {
     FieldTtls::set(*this, element.name, std::nullopt);
   }
-  const auto place = has_scores(type_) ? place_of(element.score, element.name) : element.begin;
-  erase({place, place + 1});
+  if (has_scores(type_)) {
+    order_.erase(rank(element), 1);
+  }
+  (has_scores(type_) ? names_ : order_).erase(element.begin, 1);
 }
 
 void Large::erase(Span places) {

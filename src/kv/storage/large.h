@@ -52,14 +52,16 @@ class Large {
     const auto order = score ? std::optional(order_of(*score)) : std::nullopt;
     return order_.lower(order, is_before).place;
   }
-  // Not of a list; of a sorted set without its place.
+  // Not of a list. For a sorted set, the element's position is the one among the names.
   std::optional<Element> find(ByteView name) const;
+  // The position by score of a sorted set's member.
+  std::uint64_t rank(const Element& member) const;
   // Of the chunk that find() would read.
   Chunks::Prefetch prefetch(ByteView name) const {
-    return {has_scores(type_) ? names_ : order_, order_of(name)};
+    return {has_scores(type_) ? names_ : order_, order_of(name), true};
   }
   // Of the chunk of a sorted set that has the score.
-  Chunks::Prefetch prefetch(double score) const { return {order_, order_of(score)}; }
+  Chunks::Prefetch prefetch(double score) const { return {order_, order_of(score), false}; }
   // Calls visit(element) for about `count` of them, but not of a list, from a cursor on; answers
   // the next one, 0 at the end. Of a sorted set elements have their scores.
   template <class Visit>
@@ -70,6 +72,7 @@ class Large {
   void insert(std::size_t place, ByteView name);         // into a list
   void set_name(const Element& element, ByteView name);  // in a list
   void set_value(const Element& element, ByteView value);
+  // In a sorted set, these take what find() has returned since the last change.
   void set_score(const Element& element, double score);
   void erase(const Element& element);
   void erase(Span places);

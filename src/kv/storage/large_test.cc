@@ -79,6 +79,8 @@ TEST(ChunksTest, AreLikeAVector) {
       if (copies.size() == 5) {
         copies.erase(copies.begin());
       }
+      std::vector<std::uint32_t> numbers;  // a checkpoint checks the index of every fork
+      chunks.write([](std::uint32_t, const auto&) {}, [](std::uint32_t) {}, numbers);
       copies.emplace_back(chunks, model);
       for (const auto& [copy, was] : copies) {
         ASSERT_EQ(all(copy), was) << "a copy changes with its original";

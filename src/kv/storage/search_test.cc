@@ -5,6 +5,7 @@
 #include <iterator>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "base/prng.h"
 #include "kv/storage/large.h"
@@ -46,6 +47,61 @@ TEST(SortedChunks, RankAndFindNamesWithCommonPrefixes) {
         const auto& value = model[name] = Bytes(prng.below(4) + (step % 20 == 0 ? 126U : 0U), 'v');
         sorted_chunks::put(map, name, value);
         ASSERT_EQ(sorted_chunks::at(map, rank).value, value);
+      }
+    }
+  }
+}
+
+using Members = std::set<std::pair<double, Bytes>>;
+
+void expect_members(Large set, const ChunkRoom& room, const Members& members) {
+  Packed packed(Type::kZset);
+  for (const auto& [score, name] : members) {
+    const auto found = set.find(name).value_or(Element());
+    ASSERT_EQ(found.name, name);
+    ASSERT_EQ(found.score, score);
+    ASSERT_EQ(set.rank(found), packed.size());
+    packed.append({name, {}, score});
+  }
+  ASSERT_EQ(set.digest(), Large(room, 2, packed.elements()).digest());
+  set.write([](std::uint32_t, const auto&) {}, [](std::uint32_t) {});  // checks the forks' indexes
+}
+
+// Equal scores span many chunks, and small increments often leave a member at its position.
+TEST(LargeSortedSet, KeepsRanksAndDigestThroughPointOperations) {
+  for (const auto chunk_bytes : {32U, 1024U}) {
+    const ChunkRoom room{.most = chunk_bytes};
+    Prng prng(chunk_bytes);
+    Members members{{0, Bytes(200, 'm')}};
+    Packed first(Type::kZset);
+    first.append(members.begin()->second);
+    Large set(room, 1, first.elements());
+    std::pair copy(set, members);
+    for (int step = 1; step <= 12'000; ++step) {
+      const auto number = prng.below(3000);
+      const auto name = fmt::format("{:{}}", number, number % 50 == 0 ? 200 : 1);
+      auto score = static_cast<double>(prng.below(prng.chance(1, 2) ? 3 : 100'000));
+      for (auto prefetch : {set.prefetch(name), set.prefetch(score)}) {
+        while (prefetch.step()) {
+        }
+      }
+      if (const auto old = set.find(name); !old) {
+        set.add({name, {}, score});
+        members.emplace(score, name);
+      } else {
+        ASSERT_EQ(members.erase({old->score, name}), 1U);
+        score = prng.chance(1, 2) ? score : old->score + static_cast<double>(prng.below(81)) - 40;
+        if (prng.chance(1, 4)) {
+          set.erase(*old);
+        } else {
+          set.set_score(*old, score);
+          members.emplace(score, name);
+        }
+      }
+      if (step % 1000 == 0) {
+        ASSERT_NO_FATAL_FAILURE(expect_members(set, room, members));
+        ASSERT_NO_FATAL_FAILURE(expect_members(copy.first, room, copy.second));
+        copy = {set, members};
       }
     }
   }
