@@ -12,6 +12,7 @@
 
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/hll_runs.h"
 #include "kv/legacy/rules.h"
 #include "kv/storage/string_value.h"
 
@@ -24,11 +25,14 @@ void refuse_corrupted(const CallStep& step) {
       : step.reply.error({ErrorCode::kScript, "INVALIDOBJ Corrupted HLL object detected"});
 }
 
-constexpr std::size_t kRegisters = 16384;
+using hll::kRegisters;
+using hll::Register;
+
 constexpr int kIndexBits = 14;
 constexpr int kRankBits = 64 - kIndexBits;
 constexpr std::size_t kSketchHead = 16;
 constexpr std::size_t kSketchBytes = kSketchHead + kRegisters * 6 / 8;
+constexpr std::size_t kMaxSparseBytes = 3000;  // including the header
 
 // MurmurHash64A (Austin Appleby, public domain), with the seed that Redis takes.
 std::uint64_t murmur(ByteView bytes) {
@@ -143,75 +147,22 @@ Bytes empty_dense() {
   return sketch;
 }
 
-// The sparse form has runs of registers: 00nnnnnn and 01nnnnnn nnnnnnnn of n + 1 zeros, 1rrrrrnn of
-// n + 1 times rank r + 1. Visits the registers that are not zero. False: damage.
-template <class Visit>
-bool each_in_runs(ByteView runs, Visit visit) {
-  std::size_t at = 0;
-  while (!runs.empty()) {
-    const auto first = static_cast<unsigned char>(runs[0]);
-    const bool is_long = first >> 6 == 1;
-    if (is_long && runs.size() < 2) {
-      return false;
-    }
-    const bool is_zero = first < 0x80;
-    const std::size_t count =
-        1 + (is_long   ? (first & 63U) << 8 | static_cast<unsigned char>(runs[1])
-             : is_zero ? first & 63U
-                       : first & 3U);
-    if (count > kRegisters - at) {
-      return false;
-    }
-    for (std::size_t i = 0; i < count && !is_zero; ++i) {
-      visit(at + i, static_cast<std::uint8_t>((first >> 2 & 31) + 1));
-    }
-    at += count;
-    runs.remove_prefix(is_long ? 2 : 1);
-  }
-  return at == kRegisters;
+Bytes sparse_sketch(ByteView runs) {
+  auto sketch = dense_header();
+  sketch[kDenseMagic.size() - 1] = 1;
+  sketch += runs;
+  return sketch;
 }
-
-struct Register {
-  std::size_t index = 0;
-  std::uint8_t rank = 0;
-};
 
 // `used` is ordered by index. The result is dense if the runs would be too long.
 Bytes pack_used(const std::vector<Register>& used) {
-  constexpr std::size_t kMaxSparseBytes = 3000;
-  constexpr std::uint8_t kMaxSparseRank = 32;
-  auto sketch = dense_header();
-  sketch[kDenseMagic.size() - 1] = 1;
-  sketch.resize(kSketchHead + 3 * used.size() + 2);  // the longest that the runs can be
-  auto* end = sketch.data() + kSketchHead;
-  std::size_t next = 0;
-  const auto skip_to = [&](std::size_t index) {
-    if (const auto zeros = index - next; zeros > 64) {
-      *end++ = static_cast<char>(0x40 | (zeros - 1) >> 8);
-      *end++ = static_cast<char>(zeros - 1);
-    } else if (zeros > 0) {
-      *end++ = static_cast<char>(zeros - 1);
+  if (std::ranges::all_of(used, [](Register one) { return one.rank <= hll::kMaxSparseRank; })) {
+    if (const auto runs = hll::pack_runs(used, kRegisters);
+        kSketchHead + runs.size() <= kMaxSparseBytes) {
+      return sparse_sketch(runs);
     }
-  };
-  bool fits = true;
-  for (const auto& [index, rank] : used) {
-    const auto run = 0x80U | (rank - 1U) << 2;
-    const auto last = static_cast<unsigned char>(end[-1]);
-    if (index == next && index > 0 && (last & ~3U) == run && (last & 3U) < 3) {
-      ++end[-1];
-    } else {
-      skip_to(index);
-      *end++ = static_cast<char>(run);
-    }
-    next = index + 1;
-    fits = fits && rank <= kMaxSparseRank;
   }
-  skip_to(kRegisters);
-  sketch.resize(static_cast<std::size_t>(end - sketch.data()));
-  if (fits && sketch.size() <= kMaxSparseBytes) {
-    return sketch;
-  }
-  sketch = empty_dense();
+  auto sketch = empty_dense();
   for (const auto& [index, rank] : used) {
     raise_register(sketch, index, rank);
   }
@@ -245,9 +196,9 @@ bool add_sketch(ByteView sketch, Bytes& united) {
       united = empty_dense();
     }
     return is_sparse(sketch) &&
-           each_in_runs(sketch.substr(kSketchHead), [&](std::size_t index, std::uint8_t rank) {
+           hll::each_in_runs(sketch.substr(kSketchHead), [&](std::size_t index, std::uint8_t rank) {
              raise_register(united, index, rank);
-           });
+           }) == kRegisters;
   }
   if (united.empty()) {
     united.assign(sketch).replace(0, kSketchHead, dense_header());
@@ -395,26 +346,39 @@ bool may_stay_sparse(const CallStep& step, const Row* row) {
          (row == nullptr || (row->is_flat_string() && is_sparse(row->value())));
 }
 
+// PFADD of a few elements, without decoding all runs. Returns false, and does nothing, if
+// hll::raise_in_runs() declines or the sketch becomes too long.
+bool add_to_runs(const CallStep& step, ByteView sketch) {
+  if (step.count() < 2 || step.count() > 1 + kFewNames || sketch.size() > kMaxSparseBytes) {
+    return false;
+  }
+  Bytes runs(sketch.substr(kSketchHead));
+  bool changes = false;
+  for (std::size_t i = 1; i < step.count(); ++i) {
+    const auto was_lower = hll::raise_in_runs(runs, register_of(step.arg(i)));
+    if (!was_lower || kSketchHead + runs.size() > kMaxSparseBytes) {
+      return false;
+    }
+    changes = changes || *was_lower;
+  }
+  if (changes) {
+    store_sketch(step, step.arg(0), sparse_sketch(runs));
+  }
+  step.reply.integer(changes ? 1 : 0);
+  return true;
+}
+
 void add_to_sparse(const CallStep& step, const Row* row) {
+  if (row != nullptr && add_to_runs(step, row->value())) {
+    return;
+  }
   std::vector<Register> used;
-  used.reserve(row != nullptr ? std::min(row->value_size(), kRegisters) : 0);
-  const auto collect = [&](std::size_t index, std::uint8_t rank) {
-    used.emplace_back() = {index, rank};
-  };
-  if (row != nullptr && !each_in_runs(row->value().substr(kSketchHead), collect)) {
+  if (row != nullptr && hll::read_runs(row->value().substr(kSketchHead), used) != kRegisters) {
     return refuse_corrupted(step);
   }
-  work::charge(8 * std::ssize(used));
   bool changes = row == nullptr;
   for (std::size_t i = 1; i < step.count(); ++i) {
-    const auto added = register_of(step.arg(i));
-    auto at = std::ranges::lower_bound(used, added.index, {}, &Register::index);
-    if (at == used.end() || at->index != added.index) {
-      work::charge(std::ssize(used) / 4);
-      at = used.insert(at, {added.index, 0});
-    }
-    changes = changes || added.rank > at->rank;
-    at->rank = std::max(at->rank, added.rank);
+    changes = hll::raise_used(used, register_of(step.arg(i))) || changes;
   }
   if (changes) {
     store_sketch(step, step.arg(0), pack_used(used));
