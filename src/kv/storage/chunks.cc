@@ -104,9 +104,25 @@ ByteView Chunks::view_cold(const Branch& chunk, std::uint64_t first) const {
 }
 
 inline Chunks::Child Chunks::child_of(const Branch& fork, std::uint64_t count) {
-  const ForkIndex index(fork.node->bytes);
-  const auto child = index.by_count(count);
-  return {child, index.preceding(child)};
+  if (const ForkIndex index(fork.node->bytes); !index.empty()) {
+    const auto child = index.by_count(count);
+    return {child, index.preceding(child)};
+  }
+  // A list has no index, and counts from the nearer end.
+  const auto& branches = fork.node->branches;
+  const Branch* child = branches.data();
+  std::uint64_t preceding = 0;
+  if (2 * count <= fork.sums.elements) {
+    for (; preceding + child->sums.elements < count; ++child) {
+      preceding += child->sums.elements;
+    }
+  } else {
+    child += branches.size();
+    for (preceding = fork.sums.elements; preceding >= count;) {
+      preceding -= (--child)->sums.elements;
+    }
+  }
+  return {static_cast<std::size_t>(child - branches.data()), preceding};
 }
 
 Element Chunks::first_of(const Branch& branch, unsigned height) const {
@@ -169,13 +185,11 @@ void Chunks::push(ByteView element, bool front) {
   for (auto height = height_; height > 0; --height) {
     chunk = outermost(chunk->node->branches);
   }
-  if (!chunk->dirty || chunk->sums.bytes + element.size() > room_->most ||
-      !chunk->node->index.empty()) {
+  if (!chunk->dirty || chunk->sums.bytes + element.size() > room_->most || !is_sequence(type_)) {
     return insert(front ? 0 : size(), element);
   }
   auto added = sums_of_element(element);
   added.bytes = added.hot = added.dirty = element.size();
-  added.first = front ? first_order(type_, element) : 0;
   const auto add_to = [&](Sums& sums) {
     if (front) {
       const auto following = std::exchange(sums, added);
@@ -187,11 +201,7 @@ void Chunks::push(ByteView element, bool front) {
   Branch* branch = &top_;
   for (auto height = height_; height > 0; --height) {
     add_to(branch->sums);
-    auto& fork = own(*branch);
-    if (front) {
-      ForkIndex::update(fork.bytes, 0, added.first, 1);
-    }
-    branch = outermost(fork.branches);
+    branch = outermost(own(*branch).branches);
   }
   add_to(branch->sums);
   branch->used = true;
@@ -292,7 +302,7 @@ void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
 }
 
 // Into even parts, if it has too many branches.
-void Chunks::divide_fork(Branch& fork, std::vector<Branch>& more) {
+void Chunks::divide_fork(Branch& fork, std::vector<Branch>& more) const {
   auto& branches = fork.node->branches;
   const auto parts = (branches.size() + kFork - 1) / kFork;
   const auto share = parts < 2 ? branches.size() : (branches.size() + parts - 1) / parts;

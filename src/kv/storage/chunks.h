@@ -18,6 +18,7 @@
 #include <span>
 #include <vector>
 
+#include "base/check.h"
 #include "base/prefetch.h"
 #include "base/work_containers.h"
 #include "kv/machine.h"
@@ -135,7 +136,7 @@ class Chunks {
   // `order`: it holds for what has a lower one, and for nothing that has a higher one.
   template <class Before>
   Reached lower(std::optional<std::uint64_t> order, const Before& is_before) const;
-  // The last chunk whose first element it holds for, or the first one.
+  // The last chunk whose first element it holds for, or the first one. Not for a list.
   template <class Before>
   Part last_from(std::optional<std::uint64_t> order, const Before& is_before) const;
 
@@ -143,7 +144,8 @@ class Chunks {
   // misses of several searches overlap if they take their steps in turn.
   class Prefetch {
    public:
-    // `is_hash`: the order is order_of(name), so a chunk's index can locate the element.
+    // `is_hash`: the order is order_of(name), so a chunk's index can locate the element. Not for
+    // a list.
     Prefetch(const Chunks& chunks, std::uint64_t order, bool is_hash)
         : at_(&chunks.top_),
           order_(order),
@@ -166,7 +168,7 @@ class Chunks {
 
   // Puts packed elements in front of the one at `place`.
   void insert(std::uint64_t place, ByteView elements);
-  // These add one element, without reading or hashing the others in its chunk.
+  // These add one element to a list, without reading or hashing the others in its chunk.
   void push_front(ByteView element) { push(element, true); }
   void push_back(ByteView element) { push(element, false); }
   void erase(std::uint64_t place, std::uint64_t count);
@@ -225,9 +227,9 @@ class Chunks {
   static Sums sums_of_element(ByteView element);
   static std::uint64_t first_order(Type type, ByteView elements);
   static Sums total(const std::vector<Branch>& branches);
-  static void sum_up_fork(Branch& fork);
-  static void check_index(const Node& fork);
-  static void divide_fork(Branch& fork, std::vector<Branch>& more);
+  void sum_up_fork(Branch& fork) const;
+  void check_index(const Node& fork) const;
+  void divide_fork(Branch& fork, std::vector<Branch>& more) const;
   static void update_fork(Branch& fork, Child child, const Sums& before);
   void update_digest(Branch& chunk, const Edit& change, Span replaced) const;
   Node& own(Branch& branch) const;
@@ -297,6 +299,7 @@ Chunks::Part Chunks::last_from(std::optional<std::uint64_t> order, const Before&
   const Branch* at = &top_;
   for (auto height = height_; height > 0; --height) {
     const ForkIndex index(at->node->bytes);
+    CHECK(!index.empty(), "a list has no order to search by");
     const Branch* const branches = at->node->branches.data();
     auto child = order ? index.by_order(*order) : index.size() - 1;
     if (!order || index.first(child) == *order) {

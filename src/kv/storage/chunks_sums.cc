@@ -125,8 +125,12 @@ void Chunks::sum_up(Type type, Branch& chunk) {
 }
 
 // The same for a fork, from the sums of its children.
-void Chunks::sum_up_fork(Branch& fork) {
+void Chunks::sum_up_fork(Branch& fork) const {
   auto& node = *fork.node;
+  if (is_sequence(type_)) {
+    fork.sums = total(node.branches);
+    return;
+  }
   const auto bytes = node.branches.size() * sizeof(ForkIndex::Entry);
   if (bytes > node.bytes.capacity() || 2 * bytes < node.bytes.capacity()) {
     Bytes(bytes, '\0').swap(node.bytes);
@@ -141,9 +145,9 @@ void Chunks::sum_up_fork(Branch& fork) {
   fork.sums = sums;
 }
 
-void Chunks::check_index(const Node& fork) {
+void Chunks::check_index(const Node& fork) const {
   const ForkIndex index(fork.bytes);
-  CHECK_EQ(index.size(), fork.branches.size());
+  CHECK_EQ(index.size(), is_sequence(type_) ? 0 : fork.branches.size());
   std::uint64_t preceding = 0;
   for (std::size_t child = 0; child < index.size(); ++child) {
     const auto& sums = fork.branches[child].sums;
@@ -167,7 +171,9 @@ void Chunks::update_digest(Branch& chunk, const Edit& change, Span replaced) con
 void Chunks::update_fork(Branch& fork, Child child, const Sums& before) {
   const auto& branches = fork.node->branches;
   const auto& after = branches[child.at].sums;
-  ForkIndex::update(fork.node->bytes, child.at, after.first, after.elements - before.elements);
+  if (auto& index = fork.node->bytes; !index.empty()) {
+    ForkIndex::update(index, child.at, after.first, after.elements - before.elements);
+  }
   auto& sums = fork.sums;
   sums.bytes += after.bytes - before.bytes;
   sums.hot += after.hot - before.hot;

@@ -2,9 +2,10 @@
 //
 // For each child it keeps the order of its first element and its position, in 16 adjacent bytes. A
 // search therefore reads a few cache lines, and adds up no counts. The index exists only in memory.
+// It is empty in a list, which has no order to search by and is mostly used at its ends.
 //
-// Invariant: there is one entry per child, and first() and preceding() agree with the children's
-// sums. Chunks::write() checks it.
+// Invariant: except in a list, there is one entry per child, and first() and preceding() agree with
+// the children's sums. Chunks::write() checks it.
 #pragma once
 
 #include <cstddef>
@@ -27,6 +28,7 @@ class ForkIndex {
 
   explicit ForkIndex(ByteView entries) : entries_(entries) {}
 
+  bool empty() const { return entries_.empty(); }
   std::size_t size() const { return entries_.size() / sizeof(Entry); }
   std::uint64_t first(std::size_t child) const { return entry(child).first; }
   // The number of elements under the children before this one.

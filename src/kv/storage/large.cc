@@ -176,6 +176,17 @@ std::uint64_t place_of_member(const Chunks& names, ByteView name) {
   return found ? found->begin : NameOrder(name).in(names).place;
 }
 
+// A position from another source, or from before a change, would edit the wrong member.
+void check_found_member(const Chunks& names, const Element& member) {
+  const auto chunk = names.part(member.begin);
+  const auto offset =
+      chunk.index->skip(kScoreIndexChunk, chunk.bytes, 0, {0, member.begin - chunk.first});
+  const auto stored = decode_element(kScoreIndexChunk, chunk.bytes, offset);
+  CHECK(
+      same_bytes(stored.name, member.name) && order_of(score_in(stored)) == order_of(member.score),
+      "a member must come from find(), after the last change");
+}
+
 }  // namespace
 
 std::uint64_t Large::place_of(double score, ByteView name) const {
@@ -266,6 +277,7 @@ void Large::set_value(const Element& element, ByteView value) {
 }
 
 void Large::set_score(const Element& element, double score) {
+  check_found_member(names_, element);
   // Both are copies, because the changes below invalidate the element's name.
   const PackedElement scored(type_, {element.name, {}, score});
   const PackedElement named(kScoreIndexChunk, {element.name, packed_score(score)});
@@ -286,6 +298,7 @@ void Large::erase(const Element& element) {
     FieldTtls::set(*this, element.name, std::nullopt);
   }
   if (has_scores(type_)) {
+    check_found_member(names_, element);
     order_.erase(rank(element), 1);
   }
   (has_scores(type_) ? names_ : order_).erase(element.begin, 1);

@@ -72,7 +72,7 @@ class Large {
   void insert(std::size_t place, ByteView name);         // into a list
   void set_name(const Element& element, ByteView name);  // in a list
   void set_value(const Element& element, ByteView value);
-  // In a sorted set, these take what find() has returned since the last change.
+  // In a sorted set, these take what find() has returned since the last change, and check it.
   void set_score(const Element& element, double score);
   void erase(const Element& element);
   void erase(Span places);

@@ -79,7 +79,7 @@ TEST(ChunksTest, AreLikeAVector) {
       if (copies.size() == 5) {
         copies.erase(copies.begin());
       }
-      std::vector<std::uint32_t> numbers;  // a checkpoint checks the index of every fork
+      std::vector<std::uint32_t> numbers;  // a checkpoint checks that a list has no index
       chunks.write([](std::uint32_t, const auto&) {}, [](std::uint32_t) {}, numbers);
       copies.emplace_back(chunks, model);
       for (const auto& [copy, was] : copies) {

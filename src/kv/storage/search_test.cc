@@ -107,6 +107,21 @@ TEST(LargeSortedSet, KeepsRanksAndDigestThroughPointOperations) {
   }
 }
 
+TEST(LargeSortedSetDeathTest, RefusesAMemberThatWasFoundBeforeAChange) {
+  const ChunkRoom room;
+  Packed members(Type::kZset);
+  members.append({"a", {}, 1});
+  members.append({"b", {}, 2});
+  Large set(room, 1, members.elements());
+  auto member = set.find("a").value_or(Element());
+  member.name = "a";  // must outlive the change
+  set.set_score(member, 3);
+  EXPECT_DEATH(set.set_score(member, 4), "must come from find");
+  member.score = 3;
+  member.begin = 1 - member.begin;
+  EXPECT_DEATH(set.erase(member), "must come from find");
+}
+
 TEST(MemberFinder, FindsMembersInAnyOrder) {
   const ChunkRoom room{.most = 64};
   for (const auto type : {Type::kSet, Type::kZset}) {
