@@ -176,12 +176,34 @@ std::uint64_t place_of_member(const Chunks& names, ByteView name) {
   return found ? found->begin : NameOrder(name).in(names).place;
 }
 
+// A position from another source, or from before a change, would edit the wrong member.
+void check_found_member(const Chunks& names, const Element& member) {
+  const auto chunk = names.part(member.begin);
+  const auto offset =
+      chunk.index->skip(kScoreIndexChunk, chunk.bytes, 0, {0, member.begin - chunk.first});
+  const auto stored = decode_element(kScoreIndexChunk, chunk.bytes, offset);
+  CHECK(
+      same_bytes(stored.name, member.name) && order_of(score_in(stored)) == order_of(member.score),
+      "a member must come from find(), after the last change");
+}
+
 }  // namespace
 
 std::uint64_t Large::place_of(double score, ByteView name) const {
   return lower(score, [&](const Element& other) {
     return other.score < score || (other.score == score && other.name < name);
   });
+}
+
+// The chunk's index finds the name with fewer reads than a search by score.
+std::uint64_t Large::rank(const Element& member) const {
+  const auto chunk = order_.last_from(order_of(member.score), [&](const Element& first) {
+    return first.score < member.score || (first.score == member.score && first.name <= member.name);
+  });
+  const auto found = chunk.index != nullptr
+                         ? chunk.index->find(type_, chunk.bytes, member.name, order_of(member.name))
+                         : std::nullopt;
+  return chunk.first + (found ? found->begin : 0);  // only a trial can fail to find it
 }
 
 std::optional<Element> Large::find(ByteView name) const {
@@ -255,21 +277,31 @@ void Large::set_value(const Element& element, ByteView value) {
 }
 
 void Large::set_score(const Element& element, double score) {
+  check_found_member(names_, element);
   // Both are copies, because the changes below invalidate the element's name.
   const PackedElement scored(type_, {element.name, {}, score});
   const PackedElement named(kScoreIndexChunk, {element.name, packed_score(score)});
-  const auto name = read_element(type_, scored.bytes(), 0).name;
-  order_.erase(place_of(element.score, name), 1);
-  order_.insert(place_of(score, name), scored.bytes());
-  names_.replace(place_of_member(names_, name), named.bytes());
+  const auto from = rank(element);
+  auto to = place_of(score, element.name);
+  to -= to > from ? 1 : 0;
+  if (to == from) {
+    order_.replace(from, scored.bytes());
+  } else {
+    order_.erase(from, 1);
+    order_.insert(to, scored.bytes());
+  }
+  names_.replace(element.begin, named.bytes());
 }
 
 void Large::erase(const Element& element) {
   if (is_map(type_)) {
     FieldTtls::set(*this, element.name, std::nullopt);
   }
-  const auto place = has_scores(type_) ? place_of(element.score, element.name) : element.begin;
-  erase({place, place + 1});
+  if (has_scores(type_)) {
+    check_found_member(names_, element);
+    order_.erase(rank(element), 1);
+  }
+  (has_scores(type_) ? names_ : order_).erase(element.begin, 1);
 }
 
 void Large::erase(Span places) {
