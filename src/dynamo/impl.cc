@@ -8,21 +8,28 @@
 #include "dynamo/each_row.h"
 
 namespace kvorum::dynamo {
+namespace {
+
+void record_lost_nodes(Self& self, Partition& partition, const std::vector<NodeId>& lost) {
+  for (const NodeId node : lost) {
+    if (!has_node(self.lost, node)) {
+      self.lost.push_back(node);
+    }
+    const auto incarnation = self.peers.incarnation(node);
+    if (incarnation && partition.mine && partition.has_replica(node)) {
+      partition.cover.keep({node, *incarnation});  // its chain ends with the move
+    }
+  }
+}
+
+}  // namespace
 
 Core::Impl::Impl(const Options& options, const Bounds& bounds, Now now)
     : self(options, bounds, now) {}
 
 void Core::Impl::configure(const PartitionConfig& config) {
   const auto [partition, added] = partitions.add(config.id);
-  for (const NodeId node : config.lost) {
-    if (!has_node(self.lost, node)) {
-      self.lost.push_back(node);
-    }
-    const auto incarnation = self.peers.incarnation(node);
-    if (incarnation && partition->mine && partition->has_replica(node)) {
-      partition->cover.keep({node, *incarnation});  // its chain ends with the move
-    }
-  }
+  record_lost_nodes(self, *partition, config.lost);
   const auto before = std::exchange(partition->config, config);
   const auto owners = std::exchange(partition->owners, Owners(config));
   const bool was_mine = partition->mine;
