@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 #include <set>
 #include <utility>
@@ -16,6 +17,19 @@
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
+namespace {
+
+// This node's catalog may lag, so a partition that it does not know yet is no error.
+bool has_valid_partitions(const RecoveryPlan& plan, const Metadata& metadata) {
+  const auto exists = [&plan](const auto& entry) { return entry.first < plan.first_unopened; };
+  const auto can_be_placed = [&](const auto& entry) {
+    return exists(entry) && entry.first != kMetaPartition && !metadata.is_leaderless(entry.first);
+  };
+  return (!plan.coordinator || std::ranges::all_of(plan.heirs, exists)) &&
+         std::ranges::all_of(plan.holders, can_be_placed) && std::ranges::is_sorted(plan.emptied);
+}
+
+}  // namespace
 
 // Replies with the Survey of each node.
 class Recovery::StepRequest final : public PeerRequest {
@@ -230,6 +244,9 @@ Result<void> Recovery::commit(const MembersMessage& message) {
   const auto plan = RecoveryPlan::decode(message.body);
   if (!plan) {
     return fail(ErrorCode::kSyntax);
+  }
+  if (!has_valid_partitions(*plan, deps_.cluster.metadata)) {
+    return fail(ErrorCode::kRefused, "the recovery plan has an invalid partition number");
   }
   return check_prepared(message).map([&] {
     prepared_.reset();

@@ -106,6 +106,29 @@ class HalfDone : public testing::Test {
   std::uint32_t other_ = 0;
 };
 
+TEST_F(HalfDone, APlanWithAnInvalidPartitionIsRefused) {
+  cluster_.crash(leader_);
+  cluster_.crash(other_);
+  cluster_.run_for(1s);
+  call(survivor_, {"KV.RECOVER", "PREPARE", "abc", std::to_string(survivor_)});
+  const NodeId self(survivor_);
+  const auto known = table(survivor_);
+  const auto commit = [&](PartitionId id, bool is_placed) {
+    RecoveryPlan plan{Term(100), {self}, {}, {{id, self}}, self, known.next_partition};
+    if (is_placed) {
+      plan.placement = 1;
+      plan.holders[id] = {self};
+    }
+    return call(survivor_, {"KV.RECOVER", "COMMIT", "abc", plan.encode()});
+  };
+  for (const auto id :
+       {kMetaPartition, known.find("fast")->first_partition, known.next_partition}) {
+    EXPECT_THAT(commit(id, true), HasSubstr("invalid partition number")) << id.value();
+  }
+  EXPECT_THAT(commit(known.next_partition, false), HasSubstr("invalid partition number"));
+  EXPECT_EQ(cluster_.node(survivor_).node->group(known.next_partition), nullptr);
+}
+
 enum class Lost : std::uint8_t { kMetadataEntry, kDataEntry, kCommit };
 
 struct HalfDoneCommand : HalfDone,
