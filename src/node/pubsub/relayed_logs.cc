@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+#include "base/codec.h"
 #include "base/mutant.h"
 #include "node/pubsub/lag_monitor.h"
 
@@ -88,6 +90,9 @@ void RelayedLogs::flush() {
   if (std::exchange(has_dropped_, false)) {
     local_.disconnect_all("too many messages were published at once");
   }
+  while (const auto id = due_early_records()) {
+    release_early_records(*id);
+  }
   const auto records = pending_.take();
   RelayRecord record;
   for (Reader reader(records); decode(reader, record);) {
@@ -157,7 +162,62 @@ void RelayedLogs::release_all() {
   }
 }
 
+bool RelayedLogs::precedes_placement(PartitionId id) const {
+  const auto* const replica = partitions_.find(id);
+  return replica != nullptr && replica->follows_log() && !covers(*replica);
+}
+
+bool RelayedLogs::hold_if_early(const RelayRecord& record, bool is_own) {
+  const PartitionId id(record.partition);
+  auto early = early_.find(id);
+  if (early == early_.end()) {
+    if (record.type != RelayRecord::Type::kLogged || !precedes_placement(id) ||
+        !local_.wants({record.kind, record.name, record.payload})) {
+      return false;
+    }
+    early = early_.emplace(id, EarlyRecords{runtime_.now().mono + kLaggingReplicaTimeout}).first;
+  }
+  auto& records = early->second.records;
+  const auto before = records.size();
+  put_fixed(records, static_cast<std::uint8_t>(is_own));
+  encode(record, records);
+  held_.add(records.size() - before);
+  return true;
+}
+
+std::optional<PartitionId> RelayedLogs::due_early_records() const {
+  for (const auto& [id, early] : early_) {
+    if (!precedes_placement(id) || runtime_.now().mono >= early.deadline ||
+        held_.bytes() >= kMaxHeldBytes) {
+      return id;
+    }
+  }
+  return std::nullopt;
+}
+
+void RelayedLogs::release_early_records(PartitionId id) {
+  const auto records = std::move(early_.extract(id).mapped().records);
+  held_.subtract(records.size());
+  const auto* const replica = partitions_.find(id);
+  const bool has_caught_up = replica != nullptr && covers(*replica);
+  for (Reader reader(records); !reader.rest().empty();) {
+    const bool is_own = reader.fixed<std::uint8_t>() != 0;
+    RelayRecord record;
+    const bool is_decoded = decode(reader, record);
+    CHECK(is_decoded, "a held record is malformed");
+    if (has_caught_up || record.type != RelayRecord::Type::kLogged) {
+      receive(record, is_own);
+    } else {
+      const Publication message{record.kind, record.name, record.payload};
+      local_.disconnect_receivers({&message, 1}, "this node's replica is too far behind");
+    }
+  }
+}
+
 void RelayedLogs::receive(const RelayRecord& record, bool is_own) {
+  if (hold_if_early(record, is_own)) {
+    return;
+  }
   auto& stream = streams_[PartitionId(record.partition)];
   const Term term(record.term);
   if (record.type == RelayRecord::Type::kLogged) {
@@ -189,9 +249,7 @@ void RelayedLogs::receive_message(Stream& stream, const RelayRecord& record, boo
   if (!local_.wants(message)) {
     return;
   }
-  const auto* replica = partitions_.find(PartitionId(record.partition));
-  const bool overtakes_log = replica != nullptr && replica->follows_log() && !covers(*replica);
-  if (overtakes_log || Term(record.term) <= stream.ended) {
+  if (Term(record.term) <= stream.ended) {
     local_.disconnect_receivers({&message, 1}, "a message arrived out of order");
   } else if (const auto held = stream.held.find(Term(record.term)); held != stream.held.end()) {
     auto& records = held->second.records;

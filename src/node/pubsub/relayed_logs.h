@@ -1,10 +1,12 @@
 // The messages in the logs of placed partitions. Each is relayed by the node that led the partition
 // in the term of its entry. A receiver delivers a term's messages once the earlier terms have
 // ended. If a former leader fails before it has ended its term, the subscribers of the channels
-// that had messages after its last progress report are disconnected.
+// that had messages after its last progress report are disconnected. Messages from
+// before the first placement come from the node's own replica, so relayed ones wait for it.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 
 #include "node/cluster/version_gate.h"
@@ -20,6 +22,7 @@ namespace kvorum::node {
 class RelayedLogs {
  public:
   static constexpr Duration kTermEndTimeout = 2s;
+  static constexpr Duration kLaggingReplicaTimeout = 10s;
   // An idle partition repeats its progress report, for the nodes that have missed it.
   static constexpr Duration kProgressRepeatInterval = 1s;
   static constexpr std::size_t kMaxHeldBytes = std::size_t{32} << 20;
@@ -49,7 +52,8 @@ class RelayedLogs {
     const auto source = sources_.extract(id);
     return source && source.mapped().is_covered;
   }
-  bool has_pending() const { return !pending_.empty(); }
+  bool has_pending() const { return !pending_.empty() || (!early_.empty() && due_early_records()); }
+  // Call it after delivering the messages that the replicas have applied.
   void flush();
   void tick();
   // Delivers the held messages that need not wait any longer.
@@ -83,6 +87,11 @@ class RelayedLogs {
 
     bool has_received(LogPosition position) const;
   };
+  // All records of a partition since a message overtook the local replica's log.
+  struct EarlyRecords {
+    Instant deadline;
+    Bytes records = {};  // each follows a byte for `is_own`
+  };
   // The messages of earlier terms that this node's subscribers may have missed.
   struct Gap {
     bool is_unlimited = false;
@@ -95,6 +104,12 @@ class RelayedLogs {
   Source& follow(const Partition& partition);
   void report_progress(const Partition& partition, Source& source);
   void queue(RelayRecord record, PartitionId id, Term term);
+  // Whether the local replica may still deliver messages from before the first placement.
+  bool precedes_placement(PartitionId id) const;
+  bool hold_if_early(const RelayRecord& record, bool is_own);
+  // A partition whose early records need not, or cannot, wait any longer.
+  std::optional<PartitionId> due_early_records() const;
+  void release_early_records(PartitionId id);
   void receive(const RelayRecord& record, bool is_own);
   void receive_message(Stream& stream, const RelayRecord& record, bool is_own);
   Gap gap_before(const HeldTerm& held, const Stream& stream) const;
@@ -107,6 +122,7 @@ class RelayedLogs {
   Relay& relay_;
   std::map<PartitionId, Source> sources_;
   std::map<PartitionId, Stream> streams_;
+  std::map<PartitionId, EarlyRecords> early_;
   PendingRecords pending_;
   bool has_dropped_ = false;  // a message that did not fit into pending_
   Charge held_;

@@ -174,6 +174,31 @@ TEST_F(RelayHandoverTest, AReplicaStaysUntilItHasDeliveredTheMessagesFromBeforeT
   EXPECT_EQ(received(news), "1");
 }
 
+TEST_F(RelayHandoverTest, ARelayedMessageWaitsForAReplicaThatHasNotAppliedThePlacement) {
+  for (const bool catches_up : {true, false}) {
+    start(6);
+    const auto news = subscribe("news");
+    const auto other = origin % 6 + 1;
+    ASSERT_EQ(plain(other).ask("KV.LEAD"), "OK");
+    cluster->run_for(200ms);
+    cluster->deaf.emplace(NodeId(origin), PartitionId(1));
+    publish("news", 1);
+    ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE ALTER main replicas=3"), "OK");
+    ASSERT_TRUE(cluster->run_until([&] {
+      return std::ranges::any_of(
+          holders(1), [&](std::uint32_t at) { return group(at, 1)->config().placement != 0; });
+    }));
+    cluster->run_for(500ms);
+    ASSERT_EQ(plain(other).ask("EVAL redis.call('publish','news','2') 1 b"), "nil");
+    cluster->run_for(catches_up ? 300ms : 11'000ms);
+    EXPECT_EQ(received(news), "");
+    cluster->deaf.clear();
+    settle();
+    EXPECT_EQ(is_closed(news), !catches_up);
+    EXPECT_EQ(received(news), catches_up ? "12" : "");
+  }
+}
+
 TEST(RecentChannels, KeepsEveryChannelAfterTheForgottenPosition) {
   constexpr std::uint64_t kMessages = 2000;
   RecentChannels recent;
