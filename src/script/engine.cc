@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/work.h"
 #include "script/api.h"
+#include "script/cluster_flag.h"
 #include "script/launcher.h"
 #include "script/lib/sandbox.h"
 #include "script/load_globals.h"
@@ -316,6 +317,12 @@ bool declares_no_writes(ByteView text) {
   Header header;
   read_first_line(text, false, false, header);
   return header.read_only;
+}
+
+bool declares_no_cluster(ByteView text) {
+  Header header;
+  read_first_line(text, false, false, header);
+  return header.no_cluster;
 }
 
 Bytes check(ByteView id, ByteView text) {

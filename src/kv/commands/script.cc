@@ -128,7 +128,7 @@ class Caller final : public script::v5::Host {
       return fail(ErrorCode::kGeneric, "scripts have no commands here");
     }
     const auto* spec = cmd::find_command(args[0]);
-    if (spec != nullptr && legacy::is_unknown_to_version5(*spec)) {
+    if (spec != nullptr ? legacy::is_unknown_to_version5(*spec) : same_word(args[0], "CLUSTER")) {
       return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
     }
     auto command = parsed(spec, args);

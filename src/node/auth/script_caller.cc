@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "base/codec.h"
 #include "base/shown_text.h"
 #include "node/commands/arguments.h"
@@ -9,6 +10,11 @@
 
 namespace kvorum::node {
 namespace {
+
+// CLUSTER is not in the catalog. KEYSLOT only hashes its argument, so it needs no permission.
+bool is_keyslot_call(std::span<const ByteView> args) {
+  return args.size() == 3 && same_word(args[0], "CLUSTER") && same_word(args[1], "KEYSLOT");
+}
 
 // A bit for each CommandSpec::script_id.
 Bytes command_bits(const access::Commands& commands) {
@@ -101,6 +107,9 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
                               std::vector<Refused>& refused) {
   if (rights.empty()) {
     return [max_value_bytes](std::span<const ByteView> words) -> Result<Command> {
+      if (is_keyslot_call(words)) {
+        return Command{.op = Op::kNoop, .args = {}};
+      }
       auto parsed = parse_in_script(words, max_value_bytes);
       return parsed ? Result<Command>(std::move(parsed->command))
                     : tl::unexpected(std::move(parsed.error()));
@@ -108,6 +117,9 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
   }
   return [max_value_bytes, user = decode_rights(rights),
           &refused](std::span<const ByteView> words) -> Result<Command> {
+    if (is_keyslot_call(words)) {
+      return Command{.op = Op::kNoop, .args = {}};
+    }
     auto parsed = parse_in_script(words, max_value_bytes);
     if (!parsed) {
       return tl::unexpected(std::move(parsed.error()));

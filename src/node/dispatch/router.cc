@@ -21,6 +21,7 @@
 #include "node/leaderless/leaderless_reply.h"
 #include "node/leaderless/merge_commands.h"
 #include "node/query/listing.h"
+#include "node/scripts/no_cluster.h"
 #include "node/session/walk.h"
 
 namespace kvorum::node {
@@ -57,6 +58,14 @@ bool has_other_routes(const Session& session, const Keyspace& keyspace) {
 
 bool flushes_all_databases(const Command& command) {
   return command.op == Op::kFlush && command.number != 0;
+}
+
+Result<void> adapt_to_cluster_port(const Router::Deps& deps, Command& command) {
+  if (command.op == Op::kFlush) {
+    command.number = 0;  // the port has one database, so FLUSHALL is FLUSHDB
+  }
+  return check_no_cluster_flag(command, deps.scripts.cache,
+                               deps.ordered_writes.partitions.machine().scripts());
 }
 
 bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
@@ -96,8 +105,10 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
   if (keyspace == nullptr) {
     return tl::unexpected(deps_.keyspaces.missing());
   }
-  if (command.op == Op::kFlush && session.door == Door::kCluster) {
-    command.number = 0;  // the port has one database, so FLUSHALL is FLUSHDB
+  if (session.door == Door::kCluster) {
+    if (auto adapted = adapt_to_cluster_port(deps_, command); !adapted) {
+      return tl::unexpected(std::move(adapted.error()));
+    }
   }
   Route route;
   if (!keyspace->leaderless() &&

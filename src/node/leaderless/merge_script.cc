@@ -99,6 +99,8 @@ bool MergeScript::call(std::span<const ByteView> args, ReplyWriter& reply) {
     reply_time(recorder);
   } else if (command->op == Op::kSay) {
     command->has(kIfPresent) ? recorder.status(command->args[0]) : recorder.bulk(command->args[0]);
+  } else if (same_word(args[0], "CLUSTER") && options_.node != nullptr) {
+    options_.node->run(block_.call().partition, args, recorder);
   } else if (auto served = check_served(*command, args[0]); !served) {
     interruption_ = std::move(served.error());
   } else {

@@ -1,6 +1,7 @@
 #include "node/stats/script_commands.h"
 
 #include "base/ascii.h"
+#include "base/checksum.h"
 #include "base/fiber.h"
 #include "model/status/status_reply.h"
 #include "node/dispatch/replica_waits.h"
@@ -38,6 +39,8 @@ void ScriptNodeCommands::run(PartitionId partition, Args args, ReplyWriter& repl
         {info_.collect(args.subspan(1), keyspace != nullptr ? keyspace->id : KeyspaceId())});
   } else if (same_word(args[0], "LASTSAVE")) {
     reply.integer(saves_.last_save());
+  } else if (same_word(args[0], "CLUSTER")) {  // KEYSLOT
+    reply.integer(slot_of(args[2]).value());
   } else if (same_word(args[0], "WAIT")) {
     // It does not wait. Every acknowledged write is on at least so many other nodes.
     const auto terms = parse_wait(args);

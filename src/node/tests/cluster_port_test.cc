@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 
+#include "base/sha1.h"
 #include "node/tests/cluster_port_fixture.h"
 
 namespace kvorum::node {
@@ -70,6 +71,42 @@ TEST_F(ClusterPortTest, OnlyThisPortDescribesItsCommandsSettingsAndReplicas) {
   EXPECT_EQ(cluster->ask(1, "COMMAND INFO asking"), "[nil]");
   EXPECT_EQ(cluster->ask(1, "CONFIG GET cluster-*"), "[]");
   EXPECT_THAT(cluster->ask(1, "INFO replication"), Not(HasSubstr("slave0")));
+}
+
+TEST_F(ClusterPortTest, AScriptCanComputeASlot) {
+  start({1, 1, 2, 1});
+  auto one = client(1);
+  EXPECT_EQ(one.ask("EVAL return(redis.call('cluster','keyslot','{a}x')) 1 b"), "15495");
+  EXPECT_EQ(one.ask("EVAL_RO return(redis.call('CLUSTER','KEYSLOT','a')) 1 b"), "15495");
+  EXPECT_THAT(one.ask("EVAL return(redis.call('cluster','keyslot')) 1 b"), StartsWith("-ERR"));
+  EXPECT_THAT(one.ask("EVAL return(redis.call('cluster','slots')) 1 b"), StartsWith("-ERR"));
+}
+
+TEST_F(ClusterPortTest, OnlyThisPortRefusesScriptsWithTheFlagNoCluster) {
+  start({1});
+  const auto ask_at = [this](Door door, const std::vector<std::string>& args) {
+    const auto conn = cluster->connect(1, door);
+    cluster->send(1, conn, args);
+    const auto& replies = cluster->replies(1, conn);
+    return cluster->run_until([&] { return !replies.empty(); }) ? replies.front() : "no reply";
+  };
+  const std::string text = "#!lua flags=no-cluster\nreturn 1";
+  const std::string library =
+      "#!lua name=l\nlocal function one() return 1 end redis.register_function('plain', one) "
+      "redis.register_function{function_name='f', callback=one, flags={'no-cluster'}}";
+  ASSERT_EQ(ask_at(Door::kCluster, {"SCRIPT", "LOAD", text}), '"' + sha1_hex(text) + '"');
+  ASSERT_EQ(ask_at(Door::kCluster, {"FUNCTION", "LOAD", library}), R"("l")");
+  const std::vector<std::vector<std::string>> calls{
+      {"EVAL", text, "0"}, {"EVALSHA", sha1_hex(text), "0"}, {"FCALL", "f", "0"}};
+  for (const auto& args : calls) {
+    EXPECT_THAT(ask_at(Door::kCluster, args), HasSubstr("'no-cluster' flag is set")) << args[0];
+    EXPECT_EQ(ask_at(Door::kLogin, args), "1") << args[0];
+  }
+  auto one = client(1);
+  EXPECT_EQ(one.ask("FCALL plain 0"), "1");
+  EXPECT_THAT(one.packet({"MULTI", "SET b 1", "FCALL f 0", "EXEC"}).back(),
+              StartsWith("-EXECABORT"));
+  EXPECT_EQ(one.ask("GET b"), "nil");
 }
 
 TEST_F(ClusterPortTest, RefusesBadInput) {

@@ -125,6 +125,7 @@ void read_first_line(ByteView& text, bool is_library, bool is_v5, Header& header
       const auto flag = take(word, ",");
       header.read_only = header.read_only || flag == "no-writes";
       header.allows_oom = header.allows_oom || flag == "allow-oom";
+      header.no_cluster = header.no_cluster || flag == "no-cluster";
       if (flag != "no-writes" && flag != "allow-oom" && flag != "allow-stale" &&
           flag != "no-cluster" && flag != "allow-cross-slot-keys") {
         header.error = fmt::format("ERR Unexpected flag in script shebang: {}", flag);

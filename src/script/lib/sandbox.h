@@ -16,6 +16,7 @@ struct Header {
   Bytes error;  // why the text cannot run
   bool read_only = false;
   bool allows_oom = false;
+  bool no_cluster = false;
   Library library;
 };
 // Removes and parses `#!lua name=... flags=no-writes,...`, which a library must have.
