@@ -36,7 +36,8 @@ bool has_no_cluster_flag(const Command& call, ScriptCache& cache, const kv::Scri
 Result<void> check_no_cluster_flag(const Command& command, ScriptCache& cache,
                                    const kv::Scripts& catalog) {
   const auto is_refused = [&](const Command& one) {
-    return is_script(one) && !one.args.empty() && has_no_cluster_flag(one, cache, catalog);
+    return is_script(one) && !one.has(kOnlyLoads) && !one.args.empty() &&
+           has_no_cluster_flag(one, cache, catalog);
   };
   if (!kv::any_command(command, is_refused)) {
     return {};

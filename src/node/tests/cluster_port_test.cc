@@ -107,6 +107,13 @@ TEST_F(ClusterPortTest, OnlyThisPortRefusesScriptsWithTheFlagNoCluster) {
   EXPECT_THAT(one.packet({"MULTI", "SET b 1", "FCALL f 0", "EXEC"}).back(),
               StartsWith("-EXECABORT"));
   EXPECT_EQ(one.ask("GET b"), "nil");
+
+  const auto conn = cluster->connect(1, Door::kCluster);
+  cluster->send(1, conn, {"MULTI"});
+  cluster->send(1, conn, {"SCRIPT", "LOAD", text});
+  cluster->send(1, conn, {"EXEC"});
+  ASSERT_TRUE(cluster->run_until([&] { return cluster->replies(1, conn).size() == 3; }));
+  EXPECT_THAT(cluster->replies(1, conn).back(), HasSubstr(sha1_hex(text)));
 }
 
 TEST_F(ClusterPortTest, RefusesBadInput) {
