@@ -21,6 +21,8 @@ constexpr ClusterCommand kClusterCommands[] = {
     {"cluster|slots", 2, kSlowCommand, Use::kDiscovery},
     {"cluster|countkeysinslot", 3, kSlowCommand, Use::kKeys},
     {"cluster|getkeysinslot", 4, kSlowCommand, Use::kKeys},
+    // Every port has it. `kvorum cli` needs it as Cluster clients need CLUSTER SLOTS.
+    {"kv.members|addresses", 2, kSlowCommand, Use::kDiscovery},
 };
 
 ByteView parent_of(const ClusterCommand& command) {

@@ -51,6 +51,17 @@ TEST(Intersect, AClusterCommandMustBeAllowedByBothLists) {
   }
 }
 
+TEST(Intersect, EitherListCanHideTheAddressesOfTheNodes) {
+  const ByteView args[] = {"KV.MEMBERS", "ADDRESSES"};
+  const auto* const command = find_cluster_command(args);
+  ASSERT_NE(command, nullptr);
+  const auto open = list("u +get");
+  const auto hidden = list("u +get -kv.members");
+  EXPECT_TRUE(may_run(*intersect(open, open).find("u"), *command));
+  EXPECT_FALSE(may_run(*intersect(open, hidden).find("u"), *command));
+  EXPECT_FALSE(may_run(*intersect(hidden, open).find("u"), *command));
+}
+
 TEST(Intersect, ACommandMustBeAllowedByBothLists) {
   const std::string lists[] = {"u ~* +@all",       "u ~a* +@all",           "u %R~* +@all",
                                "u %W~a* ~b* +set", "u ~a* +get (~b* +set)", "u +get"};

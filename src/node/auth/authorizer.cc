@@ -16,10 +16,6 @@
 namespace kvorum::node {
 namespace {
 
-constexpr access::ClusterCommand kMemberAddresses{"kv.members|addresses", 2,
-                                                  access::bit(access::Category::kSlow),
-                                                  access::ClusterCommand::Use::kDiscovery};
-
 ByteView denied_object(Denial::Reason reason) {
   return reason == Denial::Reason::kKey        ? "key"
          : reason == Denial::Reason::kChannel  ? "channel"
@@ -98,9 +94,10 @@ Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, con
       !deps_.version.allows(kCallersSince)) {
     return {Denial::Reason::kCommand, parsed.spec->name};
   }
-  if (parsed.handler == Handler::kKvMembers && args.size() == 2 &&
-      same_word(args[1], "ADDRESSES")) {
-    return denial_for(user, kMemberAddresses);
+  if (parsed.handler == Handler::kKvMembers && args.size() == 2) {
+    if (const auto* const discovery = access::find_cluster_command(args)) {
+      return denial_for(user, *discovery);
+    }
   }
   return judge(user, parsed, args, selection(keyspace));
 }
