@@ -17,6 +17,8 @@ inline constexpr ByteView kWarningProperty = "%kvorum-warning";
 // With the name of a keyspace appended, it says that an export omits that keyspace. Its value is
 // empty, so that no release of `kvorum import` takes it for data that it cannot import.
 inline constexpr ByteView kOmittedProperty = "%kvorum-omitted-keyspace:";
+// The same for a change feed, with its key appended.
+inline constexpr ByteView kOmittedFeedProperty = "%kvorum-omitted-feed:";
 // Followed by DATABASE=COUNT, for an ordered keyspace that has keys. The value is empty, because
 // earlier releases refuse to ignore an unknown field that has one.
 inline constexpr ByteView kKeyCountProperty = "kvorum-keys:";

@@ -8,6 +8,7 @@
 
 #include "app/address_flags.h"
 #include "app/backup/output_file.h"
+#include "app/import/aux_fields.h"
 #include "app/sync/key_counts.h"
 #include "app/sync/replica_link.h"
 #include "app/verbs.h"
@@ -68,6 +69,8 @@ Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, Outpu
     counts.on_property(name);
     if (name == rdb::kWarningProperty) {
       console.print("warning: " + Bytes(text));
+    } else if (const auto warning = importer::omitted_feed_warning(name)) {
+      console.print(*warning);
     } else if (name.starts_with(rdb::kOmittedProperty)) {
       console.print(
           fmt::format("warning: keyspace '{0}' is omitted; to include it, add --map-db {0}=NUMBER",

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
 
 #include "base/bytes.h"
 
@@ -17,5 +19,7 @@ enum class AuxField : std::uint8_t {
 };
 
 AuxField classify_aux_field(ByteView name, ByteView value);
+// The warning for a field that stands for an omitted change feed.
+std::optional<std::string> omitted_feed_warning(ByteView name);
 
 }  // namespace kvorum::app::importer

@@ -82,6 +82,8 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
             } else if (name == "redis-ver") {
               summary_.has_relative_ttls |=
                   parse_number<int>(value.substr(0, value.find('.'))).value_or(0) < 7;
+            } else if (const auto warning = omitted_feed_warning(name)) {
+              summary_.warnings.insert(*warning);
             }
           },
       .on_rest = [&](ByteView rest) { part.commands_offset = file.size() - rest.size(); }};

@@ -263,6 +263,9 @@ Result<void> Job::check_selection_has_data(const Dataset::Summary& summary) cons
 Result<Dataset> Job::check(std::vector<Part> parts) {
   return Dataset::check(std::move(parts), info_.mapping, console_)
       .and_then([this](Dataset dataset) {
+        for (const auto& warning : dataset.summary().warnings) {
+          console_.print(warning);
+        }
         return info_.check_databases(dataset.summary().scope.databases, !options_.verify_only)
             .and_then([&] { return check_selection_has_data(dataset.summary()); })
             .map([&] { return std::move(dataset); });

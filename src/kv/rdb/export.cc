@@ -71,10 +71,8 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
   const auto key = ByteView(position).substr(kRowKeyHead);
   if (row.type == Type::kStream && is_stored_feed(cursor, key)) {
     put_fixed(out, rdb::Opcode::kProperty);
-    rdb::put_string(out, rdb::kWarningProperty);
-    rdb::put_string(
-        out, fmt::format("the change feed {} is omitted; create it again with KV.FEED CREATE",
-                         shown(key)));
+    rdb::put_string(out, Bytes(rdb::kOmittedFeedProperty).append(key));
+    rdb::put_string(out, "");
     return return_to_key(cursor, position);
   }
   auto chunks = read_chunks(cursor, id, key, max_bytes);

@@ -252,7 +252,8 @@ TEST_F(FeedReaders, AnExportOmitsTheFeed) {
   Bytes file;
   std::uint64_t digest = 0;
   ASSERT_TRUE(kv::export_keys(*rows, {SIZE_MAX, SIZE_MAX}, file, nullptr, &digest));
-  EXPECT_THAT(file, AllOf(HasSubstr("kept"), HasSubstr("is omitted"), Not(HasSubstr("start"))));
+  EXPECT_THAT(file,
+              AllOf(HasSubstr("kept"), HasSubstr("omitted-feed:changes"), Not(HasSubstr("start"))));
   EXPECT_EQ(digest, machine(1).digest());
 }
 

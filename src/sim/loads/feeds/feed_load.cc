@@ -144,7 +144,8 @@ void FeedLoad::on_error(Client& client, const Caller::Args& command, const wire:
       has_flushed_ && client.role == Role::kConsumer &&
       (has_code(reply, ErrorCode::kNoGroup) || has_code(reply, ErrorCode::kUnblocked));
   // An XGROUP with an unknown outcome could move the group at any later time.
-  if (lost_group || command[0] == "XGROUP") {
+  const bool is_joining = client.role == Role::kConsumer && client.claimed.empty();
+  if (lost_group || is_joining) {
     leave_group(client);
   }
   const bool is_expected = is_unavailable(reply) || lost_group || command[0] == "SELECT" ||
