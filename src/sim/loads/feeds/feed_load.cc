@@ -40,6 +40,8 @@ void FeedLoad::prepare() {
       const auto kind = i < kFeedCounters ? kFeedCounterMarker : ByteView("other");
       feed.keys.push_back(fmt::format("{}{}{}{}", kWatchedPrefix, tag, kind, i));
     }
+  }
+  for (auto& feed : feeds_) {
     add_client(Role::kCreator, feed);
   }
   if (!feeds_.empty() && options_.upgrade_ms == 0) {
