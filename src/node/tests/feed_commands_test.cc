@@ -70,7 +70,6 @@ TEST_F(FeedCommand, RejectsBadArguments) {
 
 TEST_F(FeedCommand, IsRefusedInTransactionsScriptsAndLeaderlessKeyspaces) {
   start_single();
-  expect_ok("KV.KEYSPACE CREATE fast leaderless");
   for (const std::string rest : {"CREATE c", "DROP c", "INFO", "NAMES c"}) {
     const auto line = "KV.FEED " + rest;
     EXPECT_THAT(plain(1).packet({"MULTI", line, "EXEC"}),

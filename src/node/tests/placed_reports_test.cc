@@ -200,7 +200,8 @@ TEST_F(PlacedReportsTest, MonitorShowsTheCallsOfScriptsOnceAtEveryNode) {
 }
 
 TEST_F(PlacedReportsTest, MonitorShowsTheCallsOfLeaderlessScriptsOnceAtEveryNode) {
-  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE CREATE m leaderless conflict=merge"), "OK");
+  ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE CREATE m leaderless conflict=merge conditions=local"),
+            "OK");
   cluster->run_for(1s);
   for (const auto at : nodes) {
     TestClient one(*cluster, at, "m");
