@@ -32,7 +32,7 @@ std::optional<std::string> omitted_feed_warning(ByteView name) {
   if (!name.starts_with(rdb::kOmittedFeedProperty)) {
     return std::nullopt;
   }
-  return fmt::format("warning: feed '{}' is omitted; create it again with KV.FEED CREATE",
+  return fmt::format("warning: feed '{}' is omitted, with its entries and consumer groups",
                      printable(name.substr(rdb::kOmittedFeedProperty.size())));
 }
 
