@@ -44,7 +44,7 @@ class Policies(ClusterTest):
 
         self.assertRegex(shell("SET", "main", "cache:lock:*", "linearizable"),
                          '^OK\nnote: the policy is stored as "cache:lock:"')
-        self.assertRegex(shell("DEL", "main", "cache:lock:*"), '0\nnote: .* "cache:lock:"')
+        self.assertEqual(shell("DEL", "main", "cache:lock:*"), "(integer) 1\n")
         self.assertNotIn("warning", shell("LIST"))
         self.assertRegex(shell("SET", "main", "page:*", "prefix"), "^OK\nwarning: .* is literal")
         self.assertRegex(shell("LIST"), r"warning: .*page:\*.* is literal")

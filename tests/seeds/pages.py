@@ -57,7 +57,8 @@ def command_lines(ask):
 def error_lines():
     """From the table that the server is made with; codes that stand for several are one row."""
     texts = {}
-    for word, outcome, text in ERROR.findall(read(os.path.join(ROOT, "src/base/errors.def"))):
+    table = re.sub(r'"\s*\n\s*"', "", read(os.path.join(ROOT, "src/base/errors.def")))
+    for word, outcome, text in ERROR.findall(table):
         texts.setdefault((word, outcome[1:].lower()), []).append(text)
     lines = ["| code | outcome | texts |", "|---|---|---|"]
     return lines + [f"| `{word}` | {outcome} | {cell(' · '.join(all_texts))} |"

@@ -44,20 +44,18 @@ std::vector<std::string> policy_hints(std::span<const ByteView> args, const wire
     return hints;
   }
   const bool has_set = same_word(args[1], "SET") && reply.text == "OK";
-  const bool has_missed =
-      same_word(args[1], "DEL") && reply.type == wire::Reply::Type::kInteger && reply.integer == 0;
-  if (!(has_set || has_missed) || args.size() < 4 || !args[3].ends_with('*')) {
+  if (!has_set || args.size() < 4 || !args[3].ends_with('*')) {
     return hints;
   }
   const auto prefix = args[3];
   const auto stem = prefix.substr(0, prefix.size() - 1);
   const ByteView command[] = {"KV.POLICY", "LIST", args[2]};
   const auto list = sender.send(command);
-  if (has_set && lists_prefix(list, prefix)) {
+  if (lists_prefix(list, prefix)) {
     hints.push_back(literal_star_warning(args[2], prefix));
   } else if (lists_prefix(list, stem)) {
     hints.push_back(fmt::format("note: the policy is stored as {}, without the *", quote(stem)));
-  } else if (has_set) {
+  } else {
     hints.push_back(
         fmt::format("warning: the * in the prefix {} is literal if the level is weaker than that "
                     "of any key it would cover; KV.POLICY LIST did not show which applies",
