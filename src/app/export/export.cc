@@ -8,8 +8,8 @@
 
 #include "app/address_flags.h"
 #include "app/backup/output_file.h"
-#include "app/import/aux_fields.h"
 #include "app/sync/key_counts.h"
+#include "app/sync/omitted_feed.h"
 #include "app/sync/replica_link.h"
 #include "app/verbs.h"
 #include "base/parse.h"

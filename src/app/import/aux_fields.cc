@@ -1,10 +1,7 @@
 #include "app/import/aux_fields.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
-#include "base/shown_text.h"
 #include "base/words.h"
 #include "rdb/writer.h"
 
@@ -26,14 +23,6 @@ AuxField classify_aux_field(ByteView name, ByteView value) {
     return AuxField::kWarning;
   }
   return name.starts_with("search-") ? AuxField::kSearch : AuxField::kUnknown;
-}
-
-std::optional<std::string> omitted_feed_warning(ByteView name) {
-  if (!name.starts_with(rdb::kOmittedFeedProperty)) {
-    return std::nullopt;
-  }
-  return fmt::format("warning: feed '{}' is omitted, with its entries and consumer groups",
-                     printable(name.substr(rdb::kOmittedFeedProperty.size())));
 }
 
 }  // namespace kvorum::app::importer

@@ -3,8 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
-#include <string>
 
 #include "base/bytes.h"
 
@@ -19,7 +17,5 @@ enum class AuxField : std::uint8_t {
 };
 
 AuxField classify_aux_field(ByteView name, ByteView value);
-// The warning for a field that stands for an omitted change feed.
-std::optional<std::string> omitted_feed_warning(ByteView name);
 
 }  // namespace kvorum::app::importer

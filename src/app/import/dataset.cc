@@ -9,6 +9,7 @@
 #include "app/import/aux_fields.h"
 #include "app/import/replayer.h"
 #include "app/import/write_filter.h"
+#include "app/sync/omitted_feed.h"
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
