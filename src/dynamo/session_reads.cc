@@ -140,28 +140,23 @@ std::optional<NodeId> Reads::first_lacking(const Partition& partition, const Rea
 
 // Whether the writes that are missing are all in tails of crashed replicas. The other replicas have
 // answered, and have lost nothing since those writes, so the read has all that a client was told
-// of. A lost node's witnesses cannot be compared after its move has begun, so they are trusted.
+// of. A move changes the witnesses, so no earlier tail counts after it.
 bool Reads::lacks_only_tails(const Partition& partition, const Read& read) const {
   const PartitionConfig& config = partition.config;
-  bool is_excused = read.copied >= config.complete;
+  bool is_excused = config.phase == MovePhase::kStable && read.copied >= config.complete;
   each_lacking(partition, read, [&](ReplicaId maker) {
     const Frontier* frontier = self_.frontiers.find(maker);
-    const bool is_lost = has_node(config.lost, maker.node);
     const auto is_heard = [&](NodeId node) {
-      return read.has_answered(node) ||
-             ((is_lost || node == maker.node) && !partition.waits_for(node));
+      return read.has_answered(node) || (node == maker.node && !partition.waits_for(node));
     };
-    const bool has_received = partition.has_lost(maker.node) ||
-                              ((is_lost || config.phase == MovePhase::kStable) &&
-                               std::ranges::all_of(partition.owners.readable(), is_heard));
     const auto excuses = [&](const Frontier::Tail& tail) {
       return tail.partition == config.id && tail.after <= read.cover.of(maker) &&
-             (is_lost || tail.witnesses == partition.witnesses(maker.node));
+             tail.witnesses == partition.witnesses(maker.node);
     };
     const bool has_crashed =
         !partition.waits_for(maker.node) || (maker != self_.id && !self_.peers.is_current(maker));
-    is_excused = is_excused && has_crashed && has_received && frontier != nullptr &&
-                 frontier->counter >= read.request.since->of(maker) &&
+    is_excused = is_excused && has_crashed && std::ranges::all_of(config.replicas, is_heard) &&
+                 frontier != nullptr && frontier->counter >= read.request.since->of(maker) &&
                  std::ranges::any_of(frontier->tails, excuses);
   });
   return is_excused;

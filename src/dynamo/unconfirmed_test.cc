@@ -2,6 +2,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <vector>
+
 #include "dynamo/test_session.h"
 
 namespace kvorum::dynamo::test::unconfirmed_test {
@@ -27,7 +29,10 @@ class UnconfirmedWrite : public testing::Test {
   UnconfirmedWrite() {
     cluster.run_for(2s);
     EXPECT_EQ(cluster.put_now(1, "key", "old", 2), "old");
-    cluster.loses = [](const Message& message) {
+    cluster.loses = [this](const Message& message) {
+      if (message.from == NodeId(1) && message.partition == kPartition && message.to == NodeId(2)) {
+        withheld_from_2.push_back(message);
+      }
       return message.from == NodeId(1) && message.partition == kPartition &&
              message.to <= NodeId(3);
     };
@@ -43,8 +48,15 @@ class UnconfirmedWrite : public testing::Test {
     rest(cluster);
   }
 
-  void remove_origin() {
+  // Node 2 gets "pending" after all, and node 1 crashes before its frontier reports that.
+  void replicate_and_crash() {
+    for (const Message& message : withheld_from_2) {
+      cluster.deliver(message);
+    }
     cluster.crash(1);
+  }
+
+  void remove_origin() {
     auto& config = cluster.config();
     config.replicas = {NodeId(2), NodeId(3)};
     config.lost = config.skipped = {NodeId(1)};
@@ -52,6 +64,7 @@ class UnconfirmedWrite : public testing::Test {
     cluster.configure();
   }
 
+  std::vector<Message> withheld_from_2;
   Cluster cluster{two_partitions()};
   Session session{cluster};
 };
@@ -64,14 +77,25 @@ TEST_F(UnconfirmedWrite, EndsNoSessionIfNobodyHasReadIt) {
   EXPECT_EQ(session.put(2, "key", "new"), "new");
 }
 
-TEST_F(UnconfirmedWrite, EndsNoOtherSessionIfItsOriginIsRemoved) {
+TEST_F(UnconfirmedWrite, EndsNoSessionIfItsOriginIsRemovedAndASecondReplicaHasIt) {
+  replicate_and_crash();
   EXPECT_EQ(session.get(4, "later", kOther), "acknowledged");
   remove_origin();
-  EXPECT_EQ(session.get(2, "key"), "old");
+  EXPECT_EQ(session.get(3, "key"), "pending");
+}
+
+TEST_F(UnconfirmedWrite, IsReportedIfItsOriginIsRemovedAndASecondReplicaHasLostIt) {
+  replicate_and_crash();
+  EXPECT_EQ(session.get(2, "key"), "pending");
+  destroy(2);
+  remove_origin();
+  EXPECT_THAT(session.get(3, "key"), HasSubstr("were lost"));
+  EXPECT_EQ(Session(cluster).get(3, "key"), "old");
 }
 
 TEST_F(UnconfirmedWrite, EndsTheSessionThatHasReadItIfItsOriginIsRemoved) {
   EXPECT_EQ(session.get(1, "key"), "pending");
+  cluster.crash(1);
   remove_origin();
   EXPECT_THAT(session.get(2, "key"), HasSubstr("were lost"));
 }

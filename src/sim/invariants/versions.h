@@ -170,8 +170,7 @@ class Versions {
   std::map<KeyspaceId, Moves> moves_;
   std::set<NodeId> given_up_;  // by some move
   std::set<std::pair<PartitionId, NodeId>> lost_with_node_;
-  // Skipped by a move before Placement::lost named them, or not the first to lose some version.
-  std::set<NodeId> may_lose_silently_;
+  std::set<NodeId> may_lose_silently_;  // skipped by a move before Placement::lost named them
   std::uint64_t fenced_ = 0;
   std::uint64_t fetches_ = 0;
 };

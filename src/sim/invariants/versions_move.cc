@@ -110,12 +110,6 @@ void Versions::retired(const Server& server, bool is_destroyed) {
       came_back(server, *key, {}, false);
       if (lost_.size() > before) {
         lost_with_node_.emplace(key->partition, server.id());
-        const auto lost_twice = [this](const Dot& dot) {
-          return lost_.contains(dot) && made_.at(dot).seen_by.size() > 1;
-        };
-        if (std::ranges::any_of(key->dots, lost_twice)) {
-          may_lose_silently_.insert(server.id());
-        }
       }
     }
   }
