@@ -39,6 +39,10 @@ void seal(std::size_t start, Bytes& out, ByteView rest) {
 
 namespace {
 
+// A decoded head can take many times its encoded size. The longest one, a leaderless message with
+// all frontiers, has about 3 MiB.
+constexpr std::size_t kMaxFrameHeadBytes = std::size_t{16} << 20;
+
 template <class Field>
 void put_nodes(const std::vector<NodeId>& nodes, Field& field) {
   for (const auto node : nodes) {
@@ -263,7 +267,7 @@ Result<ByteView> decode_head(ByteView bytes, pb::Head& head) {
                 kFrameVersion);
   }
   const auto head_bytes = reader.take(reader.fixed<std::uint32_t>());
-  if (!reader.ok() ||
+  if (!reader.ok() || head_bytes.size() > kMaxFrameHeadBytes ||
       !head.ParseFromArray(head_bytes.data(), static_cast<int>(head_bytes.size()))) {
     return fail(ErrorCode::kProtocol, "malformed frame head");
   }

@@ -295,6 +295,20 @@ TEST(Peer, NonsenseWithAFittingChecksumIsRefused) {
   }
 }
 
+TEST(Peer, AHeadOfMoreThan16MiBIsRefused) {
+  const auto is_accepted = [](std::size_t members) {
+    auto hello = some_hello();
+    hello.members.assign(members, NodeId(UINT32_MAX));  // 5 bytes each
+    Bytes out;
+    encode_hello(hello, out);
+    FrameParser parser;
+    parser.feed(out);
+    return parser.next().has_value();
+  };
+  EXPECT_TRUE(is_accepted(std::size_t{3} << 20));
+  EXPECT_FALSE(is_accepted(std::size_t{4} << 20));
+}
+
 TEST(Peer, MoreEntriesThanBytesIsRefused) {
   // kind = KIND_RAFT, entries = 2^28: must not reserve memory for them.
   const Bytes head("\x08\x02\x80\x01\x80\x80\x80\x80\x01", 9);
