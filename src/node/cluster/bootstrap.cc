@@ -78,12 +78,14 @@ Bytes Bootstrap::new_formation_id() { return fmt::format("{:016x}", runtime_.ran
 
 std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
   std::vector<Bytes> rows;
-  bool all = true;  // are met
+  // Only a founder that was left out holds the version back. Any other that this node does not know
+  // has met it before a restart, and must be upgraded if its program turns out to be older.
+  bool all = true;
   auto oldest = runtime_.options().newest_version();
   for (const auto node : membership_.nodes()) {
     const auto peer = membership_.peers().find(node);
     if (node != runtime_.self() && peer == membership_.peers().end()) {
-      all = false;
+      all = all && !is_left_out(node);
       continue;
     }
     const auto incarnation =

@@ -29,6 +29,8 @@ class VersionGate {
   std::uint32_t current() const { return current_; }
   // Whether this node may log, send or store what that version introduced.
   bool allows(std::uint32_t version) const { return version <= current_; }
+  // Whether the cluster could have a newer version that this node has not learned yet.
+  bool may_be_outdated() const;
   // Why the peer's version rules out a link; empty if it does not.
   std::string objection(const PeerHello& peer) const;
 

@@ -19,6 +19,12 @@ tl::unexpected<Error> data_in_monitor() {
   return fail(ErrorCode::kGeneric, "a connection in MONITOR mode cannot use data; send RESET");
 }
 
+// Whether it has one of the codes with which a cluster version that is too low refuses a command.
+bool may_concern_version(const Session& session, const Error& error) {
+  return error.code == ErrorCode::kRefused || error.code == ErrorCode::kLevel ||
+         (error.code == ErrorCode::kGeneric && session.transaction.is_open());
+}
+
 }  // namespace
 
 void Dispatcher::dispatch(Session& session, Args args, Instant arrived, Pending* deferred) {
@@ -53,6 +59,11 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived, Pending*
 void Dispatcher::refuse_request(Session& session, const Invocation& call, Error error, bool is_exec,
                                 Pending& pending) {
   const auto args = call.args();
+  if (!is_exec && may_concern_version(session, error)) {
+    if (auto gate = deps_.metadata_wait.for_version(session, args, pending.arrived)) {
+      return hold(session, call, std::move(gate), pending);
+    }
+  }
   if (pending.row == nullptr) {
     note_command(session, find_command(args[0]), args, pending);
   }
@@ -92,6 +103,8 @@ void Dispatcher::readmit(Session& session, Pending&& pending) {
 
 void Dispatcher::hold(Session& session, const Invocation& call, RequestPtr gate, Pending& pending) {
   pending.request = std::move(gate);
+  pending.row = nullptr;  // it counts as a command when it is dispatched again
+  pending.brief = {};
   pending.setting = true;
   pending.is_once = call.is_once_write();
   deps_.pubsub.on_parsed(session, call.args(), pending);
@@ -313,7 +326,7 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
       return fail(ErrorCode::kGeneric,
                   "KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT apply only to data commands");
     }
-    admit_node_command(session, handler, args, pending);
+    admit_node_command(session, handler, call, pending);
     return {};
   } else if (Terms terms;
              !is_wrapped && deps_.router.choose_for_any_keys(session, parsed->command, terms)) {
@@ -396,13 +409,21 @@ void Dispatcher::enqueue_large(Session& session, Pending& pending, const Command
   deps_.pipeline.enqueue(session, std::move(pending), command);
 }
 
-void Dispatcher::admit_node_command(Session& session, Handler handler, Args args,
+void Dispatcher::admit_node_command(Session& session, Handler handler, const Invocation& call,
                                     Pending& pending) {
+  const auto args = call.args();
   pending.brief.redact(*pending.row);
-  deps_.authorizer.audit(session, handler, args);
   auto request = begin_or_end(session.transaction, handler).and_then([&] {
     return deps_.handlers.make_request(handler, args);
   });
+  // A change of the metadata checks the cluster version only when it starts.
+  if (request ? (*request)->kind == Request::Kind::kMetadataChange
+              : may_concern_version(session, request.error())) {
+    if (auto gate = deps_.metadata_wait.for_version(session, args, pending.arrived)) {
+      return hold(session, call, std::move(gate), pending);
+    }
+  }
+  deps_.authorizer.audit(session, handler, args);
   if (!request) {
     pending.request = std::make_unique<Refusal>(deps_.sessions, std::move(request.error()));
     return enqueue(session, pending, {});

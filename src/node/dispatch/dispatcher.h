@@ -16,6 +16,7 @@
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/command_monitor.h"
 #include "node/dispatch/feed_commands.h"
+#include "node/dispatch/metadata_wait.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/replica_admission.h"
@@ -57,6 +58,7 @@ class Dispatcher {
     // An AdmissionObserver that is always there. Naming its class saves a virtual call per request.
     Sampler& advisor;
     AdmissionBatch& batch;
+    MetadataWait& metadata_wait;
   };
 
   // Null leaves the request to the command table.
@@ -99,7 +101,8 @@ class Dispatcher {
                                   Pending& pending);
   // Where all paths end.
   void submit(Session& session, Command& command, RequestPtr&& routed, Pending& pending);
-  void admit_node_command(Session& session, Handler handler, Args args, Pending& pending);
+  void admit_node_command(Session& session, Handler handler, const Invocation& call,
+                          Pending& pending);
   // Moves from `pending`.
   void enqueue(Session& session, Pending& pending, const Command& command);
   void enqueue_large(Session& session, Pending& pending, const Command& command);

@@ -12,6 +12,7 @@
 #include "node/dispatch/dispatcher.h"
 #include "node/dispatch/feed_commands.h"
 #include "node/dispatch/levels.h"
+#include "node/dispatch/metadata_wait.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/replica_admission.h"
@@ -66,6 +67,7 @@ struct DispatchModule {
   ReplicaAdmission replica;
   CommandMonitor monitor;
   AdmissionBatch batch;
+  MetadataWait metadata_wait;
   Dispatcher dispatcher;
   ConsistencyCommands consistency_commands;
   ReplicaWaits replica_waits;

@@ -22,7 +22,9 @@ class CommandGate::HeldCommand final : public Request {
     if (is_closed_ ? !is_closed_() : !gate_.is_closed_()) {
       return true;
     }
-    gate_.waiting_.insert(session.id);
+    if (gate_.is_closed_) {
+      gate_.waiting_.insert(session.id);
+    }
     return false;
   }
   bool is_blocked() const override { return !gate_.on_timeout_; }

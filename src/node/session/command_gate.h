@@ -18,7 +18,8 @@ class CommandGate {
   enum class Arrival : std::uint8_t { kRenewed, kKept };
 
   // Without `on_timeout` a command waits indefinitely, and counts as blocked: it is dropped if its
-  // client disconnects.
+  // client disconnects. Without `is_closed`, each command needs a condition of its own, which also
+  // has to wake its connection.
   CommandGate(Runtime& runtime, std::function<bool()> is_closed, std::optional<Error> on_timeout,
               Arrival arrival = Arrival::kRenewed)
       : runtime_(runtime),

@@ -51,6 +51,24 @@ TEST(Forming, CanLeaveOutANodeThatIsNamed) {
       << "it came empty, and nobody was registered for it: it has a vote";
 }
 
+TEST(Forming, AFounderThatFailsAfterTheHandshakesDoesNotHoldTheVersionBack) {
+  TestCluster cluster(3);
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    cluster.deaf.insert({NodeId(id), kMetaPartition});
+  }
+  cluster.run_for(200ms);  // all have met, and may vote
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    cluster.crash(id);
+  }
+  cluster.deaf.clear();
+  cluster.start(2);
+  cluster.start(3);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.ask(2, "SET k v") == "OK"; }));
+  EXPECT_EQ(TestClient(cluster, 2, "0").packet({"MULTI", "RPUSH list a", "EXEC"}).back(), "[1]");
+  cluster.start(1);
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(1, "LLEN list") == "1"; }));
+}
+
 TEST(Forming, NodesWithoutInitFormNothing) {
   TestCluster cluster(3);
   start_apart(cluster, {});

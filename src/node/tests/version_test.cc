@@ -68,6 +68,44 @@ TEST(Version, ScriptsOfVersion5StoreWhatThatVersionStored) {
   EXPECT_THAT(cluster.ask(1, "KV.GET z"), HasSubstr("\"0.1\""));
 }
 
+TEST(Version, ANodeThatHasMissedTheRaiseWaitsInsteadOfRefusing) {
+  TestCluster cluster(3);
+  cluster.old_programs = {1, 2};
+  const auto restart_old_nodes = [&cluster] {
+    for (const std::uint32_t id : {1u, 2u}) {
+      cluster.crash(id);
+      cluster.start(id);
+    }
+  };
+  restart_old_nodes();
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  TestClient transaction(cluster, 3, "0");
+  TestClient command(cluster, 3, "0");
+  TestClient change(cluster, 3, "0");
+  ASSERT_THAT(command.ask("RPUSH b 1"), HasSubstr("until all nodes run this version"));
+  ASSERT_EQ(transaction.ask("MULTI"), "OK");
+
+  cluster.deaf = {{NodeId(3), kMetaPartition}, {NodeId(3), PartitionId(1)}};
+  cluster.old_programs.clear();
+  restart_old_nodes();
+  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
+  ASSERT_EQ(version_of(cluster, 3), "1");
+  const auto replies = [&] { return transaction.count() + command.count() + change.count(); };
+  const auto before = replies();
+  transaction.send("INCR a");
+  transaction.send("EXEC");
+  command.send("RPUSH b 1");
+  change.send("KV.KEYSPACE CREATE merged leaderless conflict=merge");
+  cluster.run_for(20ms);
+  EXPECT_EQ(replies(), before);
+  cluster.deaf.clear();
+  ASSERT_TRUE(cluster.run_until([&] { return replies() == before + 4; }));
+  EXPECT_EQ(transaction.last(), "[1]");
+  EXPECT_EQ(command.last(), "1");
+  EXPECT_EQ(change.last(), "OK");
+}
+
 TEST(Version, OnceRaisedOlderProgramsAreRefused) {
   TestCluster cluster(3);
   EXPECT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));

@@ -1,0 +1,43 @@
+#include "node/dispatch/metadata_wait.h"
+
+#include "node/ordered/partition.h"
+
+namespace kvorum::node {
+
+MetadataWait::MetadataWait(Runtime& runtime, ClusterModule& cluster, const Partitions& partitions)
+    : runtime_(runtime),
+      cluster_(cluster),
+      partitions_(partitions),
+      gate_(
+          runtime, {},
+          Error{ErrorCode::kTimeout, "reading the cluster's metadata timed out; nothing was done"},
+          CommandGate::Arrival::kKept) {}
+
+RequestPtr MetadataWait::for_version(const Session& session, Args args, Instant arrived) {
+  if (!cluster_.version.may_be_outdated() || is_current(arrived)) {
+    return nullptr;
+  }
+  return gate_.hold(
+      args, [this] { return cluster_.health.no_leader(); },
+      [this, conn = session.id, arrived] { return !has_caught_up(conn, arrived); });
+}
+
+bool MetadataWait::is_current(Instant arrived) const {
+  auto& group0 = partitions_.group0();
+  return group0.read_index().confirmed_as_of() >= arrived &&
+         cluster_.metadata.seen() == group0.machine().applied();
+}
+
+bool MetadataWait::has_caught_up(ConnId conn, Instant arrived) {
+  if (is_current(arrived)) {
+    return true;
+  }
+  if (auto& reads = partitions_.group0().read_index(); reads.confirmed_as_of() < arrived) {
+    reads.request(conn, runtime_.now().mono);
+  } else {
+    runtime_.yield(conn);  // until the other modules have seen the applied entries
+  }
+  return false;
+}
+
+}  // namespace kvorum::node

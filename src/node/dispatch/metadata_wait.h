@@ -1,0 +1,34 @@
+// Holds a command whose treatment depends on metadata that this node may not have applied yet, and
+// has it dispatched again after a ReadIndex round of group 0. A command is not held again once the
+// applied metadata is as new as its arrival.
+#pragma once
+
+#include "node/cluster/module.h"
+#include "node/commands/prefixes.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/command_gate.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+// Each function returns the request that holds the command, or null if it need not wait.
+class MetadataWait {
+ public:
+  MetadataWait(Runtime& runtime, ClusterModule& cluster, const Partitions& partitions);
+
+  // For a command that the cluster version may rule out.
+  RequestPtr for_version(const Session& session, Args args, Instant arrived);
+
+ private:
+  bool is_current(Instant arrived) const;
+  // Otherwise, it arranges for the connection to be woken.
+  bool has_caught_up(ConnId conn, Instant arrived);
+
+  Runtime& runtime_;
+  ClusterModule& cluster_;
+  const Partitions& partitions_;
+  CommandGate gate_;
+};
+
+}  // namespace kvorum::node
