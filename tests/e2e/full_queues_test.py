@@ -85,6 +85,11 @@ class Sidekiq(FullQueue):
     def test_runs_the_jobs_that_become_due(self):
         self.check_while_full("full_sidekiq.rb", self.running, SCHEDULED_JOBS="5")
 
+    def test_stops_scheduling_jobs_at_the_limit(self):
+        self.cluster.ask(1, "RPUSH", "queue:other", "job")  # a list gives the database its reserve
+        self.fill("full_sidekiq.rb", 256 * KB, SCHEDULED_JOBS="10000")
+        self.assertEqual(self.cluster.ask(1, "ZADD", "retry", 1, "x" * 20 * KB), 1)
+
 
 class Celery(FullQueue):
     running = ("HLEN", "unacked")

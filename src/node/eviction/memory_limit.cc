@@ -312,7 +312,7 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
                               pool.id() != kSharedPool && !KVORUM_MUTANT(kNoQueueReserve);
   auto needed = pushes_due_job ? std::optional(PendingWrites::most_stored_by(write.args))
                                : write.reserve_needed();
-  // A producer may be scheduling a job. It leaves 1% of the limit for the pushes of due jobs.
+  // Jobs that wait in a sorted set leave 1% of the limit for the pushes of those that are due.
   if (needed && write.spec.group == cmd::Group::kZset && !write.is_once) {
     *needed += pool.bytes() / 100;
   }

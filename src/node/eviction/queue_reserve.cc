@@ -15,8 +15,16 @@ bool is_bookkeeping_group(cmd::Group group) {
   return group == cmd::Group::kHash || group == cmd::Group::kSet || group == cmd::Group::kZset;
 }
 
-bool is_bookkeeping(const CommandSpec& spec) {
-  return is_bookkeeping_group(spec.group) && spec.behavior.growth == cmd::Growth::kArguments;
+// Sidekiq's producers schedule a job with the same command that its workers use for a retry. Only
+// the key differs, which may have a namespace. `args` follow the command's name.
+bool schedules_job(const CommandSpec& spec, Args args) {
+  return spec.name == "zadd" && !args.empty() &&
+         (args[0] == "schedule" || args[0].ends_with(":schedule"));
+}
+
+bool is_bookkeeping(const CommandSpec& spec, Args args) {
+  return is_bookkeeping_group(spec.group) && spec.behavior.growth == cmd::Growth::kArguments &&
+         !schedules_job(spec, args);
 }
 
 Args arguments_of(const Command& command) { return {command.args.data(), command.args.size()}; }
@@ -31,7 +39,7 @@ std::optional<std::uint64_t> reserve_needed(const CommandSpec& spec, Args args) 
   };
   const bool takes_lock =
       spec.name == "set" && has_option("NX") && (has_option("EX") || has_option("PX"));
-  return takes_lock || is_bookkeeping(spec)
+  return takes_lock || is_bookkeeping(spec, args.subspan(1))
              ? std::optional(PendingWrites::most_stored_by(args.subspan(1)))
              : std::nullopt;
 }
@@ -45,7 +53,7 @@ std::optional<std::uint64_t> reserve_needed(const Command& command) {
   }
   const bool takes_lock =
       command.op == Op::kSet && command.has(kIfAbsent) && command.has(kRelativeTtl);
-  return takes_lock || is_bookkeeping(cmd::spec_of(command))
+  return takes_lock || is_bookkeeping(cmd::spec_of(command), arguments_of(command))
              ? std::optional(PendingWrites::most_stored_by(arguments_of(command)))
              : std::nullopt;
 }
@@ -64,7 +72,7 @@ std::optional<std::uint64_t> reserve_needed_by_transaction(ByteView commands) {
         if (!spec.has(cmd::kDenyOom) || spec.behavior.growth == cmd::Growth::kMove) {
           return true;
         }
-        pushes = pushes || is_list;
+        pushes = pushes || is_list || schedules_job(spec, arguments_of(one));
         bytes += PendingWrites::most_stored_by(arguments_of(one));
         return is_script(one) || spec.behavior.growth == cmd::Growth::kArguments;
       });

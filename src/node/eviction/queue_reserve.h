@@ -1,8 +1,8 @@
 // Which commands and transactions may use the reserve of a keyspace that holds a queue: the room
-// between its own limit and the ceiling. A producer pushes onto a list. A worker registers itself,
-// takes locks and records its jobs, also before its first pop and on other connections, so the
-// rules look at the commands. Only the push of a scheduled job depends on its connection. The rules
-// for scripts are in kv/evaluation/script_growth.h.
+// between its own limit and the ceiling. A producer pushes onto a list, or adds to a schedule. A
+// worker registers itself, takes locks and records its jobs, also before its first pop and on other
+// connections, so the rules look at the commands. Only the push of a due job depends on its
+// connection. The rules for scripts are in kv/evaluation/script_growth.h.
 #pragma once
 
 #include <chrono>

@@ -353,6 +353,25 @@ TEST_F(KeyspaceLimits, ScheduledJobsLeaveRoomForThePushOfADueOne) {
   EXPECT_EQ(poller.ask("LPUSH jobs " + job), "2");
 }
 
+TEST_F(KeyspaceLimits, SidekiqsProducersLeaveTheReserveToItsRetries) {
+  start_with(4);
+  alter("db1 replicas=3");
+  ASSERT_EQ(in("db1").packet({"RPUSH jobs a", "ZADD schedule 1 first"}).back(), "1");
+  fill(in("db1"), 20);
+  alter("db1 maxmemory=20000");
+  for (const auto at : nodes) {
+    auto one = in("db1", at);
+    for (const std::string prefix : {"", "app:"}) {
+      const auto schedule = fmt::format("ZADD {}schedule 1 job{}", prefix, at);
+      EXPECT_THAT(one.ask(schedule), StartsWith("-OOM")) << at;
+      EXPECT_THAT(one.packet({"MULTI", schedule, "EXEC"}).back(),
+                  AllOf(StartsWith("-EXECABORT"), HasSubstr("OOM")))
+          << at;
+      EXPECT_EQ(one.ask(fmt::format("ZADD {}retry 1 job{}", prefix, at)), "1");
+    }
+  }
+}
+
 TEST_F(KeyspaceLimits, AHostHoldsAWriteAgainAfterAnEarlierOneHasTimedOut) {
   start_with(4);
   alter("db1 replicas=3");
