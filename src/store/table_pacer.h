@@ -14,15 +14,17 @@ namespace kvorum::store {
 
 class TablePacer {
  public:
+  using Clock = std::chrono::steady_clock;
+
   // Bulk work runs at full speed unless the log was written recently.
-  void on_log_write() { log_written_ = Clock::now(); }
+  void on_log_write(Clock::time_point now = Clock::now()) { log_written_ = now; }
   enum class Work : std::uint8_t { kCheckpoint, kFlush, kCompaction, kDeletion };
   static constexpr int kUsualSleep = 3;
   // The multiple for that kind of work. It is lowered while the work falls behind.
   void set_sleep(Work work, int multiple) { sleep_[static_cast<std::size_t>(work)] = multiple; }
 
   // 0 if the work runs at full speed now.
-  int sleep_of(Work work) const;
+  int sleep_of(Work work, Clock::time_point now = Clock::now()) const;
   void pause(Work work) const;
 
   // For std::sort(): `less` with pauses. `count` must outlive the result.
@@ -38,8 +40,6 @@ class TablePacer {
   }
 
  private:
-  using Clock = std::chrono::steady_clock;
-
   std::atomic<Clock::time_point> log_written_ = Clock::time_point();
   std::array<std::atomic<int>, 4> sleep_{kUsualSleep, kUsualSleep, kUsualSleep, kUsualSleep};
 };
