@@ -1,5 +1,5 @@
-// What rules say about CLUSTER and ASKING. Only the Cluster port has these commands, so they are
-// not in the catalog.
+// How ACL rules apply to CLUSTER and ASKING, which only the Cluster port has and the catalog omits,
+// and to KV.MEMBERS ADDRESSES, with which `kvorum cli` discovers the nodes on any port.
 #pragma once
 
 #include <cstdint>

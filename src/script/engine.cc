@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/work.h"
 #include "script/api.h"
-#include "script/cluster_flag.h"
 #include "script/launcher.h"
 #include "script/lib/sandbox.h"
 #include "script/load_globals.h"

@@ -61,8 +61,9 @@ struct Outcome {
 Outcome run(const Script& script, std::size_t memory_limit, Host& host, ReplyWriter& reply);
 // Compiles a script. Returns the error, or an empty string.
 Bytes check(ByteView id, ByteView text);
-// Whether the script's first line has the flag no-writes.
+// Whether the script's first line has the flag no-writes, or no-cluster.
 bool declares_no_writes(ByteView text);
+bool declares_no_cluster(ByteView text);
 
 struct Function {
   Bytes name;

@@ -35,6 +35,7 @@ class CommandBuilder {
   // keyspace, the permissions of its caller, and its text if the partition may lack that.
   // `routed` is its request, unless it is a part of another command.
   void complete(Session& session, Command& command, Request* routed = nullptr);
+  const ScriptSharing& scripts() const { return scripts_; }
   // Attaches this node's limits for memory and values, so that all replicas apply the same ones.
   void limit(Command& command) const;
 

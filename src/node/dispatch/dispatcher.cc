@@ -166,7 +166,8 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
     }
   }
   if (session.transaction.is_open() && !controls) {
-    return admit_queued(session, call, pending);
+    return waits_for_script(session, call, pending) ? Result<void>()
+                                                    : admit_queued(session, call, pending);
   }
   if (!session.client.monitors && !PubSubHooks::intercepts_all(session)) {
     Command command;
@@ -178,7 +179,19 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
     }
   }
   deps_.batch.end();
-  return admit_command(session, call, pending);
+  return waits_for_script(session, call, pending) ? Result<void>()
+                                                  : admit_command(session, call, pending);
+}
+
+bool Dispatcher::waits_for_script(Session& session, const Invocation& call, Pending& pending) {
+  auto gate = session.door == Door::kCluster
+                  ? deps_.metadata_wait.for_script(session, call, pending.arrived)
+                  : nullptr;
+  if (gate == nullptr) {
+    return false;
+  }
+  hold(session, call, std::move(gate), pending);
+  return true;
 }
 
 Result<void> Dispatcher::admit_port_command(Session& session, Args args, RequestPtr request,
@@ -359,7 +372,10 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command,
     pending.charge.set(std::max(pending.charge.bytes(), request_bytes(command)));
   }
   pending.is_once = is_once(command.op);
-  pending.setting = command.op == Op::kWatch;
+  // A library that is replaced can change the flags of the functions that are called behind it.
+  pending.setting = command.op == Op::kWatch ||
+                    (session.door == Door::kCluster && command.op == Op::kLoadLibrary &&
+                     (*request)->kind == Request::Kind::kMetadataChange);
   session.settings += pending.setting ? 1 : 0;
   submit(session, command, std::move(*request), pending);
   return {};

@@ -79,6 +79,8 @@ class Dispatcher {
  private:
   // Queues `gate` in the command's place. The connection's later commands wait behind it.
   void hold(Session& session, const Invocation& call, RequestPtr gate, Pending& pending);
+  // Holds a call on the Cluster port if this node may be about to get its script.
+  bool waits_for_script(Session& session, const Invocation& call, Pending& pending);
   void refuse_request(Session& session, const Invocation& call, Error error, bool is_exec,
                       Pending& pending);
   void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);

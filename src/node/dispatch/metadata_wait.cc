@@ -4,10 +4,12 @@
 
 namespace kvorum::node {
 
-MetadataWait::MetadataWait(Runtime& runtime, ClusterModule& cluster, const Partitions& partitions)
+MetadataWait::MetadataWait(Runtime& runtime, ClusterModule& cluster, const Partitions& partitions,
+                           const ScriptSharing& scripts)
     : runtime_(runtime),
       cluster_(cluster),
       partitions_(partitions),
+      scripts_(scripts),
       gate_(
           runtime, {},
           Error{ErrorCode::kTimeout, "reading the cluster's metadata timed out; nothing was done"},
@@ -20,6 +22,30 @@ RequestPtr MetadataWait::for_version(const Session& session, Args args, Instant 
   return gate_.hold(
       args, [this] { return cluster_.health.no_leader(); },
       [this, conn = session.id, arrived] { return !has_caught_up(conn, arrived); });
+}
+
+RequestPtr MetadataWait::for_script(const Session& session, const Invocation& call,
+                                    Instant arrived) {
+  const auto [args, spec] = call.innermost();
+  if (spec == nullptr || !spec->has(cmd::kRunsScript) || !spec->accepts(args.size()) ||
+      session.login.user == nullptr) {
+    return nullptr;
+  }
+  const ByteView command = spec->name;
+  const bool is_function = command.starts_with("fcall");
+  if ((!is_function && !command.starts_with("evalsha")) || scripts_.knows(args[1], is_function)) {
+    return nullptr;
+  }
+  // Without a leader, the client gets NOSCRIPT at once, and can send the text.
+  const auto needs_round = [this, arrived] {
+    return partitions_.group0().raft().leader() != NodeId() && !is_current(arrived);
+  };
+  if (session.queue.empty() && !needs_round()) {
+    return nullptr;
+  }
+  return gate_.hold(call.args(), {}, [this, needs_round, conn = session.id, arrived] {
+    return needs_round() && !has_caught_up(conn, arrived);
+  });
 }
 
 bool MetadataWait::is_current(Instant arrived) const {

@@ -7,6 +7,7 @@
 #include "node/commands/prefixes.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
+#include "node/scripts/sharing.h"
 #include "node/session/command_gate.h"
 #include "node/session/session.h"
 
@@ -15,10 +16,14 @@ namespace kvorum::node {
 // Each function returns the request that holds the command, or null if it need not wait.
 class MetadataWait {
  public:
-  MetadataWait(Runtime& runtime, ClusterModule& cluster, const Partitions& partitions);
+  MetadataWait(Runtime& runtime, ClusterModule& cluster, const Partitions& partitions,
+               const ScriptSharing& scripts);
 
   // For a command that the cluster version may rule out.
   RequestPtr for_version(const Session& session, Args args, Instant arrived);
+  // For any command on the Cluster port, which has to know a script's flags (scripts/no_cluster.h).
+  // A call of an unknown script also waits for the earlier commands of its connection.
+  RequestPtr for_script(const Session& session, const Invocation& call, Instant arrived);
 
  private:
   bool is_current(Instant arrived) const;
@@ -28,6 +33,7 @@ class MetadataWait {
   Runtime& runtime_;
   ClusterModule& cluster_;
   const Partitions& partitions_;
+  const ScriptSharing& scripts_;
   CommandGate gate_;
 };
 

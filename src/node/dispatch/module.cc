@@ -36,7 +36,7 @@ DispatchModule::DispatchModule(const Deps& deps)
                deps.scripts.sharing, deps.sampler}),
       monitor(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),
       batch(deps.runtime, deps.cluster.version, deps.cluster.value_limit),
-      metadata_wait(deps.runtime, deps.cluster, deps.partitions),
+      metadata_wait(deps.runtime, deps.cluster, deps.partitions, deps.scripts.sharing),
       dispatcher({deps.sessions,
                   deps.pipeline,
                   deps.handlers,

@@ -310,6 +310,7 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
                     "a transaction is limited to one keyspace: use FLUSHDB to empty it");
       }
       if (parsed.command.op == Op::kLoadScript && version_.allows(kQueuedScriptLoadSince)) {
+        builder_.scripts().note_queued_text(session, parsed.command.args[0]);
         auto load = load_only(parsed.command.args[0]);
         builder_.limit(load);
         return load;

@@ -7,10 +7,24 @@
 #include "model/calls.h"
 #include "model/transaction.h"
 #include "node/scripts/sources.h"
-#include "script/cluster_flag.h"
+#include "script/script.h"
 
 namespace kvorum::node {
 namespace {
+
+// Null if there is none.
+const script::Function* find_function(ByteView target, const kv::Scripts& catalog) {
+  const auto name = catalog.resolve_function(target) != nullptr
+                        ? Bytes(target)
+                        : catalog.resolve_function_name(target);
+  const auto* const library = catalog.resolve_function(name);
+  if (library == nullptr) {
+    return nullptr;
+  }
+  const auto& functions = library->content.functions;
+  const auto found = std::ranges::find(functions, name, &script::Function::name);
+  return found != functions.end() ? &*found : nullptr;
+}
 
 bool has_no_cluster_flag(const Command& call, ScriptCache& cache, const kv::Scripts& catalog) {
   const auto target = call.args[0];
@@ -21,17 +35,15 @@ bool has_no_cluster_flag(const Command& call, ScriptCache& cache, const kv::Scri
     const auto text = cache.find(lower(target));
     return text != nullptr && script::declares_no_cluster(*text);
   }
-  const auto name = catalog.resolve_function(target) != nullptr
-                        ? Bytes(target)
-                        : catalog.resolve_function_name(target);
-  const auto* const library = catalog.resolve_function(name);
-  return library != nullptr &&
-         std::ranges::any_of(library->content.functions, [&name](const script::Function& one) {
-           return one.name == name && one.has("no-cluster");
-         });
+  const auto* const function = find_function(target, catalog);
+  return function != nullptr && function->has("no-cluster");
 }
 
 }  // namespace
+
+bool knows_script(ByteView name, bool is_function, ScriptCache& cache, const kv::Scripts& catalog) {
+  return is_function ? find_function(name, catalog) != nullptr : cache.find(lower(name)) != nullptr;
+}
 
 Result<void> check_no_cluster_flag(const Command& command, ScriptCache& cache,
                                    const kv::Scripts& catalog) {

@@ -1,4 +1,6 @@
-// The Cluster port refuses scripts and functions that have the flag no-cluster.
+// The Cluster port refuses scripts and functions that have the flag no-cluster. Log entries do not
+// name the port, so the client's node checks it. A call of a script that this node does not know
+// first waits for it (dispatch/metadata_wait.h), and otherwise finds none (sharing.h).
 #pragma once
 
 #include "base/error.h"
@@ -8,8 +10,10 @@
 
 namespace kvorum::node {
 
-// Also checks the commands inside a transaction or KV.ONCE. It passes a SHA-1 or a function that
-// this node does not know.
+// `name` is a SHA-1, or that of a function.
+bool knows_script(ByteView name, bool is_function, ScriptCache& cache, const kv::Scripts& catalog);
+
+// Also checks the commands inside a transaction or KV.ONCE.
 Result<void> check_no_cluster_flag(const Command& command, ScriptCache& cache,
                                    const kv::Scripts& catalog);
 

@@ -9,10 +9,13 @@
 #include "base/sha1.h"
 #include "kv/legacy/rules.h"
 #include "node/ordered/partition.h"
+#include "node/scripts/no_cluster.h"
 #include "node/scripts/sources.h"
 
 namespace kvorum::node {
 namespace {
+
+constexpr ByteView kNameOfNoScript = "-";  // neither a SHA-1 nor a valid name of a function
 
 // A partition caches the text of every EVAL that it logs, even if the script fails.
 class ScriptDelivery final : public ReplyProbe {
@@ -60,6 +63,13 @@ bool may_flush_scripts(const Session& session) {
 
 void ScriptSharing::prepare(Session& session, const Keyspace& keyspace, Command& script,
                             Request* routed) const {
+  if (has_script_text(script)) {
+    note_queued_text(session, script.args[0]);
+  } else if (session.door == Door::kCluster && !knows(script.args[0], calls_function(script))) {
+    // Another client could load it before the call runs, and nothing would check its flags.
+    script.args[0] = kNameOfNoScript;
+    return;
+  }
   if (keyspace.leaderless() || calls_function(script)) {
     return;
   }
@@ -82,6 +92,17 @@ void ScriptSharing::prepare(Session& session, const Keyspace& keyspace, Command&
   if (may_need_text(script, target, slot || has_all)) {
     send_once(session, script, target, slot.has_value(), routed);
   }
+}
+
+void ScriptSharing::note_queued_text(const Session& session, ByteView text) const {
+  if (session.door == Door::kCluster && session.transaction.is_open() &&
+      text.size() <= kv::Scripts::kLongest) {
+    cache_.keep(sha1_hex(text), text);
+  }
+}
+
+bool ScriptSharing::knows(ByteView name, bool is_function) const {
+  return knows_script(name, is_function, cache_, partitions_.machine().scripts());
 }
 
 void ScriptSharing::prepare_redirected(const Session& session, Command& script,

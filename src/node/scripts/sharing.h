@@ -18,6 +18,10 @@ class ScriptSharing {
   // `routed` is the script's request, or null inside a transaction or KV.ONCE. The script may
   // borrow its text until the next call, or until an entry is applied.
   void prepare(Session& session, const Keyspace& keyspace, Command& script, Request* routed) const;
+  // Lets the Cluster port check the flags of a script that a transaction loads and then calls.
+  void note_queued_text(const Session& session, ByteView text) const;
+  // Whether this node has the script with this SHA-1, or the function.
+  bool knows(ByteView name, bool is_function) const;
   // For any command that is routed again, to this partition.
   void prepare_redirected(const Session& session, Command& script, PartitionId target) const;
 

@@ -116,6 +116,49 @@ TEST_F(ClusterPortTest, OnlyThisPortRefusesScriptsWithTheFlagNoCluster) {
   EXPECT_THAT(cluster->replies(1, conn).back(), HasSubstr(sha1_hex(text)));
 }
 
+TEST_F(ClusterPortTest, TheFlagNoClusterAppliesToAScriptThatIsStillOnItsWay) {
+  start({1});
+  using Lines = std::vector<std::vector<std::string>>;
+  const auto last_reply = [this](std::uint32_t at, const Lines& lines) {
+    const auto conn = cluster->connect(at, Door::kCluster);
+    for (const auto& args : lines) {
+      cluster->send(at, conn, args);
+    }
+    const auto& replies = cluster->replies(at, conn);
+    return cluster->run_until([&] { return replies.size() == lines.size(); }) ? replies.back()
+                                                                              : "no reply";
+  };
+  const auto text = [](int id) { return fmt::format("#!lua flags=no-cluster\nreturn {}", id); };
+  const auto library = [](ByteView flags) {
+    return fmt::format(
+        "#!lua name=l\nredis.register_function{{function_name='f', "
+        "callback=function() return 1 end, flags={{{}}}}}",
+        flags);
+  };
+  const auto is_refused = HasSubstr("'no-cluster' flag is set");
+  EXPECT_THAT(last_reply(1, {{"SCRIPT", "LOAD", text(1)}, {"EVALSHA", sha1_hex(text(1)), "0"}}),
+              is_refused);
+  EXPECT_THAT(
+      last_reply(
+          1,
+          {{"MULTI"}, {"SCRIPT", "LOAD", text(2)}, {"EVALSHA", sha1_hex(text(2)), "0"}, {"EXEC"}}),
+      is_refused);
+  EXPECT_EQ(last_reply(1, {{"FUNCTION", "LOAD", library("")}, {"FCALL", "f", "0"}}), "1");
+  EXPECT_THAT(last_reply(1, {{"FUNCTION", "LOAD", "REPLACE", library("'no-cluster'")},
+                             {"FCALL", "f", "0"}}),
+              is_refused);
+  EXPECT_EQ(last_reply(1, {{"SCRIPT", "LOAD", "return 3"}, {"EVALSHA", sha1_hex("return 3"), "0"}}),
+            "3");
+  EXPECT_THAT(last_reply(1, {{"EVALSHA", sha1_hex("return 4"), "0"}}), StartsWith("-NOSCRIPT"));
+  EXPECT_EQ(last_reply(1, {{"FCALL", "g", "0"}}), "-ERR Function not found");
+
+  // Another client loads it between the call and its EXEC.
+  auto one = client(1);
+  one.packet({"MULTI", fmt::format("EVALSHA {} 0", sha1_hex("return(5)"))});
+  ASSERT_THAT(cluster->ask(1, "SCRIPT LOAD return(5)"), HasSubstr(sha1_hex("return(5)")));
+  EXPECT_THAT(one.ask("EXEC"), HasSubstr("NOSCRIPT"));
+}
+
 TEST_F(ClusterPortTest, RefusesBadInput) {
   start({1, 1, 2, 1});
   auto one = client(1);
