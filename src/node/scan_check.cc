@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/checksum.h"
+
 namespace kvorum::node {
 
 Result<void> ScanCheck::verify_records() const {
@@ -15,6 +17,20 @@ Result<void> ScanCheck::verify_export() const {
 
 Result<void> ScanCheck::verdict(bool matches) const {
   return matches ? Result<void>() : tl::unexpected(digest_mismatch(partition_));
+}
+
+void RepeatedScan::add_record(ByteView key, ByteView value) { sum_ += joined_checksum(key, value); }
+
+Result<void> RepeatedScan::verify(const store::Store& store, PartitionId partition,
+                                  Generation generation) const {
+  RepeatedScan second;
+  const auto rows = store.rows(partition, generation);
+  for (; rows->valid(); rows->next()) {
+    second.add_record(rows->key(), rows->value());
+  }
+  return rows->status().and_then([&] {
+    return second.sum_ == sum_ ? Result<void>() : tl::unexpected(digest_mismatch(partition));
+  });
 }
 
 Error digest_mismatch(PartitionId partition) {

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/ids.h"
 #include "kv/storage/stored_digest.h"
+#include "store/store.h"
 
 namespace kvorum::node {
 
@@ -42,6 +43,19 @@ class ScanCheck {
   kv::StoredDigest records_;
   bool is_well_formed_ = true;
   std::uint64_t exported_digest_ = 0;
+};
+
+// For a start that finds no stored digest, and would go on to store that of whatever it has read.
+// A second scan must return the same records. The store finds lasting damage when it opens.
+class RepeatedScan {
+ public:
+  // For each record of the first scan.
+  void add_record(ByteView key, ByteView value);
+  Result<void> verify(const store::Store& store, PartitionId partition,
+                      Generation generation) const;
+
+ private:
+  std::uint64_t sum_ = 0;
 };
 
 // The error for stored records that are fewer or other than those written.

@@ -48,15 +48,24 @@ Result<void> visit_log(const store::Store& store, PartitionId partition,
 
 // Calls on_visited(0) after the records, and then on_visited(index) after each log entry.
 Result<void> visit_in_steps(const store::Store& store, PartitionId partition, Generation generation,
-                            const RowVisit& visit, const std::function<void(Index)>& on_visited) {
+                            bool repeats_scan, const RowVisit& visit,
+                            const std::function<void(Index)>& on_visited) {
   const auto rows = store.all_rows(partition, generation);
+  RepeatedScan scan;
   for (; rows->valid(); rows->next()) {
+    if (repeats_scan) {
+      scan.add_record(rows->key(), rows->value());
+    }
     if (!visit(rows->key(), rows->value(), true)) {
       return fail(ErrorCode::kCorrupt, "a record of partition {} is damaged", partition.value());
     }
   }
   if (const auto status = rows->status(); !status) {
     return status;
+  }
+  if (auto same = repeats_scan ? scan.verify(store, partition, generation) : Result<void>();
+      !same) {
+    return same;
   }
   on_visited(Index());
   dynamo::RowList list;
@@ -78,7 +87,7 @@ Result<void> visit_in_steps(const store::Store& store, PartitionId partition, Ge
 
 Result<void> visit_rows(const store::Store& store, PartitionId partition, Generation generation,
                         const RowVisit& visit) {
-  return visit_in_steps(store, partition, generation, visit, [](Index) {});
+  return visit_in_steps(store, partition, generation, false, visit, [](Index) {});
 }
 
 Result<void> Journal::open(const store::Store& store, PartitionId partition, Generation generation,
@@ -122,7 +131,8 @@ Result<void> Journal::open(const store::Store& store, PartitionId partition, Gen
       matches = matches || table->digest() == expected->digest;
     }
   };
-  const auto loaded = noted ? visit_in_steps(store, partition, generation, load, compare) : noted;
+  const auto loaded =
+      noted ? visit_in_steps(store, partition, generation, !is_checked, load, compare) : noted;
   if (log.has_data && !is_checked) {
     needs_digest_.insert(partition);
   }

@@ -194,6 +194,22 @@ TEST(Journal, AStartNoticesAMissingRecordAlsoInDataOfAnEarlierVersion) {
   }
 }
 
+TEST(Journal, AStartWithoutADigestNoticesARecordThatOnlyOneScanReturns) {
+  World world(1 << 20, false);
+  world.put("key", "value");
+  world.write();
+  world.hurry();
+  const auto opened = Journal(1 << 20).open(
+      *world.store, kPartition, world.generation,
+      [&world](ByteView key, ByteView, bool) {
+        world.lose_record(Bytes(key));
+        return true;
+      },
+      nullptr);
+  ASSERT_FALSE(opened);
+  EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
+}
+
 TEST(Journal, ACheckpointAheadOfTheLogRaisesNoFalseAlarm) {
   World world(1 << 20);
   world.put("logged", "old");

@@ -28,7 +28,11 @@ Result<void> load_checkpoint(const store::Store& store, const kv::Options& optio
     }
     restored.base.config = restored.config;
     auto rows = store.all_rows(state.id, record->generation);
+    RepeatedScan scan;
     for (; rows->valid(); rows->next()) {
+      if (!record->digest) {
+        scan.add_record(rows->key(), rows->value());
+      }
       const bool cold = state.machine->memory_bytes() >= room;
       if (!state.machine->load_row(rows->key(), rows->value(), cold)) {
         return fail(ErrorCode::kCorrupt, "a record of partition {} is damaged", state.id.value());
@@ -36,6 +40,11 @@ Result<void> load_checkpoint(const store::Store& store, const kv::Options& optio
     }
     if (auto status = rows->status(); !status) {
       return status;
+    }
+    if (auto same =
+            record->digest ? Result<void>() : scan.verify(store, state.id, record->generation);
+        !same) {
+      return same;
     }
     if (!state.machine->load_record(*record)) {
       return fail(ErrorCode::kCorrupt, "partition {} has a missing or surplus record",

@@ -1,6 +1,7 @@
 // Records that vanish from the disk without an error, at each cluster version.
 #include <gmock/gmock.h>
 
+#include "node/ordered/applied_state.h"
 #include "node/tests/test_cluster.h"
 #include "node/version.h"
 
@@ -11,6 +12,49 @@ using testing::HasSubstr;
 using testing::Not;
 
 constexpr PartitionId kData{1};
+
+// The scan of a start skips a record, and reports no error.
+struct SkippingStore final : store::Store {
+  explicit SkippingStore(Store& whole) : inner(whole) {}
+
+  std::unique_ptr<store::RowCursor> all_rows(PartitionId id, Generation generation) const override {
+    auto cursor = rows(id, generation);
+    cursor->next();
+    return cursor;
+  }
+
+  Result<void> write(const std::vector<const store::Batch*>& all) override {
+    return inner.write(all);
+  }
+  Result<bool> ingest(const store::Checkpoint& one) override { return inner.ingest(one); }
+  store::Space space() override { return inner.space(); }
+  Result<std::optional<Bytes>> record(ByteView name) const override { return inner.record(name); }
+  Result<std::vector<PartitionId>> partitions() const override { return inner.partitions(); }
+  Result<HardState> hard_state(PartitionId id) const override { return inner.hard_state(id); }
+  Result<store::LogExtent> log(PartitionId id) const override { return inner.log(id); }
+  Result<std::vector<Entry>> read_log(PartitionId id, Index from, Index to,
+                                      std::size_t bytes) const override {
+    return inner.read_log(id, from, to, bytes);
+  }
+  std::uint64_t log_bytes(PartitionId id, Index from, Index to) const override {
+    return inner.log_bytes(id, from, to);
+  }
+  Result<Term> term_at(PartitionId id, Index index) const override {
+    return inner.term_at(id, index);
+  }
+  Result<std::optional<Bytes>> partition_record(PartitionId id) const override {
+    return inner.partition_record(id);
+  }
+  std::unique_ptr<store::RowCursor> rows(PartitionId id, Generation generation) const override {
+    return inner.rows(id, generation);
+  }
+  Result<std::vector<std::optional<Bytes>>> find_rows(
+      PartitionId id, Generation generation, const std::vector<Bytes>& keys) const override {
+    return inner.find_rows(id, generation, keys);
+  }
+
+  Store& inner;
+};
 
 class StoredDigests : public testing::Test {
  protected:
@@ -99,6 +143,20 @@ TEST_P(AtEachVersion, ASenderWithAMissingRecordStopsBeforeItsSnapshotIsInstalled
   cluster_.heal();
   expect_stop();
   EXPECT_THAT(cluster_.node(2).notes, Not(HasSubstr("partition 1: installed a snapshot")));
+}
+
+TEST_P(AtEachVersion, AStartFailsIfItsScanSkipsARecord) {
+  cluster_.crash(1);
+  const kv::Options options;
+  const auto load = [&options](const store::Store& from) {
+    AppliedState state{kData};
+    raft::Restored restored;
+    return load_checkpoint(from, options, SIZE_MAX, state, restored);
+  };
+  const auto skipped = load(SkippingStore(store()));
+  ASSERT_FALSE(skipped);
+  EXPECT_EQ(skipped.error().code, ErrorCode::kCorrupt);
+  EXPECT_TRUE(load(store()));
 }
 
 TEST_P(AtEachVersion, ABackupWithAMissingRecordStopsTheNode) {
