@@ -1,5 +1,8 @@
 #include "app/trust.h"
 
+#include <filesystem>
+
+#include "app/files.h"
 #include "client/login.h"
 #include "net/tls.h"
 
@@ -38,6 +41,19 @@ net::TlsOptions tls_options(const ClusterConfig& config) {
   options.peer_secret_text = config.peer_secret_text;
   options.required = config.tls_required;
   return options;
+}
+
+std::string ca_file_for_clients(const ClusterConfig& config) {
+  if (config.tls.empty() || !config.tls_ca.empty()) {
+    return config.tls_ca;
+  }
+  // The nodes' file has the CA's certificate too, but also their private key. `kvorum init` writes
+  // the certificate alone next to it.
+  const auto alone = std::filesystem::path(config.tls).replace_filename("authority.pem").string();
+  const auto ca = read_file(alone).value_or("");
+  const bool is_theirs =
+      !ca.empty() && read_file(config.tls).value_or("").find(ca) != std::string::npos;
+  return is_theirs ? alone : config.tls;
 }
 
 void trust_nodes(const ClusterConfig& config) {

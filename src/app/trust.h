@@ -15,6 +15,9 @@ namespace kvorum::app {
 
 net::TlsOptions tls_options(const ClusterConfig& config);
 
+// The file with which users should verify the nodes; empty without TLS.
+std::string ca_file_for_clients(const ClusterConfig& config);
+
 // These choose the files for this process's client connections. The first choice stands, and
 // KVORUM_CACERT precedes all of them.
 

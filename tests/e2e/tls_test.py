@@ -42,7 +42,7 @@ class Closed(Cluster):
             text = text.replace("prove = false", "prove = true")
         with open(path, "w", encoding="utf-8") as file:
             file.write(text)
-        run("cluster", "start", "--data", self.data, "--detach")
+        self.summary = run("cluster", "start", "--data", self.data, "--detach").stdout
 
     def file(self, name):
         return os.path.join(self.data, name)
@@ -71,6 +71,13 @@ class TlsTest(unittest.TestCase):
              "--cacert", cluster.file("authority.pem"), *args],
             capture_output=True, text=True, timeout=20, check=False)
         return done.stdout.strip() + done.stderr.strip()
+
+    def test_hints_name_the_ca_and_not_the_file_with_the_nodes_key(self):
+        cluster = self.start()
+        restarted = run("cluster", "restart", 2, "--data", cluster.data).stdout
+        for hint in (cluster.summary, restarted):
+            self.assertRegex(hint, r"--tls --cacert \S*/authority\.pem")
+            self.assertNotIn("nodes.pem", hint)
 
     def test_the_shell_fails_over_from_one_address(self):
         cluster = self.start()

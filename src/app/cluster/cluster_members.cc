@@ -8,6 +8,7 @@
 #include "app/cluster/cluster_run.h"
 #include "app/cluster/cluster_zones.h"
 #include "app/members/admin.h"
+#include "app/trust.h"
 #include "app/verbs.h"
 
 namespace kvorum::app {
@@ -83,8 +84,7 @@ Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin
     const auto zones = dir.zones();
     fmt::print("node {} has joined{}: redis-cli {}{}\n", id.value(),
                zones.contains(id) ? " zone " + zones.at(id) : "",
-               address_flags(node->host, node->resp_port),
-               tls_flags(config.tls_ca.empty() ? config.tls : config.tls_ca));
+               address_flags(node->host, node->resp_port), tls_flags(ca_file_for_clients(config)));
   });
 }
 

@@ -12,6 +12,7 @@
 #include "app/cluster/cluster_links.h"
 #include "app/cluster/cluster_run.h"
 #include "app/members/admin.h"
+#include "app/trust.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "node/cluster/forming.h"
@@ -157,12 +158,13 @@ int cluster_restart(const std::string& data, const std::string& word) {
   if (!nodes) {
     return report(nodes.error());
   }
+  const auto tls = tls_flags(dir.config().map(ca_file_for_clients).value_or(""));
   for (const auto& node : *nodes) {
     if (const auto restarted = restart_node(dir, node); !restarted) {
       return complain(kFailed, restarted.error().detail);
     }
-    fmt::print("node {} is running: redis-cli {}\n", node.id.value(),
-               address_flags(node.host, node.resp_port));
+    fmt::print("node {} is running: redis-cli {}{}\n", node.id.value(),
+               address_flags(node.host, node.resp_port), tls);
   }
   return kOk;
 }

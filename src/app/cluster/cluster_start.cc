@@ -18,6 +18,7 @@
 #include "app/cluster/log_follower.h"
 #include "app/draw.h"
 #include "app/members/admin.h"
+#include "app/trust.h"
 #include "app/verbs.h"
 #include "base/address.h"
 #include "client/login.h"
@@ -158,8 +159,7 @@ Result<void> set_session_policy(const NodeConfig& node) {
 void print_summary(const ClusterDir& dir, const ClusterConfig& config,
                    const StartOptions& options) {
   const auto first = address_flags(config.nodes[0].host, config.nodes[0].resp_port);
-  // The file has the authority's certificate, too.
-  const auto tls = tls_flags(config.tls_ca.empty() ? config.tls : config.tls_ca);
+  const auto tls = tls_flags(ca_file_for_clients(config));
   const auto program = program_word();
   const auto data = data_flag(dir.shown());
   fmt::print("{} node{} of cluster {:016x} serve{}; data and logs in {}\n", config.nodes.size(),
