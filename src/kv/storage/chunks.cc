@@ -35,6 +35,16 @@ void splice(Bytes& bytes, std::size_t begin, std::size_t end, ByteView piece) {
   bytes = std::move(made);
 }
 
+// A long stream will fill its last chunk, so this makes room for all such elements that fit.
+void append_to_last_chunk(Bytes& bytes, ByteView element, std::size_t most) {
+  if (bytes.size() + element.size() > bytes.capacity()) {
+    Bytes made;
+    made.reserve(most - (most - bytes.size()) % element.size());
+    bytes = std::move(made.append(bytes));
+  }
+  bytes.append(element);
+}
+
 [[gnu::noinline]] void copy_shared_node(Chunks::Branch& branch) {
   branch.node = new Chunks::Node(*branch.node);
 }
@@ -185,7 +195,10 @@ void Chunks::push(ByteView element, bool front) {
   for (auto height = height_; height > 0; --height) {
     chunk = outermost(chunk->node->branches);
   }
-  if (!chunk->dirty || chunk->sums.bytes + element.size() > room_->most || !is_sequence(type_)) {
+  // Appending to a sorted map changes no ForkIndex, and its chunks have no ChunkIndex.
+  const bool is_append = !front && has_stream_layout(type_);
+  if (!chunk->dirty || chunk->sums.bytes + element.size() > room_->most ||
+      !(is_append || is_sequence(type_))) {
     return insert(front ? 0 : size(), element);
   }
   auto added = sums_of_element(element);
@@ -206,6 +219,12 @@ void Chunks::push(ByteView element, bool front) {
   add_to(branch->sums);
   branch->used = true;
   auto& bytes = own(*branch).bytes;
+  if (is_append) {
+    work::charge(work::kKeyChangeNs);
+    if (height_ > 0) {
+      return append_to_last_chunk(bytes, element, room_->most);
+    }
+  }
   const auto offset = front ? 0 : bytes.size();
   splice(bytes, offset, offset, element);
 }

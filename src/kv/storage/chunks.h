@@ -168,7 +168,8 @@ class Chunks {
 
   // Puts packed elements in front of the one at `place`.
   void insert(std::uint64_t place, ByteView elements);
-  // These add one element to a list, without reading or hashing the others in its chunk.
+  // These add one element to a list, or to the end of a sorted map, without reading or hashing the
+  // others in its chunk.
   void push_front(ByteView element) { push(element, true); }
   void push_back(ByteView element) { push(element, false); }
   void erase(std::uint64_t place, std::uint64_t count);

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <bit>
+#include <boost/container/small_vector.hpp>
 #include <initializer_list>
 #include <iterator>
 
 #include "base/big_endian.h"
+#include "base/short_bytes.h"
 #include "kv/storage/sorted_chunks.h"
 
 namespace kvorum::kv {
@@ -26,23 +28,29 @@ enum class StreamRecord : char {
   kMessageByAge = 'T',       // ID, producer -> nothing
 };
 
-// Each number is its length and its significant bytes, so that bytes sort as the numbers do.
+std::size_t significant_bytes(std::uint64_t number) {
+  return static_cast<std::size_t>(71 - std::countl_zero(number)) / 8;
+}
+
+// Its length and its significant bytes, so that bytes sort as the numbers do. Returns the end.
+char* write_sortable(char* to, std::uint64_t number) {
+  auto length = significant_bytes(number);
+  *to++ = static_cast<char>(length);
+  while (length-- > 0) {
+    *to++ = static_cast<char>(number >> 8 * length);
+  }
+  return to;
+}
+
 Bytes sortable_numbers(std::initializer_list<std::uint64_t> numbers, ByteView prefix = {}) {
-  const auto length_of = [](std::uint64_t number) {
-    return static_cast<std::size_t>(71 - std::countl_zero(number)) / 8;
-  };
   auto size = prefix.size();
   for (const auto number : numbers) {
-    size += 1 + length_of(number);
+    size += 1 + significant_bytes(number);
   }
   Bytes out(size, '\0');
   char* to = std::copy(prefix.begin(), prefix.end(), out.data());
   for (const auto number : numbers) {
-    auto length = length_of(number);
-    *to++ = static_cast<char>(length);
-    while (length-- > 0) {
-      *to++ = static_cast<char>(number >> 8 * length);
-    }
+    to = write_sortable(to, number);
   }
   return out;
 }
@@ -114,20 +122,40 @@ PendingEntry decode_pending(StreamId id, ByteView value) {
   return {id, read_sortable(reader), read_sortable_time(reader), read_sortable(reader)};
 }
 
+// Writes what put_varint() appends, and returns the end.
+char* write_stream_varint(char* to, std::size_t value) {
+  for (; value >= 0x80; value >>= 7) {
+    *to++ = static_cast<char>(value | 0x80);
+  }
+  *to++ = static_cast<char>(value);
+  return to;
+}
+std::size_t stream_varint_bytes(std::size_t value) {
+  return value < 0x80 ? 1 : static_cast<std::size_t>(70 - std::countl_zero(value)) / 7;
+}
+
+std::size_t packed_fields_bytes(std::span<const ByteView> fields) {
+  auto size = stream_varint_bytes(fields.size());
+  for (const auto field : fields) {
+    size += stream_varint_bytes(field.size()) + field.size();
+  }
+  work::charge_bytes(size);
+  return size;
+}
+
+char* write_packed_fields(char* to, std::span<const ByteView> fields) {
+  to = write_stream_varint(to, fields.size());
+  for (const auto field : fields) {
+    to = copy_short(field, write_stream_varint(to, field.size()));
+  }
+  return to;
+}
+
 }  // namespace
 
 Bytes pack_fields(std::span<const ByteView> fields) {
-  std::size_t size = 1;
-  for (const auto field : fields) {
-    size += field.size() + 2;
-  }
-  work::charge_bytes(size);
-  Bytes packed;
-  packed.reserve(size);
-  put_varint(packed, fields.size());
-  for (const auto field : fields) {
-    put_bytes(packed, field);
-  }
+  Bytes packed(packed_fields_bytes(fields), '\0');
+  write_packed_fields(packed.data(), fields);
   return packed;
 }
 
@@ -285,6 +313,22 @@ std::optional<StreamId> Stream::find_message(MessageKey message) const {
 void StreamEditor::append(const StreamEntry& entry) {
   entries_.push_back(PackedElement(kSortedMapChunk, {entry_name(entry.id), entry.fields}).bytes());
   header_.last_id = header_.newest_id = entry.id;
+  ++header_.entries_added;
+}
+
+// Builds the element in one buffer, which is on the stack unless the entry is long.
+void StreamEditor::append(StreamId id, std::span<const ByteView> fields) {
+  constexpr std::size_t kStackBytes = 512;
+  const auto name_size = 2 + significant_bytes(id.ms) + significant_bytes(id.seq);
+  const auto size = packed_fields_bytes(fields);
+  boost::container::small_vector<char, kStackBytes> element(
+      1 + name_size + stream_varint_bytes(size) + size, boost::container::default_init);
+  work::charge_element(element.size());
+  auto* to = write_stream_varint(element.data(), name_size);
+  to = write_sortable(write_sortable(to, id.ms), id.seq);
+  write_packed_fields(write_stream_varint(to, size), fields);
+  entries_.push_back({element.data(), element.size()});
+  header_.last_id = header_.newest_id = id;
   ++header_.entries_added;
 }
 

@@ -127,8 +127,9 @@ class StreamEditor : public Stream {
   explicit StreamEditor(Large& large)
       : Stream(large), header_(large.stream_), entries_(large.order_), groups_(large.names_) {}
 
-  void append(const StreamEntry& entry);  // its ID is above the last one
-  void erase(StreamId id);                // the entry exists
+  void append(const StreamEntry& entry);                       // its ID is above the last one
+  void append(StreamId id, std::span<const ByteView> fields);  // packs them, too
+  void erase(StreamId id);                                     // the entry exists
   void erase_oldest(std::size_t count);
   void trim_at(std::size_t position);  // unlike erase(), it leaves max_deleted_id as it is
   void set_history(StreamId last_id, StreamId max_deleted_id, std::uint64_t entries_added);
