@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/checksum.h"
 #include "base/mutant.h"
 #include "base/shown_text.h"
 #include "base/work_containers.h"
@@ -20,9 +21,10 @@
 namespace kvorum::kv {
 namespace {
 
-// These two decide what replicas store, so changing them needs a new cluster version.
+// These decide what replicas store, so changing them needs a new cluster version.
 constexpr std::size_t kMaxFeedValueBytes = std::size_t{16} << 10;
 constexpr std::uint64_t kFeedTrimBytes = std::uint64_t{64} << 10;
+constexpr std::uint64_t kMaxFeedEpoch = 9'000'000;  // a sequence number then fits into a double
 
 // Changes the stream of a table's feed. No other key may change while it exists.
 class FeedAppender {
@@ -32,10 +34,16 @@ class FeedAppender {
         spot_(find_feed(table)),
         stream_(table.change(spot_)),
         version_(version),
-        first_id_{static_cast<std::uint64_t>(now.value()), 0} {}
+        first_id_{static_cast<std::uint64_t>(now.value()), epoch() * kFeedEpochSize} {}
   ~FeedAppender() { table_.changed(spot_, version_); }
   FeedAppender(const FeedAppender&) = delete;
   FeedAppender& operator=(const FeedAppender&) = delete;
+
+  // Never the current epoch, and never 0.
+  void begin_epoch(std::uint64_t random) {
+    const auto next = 1 + (epoch() + random % (kMaxFeedEpoch - 1)) % kMaxFeedEpoch;
+    first_id_ = {std::max(first_id_.ms, stream_.header().last_id.ms + 1), next * kFeedEpochSize};
+  }
 
   void add(ByteView event, ByteView key, Version version, std::optional<ByteView> value = {}) {
     const fmt::format_int digits(version.packed);
@@ -43,14 +51,16 @@ class FeedAppender {
                                          "key",     key,
                                          "version", ByteView(digits.data(), digits.size()),
                                          "value",   value.value_or(ByteView())};
-    const auto packed = pack_fields(std::span(fields).first(value ? 8 : 6));
-    stream_.append({std::max(first_id_, stream_.header().last_id.next()), packed});
+    stream_.append(std::max(first_id_, stream_.header().last_id.next()),
+                   std::span(fields).first(value ? 8 : 6));
     trim();
   }
 
  private:
+  std::uint64_t epoch() const { return feed_epoch(stream_.header().last_id); }
+
   static Spot find_feed(const Table& table) {
-    const auto spot = table.look(table.feed()->key);
+    const auto spot = table.look(table.feed()->key_ref());
     CHECK(spot.row != nullptr && spot.row->type() == Type::kStream, "a feed has lost its stream");
     return spot;
   }
@@ -140,9 +150,9 @@ void append_touched_keys(Table& table, FeedEvent removal, Version version, WallM
     touched.sort();
   }
   std::optional<FeedAppender> feed;
-  touched.each([&](ByteView key, Version before) {
+  touched.each([&](const KeyRef& key, Version before) {
     work::charge(2 * work::kKeyChangeNs);
-    const auto* const row = table.find(key);
+    const auto* const row = table.look(key).row;
     const auto event = row != nullptr ? FeedEvent::kPut : removal;
     // The version of an expiry can be that of the previous entry's last command.
     const bool has_changed = is_expiry || (row != nullptr ? row->version() : Version()) != before;
@@ -152,7 +162,7 @@ void append_touched_keys(Table& table, FeedEvent removal, Version version, WallM
     if (!feed) {
       feed.emplace(table, version, now);
     }
-    feed->add(name_of(event), key, row != nullptr ? row->version() : version,
+    feed->add(name_of(event), key.key, row != nullptr ? row->version() : version,
               definition.has_values ? feed_value_of(row) : std::nullopt);
   });
   touched.clear();
@@ -242,6 +252,27 @@ void append_changes(Table& table, const Command& command, Version version, WallM
   append_touched_keys(table, evicts ? FeedEvent::kEvicted : FeedEvent::kDel, version, now);
 }
 
+void mark_lost_changes(Table& table, const Entry& entry, Term previous, WallMs now) {
+  // An elected leader begins its term with an empty entry, and Raft::take_over() with this type.
+  const bool is_recovery = entry.type == EntryType::kConfig && entry.term != previous;
+  if (table.feed()->is_restored) {
+    auto feed = *table.feed();
+    feed.is_restored = false;
+    table.set_feed(std::make_shared<const Feed>(std::move(feed)));
+  } else if (!is_recovery) {
+    return;
+  }
+  // The epoch is a hash, because a counter would repeat an epoch that was itself lost.
+  Bytes seed = *entry.payload;
+  put_fixed(seed, entry.term.value());
+  put_fixed(seed, entry.index.value());
+  put_fixed(seed, now.value());
+  const auto version = expiry_version(entry.index);
+  FeedAppender feed(table, version, now);
+  feed.begin_epoch(checksum(seed));
+  feed.add("start", {}, version);
+}
+
 FeedRestart::FeedRestart(const Table& before)
     : feed_(before.feed()),
       last_id_(feed_ != nullptr ? last_stream_id(before, feed_->key) : kMinStreamId) {}
@@ -267,6 +298,9 @@ bool depends_on_feed(const Command& command, const Table& table) {
 bool refuse_feed_use(const Command& command, const Table& table, FeedCaller caller,
                      ReplyWriter& reply) {
   const auto op = command.op;
+  if (op == Op::kSet && !table.is_feed(command.args[0])) {  // the most common write
+    return false;
+  }
   if (is_once(op) || op == Op::kEffects || changes_feed(op) ||
       (caller == FeedCaller::kDirect && !is_write(op)) || !depends_on_feed(command, table)) {
     return false;

@@ -27,6 +27,11 @@ void reply_feed_info(const Table& table, ReplyWriter& reply);
 void append_expiries(Table& table, Index index, WallMs now);
 void append_changes(Table& table, const Command& command, Version version, WallMs now);
 
+// Call it for each log entry of a table with a feed, before anything else is appended. If a
+// recovery or a restore may have lost changes just before the entry, it begins a new epoch with
+// `start`. `previous` is the term of the preceding entry.
+void mark_lost_changes(Table& table, const Entry& entry, Term previous, WallMs now);
+
 // Takes a table's feed, if it has one, across a flush.
 class FeedRestart {
  public:

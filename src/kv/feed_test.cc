@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include <map>
+#include <set>
 
 #include "base/fiber.h"
 #include "base/prng.h"
@@ -115,6 +116,14 @@ class ChangeFeed : public ::testing::Test {
     EXPECT_FALSE(leader_.take_digest_mismatch());
     EXPECT_FALSE(follower_.take_digest_mismatch());
     EXPECT_EQ(leader_.state_digest(), follower_.state_digest());
+  }
+  // The first entry of a new term.
+  void begin_term(EntryType type, const Bytes& payload = {}) {
+    const Entry entry{leader_.applied_term().next(), leader_.applied().next(), type, log_.now,
+                      share(Bytes(payload))};
+    leader_.apply(entry, log_);
+    follower_.apply(entry, follower_log_);
+    expect_agreement();
   }
   void restart_follower() {
     checkpoint(follower_, *store_);
@@ -480,6 +489,78 @@ TEST_F(ChangeFeed, AFlushRestartsIt) {
             ":2");
   EXPECT_THAT(take_events(), ElementsAre("start", "put l"));
   restart_follower();
+}
+
+TEST_F(ChangeFeed, ARecoveryGivesReadersAGapAndGroupsAStartEntry) {
+  start();
+  run("XGROUP CREATE changes g $");
+  run("SET a 1");
+  const auto read = "XREAD STREAMS changes " + last_id();
+  log_.apply("members", EntryType::kConfig);
+  follower_log_.apply("members", EntryType::kConfig);
+  begin_term(EntryType::kEmpty);
+  EXPECT_EQ(log_.read(cmd_of(read)), "nil") << "a membership change or an election loses nothing";
+  begin_term(EntryType::kConfig, "members");
+  EXPECT_THAT(run(read), StartsWith("-GAP"));
+  const auto after = "XREAD STREAMS changes " + last_id();
+  restart_follower();
+  pass(10);
+  run("SET b 1");
+  EXPECT_THAT(take_events(), ElementsAre("put a", "start", "put b"));
+  EXPECT_THAT(run(after), HasSubstr("\"b\""));
+  for (const auto* expected : {"\"a\"", "start", "\"b\""}) {
+    EXPECT_THAT(run("XREADGROUP GROUP g me COUNT 1 STREAMS changes >"), HasSubstr(expected));
+  }
+}
+
+// The log time stands still, as it does while the clock is behind it.
+TEST_F(ChangeFeed, ARecoveryRepeatsNoLostId) {
+  start();
+  checkpoint(follower_, *store_);
+  const auto saved_seq = seq_;
+  std::set<Bytes> ids;
+  for (const auto* heir : {"", "one", "another"}) {
+    leader_ = reload(*store_, options());
+    follower_ = reload(*store_, options());
+    seq_ = saved_seq;
+    if (*heir != '\0') {
+      begin_term(EntryType::kConfig, heir);
+    }
+    for (int i = 0; i < 3; ++i) {
+      EXPECT_EQ(run("SET a 1"), "+OK");
+      EXPECT_TRUE(ids.insert(last_id()).second) << last_id();
+    }
+  }
+}
+
+TEST_F(ChangeFeed, TheFirstEntryAfterARestoreBeginsAnEpoch) {
+  start();
+  run(set_for("t", 10));
+  const auto read = "XREAD STREAMS changes " + last_id();
+  follower_.mark_restored();
+  EXPECT_NE(leader_.state_digest(), follower_.state_digest());
+  leader_.mark_restored();
+  restart_follower();
+  pass(10);
+  restart_follower();
+  pass(10);
+  EXPECT_THAT(take_events(), ElementsAre("put t", "start", "expired t"));
+  EXPECT_THAT(run(read), StartsWith("-GAP"));
+}
+
+TEST_F(ChangeFeed, EncodesEntriesOfAnyLength) {
+  start("VALUES");
+  for (const std::size_t size : {0, 70, 127, 128, 460, 512, 16'383, 16'384}) {
+    const Bytes key(size, 'k');
+    const Bytes value(size, 'v');
+    run(Spec{Op::kSet, {key, value}});
+    EXPECT_THAT(take_entries(),
+                ElementsAre(Fields{{"event", "put"},
+                                   {"key", key},
+                                   {"value", value},
+                                   {"version", std::to_string(leader_.version_of(key).packed)}}));
+    restart_follower();
+  }
 }
 
 TEST_F(ChangeFeed, LimitsItsGroups) {

@@ -47,14 +47,15 @@ Machine& Machine::operator=(Machine&&) noexcept = default;
 void Machine::apply(const Entry& entry, Observer& observer) {
   CHECK_EQ(entry.index, state_->applied.next());
   state_->applied = entry.index;
-  state_->term = entry.term;
+  const auto previous_term = std::exchange(state_->term, entry.term);
   auto& table = state_->table;
   CHECK(table.touched_keys().empty());
   table.collect_touched_keys(true);
   table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
   expire_fields(table, state_->log_time, entry.index);
-  if (!table.touched_keys().empty()) [[unlikely]] {
+  if (table.feed() != nullptr) [[unlikely]] {
+    mark_lost_changes(table, entry, previous_term, state_->log_time);
     append_expiries(table, entry.index, state_->log_time);
   }
   if (entry.type == EntryType::kCommands) {
@@ -67,6 +68,14 @@ void Machine::pass_over(const Entry& entry) {
   CHECK_EQ(entry.index, state_->applied.next());
   state_->applied = entry.index;
   state_->term = entry.term;
+}
+
+void Machine::mark_restored() {
+  if (const auto* const current = feed()) {
+    auto restored = *current;
+    restored.is_restored = true;
+    state_->table.set_feed(std::make_shared<const Feed>(std::move(restored)));
+  }
 }
 
 void Machine::set_listener(KeyListener* listener) { state_->table.set_listener(listener); }

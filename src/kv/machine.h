@@ -171,6 +171,8 @@ class Machine {
   const Table& table() const;
   // The partition's change feed, or null. While the machine is locked, it may not be committed.
   const Feed* feed() const;
+  // For a restore: the next entry will begin a new epoch of the feed, if there is one.
+  void mark_restored();
   // Of the live row; packed 0: there is none.
   Version version_of(ByteView key) const;
   // Also while it is locked, so the answer may reflect a change that is then undone.

@@ -59,7 +59,7 @@ class Backups(ClusterTest):
         self.backup = os.path.join(self.cluster.dir, "backup")
         run("backup", *self.port, "--out", self.backup)
 
-    def test_a_reader_that_was_ahead_of_the_backup_gets_a_gap(self):
+    def test_every_position_from_before_a_restore_gets_a_gap(self):
         self.client.ask("SET", "lost", 1)
         _, saved, lost = dict(self.client.ask("XRANGE", "changes", "-", "+"))
         self.cluster.stop()
@@ -69,10 +69,12 @@ class Backups(ClusterTest):
         wait_for(lambda: restored.ask(2, "GET", "saved"), "the restored cluster")
         with self.assertRaisesRegex(RespError, "^GAP "):
             restored.ask(2, "XREAD", "BLOCK", 0, "STREAMS", "changes", lost)
+        [(start, _)] = restored.ask(2, "XREVRANGE", "changes", "+", "-", "COUNT", 1)
         restored.ask(1, "SET", "new", 1)
-        with self.assertRaisesRegex(RespError, "^GAP "):
-            restored.ask(3, "XREAD", "STREAMS", "changes", lost)
-        entries = entries_in(restored.ask(3, "XREAD", "STREAMS", "changes", saved))
+        for position in saved, lost:
+            with self.assertRaisesRegex(RespError, "^GAP "):
+                restored.ask(3, "XREAD", "STREAMS", "changes", position)
+        entries = entries_in(restored.ask(3, "XREAD", "STREAMS", "changes", start))
         self.assertEqual([fields["key"] for _, fields in entries], ["new"])
 
     def test_export_omits_the_feed(self):

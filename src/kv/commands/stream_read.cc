@@ -52,12 +52,13 @@ Result<void> check_feed_read(const CallStep& step, const StreamRead& read, const
   const bool wants_new = source.after == kMaxStreamId;
   bool has_gap = false;
   if (!group) {
-    has_gap = id != "+" &&
-              has_feed_gap(step.table, source.key, source.after, step.command.has(kConfirmed));
+    const auto reader =
+        step.command.has(kConfirmed) ? FeedReader::kConfirmed : FeedReader::kUnconfirmed;
+    has_gap = id != "+" && has_feed_gap(step.table, source.key, source.after, reader);
   } else if (wants_new && group->last_delivered == kMinStreamId) {
     has_gap = feed.header().entries_added > feed.size() && !KVORUM_MUTANT(kSilentTrim);
   } else if (wants_new) {
-    has_gap = has_feed_gap(step.table, source.key, group->last_delivered, false);
+    has_gap = has_feed_gap(step.table, source.key, group->last_delivered, FeedReader::kGroup);
   }
   if (has_gap) {
     return fail(ErrorCode::kGap);

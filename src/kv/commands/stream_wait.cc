@@ -124,12 +124,17 @@ bool has_entries_after(const Table& table, ByteView key, StreamId id) {
   return stream && stream->header().newest_id > id;
 }
 
-bool has_feed_gap(const Table& table, ByteView key, StreamId position, bool is_confirmed) {
+bool has_feed_gap(const Table& table, ByteView key, StreamId position, FeedReader reader) {
   const auto feed = table.is_feed(key) ? stream_at(table, key) : std::nullopt;
   if (!feed || position == kMinStreamId || position == kMaxStreamId || KVORUM_MUTANT(kSilentTrim)) {
     return false;
   }
-  return position > feed->header().last_id ? is_confirmed : !feed->find(position);
+  const auto last = feed->header().last_id;
+  if (position > last) {
+    return reader == FeedReader::kConfirmed;
+  }
+  const bool is_outdated = reader != FeedReader::kGroup && feed_epoch(position) != feed_epoch(last);
+  return is_outdated || !feed->find(position);
 }
 
 GroupState group_state(const Table& table, ByteView key, ByteView group) {

@@ -42,9 +42,14 @@ StreamId last_stream_id(const Table& table, ByteView key);
 // Whether the key is a stream with an entry above `id`.
 bool has_entries_after(const Table& table, ByteView key, StreamId id);
 
+enum class FeedReader : std::uint8_t {
+  kUnconfirmed,  // its replica may lag, so a position above the last ID is no gap
+  kConfirmed,    // by ReadIndex
+  kGroup,        // its position is part of the data, so it survives a recovery or a restore
+};
 // Whether the key is a change feed that cannot continue after `position`, because it lacks that
-// entry. A position above its last ID counts only if `is_confirmed`: a replica may lag.
-bool has_feed_gap(const Table& table, ByteView key, StreamId position, bool is_confirmed);
+// entry or has begun a new epoch since.
+bool has_feed_gap(const Table& table, ByteView key, StreamId position, FeedReader reader);
 
 enum class GroupState : std::uint8_t { kGone, kCaughtUp, kHasUndelivered };
 // kGone also if the key is not a stream.

@@ -15,7 +15,8 @@
 //   script        's' SHA-1(40 hex digits)       when it came(u64) text
 //   library       'f' name                       text
 //   scripts' time 't'                            of the last one that asked(i64, us)
-//   feed          'a'                            its stream's id(u64), key, definition
+//   feed          'a'                            its stream's id(u64; the highest bit is
+//                                                Feed::is_restored), key, definition
 //   deletions     'd'                            floor(varint), then for each deletion
 //                                                index - floor(varint) and hash(u64)
 //   record                                       format(u8) generation applied term(u64)

@@ -8,12 +8,18 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "kv/storage/rows.h"
+#include "kv/storage/stream_header.h"
 #include "model/entry.h"
 #include "model/feed.h"
 
 namespace kvorum::kv {
 
-// Never modified: a flush replaces it. While a table has one, its key is a stream without a TTL
+// A recovery or a restore begins a new epoch, whose sequence numbers count from a multiple of this.
+inline constexpr std::uint64_t kFeedEpochSize = 1'000'000'000;
+inline std::uint64_t feed_epoch(StreamId id) { return id.seq / kFeedEpochSize; }
+
+// Never modified, only replaced. While a table has one, its key is a stream without a TTL
 // whose chunks are all in memory.
 struct Feed {
   // It sorts before the chunks, so that loading knows which of them must stay in memory.
@@ -22,7 +28,11 @@ struct Feed {
   Bytes key;
   FeedDefinition definition;
   std::uint64_t collection = 0;  // the stream's Large::id(), which differs between replicas
+  bool is_restored = false;      // from a backup, and no entry has been applied since
+  std::uint64_t key_hash = checksum(key);
+  Slot slot = slot_of(key);
 
+  KeyRef key_ref() const { return {key, key_hash, slot}; }
   Bytes encode() const;
   static std::optional<Feed> decode(ByteView bytes);
   std::uint64_t digest() const;  // without `collection`
@@ -32,7 +42,7 @@ struct Feed {
 class TouchedKeys {
  public:
   // `before` is 0 if the key is absent.
-  void add(ByteView key, Version before);
+  void add(const KeyRef& key, Version before);
   bool empty() const { return touches_.empty(); }
   void clear();
 
@@ -41,14 +51,16 @@ class TouchedKeys {
   template <class Visit>
   void each(Visit visit) const {
     for (const auto& touch : touches_) {
-      visit(key_of(touch), touch.before);
+      visit(KeyRef(key_of(touch), touch.hash, touch.slot), touch.before);
     }
   }
 
  private:
   struct Touch {
     std::size_t offset = 0;  // in keys_; higher for each later touch
-    std::size_t size = 0;
+    std::uint32_t size = 0;
+    Slot slot;
+    std::uint64_t hash = 0;
     Version before;
   };
 

@@ -278,6 +278,7 @@ Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Mac
   if (partition.id == kMetaPartition) {
     rewrite_metadata(machine);
   }
+  machine.mark_restored();
   store::Batch batch;
   machine.take_dirty(raft::encode(configuration_of(partition.id)), batch, stores_digests());
   add_empty_log(partition.id, machine.applied(), machine.applied_term(), batch);

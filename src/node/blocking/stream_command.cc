@@ -173,8 +173,9 @@ std::size_t stream_supply(Partition& partition, const WaitSource& source, std::s
   const auto& table = partition.machine().table();
   if (source.kind == WaitSource::Kind::kStream) {
     const auto seen = kv::parse_stream_id(source.detail);
-    const bool has_reply = seen && (kv::has_entries_after(table, source.key, *seen) ||
-                                    kv::has_feed_gap(table, source.key, *seen, true));
+    const bool has_reply =
+        seen && (kv::has_entries_after(table, source.key, *seen) ||
+                 kv::has_feed_gap(table, source.key, *seen, kv::FeedReader::kConfirmed));
     return has_reply ? limit : 0;
   }
   if (kv::group_state(table, source.key, source.detail) == kv::GroupState::kCaughtUp) {

@@ -198,15 +198,41 @@ TEST_F(FeedReaders, ARestoreGivesReadersAGapAndRewindsGroups) {
   expect_ok("KV.FEED CREATE changes VALUES");
   expect_ok("XGROUP CREATE changes g $");
   fill("k", 50, std::string(100, 'v'));
+  const auto saved = last_id();
   const auto file = download(1);
   expect_ok("SET lost v");
   const auto id = last_id();
   EXPECT_THAT(feed_entries(run("XREADGROUP GROUP g one STREAMS changes >")), SizeIs(51));
   restore(file);
   EXPECT_THAT(cluster->ask(follower(), wait_after(id)), StartsWith("-GAP"));
-  expect_feed_continues(51);
+  EXPECT_THAT(run(read_after(saved)), StartsWith("-GAP")) << "it may have loaded the lost key";
+  const auto restarted = last_id();
+  restart_all();
+  expect_feed_continues(52);
   EXPECT_THAT(run(read_after(id)), StartsWith("-GAP"));
-  EXPECT_THAT(feed_entries(run("XREADGROUP GROUP g one STREAMS changes >")), SizeIs(51));
+  EXPECT_THAT(feed_events(run(read_after(restarted))), ElementsAre("put next"));
+  const auto delivered = feed_events(run("XREADGROUP GROUP g one STREAMS changes >"));
+  ASSERT_THAT(delivered, SizeIs(52));
+  EXPECT_EQ(delivered[50], "start");
+}
+
+TEST_F(FeedReaders, ARecoveryGivesAGapAlthoughThePositionSurvives) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes");
+  expect_ok("XGROUP CREATE changes g $");
+  expect_ok("SET kept v");
+  const auto id = last_id();
+  expect_equal_replicas();
+  const auto leading = leader(1);
+  const auto survivor = follower();
+  cluster->deaf = {{NodeId(survivor), PartitionId(1)}};
+  ASSERT_EQ(cluster->ask(leading, "SET lost v"), "OK");
+  recover_without({leading, survivor % 3 + 1});
+  cluster->deaf.clear();
+  ASSERT_EQ(run("EXISTS lost"), "0");
+  EXPECT_THAT(run(read_after(id)), StartsWith("-GAP"));
+  EXPECT_THAT(feed_events(run("XREADGROUP GROUP g one STREAMS changes >")),
+              ElementsAre("put kept", "start"));
 }
 
 TEST_F(FeedReaders, AFeedSurvivesRestartSnapshotRepairAndRecovery) {
@@ -238,7 +264,7 @@ TEST_F(FeedReaders, AFeedSurvivesRestartSnapshotRepairAndRecovery) {
   expect_feed_continues(255);
 
   recover_without({damaged % 3 + 1, (damaged + 1) % 3 + 1});
-  expect_feed_continues(256);
+  expect_feed_continues(257);  // with `start`
 }
 
 TEST_F(FeedReaders, AnExportOmitsTheFeed) {

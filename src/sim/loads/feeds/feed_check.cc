@@ -6,6 +6,7 @@
 
 #include "base/parse.h"
 #include "base/words.h"
+#include "kv/storage/feed_state.h"
 
 namespace kvorum::sim {
 namespace {
@@ -47,6 +48,8 @@ bool is_later_id(ByteView id, ByteView earlier) {
   return parse_feed_id(id) > parse_feed_id(earlier);
 }
 
+std::uint64_t epoch_of_id(ByteView id) { return kv::feed_epoch({0, parse_feed_id(id).second}); }
+
 std::string FeedOrder::record(const std::string& position, const FeedEntry& entry) {
   if (!is_later_id(entry.id, position)) {
     return fmt::format("a reader at {} got {}", position, describe_feed_entry(entry));
@@ -81,10 +84,6 @@ std::string FeedCopy::apply(const FeedEntry& entry) {
                        before.value.value_or("nil"));
   }
   return {};
-}
-
-void FeedCopy::forget_loaded_values() {
-  std::erase_if(records_, [](const auto& record) { return !record.second.is_from_entry; });
 }
 
 std::string FeedCopy::compare(const std::vector<std::string>& keys,

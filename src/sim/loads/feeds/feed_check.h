@@ -26,6 +26,7 @@ std::vector<FeedEntry> feed_entries_in_range(const wire::Reply& reply);
 // From the reply to XREAD or XREADGROUP with one stream.
 std::vector<FeedEntry> feed_entries_in_read(const wire::Reply& reply);
 bool is_later_id(ByteView id, ByteView earlier);
+std::uint64_t epoch_of_id(ByteView id);  // kv::feed_epoch()
 
 // Every reader, at every node, finds the same entry after a given position.
 class FeedOrder {
@@ -46,8 +47,6 @@ class FeedCopy {
   FeedCopy() = default;
 
   std::string apply(const FeedEntry& entry);
-  // The loaded values can be newer than the position, so a recovery can lose them without a gap.
-  void forget_loaded_values();
   std::string compare(const std::vector<std::string>& keys, const wire::Reply& values) const;
 
  private:

@@ -79,16 +79,13 @@ bool FeedLoad::idle() const {
 }
 
 // The recovery may have lost entries, a feed or the whole keyspace. It rewinds groups without an
-// error, so the consumers start again. The other readers continue from their positions.
+// error, so the consumers start again. The other readers keep their positions until they get -GAP.
 void FeedLoad::on_recovered() {
   ++epoch_;
   for (auto& feed : feeds_) {
     ++counts_["feed recoveries"];
     feed.exists = false;
     feed.order = {};
-  }
-  for (auto& client : clients_) {
-    client.copy.forget_loaded_values();
   }
 }
 

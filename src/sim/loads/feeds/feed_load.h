@@ -3,8 +3,8 @@
 // the keys with XREAD or with a consumer group, and pick another node for every request.
 //
 // A reader gets every change once and in order (feed_check.h), or -GAP. It gets -GAP only if the
-// entry at its position is gone, and only after trimming, a flush or a recovery. At rest, every
-// copy equals the keys.
+// entry at its position is gone after trimming or a flush, or if there has been a recovery. At
+// rest, every copy equals the keys.
 #pragma once
 
 #include <cstdint>
@@ -34,6 +34,7 @@ class FeedLoad final : public Load {
   void check() override;
   void on_disaster() override { ++epoch_; }
   void on_recovered() override;
+  void check_restored(Caller& restored, const BackupFile&) override;
 
  private:
   struct Feed {
@@ -54,6 +55,7 @@ class FeedLoad final : public Load {
     // Of readers and consumers.
     std::string position = {};  // empty: it must load the keys
     FeedCopy copy = {};
+    std::uint64_t load_epoch = 0;  // when it loaded the keys
     // Of consumers, which have a group each.
     std::string group = {};    // empty: it must create one
     std::string claimed = {};  // the last ID that `>` returned; empty: it must set the group's ID

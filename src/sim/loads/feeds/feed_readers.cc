@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/engine/errors.h"
 #include "sim/loads/feeds/feed_load.h"
 
 namespace kvorum::sim {
@@ -45,6 +46,7 @@ void FeedLoad::load(Client& client) {
             [this, &client, id = entries[0].id](const wire::Reply& values) {
               if (is_undisturbed(client)) {
                 client.position = id;
+                client.load_epoch = epoch_;
                 client.copy = FeedCopy(client.feed.keys, values);
               }
               pause(client);
@@ -166,7 +168,7 @@ void FeedLoad::on_gap(Client& client) {
   }
   request(client, {{"XRANGE", client.feed.name, position, position}},
           [this, &client, position](const wire::Reply& reply) {
-            if (!reply.elements.empty() && is_undisturbed(client)) {
+            if (!reply.elements.empty() && client.load_epoch == epoch_) {
               require(kGapHasCause, client.feed, position + " still exists after -GAP");
             }
             pause(client);
@@ -246,6 +248,37 @@ void FeedLoad::check_copies(const Feed& feed) {
   }
   require(kFeedIsComplete, feed, difference);
   cluster_.fail(Failure::kLiveness, "not converged", "a reader stays behind in " + feed.name);
+}
+
+// The backup may be from before a feed was created, or after it was dropped.
+void FeedLoad::check_restored(Caller& restored, const BackupFile&) {
+  for (const auto& feed : feeds_) {
+    const Target target{restored.any_node(random_), kWatchedKeyspace};
+    const auto entries =
+        feed_entries_in_range(restored.insist(target, {"XRANGE", feed.name, "-", "+"}));
+    if (entries.empty() || entries.back().event == "end") {
+      continue;
+    }
+    ++counts_["feeds restored"];
+    const auto fail_restore = [&](const std::string& what) {
+      restored.cluster().fail(Failure::kSafety, "a restore gives readers -GAP",
+                              fmt::format("in {}, {}", feed.name, what));
+    };
+    const auto epoch = epoch_of_id(entries.back().id);
+    if (epoch == 0) {
+      fail_restore("no new epoch has begun");
+    }
+    const auto saved = std::find_if(entries.rbegin(), entries.rend(), [epoch](const auto& entry) {
+      return epoch_of_id(entry.id) != epoch;
+    });
+    if (saved == entries.rend()) {
+      continue;  // trimmed
+    }
+    const auto reply = restored.insist(target, {"XREAD", "STREAMS", feed.name, saved->id});
+    if (!has_code(reply, ErrorCode::kGap) || std::prev(saved)->event != "start") {
+      fail_restore("a reader or a group can continue unaware after " + saved->id);
+    }
+  }
 }
 
 void FeedLoad::drop(const Feed& feed) {

@@ -44,8 +44,10 @@ TEST(FeedCheckTest, AMissingOrRepeatedChangeShowsInTheNextEntry) {
   EXPECT_NE(copy.compare({"counter"}, values("2")), "");
 }
 
-std::map<std::string, std::uint64_t> run_seed(ByteView settings) {
+std::map<std::string, std::uint64_t> run_seed(ByteView settings,
+                                              std::uint64_t seed = Options().seed) {
   Options options;
+  options.seed = seed;
   for (const auto word : split_words(settings)) {
     EXPECT_TRUE(set(options, word)) << word;
   }
@@ -72,6 +74,15 @@ TEST(FeedLoadTest, EachPartitionGetsItsFeedAfterAnUpgrade) {
   auto counts = run_seed("nodes=3 clients=0 feeds=4 upgrade_ms=2000 upgrade_from=17");
   EXPECT_GT(counts["feeds refused before the upgrade"], 0U);
   EXPECT_EQ(counts["feed copies compared"], 4U);
+}
+
+// A run restores a random one of its backups, which need not have a feed.
+TEST(FeedLoadTest, FeedsAreReadAfterARestore) {
+  std::uint64_t restored = 0;
+  for (std::uint64_t seed = 1; seed <= 8 && restored == 0; ++seed) {
+    restored = run_seed("nodes=3 clients=0 feeds=1 backup_ms=500", seed)["feeds restored"];
+  }
+  EXPECT_GT(restored, 0U);
 }
 
 TEST(FeedLoadTest, SomeDefaultSeedsHaveFeeds) {
