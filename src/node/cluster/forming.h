@@ -2,6 +2,7 @@
 // (docs/internals/cluster.md, Bootstrap).
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,10 @@ namespace kvorum::node {
 // The formation that this disk belongs to; 0: none, or by a program that told none.
 Result<Formation> read_formation(const store::Store& store);
 store::Operation put_formation(Formation formation);
+
+// The newest cluster version that all founders supported; 0: unknown.
+Result<std::uint32_t> read_founders_version(const store::Store& store);
+store::Operation put_founders_version(std::uint32_t version);
 
 // Set while a backup is being restored into the store.
 store::Operation put_restoring(bool restoring);

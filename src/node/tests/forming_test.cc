@@ -51,18 +51,31 @@ TEST(Forming, CanLeaveOutANodeThatIsNamed) {
       << "it came empty, and nobody was registered for it: it has a vote";
 }
 
-TEST(Forming, AFounderThatFailsAfterTheHandshakesDoesNotHoldTheVersionBack) {
-  TestCluster cluster(3);
+// Node 1 stays down after the handshakes, and the others restart before the first entry.
+void lose_founder_after_handshakes(TestCluster& cluster) {
+  start_apart(cluster, {1, 2, 3});
   for (const std::uint32_t id : {1u, 2u, 3u}) {
     cluster.deaf.insert({NodeId(id), kMetaPartition});
   }
   cluster.run_for(200ms);  // all have met, and may vote
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    cluster.crash(id);
-  }
+  start_apart(cluster, {2, 3});
   cluster.deaf.clear();
-  cluster.start(2);
-  cluster.start(3);
+}
+
+TEST(Forming, AnOlderFounderThatFailsAfterTheHandshakesCanReturn) {
+  TestCluster cluster(3);
+  cluster.old_programs = {1};
+  cluster.old_version = kNewestVersion - 1;
+  lose_founder_after_handshakes(cluster);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.ask(2, "SET k v") == "OK"; }));
+  EXPECT_EQ(cluster.hello(NodeId(2)).version, cluster.old_version);
+  cluster.start(1);
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(1, "GET k") == "\"v\""; }));
+}
+
+TEST(Forming, AFounderThatFailsAfterTheHandshakesDoesNotHoldTheVersionBack) {
+  TestCluster cluster(3);
+  lose_founder_after_handshakes(cluster);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.ask(2, "SET k v") == "OK"; }));
   EXPECT_EQ(TestClient(cluster, 2, "0").packet({"MULTI", "RPUSH list a", "EXEC"}).back(), "[1]");
   cluster.start(1);
