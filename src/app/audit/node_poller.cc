@@ -31,7 +31,6 @@ class NodePoller {
     } while (!state_.is_ending);
     const std::lock_guard lock(state_.mutex);
     add_gap();
-    add_context_gap(0);  // other nodes may be read a little later
   }
 
  private:
@@ -168,14 +167,6 @@ class NodePoller {
     return call(args).map([](const wire::Reply&) {});
   }
 
-  Result<void> change_sample() {
-    const auto before = sample_[SampleClass::kStrong];
-    return send_sample().map([this, before] {
-      const std::lock_guard lock(state_.mutex);
-      add_context_gap(before);
-    });
-  }
-
   // A node of release 0.7.0 rejects a sample for each class.
   Result<void> start() {
     collector_.emplace(state_.history, state_.now());
@@ -187,7 +178,6 @@ class NodePoller {
     return started.map([this] {
       const std::lock_guard lock(state_.mutex);
       add_gap();
-      add_context_gap(0);  // other nodes may have begun a little earlier
       auto& node = state_.nodes[node_];
       node = {std::nullopt, true, node.had_older_release || !is_detailed_};
       recorded_until_ = state_.now();
@@ -201,7 +191,6 @@ class NodePoller {
     return reply.and_then([](const wire::Reply& batch) { return decode_audit_batch(batch.text); })
         .and_then([&](const AuditBatch& batch) {
           const std::lock_guard lock(state_.mutex);
-          add_context_gap(sample_[SampleClass::kStrong]);
           return collector_->add(batch, sent, received);
         })
         .map([&] { recorded_until_ = sent; });
@@ -219,7 +208,7 @@ class NodePoller {
         break;
       }
       if (sample_ != wanted_sample()) {
-        step = is_detailed_ ? change_sample() : start();
+        step = is_detailed_ ? send_sample() : start();
       } else if (state_.now() - members_read_at_ >= kMembersInterval) {
         step = read_members().map([this](const MemberTable& table) { share_members(table); });
       }
@@ -242,13 +231,6 @@ class NodePoller {
       auto& coverage = state_.history.coverage;
       const auto end = state_.is_ending ? coverage.duration : state_.now();
       coverage.gaps.push_back({node_, std::min(recorded_until_, end), end, problem->detail});
-    }
-  }
-
-  // For the time since the last poll. Needs the mutex.
-  void add_context_gap(std::uint64_t sample) {
-    if (sample != 1) {
-      state_.history.add_context_gap({recorded_until_, state_.now(), sample});
     }
   }
 

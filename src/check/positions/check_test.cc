@@ -162,24 +162,6 @@ TEST_F(Positions, AKeyThatIsWrittenWithAContextIsUnchecked) {
   EXPECT_EQ(check(history_).with_context, 3U);
 }
 
-TEST_F(Positions, AReadIsUncheckedIfAnUnrecordedContextWriteMayExplainIt) {
-  write(0, 100, "w=2");
-  write(10, 200, "w=2");
-  read(20, 100, "r=2");
-  history_.coverage.gaps = {{NodeId(9), 2ms, 9ms}, {NodeId(9), 22ms, 30ms}};
-  history_.add_context_gap({12ms, 15ms, 7});  // its sample has the key
-  EXPECT_EQ(answer(), Answer::kViolation);
-  history_.coverage.gaps.push_back({NodeId(9), 12ms, 15ms});
-  EXPECT_EQ(check(history_).unwitnessed, 1U);
-  history_.coverage.gaps.clear();
-  history_.add_context_gap({12ms, 15ms, 2});
-  std::string file;
-  write_history(history_, [&file](auto piece) { file += piece; });
-  EXPECT_EQ(check(parse_history(file, "f").value()).unwitnessed, 1U);
-  read(5, 100, "r=3");  // the second write must have superseded this version
-  EXPECT_EQ(answer(), Answer::kViolation);
-}
-
 class LostWrites : public Positions {
  protected:
   Request& in_epoch(Request& request, std::uint64_t epoch, std::uint64_t lineage = 1) {
@@ -214,16 +196,6 @@ TEST_F(LostWrites, AreAViolationOnlyIfTheyWereSyncedAndAnOlderVersionReturned) {
   EXPECT_EQ(answer(), Answer::kViolation);
   in_epoch(read(30, 200, "r=1"), 2);
   EXPECT_EQ(losses(), Counts{});
-}
-
-TEST_F(LostWrites, AfterAGapNeedAWitnessThatReachedAllReplicas) {
-  in_epoch(write(0, 100, "w=2"), 1);
-  in_epoch(write(10, 200, "w=2"), 1).is_synced = true;
-  in_epoch(read(20, 100, "r=2"), 2);
-  history_.coverage.gaps.push_back({NodeId(1), 12ms, 15ms, "down"});
-  EXPECT_EQ(losses(), (Counts{0, 0, 1, 0}));
-  in_epoch(read(5, 100, "r=3"), 1);
-  EXPECT_EQ(losses(), (Counts{0, 1, 0, 0}));
 }
 
 TEST_F(LostWrites, AreUncertainIfTheReadFoundNothing) {

@@ -74,11 +74,6 @@ Result<void> Collector::add(const AuditBatch& batch, Duration sent, Duration rec
   if (!recording_) {
     recording_ = history_->recordings.add({batch.node, history_->recordings.size()});
   }
-  // The earlier format has no such writes, and a full buffer drops them like changes.
-  if (batch.format != AuditFormat::kDetailed ||
-      batch.counts.dropped_changes != counts_.dropped_changes) {
-    history_->add_context_gap({polls_.empty() ? started_ : polls_.back().sent, received});
-  }
   const auto round_trip = received - sent;
   polls_.push_back({batch.poll, sent, round_trip, sent + round_trip / 2 - node_time(batch.at_us)});
   if (polls_.size() > kPollsKept) {

@@ -52,24 +52,6 @@ TEST(PositionsCollector, CountersAndSessionsEndWithTheirRecording) {
   EXPECT_EQ(check(history).answer, Answer::kViolation);
 }
 
-TEST(PositionsCollector, NotesWhenAContextWriteMayBeMissing) {
-  History history;
-  Collector collector(history, 0ms);
-  for (const auto poll : {1U, 2U, 3U, 4U}) {
-    auto batch = batch_of(1, poll);
-    batch.format = AuditFormat::kDetailed;
-    batch.counts.dropped_changes = poll >= 3 ? 1 : 0;
-    ASSERT_TRUE(collector.add(batch, poll * 10ms, poll * 10ms + 1ms));
-  }
-  EXPECT_FALSE(history.may_lack_context_write(7, 0ms, 19ms));
-  EXPECT_TRUE(history.may_lack_context_write(7, 25ms, 26ms));
-  EXPECT_FALSE(history.may_lack_context_write(7, 32ms, 50ms));
-  auto older = batch_of(2, 1);
-  older.format = AuditFormat::kFirstKey;
-  ASSERT_TRUE(Collector(history, 0ms).add(older, 40ms, 41ms));
-  EXPECT_TRUE(history.may_lack_context_write(7, 32ms, 50ms));
-}
-
 TEST(PositionsCollector, SumsCountsAndMergesTheChangesOfReplicas) {
   History history;
   for (const auto node : {1U, 2U}) {

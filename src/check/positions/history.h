@@ -72,7 +72,6 @@ struct Group {
   std::uint8_t replicas = 0;
 
   bool is_leaderless() const { return replicas != 0; }
-  bool reaches_all_replicas() const { return quorum == replicas; }
   auto fields() const {
     return std::tie(keyspace, prefix, is_write, level.kind, level.bound_ms, level.bound_versions,
                     level.w, level.r, level.sloppy, quorum, replicas);
@@ -134,13 +133,6 @@ struct Gap {
   std::string reason = {};
 };
 
-// A time during which some node may not have reported its writes with KV.CONTEXT.
-struct ContextGap {
-  Duration start = {};
-  Duration end = {};
-  std::uint64_t sample = 0;  // it did for the keys whose hash is a multiple of this; 0: for none
-};
-
 // What an audit recorded, and what it missed.
 struct Coverage {
   Duration duration = {};
@@ -172,7 +164,6 @@ struct History {
   PrefixTable prefixes;                                                  // shared by the collectors
   boost::unordered_flat_map<std::uint32_t, std::vector<AuditDot>> dots;  // by merged request
   std::set<std::uint64_t> context_keys;  // that were written with KV.CONTEXT
-  std::vector<ContextGap> context_gaps;  // besides Coverage::gaps
   // By leaderless partition: the same for all epochs between which replicas have only restarted.
   // It is not part of a Partition, because nodes of release 0.7.0 do not report it.
   std::map<std::uint32_t, std::uint64_t> lineages;
@@ -196,23 +187,6 @@ struct History {
       known = known == lineage ? lineage : 0;
     }
     return number;
-  }
-  void add_context_gap(const ContextGap& gap) {
-    const auto last = std::find_if(context_gaps.rbegin(), context_gaps.rend(),
-                                   [&gap](const auto& one) { return one.sample == gap.sample; });
-    if (last != context_gaps.rend() && last->start <= gap.end && gap.start <= last->end) {
-      *last = {std::min(last->start, gap.start), std::max(last->end, gap.end), gap.sample};
-    } else {
-      context_gaps.push_back(gap);
-    }
-  }
-  // Whether a write of the key with KV.CONTEXT could have begun between these times unrecorded.
-  bool may_lack_context_write(std::uint64_t key, Duration from, Duration to) const {
-    const auto overlaps = [&](const auto& gap) { return gap.start <= to && from <= gap.end; };
-    return std::ranges::any_of(coverage.gaps, overlaps) ||
-           std::ranges::any_of(context_gaps, [&](const ContextGap& gap) {
-             return overlaps(gap) && (gap.sample == 0 || key % gap.sample != 0);
-           });
   }
   std::size_t records() const { return requests.size() + changes.size(); }
   std::vector<Change> sorted_changes() const {

@@ -162,11 +162,6 @@ class LossFinder {
       const auto& group = history.group_of(id);
       auto& version = versions_[request.position];
       version.first_end = std::min(version.first_end, request.end);
-      if (group.reaches_all_replicas()) {
-        auto& end = ends_on_all_.try_emplace({request.partition, request.position}, request.end)
-                        .first->second;
-        end = std::min(end, request.end);
-      }
       if (!group.is_write) {
         version.last_read = std::max(version.last_read, request.start);
         auto& first = first_reads_.try_emplace({request.partition, group.quorum}, id).first->second;
@@ -206,20 +201,10 @@ class LossFinder {
            (!read.is_miss || removals_.rank_at(read) < write.position);
   }
 
-  // As in witnesses.h. A restart between the witness and the write could undo the former.
-  bool is_witnessed(const Request& write, const Request& read) const {
-    if (read.is_miss || versions_.at(read.position).first_end >= write.start) {
-      return false;
-    }
-    const auto on_all = ends_on_all_.find({write.partition, read.position});
-    return (on_all != ends_on_all_.end() && on_all->second < write.start) ||
-           !history_.may_lack_context_write(write.key, write.start, read.end);
-  }
-
   void count(RequestId write_id, RequestId read_id, RequestResult& result, Losses& losses) const {
     const auto& write = history_.requests[write_id];
     const auto& read = history_.requests[read_id];
-    const bool has_witness = is_witnessed(write, read);
+    const bool has_witness = !read.is_miss && versions_.at(read.position).first_end < write.start;
     ++(!write.is_synced ? losses.permitted : has_witness ? losses.forbidden : losses.suspected);
     losses.permitted_misses += !write.is_synced && read.is_miss ? 1 : 0;
     if (write.is_synced && has_witness && result.missed == kNoRequest) {
@@ -232,8 +217,6 @@ class LossFinder {
   Removals removals_;
   std::map<std::uint64_t, Version> versions_;                                // by timestamp
   std::map<std::pair<std::uint32_t, std::uint8_t>, RequestId> first_reads_;  // by epoch and R
-  // By epoch and timestamp: the first end of a request that reached all replicas.
-  std::map<std::pair<std::uint32_t, std::uint64_t>, Duration> ends_on_all_;
 };
 
 }  // namespace

@@ -115,12 +115,6 @@ class FileReader {
     for (const auto& object : fields.list("context_keys")) {
       history_.context_keys.insert(Fields(object, problem_).hash("key"));
     }
-    for (const auto& object : fields.list("context_gaps")) {
-      const Fields gap(object, problem_);
-      history_.context_gaps.push_back({Duration(gap.number("start_ns", kMaxTime)),
-                                       Duration(gap.number("end_ns", kMaxTime)),
-                                       gap.number<std::uint64_t>("sample")});
-    }
   }
 
   std::uint32_t read_partition(const Fields& fields, bool is_leaderless) {

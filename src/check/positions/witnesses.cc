@@ -41,11 +41,7 @@ Witnesses::Witnesses(const History& history, std::span<const RequestId> ids) : h
     const auto note = [&](Versions& versions, Clock clock) {
       auto& times = versions[request.position];
       times.first_end = std::min(times.first_end, end_of(request, clock));
-      if (history.group_of(id).reaches_all_replicas()) {
-        times.first_end_on_all = std::min(times.first_end_on_all, end_of(request, clock));
-      }
       if (history.group_of(id).is_write) {
-        times.audited_write_start = request.start;
         times.write_start = std::max(times.write_start, start_of(request, clock));
       }
     };
@@ -70,14 +66,7 @@ Witnesses::Pairs Witnesses::confirm(const Events& ends, const Events& starts) co
         writes.add(history_.requests[id].position, {times_of(versions, id).write_start, id});
       }
       const auto* write = writes.above(history_.requests[read].position);
-      const auto witness = times_of(versions, read);
-      if (write == nullptr || witness.first_end >= write->start) {
-        continue;
-      }
-      const auto& request = history_.requests[read];
-      const auto since = times_of(versions, write->seen_by).audited_write_start;
-      if (witness.first_end_on_all < write->start ||
-          !history_.may_lack_context_write(request.key, since, request.end)) {
+      if (write != nullptr && times_of(versions, read).first_end < write->start) {
         pairs.emplace_back(write->seen_by, read);
       }
     }

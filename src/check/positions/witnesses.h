@@ -1,10 +1,6 @@
 // In a leaderless keyspace, a version can replace one with a higher timestamp: through KV.CONTEXT,
 // or after a tombstone is gone. So a read of a lower timestamp is a violation only with a witness:
 // a request that had the read's version, and ended before the higher version's write began.
-//
-// A KV.CONTEXT write that was not recorded can still replace the higher version, and then lose to
-// the read's. Where the history may lack one, the witness must have reached all replicas: the
-// higher version has then superseded the read's, and so has any write with its context.
 #pragma once
 
 #include <cstdint>
@@ -32,9 +28,7 @@ class Witnesses {
  private:
   struct Times {
     std::int64_t first_end = std::numeric_limits<std::int64_t>::max();
-    std::int64_t first_end_on_all = std::numeric_limits<std::int64_t>::max();
     std::int64_t write_start = std::numeric_limits<std::int64_t>::min();
-    Duration audited_write_start = {};  // by the auditor's clock
   };
   using Versions = std::map<std::uint64_t, Times>;  // by timestamp
 

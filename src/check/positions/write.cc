@@ -47,14 +47,6 @@ void write_history(const History& history, const std::function<void(std::string_
       }
       json.end_array();
     }
-    if (!history.context_gaps.empty()) {
-      json.key("context_gaps").begin_array();
-      for (const auto& gap : history.context_gaps) {
-        json.begin_object().member("start_ns", gap.start.count());
-        json.member("end_ns", gap.end.count()).member("sample", gap.sample).end_object();
-      }
-      json.end_array();
-    }
   });
   for (std::uint32_t id = 0; id < history.requests.size(); ++id) {
     add_line([&](JsonWriter& json) {
