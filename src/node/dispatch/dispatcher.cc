@@ -432,8 +432,9 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, const Inv
   auto request = begin_or_end(session.transaction, handler).and_then([&] {
     return deps_.handlers.make_request(handler, args);
   });
-  // A change of the metadata checks the cluster version only when it starts.
-  if (request ? (*request)->kind == Request::Kind::kMetadataChange
+  // A backup or a change of the metadata checks the cluster version only when it starts.
+  const bool starts_backup = handler == Handler::kKvBackup && same_word(args[1], "START");
+  if (request ? starts_backup || (*request)->kind == Request::Kind::kMetadataChange
               : may_concern_version(session, request.error())) {
     if (auto gate = deps_.metadata_wait.for_version(session, args, pending.arrived)) {
       return hold(session, call, std::move(gate), pending);
