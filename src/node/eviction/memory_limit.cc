@@ -228,6 +228,10 @@ void MemoryLimit::track_due_job(Session& session, const Command& command,
   if (request.access != Request::Access::kWrite || pool_of(session.keyspace).id() == kSharedPool) {
     return;
   }
+  if (request.is_forwarded()) {  // its lane reports what a script took, and passes on a push
+    session.has_due_job |= !is_script(command) && may_take_due_job(command, nullptr);
+    return;
+  }
   const bool is_local = request.kind == Request::Kind::kOrderedWrite && request.partition;
   const auto* const replica = is_local ? deps_.partitions.find(*request.partition) : nullptr;
   const bool has_table = replica != nullptr && !replica->is_locked();

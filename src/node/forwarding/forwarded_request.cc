@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "model/calls.h"
 #include "model/partitions.h"
 #include "node/cluster/keyspace_change.h"
 #include "node/commands/arguments.h"
+#include "node/eviction/queue_reserve.h"
 #include "node/ordered/streamed_reply.h"
 
 namespace kvorum::node {
@@ -154,11 +156,15 @@ void ForwardedRequest::submit_remote(Session& session, Pending& pending, const C
   // Also without eviction, because the host's advisor needs it.
   const bool touches =
       pending.brief.spec != nullptr && AccessTracker::touches(session, *pending.brief.spec);
+  runs_script_ = is_script(command);
+  auto flags = static_cast<std::uint8_t>(touches ? CallHead::kTouches : 0);
+  if (session.has_due_job && pending.brief.spec != nullptr && is_push(*pending.brief.spec)) {
+    session.has_due_job = false;
+    flags |= CallHead::kPushesDueJob;
+  }
   const auto& met = terms_.met;
   for (auto& call : calls_) {
-    call.head = {
-        0,        0,     met.bound_ms, met.bound_versions,
-        met.kind, met.w, met.r,        static_cast<std::uint8_t>(touches ? CallHead::kTouches : 0)};
+    call.head = {0, 0, met.bound_ms, met.bound_versions, met.kind, met.w, met.r, flags};
     call.writes = access == Access::kWrite;
     call.blocks = form_ == Form::kBlocking;
     deps_.remote.lane_of(session, call.partition).submit(call);
@@ -279,6 +285,7 @@ void ForwardedRequest::conclude(Session& session) {
     return fail_with(session, malformed_reply());
   }
   adopt_position(session);
+  session.has_due_job |= runs_script_ && first.result.took_due_job != 0;
   reply_ = first.body();
   if (calls_.size() > 1) {
     merge();

@@ -107,7 +107,8 @@ class ForwardedRequest final : public DataRequest {
   Op op_;
   Form form_;
   bool has_partition_scope_;  // other partitions do not wait for it
-  bool overlaps_ = false;     // with calls to other partitions
+  bool runs_script_ = false;
+  bool overlaps_ = false;  // with calls to other partitions
   bool is_unblocked_ = false;
   bool has_failed_ = false;
   boost::container::small_vector<LaneCall, 1> calls_;

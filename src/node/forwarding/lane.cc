@@ -22,7 +22,8 @@ ReplyHead take_result(Session& lane, PartitionId partition, const Request& reque
                  .tag = receipt.tag,
                  .path = std::exchange(receipt.path, Path::kNone),  // a refusal leaves no receipt
                  .replicas = receipt.replicas,
-                 .durable = static_cast<std::uint8_t>(receipt.durable)};
+                 .durable = static_cast<std::uint8_t>(receipt.durable),
+                 .took_due_job = static_cast<std::uint8_t>(lane.has_due_job)};
   if (const auto& sources = lane.writes.sources(); !sources.empty()) {
     head.written_index = sources.begin()->second.position;
     head.written_acks = static_cast<std::uint8_t>(sources.begin()->second.acks);
@@ -37,12 +38,6 @@ Lane::Lane(Session& connection, PartitionId partition, std::size_t object_bytes)
     : connection_(connection),
       partition_(partition),
       fixed_(*connection.account, MemoryKind::kRequests, object_bytes + kEmptyDequeBytes) {}
-
-// A host knows only through the lane that the connection has a job to push.
-bool Lane::expires() {
-  constexpr int kDueJobTicks = 20;
-  return unfinished_ == 0 && (!connection_.has_due_job || ++idle_ticks_ > kDueJobTicks);
-}
 
 void Lane::await(LaneCall& call) {
   CHECK(&call == &first(), "a lane's calls are not in the order of their connection");
@@ -59,7 +54,6 @@ void Lane::finish(const LaneCall& call) {
 bool Lane::enqueue(LaneCall& call) {
   call.lane = this;
   open_.push_back(&call);
-  idle_ticks_ = 0;
   return unfinished_++ == 0;
 }
 

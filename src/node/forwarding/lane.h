@@ -54,9 +54,7 @@ class Lane {
     constexpr std::size_t kFullBytes = std::size_t{256} << 10;
     return connection.charges.lane_replies.bytes() >= kFullBytes;
   }
-  // Counts a tick of its table, and returns whether the lane has been idle for long enough to
-  // close.
-  bool expires();
+  bool is_idle() const { return unfinished_ == 0; }
 
   // These two take the open call of the connection's oldest request, which is woken when the call
   // is done. The first exempts it from is_full(), and the second is for its timeout.
@@ -86,7 +84,6 @@ class Lane {
   virtual void resume() = 0;
 
   std::size_t unfinished_ = 0;
-  int idle_ticks_ = 0;
   Charge fixed_;
 };
 
@@ -113,7 +110,7 @@ class LaneTable {
   void tick() {
     last_ = lanes_.end();
     for (auto at = lanes_.begin(); at != lanes_.end();) {
-      at = at->second.expires() ? lanes_.erase(at) : std::next(at);
+      at = at->second.is_idle() ? lanes_.erase(at) : std::next(at);
     }
     for (auto& [key, lane] : lanes_) {
       lane.tick();

@@ -1,7 +1,6 @@
 // The records of a lane's two streams. Their heads are sent as they lie in memory, little-endian.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <type_traits>
 
@@ -20,9 +19,10 @@ struct CallHead {
     kUnblocks = 2,  // not a call: in place of a command, the recorded reply for the blocked one
     kHasOtherHosts = 4,  // the host may answer with kRefused
     // From kConfirmedPopsSince on, which replaces kUnblocks.
-    kResumes = 8,    // with kWaits: an earlier host has admitted it
-    kWaits = 16,     // a blocking call that pops only with a confirmation
-    kConfirms = 32,  // it may pop on arrival. Alone it is no call, and answers a grant
+    kResumes = 8,        // with kWaits: an earlier host has admitted it
+    kWaits = 16,         // a blocking call that pops only with a confirmation
+    kConfirms = 32,      // it may pop on arrival. Alone it is no call, and answers a grant
+    kPushesDueJob = 64,  // it may use the reserve (eviction/queue_reserve.h)
   };
 
   std::uint32_t context_bytes = 0;
@@ -75,7 +75,8 @@ struct ReplyHead {
   std::uint8_t written_acks = 0;
   Hit hit = Hit::kUnknown;
   Type type = Type::kReply;
-  std::array<std::uint8_t, 2> padding{};
+  std::uint8_t took_due_job = 0;  // of a script, whose key only the host can see
+  std::uint8_t padding = 0;
 };
 
 static_assert(std::has_unique_object_representations_v<CallHead> && sizeof(CallHead) == 20);

@@ -317,7 +317,7 @@ TEST_F(KeyspaceLimits, AConnectionCanPushTheJobThatItHasTakenFromASortedSet) {
               ElementsAre("1", "7", is_refusal));
 }
 
-TEST_F(KeyspaceLimits, AHostRemembersADueJobUntilItsPush) {
+TEST_F(KeyspaceLimits, AForwardedPushOfADueJobUsesTheReserveInANewLane) {
   start_with(4);
   alter("db1 replicas=3");
   ASSERT_EQ(in("db1").ask("ZADD due 1 a 1 b"), "2");
@@ -325,11 +325,14 @@ TEST_F(KeyspaceLimits, AHostRemembersADueJobUntilItsPush) {
   alter("db1 maxmemory=20000");
   auto poller = in("db1", outsider(2));
   ASSERT_EQ(poller.ask("EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"), "1");
-  cluster->run_for(1s);
+  cluster->run_for(3s);  // the lane closes
   EXPECT_EQ(poller.ask("LPUSH jobs a"), "1");
+  EXPECT_THAT(poller.ask("LPUSH jobs new"), StartsWith("-OOM"));
   ASSERT_EQ(poller.ask("ZREM due b"), "1");
   cluster->run_for(3s);
-  EXPECT_THAT(poller.ask("LPUSH jobs b"), StartsWith("-OOM")) << "the lane has closed";
+  EXPECT_EQ(poller.ask("LPUSH jobs b"), "2");
+  ASSERT_EQ(poller.ask("EVAL return(redis.call('DEL',KEYS[1])) 1 lock"), "0");
+  EXPECT_THAT(poller.ask("LPUSH jobs new"), StartsWith("-OOM")) << "that was no sorted set";
 }
 
 TEST_F(KeyspaceLimits, ScheduledJobsLeaveRoomForThePushOfADueOne) {
