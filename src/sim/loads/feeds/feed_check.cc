@@ -6,7 +6,6 @@
 
 #include "base/parse.h"
 #include "base/words.h"
-#include "kv/storage/feed_state.h"
 
 namespace kvorum::sim {
 namespace {
@@ -48,7 +47,10 @@ bool is_later_id(ByteView id, ByteView earlier) {
   return parse_feed_id(id) > parse_feed_id(earlier);
 }
 
-std::uint64_t epoch_of_id(ByteView id) { return kv::feed_epoch({0, parse_feed_id(id).second}); }
+std::uint64_t epoch_of_id(ByteView id) {
+  constexpr std::uint64_t kIdsPerEpoch = 1'000'000'000;
+  return parse_feed_id(id).second / kIdsPerEpoch;
+}
 
 std::string FeedOrder::record(const std::string& position, const FeedEntry& entry) {
   if (!is_later_id(entry.id, position)) {

@@ -26,7 +26,7 @@ std::vector<FeedEntry> feed_entries_in_range(const wire::Reply& reply);
 // From the reply to XREAD or XREADGROUP with one stream.
 std::vector<FeedEntry> feed_entries_in_read(const wire::Reply& reply);
 bool is_later_id(ByteView id, ByteView earlier);
-std::uint64_t epoch_of_id(ByteView id);  // kv::feed_epoch()
+std::uint64_t epoch_of_id(ByteView id);  // as docs/internals/feeds.md defines it
 
 // Every reader, at every node, finds the same entry after a given position.
 class FeedOrder {
