@@ -668,7 +668,7 @@ TEST_F(ChangeFeed, APipelinedReadInATrialSeesItsNewEntries) {
   EXPECT_EQ(leader_.digest(), tried);
 }
 
-TEST_F(ChangeFeed, ItsListenerHearsOfAnExpiryInAnEmptyEntry) {
+TEST_F(ChangeFeed, ItsListenerHearsOfEntriesThatNoCommandAppends) {
   struct Listener : KeyListener {
     void on_key_changed(ByteView key) override { keys.emplace_back(key); }
     void on_flush() override {}
@@ -678,8 +678,10 @@ TEST_F(ChangeFeed, ItsListenerHearsOfAnExpiryInAnEmptyEntry) {
   run(set_for("t", 10));
   follower_.set_listener(&listener);
   pass(10);
+  EXPECT_THAT(std::exchange(listener.keys, {}), ElementsAre("t", "changes"));
+  begin_term(EntryType::kConfig, "members");  // a recovery wakes blocked readers
   follower_.set_listener(nullptr);
-  EXPECT_THAT(listener.keys, ElementsAre("t", "changes"));
+  EXPECT_THAT(listener.keys, ElementsAre("changes"));
 }
 
 // In slices of 100 microseconds.

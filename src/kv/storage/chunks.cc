@@ -45,6 +45,13 @@ void append_to_last_chunk(Bytes& bytes, ByteView element, std::size_t most) {
   bytes.append(element);
 }
 
+// A long element can end that chunk early, and the memory budget does not count unused capacity.
+void release_unused_room(Chunks::Node& chunk) {
+  if (chunk.use_count() == 1 && 4 * chunk.bytes.capacity() > 5 * chunk.bytes.size()) {
+    chunk.bytes.shrink_to_fit();
+  }
+}
+
 [[gnu::noinline]] void copy_shared_node(Chunks::Branch& branch) {
   branch.node = new Chunks::Node(*branch.node);
 }
@@ -358,6 +365,9 @@ void Chunks::insert_beside(Branch& chunk, Edit& change) {
   if (in_front) {
     change.more.push_back(std::exchange(chunk, std::move(added)));
   } else {
+    if (has_stream_layout(type_)) {
+      release_unused_room(*chunk.node);
+    }
     change.more.insert(change.more.begin(), std::move(added));
   }
 }

@@ -2,7 +2,10 @@
 // each collection in one buffer.
 #include <gmock/gmock.h>
 
+#include <map>
+#include <optional>
 #include <set>
+#include <tuple>
 
 #include "base/prng.h"
 #include "kv/storage/chunks.h"
@@ -87,6 +90,80 @@ TEST(ChunksTest, AreLikeAVector) {
       }
     }
   }
+}
+
+// Its name sorts by `number`.
+Bytes stream_element(int number, std::size_t value_bytes) {
+  Bytes bytes;
+  put_element(bytes, Type::kStream, {fmt::format("{:08}", number), Bytes(value_bytes, 'v')});
+  return bytes;
+}
+
+std::vector<Bytes> chunk_contents(const Chunks& chunks) {
+  std::vector<Bytes> contents;
+  for (std::uint64_t place = 0; place < chunks.size(); ++place) {
+    if (const auto part = chunks.part(place); part.first == place) {
+      contents.emplace_back(part.bytes);
+    }
+  }
+  return contents;
+}
+
+std::map<std::uint32_t, Bytes> write_chunks(Chunks& chunks) {
+  std::map<std::uint32_t, Bytes> written;
+  std::vector<std::uint32_t> numbers;
+  chunks.write([&](std::uint32_t number, const auto& node) { written[number] = node->bytes; },
+               [&](std::uint32_t number) { written[number] = "gone"; }, numbers);
+  return written;
+}
+
+TEST(ChunksTest, AppendingToAStreamEqualsInsertingAtItsEnd) {
+  ChunkRoom room;
+  room.most = 128;
+  Prng prng(1);
+  Chunks pushed(room, Type::kStream, 1, 1);
+  Chunks inserted(room, Type::kStream, 1, 1);
+  const auto sums_of = [](const Chunks& chunks) {
+    const auto& sums = chunks.sums();
+    return std::tuple(sums.elements, sums.bytes, sums.digest, sums.power, sums.hot, sums.dirty,
+                      sums.first, sums.chunks, sums.cold);
+  };
+  std::optional<Chunks> copy;
+  std::vector<Bytes> copied;
+  for (int i = 0; i < 3000; ++i) {
+    const auto element = stream_element(i, prng.below(prng.chance(1, 20) ? 200 : 20));
+    pushed.push_back(element);
+    inserted.insert(inserted.size(), element);
+    ASSERT_EQ(sums_of(pushed), sums_of(inserted)) << i;
+    if (prng.chance(1, 50)) {
+      const auto count = std::min(prng.below(30), pushed.size());
+      pushed.erase(0, count);
+      inserted.erase(0, count);
+    }
+    if (prng.chance(1, 50)) {
+      ASSERT_EQ(write_chunks(pushed), write_chunks(inserted)) << i;
+    }
+    if (prng.chance(1, 50)) {
+      ASSERT_TRUE(!copy || chunk_contents(*copy) == copied) << "a copy changes with its original";
+      copy.emplace(pushed);
+      copied = chunk_contents(inserted);
+    }
+  }
+  EXPECT_GT(pushed.sums().chunks, 64U) << "the tree has two levels of forks";
+  EXPECT_EQ(chunk_contents(pushed), chunk_contents(inserted));
+}
+
+TEST(ChunksTest, AStreamChunkThatEndsEarlyKeepsNoUnusedRoom) {
+  const ChunkRoom room;
+  Chunks chunks(room, Type::kStream, 1, 1);
+  for (int i = 0; i < 30; ++i) {
+    chunks.push_back(stream_element(i, i % 3 == 2 ? room.most : 20));
+  }
+  std::size_t capacity = 0;
+  std::vector<std::uint32_t> numbers;
+  chunks.write([&](std::uint32_t, const auto& node) { capacity += node->bytes.capacity(); },
+               [](std::uint32_t) {}, numbers);
+  EXPECT_LE(4 * capacity, 5 * chunks.sums().bytes);
 }
 
 TEST(ChunksTest, NumbersThatWrapAroundAvoidThoseInUse) {
