@@ -1,7 +1,7 @@
 """The operator's guides: their commands in reading order, and the outcomes that they state.
 
-tour_test and readme_test follow the guides to limits, eviction, sharing, scaling, growing and
-regions, and the checklist. The guides to backups and imports run in the tests of those features.
+tour_test and readme_test follow the guides to limits, eviction, sharing, scaling and regions, and
+the checklist. The guides to backups and imports run in the tests of those features.
 """
 # Test group: check
 

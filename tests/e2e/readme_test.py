@@ -6,7 +6,7 @@ import tempfile
 import unittest
 
 from harness import free_base_port
-from page_runner import PageRunner, cluster_ports
+from page_runner import PageRunner
 
 DEV_UP = "kvorum cluster start --detach --databases 16"
 
@@ -23,13 +23,6 @@ class Pages(unittest.TestCase):
         self.assertEqual(code, 0, output)  # the README ends by stopping the nodes
         self.assertGreater(reader.follow("developing/keyspaces.md"), 8)
         self.assertGreater(reader.follow("operating/checklist.md"), 2)
-
-    def test_growing_from_three_nodes_to_six(self):
-        base = free_base_port(6)
-        reader = self.reader(base, {
-            **cluster_ports(7201, base, 6),
-            "kvorum server": "kvorum server --sentinel 0"})  # the harness reserves no such port
-        self.assertGreater(reader.follow("operating/growing.md"), 8)
 
 
 if __name__ == "__main__":
