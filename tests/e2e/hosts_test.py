@@ -1,17 +1,20 @@
 #!/usr/bin/env python3
-"""Membership changes between machines, each in a network namespace."""
+"""Installation and membership changes on several machines, each in a network namespace."""
 # Test group: processes
 
 import os
+import pathlib
 import re
 import shlex
 import shutil
 import sys
+import textwrap
 import unittest
 
 from harness import manual_commands, wait_for
 from hosts import Host, enter_private_network, fields, ip
 from membership_story import SINGLE_NODE, Story, start_single_node
+from page_runner import page
 
 
 class HostsTest(unittest.TestCase):
@@ -47,6 +50,37 @@ class HostsTest(unittest.TestCase):
         done = host.run(*args, **options)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(cause, done.stderr)
+
+
+class Installation(HostsTest):
+    PAGE = "operating/installation.md"
+
+    def test_one_command_for_every_node(self):
+        hosts = self.hosts(1, 2, 3)
+        line, = manual_commands(self.PAGE, "One command for every node")
+        for host in hosts:
+            host.start(*self.arguments(line, host))
+        self.expect_one_cluster(hosts)
+
+    def test_three_machines_with_the_configuration_file(self):
+        hosts = self.hosts(1, 2, 3)
+        line, = manual_commands(self.PAGE, "Installing on three machines")
+        sample = re.search(r"^ +cluster = .*?sentinel_port = \d+\n", page(self.PAGE), re.M | re.S)
+        settings, first = textwrap.dedent(sample[0]).split("[[node]]")
+        config = settings + "".join(
+            "[[node]]" + first.replace("id = 1", f"id = {host.number}")
+                              .replace("10.0.0.1", host.address) for host in hosts)
+        for host in hosts:
+            pathlib.Path(host.dir, "cluster.toml").write_text(config)
+            own = line.replace("--node 2", f"--node {host.number}")
+            host.start(*self.arguments(own.replace("10.0.0.2", host.address), host))
+        self.expect_one_cluster(hosts)
+
+    def expect_one_cluster(self, hosts):
+        for host in hosts:
+            host.wait_ready()
+        self.assertEqual(hosts[0].ask("SET", "k", "v"), "OK")
+        self.assertEqual([host.ask("GET", "k") for host in hosts], ["v"] * 3)
 
 
 class Membership(HostsTest):

@@ -261,7 +261,10 @@ class Recovery(unittest.TestCase):
         recover = ("recover", "-p", cluster.port(1), "--yes")
         self.assertIn("--salvage; nothing was changed",
                       failure(*recover, "--empty-lost-partitions"))
-        self.assertIn("on node 1, is damaged", run(*recover, "--salvage").stdout)
+        line, = manual_commands("operating/recovery.md",
+                                "Damaged, incomplete and outdated replicas")
+        salvage = shlex.split(line.replace("-h 10.0.0.1", f"-p {cluster.port(1)}"))[1:]
+        self.assertIn("on node 1, is damaged", run(*salvage, input="yes\n").stdout)
         self.assertEqual(cluster.ask(1, "SET", "other", 1), "OK")
 
     def test_a_node_on_an_older_copy_of_its_disk_exits_once_and_regains_its_vote(self):

@@ -1,5 +1,5 @@
-"""The tutorial, the guides, the course formats and the sample of a comparison: the pages'
-commands, and the outcomes that they state."""
+"""The tutorial, the guides, the course formats and the scenarios: the pages' commands,
+and the outcomes that they state."""
 # Test group: processes
 
 import os
@@ -76,8 +76,17 @@ class CourseFormats(unittest.TestCase):
         self.assertRegex(visualizer.recv(1024), b"^START,")
 
 
-class Comparison(unittest.TestCase):
-    def test_the_sample_is_what_its_command_prints(self):
+class Scenarios(unittest.TestCase):
+    def test_every_command_in_reading_order(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-"))
+        base = free_base_port()  # for the Redis servers; a scenario finds its own ports
+        reader = self.enterContext(PageRunner(folder, base, {
+            **cluster_ports(6401, base), "mktemp -d": f"mktemp -d -p {folder}"}))
+        for port in range(base, base + 3):  # as daemons, they would outlive a failed step
+            self.addCleanup(reader.run_line, f"redis-cli -p {port} shutdown")
+        self.assertEqual(reader.follow("getting-started/scenarios.md"), 3)
+
+    def test_the_sample_of_a_comparison_is_what_its_command_prints(self):
         command, sample = re.search(r"`kvorum (run [^`]+)` prints [\w ]+:\n\n```\n(.*?)```",
                                     page("getting-started/scenarios.md"), re.S).groups()
         with tempfile.TemporaryDirectory() as folder:
