@@ -335,6 +335,20 @@ TEST_F(KeyspaceLimits, AForwardedPushOfADueJobUsesTheReserveInANewLane) {
   EXPECT_THAT(poller.ask("LPUSH jobs new"), StartsWith("-OOM")) << "that was no sorted set";
 }
 
+TEST_F(KeyspaceLimits, AForwardedPipelineKeepsTheDueJobOfItsScript) {
+  start_with(4);
+  alter("db1 replicas=3");
+  ASSERT_EQ(in("db1").ask("ZADD due 1 a 1 b"), "2");
+  fill(in("db1"), 20);
+  alter("db1 maxmemory=20000");
+  auto poller = in("db1", outsider(2));
+  const std::string take = "EVAL return(redis.call('ZREM',KEYS[1],ARGV[1])) 1 due ";
+  EXPECT_THAT(poller.packet({take + "a", "LPUSH jobs a"}), ElementsAre("1", "1"));
+  ASSERT_THAT(poller.packet({take + "b", "LLEN jobs"}), ElementsAre("1", "1"));
+  cluster->run_for(3s);  // the lane closes
+  EXPECT_EQ(poller.ask("LPUSH jobs b"), "2");
+}
+
 TEST_F(KeyspaceLimits, ScheduledJobsLeaveRoomForThePushOfADueOne) {
   start_with(3);
   auto producer = in("db1");
