@@ -32,6 +32,7 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived, Pending*
                   .arrived = arrived,
                   .charge = {*session.account, MemoryKind::kRequests, request_bytes(args)}};
   if (deferred != nullptr) {
+    pending.accounted = deferred->accounted;
     pending.upcoming = std::move(deferred->upcoming);
   }
   const Invocation call(args);
@@ -128,6 +129,12 @@ inline void Dispatcher::note_parsed(Session& session, const Parsed& parsed, Args
   note_command(session, parsed.spec, args, pending);
 }
 
+inline void Dispatcher::show_in_monitor(const Session& session, Args args, Pending& pending) {
+  if (!std::exchange(pending.accounted.in_monitor, true)) {
+    deps_.monitor.publish(session, args);
+  }
+}
+
 Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool controls,
                                Pending& pending) {
   const auto args = call.args();
@@ -149,7 +156,7 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
       return tl::unexpected(std::move(verdict.error));
     }
   }
-  if (session.login.limited && !controls) {
+  if (session.login.limited && !controls && !std::exchange(pending.accounted.in_quota, true)) {
     // If MULTI were refused, the commands pipelined behind it would run one by one.
     if (auto charged = deps_.quotas.charge(session);
         !charged && transaction_word(call) != "MULTI") {
@@ -232,7 +239,7 @@ Result<void> Dispatcher::admit_queued(Session& session, const Invocation& call, 
   return deps_.transactions.add(session, call).map([&] {
     const auto& [args, spec] = call.command();
     note_command(session, spec, args, pending);
-    deps_.monitor.publish(session, args);
+    show_in_monitor(session, args, pending);
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
     enqueue(session, pending, {});
   });
@@ -242,7 +249,7 @@ Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, 
                                      Command& command, Pending& pending) {
   pending.brief = Brief(spec, args);
   note_command(session, &spec, args, pending);
-  deps_.monitor.publish(session, args);
+  show_in_monitor(session, args, pending);
   auto request = deps_.pubsub.prepares(session, command)
                      ? nullptr
                      : deps_.router.route_plain(session, command);
@@ -261,7 +268,7 @@ Result<void> Dispatcher::admit_to_batch(Session& session, Args args, Pending& pe
     }
   }
   note_parsed(session, parsed, args, pending);
-  deps_.monitor.publish(session, args);
+  show_in_monitor(session, args, pending);
   return admit_call(session, parsed.command, deps_.batch.terms(), pending);
 }
 
@@ -300,7 +307,7 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
   if (session.client.monitors && !CommandMonitor::is_allowed_in_monitor(*parsed->spec)) {
     return data_in_monitor();
   }
-  deps_.monitor.publish(session, args);
+  show_in_monitor(session, args, pending);
   if (PubSubHooks::intercepts(session, *parsed)) {
     auto request = deps_.pubsub.intercept(session, *parsed, args, is_wrapped);
     if (!request || *request != nullptr) {

@@ -85,6 +85,7 @@ class Dispatcher {
                       Pending& pending);
   void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);
   void note_parsed(Session& session, const Parsed& parsed, Args args, Pending& pending);
+  void show_in_monitor(const Session& session, Args args, Pending& pending);
   // Enqueues the request unless it returns an error, which also aborts an open transaction.
   // `controls`: the command controls the open transaction and is not a part of it.
   Result<void> admit(Session& session, const Invocation& call, bool controls, Pending& pending);

@@ -33,6 +33,7 @@ class CommandGate::HeldCommand final : public Request {
     const bool keeps_arrival = gate_.arrival_ == Arrival::kKept;
     Pending next{.request = std::move(command_),
                  .arrived = keeps_arrival ? held.arrived : gate_.runtime_.now().mono,
+                 .accounted = held.accounted,
                  .upcoming = std::move(held.upcoming)};
     session.queue.insert(session.queue.begin() + 1, std::move(next));
   }

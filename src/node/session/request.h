@@ -180,6 +180,12 @@ inline Error unknown_outcome(const Error& cause) {
 
 // A slot of the queue. The started ones are always at the front.
 struct Pending {
+  // What must not be repeated when a command that was held is dispatched again.
+  struct Accounted {
+    bool in_quota = false;
+    bool in_monitor = false;
+  };
+
   RequestPtr request;
   Instant arrived;
   bool started = false;
@@ -187,9 +193,10 @@ struct Pending {
   std::size_t owed = 0;  // counted in Session::owed
   Charge charge = {};    // for the request and its arguments
   Brief brief = {};
-  const CommandSpec* row = nullptr;          // of its command or subcommand, if that exists
-  bool rejected = false;                     // before it could run
-  bool is_once = false;                      // a numbered KV.ONCE write
+  const CommandSpec* row = nullptr;  // of its command or subcommand, if that exists
+  bool rejected = false;             // before it could run
+  bool is_once = false;              // a numbered KV.ONCE write
+  Accounted accounted = {};
   std::unique_ptr<ReplyFilter> filter = {};  // needs Session::has_filters
   // Of a SUBSCRIBE, also while it is deferred.
   std::shared_ptr<UpcomingSubscription> upcoming = {};

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/test_log.h"
+#include "model/meta.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node {
@@ -68,16 +69,17 @@ TEST(Version, ScriptsOfVersion5StoreWhatThatVersionStored) {
   EXPECT_THAT(cluster.ask(1, "KV.GET z"), HasSubstr("\"0.1\""));
 }
 
+void restart_first_two(TestCluster& cluster) {
+  for (const std::uint32_t id : {1u, 2u}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+}
+
 TEST(Version, ANodeThatHasMissedTheRaiseWaitsInsteadOfRefusing) {
   TestCluster cluster(3);
   cluster.old_programs = {1, 2};
-  const auto restart_old_nodes = [&cluster] {
-    for (const std::uint32_t id : {1u, 2u}) {
-      cluster.crash(id);
-      cluster.start(id);
-    }
-  };
-  restart_old_nodes();
+  restart_first_two(cluster);
   cluster.wait_leader();
   cluster.run_for(2s);
   TestClient transaction(cluster, 3, "0");
@@ -88,7 +90,7 @@ TEST(Version, ANodeThatHasMissedTheRaiseWaitsInsteadOfRefusing) {
 
   cluster.deaf = {{NodeId(3), kMetaPartition}, {NodeId(3), PartitionId(1)}};
   cluster.old_programs.clear();
-  restart_old_nodes();
+  restart_first_two(cluster);
   ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
   ASSERT_EQ(version_of(cluster, 3), "1");
   const auto replies = [&] { return transaction.count() + command.count() + change.count(); };
@@ -104,6 +106,34 @@ TEST(Version, ANodeThatHasMissedTheRaiseWaitsInsteadOfRefusing) {
   EXPECT_EQ(transaction.last(), "[1]");
   EXPECT_EQ(command.last(), "1");
   EXPECT_EQ(change.last(), "OK");
+}
+
+TEST(Version, AHeldCommandCountsOnceInMonitorAndInAQuota) {
+  TestCluster cluster(3);
+  cluster.old_programs = {1, 2};
+  cluster.old_version = kNewestVersion - 1;
+  restart_first_two(cluster);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  ASSERT_EQ(cluster.ask(3, "ACL SETUSER bob on >pw ~* +@all max-commands=1"), "OK");
+  TestClient bob(cluster, 3, "0");
+  TestClient monitor(cluster, 3, "0");
+  ASSERT_EQ(bob.ask("AUTH bob pw"), "OK");
+
+  cluster.deaf = {{NodeId(3), kMetaPartition}, {NodeId(3), PartitionId(1)}};
+  cluster.old_programs.clear();
+  restart_first_two(cluster);
+  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
+  ASSERT_EQ(monitor.ask("MONITOR"), "OK");
+  const auto replies = bob.count();
+  const auto lines = monitor.count();
+  bob.send("KV.AT all GET k");  // a newer version might allow that level
+  cluster.run_for(20ms);
+  ASSERT_EQ(bob.count(), replies);
+  cluster.deaf.clear();
+  ASSERT_TRUE(cluster.run_until([&] { return bob.count() > replies; }));
+  EXPECT_THAT(bob.last(), HasSubstr("-LEVEL"));
+  EXPECT_EQ(monitor.count(), lines + 1);
 }
 
 TEST(Version, OnceRaisedOlderProgramsAreRefused) {
