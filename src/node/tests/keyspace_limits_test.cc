@@ -1,4 +1,6 @@
 // A maxmemory for each keyspace, and the shared limit across placed keyspaces.
+#include <deque>
+
 #include "node/tests/placement_fixture.h"
 #include "node/version.h"
 
@@ -347,6 +349,24 @@ TEST_F(KeyspaceLimits, AForwardedPipelineKeepsTheDueJobOfItsScript) {
   ASSERT_THAT(poller.packet({take + "b", "LLEN jobs"}), ElementsAre("1", "1"));
   cluster->run_for(3s);  // the lane closes
   EXPECT_EQ(poller.ask("LPUSH jobs b"), "2");
+}
+
+TEST_F(KeyspaceLimits, AQueuedPushOfADueJobUsesTheReserveAfterItsReplicaHasLeft) {
+  start_with(4);
+  ASSERT_EQ(in("db1").ask("ZADD due 1 a1 1 a2 1 a3 1 a4"), "4");
+  fill(in("db1"), 20);
+  alter("db1 maxmemory=20000");
+  std::deque<TestClient> pollers;
+  for (const auto at : nodes) {
+    auto& poller = pollers.emplace_back(*cluster, at, "db1");
+    ASSERT_EQ(poller.ask(fmt::format("ZREM due a{}", at)), "1");
+    poller.send("BLPOP idle 60");
+    poller.send("LPUSH jobs due");
+  }
+  alter("db1 replicas=3");
+  ASSERT_EQ(in("db1").ask("LLEN jobs"), "0");
+  cluster->run_for(61s);
+  EXPECT_EQ(in("db1").ask("LLEN jobs"), "4");
 }
 
 TEST_F(KeyspaceLimits, ScheduledJobsLeaveRoomForThePushOfADueOne) {
