@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "base/test_size.h"
 #include "check/positions/file.h"
+#include "check/positions/order.h"
 #include "check/positions/report.h"
 
 namespace kvorum::check::positions {
@@ -15,11 +16,14 @@ namespace {
 
 class Positions : public testing::Test {
  protected:
-  // It takes 1 ms, and has a node to itself.
+  // It takes 1 ms, and has a node to itself. One replica has coordinated all leaderless writes.
   Request& add(bool is_write, std::string_view level, int start_ms, std::uint64_t position) {
     Group group{.is_write = is_write, .level = parse_level(level).value()};
     group.quorum = is_write ? group.level.w : group.level.r;
     group.replicas = group.quorum > 0 ? 3 : 0;
+    if (group.is_leaderless()) {
+      history_.dots[static_cast<RequestId>(history_.requests.size())] = {{1, position}};
+    }
     return history_.requests.emplace_back(
         Request{.start = start_ms * 1ms,
                 .end = (start_ms + 1) * 1ms,
@@ -162,6 +166,38 @@ TEST_F(Positions, AKeyThatIsWrittenWithAContextIsUnchecked) {
   EXPECT_EQ(check(history_).with_context, 3U);
 }
 
+// Replicas 1 and 2 coordinate concurrent writes, and a read returns the one that should have lost.
+TEST_F(Positions, AReadIsUncheckedIfItsVersionVectorShowsAnUnrecordedContextWrite) {
+  write(0, 100, "w=2");
+  write(10, 200, "w=2");
+  read(20, 100, "r=2");
+  const auto answer_with = [this](const std::vector<AuditDot>& seen) {
+    history_.dots = {{0, {{1, 5}}}, {1, {{2, 7}, {3, 2}}}, {2, seen}};
+    return answer();
+  };
+  // The read has not seen the second write.
+  EXPECT_EQ(answer_with({{1, 5}, {2, 6}, {3, 4}}), Answer::kViolation);
+  // It has, and there is no third write that could have superseded it.
+  EXPECT_EQ(answer_with({{1, 5}, {2, 7}, {3, 2}}), Answer::kViolation);
+  // Any replica may have coordinated the third write.
+  EXPECT_EQ(answer_with({{1, 5}, {1, 6}, {2, 7}, {3, 2}}), Answer::kUnknown);
+  EXPECT_EQ(answer_with({{1, 5}, {2, 8}, {3, 2}}), Answer::kUnknown);
+  EXPECT_EQ(answer_with({{1, 5}, {2, 7}, {3, 4}}), Answer::kUnknown);
+  EXPECT_EQ(check(history_).unwitnessed, 1U);
+}
+
+TEST_F(Positions, ALeaderlessViolationNeedsTheVersionVectorsOfTheWriteAndTheRead) {
+  write(0, 100, "w=2");
+  write(10, 200, "w=2");
+  read(20, 100, "r=2");
+  history_.dots = {{1, {{1, 6}}}, {2, {{1, 5}}}};
+  EXPECT_EQ(answer(), Answer::kViolation);
+  history_.dots = {{1, {{1, 6}}}};
+  EXPECT_EQ(check(history_).unwitnessed, 1U);
+  history_.dots = {{2, {{1, 5}}}};
+  EXPECT_EQ(check(history_).unwitnessed, 1U);
+}
+
 class LostWrites : public Positions {
  protected:
   Request& in_epoch(Request& request, std::uint64_t epoch, std::uint64_t lineage = 1) {
@@ -196,6 +232,19 @@ TEST_F(LostWrites, AreAViolationOnlyIfTheyWereSyncedAndAnOlderVersionReturned) {
   EXPECT_EQ(answer(), Answer::kViolation);
   in_epoch(read(30, 200, "r=1"), 2);
   EXPECT_EQ(losses(), Counts{});
+}
+
+TEST_F(LostWrites, AreAViolationAfterAGapUnlessAThirdWriteMayHaveSupersededThem) {
+  in_epoch(write(0, 100, "w=2"), 1);
+  in_epoch(write(10, 200, "w=2"), 1).is_synced = true;
+  in_epoch(read(20, 100, "r=2"), 2);
+  history_.coverage.gaps.push_back({NodeId(1), 12ms, 15ms, "down"});
+  history_.dots = {{0, {{1, 5}}}, {1, {{2, 7}}}, {2, {{1, 5}, {3, 4}}}};
+  EXPECT_EQ(losses(), (Counts{0, 1, 0, 0}));
+  EXPECT_EQ(answer(), Answer::kViolation);
+  history_.dots[2] = {{1, 5}, {2, 7}, {3, 4}};
+  EXPECT_EQ(losses(), (Counts{0, 0, 1, 0}));
+  EXPECT_EQ(answer(), Answer::kOk);
 }
 
 TEST_F(LostWrites, AreUncertainIfTheReadFoundNothing) {
@@ -266,6 +315,7 @@ History random_audit(Prng& prng) {
         history.partitions.add({below(9) / 8U, PartitionId(below(9) / 8U), is_leaderless});
     request.recording = history.recordings.add({NodeId(below(2)), below(4) / 3U});
     request.group = history.groups.add(group);
+    history.dots[static_cast<RequestId>(history.requests.size() - 1)] = {{1, request.position}};
   }
   return history;
 }
@@ -416,6 +466,7 @@ TEST(PositionsRandom, ChecksALargeAudit) {
          .partition = history.partitions.add({.is_leaderless = group.is_leaderless()}),
          .recording = history.recordings.add({NodeId(i % 3)}),
          .group = history.groups.add(group)});
+    history.dots[i] = {{1, history.requests.back().position}};
   }
   EXPECT_EQ(check(history).total.violations, count / 2 - 2);
 }

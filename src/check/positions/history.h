@@ -12,6 +12,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -162,7 +163,7 @@ struct History {
   Numbered<Recording> recordings;
   Numbered<Group> groups;
   PrefixTable prefixes;                                                  // shared by the collectors
-  boost::unordered_flat_map<std::uint32_t, std::vector<AuditDot>> dots;  // by merged request
+  boost::unordered_flat_map<std::uint32_t, std::vector<AuditDot>> dots;  // by leaderless request
   std::set<std::uint64_t> context_keys;  // that were written with KV.CONTEXT
   // By leaderless partition: the same for all epochs between which replicas have only restarted.
   // It is not part of a Partition, because nodes of release 0.7.0 do not report it.
@@ -174,6 +175,10 @@ struct History {
   std::uint64_t recorded_requests = 0;
 
   const Group& group_of(std::uint32_t request) const { return groups[requests[request].group]; }
+  std::span<const AuditDot> dots_of(std::uint32_t request) const {
+    const auto found = dots.find(request);
+    return found == dots.end() ? std::span<const AuditDot>() : found->second;
+  }
   // 0: unknown.
   std::uint64_t lineage_of(std::uint32_t partition) const {
     const auto found = lineages.find(partition);

@@ -6,6 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include "check/positions/witnesses.h"
+
 namespace kvorum::check::positions {
 namespace {
 
@@ -87,7 +89,7 @@ class StaleReadCounter {
       if (history.group_of(id).is_write) {
         const auto end = end_of(history.requests[id], Clock::kEstimate);
         timestamps_.add({end, history.requests[id].position, id});
-        for (const auto& dot : dots_of(id)) {
+        for (const auto& dot : history.dots_of(id)) {
           counters_[dot.replica].add({end, dot.counter, id});
         }
       }
@@ -103,7 +105,7 @@ class StaleReadCounter {
     if (!read.is_merged) {
       return compare(id, timestamps_, read.position, result);
     }
-    const auto seen = dots_of(id);
+    const auto seen = history_.dots_of(id);
     for (const auto& [replica, counters] : counters_) {
       const auto own = std::ranges::find(seen, replica, &AuditDot::replica);
       compare(id, counters, own != seen.end() ? own->counter : 0, result);
@@ -111,11 +113,6 @@ class StaleReadCounter {
   }
 
  private:
-  std::span<const AuditDot> dots_of(RequestId id) const {
-    const auto found = history_.dots.find(id);
-    return found == history_.dots.end() ? std::span<const AuditDot>() : found->second;
-  }
-
   // `seen` is 0 if the read found none of these writes.
   void compare(RequestId id, const RunningMax& writes, std::uint64_t seen,
                RequestResult& result) const {
@@ -204,10 +201,11 @@ class LossFinder {
   void count(RequestId write_id, RequestId read_id, RequestResult& result, Losses& losses) const {
     const auto& write = history_.requests[write_id];
     const auto& read = history_.requests[read_id];
-    const bool has_witness = !read.is_miss && versions_.at(read.position).first_end < write.start;
-    ++(!write.is_synced ? losses.permitted : has_witness ? losses.forbidden : losses.suspected);
+    const bool is_proven = !read.is_miss && versions_.at(read.position).first_end < write.start &&
+                           !may_be_superseded(history_, write_id, read_id);
+    ++(!write.is_synced ? losses.permitted : is_proven ? losses.forbidden : losses.suspected);
     losses.permitted_misses += !write.is_synced && read.is_miss ? 1 : 0;
-    if (write.is_synced && has_witness && result.missed == kNoRequest) {
+    if (write.is_synced && is_proven && result.missed == kNoRequest) {
       result.missed = write_id;
       result.rule = Rule::kDurability;
     }

@@ -15,13 +15,19 @@
 
 namespace kvorum::check::positions {
 
+// A witness is not enough if a third write has superseded `write`, and then lost to the read's
+// version. The audit may not have recorded that write, but the read's version vector shows it.
+// Always true for records of release 0.7.0, which have no version vectors.
+bool may_be_superseded(const History& history, RequestId write, RequestId read);
+
 class Witnesses {
  public:
   // `ids` are all requests of one key.
   Witnesses(const History& history, std::span<const RequestId> ids);
 
   // Pairs of a request of `ends` and a later read of `starts` that provably returned an older
-  // version. It has at least one pair for each such read. Both lists are sorted.
+  // version. Each read is compared with the higher version that was written last. Both lists are
+  // sorted.
   using Pairs = std::vector<std::pair<RequestId, RequestId>>;
   Pairs confirm(const Events& ends, const Events& starts) const;
 
@@ -29,6 +35,7 @@ class Witnesses {
   struct Times {
     std::int64_t first_end = std::numeric_limits<std::int64_t>::max();
     std::int64_t write_start = std::numeric_limits<std::int64_t>::min();
+    RequestId write = kNoRequest;  // the one that began at `write_start`
   };
   using Versions = std::map<std::uint64_t, Times>;  // by timestamp
 

@@ -82,6 +82,12 @@ void LeaderlessOperation::note_version(const Session& session, const dynamo::Row
   version.lifetime_ms = is_write ? remaining_lifetime_ms(winner, deps_.clock.now().wall) : -1;
   if (!terms_.merges) {
     version.position.stamp = winner.stamp.packed;
+    version.dots.push_back(audit_dot(winner.dot.replica, winner.dot.counter));
+    for (const auto& seen : row.context.seen()) {
+      if (Dot{seen.replica, seen.counter} != winner.dot) {
+        version.dots.push_back(audit_dot(seen.replica, seen.counter));
+      }
+    }
   } else if (!is_write) {
     for (const auto& seen : row.context.seen()) {
       version.dots.push_back(audit_dot(seen.replica, seen.counter));

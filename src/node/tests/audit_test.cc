@@ -324,6 +324,26 @@ TEST_F(AuditRecords, InDetailHaveTheVersionOfEachLeaderlessKey) {
   EXPECT_NE(record_of(auditor.read(), "a").lineage, record_of(reads, "a").lineage);
 }
 
+TEST_F(AuditRecords, InDetailHaveTheDotOfAnLwwVersionAndThenTheOtherWritesSeen) {
+  admin("KV.KEYSPACE CREATE lww leaderless conflict=lww");
+  cluster.run_for(3s);
+  TestClient other(cluster, follower, "lww");
+  ASSERT_EQ(other.ask("KV.AT all SET k old"), "OK");
+  Auditor auditor(cluster, leader, "1,1,1");
+  auto user = client("lww");
+  const auto dots_of = [&](const char* line) {
+    user.ask(line);
+    return record_of(auditor.read(), "k").dots;
+  };
+  const auto old = dots_of("KV.AT quorum GET k");
+  ASSERT_THAT(old, SizeIs(1));
+  const auto written = dots_of("KV.AT all SET k new");
+  ASSERT_THAT(written, SizeIs(2));
+  EXPECT_NE(written[0].replica, old[0].replica);
+  EXPECT_EQ(written[1], old[0]);
+  EXPECT_EQ(dots_of("KV.AT quorum GET k"), written);
+}
+
 TEST_F(AuditRecords, AreDroppedWhenTheirMemoryIsFull) {
   constexpr std::size_t kMiB = std::size_t{1} << 20;
   const std::vector lines(25'000, fmt::format("KV.AT prefix GET {0}:{0}:1", std::string(40, 'p')));
