@@ -94,7 +94,7 @@ struct AuditRequest {
   std::int32_t lifetime_ms = -1;  // of what a write left: 0 after a deletion, -1 without a TTL
   // With conflict=merge there is no position, but a write's own dot or a read's version vector.
   bool is_merged = false;
-  std::vector<AuditDot> dots = {};  // with lww: the version's dot, then the rest of the vector
+  std::vector<AuditDot> dots = {};
 
   friend bool operator==(const AuditRequest&, const AuditRequest&) = default;
 };

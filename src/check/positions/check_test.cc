@@ -8,7 +8,6 @@
 #include "base/prng.h"
 #include "base/test_size.h"
 #include "check/positions/file.h"
-#include "check/positions/order.h"
 #include "check/positions/report.h"
 
 namespace kvorum::check::positions {
@@ -16,14 +15,11 @@ namespace {
 
 class Positions : public testing::Test {
  protected:
-  // It takes 1 ms, and has a node to itself. One replica has coordinated all leaderless writes.
+  // It takes 1 ms, and has a node to itself.
   Request& add(bool is_write, std::string_view level, int start_ms, std::uint64_t position) {
     Group group{.is_write = is_write, .level = parse_level(level).value()};
     group.quorum = is_write ? group.level.w : group.level.r;
     group.replicas = group.quorum > 0 ? 3 : 0;
-    if (group.is_leaderless()) {
-      history_.dots[static_cast<RequestId>(history_.requests.size())] = {{1, position}};
-    }
     return history_.requests.emplace_back(
         Request{.start = start_ms * 1ms,
                 .end = (start_ms + 1) * 1ms,
@@ -186,16 +182,16 @@ TEST_F(Positions, AReadIsUncheckedIfItsVersionVectorShowsAnUnrecordedContextWrit
   EXPECT_EQ(check(history_).unwitnessed, 1U);
 }
 
-TEST_F(Positions, ALeaderlessViolationNeedsTheVersionVectorsOfTheWriteAndTheRead) {
+TEST_F(Positions, RecordsWithoutVersionVectorsAreJudgedByTheirWitnessAlone) {
   write(0, 100, "w=2");
   write(10, 200, "w=2");
   read(20, 100, "r=2");
-  history_.dots = {{1, {{1, 6}}}, {2, {{1, 5}}}};
-  EXPECT_EQ(answer(), Answer::kViolation);
+  history_.dots = {{1, {{1, 6}}}, {2, {{1, 5}, {1, 7}}}};
+  EXPECT_EQ(answer(), Answer::kUnknown);
   history_.dots = {{1, {{1, 6}}}};
-  EXPECT_EQ(check(history_).unwitnessed, 1U);
-  history_.dots = {{2, {{1, 5}}}};
-  EXPECT_EQ(check(history_).unwitnessed, 1U);
+  EXPECT_EQ(answer(), Answer::kViolation);
+  history_.dots = {{2, {{1, 5}, {1, 7}}}};
+  EXPECT_EQ(answer(), Answer::kViolation);
 }
 
 class LostWrites : public Positions {
@@ -315,7 +311,6 @@ History random_audit(Prng& prng) {
         history.partitions.add({below(9) / 8U, PartitionId(below(9) / 8U), is_leaderless});
     request.recording = history.recordings.add({NodeId(below(2)), below(4) / 3U});
     request.group = history.groups.add(group);
-    history.dots[static_cast<RequestId>(history.requests.size() - 1)] = {{1, request.position}};
   }
   return history;
 }
@@ -466,7 +461,6 @@ TEST(PositionsRandom, ChecksALargeAudit) {
          .partition = history.partitions.add({.is_leaderless = group.is_leaderless()}),
          .recording = history.recordings.add({NodeId(i % 3)}),
          .group = history.groups.add(group)});
-    history.dots[i] = {{1, history.requests.back().position}};
   }
   EXPECT_EQ(check(history).total.violations, count / 2 - 2);
 }

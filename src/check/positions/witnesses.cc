@@ -47,7 +47,7 @@ bool may_be_superseded(const History& history, RequestId write, RequestId read) 
   const auto written = history.dots_of(write);
   const auto seen = history.dots_of(read);
   if (written.empty() || seen.empty()) {
-    return true;
+    return false;
   }
   const auto is_third_write = [written](const AuditDot& dot) { return !covers(written, dot); };
   return covers(seen, written.front()) && std::ranges::any_of(seen.subspan(1), is_third_write);

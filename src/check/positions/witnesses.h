@@ -17,7 +17,7 @@ namespace kvorum::check::positions {
 
 // A witness is not enough if a third write has superseded `write`, and then lost to the read's
 // version. The audit may not have recorded that write, but the read's version vector shows it.
-// Always true for records of release 0.7.0, which have no version vectors.
+// Always false for records of release 0.7.0, which have no version vectors.
 bool may_be_superseded(const History& history, RequestId write, RequestId read);
 
 class Witnesses {
