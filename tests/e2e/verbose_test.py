@@ -135,9 +135,10 @@ class Leaderless(VerboseTest):
 
     def test_a_conflict_and_the_repair_that_finds_it(self):
         self.diverge("fast")
-        self.expect_anywhere(r"conflict +k = left of node 1 lost to a concurrent write of node 2  "
-                             r"keyspace=fast version=n1:\d+ winner=n2:\d+\n")
-        self.expect_anywhere(r"repair +k = left to node \d \(hinted handoff\)")
+        # Either write can win, because they may fall into the same millisecond.
+        self.expect_anywhere(r"conflict +k = (left|right) of node (\d) lost to a concurrent write "
+                             r"of node (?!\2)(\d)  keyspace=fast version=n\2:\d+ winner=n\3:\d+\n")
+        self.expect_anywhere(r"repair +k = (left|right) to node \d \(hinted handoff\)")
 
     def test_a_read_repairs_the_replica_of_its_own_node(self):
         one, three = self.connect(1, "fast"), self.connect(3, "fast")
