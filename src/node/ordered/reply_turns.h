@@ -22,7 +22,7 @@ class ReplyTurns {
   ReplyTurns(Runtime& runtime, Worker& worker, const Outbox& outbox)
       : runtime_(runtime),
         worker_(worker),
-        large_bytes_(kLargeFactor * worker.memory().small_bytes()),
+        large_bytes_(worker.memory().small_write_bytes()),
         growth_(outbox, worker.memory().small_bytes() / kGrowthDivisor) {}
 
   PendingGrowth& growth() { return growth_; }
@@ -41,9 +41,7 @@ class ReplyTurns {
   static Error refusal();
 
  private:
-  // Of WorkMemory::small_bytes(). A turn lasts for a commit, so it costs more than that of a read.
-  static constexpr std::size_t kLargeFactor = 4;
-  static constexpr std::size_t kGrowthDivisor = 16;  // of the same
+  static constexpr std::size_t kGrowthDivisor = 16;  // of WorkMemory::small_bytes()
 
   Runtime& runtime_;
   Worker& worker_;

@@ -65,6 +65,7 @@ void Worker::start(Task task, std::function<void()> work) {
   before_ = state_.machine->summary();
   yielded_ = cancelled_ = is_finishing_ = false;
   usage_ = {};
+  reply_ = nullptr;
   state_.machine->table().memory_observer() = this;
   state_.machine->set_memory_limits(runtime_.options().kv);
   // Every module reads group 0 at any time, so it is never locked.
@@ -83,10 +84,14 @@ void Worker::lock_for_load() {
 }
 
 void Worker::resume() {
-  if (is_busy() && ran_in_ != runtime_.iteration()) {
-    state_.machine->unlock();
-    end_slice(fiber_.resume());
+  if (!is_busy() || ran_in_ == runtime_.iteration()) {
+    return;
   }
+  if (task_ == Task::kApply && !waits_for_disk_ && !cancelled_ && !charged_.may_run()) {
+    return note_progress();  // the other partition has this one's share of the thread
+  }
+  state_.machine->unlock();
+  end_slice(fiber_.resume());
 }
 
 void Worker::finish() {
@@ -104,6 +109,12 @@ void Worker::end_slice(bool done) {
   }
   if (!done) {
     yielded_ = true;
+    if (reply_ != nullptr) {
+      allocate(reply_->size());
+    }
+    if (waits_for_disk_) {
+      charged_.step_aside();
+    }
     return state_.machine->lock(before_);
   }
   if (!KVORUM_MUTANT(kKeptTaskMemory)) {

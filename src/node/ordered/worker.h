@@ -3,6 +3,7 @@
 //
 // A task therefore never waits for WorkMemory. A read or a script that is denied memory ends
 // without effect, and starts again when it has reserved some. Every other task is only charged.
+// Partitions whose entries need more than fits apply them one after the other, not interleaved.
 #pragma once
 
 #include <cstdint>
@@ -56,7 +57,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   void start(Task task, std::function<void()> work);
   // Starts a task that only keeps the keys locked until finish().
   void lock_for_load();
-  // Runs the next slice, unless one has run in this iteration.
+  // Runs the next slice, unless one has run in this iteration or another partition goes first.
   void resume();
   // Makes the task end early: its scripts stop, and it gets no more cold data.
   void cancel() { cancelled_ = true; }
@@ -78,6 +79,8 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
 
   // For the task itself.
   bool has_yielded() const { return yielded_; }
+  // The task is charged for this reply whenever it is suspended. Not all writes report its size.
+  void charge_reply(const Bytes& reply) { reply_ = &reply; }
   void run_read(ReadTask& read, WallMs log_time);
   // The scripts of an evaluation take their memory from `item`. On the last attempt, one that is
   // denied fails with an error.
@@ -164,6 +167,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   bool is_finishing_ = false;
   bool waits_for_disk_ = false;
   ReadTask* restartable_ = nullptr;  // a read that ends instead of waiting for the disk
+  const Bytes* reply_ = nullptr;
   RunningCommand command_;
   Usage usage_;
   Claim claim_;

@@ -45,7 +45,7 @@ void WorkMemory::check_invariants() const {
     charged += item->charged_;
   }
   CHECK(charged == charged_, "work memory differs from what its items hold");
-  for (const Item* item : {overdrawn_, overdrawn_fetch_}) {
+  for (const Item* item : {overdrawn_, overdrawn_fetch_, runner_}) {
     CHECK(item == nullptr || item->holds(), "an overdraft belongs to an item that holds nothing");
   }
 }
@@ -80,6 +80,14 @@ void WorkMemory::Item::charge(std::size_t bytes) {
     note_progress();
   }
   memory_.charged_ += bytes - std::exchange(charged_, bytes);
+}
+
+bool WorkMemory::Item::may_run() {
+  if (charged_ <= memory_.small_write_bytes() || fits(charged_)) {
+    return true;
+  }
+  memory_.runner_ = memory_.runner_ != nullptr ? memory_.runner_ : this;
+  return memory_.runner_ == this;
 }
 
 bool WorkMemory::Item::fits(std::size_t bytes) const {
@@ -140,6 +148,7 @@ void WorkMemory::Item::hold(std::size_t bytes) {
 void WorkMemory::Item::leave() {
   if (holds()) {
     memory_.charged_ -= charged_;
+    step_aside();
     if (overdraft() == this) {
       overdraft() = kind_ == Kind::kFetch ? nullptr : overdrawing_holder();
     }

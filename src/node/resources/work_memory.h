@@ -4,12 +4,13 @@
 // The other half is set aside for the overdraft, with which one item at a time may have any size.
 // An item that does not fit waits without memory or locks, and the oldest gets the overdraft next.
 // Work that cannot wait, such as applying the log, is only charged. If it does not fit, it gets the
-// overdraft ahead of all waiters.
+// overdraft ahead of all waiters, and only one such item at a time goes on: the runner.
 //
 // Invariants:
 //  - An item waits or holds bytes, never both, so no waiter delays the holder of an overdraft.
 //  - An overdraft has at most one holder, which keeps it until it releases its bytes.
 //  - What is charged is the sum over the holders.
+//  - The runner is a holder, and needs nothing but CPU time.
 #pragma once
 
 #include <cstddef>
@@ -45,6 +46,10 @@ class WorkMemory {
     bool admit(std::size_t bytes);
     // This much is allocated in all. It never waits.
     void charge(std::size_t bytes);
+    // Whether work that is only charged may run its next slice. If it is large and does not fit,
+    // it must be the runner, which it stays until it releases its bytes or steps aside.
+    bool may_run();
+    void step_aside() { memory_.runner_ = memory_.runner_ == this ? nullptr : memory_.runner_; }
     // Holds nothing and stops waiting, but keeps its age for the next admit().
     void pause() {
       if (state_ != State::kIdle) {
@@ -112,6 +117,8 @@ class WorkMemory {
   bool is_limited() const { return limit_ < SIZE_MAX / 8; }
   // Work up to this size never waits. A partition runs one task and one fetch at a time.
   std::size_t small_bytes() const { return small_bytes_; }
+  // The same for writes. Their turn lasts for a commit, so it costs more than that of a read.
+  std::size_t small_write_bytes() const { return kWriteFactor * small_bytes_; }
   // What is allocated. Reservations that are not used yet do not count.
   std::size_t used() const { return charged_ + unqueued_bytes(); }
   bool has_waiters() const { return !waiters_.empty(); }
@@ -134,6 +141,7 @@ class WorkMemory {
 
  private:
   static constexpr std::size_t kSmallBytes = std::size_t{1} << 20;
+  static constexpr std::size_t kWriteFactor = 4;
 
   std::size_t unqueued_bytes() const {
     return reserved_ + forwarded_.bytes() + incoming_.bytes() + replies_.bytes();
@@ -153,6 +161,7 @@ class WorkMemory {
   std::vector<Item*> waiters_;  // oldest first
   Item* overdrawn_ = nullptr;   // a command or a script
   Item* overdrawn_fetch_ = nullptr;
+  Item* runner_ = nullptr;
   std::uint64_t last_ticket_ = 0;
   bool has_progressed_ = false;  // since the last drain()
   Instant progressed_at_;

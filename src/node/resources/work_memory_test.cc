@@ -80,6 +80,28 @@ TEST_F(WorkMemoryTest, WorkThatCannotWaitTakesTheOverdraftAheadOfTheWaiters) {
   EXPECT_TRUE(second.admit(50 * kMega));
 }
 
+TEST_F(WorkMemoryTest, ChargedWorkThatDoesNotFitRunsOneAtATime) {
+  ASSERT_TRUE(script.admit(500 * kMega));
+  first.charge(50 * kMega);
+  second.charge(50 * kMega);
+  third.charge(4 * kMega);
+  EXPECT_TRUE(first.may_run()) << "it does not wait for the script";
+  EXPECT_FALSE(second.may_run());
+  EXPECT_TRUE(third.may_run()) << "it is small";
+  first.step_aside();
+  EXPECT_TRUE(second.may_run());
+  EXPECT_FALSE(first.may_run());
+  second.release();
+  EXPECT_TRUE(first.may_run());
+}
+
+TEST_F(WorkMemoryTest, ChargedWorkThatFitsRunsTogether) {
+  first.charge(15 * kMega);
+  second.charge(15 * kMega);
+  EXPECT_TRUE(first.may_run());
+  EXPECT_TRUE(second.may_run());
+}
+
 TEST_F(WorkMemoryTest, BacklogsTakeAtMostHalfOfWhatIsShared) {
   ASSERT_TRUE(first.admit(50 * kMega));
   memory.set_reserved(1000 * kMega);

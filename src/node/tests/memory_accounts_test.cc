@@ -353,6 +353,38 @@ TEST_F(SharedWorkMemory, ATransactionThatReturnsWhatItHasRenamedWaitsForItsTurn)
   EXPECT_EQ(second.ask("EXISTS taken"), "0");
 }
 
+// The first elements are far larger than the average, so the pops get no turn.
+TEST(UnforeseenReplies, AreChargedAndBuiltOneAfterTheOther) {
+  TestCluster cluster(1, 1, [](Options& options) {
+    options.memory_budget = 128 * kMega;
+    options.work_memory_divisor = 32;
+    options.databases = 3;
+    options.work_slice = std::chrono::microseconds(20);
+  });
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  std::vector<std::string> push = {"RPUSH", "list"};
+  push.resize(102, std::string(kMega / 10, 'v'));
+  push.resize(50'002, "v");
+  std::vector<TestClient> clients;
+  for (const auto* keyspace : {"0", "1", "2"}) {
+    cluster.send(1, clients.emplace_back(cluster, 1, keyspace).conn(), push);
+    ASSERT_TRUE(cluster.run_until([&] { return clients.back().last() == "50000"; }));
+  }
+  cluster.run_for(3s);
+  for (auto& client : clients) {
+    client.send("LPOP list 100");
+  }
+  const auto has_reply = [](const TestClient& client) { return client.last().size() > 9 * kMega; };
+  std::uint64_t peak = 0;
+  for (int i = 0; i < 10'000 && !std::ranges::all_of(clients, has_reply); ++i) {
+    peak = std::max(peak, memory_field(cluster, "used_memory_work"));
+  }
+  EXPECT_TRUE(std::ranges::all_of(clients, has_reply));
+  EXPECT_GT(peak, 8 * kMega);
+  EXPECT_LT(peak, 15 * kMega);
+}
+
 TEST(ColdScript, OneLimitCoversItsFetchedDataLuaObjectsAndReply) {
   TestCluster cluster(1, 1, [](Options& options) {
     options.memory_budget = 1;
