@@ -7,6 +7,7 @@
 #include "base/pages.h"
 #include "base/short_bytes.h"
 #include "base/work_containers.h"
+#include "kv/recording_size.h"
 
 namespace kvorum::kv {
 namespace {
@@ -109,6 +110,7 @@ bool replay_all_in_steps(ByteView recorded, ReplyWriter& reply) {
 }  // namespace
 
 void ReplyRecorder::tagged(char tag, ByteView bytes) {
+  recording_bytes = out_.size() + bytes.size();
   work::make_room(out_, bytes.size() + kRecordMarginBytes);
   if (bytes.size() < 0x80) {  // its length takes one byte
     char* const to = extend_by(out_, 2 + bytes.size());
@@ -124,6 +126,7 @@ void ReplyRecorder::tagged(char tag, ByteView bytes) {
 
 void ReplyRecorder::bulk_parts(std::span<const ByteView> parts) {
   const auto size = total_size(parts);
+  recording_bytes = out_.size() + size;
   work::make_room(out_, size + kRecordMarginBytes);
   out_.reserve(std::max(out_.capacity(), out_.size() + size + kRecordMarginBytes));
   out_.push_back('$');

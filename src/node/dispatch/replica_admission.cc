@@ -8,7 +8,7 @@
 
 namespace kvorum::node {
 
-Result<RequestPtr> ReplicaAdmission::readmit(Session& session, const Request& old) const {
+Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Request& old) const {
   Command command;
   auto routed = deps_.router.route_again(session, old, command);
   if (routed && *routed != nullptr) {
@@ -23,9 +23,8 @@ Result<RequestPtr> ReplicaAdmission::readmit(Session& session, const Request& ol
       deps_.scripts.prepare_redirected(session, command, *request.partition);
     }
     prepare(command, request, false);
-    // The host would otherwise refuse a push that this node has admitted to the reserve.
-    session.has_due_job |= request.is_forwarded() && old.access == Request::Access::kWrite &&
-                           is_push(cmd::spec_of(command));
+    request.is_admitted_push =
+        old.access == Request::Access::kWrite && is_push(cmd::spec_of(command));
     if (old.pending_write != nullptr) {  // it may hold the permit for a large write
       auto both = std::pair(old.pending_write, std::move(request.pending_write));
       request.pending_write = std::make_shared<decltype(both)>(std::move(both));

@@ -42,7 +42,7 @@ class ReplicaAdmission final : public CallAdmission {
     deps_.eviction.limit.on_write(session, command, request);
   }
   // For Pipeline::reroute(). The new request inherits the results of the origin's steps.
-  Result<RequestPtr> readmit(Session& session, const Request& old) const;
+  Result<RequestPtr> readmit(const Session& session, const Request& old) const;
 
   // CallAdmission
   Result<RequestPtr> admit(Session& lane, Command& command, const Terms& terms, bool touches,

@@ -158,7 +158,9 @@ void ForwardedRequest::submit_remote(Session& session, Pending& pending, const C
       pending.brief.spec != nullptr && AccessTracker::touches(session, *pending.brief.spec);
   runs_script_ = is_script(command);
   auto flags = static_cast<std::uint8_t>(touches ? CallHead::kTouches : 0);
-  if (session.has_due_job && pending.brief.spec != nullptr && is_push(*pending.brief.spec)) {
+  if (is_admitted_push) {
+    flags |= CallHead::kPushesDueJob;
+  } else if (session.has_due_job && pending.brief.spec != nullptr && is_push(*pending.brief.spec)) {
     session.has_due_job = false;
     flags |= CallHead::kPushesDueJob;
   }

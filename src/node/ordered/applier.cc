@@ -58,7 +58,6 @@ void Applier::on_committed(std::vector<Entry>& entries) {
 void Applier::apply(const OnApplied& on_applied) {
   auto& machine = *deps_.state.machine;
   const auto steps = machine.script_steps() + kApplySteps;
-  deps_.worker.charge_reply(recorded_);
   bool goes_on = hold_.use_count() == 1;
   for (std::size_t bytes = 0;
        goes_on && bytes < kApplyBytes && machine.script_steps() < steps && has_work();) {

@@ -7,6 +7,7 @@
 #include "base/shown_text.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/effects.h"
+#include "kv/recording_size.h"
 #include "kv/storage/table.h"
 #include "model/calls.h"
 #include "model/meta.h"
@@ -65,7 +66,7 @@ void Worker::start(Task task, std::function<void()> work) {
   before_ = state_.machine->summary();
   yielded_ = cancelled_ = is_finishing_ = false;
   usage_ = {};
-  reply_ = nullptr;
+  kv::recording_bytes = 0;
   state_.machine->table().memory_observer() = this;
   state_.machine->set_memory_limits(runtime_.options().kv);
   // Every module reads group 0 at any time, so it is never locked.
@@ -87,19 +88,28 @@ void Worker::resume() {
   if (!is_busy() || ran_in_ == runtime_.iteration()) {
     return;
   }
-  if (task_ == Task::kApply && !waits_for_disk_ && !cancelled_ && !charged_.may_run()) {
-    return note_progress();  // the other partition has this one's share of the thread
+  if (runs_write() && !cancelled_ && !task_memory().may_run()) {
+    return note_progress();  // the partition that goes first always advances
   }
-  state_.machine->unlock();
-  end_slice(fiber_.resume());
+  end_slice(run_slice());
 }
 
 void Worker::finish() {
   cancelled_ = is_finishing_ = true;
   while (is_busy()) {
-    state_.machine->unlock();
-    end_slice(fiber_.resume());
+    end_slice(run_slice());
   }
+}
+
+bool Worker::runs_write() const {
+  return (task_ == Task::kApply || task_ == Task::kEvaluate) && command_.script == nullptr &&
+         !waits_for_disk_;
+}
+
+bool Worker::run_slice() {
+  state_.machine->unlock();
+  kv::recording_bytes = 0;
+  return fiber_.resume();
 }
 
 void Worker::end_slice(bool done) {
@@ -109,11 +119,11 @@ void Worker::end_slice(bool done) {
   }
   if (!done) {
     yielded_ = true;
-    if (reply_ != nullptr) {
-      allocate(reply_->size());
-    }
-    if (waits_for_disk_) {
+    if (runs_write()) {
+      allocate(kv::recording_bytes);
+    } else {
       charged_.step_aside();
+      task_memory().step_aside();
     }
     return state_.machine->lock(before_);
   }

@@ -3,7 +3,7 @@
 //
 // A task therefore never waits for WorkMemory. A read or a script that is denied memory ends
 // without effect, and starts again when it has reserved some. Every other task is only charged.
-// Partitions whose entries need more than fits apply them one after the other, not interleaved.
+// Partitions whose writes need more than fits run them one after the other, not interleaved.
 #pragma once
 
 #include <cstdint>
@@ -79,8 +79,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
 
   // For the task itself.
   bool has_yielded() const { return yielded_; }
-  // The task is charged for this reply whenever it is suspended. Not all writes report its size.
-  void charge_reply(const Bytes& reply) { reply_ = &reply; }
   void run_read(ReadTask& read, WallMs log_time);
   // The scripts of an evaluation take their memory from `item`. On the last attempt, one that is
   // denied fails with an error.
@@ -140,6 +138,9 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   WorkMemory::Item& memory_of(ReadTask& read);
   void add_waiter(ConnId conn);
   void wake_waiters();
+  // Whether the task is in a write that cannot be denied memory, and needs only CPU time.
+  bool runs_write() const;
+  bool run_slice();
   void end_slice(bool done);
   void note_progress();
 
@@ -167,7 +168,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   bool is_finishing_ = false;
   bool waits_for_disk_ = false;
   ReadTask* restartable_ = nullptr;  // a read that ends instead of waiting for the disk
-  const Bytes* reply_ = nullptr;
   RunningCommand command_;
   Usage usage_;
   Claim claim_;

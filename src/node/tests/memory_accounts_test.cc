@@ -353,36 +353,54 @@ TEST_F(SharedWorkMemory, ATransactionThatReturnsWhatItHasRenamedWaitsForItsTurn)
   EXPECT_EQ(second.ask("EXISTS taken"), "0");
 }
 
-// The first elements are far larger than the average, so the pops get no turn.
-TEST(UnforeseenReplies, AreChargedAndBuiltOneAfterTheOther) {
-  TestCluster cluster(1, 1, [](Options& options) {
-    options.memory_budget = 128 * kMega;
-    options.work_memory_divisor = 32;
-    options.databases = 3;
-    options.work_slice = std::chrono::microseconds(20);
-  });
-  cluster.wait_leader();
-  cluster.run_for(2s);
-  std::vector<std::string> push = {"RPUSH", "list"};
-  push.resize(102, std::string(kMega / 10, 'v'));
-  push.resize(50'002, "v");
-  std::vector<TestClient> clients;
-  for (const auto* keyspace : {"0", "1", "2"}) {
-    cluster.send(1, clients.emplace_back(cluster, 1, keyspace).conn(), push);
-    ASSERT_TRUE(cluster.run_until([&] { return clients.back().last() == "50000"; }));
+// The first elements of each list are far larger than the average, so a pop gets no turn.
+struct UnforeseenReplies : testing::Test {
+  // The most work memory that is used while three databases run these commands at once.
+  std::uint64_t peak_during(const std::vector<std::string>& lines) {
+    cluster.wait_leader();
+    cluster.run_for(2s);
+    std::vector<std::string> push = {"RPUSH", "list"};
+    push.resize(102, std::string(kMega / 10, 'v'));
+    push.resize(50'002, "v");
+    std::vector<TestClient> clients;
+    for (const auto* keyspace : {"0", "1", "2"}) {
+      cluster.send(1, clients.emplace_back(cluster, 1, keyspace).conn(), push);
+      cluster.run_for(3s);
+      EXPECT_EQ(clients.back().last(), "50000");
+    }
+    for (auto& client : clients) {
+      std::ranges::for_each(lines, [&](const auto& line) { client.send(line); });
+    }
+    const auto has_reply = [this](const TestClient& client) {
+      return std::ranges::any_of(cluster.replies(1, client.conn()),
+                                 [](const auto& reply) { return reply.size() > 9 * kMega; });
+    };
+    std::uint64_t peak = 0;
+    EXPECT_TRUE(cluster.run_until([&] {
+      peak = std::max(peak, memory_field(cluster, "used_memory_work"));
+      return std::ranges::all_of(clients, has_reply);
+    }));
+    return peak;
   }
-  cluster.run_for(3s);
-  for (auto& client : clients) {
-    client.send("LPOP list 100");
+  static auto is_one_reply() {
+    return testing::AllOf(testing::Gt(8 * kMega), testing::Lt(15 * kMega));
   }
-  const auto has_reply = [](const TestClient& client) { return client.last().size() > 9 * kMega; };
-  std::uint64_t peak = 0;
-  for (int i = 0; i < 10'000 && !std::ranges::all_of(clients, has_reply); ++i) {
-    peak = std::max(peak, memory_field(cluster, "used_memory_work"));
-  }
-  EXPECT_TRUE(std::ranges::all_of(clients, has_reply));
-  EXPECT_GT(peak, 8 * kMega);
-  EXPECT_LT(peak, 15 * kMega);
+
+  TestCluster cluster{1, 1, [](Options& options) {
+                        options.memory_budget = 128 * kMega;
+                        options.work_memory_divisor = 32;
+                        options.databases = 3;
+                        options.work_slice = std::chrono::microseconds(20);
+                      }};
+};
+
+TEST_F(UnforeseenReplies, AreChargedAndBuiltOneAfterTheOther) {
+  EXPECT_THAT(peak_during({"LPOP list 100"}), is_one_reply());
+}
+
+TEST_F(UnforeseenReplies, TheSameHoldsBetweenTwoScripts) {
+  const std::string script = "EVAL return(redis.call('INCR','n')) 0";
+  EXPECT_THAT(peak_during({script, "LPOP list 100", script}), is_one_reply());
 }
 
 TEST(ColdScript, OneLimitCoversItsFetchedDataLuaObjectsAndReply) {
