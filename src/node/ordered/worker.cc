@@ -20,6 +20,8 @@ namespace {
 constexpr Duration kMaxBatchTime = 10ms;
 // SCRIPT KILL spares a short script that merely happens to be suspended.
 constexpr Duration kKillableAfter = 100ms;
+// The large writes of other partitions do not wait for a script that has run for this long.
+constexpr Duration kLongScript = 100ms;
 // A read that still lacks cold data then keeps the lock, so that nothing is evicted in between. So
 // does one that lacks much.
 constexpr int kUnlockedFetches = 3;
@@ -121,8 +123,7 @@ void Worker::end_slice(bool done) {
     yielded_ = true;
     if (runs_write()) {
       allocate(kv::recording_bytes);
-    } else {
-      charged_.step_aside();
+    } else if (waits_for_disk_ || runtime_.now().mono - command_.timer.started() >= kLongScript) {
       task_memory().step_aside();
     }
     return state_.machine->lock(before_);

@@ -382,12 +382,13 @@ struct UnforeseenReplies : testing::Test {
     }));
     return peak;
   }
-  static auto is_one_reply() {
-    return testing::AllOf(testing::Gt(8 * kMega), testing::Lt(15 * kMega));
+  static auto is_between(std::size_t least_mega, std::size_t most_mega) {
+    return testing::AllOf(testing::Gt(least_mega * kMega), testing::Lt(most_mega * kMega));
   }
 
   TestCluster cluster{1, 1, [](Options& options) {
                         options.memory_budget = 128 * kMega;
+                        options.kv.command_memory_bytes = 12 * kMega;
                         options.work_memory_divisor = 32;
                         options.databases = 3;
                         options.work_slice = std::chrono::microseconds(20);
@@ -395,12 +396,13 @@ struct UnforeseenReplies : testing::Test {
 };
 
 TEST_F(UnforeseenReplies, AreChargedAndBuiltOneAfterTheOther) {
-  EXPECT_THAT(peak_during({"LPOP list 100"}), is_one_reply());
+  EXPECT_THAT(peak_during({"LPOP list 100"}), is_between(8, 15));
 }
 
-TEST_F(UnforeseenReplies, TheSameHoldsBetweenTwoScripts) {
+// One command may also use what an evaluation leaves of the overdraft.
+TEST_F(UnforeseenReplies, BetweenTwoScriptsFewerThanTwoAreHeldAtATime) {
   const std::string script = "EVAL return(redis.call('INCR','n')) 0";
-  EXPECT_THAT(peak_during({script, "LPOP list 100", script}), is_one_reply());
+  EXPECT_THAT(peak_during({script, "LPOP list 100", script}), is_between(8, 20));
 }
 
 TEST(ColdScript, OneLimitCoversItsFetchedDataLuaObjectsAndReply) {
