@@ -17,6 +17,11 @@ class ScriptTimer {
   explicit ScriptTimer(Instant now = {}) : started_(now), changed_(now) {}
 
   Instant started() const { return started_; }
+  // Leaves out a time in which the command could not run. It must not be in a script's call.
+  void postpone(Duration time) {
+    started_ += time;
+    changed_ += time;
+  }
   void on_key_changed(Instant now);
   void set_in_call(bool in_call, Instant now);
   // How long the command may run in all, as far as is known now.

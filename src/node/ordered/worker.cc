@@ -66,7 +66,7 @@ void Worker::start(Task task, std::function<void()> work) {
   task_ = task;
   started_ = runtime_.now().mono;
   before_ = state_.machine->summary();
-  yielded_ = cancelled_ = is_finishing_ = false;
+  yielded_ = cancelled_ = is_finishing_ = is_held_back_ = false;
   usage_ = {};
   kv::recording_bytes = 0;
   state_.machine->table().memory_observer() = this;
@@ -90,7 +90,9 @@ void Worker::resume() {
   if (!is_busy() || ran_in_ == runtime_.iteration()) {
     return;
   }
-  if (runs_write() && !cancelled_ && !task_memory().may_run()) {
+  is_held_back_ = runs_write() && !cancelled_ && !task_memory().may_run();
+  if (is_held_back_) {
+    command_.timer.postpone(runtime_.now().mono - progressed_at_);
     return note_progress();  // the partition that goes first always advances
   }
   end_slice(run_slice());
@@ -121,9 +123,11 @@ void Worker::end_slice(bool done) {
   }
   if (!done) {
     yielded_ = true;
-    if (runs_write()) {
+    if (runs_write() && kv::recording_bytes > std::max(usage_.call, memory_.small_bytes())) {
       allocate(kv::recording_bytes);
-    } else if (waits_for_disk_ || runtime_.now().mono - command_.timer.started() >= kLongScript) {
+    }
+    if (waits_for_disk_ || (command_.script != nullptr &&
+                            runtime_.now().mono - command_.script_started >= kLongScript)) {
       task_memory().step_aside();
     }
     return state_.machine->lock(before_);
@@ -174,7 +178,7 @@ bool Worker::is_long() const {
   if (!is_busy() || runtime_.now().mono - started_ < interval) {
     return false;
   }
-  const bool may_run_scripts = task_ == Task::kEvaluate || task_ == Task::kRead;
+  const bool may_run_scripts = !is_held_back_ && (task_ == Task::kEvaluate || task_ == Task::kRead);
   return !may_run_scripts || command_.timer.limit(options, runtime_.now().mono) >=
                                  options.default_script_timeout() + interval;
 }
@@ -364,6 +368,7 @@ bool Worker::fetch(const std::vector<kv::ColdRow>& rows) {
 void Worker::begin_command() {
   command_ = {ScriptTimer(runtime_.now().mono)};
   usage_ = {};
+  kv::recording_bytes = 0;
 }
 
 std::optional<Error> Worker::script_interruption() const {

@@ -97,6 +97,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   }
   void set_script(const Command* command) override {
     command_.script = command;
+    command_.script_started = runtime_.now().mono;
     command_.lacks_memory = false;
   }
   void hold_memory(std::size_t bytes) override;
@@ -108,6 +109,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   struct RunningCommand {
     ScriptTimer timer;
     const Command* script = nullptr;
+    Instant script_started = {};
     bool killed = false;
     bool lacks_memory = false;  // its script has to fail
     std::size_t log_lines = 0;
@@ -167,6 +169,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   bool cancelled_ = false;
   bool is_finishing_ = false;
   bool waits_for_disk_ = false;
+  bool is_held_back_ = false;        // by the large write of another partition
   ReadTask* restartable_ = nullptr;  // a read that ends instead of waiting for the disk
   RunningCommand command_;
   Usage usage_;
