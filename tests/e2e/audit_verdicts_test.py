@@ -70,11 +70,11 @@ class StaleReads(Case):
 
 
 class LostWrites(Case):
-    def crash_after_writes(self, durability):
+    def crash_after_writes(self, durability, keyspace="lww"):
         """Returns the number of keys that are missing afterwards, and the report."""
-        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "lww", "leaderless",
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", keyspace, "leaderless",
                          f"durability={durability}")
-        writer = self.client(1, "lww")
+        writer = self.client(1, keyspace)
         wait_for(lambda: writer.ask("KV.AT", "all", "SET", "warm", 1), "all replicas")
         audit = Audit(self, self.cluster, *ALL_KEYS, "--json")
         for key in range(50):
@@ -87,14 +87,17 @@ class LostWrites(Case):
         for node in NODES:
             self.cluster.restart(node)
         audit.await_log("node 1 is being recorded")
-        reader = self.client(1, "lww")
+        reader = self.client(1, keyspace)
         wait_for(lambda: reader.ask("KV.AT", "all", "SET", "warm", 2), "all replicas")
         missing = sum(reader.ask("KV.AT", "all", "GET", f"order:{key}") is None
                       for key in range(50))
         return missing, audit.finish(0)
 
     def test_a_permitted_loss_is_reported_and_is_no_violation(self):
-        missing, report = self.crash_after_writes("interval:10s")
+        for attempt in range(5):  # a node may store its writes before the interval has passed
+            missing, report = self.crash_after_writes("interval:10s", f"lww{attempt}")
+            if missing:
+                break
         self.assertGreater(missing, 0)
         self.assertEqual(report["lost_writes"]["permitted"], missing, report)
         self.assertIn(f"{missing} lost write", report["detail"])

@@ -78,7 +78,12 @@ class MemberChanges(PlacementTest):
         self.await_move(1)
         self.cluster.crash(victim)
         self.workload.await_progress()
-        self.cluster.revive(victim)
+        if change == ("remove", victim):  # the removal can finish while its node is down
+            wait_for(lambda: process.poll() is not None or run(
+                "cluster", "restart", victim, "--data", self.cluster.data,
+                check=False).returncode == 0, "the restart or the removal")
+        else:
+            self.cluster.revive(victim)
         wait_for(lambda: self.cluster.ask(1, "CONFIG", "SET", "replica-move-rate", "64mb"),
                  "the higher rate")
         self.finish(process)

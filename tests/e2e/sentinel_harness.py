@@ -57,8 +57,13 @@ class FailoverCluster(Cluster):
 
     def revive(self, node: int) -> None:
         wait_for(lambda: self.pid(node) is None, "the node's exit")
-        wait_for(lambda: run("cluster", "restart", node, "--data", self.data,
-                             check=False).returncode == 0, "its restart")
+
+        def restart() -> bool:
+            done = run("cluster", "restart", node, "--data", self.data, check=False)
+            if done.returncode != 0:
+                raise OSError(done.stdout + done.stderr)
+            return True
+        wait_for(restart, "its restart")
 
     def close(self) -> None:
         self.destroy()

@@ -146,4 +146,5 @@ def fast(cluster, node):
 
 def local_rows(connection):
     """The live pairs that the node itself holds, of a leaderless keyspace."""
-    return {key: rows[0][0] for key, rows in connection.ask("KV.DUMP") if rows[0][3] == "live"}
+    dump = connection.ask("KV.AT", "eventual", "KV.DUMP")
+    return {key: rows[0][0] for key, rows in dump if rows[0][3] == "live"}
