@@ -45,7 +45,7 @@ function comparison(own, all) {
 function writerName(writer, writers) {
   const [node, incarnation] = writer.split(":");
   const isAmbiguous = writers.filter((other) => other.startsWith(`${node}:`)).length > 1;
-  return `by node ${node.slice(1)}${isAmbiguous ? ` (disk ${incarnation.slice(-4)})` : ""}`;
+  return `by node ${node.slice(1)}${isAmbiguous ? ` (incarnation ${incarnation.slice(-4)})` : ""}`;
 }
 
 // Nothing for an ordered key. A replica without the key has seen nothing, unless the key is
