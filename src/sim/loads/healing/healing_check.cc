@@ -95,6 +95,27 @@ std::string HealingCheck::find_stopped() const {
   return {};
 }
 
+std::string HealingCheck::find_dependent(NodeId node, PartitionId except) const {
+  for (const auto& [id, group] : groups_) {
+    const auto* running = id != except ? running_group(id) : nullptr;
+    if (running == nullptr) {
+      continue;
+    }
+    const auto& voters = running->config().voters;
+    // The node may be the leader, and the only one that has the newest configuration.
+    const auto others = std::ranges::count_if(voters, [&, partition = id](NodeId voter) {
+      const auto* replica = voter != node && faults_.works(voter)
+                                ? cluster_.servers().at(voter)->node().group(partition)
+                                : nullptr;
+      return replica != nullptr && replica->config().voters == voters;
+    });
+    if (2 * others <= std::ssize(voters)) {
+      return fmt::format("partition {} still needs node {}", id.value(), node.value());
+    }
+  }
+  return {};
+}
+
 bool HealingCheck::can_heal() const {
   std::size_t working = 0;
   std::size_t silent = 0;

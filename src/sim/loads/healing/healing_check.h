@@ -33,6 +33,8 @@ class HealingCheck {
   // Each of these describes a violation, or returns an empty string.
   std::string observe();  // the invariants; call it every few milliseconds
   std::string find_stopped() const;
+  // A group other than `except` that would have no majority without the node.
+  std::string find_dependent(NodeId node, PartitionId except) const;
   std::string find_unhealed() const;  // among the groups that run
   std::string find_shrunken() const;
   std::string find_moved() const;

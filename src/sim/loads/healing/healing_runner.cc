@@ -148,7 +148,7 @@ class HistoryRunner {
       eventually([this] {
         const auto* group = check_.running_group(subject_);
         return group != nullptr && has_node(group->config().voters, receiver().value_or(NodeId()))
-                   ? ""
+                   ? check_.find_dependent(receiver().value_or(NodeId()), subject_)
                    : "no replacement gets a vote";
       });
     } else if (name == "elect") {

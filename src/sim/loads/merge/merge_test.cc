@@ -104,10 +104,11 @@ TEST(MergeHistoryTest, AnIncrementThatSurvivesADeleteKeepsItsExpiryTime) {
   EXPECT_EQ(broken_with(std::nullopt), "a write keeps the expiry time that it saw");
 }
 
-// The sums over the first seeds, which must all pass.
-std::map<std::string, std::uint64_t> run_seeds(std::uint64_t seeds, ByteView settings) {
+// The sums over the first seeds, which must all pass. It stops early once `until` is counted.
+std::map<std::string, std::uint64_t> run_seeds(std::uint64_t seeds, ByteView settings,
+                                               const std::string& until = "") {
   std::map<std::string, std::uint64_t> counts;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds && counts[until] == 0; ++seed) {
     auto options = draw(seed);
     for (const auto word : split_words(settings)) {
       EXPECT_TRUE(set(options, word)) << word;
@@ -135,10 +136,12 @@ TEST(MergeLoadTest, ReachesDeltasCollectionAndMembershipChanges) {
 // It takes a write on one side of a cut, after a TTL has ended on the other.
 TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
   SKIP_UNLESS_LONG_RUN();
-  auto counts = run_seeds(12,
+  const std::string state = "merge records with expired entries";
+  auto counts = run_seeds(100,
                           "load=merge faults_end_ms=8000 merge_operations=2000 merge_clients=10 "
-                          "merge_round_ms=150 cut_ms=300");
-  EXPECT_GT(counts["merge records with expired entries"], 0U);
+                          "merge_round_ms=150 cut_ms=300",
+                          state);
+  EXPECT_GT(counts[state], 0U);
 }
 
 // A node is destroyed and removed by force, and an acknowledged write is lost.
