@@ -369,6 +369,29 @@ TEST_F(KeyspaceLimits, AQueuedPushOfADueJobUsesTheReserveAfterItsReplicaHasLeft)
   EXPECT_EQ(in("db1").ask("LLEN jobs"), "4");
 }
 
+// The pushes are admitted before the limit is set. With a ZREM between them, the host would grant
+// the reserve by itself.
+TEST_F(KeyspaceLimits, AllQueuedPushesUseTheReserveAfterTheirReplicaHasLeft) {
+  start_with(4);
+  fill(in("db1"), 20);
+  std::deque<TestClient> producers;
+  for (const auto at : nodes) {
+    auto& producer = producers.emplace_back(*cluster, at, "db1");
+    producer.send("BLPOP idle 60");
+    producer.send("LPUSH jobs first");
+    producer.send("LPUSH jobs second");
+  }
+  cluster->run_for(1s);
+  alter("db1 maxmemory=20000");
+  alter("db1 replicas=3");
+  ASSERT_EQ(in("db1").ask("LLEN jobs"), "0");
+  cluster->run_for(61s);
+  EXPECT_EQ(in("db1").ask("LLEN jobs"), "8");
+  for (auto& producer : producers) {
+    EXPECT_THAT(producer.ask("LPUSH jobs new"), StartsWith("-OOM"));
+  }
+}
+
 TEST_F(KeyspaceLimits, ScheduledJobsLeaveRoomForThePushOfADueOne) {
   start_with(3);
   auto producer = in("db1");
