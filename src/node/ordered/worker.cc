@@ -20,7 +20,7 @@ namespace {
 constexpr Duration kMaxBatchTime = 10ms;
 // SCRIPT KILL spares a short script that merely happens to be suspended.
 constexpr Duration kKillableAfter = 100ms;
-// The large writes of other partitions do not wait for a script that has run for this long.
+// The large writes of other partitions do not wait for a command whose scripts have run this long.
 constexpr Duration kLongScript = 100ms;
 // A read that still lacks cold data then keeps the lock, so that nothing is evicted in between. So
 // does one that lacks much.
@@ -126,8 +126,7 @@ void Worker::end_slice(bool done) {
     if (runs_write() && kv::recording_bytes > std::max(usage_.call, memory_.small_bytes())) {
       allocate(kv::recording_bytes);
     }
-    if (waits_for_disk_ || (command_.script != nullptr &&
-                            runtime_.now().mono - command_.script_started >= kLongScript)) {
+    if (waits_for_disk_ || (command_.script != nullptr && script_time() >= kLongScript)) {
       task_memory().step_aside();
     }
     return state_.machine->lock(before_);
@@ -369,6 +368,18 @@ void Worker::begin_command() {
   command_ = {ScriptTimer(runtime_.now().mono)};
   usage_ = {};
   kv::recording_bytes = 0;
+}
+
+void Worker::set_script(const Command* command) {
+  command_.earlier_scripts = script_time();
+  command_.script = command;
+  command_.script_started = runtime_.now().mono;
+  command_.lacks_memory = false;
+}
+
+Duration Worker::script_time() const {
+  const auto current = runtime_.now().mono - command_.script_started;
+  return command_.earlier_scripts + (command_.script != nullptr ? current : Duration::zero());
 }
 
 std::optional<Error> Worker::script_interruption() const {

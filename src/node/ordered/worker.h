@@ -95,11 +95,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   void set_in_call(bool in_call) override {
     command_.timer.set_in_call(in_call, runtime_.now().mono);
   }
-  void set_script(const Command* command) override {
-    command_.script = command;
-    command_.script_started = runtime_.now().mono;
-    command_.lacks_memory = false;
-  }
+  void set_script(const Command* command) override;
   void hold_memory(std::size_t bytes) override;
   std::optional<Error> script_interruption() const override;
   bool is_batch_over() const override;
@@ -110,6 +106,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
     ScriptTimer timer;
     const Command* script = nullptr;
     Instant script_started = {};
+    Duration earlier_scripts = {};  // the time of those that have ended
     bool killed = false;
     bool lacks_memory = false;  // its script has to fail
     std::size_t log_lines = 0;
@@ -142,6 +139,8 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   void wake_waiters();
   // Whether the task is in a write that cannot be denied memory, and needs only CPU time.
   bool runs_write() const;
+  // Of all scripts of the running command, which may be a transaction.
+  Duration script_time() const;
   bool run_slice();
   void end_slice(bool done);
   void note_progress();

@@ -45,9 +45,10 @@ void WorkMemory::check_invariants() const {
     charged += item->charged_;
   }
   CHECK(charged == charged_, "work memory differs from what its items hold");
-  for (const Item* item : {overdrawn_, overdrawn_fetch_, runner_}) {
+  for (const Item* item : {overdrawn_, overdrawn_fetch_}) {
     CHECK(item == nullptr || item->holds(), "an overdraft belongs to an item that holds nothing");
   }
+  CHECK(std::ranges::all_of(run_queue_, &Item::holds), "an item in the run queue holds nothing");
 }
 
 bool WorkMemory::Item::admit(std::size_t bytes) {
@@ -86,8 +87,11 @@ bool WorkMemory::Item::may_run() {
   if (charged_ <= memory_.small_write_bytes() || fits(charged_)) {
     return true;
   }
-  memory_.runner_ = memory_.runner_ != nullptr ? memory_.runner_ : this;
-  return memory_.runner_ == this;
+  auto& queue = memory_.run_queue_;
+  if (std::ranges::find(queue, this) == queue.end()) {
+    queue.push_back(this);
+  }
+  return queue.front() == this;
 }
 
 bool WorkMemory::Item::fits(std::size_t bytes) const {

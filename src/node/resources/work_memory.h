@@ -4,13 +4,13 @@
 // The other half is set aside for the overdraft, with which one item at a time may have any size.
 // An item that does not fit waits without memory or locks, and the oldest gets the overdraft next.
 // Work that cannot wait, such as applying the log, is only charged. If it does not fit, it gets the
-// overdraft ahead of all waiters, and only one such item at a time goes on: the runner.
+// overdraft ahead of all waiters, and such items run one at a time, in the order of arrival.
 //
 // Invariants:
 //  - An item waits or holds bytes, never both, so no waiter delays the holder of an overdraft.
 //  - An overdraft has at most one holder, which keeps it until it releases its bytes.
 //  - What is charged is the sum over the holders.
-//  - The runner is a holder, and needs nothing but CPU time.
+//  - An item in the run queue is a holder, and needs nothing but CPU time.
 #pragma once
 
 #include <cstddef>
@@ -47,9 +47,9 @@ class WorkMemory {
     // This much is allocated in all. It never waits.
     void charge(std::size_t bytes);
     // Whether work that is only charged may run its next slice. If it is large and does not fit,
-    // it must be the runner, which it stays until it releases its bytes or steps aside.
+    // it must be first in the run queue. It leaves that when it releases its bytes or steps aside.
     bool may_run();
-    void step_aside() { memory_.runner_ = memory_.runner_ == this ? nullptr : memory_.runner_; }
+    void step_aside() { std::erase(memory_.run_queue_, this); }
     // Holds nothing and stops waiting, but keeps its age for the next admit().
     void pause() {
       if (state_ != State::kIdle) {
@@ -161,7 +161,7 @@ class WorkMemory {
   std::vector<Item*> waiters_;  // oldest first
   Item* overdrawn_ = nullptr;   // a command or a script
   Item* overdrawn_fetch_ = nullptr;
-  Item* runner_ = nullptr;
+  std::vector<const Item*> run_queue_;
   std::uint64_t last_ticket_ = 0;
   bool has_progressed_ = false;  // since the last drain()
   Instant progressed_at_;

@@ -95,6 +95,22 @@ TEST_F(WorkMemoryTest, ChargedWorkThatDoesNotFitRunsOneAtATime) {
   EXPECT_TRUE(first.may_run());
 }
 
+TEST_F(WorkMemoryTest, ChargedWorkThatIsHeldBackIsNotOvertaken) {
+  ASSERT_TRUE(script.admit(500 * kMega));
+  for (Item* item : {&first, &second, &third}) {
+    item->charge(50 * kMega);
+    EXPECT_EQ(item->may_run(), item == &first);
+  }
+  first.release();
+  first.charge(50 * kMega);
+  EXPECT_FALSE(first.may_run());
+  EXPECT_FALSE(third.may_run());
+  EXPECT_TRUE(second.may_run());
+  second.release();
+  EXPECT_FALSE(first.may_run());
+  EXPECT_TRUE(third.may_run());
+}
+
 TEST_F(WorkMemoryTest, ChargedWorkThatFitsRunsTogether) {
   first.charge(15 * kMega);
   second.charge(15 * kMega);

@@ -355,8 +355,8 @@ TEST_F(SharedWorkMemory, ATransactionThatReturnsWhatItHasRenamedWaitsForItsTurn)
 
 // The first elements of each list are far larger than the average, so a pop gets no turn.
 struct UnforeseenReplies : testing::Test {
-  // The most work memory that is used while three databases run these commands at once.
-  std::uint64_t peak_during(const std::vector<std::string>& lines) {
+  // One client for each of three databases.
+  std::vector<TestClient> with_lists() {
     cluster.wait_leader();
     cluster.run_for(2s);
     std::vector<std::string> push = {"RPUSH", "list"};
@@ -368,6 +368,11 @@ struct UnforeseenReplies : testing::Test {
       cluster.run_for(3s);
       EXPECT_EQ(clients.back().last(), "50000");
     }
+    return clients;
+  }
+  // The most work memory that is used while the databases run these commands at once.
+  std::uint64_t peak_during(const std::vector<std::string>& lines) {
+    auto clients = with_lists();
     for (auto& client : clients) {
       std::ranges::for_each(lines, [&](const auto& line) { client.send(line); });
     }
@@ -403,6 +408,31 @@ TEST_F(UnforeseenReplies, AreChargedAndBuiltOneAfterTheOther) {
 TEST_F(UnforeseenReplies, BetweenTwoScriptsFewerThanTwoAreHeldAtATime) {
   const std::string script = "EVAL return(redis.call('INCR','n')) 0";
   EXPECT_THAT(peak_during({script, "LPOP list 100", script}), is_between(8, 20));
+}
+
+TEST_F(UnforeseenReplies, DoNotWaitForATransactionOfManyShortScripts) {
+  auto clients = with_lists();
+  auto& scripts = clients[0];
+  auto& pop = clients[1];
+  const auto eval = [&](const std::string& body) {
+    cluster.send(1, scripts.conn(), {"EVAL", body + " redis.call('INCR', 'n')", "0"});
+  };
+  scripts.send("MULTI");
+  eval("local large = string.rep('x', 5000000)");
+  for (int i = 0; i < 1000; ++i) {
+    scripts.send("INCR n");
+  }
+  for (int i = 0; i < 1000; ++i) {
+    eval("for i = 1, 20000 do end");
+  }
+  cluster.run_for(1s);
+  scripts.send("EXEC");
+  const auto answered = cluster.replies(1, scripts.conn()).size();
+  ASSERT_TRUE(cluster.run_until([&] { return memory_field(cluster, "used_memory_work") > 0; }));
+  cluster.run_for(200ms);
+  pop.send("LPOP list 100");
+  ASSERT_TRUE(cluster.run_until([&] { return pop.last().size() > 9 * kMega; }));
+  EXPECT_EQ(cluster.replies(1, scripts.conn()).size(), answered) << "the EXEC is still running";
 }
 
 TEST(ColdScript, OneLimitCoversItsFetchedDataLuaObjectsAndReply) {
