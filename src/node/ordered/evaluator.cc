@@ -13,6 +13,10 @@ namespace {
 
 // More due keys than this expire in an entry of their own, where nothing has to be undone.
 constexpr std::size_t kMaxKeysExpiredInBatch = 1024;
+// Batches are short, so that their clients get their replies and reads get their turn. A backlog's
+// batch may last as long as the commit before it, or a distant majority would leave it mostly idle.
+constexpr Duration kMinBatchTime = 10ms;
+constexpr Duration kMaxBatchTime = 100ms;
 
 bool holds_transaction(ByteView commands) {
   Reader reader(commands);
@@ -154,8 +158,10 @@ void Evaluator::start(Now now) {
                                  [](const Queued& one) { return one.needs_evaluation; });
   std::for_each(queue_.begin(), last.base(),
                 [this](const Queued& one) { batch_->runs.push_back(one.run); });
-  worker_.start(Worker::Task::kEvaluate, [this, is_last_attempt] {
-    worker_.begin_claim(memory_, is_last_attempt);
+  const Duration waited = now.mono - std::exchange(backlog_since_, {}).value_or(now.mono);
+  const auto batch_time = std::clamp(waited, kMinBatchTime, kMaxBatchTime);
+  worker_.start(Worker::Task::kEvaluate, [this, is_last_attempt, batch_time] {
+    worker_.begin_claim(memory_, is_last_attempt, batch_time);
     auto results = state_.machine->evaluate(*batch_, worker_);
     needed_bytes_ = worker_.end_claim();
     results_ = needed_bytes_ == 0 ? std::move(results) : std::vector<kv::EvaluatedRun>();
@@ -193,6 +199,7 @@ void Evaluator::propose_results(Output& out, Now now) {
     }
     ++done;
   }
+  backlog_since_ = now.mono;
   dequeue(done);
 }
 
@@ -270,6 +277,9 @@ void Evaluator::dequeue(std::size_t count) {
   const auto end = queue_.begin() + static_cast<std::ptrdiff_t>(count);
   std::for_each(queue_.begin(), end, [this](const Queued& one) { release(one); });
   queue_.erase(queue_.begin(), end);
+  if (queue_.empty()) {
+    backlog_since_.reset();
+  }
   if (count > 0 && !batch_) {  // the next run has not been denied anything
     memory_.release();
     needed_bytes_ = 0;

@@ -94,6 +94,7 @@ class Evaluator {
 
   std::optional<kv::EvaluationBatch> batch_;  // of the first runs in the queue
   Term batch_term_;
+  std::optional<Instant> backlog_since_;  // when the last batch was proposed, if it left runs
   std::optional<std::vector<kv::EvaluatedRun>> results_;
 
   std::optional<SeriesWriter> series_;  // of the first run in the queue

@@ -16,8 +16,6 @@
 namespace kvorum::node {
 namespace {
 
-// An evaluation takes no further command after this time, so that its clients get their replies.
-constexpr Duration kMaxBatchTime = 10ms;
 // SCRIPT KILL spares a short script that merely happens to be suspended.
 constexpr Duration kKillableAfter = 100ms;
 // The large writes of other partitions do not wait for a command whose scripts have run this long.
@@ -402,7 +400,7 @@ std::optional<Error> Worker::script_interruption() const {
 }
 
 bool Worker::is_batch_over() const {
-  return cancelled_ || claim_.denied_bytes > 0 || runtime_.now().mono - started_ >= kMaxBatchTime;
+  return cancelled_ || claim_.denied_bytes > 0 || runtime_.now().mono - started_ >= batch_time_;
 }
 
 // The levels are redis.LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE and LOG_WARNING.

@@ -81,9 +81,10 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   bool has_yielded() const { return yielded_; }
   void run_read(ReadTask& read, WallMs log_time);
   // The scripts of an evaluation take their memory from `item`. On the last attempt, one that is
-  // denied fails with an error.
-  void begin_claim(WorkMemory::Item& item, bool is_last_attempt) {
+  // denied fails with an error. The evaluation takes no further command after `batch_time`.
+  void begin_claim(WorkMemory::Item& item, bool is_last_attempt, Duration batch_time) {
     claim_ = {.item = &item, .is_last_attempt = is_last_attempt};
+    batch_time_ = batch_time;
   }
   // Returns 0, or else the results are void, and this is what to reserve for the next attempt.
   std::size_t end_claim();
@@ -173,6 +174,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   RunningCommand command_;
   Usage usage_;
   Claim claim_;
+  Duration batch_time_ = {};
 };
 
 }  // namespace kvorum::node

@@ -103,6 +103,25 @@ TEST_F(Evaluation, APipelineKeepsItsOrderInOneEntry) {
   EXPECT_EQ(machine(follower_).applied(), before.next());
 }
 
+TEST_F(Evaluation, ABacklogTakesFewerCommitsIfTheMajorityIsDistant) {
+  const auto entries_for_backlog = [&] {
+    const Line script{"EVAL", "for i = 1, 20000 do end return redis.call('INCR', 'n')", "0"};
+    ask("DEL n");
+    cluster_.run_for(1s);
+    const auto before = machine(leader_).applied();
+    EXPECT_EQ(await(send(leader_, std::vector(60, script))).back(), "60");
+    return machine(leader_).applied().value() - before.value();
+  };
+  const auto near = entries_for_backlog();
+  for (std::uint32_t from = 1; from <= 3; ++from) {
+    for (std::uint32_t to = 1; to <= 3; ++to) {
+      cluster_.delays[{NodeId(from), NodeId(to)}] = 35ms;
+    }
+  }
+  EXPECT_GE(near, 9U);
+  EXPECT_LT(entries_for_backlog(), near / 2);
+}
+
 TEST_F(Evaluation, AScriptSeesTheFlushBeforeIt) {
   const Line count{"EVAL", "redis.call('SET', 'b', 1) return redis.call('DBSIZE')", "0"};
   EXPECT_THAT(ask({{"SET", "a", "1"}, count, {"FLUSHDB"}, count}),
