@@ -109,7 +109,7 @@ TEST_F(Evaluation, ABacklogTakesFewerCommitsIfTheMajorityIsDistant) {
     ask("DEL n");
     cluster_.run_for(1s);
     const auto before = machine(leader_).applied();
-    EXPECT_EQ(await(send(leader_, std::vector(60, script))).back(), "60");
+    EXPECT_EQ(await(send(leader_, std::vector(200, script))).back(), "200");
     return machine(leader_).applied().value() - before.value();
   };
   const auto near = entries_for_backlog();

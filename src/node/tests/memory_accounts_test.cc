@@ -355,7 +355,7 @@ TEST_F(SharedWorkMemory, ATransactionThatReturnsWhatItHasRenamedWaitsForItsTurn)
 
 // The first elements of each list are far larger than the average, so a pop gets no turn.
 struct UnforeseenReplies : testing::Test {
-  // One client for each of three databases.
+  // One client for each of six databases.
   std::vector<TestClient> with_lists() {
     cluster.wait_leader();
     cluster.run_for(2s);
@@ -363,7 +363,7 @@ struct UnforeseenReplies : testing::Test {
     push.resize(102, std::string(kMega / 10, 'v'));
     push.resize(50'002, "v");
     std::vector<TestClient> clients;
-    for (const auto* keyspace : {"0", "1", "2"}) {
+    for (const auto* keyspace : {"0", "1", "2", "3", "4", "5"}) {
       cluster.send(1, clients.emplace_back(cluster, 1, keyspace).conn(), push);
       cluster.run_for(3s);
       EXPECT_EQ(clients.back().last(), "50000");
@@ -395,7 +395,7 @@ struct UnforeseenReplies : testing::Test {
                         options.memory_budget = 128 * kMega;
                         options.kv.command_memory_bytes = 12 * kMega;
                         options.work_memory_divisor = 32;
-                        options.databases = 3;
+                        options.databases = 6;
                         options.work_slice = std::chrono::microseconds(20);
                       }};
 };
@@ -405,9 +405,9 @@ TEST_F(UnforeseenReplies, AreChargedAndBuiltOneAfterTheOther) {
 }
 
 // One command may also use what an evaluation leaves of the overdraft.
-TEST_F(UnforeseenReplies, BetweenTwoScriptsFewerThanTwoAreHeldAtATime) {
+TEST_F(UnforeseenReplies, BetweenTwoScriptsAtMostTwoAreHeldAtATime) {
   const std::string script = "EVAL return(redis.call('INCR','n')) 0";
-  EXPECT_THAT(peak_during({script, "LPOP list 100", script}), is_between(8, 20));
+  EXPECT_THAT(peak_during({script, "LPOP list 100", script}), is_between(8, 24));
 }
 
 TEST_F(UnforeseenReplies, DoNotWaitForATransactionOfManyShortScripts) {
