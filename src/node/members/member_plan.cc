@@ -397,7 +397,7 @@ Result<void> remove_member(KeyspaceTable& table, const Removal& removal, const C
     return fail(ErrorCode::kGeneric, "node {} is the last voter: {}", node.value(),
                 how_to_gain_node(list, node));
   }
-  fill_voters(list, working);
+  fill_voters(list, working, {}, node);
   return check_quorum_without(list, node, working)
       .and_then([&] { return check_placed_majorities(table, node, working); })
       .and_then([&] { return up ? check_no_other_change(list, node, working) : Result<void>(); })

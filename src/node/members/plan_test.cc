@@ -185,6 +185,15 @@ TEST_F(PlanTest, ALearnerTakesTheVoteOfALeavingNode) {
   EXPECT_EQ(table.members.voters(), node_ids("1,3,4,5,7"));
 }
 
+TEST_F(PlanTest, TheVoteOfALeavingNodeStaysInItsZone) {
+  found("1,2,3,4,5,6,7");
+  for (auto& member : table.members.members) {
+    member.zone = std::string(1, "cab"[member.id.value() % 3]);
+  }
+  ASSERT_TRUE(remove_member(table, {NodeId(4), false}, view));
+  EXPECT_EQ(table.members.voters(), node_ids("1,2,3,5,7"));
+}
+
 TEST_F(PlanTest, OneChangeAtATimeButForNodesThatAreDown) {
   found("1,2,3,4,5");
   join(6);

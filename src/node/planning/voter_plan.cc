@@ -11,10 +11,13 @@ bool can_vote(NodeId node, const ClusterView& view) {
   return has_node(view.up, node) && !has_node(view.voteless, node);
 }
 
-void fill_voters(MemberList& list, const ClusterView& view, std::span<const Keyspace> keyspaces) {
+void fill_voters(MemberList& list, const ClusterView& view, std::span<const Keyspace> keyspaces,
+                 NodeId leaving) {
   auto candidates = list.in_state(MemberState::kActive);
   std::ranges::stable_sort(candidates, {}, [&](NodeId node) {
-    return std::tuple(!list.find(node)->voter, !can_vote(node, view), list.find(node)->away);
+    const auto& member = *list.find(node);
+    const bool is_elsewhere = leaving && !member.voter && member.zone != list.find(leaving)->zone;
+    return std::tuple(!member.voter, !can_vote(node, view), member.away, is_elsewhere);
   });
   if (const auto zones = zones_of(list); !zones.empty()) {
     const auto voters = voters_across(zones, candidates);

@@ -10,9 +10,9 @@ namespace kvorum::node {
 
 bool can_vote(NodeId node, const ClusterView& view);
 
-// Learners that are up come first.
+// Learners that are up come first, and among them those in the zone of a voter that is `leaving`.
 // Zones do not reduce the voters below what a policy of `keyspaces` needs.
 void fill_voters(MemberList& list, const ClusterView& view,
-                 std::span<const Keyspace> keyspaces = {});
+                 std::span<const Keyspace> keyspaces = {}, NodeId leaving = {});
 
 }  // namespace kvorum::node
