@@ -126,6 +126,9 @@ void Worker::end_slice(bool done) {
     }
     if (waits_for_disk_ || (command_.script != nullptr && script_time() >= kLongScript)) {
       task_memory().step_aside();
+      // A transaction that alternates scripts and commands must not lose its turn at each script.
+      command_.earlier_scripts = {};
+      command_.script_started = runtime_.now().mono;
     }
     return state_.machine->lock(before_);
   }

@@ -140,7 +140,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   void wake_waiters();
   // Whether the task is in a write that cannot be denied memory, and needs only CPU time.
   bool runs_write() const;
-  // Of all scripts of the running command, which may be a transaction.
+  // Of the scripts of the running command or transaction, since it last stepped aside.
   Duration script_time() const;
   bool run_slice();
   void end_slice(bool done);
