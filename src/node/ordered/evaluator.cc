@@ -14,7 +14,8 @@ namespace {
 // More due keys than this expire in an entry of their own, where nothing has to be undone.
 constexpr std::size_t kMaxKeysExpiredInBatch = 1024;
 // Batches are short, so that their clients get their replies and reads get their turn. A backlog's
-// batch may last as long as the commit before it, or a distant majority would leave it mostly idle.
+// batch may last as long as it has waited since the previous batch was proposed. Otherwise the
+// worker would be mostly idle when the majority is distant.
 constexpr Duration kMinBatchTime = 10ms;
 constexpr Duration kMaxBatchTime = 100ms;
 

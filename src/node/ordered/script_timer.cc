@@ -20,6 +20,20 @@ void ScriptTimer::set_in_call(bool in_call, Instant now) {
   call_started_ = in_call ? std::optional(now) : std::nullopt;
 }
 
+void ScriptTimer::set_in_script(bool in_script, Instant now) {
+  earlier_scripts_ = script_time(now);
+  script_started_ = in_script ? std::optional(now) : std::nullopt;
+}
+
+Duration ScriptTimer::script_time(Instant now) const {
+  return earlier_scripts_ + (now - script_started_.value_or(now));
+}
+
+void ScriptTimer::reset_script_time(Instant now) {
+  set_in_script(script_started_.has_value(), now);
+  earlier_scripts_ = Duration();
+}
+
 Duration ScriptTimer::longest_call(Instant now) const {
   return std::max(longest_call_, now - call_started_.value_or(now));
 }

@@ -24,6 +24,10 @@ class ScriptTimer {
   }
   void on_key_changed(Instant now);
   void set_in_call(bool in_call, Instant now);
+  void set_in_script(bool in_script, Instant now);
+  // The time spent in the command's scripts since it began, or since the last reset.
+  Duration script_time(Instant now) const;
+  void reset_script_time(Instant now);
   // How long the command may run in all, as far as is known now.
   Duration limit(const Options& options, Instant now) const;
   // The error for a script that has run out of time.
@@ -38,6 +42,8 @@ class ScriptTimer {
   Instant changed_;
   std::optional<Instant> call_started_;
   Duration longest_call_{};  // of those that have ended
+  std::optional<Instant> script_started_;
+  Duration earlier_scripts_{};
 };
 
 }  // namespace kvorum::node

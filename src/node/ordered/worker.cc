@@ -124,11 +124,12 @@ void Worker::end_slice(bool done) {
     if (runs_write() && kv::recording_bytes > std::max(usage_.call, memory_.small_bytes())) {
       allocate(kv::recording_bytes);
     }
-    if (waits_for_disk_ || (command_.script != nullptr && script_time() >= kLongScript)) {
+    const auto now = runtime_.now().mono;
+    if (waits_for_disk_ ||
+        (command_.script != nullptr && command_.timer.script_time(now) >= kLongScript)) {
       task_memory().step_aside();
       // A transaction that alternates scripts and commands must not lose its turn at each script.
-      command_.earlier_scripts = {};
-      command_.script_started = runtime_.now().mono;
+      command_.timer.reset_script_time(now);
     }
     return state_.machine->lock(before_);
   }
@@ -372,15 +373,9 @@ void Worker::begin_command() {
 }
 
 void Worker::set_script(const Command* command) {
-  command_.earlier_scripts = script_time();
+  command_.timer.set_in_script(command != nullptr, runtime_.now().mono);
   command_.script = command;
-  command_.script_started = runtime_.now().mono;
   command_.lacks_memory = false;
-}
-
-Duration Worker::script_time() const {
-  const auto current = runtime_.now().mono - command_.script_started;
-  return command_.earlier_scripts + (command_.script != nullptr ? current : Duration::zero());
 }
 
 std::optional<Error> Worker::script_interruption() const {
@@ -403,7 +398,8 @@ std::optional<Error> Worker::script_interruption() const {
 }
 
 bool Worker::is_batch_over() const {
-  return cancelled_ || claim_.denied_bytes > 0 || runtime_.now().mono - started_ >= batch_time_;
+  return cancelled_ || claim_.denied_bytes > 0 ||
+         runtime_.now().mono - started_ >= claim_.batch_time;
 }
 
 // The levels are redis.LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE and LOG_WARNING.

@@ -83,8 +83,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   // The scripts of an evaluation take their memory from `item`. On the last attempt, one that is
   // denied fails with an error. The evaluation takes no further command after `batch_time`.
   void begin_claim(WorkMemory::Item& item, bool is_last_attempt, Duration batch_time) {
-    claim_ = {.item = &item, .is_last_attempt = is_last_attempt};
-    batch_time_ = batch_time;
+    claim_ = {.item = &item, .is_last_attempt = is_last_attempt, .batch_time = batch_time};
   }
   // Returns 0, or else the results are void, and this is what to reserve for the next attempt.
   std::size_t end_claim();
@@ -106,8 +105,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   struct RunningCommand {
     ScriptTimer timer;
     const Command* script = nullptr;
-    Instant script_started = {};
-    Duration earlier_scripts = {};  // the time of those that have ended
     bool killed = false;
     bool lacks_memory = false;  // its script has to fail
     std::size_t log_lines = 0;
@@ -123,6 +120,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
     WorkMemory::Item* item = nullptr;  // a read gets one when it needs much memory
     ReadTask* read = nullptr;
     bool is_last_attempt = false;
+    Duration batch_time = {};
     std::size_t denied_bytes = 0;
   };
 
@@ -140,8 +138,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   void wake_waiters();
   // Whether the task is in a write that cannot be denied memory, and needs only CPU time.
   bool runs_write() const;
-  // Of the scripts of the running command or transaction, since it last stepped aside.
-  Duration script_time() const;
   bool run_slice();
   void end_slice(bool done);
   void note_progress();
@@ -174,7 +170,6 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   RunningCommand command_;
   Usage usage_;
   Claim claim_;
-  Duration batch_time_ = {};
 };
 
 }  // namespace kvorum::node
