@@ -18,7 +18,7 @@ namespace {
 
 // SCRIPT KILL spares a short script that merely happens to be suspended.
 constexpr Duration kKillableAfter = 100ms;
-// The large writes of other partitions do not wait for a command whose scripts have run this long.
+// A command lets the large writes of other partitions go first each time its scripts run this long.
 constexpr Duration kLongScript = 100ms;
 // A read that still lacks cold data then keeps the lock, so that nothing is evicted in between. So
 // does one that lacks much.
