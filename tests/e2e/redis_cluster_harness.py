@@ -6,6 +6,7 @@ import itertools
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import tempfile
 
@@ -17,7 +18,8 @@ PAGE = ROOT / "docs" / "developing" / "cluster-clients.md"
 SLOTS = 16384
 PORT_OFFSET = 4000
 
-# Each loop appends 0, 1, 2... to the lists in its arguments in turn, and repeats a failed write.
+# Each loop appends successive numbers to the lists in its arguments in turn, and repeats a failed
+# write.
 PYTHON_LOOP = """
 import logging, sys, time
 logging.disable()
@@ -42,7 +44,8 @@ for (let number = 0; ; await new Promise((resolve) => setTimeout(resolve, 20))) 
 }"""
 PHP_LOOP = r"""<?php
 $keys = array_slice($argv, 1);
-for ($number = 0; ; usleep(20000)) {
+// It starts at the clock's value, so that it reuses no number after a restart.
+for ($number = hrtime(true); ; usleep(20000)) {
   try {
     if (!isset($client)) { CONNECT }
     $length = $client->rPush($keys[$number % count($keys)], $number);
@@ -135,6 +138,15 @@ class ListWriter(ClientProcess):
         self.cluster = cluster
         self.keys = key_per_partition(name, cluster.partitions)
         super().__init__(name, [*interpreter, file, *self.keys], folder)
+
+    def has_exited(self):
+        """Restarts phpredis after its segmentation fault, as the manual advises. The extension
+        crashes at a redirect to an unknown node if the slot's previous master had no replica."""
+        status = self.process.poll()
+        if self.name == "phpredis" and status == -signal.SIGSEGV:
+            self.start()
+            return False
+        return status is not None
 
     def lost_writes(self, node):
         acknowledged = set(self.counts)

@@ -100,12 +100,20 @@ class ClientProcess:
         self.counts: list[int] = []
         self.times: list[float] = []
         self.messages = ""
-        self.process = subprocess.Popen(command, cwd=folder, text=True,
-                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        threading.Thread(target=self.collect, daemon=True).start()
+        self.command = command
+        self.folder = folder
+        self.start()
 
-    def collect(self) -> None:
-        with self.process.stdout as lines:
+    def start(self) -> None:
+        self.process = subprocess.Popen(self.command, cwd=self.folder, text=True,
+                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        threading.Thread(target=self.collect, args=[self.process], daemon=True).start()
+
+    def has_exited(self) -> bool:
+        return self.process.poll() is not None
+
+    def collect(self, process: subprocess.Popen) -> None:
+        with process.stdout as lines:
             for line in lines:
                 if line.startswith("count "):
                     self.times.append(time.monotonic())
@@ -116,12 +124,13 @@ class ClientProcess:
     def await_progress(self) -> None:
         goal = len(self.counts) + 20
         try:
-            wait_for(lambda: len(self.counts) >= goal or self.process.poll() is not None,
+            wait_for(lambda: len(self.counts) >= goal or self.has_exited(),
                      f"writes by {self.name}")
         except AssertionError as error:
             error.add_note(self.messages[-2000:])
             raise
-        assert self.process.poll() is None, f"{self.name} exited:\n{self.messages}"
+        assert not self.has_exited(), (
+            f"{self.name} exited with status {self.process.returncode}:\n{self.messages}")
 
     def close(self) -> None:
         self.process.kill()
