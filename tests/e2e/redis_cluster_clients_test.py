@@ -29,7 +29,7 @@ class OnePartition(ApplicationTest):
 
     def check(self, writers, node):
         for writer in writers:
-            writer.await_progress()
+            writer.await_recovery()
             self.assertEqual(writer.lost_writes(node), set(), writer.name)
 
     def benchmark(self, among):

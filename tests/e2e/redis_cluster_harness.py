@@ -8,6 +8,7 @@ import pathlib
 import re
 import signal
 import subprocess
+import sys
 import tempfile
 
 from harness import Connection, node_clients, wait_for
@@ -139,14 +140,17 @@ class ListWriter(ClientProcess):
         self.keys = key_per_partition(name, cluster.partitions)
         super().__init__(name, [*interpreter, file, *self.keys], folder)
 
-    def has_exited(self):
-        """Restarts phpredis after its segmentation fault, as the manual advises. The extension
-        crashes at a redirect to an unknown node if the slot's previous master had no replica."""
-        status = self.process.poll()
-        if self.name == "phpredis" and status == -signal.SIGSEGV:
+    def await_recovery(self):
+        """Waits for writes after a fault or a repair. phpredis crashes at a redirect to an unknown
+        node if the slot's previous master had no replica, so it gets one restart."""
+        try:
+            self.await_progress()
+        except AssertionError:
+            if self.name != "phpredis" or self.process.poll() != -signal.SIGSEGV:
+                raise
+            print("restarting phpredis after a segmentation fault", file=sys.stderr)
             self.start()
-            return False
-        return status is not None
+            self.await_progress()
 
     def lost_writes(self, node):
         acknowledged = set(self.counts)

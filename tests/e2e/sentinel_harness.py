@@ -109,9 +109,6 @@ class ClientProcess:
                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         threading.Thread(target=self.collect, args=[self.process], daemon=True).start()
 
-    def has_exited(self) -> bool:
-        return self.process.poll() is not None
-
     def collect(self, process: subprocess.Popen) -> None:
         with process.stdout as lines:
             for line in lines:
@@ -124,12 +121,12 @@ class ClientProcess:
     def await_progress(self) -> None:
         goal = len(self.counts) + 20
         try:
-            wait_for(lambda: len(self.counts) >= goal or self.has_exited(),
+            wait_for(lambda: len(self.counts) >= goal or self.process.poll() is not None,
                      f"writes by {self.name}")
         except AssertionError as error:
             error.add_note(self.messages[-2000:])
             raise
-        assert not self.has_exited(), (
+        assert self.process.poll() is None, (
             f"{self.name} exited with status {self.process.returncode}:\n{self.messages}")
 
     def close(self) -> None:

@@ -107,7 +107,7 @@ class Client:
         self.start()
 
     def start(self) -> None:
-        with open(self.folder / "output", "a") as output:
+        with open(self.folder / "output", "w") as output:
             def spawn(*arguments, **streams):
                 return subprocess.Popen([*self.library.command, *arguments], cwd=self.folder,
                                         env=self.environment, stderr=output, text=True,
@@ -158,6 +158,10 @@ class Client:
 
     def has_exited(self) -> bool:
         return any(process.poll() is not None for process in self.processes)
+
+    def has_printed(self, text: str) -> bool:
+        """Only the output since the last start counts."""
+        return text in (self.folder / "output").read_text()
 
     def output(self) -> str:
         return (self.folder / "output").read_text()[-1500:]

@@ -24,6 +24,7 @@ from survival_harness import (NEWER_PYTHON, OUTAGE_SECONDS, ROUTES, Client, Reac
 RECOVERY_DEADLINE = 150  # BullMQ needs up to 90 s to run a stalled job again
 STALL_DEADLINE = 30  # for a client that the table allows to stall; it is then restarted
 CELERY_PREFETCH = 4
+CELERY_EXIT = "Set changed size during iteration"  # a race in its library kombu
 EXCEPTIONS = {"stalls", "exits", "loses"}
 
 
@@ -91,8 +92,11 @@ class Survival(unittest.TestCase):
             self.assertTrue(client.works(), f"{client.name} does not start:\n{client.output()}")
 
     def may(self, client, exception):
-        return (exception in self.table[client.library.name, client.route]
-                and (client.is_busy or exception == "stalls"))
+        if exception not in self.table[client.library.name, client.route]:
+            return False
+        if exception == "exits" and client.library.name.startswith("Celery"):
+            return client.has_printed(CELERY_EXIT)
+        return client.is_busy or exception == "stalls"
 
     def report(self, fault, client, exception, is_allowed, details):
         print(f"{fault}: {client.name} {exception}", file=sys.stderr)
