@@ -71,7 +71,7 @@ class Commands(unittest.TestCase):
 
     def test_stock_clients_write_to_every_partition(self):
         self.cluster.owners()
-        for name in sorted(CLIENTS.keys() - {"redisc"}):  # that one would have to be compiled
+        for name in sorted(CLIENTS.keys() - {"redisc", "phpredis"}):  # these need Go and PHP
             with self.subTest(name), contextlib.closing(ListWriter(self.cluster, name)) as writer:
                 writer.await_progress()
                 self.assertEqual(writer.lost_writes(1), set())
