@@ -13,6 +13,12 @@ if(MOLD AND NOT KVORUM_PROFILE)
   set(cold_optimization -Og)
 endif()
 
+# -O2 implies these flags, and GCC rejects a precompiled header that differs from a source in them.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13
+   AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  target_compile_options(kvorum_flags INTERFACE -munroll-only-small-loops -mvzeroupper)
+endif()
+
 # For code that handles much data, but no request of a server.
 function(kvorum_warm target)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
