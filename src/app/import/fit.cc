@@ -19,6 +19,8 @@ constexpr std::uint64_t kFitEvictionPercent = 98;
 constexpr std::uint64_t kFitExcessDivisor = 10;
 // Logs hold the newest writes a second time, until a checkpoint has them.
 constexpr std::uint64_t kFitMaxLogBytes = std::uint64_t{512} << 20;
+// What a busy node can store between two samples of its usage.
+constexpr std::uint64_t kFitUnsampledBytes = std::uint64_t{256} << 20;
 
 // A limit with a tenth to spare, in the syntax of Redis.
 std::string limit_above(std::uint64_t bytes) {
@@ -184,6 +186,15 @@ Result<void> fit_disks(const Footprint& source, const Capacity& capacity) {
     }
   }
   return {};
+}
+
+bool needs_fresh_samples(const Footprint& source, const Capacity& capacity) {
+  return std::ranges::any_of(capacity.nodes, [&](const Capacity::Node& node) {
+    const auto keys = node.key_memory + capacity.key_memory.value_or(0) + source.total.key_memory;
+    const auto disk = capacity.disk_reserve + source.total.bytes;
+    return (node.key_memory_limit != 0 && 2 * keys + kFitUnsampledBytes > node.key_memory_limit) ||
+           node.is_disk_full || node.disk_free.value_or(UINT64_MAX) < 4 * disk + kFitUnsampledBytes;
+  });
 }
 
 bool fits_beside_present_keys(const Footprint& source, const Capacity& capacity) {

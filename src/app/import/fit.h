@@ -37,6 +37,9 @@ Result<void> fit_key_memory(const Footprint& source, const Capacity& capacity);
 // This one does, because a node frees their space only later.
 Result<void> fit_disks(const Footprint& source, const Capacity& capacity);
 
+// Whether a node is so near a limit that what it has stored since its last sample could matter.
+bool needs_fresh_samples(const Footprint& source, const Capacity& capacity);
+
 // Whether the source fits even beside the present keys, and so need not wait for their release.
 bool fits_beside_present_keys(const Footprint& source, const Capacity& capacity);
 

@@ -99,6 +99,16 @@ TEST(RestoreFit, KeysStayBelowTheEvictionThresholdIfAnyCouldBeEvicted) {
   EXPECT_TRUE(fits(180, 1000, other)) << "only the largest keyspace evicts for others";
 }
 
+TEST(RestoreFit, ASmallNodeMayHaveFilledUpSinceItsLastSample) {
+  const auto needs_sample = [](const std::string& usage) {
+    return needs_fresh_samples(source_of({1}), db2_with("node1:id=1,reporting=1," + usage));
+  };
+  EXPECT_TRUE(needs_sample("memory_keys=0,memory_keys_limit=200000000"));
+  EXPECT_TRUE(needs_sample("disk_free=200000000"));
+  EXPECT_TRUE(needs_sample("memory_keys=1000000000,memory_keys_limit=2000000000"));
+  EXPECT_FALSE(needs_sample("memory_keys=0,memory_keys_limit=2000000000,disk_free=2000000000"));
+}
+
 TEST(RestoreFit, ANodeNeedsRoomOnlyForItsReplicas) {
   const auto capacity = db2_with(
       "disk_reserve:1000\r\n"

@@ -279,12 +279,7 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
 
 // Updates the capacity. Near a node's limits, only a sample that is newer than this call counts.
 Result<void> RestorePlan::check_nodes(Capacity& capacity) const {
-  const auto is_near_limit = [&](const Capacity::Node& node) {
-    const auto keys = node.key_memory + capacity.key_memory.value_or(0) + source_.total.key_memory;
-    return (node.key_memory_limit != 0 && 2 * keys > node.key_memory_limit) || node.is_disk_full ||
-           node.disk_free.value_or(UINT64_MAX) / 4 < capacity.disk_reserve + source_.total.bytes;
-  };
-  if (std::ranges::any_of(capacity.nodes, is_near_limit)) {
+  if (needs_fresh_samples(source_, capacity)) {
     std::this_thread::sleep_for(kUsageSampleAge);
   } else if (!capacity.placement.empty() && capacity.maxmemory.limit != 0) {
     std::this_thread::sleep_for(kReportDelay);
