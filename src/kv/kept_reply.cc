@@ -109,9 +109,31 @@ bool replay_all_in_steps(ByteView recorded, ReplyWriter& reply) {
 
 }  // namespace
 
+// An estimate may omit the framing of the elements.
+void ReplyRecorder::expect(std::size_t bytes) { expected_size_ = out_.size() + bytes + bytes / 8; }
+
+// While the buffer grows, it exists twice. Doubling it just before the end would take twice the
+// memory that the command has reserved. So it grows through the halves of the expected size, and is
+// copied for the last time when it is half full. An estimate that is too high then costs nothing.
+void ReplyRecorder::make_room(std::size_t bytes) {
+  if (out_.capacity() - out_.size() >= bytes) {
+    return;
+  }
+  const auto least = std::max(out_.size() + bytes, 2 * out_.capacity());
+  if (expected_size_ < least) {
+    return work::make_room(out_, bytes);
+  }
+  auto capacity = expected_size_;
+  while (capacity / 2 >= least) {
+    capacity /= 2;
+  }
+  work::make_room(out_, capacity - out_.size());
+  out_.reserve(capacity);  // if it is still short
+}
+
 void ReplyRecorder::tagged(char tag, ByteView bytes) {
   recording_bytes = out_.size() + bytes.size();
-  work::make_room(out_, bytes.size() + kRecordMarginBytes);
+  make_room(bytes.size() + kRecordMarginBytes);
   if (bytes.size() < 0x80) {  // its length takes one byte
     char* const to = extend_by(out_, 2 + bytes.size());
     to[0] = tag;
@@ -127,7 +149,7 @@ void ReplyRecorder::tagged(char tag, ByteView bytes) {
 void ReplyRecorder::bulk_parts(std::span<const ByteView> parts) {
   const auto size = total_size(parts);
   recording_bytes = out_.size() + size;
-  work::make_room(out_, size + kRecordMarginBytes);
+  make_room(size + kRecordMarginBytes);
   out_.reserve(std::max(out_.capacity(), out_.size() + size + kRecordMarginBytes));
   out_.push_back('$');
   put_varint(out_, size);
@@ -138,7 +160,7 @@ void ReplyRecorder::bulk_parts(std::span<const ByteView> parts) {
 }
 
 void ReplyRecorder::integer(std::int64_t value) {
-  work::make_room(out_, 1 + sizeof value);
+  make_room(1 + sizeof value);
   out_.push_back(':');
   put_fixed(out_, value);
 }
@@ -147,7 +169,7 @@ void ReplyRecorder::boolean(bool value) {
   if (released_types_) {
     return integer(value ? 1 : 0);
   }
-  work::make_room(out_, 2);
+  make_room(2);
   out_.push_back('#');
   out_.push_back(value ? '\1' : '\0');
 }
@@ -159,7 +181,7 @@ void ReplyRecorder::verbatim(ByteView format, ByteView text) {
     return bulk(text);
   }
   tagged('=', format);
-  work::make_room(out_, text.size() + kRecordMarginBytes);
+  make_room(text.size() + kRecordMarginBytes);
   put_bytes(out_, text);
 }
 

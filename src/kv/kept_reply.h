@@ -34,14 +34,17 @@ class ReplyRecorder final : public ReplyWriter {
   void pair() override { out_.push_back('2'); }
   void nested_map(std::size_t count) override;
   void nested_pair() override { out_.push_back('p'); }
+  void expect(std::size_t bytes) override;
 
   // Records booleans, big numbers and verbatim strings as in RESP2, which all releases can replay.
   void use_released_types() { released_types_ = true; }
 
  private:
   void tagged(char tag, ByteView bytes);
+  void make_room(std::size_t bytes);
 
   Bytes& out_;
+  std::size_t expected_size_ = 0;  // of `out_`
   bool released_types_ = false;
 };
 

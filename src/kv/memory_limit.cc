@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/work.h"
 #include "kv/commands/execute.h"
 #include "kv/legacy/rules.h"
 #include "kv/state.h"
@@ -150,7 +151,14 @@ bool MemoryScope::reserve(const MemoryNeed& need) {
   }
   need_.working = std::max(need_.working, need.working);
   need_.output = std::max(need_.output, need.output);
+  expect_output(need_.output);
   return true;
+}
+
+void MemoryScope::expect_output(std::size_t bytes) {
+  if (bytes > work::kCopyStepBytes) {
+    reply_.expect(bytes);
+  }
 }
 
 bool reserve_range(const Table& table, const Elements& elements, Span range, RangeUse use) {
@@ -159,11 +167,20 @@ bool reserve_range(const Table& table, const Elements& elements, Span range, Ran
     return MemoryNeed{bytes, use == RangeUse::kCollect ? range.size() * kWorkElementBytes : 0,
                       use == RangeUse::kScan ? 0 : bytes + range.size() * kReplyElementBytes};
   };
-  if (scope == nullptr || range.size() == 0 ||
-      scope->ignores(need(offset_in(elements, elements.size())))) {
+  if (scope == nullptr || range.size() == 0) {
     return true;
   }
-  return scope->reserve(need(offset_in(elements, range.end) - offset_in(elements, range.first)));
+  const auto exact_need = [&] {
+    return need(offset_in(elements, range.end) - offset_in(elements, range.first));
+  };
+  const auto at_most = need(offset_in(elements, elements.size()));
+  if (!scope->ignores(at_most)) {
+    return scope->reserve(exact_need());
+  }
+  if (range.size() > 1 && at_most.output > work::kCopyStepBytes) {
+    scope->expect_output(exact_need().output);
+  }
+  return true;
 }
 
 }  // namespace kvorum::kv

@@ -46,6 +46,8 @@ class MemoryScope {
   // Checks the estimate. If it returns false, the command has been answered and must not run.
   bool admit(Scripts& scripts);
   bool reserve(const MemoryNeed& need);
+  // Tells the reply's writer about a large output. reserve() includes it.
+  void expect_output(std::size_t bytes);
   // Whether this upper limit of a need makes it unnecessary to compute the exact one.
   bool ignores(const MemoryNeed& at_most) const;
   // Whether the command counts its reply at the real size. Entries before cluster version 7 only

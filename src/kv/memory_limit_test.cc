@@ -5,6 +5,7 @@
 #include <map>
 #include <sstream>
 
+#include "kv/kept_reply.h"
 #include "kv/test_log.h"
 #include "model/calls.h"
 
@@ -262,6 +263,56 @@ TEST_P(MemoryLimit, EarlierCommandOfTheEntryCanMakeRoom) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Cold, MemoryLimit, testing::Bool());
+
+Bytes recorded_read(const Machine& machine, const std::string& line) {
+  const auto spec = spec_from(line);
+  auto command = spec.command();
+  limit_memory(command, 64 << 20);
+  Bytes recorded;
+  ReplyRecorder recorder(recorded);
+  machine.read(command, {}, recorder);
+  return recorded;
+}
+
+// A buffer that only doubles is twice as large as some of these replies.
+TEST(ReservedReply, ItsBufferEndsNearItsSize) {
+  Machine machine(kTestPartition, {});
+  TestLog log(machine);
+  const Bytes value(200'000, 'v');
+  for (int i = 0; i < 50; ++i) {
+    log.apply(spec_from("RPUSH l " + value));
+    log.apply(spec_from(fmt::format("HSET h {} {}", i, value)));
+    if (i < 20) {
+      continue;
+    }
+    for (const auto* const line : {"LRANGE l 0 -1", "HGETALL h"}) {
+      const auto recorded = recorded_read(machine, line);
+      EXPECT_GT(recorded.size(), (i + 1) * value.size()) << line;
+      EXPECT_LT(recorded.capacity(), recorded.size() / 4 * 5) << line << " of " << i + 1;
+    }
+  }
+}
+
+TEST(ReservedReply, ASmallValueAfterALargeOneNeedsNoCopy) {
+  Bytes recorded;
+  ReplyRecorder recorder(recorded);
+  recorder.expect(11'000'000);
+  recorder.array(2);
+  recorder.bulk(Bytes(8'000'000, 'v'));
+  const auto capacity = recorded.capacity();
+  recorder.bulk(Bytes(3'000'000, 'v'));
+  EXPECT_EQ(recorded.capacity(), capacity);
+}
+
+TEST(ReservedReply, AnEstimateThatIsFarTooHighTakesNoMemory) {
+  Bytes recorded;
+  ReplyRecorder recorder(recorded);
+  recorder.expect(100 << 20);
+  for (int i = 0; i < 30; ++i) {
+    recorder.bulk(Bytes(100'000, 'v'));
+    EXPECT_LE(recorded.capacity(), 2 * recorded.size() + 1000);
+  }
+}
 
 }  // namespace
 }  // namespace kvorum::kv::memory_limit_test

@@ -95,6 +95,9 @@ class ReplyWriter {
   virtual void nested_map(std::size_t count) { array(count); }
   virtual void nested_pair() { array(2); }
 
+  // A hint that about this many bytes follow.
+  virtual void expect(std::size_t /*bytes*/) {}
+
   // Bytes that are not a RESP value: the snapshot that SYNC sends. Other protocols have no SYNC.
   virtual void unframed(ByteView) {}
 
