@@ -156,9 +156,14 @@ bool MemoryScope::reserve(const MemoryNeed& need) {
 }
 
 void MemoryScope::expect_output(std::size_t bytes) {
-  if (bytes > work::kCopyStepBytes) {
-    reply_.expect(bytes);
+  if (bytes <= work::kCopyStepBytes) {
+    return;
   }
+  if (in_transaction()) {  // the replies of its later commands follow
+    const auto finished = outer_->write_output_ + outer_->read_output_;
+    bytes = std::max(finished + bytes, outer_->need_.output) - finished;
+  }
+  reply_.expect(bytes);
 }
 
 bool reserve_range(const Table& table, const Elements& elements, Span range, RangeUse use) {
@@ -177,7 +182,9 @@ bool reserve_range(const Table& table, const Elements& elements, Span range, Ran
   if (!scope->ignores(at_most)) {
     return scope->reserve(exact_need());
   }
-  if (range.size() > 1 && at_most.output > work::kCopyStepBytes) {
+  // A short range of a large collection is not worth measuring.
+  const auto typical = need(at_most.input / elements.size() * range.size());
+  if (range.size() > 1 && typical.output > work::kCopyStepBytes / 2) {
     scope->expect_output(exact_need().output);
   }
   return true;

@@ -264,8 +264,7 @@ TEST_P(MemoryLimit, EarlierCommandOfTheEntryCanMakeRoom) {
 
 INSTANTIATE_TEST_SUITE_P(Cold, MemoryLimit, testing::Bool());
 
-Bytes recorded_read(const Machine& machine, const std::string& line) {
-  const auto spec = spec_from(line);
+Bytes recorded_read(const Machine& machine, const Spec& spec) {
   auto command = spec.command();
   limit_memory(command, 64 << 20);
   Bytes recorded;
@@ -286,11 +285,24 @@ TEST(ReservedReply, ItsBufferEndsNearItsSize) {
       continue;
     }
     for (const auto* const line : {"LRANGE l 0 -1", "HGETALL h"}) {
-      const auto recorded = recorded_read(machine, line);
+      const auto recorded = recorded_read(machine, spec_from(line));
       EXPECT_GT(recorded.size(), (i + 1) * value.size()) << line;
       EXPECT_LT(recorded.capacity(), recorded.size() / 4 * 5) << line << " of " << i + 1;
     }
   }
+}
+
+TEST(ReservedReply, ATransactionsBufferEndsNearItsSize) {
+  Machine machine(kTestPartition, {});
+  TestLog log(machine);
+  const Bytes value(200'000, 'v');
+  for (int i = 0; i < 50; ++i) {
+    log.apply(spec_from(fmt::format("HSET {} {} {}", i < 40 ? "a" : "b", i, value)));
+  }
+  const auto commands = encoded("HGETALL a", 0) + encoded("HGETALL b", 0);
+  const auto recorded = recorded_read(machine, {Op::kExecRead, {"", commands}, 0, 2});
+  EXPECT_GT(recorded.size(), 50 * value.size());
+  EXPECT_LT(recorded.capacity(), recorded.size() / 4 * 5);
 }
 
 TEST(ReservedReply, ASmallValueAfterALargeOneNeedsNoCopy) {
