@@ -16,6 +16,7 @@ import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 /** @import { ApiError } from "./api.js" */
 
 const REFRESH_MS = 700;
+const CATCH_UP_MS = 3000;  // for so long, even a large value is refreshed while its replicas differ
 const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
 const MAX_RECEIPTS = 4;
 const SESSION_LEVELS = ["sequential", "session", "causal"];
@@ -188,8 +189,8 @@ function clearReplicas(note) {
 }
 
 // Returns whether the key should be read again.
-/** @type {(query: string, isCurrent: () => boolean) => Promise<boolean>} */
-async function refresh(query, isCurrent) {
+/** @type {(query: string, startMs: number, isCurrent: () => boolean) => Promise<boolean>} */
+async function refresh(query, startMs, isCurrent) {
   /** @type {Partial<Replicas> & {error?: ApiError}} */
   const result = await loadReplicas(query).catch((error) => ({ error }));
   if (!isCurrent()) {
@@ -201,8 +202,11 @@ async function refresh(query, isCurrent) {
   }
   showReplicas(result);
   const isLarge = result.replicas.some(({ versions }) => versions?.some((one) => one.truncated));
-  render(byId("key-note"), isLarge && "The value is large, so only Inspect refreshes it.");
-  return !isLarge;
+  const isCatchingUp = groupsOf(result.replicas.filter(({ error }) => !error)).length > 1 &&
+    performance.now() - startMs < CATCH_UP_MS;
+  const stops = isLarge && !isCatchingUp;
+  render(byId("key-note"), stops && "The value is large, so only Inspect refreshes it.");
+  return !stops;
 }
 
 export async function inspect() {
@@ -213,7 +217,8 @@ export async function inspect() {
   }
   saveInUrl({ keyspace: keyFields.keyspace.value, key: keyFields.key.value });
   const isIdle = () => document.hidden || !isOnOpenTab("inspector");
-  while (watch === mine && (isIdle() || await refresh(query, () => watch === mine))) {
+  const startMs = performance.now();
+  while (watch === mine && (isIdle() || await refresh(query, startMs, () => watch === mine))) {
     await new Promise((resolve) => { setTimeout(resolve, REFRESH_MS); });
   }
 }
