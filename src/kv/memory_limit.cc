@@ -156,14 +156,13 @@ bool MemoryScope::reserve(const MemoryNeed& need) {
 }
 
 void MemoryScope::expect_output(std::size_t bytes) {
-  if (bytes <= work::kCopyStepBytes) {
-    return;
+  // A transaction's estimate includes its later commands, so it stands unless it proves too low.
+  const bool is_expected =
+      in_transaction() &&
+      outer_->write_output_ + outer_->read_output_ + bytes <= outer_->need_.output;
+  if (bytes > work::kCopyStepBytes && !is_expected) {
+    reply_.expect(bytes);
   }
-  if (in_transaction()) {  // the replies of its later commands follow
-    const auto finished = outer_->write_output_ + outer_->read_output_;
-    bytes = std::max(finished + bytes, outer_->need_.output) - finished;
-  }
-  reply_.expect(bytes);
 }
 
 bool reserve_range(const Table& table, const Elements& elements, Span range, RangeUse use) {

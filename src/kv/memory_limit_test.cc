@@ -293,16 +293,21 @@ TEST(ReservedReply, ItsBufferEndsNearItsSize) {
 }
 
 TEST(ReservedReply, ATransactionsBufferEndsNearItsSize) {
-  Machine machine(kTestPartition, {});
-  TestLog log(machine);
-  const Bytes value(200'000, 'v');
-  for (int i = 0; i < 50; ++i) {
-    log.apply(spec_from(fmt::format("HSET {} {} {}", i < 40 ? "a" : "b", i, value)));
+  struct Case {
+    std::size_t first, second, value_bytes;
+  };
+  for (const auto one : {Case{40, 10, 200'000}, Case{3, 4, 1'000'000}, Case{3, 4, 3'000'000}}) {
+    Machine machine(kTestPartition, {});
+    TestLog log(machine);
+    const Bytes value(one.value_bytes, 'v');
+    for (std::size_t i = 0; i < one.first + one.second; ++i) {
+      log.apply(spec_from(fmt::format("HSET {} {} {}", i < one.first ? "a" : "b", i, value)));
+    }
+    const auto commands = encoded("HGETALL a", 0) + encoded("HGETALL b", 0);
+    const auto recorded = recorded_read(machine, {Op::kExecRead, {"", commands}, 0, 2});
+    EXPECT_GT(recorded.size(), (one.first + one.second) * value.size());
+    EXPECT_LT(recorded.capacity(), recorded.size() / 4 * 5) << "values of " << value.size();
   }
-  const auto commands = encoded("HGETALL a", 0) + encoded("HGETALL b", 0);
-  const auto recorded = recorded_read(machine, {Op::kExecRead, {"", commands}, 0, 2});
-  EXPECT_GT(recorded.size(), 50 * value.size());
-  EXPECT_LT(recorded.capacity(), recorded.size() / 4 * 5);
 }
 
 TEST(ReservedReply, ASmallValueAfterALargeOneNeedsNoCopy) {
