@@ -16,7 +16,7 @@ import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 /** @import { ApiError } from "./api.js" */
 
 const REFRESH_MS = 700;
-const CATCH_UP_MS = 3000;  // for so long, even a large value is refreshed while its replicas differ
+const CATCH_UP_MS = 3000;  // a large value is refreshed for this long after its replicas differ
 const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
 const MAX_RECEIPTS = 4;
 const SESSION_LEVELS = ["sequential", "session", "causal"];
@@ -189,11 +189,11 @@ function clearReplicas(note) {
 }
 
 // Returns whether the key should be read again.
-/** @type {(query: string, startMs: number, isCurrent: () => boolean) => Promise<boolean>} */
-async function refresh(query, startMs, isCurrent) {
+/** @type {(query: string, mine: {differsSinceMs?: number}) => Promise<boolean>} */
+async function refresh(query, mine) {
   /** @type {Partial<Replicas> & {error?: ApiError}} */
   const result = await loadReplicas(query).catch((error) => ({ error }));
-  if (!isCurrent()) {
+  if (watch !== mine) {
     return false;
   }
   if (result.error) {
@@ -202,8 +202,10 @@ async function refresh(query, startMs, isCurrent) {
   }
   showReplicas(result);
   const isLarge = result.replicas.some(({ versions }) => versions?.some((one) => one.truncated));
-  const isCatchingUp = groupsOf(result.replicas.filter(({ error }) => !error)).length > 1 &&
-    performance.now() - startMs < CATCH_UP_MS;
+  const differs = groupsOf(result.replicas.filter(({ error }) => !error)).length > 1;
+  const nowMs = performance.now();
+  mine.differsSinceMs = differs ? mine.differsSinceMs ?? nowMs : undefined;
+  const isCatchingUp = differs && nowMs - (mine.differsSinceMs ?? nowMs) < CATCH_UP_MS;
   const stops = isLarge && !isCatchingUp;
   render(byId("key-note"), stops && "The value is large, so only Inspect refreshes it.");
   return !stops;
@@ -217,8 +219,7 @@ export async function inspect() {
   }
   saveInUrl({ keyspace: keyFields.keyspace.value, key: keyFields.key.value });
   const isIdle = () => document.hidden || !isOnOpenTab("inspector");
-  const startMs = performance.now();
-  while (watch === mine && (isIdle() || await refresh(query, startMs, () => watch === mine))) {
+  while (watch === mine && (isIdle() || await refresh(query, mine))) {
     await new Promise((resolve) => { setTimeout(resolve, REFRESH_MS); });
   }
 }
