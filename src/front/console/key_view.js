@@ -16,7 +16,7 @@ import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 /** @import { ApiError } from "./api.js" */
 
 const REFRESH_MS = 700;
-const CATCH_UP_MS = 3000;  // a large value is refreshed for this long after its replicas differ
+const CATCH_UP_REFRESHES = 5;  // of a large value, while its replicas differ
 const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
 const MAX_RECEIPTS = 4;
 const SESSION_LEVELS = ["sequential", "session", "causal"];
@@ -189,7 +189,7 @@ function clearReplicas(note) {
 }
 
 // Returns whether the key should be read again.
-/** @type {(query: string, mine: {differsSinceMs?: number}) => Promise<boolean>} */
+/** @type {(query: string, mine: {catchUps?: number}) => Promise<boolean>} */
 async function refresh(query, mine) {
   /** @type {Partial<Replicas> & {error?: ApiError}} */
   const result = await loadReplicas(query).catch((error) => ({ error }));
@@ -203,10 +203,8 @@ async function refresh(query, mine) {
   showReplicas(result);
   const isLarge = result.replicas.some(({ versions }) => versions?.some((one) => one.truncated));
   const differs = groupsOf(result.replicas.filter(({ error }) => !error)).length > 1;
-  const nowMs = performance.now();
-  mine.differsSinceMs = differs ? mine.differsSinceMs ?? nowMs : undefined;
-  const isCatchingUp = differs && nowMs - (mine.differsSinceMs ?? nowMs) < CATCH_UP_MS;
-  const stops = isLarge && !isCatchingUp;
+  mine.catchUps = isLarge && differs ? (mine.catchUps ?? 0) + 1 : 0;
+  const stops = isLarge && (!differs || mine.catchUps > CATCH_UP_REFRESHES);
   render(byId("key-note"), stops && "The value is large, so only Inspect refreshes it.");
   return !stops;
 }
