@@ -114,7 +114,8 @@ void ReplyRecorder::expect(std::size_t bytes) { expected_size_ = out_.size() + b
 
 // While the buffer grows, it exists twice. Doubling it just before the end would take twice the
 // memory that the command has reserved. So it grows through the halves of the expected size, and is
-// copied for the last time when it is half full. A wrong estimate costs no more than doubling.
+// copied for the last time when it is half full. If the estimate is too high, the unused pages are
+// never touched.
 void ReplyRecorder::make_room(std::size_t bytes) {
   if (out_.capacity() - out_.size() >= bytes) {
     return;

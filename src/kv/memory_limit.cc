@@ -156,7 +156,7 @@ bool MemoryScope::reserve(const MemoryNeed& need) {
 }
 
 void MemoryScope::expect_output(std::size_t bytes) {
-  // A transaction's estimate includes its later commands, so it stands unless it proves too low.
+  // A transaction's estimate may include its later commands, so keep it until it proves too low.
   const bool is_expected =
       in_transaction() &&
       outer_->write_output_ + outer_->read_output_ + bytes <= outer_->need_.output;

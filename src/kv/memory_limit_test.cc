@@ -310,6 +310,23 @@ TEST(ReservedReply, ATransactionsBufferEndsNearItsSize) {
   }
 }
 
+// The transaction's estimate omits the range, so it proves too low at the second command.
+TEST(ReservedReply, ACommandCorrectsItsTransactionsEstimate) {
+  Machine machine(kTestPartition, {});
+  TestLog log(machine);
+  const Bytes value(200'000, 'v');
+  for (int i = 0; i < 50; ++i) {
+    log.apply(spec_from(fmt::format("HSET h {} {}", i, value)));
+    if (i < 10) {
+      log.apply(spec_from("RPUSH l " + value));
+    }
+  }
+  const auto commands = encoded("LRANGE l 0 -1", 0) + encoded("HGETALL h", 0);
+  const auto recorded = recorded_read(machine, {Op::kExecRead, {"", commands}, 0, 2});
+  EXPECT_GT(recorded.size(), 60 * value.size());
+  EXPECT_LT(recorded.capacity(), recorded.size() / 4 * 5);
+}
+
 TEST(ReservedReply, ASmallValueAfterALargeOneNeedsNoCopy) {
   Bytes recorded;
   ReplyRecorder recorder(recorded);
