@@ -227,9 +227,16 @@ void Relay::process() {
       peer.owes_ack = true;
     }
   }
-  for (; !waiters_.empty() && is_settled(waiters_.front().first); waiters_.pop_front()) {
-    runtime_.wake(waiters_.front().second);
+  std::ptrdiff_t finished = 0;
+  for (const auto& [ticket, conn] : waiters_) {
+    if (!is_settled(ticket)) {
+      break;
+    }
+    runtime_.wake(conn);
+    // This iteration's ticket may get more records before the connection looks at it.
+    finished += ticket < ticket_ ? 1 : 0;
   }
+  waiters_.erase(waiters_.begin(), waiters_.begin() + finished);
 }
 
 void Relay::drain(Output& out) {

@@ -232,7 +232,8 @@ std::string PubSubLoad::unfinished() const {
 
 std::string PubSubLoad::lack_of(const Connection& conn) const {
   if (conn.awaited > 0) {
-    return "a pub/sub client still waits for a reply";
+    return fmt::format("pub/sub client {} still waits for a reply from node {}", conn.id,
+                       conn.node.value());
   }
   for (const auto& [key, value] : conn.cached) {
     if (const auto last = counters_.find(key); last != counters_.end() && value < last->second) {
