@@ -101,6 +101,9 @@ void Healing::on_iteration(const Server&) {
     return;
   }
   const auto before = std::exchange(table_, cluster_.table());
+  if (table_.version < before.version) {
+    return;  // a recovery has lost the latest changes
+  }
   check_members(before.members);
   check_replacement(before.members.voters(), table_.members.voters(), "voters replaced");
   for (const auto& keyspace : table_.keyspaces) {
