@@ -62,7 +62,7 @@ Route route_of(const Query& query) {
 }
 
 Route route_of(const Answer& answer) {
-  return make_route(StreamKind::kAnswer, answer.id, answer.reply.size());
+  return make_route(StreamKind::kAnswer, answer.id, answer.reply.size(), answer.is_bulk);
 }
 
 }  // namespace kvorum::wire

@@ -69,6 +69,17 @@ TEST(LivenessTest, OneBusyReplicaDoesNotMultiplyTheTrafficOfALeaderlessBackup) {
   }
 }
 
+// Many of its pages are no longer than a short message, which would not wait for the link.
+TEST(LivenessTest, ALeaderlessBackupDoesNotFillTheBuffersOfASlowLink) {
+  auto options = draw(1);
+  for (const char* setting : {"corner=distant-pages", "bandwidth_kb=1220"}) {
+    ASSERT_TRUE(set(options, setting));
+  }
+  auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+  EXPECT_EQ(outcome.counts["timed backup"], 1U);
+}
+
 TEST(LivenessTest, ATimedSnapshotIsNotReplacedByTheLog) {
   auto options = three_nodes();
   options.transfer = static_cast<std::int64_t>(Transfer::kSnapshot);
