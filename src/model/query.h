@@ -36,7 +36,7 @@ struct Answer {
   std::uint64_t id = 0;              // the question's
   std::optional<ErrorCode> refused;  // there is none
   Bytes reply;                       // recorded (kv/kept_reply.h); of a refusal: why
-  bool is_bulk = false;              // a page of a backup; not sent
+  bool is_page = false;              // of a leaderless backup; not sent
 
   friend bool operator==(const Answer&, const Answer&) = default;
 };

@@ -61,8 +61,12 @@ Route route_of(const Query& query) {
                     static_cast<std::uint8_t>(op), query.command.size(), query.is_bulk);
 }
 
+// Many pages are asked for at once, so even short ones must wait for the link's window. They are no
+// bulk data, because a replica whose page misses the request timeout is left out of the backup.
 Route route_of(const Answer& answer) {
-  return make_route(StreamKind::kAnswer, answer.id, answer.reply.size(), answer.is_bulk);
+  auto route = make_route(StreamKind::kAnswer, answer.id, answer.reply.size());
+  route.priority = answer.is_page ? Priority::kLong : route.priority;
+  return route;
 }
 
 }  // namespace kvorum::wire

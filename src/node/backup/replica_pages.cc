@@ -195,7 +195,7 @@ void PageReader::serve(const Query& query, bool again) {
     answer.refused = page.error().code;
     answer.reply = page.error().detail;
   }
-  answer.is_bulk = page.has_value();
+  answer.is_page = page.has_value();
   queries_.reply(std::move(answer));
 }
 
