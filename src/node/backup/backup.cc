@@ -113,6 +113,12 @@ void Backup::on_message(const BackupMessage& message, NodeId from) {
   }
 }
 
+void Backup::on_transfer(NodeId peer) {
+  if (leaderless_) {
+    leaderless_->on_transfer(peer);
+  }
+}
+
 BackupHeader Backup::header() {
   const auto nodes = deps_.cluster.membership.nodes().size();
   std::uint64_t keys = 0;

@@ -41,6 +41,7 @@ class Backup {
   void drain(Output& out);
   void on_cursor(CursorDone done);
   void on_message(const BackupMessage& message, NodeId from);
+  void on_transfer(NodeId peer);
   void close(Output& out);
 
  private:

@@ -16,6 +16,8 @@ namespace {
 constexpr std::size_t kMaxAskedRanges = 512;
 // Requests that are late by less than this are made up for.
 constexpr Duration kPageBurst = 2ms;
+// `kvorum backup` waits 60 s for a reply.
+constexpr Duration kMaxWaitForBusyLink = 50s;
 
 }  // namespace
 
@@ -38,8 +40,9 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
   if (keyspace == nullptr) {
     return fail(ErrorCode::kRefused, "a leaderless keyspace was dropped during the backup");
   }
-  deadline_ =
-      deadline_.value_or(deps_.runtime.now().mono + deps_.runtime.options().request_timeout);
+  const auto now = deps_.runtime.now().mono;
+  waits_since_ = waits_since_.value_or(now);
+  deadline_ = deadline_.value_or(now + deps_.runtime.options().request_timeout);
   needs_wake_ = !is_settled();
   if (!read_own_replica(*keyspace) || needs_wake_) {
     return std::nullopt;
@@ -56,6 +59,7 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
     deps_.runtime.wake(conn_);
     return std::nullopt;
   }
+  waits_since_.reset();
   return merge(*keyspace, asked.range).map([](Page page) {
     return std::optional(std::move(page));
   });
@@ -68,6 +72,17 @@ void LeaderlessCopy::drain() {
   if (needs_wake_ && is_settled()) {
     needs_wake_ = false;
     deps_.runtime.wake(conn_);
+  }
+}
+
+void LeaderlessCopy::on_transfer(NodeId peer) {
+  const auto is_open = [&](const auto& query) {
+    return query.first == peer && !deps_.cluster.queries.is_answered(owner_, query.second);
+  };
+  if (deadline_ && !silent_.contains(peer) &&
+      std::ranges::any_of(asked_.front().queries, is_open)) {
+    const auto wanted = deps_.runtime.now().mono + deps_.runtime.options().request_timeout;
+    deadline_ = std::max(*deadline_, std::min(wanted, *waits_since_ + kMaxWaitForBusyLink));
   }
 }
 

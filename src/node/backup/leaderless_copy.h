@@ -37,6 +37,8 @@ class LeaderlessCopy {
   // Forgets the open queries.
   void close() { deps_.cluster.queries.take(owner_); }
   void drain();
+  // A long message from or to the peer is making progress, and its page may be that or behind it.
+  void on_transfer(NodeId peer);
   // One for each keyspace and node whose replicas were not read completely.
   std::vector<std::string> warnings() const;
 
@@ -73,6 +75,7 @@ class LeaderlessCopy {
   Timer pause_{deps_.runtime.timers()};
   std::set<NodeId> silent_;  // not asked again, since each page would wait for them
   std::map<std::pair<std::string, NodeId>, std::string> missing_;
+  std::optional<Instant> waits_since_;  // the client, for its next page
 
   // Of the oldest range.
   std::optional<Instant> deadline_;  // once the client waits for it

@@ -240,6 +240,12 @@ void BackupModule::on_cursor(CursorDone done) {
   }
 }
 
+void BackupModule::on_transfer(NodeId peer) {
+  if (backup_ != nullptr) {
+    backup_->on_transfer(peer);
+  }
+}
+
 void BackupModule::on_disconnect(ConnId conn) {
   wants_rdb_only_.erase(conn);
   downloaded_.erase(conn);

@@ -4,6 +4,7 @@
 #include "dynamo/core.h"
 #include "kv/test_log.h"
 #include "model/meta.h"
+#include "node/backup/messages.h"
 #include "node/backup/restorer.h"
 #include "node/cluster/identity.h"
 #include "node/tests/test_cluster.h"
@@ -46,7 +47,9 @@ std::string run(TestCluster& cluster, std::uint32_t node, const std::vector<std:
 }
 
 // Returns the file, or an error reply. `started`: the connection has sent START already.
-Bytes download(TestCluster& cluster, std::uint32_t node, ConnId started = ConnId()) {
+Bytes download(
+    TestCluster& cluster, std::uint32_t node, ConnId started = ConnId(),
+    const std::function<void()>& each_turn = [] {}) {
   const auto conn = started ? started : cluster.connect(node);
   const auto& replies = cluster.replies(node, conn);
   Bytes file;
@@ -54,7 +57,11 @@ Bytes download(TestCluster& cluster, std::uint32_t node, ConnId started = ConnId
     if (piece > 0 || !started) {
       cluster.send(node, conn, {"KV.BACKUP", piece == 0 ? "START" : "NEXT"});
     }
-    if (!cluster.run_until([&] { return replies.size() > piece; }, 60s)) {
+    const auto has_reply = [&] {
+      each_turn();
+      return replies.size() > piece;
+    };
+    if (!cluster.run_until(has_reply, 60s)) {
       return "no reply";
     }
     if (!replies[piece].starts_with('"')) {
@@ -318,6 +325,39 @@ TEST_F(Backups, MergeLeaderlessReplicasAndNameTheMissingOnes) {
   cluster_.heal();
   const auto copy = restored(download(cluster_, 1), 3);
   EXPECT_EQ(run(*copy, 1, {"SELECT fast", "MGET old deleted new"}), R"(["2" nil "2"])");
+}
+
+TEST_F(Backups, WaitForALeaderlessReplicaWhileItsLinkDeliversALongMessage) {
+  run(cluster_, 1, {"SELECT fast", "SET k v"});
+  // Node 2 gets the first request for a page late, while the link to `busy` makes progress.
+  const auto warnings_after = [&](Duration delay, NodeId busy) {
+    std::optional<Query> held;
+    std::optional<Instant> due;
+    cluster_.intercept = [&](const Query& query) {
+      const auto message = BackupMessage::of(query);
+      if (due || query.to != NodeId(2) || !message ||
+          message->type != BackupMessage::Type::kReadPage) {
+        return false;
+      }
+      held = query;
+      due = cluster_.now().mono + delay;
+      return true;
+    };
+    const auto file = download(cluster_, 1, ConnId(), [&] {
+      const auto now = cluster_.now();
+      if (held && now.mono < *due) {
+        cluster_.node(1).node->moving(busy, *due - delay, now);
+      } else if (held) {
+        cluster_.node(2).node->step(*std::exchange(held, {}), now);
+      }
+    });
+    cluster_.intercept = {};
+    return warnings_of(file);
+  };
+  const auto lacks_node_2 = ElementsAre(HasSubstr("only node 2 had"));
+  EXPECT_THAT(warnings_after(20s, NodeId(2)), IsEmpty());
+  EXPECT_THAT(warnings_after(20s, NodeId(3)), lacks_node_2);
+  EXPECT_THAT(warnings_after(70s, NodeId(2)), lacks_node_2);
 }
 
 TEST_F(Backups, RestoredLeaderlessKeysServeSessionsRefillAndStayDeleted) {
