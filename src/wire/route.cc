@@ -62,7 +62,7 @@ Route route_of(const Query& query) {
 }
 
 // Many pages are asked for at once, so even short ones must wait for the link's window. They are no
-// bulk data, because a replica whose page misses the request timeout is left out of the backup.
+// bulk data, because a replica whose page is late is left out of the backup.
 Route route_of(const Answer& answer) {
   auto route = make_route(StreamKind::kAnswer, answer.id, answer.reply.size());
   route.priority = answer.is_page ? Priority::kLong : route.priority;

@@ -22,7 +22,8 @@
 namespace kvorum::app {
 namespace {
 
-constexpr Duration kBackupReplyTimeout = 60s;  // longer than a node tries to take its cut
+// The node may wait 50 s for a replica, and the piece must then cross the link to this process.
+constexpr Duration kBackupReplyTimeout = 120s;
 
 struct BackupFlags {
   ClusterAddress address;

@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t kMaxAskedRanges = 512;
 // Requests that are late by less than this are made up for.
 constexpr Duration kPageBurst = 2ms;
-// `kvorum backup` waits 60 s for a reply.
+// `kvorum export` gives up after 60 s of silence.
 constexpr Duration kMaxWaitForBusyLink = 50s;
 
 }  // namespace
