@@ -283,10 +283,21 @@ TEST(LossTest, OnlyLateRepliesOfLostNodesAreInDoubt) {
                       record(HistoryOp::kGet, "late", 30), record(HistoryOp::kPut, "survivor", 40)};
   history[0].node = history[1].node = history[2].node = 2;
   history[3].node = 1;
-  const Loss loss{{NodeId(2)}, Instant(Duration(50)), Instant(Duration(22))};
+  const Loss loss{{{NodeId(2), Instant::max()}}, Instant(Duration(50)), Instant(Duration(22))};
   const auto ended = [](Ended how) { return testing::Field(&HistoryRecord::ended, how); };
   EXPECT_THAT(loss.weaken(history),
               testing::ElementsAre(ended(Ended::kOk), ended(Ended::kUnknown), ended(Ended::kOk)));
+}
+
+TEST(LossTest, ASurvivorsRepliesAreInDoubtOnlyUntilItsDiskWasReplaced) {
+  std::vector history{record(HistoryOp::kPut, "old disk", 20),
+                      record(HistoryOp::kPut, "new disk", 40)};
+  history[0].node = history[1].node = 1;
+  const Loss loss{
+      {{NodeId(1), Instant(Duration(30))}}, Instant(Duration(50)), Instant(Duration(22))};
+  const auto ended = [](Ended how) { return testing::Field(&HistoryRecord::ended, how); };
+  EXPECT_THAT(loss.weaken(history),
+              testing::ElementsAre(ended(Ended::kUnknown), ended(Ended::kOk)));
 }
 
 }  // namespace

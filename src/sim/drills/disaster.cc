@@ -104,9 +104,7 @@ void Disaster::strike() {
   }
   loss_.at = cluster_.now();
   for (const auto& [id, server] : cluster_.servers()) {
-    if (!server->in_service()) {
-      loss_.nodes.push_back(id);
-    }
+    loss_.disks[id] = server->in_service() ? server->wiped_at() : Instant::max();
   }
   nemesis_.heal();
 }

@@ -221,6 +221,7 @@ void Server::wipe() {
   CHECK(!running(), "the disk of a server that is down");
   trace_.event(events_.now(), "wipe", id_.value());
   lost_ = std::exchange(store_, std::make_unique<SimStore>());
+  wiped_at_ = events_.now();
   incarnation_ = Incarnation(chances_.incarnations.next() | 1);
 }
 

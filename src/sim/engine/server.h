@@ -92,6 +92,7 @@ class Server final : private node::Connections {
   bool frozen() const { return frozen_; }
   bool stopping() const { return stopping_; }
   bool wiped() const { return lost_ != nullptr; }
+  Instant wiped_at() const { return wiped_at_; }  // the last time; the minimum if never
   Incarnation incarnation() const { return incarnation_; }
   std::uint64_t exits() const { return epoch_; }  // of its process, for any reason
   const ShortScans& short_scans() const { return short_scans_; }
@@ -211,6 +212,7 @@ class Server final : private node::Connections {
   Clock clock_;
   std::unique_ptr<SimStore> store_;
   std::unique_ptr<SimStore> lost_;
+  Instant wiped_at_ = Instant::min();
   std::unique_ptr<SimStore> shelved_;
   Incarnation shelved_incarnation_;
   bool lists_alone_ = false;

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "model/members.h"
-
 namespace kvorum::sim {
 
 bool Loss::affects_placed(const Keyspace& keyspace) const {
@@ -18,7 +16,9 @@ std::vector<HistoryRecord> Loss::weaken(std::vector<HistoryRecord> history,
       return Instant(Duration(record.end_ns)) >= placed_since.at(locate(record)) &&
              Instant(Duration(record.start_ns)) < recovered_at;
     }
-    return has_node(nodes, NodeId(record.node)) && Instant(Duration(record.end_ns)) >= since;
+    const auto disk = disks.find(NodeId(record.node));
+    return disk != disks.end() && Instant(Duration(record.start_ns)) < disk->second &&
+           Instant(Duration(record.end_ns)) >= since;
   };
   std::erase_if(history, [&](const HistoryRecord& record) {
     return in_doubt(record) && (record.op == HistoryOp::kGet || record.ended == Ended::kFailed);

@@ -13,10 +13,11 @@
 namespace kvorum::sim {
 
 // A node replies from the entries that it has applied, and a recovery keeps those of the survivors.
-// So only the replies of lost nodes are in doubt, from when the first lost entry was committed.
+// So only the replies from lost disks are in doubt, from when the first lost entry was committed.
 struct Loss {
-  std::vector<NodeId> nodes;
-  Instant at = Instant::max();     // when they were destroyed
+  // Until when each node had a disk that is lost. A survivor's may have been replaced earlier.
+  std::map<NodeId, Instant> disks;
+  Instant at = Instant::max();     // when the majority was destroyed
   Instant since = Instant::max();  // the maximum if no committed entry was lost
   // The same for each placed partition, which `since` omits. A survivor may have deleted the
   // replica that it replied from, so the replies of all nodes are in doubt until the recovery.
