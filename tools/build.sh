@@ -27,6 +27,8 @@ in_preset() (
 
 configure_preset() {
   local preset=$1 log
+  cmake --list-presets >/dev/null 2>&1 ||
+    die "CMake is missing, or cannot read CMakePresets.json: kvorum needs $needs"
   say "building $preset"
   export CCACHE_SLOPPINESS=pch_defines,time_macros # so that ccache accepts precompiled headers
   # It recognizes a source in another clone, unless Clang's precompiled header has this one's paths.
