@@ -1,18 +1,13 @@
 #include "front/http_target.h"
 
+#include <openssl/evp.h>
+
 #include <algorithm>
-#include <cstdint>
 
 #include "base/ascii.h"
 #include "base/percent.h"
 
 namespace kvorum::front {
-namespace {
-
-constexpr ByteView kBase64Digits =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-}  // namespace
 
 const Bytes* HttpTarget::find(ByteView name) const {
   const auto at = std::find_if(query.begin(), query.end(),
@@ -62,42 +57,24 @@ Result<HttpParameters> parse_parameters(ByteView text, ByteView source) {
 }
 
 std::string base64(ByteView bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (std::size_t i = 0; i < bytes.size(); i += 3) {
-    const auto three = bytes.substr(i, 3);
-    std::uint32_t bits = 0;
-    for (std::size_t k = 0; k < 3; ++k) {
-      bits = bits << 8 | (k < three.size() ? static_cast<unsigned char>(three[k]) : 0);
-    }
-    for (std::size_t k = 0; k < 4; ++k) {
-      out += k <= three.size() ? kBase64Digits[bits >> (18 - 6 * k) & 63] : '=';
-    }
-  }
+  std::string out((bytes.size() + 2) / 3 * 4, '\0');  // OpenSSL also writes the terminator
+  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
+                  reinterpret_cast<const unsigned char*>(bytes.data()),
+                  static_cast<int>(bytes.size()));
   return out;
 }
 
 std::optional<Bytes> from_base64(ByteView text) {
-  const auto padding = text.ends_with("==") ? 2U : text.ends_with('=') ? 1U : 0U;
   if (text.size() % 4 != 0) {
     return std::nullopt;
   }
-  Bytes out;
-  std::uint32_t bits = 0;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto digit = i + padding >= text.size() ? 0 : kBase64Digits.find(text[i]);
-    if (digit == ByteView::npos) {
-      return std::nullopt;
-    }
-    bits = bits << 6 | static_cast<std::uint32_t>(digit);
-    if (i % 4 == 3) {
-      for (const auto shift : {16, 8, 0}) {
-        out += static_cast<char>(bits >> shift & 255);
-      }
-    }
-  }
-  out.resize(out.size() - padding);
-  return out;
+  Bytes out(text.size() / 4 * 3, '\0');
+  EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
+                  reinterpret_cast<const unsigned char*>(text.data()),
+                  static_cast<int>(text.size()));
+  out.resize(out.size() - (text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0));
+  // OpenSSL accepts blanks and misplaced padding.
+  return base64(out) == text ? std::optional(std::move(out)) : std::nullopt;
 }
 
 }  // namespace kvorum::front
