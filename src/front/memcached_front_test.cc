@@ -243,20 +243,41 @@ TEST(Memcached, WhatCannotBeStoredAsItIsIsRefusedAndItsDataIsNoCommand) {
             "CLIENT_ERROR bad command line format\r\nEND\r\n");
   EXPECT_EQ(talk(node, "set " + Bytes(251, 'k') + " 0 0 5\r\nget b\r\n" + get),
             "CLIENT_ERROR bad command line format\r\nEND\r\n");
-  EXPECT_EQ(talk(node, "set a 0 0 5\r\nget bget c\r\n" + get),
-            "CLIENT_ERROR bad data chunk\r\nEND\r\n");
+  EXPECT_EQ(talk(node, "set a 0 0 5\r\nget bget c\r\n" + get), "CLIENT_ERROR bad data chunk\r\n");
   EXPECT_THAT(node.log, ElementsAre("KV.RECEIPT GET a", "KV.RECEIPT GET a", "KV.RECEIPT GET a",
-                                    "KV.RECEIPT GET a", "KV.RECEIPT GET a"));
+                                    "KV.RECEIPT GET a"));
 }
 
-TEST(Memcached, KeysHaveUpTo250BytesAndNoControlCharacters) {
+TEST(Memcached, TheValueOfAnUnknownCommandIsNotExecuted) {
+  for (const Bytes head : {"ms a 9 T60", "ms a S9", "ms a", "SET a 0 0 9", "lease-set a 1 0 0 9",
+                           "*2\r\n$4\r\nECHO\r\n$9", "\x16\x03\x01"}) {
+    TestNode node;
+    EXPECT_EQ(talk(node, head + "\r\nflush_all\r\n"), "ERROR\r\n") << head;
+    EXPECT_TRUE(node.log.empty()) << head;
+  }
+  EXPECT_EQ(talk("mg a1 v T30\r\nconfig get cluster\r\nmn\r\n"), "ERROR\r\nERROR\r\nMN\r\n");
+}
+
+TEST(Memcached, TheValueAfterADroppedCommandLineIsNotExecuted) {
+  const Error denial{ErrorCode::kNoAuth, {}};
+  TestClient client(memcached(), [](const Request&, ReplyWriter& reply) { reply.nil(); });
+  client.send("set a 0 0");
+  ASSERT_TRUE(client.front().refuse_above(0, denial));
+  client.send(" 9\r\nflush_all\r\n");
+  EXPECT_EQ(client.take(), "SERVER_ERROR " + to_string(denial) + "\r\n");
+  EXPECT_TRUE(client.finished());
+  EXPECT_TRUE(client.asked().empty());
+}
+
+TEST(Memcached, KeysHaveUpTo250BytesWithoutNulOrCr) {
   TestNode node;
   const Bytes longest(250, 'k');
   EXPECT_EQ(talk(node, "set " + longest + " 0 0 1\r\n1\r\n"), "STORED\r\n");
   EXPECT_EQ(talk(node, "get a " + longest + "k\r\n"), "CLIENT_ERROR bad command line format\r\n");
-  EXPECT_EQ(talk(node, "get a\tb\r\ndelete \x7f\r\ntouch a\x01 0\r\n"),
-            "CLIENT_ERROR bad command line format\r\nCLIENT_ERROR bad command line format\r\n"
-            "CLIENT_ERROR bad command line format\r\n");
+  EXPECT_EQ(talk(node, "get a\rb\r\ndelete a" + Bytes(1, '\0') + "\r\n"),
+            "CLIENT_ERROR bad command line format\r\nCLIENT_ERROR bad command line format\r\n");
+  EXPECT_EQ(talk(node, "set \x10\t\x7f 0 0 1\r\n1\r\nget \x10\t\x7f\r\n"),
+            "STORED\r\nVALUE \x10\t\x7f 0 1\r\n1\r\nEND\r\n");
   EXPECT_EQ(talk(node, "set ключ 0 0 1\r\n1\r\nget ключ\r\n"),
             "STORED\r\nVALUE ключ 0 1\r\n1\r\nEND\r\n");
 }
@@ -394,7 +415,7 @@ TEST(Memcached, AnswersThatWaitForTheirTurnAreBounded) {
 constexpr ByteView kConversation =
     "set a 0 0 5\r\nhello\r\nget a b a\r\nadd n 0 0 1\r\n1\r\nincr n 41\r\nappend a 0 0 2\r\n!!\r\n"
     "bad\r\nset b 3 0 2\r\nno\r\nset c 0 0 30\r\n123456789012345678901234567890\r\n"
-    "set d 0 0 2\r\nlong\r\nprepend a 0 0 1 noreply\r\n>\r\ngets a n\r\nstats\r\nversion\r\n"
+    "prepend a 0 0 1 noreply\r\n>\r\ngets a n\r\nstats\r\nversion\r\n"
     "cas a 0 9 1 2\r\n5\r\ncas a 0 0 1 9\r\n5\r\ngats 3 a b\r\n"
     "delete a\r\nflush_all\r\nget n\r\nset a 0 0\r\nget a\r\n";
 

@@ -50,12 +50,28 @@ constexpr std::array kShapes = {
 
 bool has_data(Verb verb) { return verb >= Verb::kSet && verb <= Verb::kCas; }
 
+// Commands that are not supported, and are known to carry no data.
+constexpr std::array<ByteView, 12> kUnsupportedWithoutData = {
+    "mg",  "md",          "ma",    "me",       "slabs",    "cache_memlimit",
+    "lru", "lru_crawler", "watch", "shutdown", "extstore", "refresh_certs"};
+
+// Of any other unknown command, a number may be the length of a value on the next lines. That
+// includes the commands of proxies and forks, and the Redis protocol.
+bool may_carry_data(std::span<const ByteView> unknown) {
+  const auto has_digit = [](ByteView word) {
+    return word.find_first_of("0123456789") != ByteView::npos;
+  };
+  if (unknown.empty() || std::ranges::count(kUnsupportedWithoutData, unknown[0]) > 0) {
+    return false;
+  }
+  return unknown[0] == "ms" || wire::is_binary_protocol(unknown) ||
+         std::ranges::any_of(unknown, has_digit);
+}
+
+// As in memcached, a key may have control bytes, except those that clients take for an end.
 bool is_key(ByteView word) {
   return !word.empty() && word.size() <= MemcachedParser::kMaxKeyBytes &&
-         std::none_of(word.begin(), word.end(), [](char c) {
-           const auto byte = static_cast<unsigned char>(c);
-           return byte <= ' ' || byte == 0x7f;
-         });
+         std::ranges::none_of(word, [](char c) { return c == '\0' || c == '\r'; });
 }
 
 }  // namespace
@@ -66,6 +82,8 @@ MemcachedParser::Status MemcachedParser::next() {
       return read_line();
     case Stage::kData:
       return read_data();
+    case Stage::kLost:
+      return Status::kFatal;
     case Stage::kSkip:
       break;
   }
@@ -91,7 +109,11 @@ std::size_t MemcachedParser::needed_bytes() const {
 void MemcachedParser::refuse_incomplete(Bytes answer) {
   own_answer_ = std::move(answer);
   answer_ = own_answer_.c_str();
-  stage_ = stage_ == Stage::kLine ? Stage::kSkip : stage_;
+  if (stage_ == Stage::kLine) {
+    // Only reads have long lines. Another line may announce data, whose length is dropped with it.
+    const auto line = buffer_.rest();
+    stage_ = line.starts_with("get") || line.starts_with("gat") ? Stage::kSkip : Stage::kLost;
+  }
 }
 
 void MemcachedParser::consume(std::size_t count) {
@@ -158,10 +180,10 @@ MemcachedParser::Status MemcachedParser::parse_line() {
     return !words_.empty() && one.name == words_[0];
   });
   if (shape == kShapes.end()) {
-    // A web page can make a browser send commands here, as the body of a request.
-    const bool is_http =
-        !words_.empty() && (wire::is_http(words_[0]) || words_.back().starts_with("HTTP/"));
-    return is_http ? fatal("CLIENT_ERROR this port does not speak HTTP") : refuse(kUnknown);
+    if (wire::is_http(words_)) {
+      return fatal("CLIENT_ERROR this port does not speak HTTP");
+    }
+    return may_carry_data(words_) ? fatal(kUnknown) : refuse(kUnknown);
   }
   request_.verb = shape->verb;
   if (shape->may_be_silent && words_.size() > shape->least && words_.back() == "noreply") {
@@ -274,10 +296,7 @@ MemcachedParser::Status MemcachedParser::read_data() {
     return Status::kNeedMore;
   }
   if (end[0] != '\n' && end != "\r\n") {
-    answer_ = answer_ != nullptr ? answer_ : "CLIENT_ERROR bad data chunk";
-    stage_ = Stage::kSkip;
-    consume(data_bytes_);
-    return skip_line();
+    return fatal(answer_ != nullptr ? answer_ : "CLIENT_ERROR bad data chunk");
   }
   stage_ = Stage::kLine;
   request_.data = rest.substr(0, data_bytes_);
@@ -285,7 +304,7 @@ MemcachedParser::Status MemcachedParser::read_data() {
   return answer_ != nullptr ? Status::kRefused : Status::kRequest;
 }
 
-// To the next line end, so that what is behind too long data is no command either.
+// Drops the rest of a refused line.
 MemcachedParser::Status MemcachedParser::skip_line() {
   const auto end = buffer_.rest().find('\n');
   if (end == ByteView::npos) {

@@ -79,7 +79,7 @@ class MemcachedParser {
   // Part of a request is here, and the rest is not.
   bool within_request() const { return stage_ != Stage::kLine || !buffer_.rest().empty(); }
   // After kNeedMore: if more than so many bytes are buffered, drops the incomplete request, which
-  // ends in kRefused with this answer. Returns whether it did.
+  // ends in kRefused or kFatal with this answer. Returns whether it did.
   bool refuse_above(std::size_t bytes, Bytes answer);
   // After kNeedMore: the same, whatever is buffered.
   void refuse_incomplete(Bytes answer);
@@ -90,7 +90,7 @@ class MemcachedParser {
   std::size_t needed_bytes() const;
 
  private:
-  enum class Stage : std::uint8_t { kLine, kData, kSkip };
+  enum class Stage : std::uint8_t { kLine, kData, kSkip, kLost };
 
   Status read_line();
   Status read_data();

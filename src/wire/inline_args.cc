@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
+
+#include "base/parse.h"
 
 namespace kvorum::wire {
 namespace {
@@ -96,8 +99,26 @@ bool split_inline(ByteView line, std::vector<ByteView>& args, Bytes& text) {
   }
 }
 
-bool is_http(ByteView word) {
-  return equals_ignoring_case(word, "post") || equals_ignoring_case(word, "host:");
+bool is_http(std::span<const ByteView> line) {
+  const auto is_method = [&line](ByteView method) { return line[0] == method; };
+  constexpr ByteView kMethods[] = {"GET", "HEAD", "PUT", "DELETE", "PATCH", "OPTIONS"};
+  return !line.empty() && (equals_ignoring_case(line[0], "post") ||
+                           equals_ignoring_case(line[0].substr(0, 5), "host:") ||
+                           (line.size() == 3 && line[2].starts_with("HTTP/1.") &&
+                            std::ranges::any_of(kMethods, is_method)));
+}
+
+bool is_memcached_store(std::span<const ByteView> line) {
+  const auto is_number = [](ByteView word) { return parse_number<std::int64_t>(word).has_value(); };
+  constexpr ByteView kNames[] = {"set", "add", "replace", "append", "prepend", "cas"};
+  return (line.size() >= 3 && line[0] == "ms") ||
+         (line.size() >= 5 && std::ranges::count(kNames, line[0]) > 0 &&
+          std::ranges::all_of(line.subspan(2, 3), is_number));
+}
+
+bool is_binary_protocol(std::span<const ByteView> line) {
+  return !line.empty() &&
+         std::ranges::any_of(line[0], [](unsigned char c) { return c < ' ' || c >= 0x80; });
 }
 
 }  // namespace kvorum::wire

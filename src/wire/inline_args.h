@@ -2,6 +2,7 @@
 // escapes, 'a\'b' without.
 #pragma once
 
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
@@ -12,8 +13,14 @@ namespace kvorum::wire {
 // borrow `text`, which is overwritten.
 bool split_inline(ByteView line, std::vector<ByteView>& args, Bytes& text);
 
-// Whether a request's first word shows a web browser at work: a page can make one send a request
-// with lines that Redis would obey (cross-protocol scripting), so such a connection is closed.
-bool is_http(ByteView word);
+// The next lines of another protocol may be a value, which must not run as commands. A connection
+// is therefore closed at a line for which one of these returns true.
+
+// A request line or Host header. A web page can make a browser send one to any port.
+bool is_http(std::span<const ByteView> line);
+// A memcached command that announces a value. No valid Redis command has that form.
+bool is_memcached_store(std::span<const ByteView> line);
+// The start of a binary protocol, such as TLS or that of memcached.
+bool is_binary_protocol(std::span<const ByteView> line);
 
 }  // namespace kvorum::wire

@@ -436,8 +436,14 @@ RequestParser::Status RequestParser::next_inline(bool& empty) {
   buffer_.consume(size + 1);
   at_ = 0;
   empty = args_.empty();
-  if (!empty && is_http(args_.front())) {
+  if (is_http(args_)) {
     return fatal("this port speaks the Redis protocol, not HTTP");
+  }
+  if (is_memcached_store(args_)) {
+    return fatal("this port speaks the Redis protocol, not that of memcached");
+  }
+  if (is_binary_protocol(args_)) {
+    return fatal("the name of an inline command must be ASCII text");
   }
   return Status::kRequest;
 }

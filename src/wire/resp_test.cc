@@ -163,6 +163,12 @@ TEST(Request, MalformedOnesEndTheStreamWithTheTextsOfRedis) {
       {"*1\r\n$aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "too big bulk count string"},
       {"POST / HTTP/1.1\r\n", "this port speaks the Redis protocol, not HTTP"},
       {"Host: localhost\r\n", "this port speaks the Redis protocol, not HTTP"},
+      {"host:localhost\r\n", "this port speaks the Redis protocol, not HTTP"},
+      {"PUT /k HTTP/1.0\r\n\r\nFLUSHALL\r\n", "this port speaks the Redis protocol, not HTTP"},
+      {"set k 0 -1 8 noreply\r\nFLUSHALL\r\n",
+       "this port speaks the Redis protocol, not that of memcached"},
+      {"ms k 8\r\nFLUSHALL\r\n", "this port speaks the Redis protocol, not that of memcached"},
+      {"\x80\x01key\nFLUSHALL\r\n", "the name of an inline command must be ASCII text"},
   };
   for (const auto& [bytes, text] : cases) {
     const auto want = fmt::format("fatal: ERR Protocol error: {}", text);

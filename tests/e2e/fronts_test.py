@@ -175,10 +175,9 @@ class Memcached(FrontsTest):
     def test_what_cannot_be_is_refused_and_the_connection_goes_on(self):
         big = b"x" * (1 + (16 << 20))
         self.assertEqual(
-            self.memcached(1, b"set k 0 0 %d\r\n" % len(big), big, b"\r\nget k\r\nset k 0 0 1\r\n"
-                           b"12\r\nnonsense\r\nget " + b"k" * 251 + b"\r\nset k 0 0 1\r\n7\r\n"
-                           b"get k\r\n"),
-            b"SERVER_ERROR object too large for cache\r\nEND\r\nCLIENT_ERROR bad data chunk\r\n"
+            self.memcached(1, b"set k 0 0 %d\r\n" % len(big), big, b"\r\nget k\r\nnonsense\r\n"
+                           b"get " + b"k" * 251 + b"\r\nset k 0 0 1\r\n7\r\nget k\r\n"),
+            b"SERVER_ERROR object too large for cache\r\nEND\r\n"
             b"ERROR\r\nCLIENT_ERROR bad command line format\r\nSTORED\r\nVALUE k 0 1\r\n7\r\n"
             b"END\r\n")
 
