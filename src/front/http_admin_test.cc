@@ -46,7 +46,7 @@ void answer(const Request& request, ReplyWriter& reply) {
 Bytes ask(ByteView line) {
   const HttpOptions options;
   TestClient node([&](Bytes& out) { return std::make_unique<HttpFront>(options, out); }, answer);
-  node.send(fmt::format("{} HTTP/1.1\r\nHost: x\r\n\r\n", line));
+  node.send(fmt::format("{} HTTP/1.1\r\nHost: localhost\r\n\r\n", line));
   return node.take();
 }
 

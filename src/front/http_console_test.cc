@@ -155,7 +155,7 @@ TEST_F(Console, OnlyItsOwnPageMayChangePolicies) {
 
 TEST_F(Console, AnUnknownNameForThisAddressIsAnotherOrigin) {
   host_ = "rebound.example:9001";
-  EXPECT_EQ(status_from("http://rebound.example:9001", "PUT /v1/kv/k", "v"), "403");
+  EXPECT_EQ(status_from("http://rebound.example:9001", "PUT /v1/kv/k", "v"), "421");
   options_.origins = {"*"};
   EXPECT_EQ(status_from("http://rebound.example:9001", "POST /v1/faults", "heal"), "403");
   options_.origins = {"http://rebound.example:9001"};

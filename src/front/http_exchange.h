@@ -41,12 +41,10 @@ struct HttpOptions {
   Duration head_patience = 10s;                    // for a request's header, from its first byte
   Duration body_patience = 60s;                    // for all of it
   Duration idle_patience = 120s;
-  // Bound to a loopback address. Then only requests to its own names are answered, lest a web page
-  // whose name was made to stand for this address reads as its own (DNS rebinding).
-  bool loopback = false;
-  bool probes_only = false;        // /healthz and /readyz, and credentials are ignored
-  bool faults = false;             // the node runs with --faults
-  std::function<ByteView()> date;  // Framing::date; empty: no such field
+  std::vector<std::string> own_names;  // that clients may use as Host, besides those above
+  bool probes_only = false;            // /healthz and /readyz, and credentials are ignored
+  bool faults = false;                 // the node runs with --faults
+  std::function<ByteView()> date;      // Framing::date; empty: no such field
 };
 
 // The HTTP ports of the nodes as clients reach them.
@@ -121,6 +119,10 @@ struct Route {
 
 // Takes the request's parts. The options outlive the exchange.
 Route route(HttpRequest& request, const HttpOptions& options);
+
+// Whether the request may result from DNS rebinding, and must therefore not run as a `default` that
+// needs no password. Probes are exempt, because load balancers send them with any Host.
+bool has_foreign_host(const HttpRequest& request, const HttpOptions& options);
 
 // kGeneric for a name in the query that is neither one of these nor in `others`.
 Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,

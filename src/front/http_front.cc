@@ -9,6 +9,10 @@
 namespace kvorum::front {
 namespace {
 
+constexpr ByteView kForeignHost =
+    "without a password, this node answers only to IP addresses, localhost and its own names: "
+    "set a password, or add http://NAME to http_origins";
+
 // The probe port has no TLS, so it must not be a way to try passwords.
 Result<std::optional<Login>> login_of(const HttpRequest& request, const HttpOptions& options) {
   if (options.probes_only) {
@@ -152,16 +156,20 @@ Front::Status HttpFront::begin_request() {
   if (auto denial = std::exchange(early_, {}).denial) {
     login = tl::unexpected(std::move(*denial));
   }
+  pending.checks_host =
+      login && (!*login || (*login)->user == "default") && has_foreign_host(request, options_);
   auto routed = route(request, options_);
   pending.origin = std::move(routed.origin);
-  if (!login) {
-    step(pending, error_response(login.error()));
-  } else if (auto* exchange = std::get_if<std::unique_ptr<Exchange>>(&routed.to)) {
-    pending.login = std::move(*login);
+  if (auto* exchange = std::get_if<std::unique_ptr<Exchange>>(&routed.to)) {
     pending.exchange = std::move(*exchange);
-    prepare(pending);
   } else {
-    step(pending, std::move(std::get<HttpResponse>(routed.to)));
+    pending.response = std::move(std::get<HttpResponse>(routed.to));
+  }
+  if (login) {
+    pending.login = std::move(*login);
+    pending.checks_host ? check_host(pending) : prepare(pending);
+  } else {
+    step(pending, error_response(login.error()));
   }
   if (pending_.empty() || pending_.back().done) {
     return Status::kAnswered;
@@ -178,12 +186,48 @@ void HttpFront::refuse(const HttpRefusal& refusal) {
   step(pending, error_response(refusal.status, "ERR", refusal.why));
 }
 
+// Only the node knows whether `default` needs a password. If it needs none, PING works without a
+// login, and AUTH without a user's name fails. AUTH with the name would accept any password.
+void HttpFront::check_host(Pending& pending) {
+  if (password_proven_ && pending.login == login_ && !login_in_doubt_) {
+    pending.checks_host = false;
+    return prepare(pending);
+  }
+  pending.preparing = true;
+  login_in_doubt_ = false;
+  step(pending, pending.login ? std::vector<Words>{{"AUTH", pending.login->password}}
+                              : std::vector<Words>{{"RESET"}, {"PING"}});
+}
+
+void HttpFront::on_host_checked(Pending& pending, const std::optional<Error>& error) {
+  pending.checks_host = pending.preparing = false;
+  password_proven_ = pending.login && !error;
+  if (!pending.login) {
+    keyspace_ = "main";
+  }
+  if (!pending.login || !error) {
+    login_ = pending.login;
+  } else {
+    login_in_doubt_ = true;
+  }
+  const auto is = [&error](ErrorCode code) { return error && error->code == code; };
+  if (password_proven_ || (!pending.login && is(ErrorCode::kNoAuth))) {
+    return prepare(pending);
+  }
+  const bool is_open = pending.login ? is(ErrorCode::kGeneric) : !error || is(ErrorCode::kNoPerm);
+  step(pending, is_open ? error_response(421, "HOST", kForeignHost) : error_response(*error));
+}
+
 void HttpFront::prepare(Pending& pending) {
+  if (!pending.exchange) {
+    return step(pending, std::move(pending.response));
+  }
   const auto& ask = pending.exchange->ask();
   std::vector<Words> before;
   // Each request is its own user's, whoever came on this connection before.
   pending.logs_in = pending.login != login_ || (pending.login && login_in_doubt_);
   login_in_doubt_ = false;
+  password_proven_ = password_proven_ && !pending.logs_in;
   if (pending.logs_in && pending.login) {
     before.push_back({"AUTH", pending.login->user, pending.login->password});
   } else if (pending.logs_in) {
@@ -211,7 +255,7 @@ void HttpFront::step(Pending& pending, Step step) {
   pending.sent = 0;
   if (auto* commands = std::get_if<std::vector<Words>>(&step)) {
     CHECK(!commands->empty());
-    pending.held = pending.exchange->held();
+    pending.held = pending.exchange ? pending.exchange->held() : 0;
     pending.commands = std::move(*commands);
     return;
   }
@@ -256,6 +300,7 @@ void HttpFront::take_report(StatusReply&& reply) {
 void HttpFront::take(ReplyTree::Taken reply) {
   if (early_.stage == EarlyLogin::Stage::kAsked) {
     early_.stage = EarlyLogin::Stage::kAnswered;
+    password_proven_ = false;
     return reply.error ? deny(*reply.error) : void(login_ = early_.login);
   }
   CHECK(!pending_.empty() && !pending_.front().done, "a reply that no exchange waits for");
@@ -275,6 +320,9 @@ void HttpFront::take(ReplyTree::Taken reply) {
     return;
   }
   auto answers = std::move(pending.answers);
+  if (pending.checks_host) {
+    return on_host_checked(pending, answers.back().error);
+  }
   if (!pending.preparing) {
     return step(pending, pending.exchange->answered(std::move(answers)));
   }

@@ -93,6 +93,8 @@ class HttpFront final : public Front {
     bool preparing = false;  // SELECT and KV.SESSION are under way, the exchange has not begun
     bool logs_in = false;    // the first of them is an AUTH, or a RESET
     bool selects = false;    // the next one is a SELECT
+    // Its Host is foreign, and the node is being asked whether `default` needs a password.
+    bool checks_host = false;
     bool done = false;
     bool is_sliced = false;       // its response is written while the value arrives
     std::vector<Words> commands;  // of the step under way
@@ -117,6 +119,8 @@ class HttpFront final : public Front {
   void deny(const Error& error);
   Status begin_request();
   void refuse(const HttpRefusal& refusal);
+  void check_host(Pending& pending);
+  void on_host_checked(Pending& pending, const std::optional<Error>& error);
   void prepare(Pending& pending);
   void step(Pending& pending, Step step);
   void take(const Receipt& receipt, const Marks& marks);
@@ -137,9 +141,10 @@ class HttpFront final : public Front {
   std::deque<Pending> pending_;
   std::size_t request_bytes_ = 0;  // that the exchanges of pending_ keep of their requests
   EarlyLogin early_;
-  Bytes keyspace_ = "main";      // of the connection, as the node has it; empty: one that is gone
-  std::optional<Login> login_;   // the same; nothing: as it began
-  bool login_in_doubt_ = false;  // the node may no longer accept login_
+  Bytes keyspace_ = "main";       // of the connection, as the node has it; empty: one that is gone
+  std::optional<Login> login_;    // the same; nothing: as it began
+  bool login_in_doubt_ = false;   // the node may no longer accept login_
+  bool password_proven_ = false;  // login_ is `default`, which was found to need its password
   bool positioned_ = false;  // the connection may have a session's position, of an earlier request
   Words words_;              // what args_ views; the node may look at them when it has answered
   std::vector<ByteView> args_;

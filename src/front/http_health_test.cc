@@ -48,7 +48,7 @@ class HttpHealth : public testing::Test {
     options.self = NodeId(1);
     TestClient node([&](Bytes& out) { return std::make_unique<HttpFront>(options, out); },
                     [this](const Request& request, ReplyWriter& reply) { answer(request, reply); });
-    node.send(fmt::format("GET {} HTTP/1.1\r\nHost: x\r\n\r\n", path));
+    node.send(fmt::format("GET {} HTTP/1.1\r\nHost: localhost\r\n\r\n", path));
     const auto response = node.take();
     return response.substr(response.find("\r\n\r\n"));
   }

@@ -18,7 +18,7 @@ using nlohmann::json;
 class KeyList : public testing::Test {
  protected:
   json get(ByteView query) {
-    node_.send(fmt::format("GET /v1/keys{} HTTP/1.1\r\nHost: h\r\n\r\n", query));
+    node_.send(fmt::format("GET /v1/keys{} HTTP/1.1\r\nHost: localhost\r\n\r\n", query));
     const auto response = node_.take();
     return json::parse(response.substr(response.find("\r\n\r\n")));
   }
@@ -88,7 +88,7 @@ TEST_F(KeyList, ASparseMatchTakesSeveralRequests) {
 class PartitionedKeyList : public testing::Test {
  protected:
   std::vector<Bytes> names(ByteView query) {
-    node_.send(fmt::format("GET /v1/keys{} HTTP/1.1\r\nHost: h\r\n\r\n", query));
+    node_.send(fmt::format("GET /v1/keys{} HTTP/1.1\r\nHost: localhost\r\n\r\n", query));
     const auto response = node_.take();
     const auto page = json::parse(response.substr(response.find("\r\n\r\n")));
     EXPECT_TRUE(page.at("cursor").is_null());

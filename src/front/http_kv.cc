@@ -29,9 +29,9 @@ Bytes position(const Receipt& receipt, ClusterId cluster, const Bytes& before) {
 
 using Tags = std::vector<Bytes>;
 
-// Of If-Match and If-None-Match (RFC 9110, 13.1): tags without their quotes, or "*". The latter
-// takes weak ones for what they were made of.
-Result<Tags> parse_tags(ByteView text, bool may_be_weak) {
+// Of If-Match and If-None-Match (RFC 9110, 13.1): tags without their quotes, or "*". A proxy that
+// compresses marks a tag as weak, but it still names exactly one version.
+Result<Tags> parse_tags(ByteView text) {
   Tags tags;
   while (!text.empty()) {
     const auto end = std::min(text.find(','), text.size());
@@ -42,7 +42,7 @@ Result<Tags> parse_tags(ByteView text, bool may_be_weak) {
     if (tag.empty() && (!tags.empty() || !text.empty())) {
       continue;  // a list may have empty elements (RFC 9110, 5.6.1.2)
     }
-    tag = tag.substr(may_be_weak && tag.starts_with("W/\"") ? 2 : 0);
+    tag = tag.substr(tag.starts_with("W/\"") ? 2 : 0);
     if (tag.size() >= 2 && tag.front() == '"' && tag.back() == '"') {
       tag = tag.substr(1, tag.size() - 2);
     }
@@ -209,8 +209,8 @@ class KvExchange final : public Exchange {
 };
 
 Result<Conditions> parse_conditions(const HttpRequest& request) {
-  auto match = parse_tags(request.field(Field::kIfMatch), false);
-  auto none_match = parse_tags(request.field(Field::kIfNoneMatch), true);
+  auto match = parse_tags(request.field(Field::kIfMatch));
+  auto none_match = parse_tags(request.field(Field::kIfNoneMatch));
   if (!match || !none_match) {
     return tl::unexpected(match ? none_match.error() : match.error());
   }

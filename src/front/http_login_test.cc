@@ -27,7 +27,7 @@ class HttpLogin : public testing::Test {
  protected:
   Bytes get(const Bytes& path, const Bytes& authorization = "") {
     const auto field = authorization.empty() ? "" : "Authorization: " + authorization + "\r\n";
-    node_.send("GET " + path + " HTTP/1.1\r\nHost: x\r\n" + field + "\r\n");
+    node_.send("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n" + field + "\r\n");
     return node_.take();
   }
 
@@ -63,7 +63,7 @@ TEST(HttpPasswordChange, EveryRequestWithTheOldPasswordFails) {
                           : reply.nil();
                     });
   const auto status = [&](const Bytes& secret) {
-    client.send("GET /v1/status HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + secret +
+    client.send("GET /v1/status HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + secret +
                 "\r\n\r\n");
     return client.take().substr(9, 3);
   };
@@ -90,7 +90,8 @@ class HttpLongBody : public HttpLogin {
  protected:
   // Sends half of a PUT, applies the limit as a connection does, and sends the rest.
   Bytes put(const Bytes& field) {
-    node_.send("PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 200\r\n" + field + "\r\n");
+    node_.send("PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 200\r\n" + field +
+               "\r\n");
     node_.send(half_);
     EXPECT_FALSE(node_.front().refuse_above(half_.size(), {ErrorCode::kNoAuth, {}}));
     EXPECT_TRUE(node_.front().refuse_above(half_.size() - 1, {ErrorCode::kNoAuth, {}}));

@@ -220,6 +220,10 @@ HttpParser::Status HttpParser::next(ByteView bytes, std::size_t& used) {
       return Status::kRefused;
     }
   }
+  if (message_->hosts() == 0 && !request_.http10) {  // RFC 9112, 3.2
+    refusal_ = {400, "an HTTP/1.1 request must have a Host header"};
+    return Status::kRefused;
+  }
   request_.keep_alive = message_->keep_alive();
   message_ = nullptr;
   return Status::kRequest;

@@ -18,8 +18,9 @@ class PolicyEndpoints : public testing::Test {
  protected:
   // Returns the status code, and keeps the body in `body_`.
   int ask(ByteView method, ByteView path) {
-    node_.send(fmt::format("{} /v1/policies/{} HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n",
-                           method, path));
+    node_.send(
+        fmt::format("{} /v1/policies/{} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n",
+                    method, path));
     const auto response = node_.take();
     body_ = json::parse(response.substr(response.find("\r\n\r\n")), nullptr, false);
     return std::stoi(response.substr(9, 3));

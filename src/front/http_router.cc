@@ -105,6 +105,10 @@ const Path* find_path(const HttpTarget& target) {
   return path == all.end() ? nullptr : &*path;
 }
 
+bool is_probe(const Path* path) {
+  return path != nullptr && (path->path == "/healthz" || path->path.starts_with("/readyz"));
+}
+
 // A browser gets the console, and a program the list of machines.
 HttpResponse root(const HttpRequest& request, const HttpOptions& options) {
   auto response = request.field(Field::kAccept).starts_with("text/html,")
@@ -224,12 +228,15 @@ Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,
   return ask;
 }
 
-Route route(HttpRequest& request, const HttpOptions& options) {
-  if (options.loopback && !is_trusted_host(options, request.field(Field::kHost))) {
-    return refuse(error_response(
-        421, "HOST",
-        "this node listens only on a loopback address: use localhost or that address as the host"));
+bool has_foreign_host(const HttpRequest& request, const HttpOptions& options) {
+  if (options.probes_only || is_trusted_host(options, request.field(Field::kHost))) {
+    return false;
   }
+  const auto target = parse_target(request.target);
+  return !target || !is_probe(find_path(*target));
+}
+
+Route route(HttpRequest& request, const HttpOptions& options) {
   const auto& from = request.field(Field::kOrigin);
   const auto target = parse_target(request.target);
   const auto* path = target ? find_path(*target) : nullptr;
@@ -240,7 +247,7 @@ Route route(HttpRequest& request, const HttpOptions& options) {
   if (path == nullptr) {
     return {error_response(404, "NOTFOUND", "no such path"), std::move(origin)};
   }
-  if (options.probes_only && path->path != "/healthz" && !path->path.starts_with("/readyz")) {
+  if (options.probes_only && !is_probe(path)) {
     return refuse(error_response(404, "NOTFOUND", "this port serves only /healthz and /readyz"));
   }
   const bool stranger = !from.empty() && origin.empty() && !is_same_origin(options, request);

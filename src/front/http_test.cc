@@ -71,6 +71,9 @@ class Rows {
       return reply.report(
           {status::Readiness{status::Condition::kReady, status::Condition::kReady, {}}});
     }
+    if (name == "RESET" || name == "PING") {
+      return reply.status("OK");
+    }
     if (name == "SELECT" || name == "KV.SESSION") {
       return request[1] == "nowhere" ? reply.error({ErrorCode::kGeneric, "no such keyspace"})
                                      : reply.status("OK");
@@ -151,7 +154,7 @@ class Http : public testing::Test {
     return node_.take();
   }
   static Bytes request(const Bytes& line, const Bytes& fields = "", const Bytes& body = "") {
-    return line + " HTTP/1.1\r\nHost: x\r\n" + fields +
+    return line + " HTTP/1.1\r\nHost: localhost\r\n" + fields +
            (body.empty() ? "" : "Content-Length: " + std::to_string(body.size()) + "\r\n") +
            "\r\n" + body;
   }
@@ -231,12 +234,13 @@ TEST_F(Http, ConditionsAreTheVersions) {
   EXPECT_THAT(ask("GET /v1/kv/k", "If-None-Match: \"76\"\r\n"), StartsWith("HTTP/1.1 200"));
   EXPECT_THAT(ask("GET /v1/kv/k", "If-None-Match: \"76\", W/\"77\"\r\n"),
               StartsWith("HTTP/1.1 304"));
+  EXPECT_THAT(ask("PUT /v1/kv/k", "If-Match: W/\"76\"\r\n", "2"), StartsWith("HTTP/1.1 412"));
+  EXPECT_THAT(ask("PUT /v1/kv/k", "If-Match: W/\"77\"\r\n", "2"), StartsWith("HTTP/1.1 204"));
   EXPECT_THAT(ask("DELETE /v1/kv/k", "If-Match: \"76\"\r\n"), StartsWith("HTTP/1.1 412"));
   EXPECT_THAT(ask("DELETE /v1/kv/k", "If-Match: 77\r\n"), StartsWith("HTTP/1.1 204"));
-  for (const auto* bad :
-       {"If-Match: \"a\", \"b\"\r\n", "If-Match: W/\"77\"\r\n", "If-Match: x\r\n",
-        "If-Match: \"0\"\r\n", "If-None-Match: \"77\"\r\n", "If-Match: 1\r\nIf-None-Match: *\r\n",
-        "If-Match:\r\n", "If-None-Match: \r\n", "Kvorum-Level:\r\n"}) {
+  for (const auto* bad : {"If-Match: \"a\", \"b\"\r\n", "If-Match: x\r\n", "If-Match: \"0\"\r\n",
+                          "If-None-Match: \"77\"\r\n", "If-Match: 1\r\nIf-None-Match: *\r\n",
+                          "If-Match:\r\n", "If-None-Match: \r\n", "Kvorum-Level:\r\n"}) {
     EXPECT_THAT(ask("PUT /v1/kv/k", bad, "3"), StartsWith("HTTP/1.1 400")) << bad;
   }
 }
@@ -386,10 +390,11 @@ TEST_F(Http, BytesThatAreNoRequestEndTheConnection) {
   const std::pair<Bytes, int> cases[] = {
       {"nonsense\r\n\r\n", 400},
       {"GET / HTTP/2.0\r\n\r\n", 400},
+      {"GET / HTTP/1.1\r\n\r\n", 400},
       {"GET / HTTP/1.1\r\nbad field\r\n\r\n", 400},
       {"PUT /v1/kv/k HTTP/1.1\r\nContent-Length: x\r\n\r\n", 400},
       {"PUT /v1/kv/k HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nx", 400},
-      {"PUT /v1/kv/k HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", 400},
+      {"PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", 400},
       {"PUT /v1/kv/k HTTP/1.1\r\nContent-Length: 1501\r\n\r\n", 413},
       {"GET / HTTP/1.1\r\nX: " + Bytes(3000, 'x') + "\r\n\r\n", 431},
       {"GET /" + Bytes(3000, 'x'), 431},
@@ -447,11 +452,11 @@ TEST_F(Http, ResponsesComeInTheOrderOfTheRequests) {
 
 TEST_F(Http, SplittingTheBytesChangesNothing) {
   rows_.rows["k"] = "v";
-  const auto bytes =
-      request("GET /v1/kv/k") + request("PUT /v1/kv/p", "Expect: x\r\n", "value") +
-      "PUT /v1/kv/c HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2;x=y\r\n"
-      "de\r\n0\r\nTrailer: t\r\n\r\n" +
-      "\r\n" + request("GET /v1/kv?prefix=k") + "GET /v1/kv/k HTTP/1.0\r\n\r\n";
+  const auto bytes = request("GET /v1/kv/k") + request("PUT /v1/kv/p", "Expect: x\r\n", "value") +
+                     "PUT /v1/kv/c HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: "
+                     "chunked\r\n\r\n3\r\nabc\r\n2;x=y\r\n"
+                     "de\r\n0\r\nTrailer: t\r\n\r\n" +
+                     "\r\n" + request("GET /v1/kv?prefix=k") + "GET /v1/kv/k HTTP/1.0\r\n\r\n";
   node_.send(bytes);
   const auto whole = node_.take();
   EXPECT_TRUE(node_.finished());
@@ -467,7 +472,9 @@ TEST_F(Http, SplittingTheBytesChangesNothing) {
 }
 
 TEST_F(Http, AClientThatWaitsForAWordGetsIt) {
-  node_.send("PUT /v1/kv/k HTTP/1.1\r\nExpect: 100-Continue\r\nContent-Length: 2\r\n\r\n");
+  node_.send(
+      "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nExpect: 100-Continue\r\nContent-Length: "
+      "2\r\n\r\n");
   EXPECT_EQ(node_.take(), "HTTP/1.1 100 Continue\r\n\r\n");
   node_.send("v");
   EXPECT_EQ(node_.take(), "");
@@ -490,21 +497,19 @@ TEST_F(Http, PagesOfAllowedOriginsMayUseWhatIsNotTheOperators) {
   EXPECT_THAT(ask("OPTIONS /v1/status", "Origin: http://good\r\n"), StartsWith("HTTP/1.1 403"));
 }
 
-TEST_F(Http, ANodeOfThisMachineAnswersToItsOwnNamesOnly) {
+TEST_F(Http, ANodeWithoutAPasswordAnswersOnlyToItsOwnNames) {
   const auto status = [this](const Bytes& host) {
     node_.send("GET /v1/kv/k HTTP/1.1\r\n" + host + "\r\n");
     return node_.take().substr(9, 3);
   };
   options_.origins = {"https://good.example:8443"};
-  EXPECT_EQ(status("Host: evil.example\r\n"), "404");
-  options_.loopback = true;
+  options_.own_names = {"Box"};
   options_.machines.push_back({NodeId(3), "node2.example", 9001});
   for (const auto* host : {"localhost", "localhost:9001", "kv.localhost:9001", "127.0.0.1:9001",
                            "[::1]:9001", "good.example", "good.example:9001", "LocalHost:9001",
-                           "localhost.:9001", "Good.Example", "node2.example"}) {
+                           "localhost.:9001", "Good.Example", "node2.example", "box:9001", ""}) {
     EXPECT_EQ(status("Host: " + Bytes(host) + "\r\n"), "404") << host;
   }
-  EXPECT_EQ(status(""), "404");
   for (const auto* host : {"evil.example", "evil.example:9001", "localhost.evil.example",
                            "127.0.0.1.evil.example", "notlocalhost", "example"}) {
     EXPECT_EQ(status("Host: " + Bytes(host) + "\r\n"), "421") << host;
@@ -543,7 +548,8 @@ TEST_F(Http, ACodingThatIsNotUnderstoodEndsTheConnection) {
                              "gzip\r\nTransfer-Encoding: chunked"}) {
     TestClient other([this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
                      [this](const Request& request, ReplyWriter& reply) { rows_(request, reply); });
-    other.send("PUT /v1/kv/k HTTP/1.1\r\nTransfer-Encoding: " + Bytes(coding) + "\r\n\r\n" + next);
+    other.send("PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: " + Bytes(coding) +
+               "\r\n\r\n" + next);
     EXPECT_THAT(other.take(), StartsWith("HTTP/1.1 400 ")) << coding;
     EXPECT_TRUE(other.finished()) << coding;
   }
@@ -551,7 +557,8 @@ TEST_F(Http, ACodingThatIsNotUnderstoodEndsTheConnection) {
 }
 
 TEST_F(Http, AChunkedBodysFramingIsBounded) {
-  const Bytes head = "PUT /v1/kv/k HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
+  const Bytes head =
+      "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
   for (const auto* begin : {"1;", "0\r\nX: ", "0;"}) {
     TestClient other([this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
                      [this](const Request& request, ReplyWriter& reply) { rows_(request, reply); });
@@ -566,7 +573,8 @@ TEST_F(Http, AChunkedBodysFramingIsBounded) {
 
 TEST_F(Http, WhatComesBehindTheBodyAsksNothing) {
   node_.send(
-      "PUT /v1/kv/k HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nv\r\n0\r\n"
+      "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: "
+      "chunked\r\n\r\n1\r\nv\r\n0\r\n"
       "Kvorum-Level: one\r\nKvorum-Keyspace: fast\r\nIf-Match: *\r\n\r\n");
   EXPECT_THAT(node_.asked(), ElementsAre(ElementsAre("KV.RECEIPT", "SET", "k", "v")));
 }
@@ -678,7 +686,8 @@ TEST_F(Http, TheOlderWritesIgnoreNoConditionAndNoContext) {
 TEST_F(Http, AWordIsToldBehindTheResponseBeforeIt) {
   node_.hold();
   node_.send(request("GET /v1/kv/k") +
-             "PUT /v1/kv/k HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n");
+             "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: "
+             "1\r\n\r\n");
   EXPECT_EQ(node_.take(), "");
   node_.release();
   EXPECT_THAT(node_.take(), AllOf(StartsWith("HTTP/1.1 404"), EndsWith("100 Continue\r\n\r\n")));
@@ -726,7 +735,7 @@ TEST_F(Http, APartOfAValueIsRefused) {
 }
 
 TEST_F(Http, TwoHostsAreRefused) {
-  for (const auto* other : {"Host: x\r\n", "host:\r\n"}) {
+  for (const auto* other : {"Host: localhost\r\n", "host:\r\n"}) {
     TestClient client(
         [this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
         [this](const Request& request, ReplyWriter& reply) { rows_(request, reply); });

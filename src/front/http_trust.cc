@@ -37,6 +37,8 @@ bool is_known_host(const HttpOptions& options, ByteView host) {
   const auto name = host_name(host);
   const auto has_name = [&](const Machine& node) { return host_name(node.host) == name; };
   return name == "localhost" || name.ends_with(".localhost") ||
+         std::ranges::any_of(options.own_names,
+                             [&](ByteView own) { return host_name(own) == name; }) ||
          std::ranges::any_of(options.machines, has_name) ||
          std::ranges::any_of(announced_machines(options), has_name) ||
          std::ranges::any_of(options.origins, [&](ByteView origin) {

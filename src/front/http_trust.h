@@ -8,7 +8,8 @@
 namespace kvorum::front {
 
 // Whether a request with this Host (RFC 9110, 7.2) cannot be the result of DNS rebinding. That is
-// true of addresses, localhost, and the hosts of the cluster and of the allowed origins.
+// true of addresses, localhost, the node's own names, and the hosts of the cluster and of the
+// allowed origins.
 bool is_trusted_host(const HttpOptions& options, ByteView host);
 
 // Whether the request comes from a page that this node has served itself, under a trusted name.

@@ -56,7 +56,7 @@ class IsolatedNode(LevelTest):
             paths = json.load(file)["paths"]
         self.assertLessEqual(ABOUT_THE_NODE | {ONE_REPLICA}, set(paths))
         for path in sorted(set(paths) - ABOUT_THE_NODE):
-            for method in sorted(set(paths[path]) - {"parameters"}):
+            for method in sorted(set(paths[path]) - {"parameters", "head"}):
                 for key in ("old", "new"):
                     body = None
                     if "requestBody" in paths[path][method]:

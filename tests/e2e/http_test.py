@@ -8,12 +8,14 @@ import re
 import socket
 import threading
 import unittest
+import urllib.parse
 
 from harness import ClusterTest, wait_for
 
 import jsonschema  # where the harness told Python to look, too
 
 OPENAPI = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "openapi.json")
+ROUTER = os.path.join(os.path.dirname(__file__), "..", "..", "src", "front", "http_router.cc")
 
 
 class Answer:
@@ -135,8 +137,10 @@ class Ordered(HttpTest):
                 self.assertEqual((put.status, *stored), (204, "new", expiry), (name, key))
         for query in ("keep_ttl=yes", "keep_ttl=true&ttl_ms=5"):
             self.assertEqual(self.ask(1, "PUT", f"/v1/kv/k?{query}", b"v").status, 400)
-        sock = self.raw(1, b"PUT /v1/kv/k?keep_ttl=true HTTP/1.1\r\nContent-Length: 4\r\n\r\nlast"
-                           b"GET /v1/kv/k HTTP/1.1\r\nConnection: close\r\n\r\n")
+        sock = self.raw(1, b"PUT /v1/kv/k?keep_ttl=true HTTP/1.1\r\nHost: localhost\r\n"
+                           b"Content-Length: 4\r\n\r\nlast"
+                           b"GET /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n"
+                           b"Connection: close\r\n\r\n")
         self.assertTrue(self.read_to_end(sock).endswith(b"\r\n\r\nlast"))
 
     def test_the_older_routes_take_forms(self):
@@ -213,7 +217,7 @@ class Ordered(HttpTest):
 
     def test_no_requests_and_half_requests_hold_nobody_up(self):
         bomb = b"GET / HTTP/1.1\r\n" + b"".join(b"X-%d: y\r\n" % i for i in range(20000))
-        huge = b"PUT /v1/kv/k HTTP/1.1\r\nContent-Length: 999999999\r\n\r\n"
+        huge = b"PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 999999999\r\n\r\n"
         hello = b"\x16\x03\x01\x02\x00\x01\x00\r\n\r\n"  # of a client that expects TLS
         for data, status in ((hello, b"400"), (bomb, b"431"), (huge, b"413")):
             sock = self.raw(1)
@@ -224,7 +228,8 @@ class Ordered(HttpTest):
                 self.assertIs(data, bomb)  # the server has closed before it read all of it
                 continue
             self.assertTrue(answer.startswith(b"HTTP/1.1 " + status), answer[:200])
-        half = [self.raw(1, b"PUT /v1/kv/half HTTP/1.1\r\nContent-Length: 10\r\n\r\nabc")
+        half = [self.raw(1, b"PUT /v1/kv/half HTTP/1.1\r\nHost: localhost\r\n"
+                            b"Content-Length: 10\r\n\r\nabc")
                 for _ in range(50)]
         silent = [self.raw(1) for _ in range(50)]
         self.assertEqual(self.ask(1, "PUT", "/v1/kv/k", b"v").status, 204)
@@ -236,9 +241,12 @@ class Ordered(HttpTest):
         self.assertEqual(len(self.ask(2, "GET", "/v1/kv?prefix=").json()["items"]), 2)
 
     def test_pipelined_requests_are_answered_in_their_order(self):
-        requests = b"".join(b"PUT /v1/kv/p HTTP/1.1\r\nContent-Length: 2\r\n\r\n%02d"
-                            b"GET /v1/kv/p HTTP/1.1\r\n\r\n" % i for i in range(50))
-        sock = self.raw(2, requests + b"GET /v1/kv?prefix=p HTTP/1.1\r\nConnection: close\r\n\r\n")
+        requests = b"".join(b"PUT /v1/kv/p HTTP/1.1\r\nHost: localhost\r\n"
+                            b"Content-Length: 2\r\n\r\n%02d"
+                            b"GET /v1/kv/p HTTP/1.1\r\nHost: localhost\r\n\r\n" % i
+                            for i in range(50))
+        sock = self.raw(2, requests + b"GET /v1/kv?prefix=p HTTP/1.1\r\nHost: localhost\r\n"
+                                      b"Connection: close\r\n\r\n")
         answer = self.read_to_end(sock)
         statuses = re.findall(rb"HTTP/1.1 (\d+) ", answer)
         self.assertEqual(statuses, 50 * [b"204", b"200"] + [b"200"])
@@ -367,6 +375,43 @@ class Cross(HttpTest):
                           .headers["Access-Control-Allow-Origin"])
 
 
+class ForeignHost(HttpTest):
+    """A page whose name resolves to the node (DNS rebinding) sends that name as Host."""
+    nodes = 1
+    extra = ("--http-origin", "http://proxy.example")
+
+    def statuses(self, path, *requests):
+        """For each (host, login), on one connection."""
+        port = self.cluster.port(1) + 2000
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=20)
+        self.addCleanup(connection.close)
+        found = []
+        for host, login in requests:
+            headers = {"Host": host} | ({"Authorization": "Bearer " + login} if login else {})
+            connection.request("GET", path, headers=headers)
+            found.append(Answer(connection.getresponse()).status)
+        return found
+
+    def test_it_needs_a_real_login(self):
+        self.cluster.ask(1, "SET", "k", "v")
+        self.cluster.ask(1, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+        for host in ("10.1.2.3:80", "[fd00::1]", "proxy.example", socket.gethostname()):
+            self.assertEqual(self.statuses("/v1/kv/k", (host, None)), [200], host)
+        for path in ("/v1/kv/k", "/v1/kv", "/metrics", "/", "/console"):
+            self.assertEqual(self.statuses(path, ("a.example", None), ("localhost", "any"),
+                                           ("a.example", "any"), ("a.example", "default:any"),
+                                           ("a.example", "app:secret"), ("a.example", None)),
+                             [421, 200, 421, 421, 200, 421], path)
+        for path in ("/healthz", "/readyz", "/readyz/reads", "/readyz/writes"):
+            self.assertEqual(self.statuses(path, ("a.example", None)), [200], path)
+
+        self.cluster.ask(1, "ACL", "SETUSER", "default", ">word")
+        logins = (None, "word", "word", "wrong", "default:word", None)
+        self.assertEqual(self.statuses("/v1/kv/k", *(("a.example", one) for one in logins)),
+                         [401, 200, 200, 401, 200, 401])
+        self.assertEqual(self.statuses("/console", ("a.example", None)), [200])
+
+
 class Contract(HttpTest):
     """docs/openapi.json against the server."""
 
@@ -379,7 +424,8 @@ class Contract(HttpTest):
         while "$ref" in part:
             at = self.api
             for name in part["$ref"].split("/")[1:]:
-                at = at[name]
+                name = urllib.parse.unquote(name).replace("~1", "/")
+                at = at[int(name) if isinstance(at, list) else name]
             part = at
         return part
 
@@ -395,8 +441,11 @@ class Contract(HttpTest):
 
     def check(self, answer, operation):
         where = f"{operation['summary']}: {answer.status} {answer.body[:200]}"
-        self.assertIn(str(answer.status), operation["responses"], where)
-        described = self.resolve(operation["responses"][str(answer.status)])
+        status = str(answer.status)
+        if status not in operation["responses"] and answer.status >= 400:
+            status = "default"
+        self.assertIn(status, operation["responses"], where)
+        described = self.resolve(operation["responses"][status])
         for name in described.get("headers", {}):
             self.assertIn(name, answer.headers, where)
         if "content" not in described:
@@ -422,7 +471,9 @@ class Contract(HttpTest):
             url = path.replace("{key}", "a")
             required = [one for one in parameters if one["in"] == "query" and one.get("required")]
             url += "?" + "".join(f"{one['name']}={one['example']}&" for one in required)
-            self.check(self.ask(1, method, url, body), operation)
+            answer = self.ask(1, method, url, body)
+            self.assertIn(str(answer.status), operation["responses"], url)
+            self.check(answer, operation)
             for one in parameters:
                 if "example" not in one or one["in"] == "path" or one in required:
                     continue
@@ -435,7 +486,45 @@ class Contract(HttpTest):
             unknown = self.ask(1, method, f"{url}nobody=knows", body)
             if not re.match("/($|console|metrics|v1/status|healthz|readyz)", path):
                 self.assertEqual(unknown.status, 400, url)
+            self.check(unknown, operation)
+            refused = self.ask(1, method, url, body, {"Authorization": "Bearer"})
+            self.assertEqual(refused.status, 401, url)
+            self.check(refused, operation)
         self.assertLessEqual({200, 204}, statuses)
+
+    def test_the_file_has_the_routes_of_the_server(self):
+        with open(ROUTER, encoding="utf-8") as file:
+            served = set(re.findall(r'\{"(/[^"]*)", \{Method', file.read()))
+        self.assertEqual({path.replace("{key}", "") for path in self.api["paths"]},
+                         served - {"/console/"})
+        for schema in self.api["components"]["schemas"].values():
+            jsonschema.Draft202012Validator.check_schema(schema)
+
+    def test_every_get_has_a_head(self):
+        for path, item in self.api["paths"].items():
+            self.assertEqual("head" in item, "get" in item, path)
+            if "get" in item:
+                get, head = ([self.resolve(one) for one in item[method].get("parameters", [])]
+                             for method in ("get", "head"))
+                self.assertEqual(head, get, path)
+                url = path.replace("{key}", "a")
+                self.assertEqual(self.ask(1, "HEAD", url).status, self.ask(1, "GET", url).status)
+
+    def test_every_read_of_every_type_answers_as_described(self):
+        keys = []
+        for suffix, text in (("", b"a"), ("%FF", b"\xff")):
+            for name, *rest in (("SET", text, "EX", 999), ("HSET", text, text), ("RPUSH", text),
+                                ("SADD", text), ("ZADD", "inf", text), ("XADD", "*", text, text)):
+                keys.append(name + suffix)
+                self.cluster.ask(1, name, urllib.parse.unquote_to_bytes(keys[-1]), *rest)
+        reads = [(path, path.replace("{key}", key) if "{key}" in path else f"{path}?key={key}")
+                 for path in ("/v1/kv/{key}", "/v1/replicas/{key}", "/get", "/get-prefix")
+                 for key in keys]
+        for path, url in reads + [(path, path) for path in ("/v1/kv", "/v1/keys")]:
+            with self.subTest(url):
+                answer = self.ask(1, "GET", url)
+                self.assertEqual(answer.status, 200)
+                self.check(answer, self.api["paths"][path]["get"])
 
     def test_collections_are_json(self):
         get = self.api["paths"]["/v1/kv/{key}"]["get"]

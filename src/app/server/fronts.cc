@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/asio/ip/address.hpp>
+#include <boost/asio/ip/host_name.hpp>
 #include <cerrno>
 #include <chrono>
 #include <memory>
@@ -45,7 +46,7 @@ net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
   options->value_bytes = config.max_value_bytes;
   options->list_bytes = std::max(options->list_bytes, 2 * config.max_value_bytes);
   options->limits.body_bytes = config.max_value_bytes + kRoomBesideValue;
-  options->loopback = is_loopback(bind);
+  options->own_names = {self.host, bind, boost::asio::ip::host_name()};
   options->faults = web.faults;
   options->announced = web.announced;
   options->date = [date = std::make_shared<DateField>()] { return date->now(); };
