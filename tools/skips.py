@@ -14,7 +14,8 @@ NO_REASON = "no reason was given"
 # The test has probed the machine for something that no package can provide.
 MACHINE_LIMITS = ("IPv6", "user namespaces", "to mount")
 # Another group of `./dev test` runs the case.
-RUNS_ELSEWHERE = ("needs the mutants build", "too slow with a sanitizer", "it needs all its seeds")
+RUNS_ELSEWHERE = ("needs the mutants build", "too slow with a sanitizer", "it needs all its seeds",
+                  "a sanitizer cannot start")
 ONLY_ON_DEBIAN_12 = ("Redis 7.0", "clang-format 14", "prometheus is not installed")
 NEWER_SERVERS = ("needs Redis 8.8", "needs Valkey 9.1", "needs Celery 5.6")
 

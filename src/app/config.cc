@@ -16,11 +16,11 @@
 #include "app/draw.h"
 #include "app/endpoint.h"
 #include "app/files.h"
+#include "app/toml_text.h"
 #include "base/address.h"
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/units.h"
-#include "base/utf8.h"
 #include "model/level_table.h"
 
 namespace kvorum::app {
@@ -308,9 +308,6 @@ std::string explain(std::string_view line, const std::string& what) {
   const auto code = line.substr(0, line.find('#'));  // without its comment
   const auto equals = std::min(code.find('='), code.size());
   const auto value = without_blanks(code.substr(equals).substr(equals < code.size() ? 1 : 0));
-  if (!is_utf8(line)) {
-    return "not UTF-8: save the file as UTF-8";
-  }
   if (line.starts_with("requirepass")) {
     return "a string needs quotes";  // and a password is not for the screen
   }
@@ -354,6 +351,9 @@ bool is_hashed_password(const std::string& text) {
 
 Result<ClusterConfig> parse_config(const std::string& text, const std::string& file_name,
                                    const Environment& environment, bool bootstraps) {
+  if (const auto checked = check_toml_text(text, file_name); !checked) {
+    return tl::unexpected(checked.error());
+  }
   ClusterConfig config;
   try {
     std::istringstream stream(text);
@@ -374,7 +374,7 @@ Result<ClusterConfig> parse_config(const std::string& text, const std::string& f
 
 Result<ClusterConfig> load_config(const std::string& path, const Environment& environment,
                                   bool bootstraps) {
-  const auto text = read_file(path);
+  const auto text = read_file(path, kMaxConfigBytes);
   auto config = text ? parse_config(*text, path, environment, bootstraps)
                      : fail(ErrorCode::kConfig, "{}", text.error().detail);
   if (!config) {

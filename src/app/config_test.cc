@@ -216,7 +216,8 @@ TEST(Config, ErrorsNameLineAndKey) {
        "c.toml:4: each node must begin with [[node]]"},
       {with("[[node]]", "level = linearizable\n[[node]]"),
        "c.toml:2: a string needs quotes: level = \"linearizable\""},
-      {with("[[node]]", "level = Zo\xeb\n[[node]]"), "c.toml:2: not UTF-8: save the file as UTF-8"},
+      {with("[[node]]", "level =\xc2\xa0\"eventual\"\n[[node]]"),
+       "c.toml:2: the character U+00A0 is outside a string: use ASCII spaces and quotation marks"},
   };
   for (const auto& [text, error] : cases) {
     EXPECT_EQ(error_of(text), error);

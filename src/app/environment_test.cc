@@ -105,12 +105,13 @@ TEST(EnvironmentVariables, AnErrorNamesTheVariableAndTheCause) {
 }
 
 TEST_F(EnvironmentFiles, APasswordFileMayBeSavedByAnyEditor) {
-  for (const auto& text : Entries{"p w", "p w\n", "p w\r\n", "p w\n\n", "\xef\xbb\xbfp w\r\n",
-                                  std::string("\xff\xfep\0 \0w\0\r\0\n\0", 12)}) {
+  for (const auto& text : Entries{"p w", "p w\n", "p w\r\n", "p w\n\n", "\xef\xbb\xbfp w\r\n"}) {
     const auto config = configure({"KVORUM_REQUIREPASS_FILE=" + file("password", text)});
     ASSERT_TRUE(config) << config.error().detail;
     EXPECT_EQ(config->password, access::hash_password("p w"));
   }
+  const auto utf16 = file("password", std::string("p\0w\0\n\0", 6));
+  EXPECT_NE(refusal({"KVORUM_REQUIREPASS_FILE=" + utf16}).find("not UTF-8"), std::string::npos);
   const auto empty = file("password", "\n");
   EXPECT_EQ(refusal({"KVORUM_REQUIREPASS_FILE=" + empty}),
             "KVORUM_REQUIREPASS_FILE: " + empty + ": its first line is empty");

@@ -7,7 +7,6 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
-#include <iterator>
 
 #include "base/text_in.h"
 
@@ -60,14 +59,14 @@ Result<void> replace_file(const std::filesystem::path& path, const std::string& 
                            ::stat(path.c_str(), &old) == 0 ? old.st_mode & ACCESSPERMS : 0644);
 }
 
-Result<std::string> read_file(const std::filesystem::path& path) {
+Result<std::string> read_file(const std::filesystem::path& path, std::size_t max_bytes) {
   std::ifstream file(path, std::ios::binary);
   std::error_code ignored;
   if (!file || std::filesystem::is_directory(path, ignored)) {
     return fail(ErrorCode::kIo, "{}: {}", path.string(),
                 file ? "it is a directory" : std::strerror(errno));
   }
-  auto text = text_in(std::string(std::istreambuf_iterator<char>(file), {}));
+  auto text = read_text(file, max_bytes);
   if (!text) {
     return fail(ErrorCode::kConfig, "{}: {}", path.string(), text.error().detail);
   }

@@ -14,7 +14,14 @@ Result<void> write_file(const std::filesystem::path& path, const std::string& te
 Result<void> write_secret(const std::filesystem::path& path, const std::string& text);
 // Whole or not at all, also after a crash: a new file, synced, takes the old one's place.
 Result<void> replace_file(const std::filesystem::path& path, const std::string& text);
-// As text_in() has it; kConfig for what is no text.
-Result<std::string> read_file(const std::filesystem::path& path);
+
+// The size limits of text files (docs/reference/resource-limits.md, Input files).
+inline constexpr std::size_t kMaxTextBytes = std::size_t{1} << 20;
+inline constexpr std::size_t kMaxConfigBytes = std::size_t{256} << 10;
+inline constexpr std::size_t kMaxScenarioBytes = std::size_t{16} << 20;
+
+// As text_in() has it; kConfig for what is no text, or is too large.
+Result<std::string> read_file(const std::filesystem::path& path,
+                              std::size_t max_bytes = kMaxTextBytes);
 
 }  // namespace kvorum::app

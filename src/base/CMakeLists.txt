@@ -1,6 +1,8 @@
 find_library(BOOST_CONTEXT_LIBRARY libboost_context.a REQUIRED)
+find_path(UTFCPP_INCLUDE_DIR utf8.h PATH_SUFFIXES utf8cpp REQUIRED)
 kvorum_library(base
   LIBS fmt xxhash OpenSSL::Crypto ${BOOST_CONTEXT_LIBRARY})
+target_include_directories(kvorum_base SYSTEM PRIVATE ${UTFCPP_INCLUDE_DIR})
 set_source_files_properties(checksum_joined.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # On x86-64, the library can choose the processor's widest vector instructions at run time.

@@ -1,14 +1,22 @@
-// Text as people save and send it: one way in for histories, scenarios, settings, scripts.
+// The one text format of all input: UTF-8, with or without a byte order mark, whose lines end in
+// LF or CR LF.
 #pragma once
+
+#include <cstddef>
+#include <iosfwd>
 
 #include "base/bytes.h"
 #include "base/error.h"
 
 namespace kvorum {
 
-// The text without a byte-order mark, from UTF-16 in UTF-8, its lines ended by LF or CR LF (in a
-// text without LF each CR becomes one). Bytes that are no UTF-8 stay as they are.
-// Errors (kSyntax) say what it is instead: packed, UTF-32, broken UTF-16. They name no file.
+// The length of the longest prefix that is UTF-8 and has no NUL. UTF-16 and archives have NULs.
+std::size_t text_prefix_bytes(ByteView bytes);
+
+// The text without its byte order mark. Errors (kSyntax) name no file.
 Result<Bytes> text_in(Bytes bytes);
+
+// text_in() of the rest of a stream. Reads little more than `max_bytes` of a longer one (kTooLong).
+Result<Bytes> read_text(std::istream& in, std::size_t max_bytes);
 
 }  // namespace kvorum

@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
-#include <sstream>
 
 #include "base/text_in.h"
 
@@ -25,10 +24,12 @@ Result<Bytes> read_password_file(const std::string& variable, const std::string&
   if (!file) {
     return fail(ErrorCode::kConfig, "{}: {}: {}", variable, path, std::strerror(errno));
   }
-  std::ostringstream content;
-  content << file.rdbuf();
-  const auto text = text_in(content.str()).value_or(content.str());
-  auto line = text.substr(0, text.find('\n'));
+  constexpr std::size_t kMaxPasswordFileBytes = std::size_t{1} << 20;
+  const auto text = read_text(file, kMaxPasswordFileBytes);
+  if (!text) {
+    return fail(ErrorCode::kConfig, "{}: {}: {}", variable, path, text.error().detail);
+  }
+  auto line = text->substr(0, text->find('\n'));
   if (line.ends_with('\r')) {
     line.pop_back();
   }

@@ -161,7 +161,7 @@ Result<JsonMembers> parse_older_body(HttpRequest& request) {
                 "application/x-www-form-urlencoded");
   }
   if (!text) {
-    return fail(ErrorCode::kGeneric, "the body is not text: {}", text.error().detail);
+    return fail(ErrorCode::kGeneric, "the body: {}", text.error().detail);
   }
   return fail(ErrorCode::kGeneric,
               "the body must be a JSON object with at most {} elements, nested at most {} deep, or "

@@ -167,10 +167,10 @@ class Forms(Check):
         self.assertIn("different workloads", self.check("-m", "set,bank", path, code=2).stderr)
 
     def test_packed(self):
-        for name, pack in (("xz", lzma), ("bzip2", bz2)):
+        for pack in (lzma, bz2):
             done = self.check(self.write("h", pack.compress(STALE.encode())), code=2)
-            self.assertIn(f"h: compressed with {name}: decompress it first", done.stderr)
-        self.check(self.write("h.gz.gz", gzip.compress(gzip.compress(STALE.encode()))), code=1)
+            self.assertIn("unpack it if it is an archive", done.stderr)
+        self.check(self.write("h.gz", gzip.compress(STALE.encode())), code=1)
 
     def test_saved_by_other_programs(self):
         rows = ("client,op,key,ms,kind,value\n0,put,colour,0,req,10\n0,put,colour,4,resp,\n"
@@ -183,8 +183,8 @@ class Forms(Check):
         log = "".join(f"2024-12-18 01:01:09,222{{GMT}}\tINFO\t[jepsen worker] jepsen.util: {line}\n"
                       for line in events.splitlines())
         for text in (STALE, rows, rows.replace(",", ";"), rows.replace(",", "\t"), events, log):
-            for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"):
-                for end in ("\n", "\r\n", "\r"):
+            for encoding in ("utf-8", "utf-8-sig"):
+                for end in ("\n", "\r\n"):
                     path = self.write("saved", text.replace("\n", end).encode(encoding))
                     with self.subTest(encoding=encoding, end=end, text=text):
                         self.assertIn("violation ops=3", self.check(path, code=1).stdout)
@@ -309,7 +309,6 @@ class BadInput(Check):
                 (operation(0, "swap", "x", "1", 0, 1), "unknown operation 'swap'"),
                 ('{"op":"get"}', "the field 'client' is missing"),
                 ("{", "not JSON"),
-                (b'{"a":"\xff"}', "not JSON"),
                 ("hello", "not a history")]:
             path = self.write("bad", text)
             self.assertIn(f"{path}:1: ", self.one_line(path))
@@ -375,7 +374,8 @@ class Positions(Check):
     def test_other_forms_of_the_file(self):
         expected = self.report(self.path)
         text = "".join(self.lines)
-        for form in (gzip.compress(text.encode()), text.replace("\n", "\r\n\r\n").encode("utf-16"),
+        for form in (gzip.compress(text.encode()),
+                     text.replace("\n", "\r\n\r\n").encode("utf-8-sig"),
                      json.dumps(list(map(json.loads, self.lines)), indent=2, sort_keys=True),
                      self.lines[0] + "".join(reversed(self.lines[1:]))):
             self.assertEqual(self.report(self.write("form", form)), expected)

@@ -383,7 +383,7 @@ class Users(CompleteTest):
         self.import_acl(0, "default is not copied", restricted)
 
     def test_an_acl_file_may_mix_line_endings(self) -> None:
-        self.import_acl(0, "Imported 3 users", "# users\ruser shop\r\nuser watch\nuser odd\r")
+        self.import_acl(0, "Imported 3 users", "# users\nuser shop\r\nuser watch\nuser odd\r")
 
     def test_a_malformed_acl_file_changes_nothing(self):
         self.file.write_bytes(rdb_file(key("k")))

@@ -102,7 +102,7 @@ class CompressedFiles(ImportTest):
         packed = gzip.compress(plain)
         for content, text in ((packed[:-3], "the gzip data is truncated"),
                               (packed[:-8] + bytes(8), "the gzip data is damaged"),
-                              (lzma.compress(plain), "unpack this xz file first")):
+                              (lzma.compress(plain), "unpack it if it is an archive")):
             self.file.write_bytes(content)
             self.expect_nothing_written(1, text, self.file)
         for content in (packed, gzip.compress(packed),

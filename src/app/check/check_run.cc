@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -11,6 +12,7 @@
 #include "app/check/check.h"
 #include "app/check/run_logs.h"
 #include "app/cli/shell_line.h"
+#include "app/memory_guard.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
 #include "base/units.h"
@@ -237,6 +239,7 @@ class Judgement {
 
 int check_files(const CheckOptions& options, const std::vector<std::string>& files,
                 const std::string& quoted_files) {
+  const MemoryGuard guard(fmt::to_string(fmt::join(files, " ")));
   auto load = options.load;
   if (!logs_of_same_run(files.front()).empty()) {
     const auto initial = initial_values_of_run(files.front());
@@ -256,6 +259,7 @@ int check_files(const CheckOptions& options, const std::vector<std::string>& fil
 }
 
 int check_audit_file(const std::string& file, bool json) {
+  const MemoryGuard guard(file);
   std::optional<ProgressLine> progress;
   if (file != "-") {
     progress.emplace("checking " + printable(file));

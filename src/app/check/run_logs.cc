@@ -1,6 +1,7 @@
 #include "app/check/run_logs.h"
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <optional>
@@ -23,9 +24,9 @@ std::optional<std::string> session_of_log(const std::filesystem::path& path) {
     return std::nullopt;
   }
   std::ifstream in(path);
-  std::string session;
-  std::getline(in, session, ',');
-  return in.is_open() ? std::optional(session) : std::nullopt;
+  std::array<char, 256> session{};
+  in.get(session.data(), session.size(), ',');
+  return in.is_open() ? std::optional<std::string>(session.data()) : std::nullopt;
 }
 
 }  // namespace

@@ -16,7 +16,6 @@
 #include "app/cli/cli_session.h"
 #include "app/cli/cli_shell.h"
 #include "app/config.h"
-#include "app/files.h"
 #include "app/members/admin.h"
 #include "app/trust.h"
 #include "app/verbs.h"
@@ -84,19 +83,15 @@ Result<void> find_nodes(ClusterAddress& address, CliOptions& options) {
   return {};
 }
 
-// A file is read as a whole, in whatever encoding; of a pipe each line is run as it comes.
 int run_file(CliSession& session, const std::string& path) {
-  std::error_code ignored;
-  const bool pipe = std::filesystem::is_fifo(path, ignored);
-  auto text = pipe ? Result<std::string>() : read_file(path);
-  if (!text) {
-    return complain(kBadInput, text.error().detail);
+  if (std::error_code ignored; std::filesystem::is_directory(path, ignored)) {
+    return complain(kBadInput, path + ": it is a directory");
   }
-  auto* in = pipe ? std::fopen(path.c_str(), "r") : ::fmemopen(text->data(), text->size(), "r");
+  auto* in = std::fopen(path.c_str(), "r");
   if (in == nullptr) {
     return complain(kBadInput, fmt::format("{}: {}", path, std::strerror(errno)));
   }
-  const int exit_code = session.run_script(in);
+  const int exit_code = session.run_script(in, path);
   std::fclose(in);
   return exit_code;
 }
@@ -111,7 +106,8 @@ int run_commands(CliSession& session, const CliFlags& flags,
   if (!flags.file.empty()) {
     return run_file(session, flags.file);
   }
-  return ::isatty(STDIN_FILENO) == 1 ? run_shell(session) : session.run_script(stdin);
+  return ::isatty(STDIN_FILENO) == 1 ? run_shell(session)
+                                     : session.run_script(stdin, "standard input");
 }
 
 int run_cli(CliFlags& flags, const std::vector<std::string>& command) {

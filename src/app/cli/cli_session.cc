@@ -9,6 +9,7 @@
 
 #include "app/cli/cli_words.h"
 #include "app/cli/policy_hints.h"
+#include "app/cli/script_lines.h"
 #include "app/cli/shell_delete.h"
 #include "app/cli/shell_maps.h"
 #include "app/cli/shell_replies.h"
@@ -16,7 +17,6 @@
 #include "app/verbs.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
-#include "base/text_in.h"
 #include "client/error_reply.h"
 #include "wire/inline_args.h"
 
@@ -275,38 +275,16 @@ LineResult CliSession::tell_failure(const Error& error, const std::string& where
   return has_no_node ? LineResult::kNoNode : LineResult::kFailed;
 }
 
-int CliSession::run_script(std::FILE* in) {
+int CliSession::run_script(std::FILE* in, const std::string& name) {
   int exit_code = kOk;
-  std::size_t number = 0;
-  char* line = nullptr;
-  std::size_t capacity = 0;
-  for (bool goes_on = true; goes_on;) {
-    const auto size = ::getline(&line, &capacity, in);
-    if (size < 0) {
-      break;
-    }
-    Bytes text(line, static_cast<std::size_t>(size));
-    if (number == 0) {  // it tells how the text was saved; CRs alone make all of it one line
-      auto first = text_in(std::move(text));
-      if (!first) {
-        exit_code = complain(kBadInput, first.error().detail);
-        break;
-      }
-      text = std::move(*first);
-    }
-    for (std::size_t at = 0; at < text.size() && goes_on;) {
-      const auto end = std::min(text.find('\n', at), text.size());
-      const auto result =
-          run_line(ByteView(text).substr(at, end - at), fmt::format("line {}: ", ++number));
-      std::fflush(out_);  // a program at the other end of a pipe may wait for it
-      const bool no_node = result == LineResult::kNoNode;
-      exit_code = no_node || result == LineResult::kFailed ? kFailed : exit_code;
-      goes_on = !no_node && result != LineResult::kLeave;
-      at = end + 1;
-    }
-  }
-  std::free(line);
-  return exit_code;
+  const auto read = for_each_script_line(in, name, [&](ByteView line, std::size_t number) {
+    const auto result = run_line(line, fmt::format("line {}: ", number));
+    std::fflush(out_);  // a program at the other end of a pipe may wait for it
+    const bool no_node = result == LineResult::kNoNode;
+    exit_code = no_node || result == LineResult::kFailed ? kFailed : exit_code;
+    return !no_node && result != LineResult::kLeave;
+  });
+  return read ? exit_code : complain(kBadInput, read.error().detail);
 }
 
 bool CliSession::connect() {

@@ -56,7 +56,7 @@ class CliSession {
   LineResult run_command(std::span<const ByteView> args, const std::string& where);
 
   // Lines from a file until it ends or no node answers; exit code.
-  int run_script(std::FILE* in);
+  int run_script(std::FILE* in, const std::string& name);
 
   // Connects, so that the prompt can say where to; false, with a line on stderr, if no node
   // answers.

@@ -43,10 +43,19 @@ std::string history_path() {
   return home == nullptr || *home == '\0' ? std::string() : std::string(home) + "/.kvorum_history";
 }
 
+// In the C locale, libedit drops every byte above 127. That locale also applies if none is set, or
+// if the one that is set is not installed.
+void choose_locale() {
+  const char* const locale = std::setlocale(LC_CTYPE, "");
+  if (locale == nullptr || ByteView(locale) == "C") {
+    std::setlocale(LC_CTYPE, "C.UTF-8");
+  }
+}
+
 }  // namespace
 
 int run_shell(CliSession& session) {
-  std::setlocale(LC_CTYPE, "");
+  choose_locale();
   rl_readline_name = "kvorum";
   static char breaks[] = " ";
   rl_completer_word_break_characters = breaks;

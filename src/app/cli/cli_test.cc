@@ -148,7 +148,7 @@ Output run_script(const std::string& script, bool json) {
   std::rewind(in);
   // Port 1 on the loopback: nobody listens there, and nobody unprivileged can.
   CliSession session({.endpoints = {{"127.0.0.1", 1}}, .json = json}, out, err);
-  const int exit_code = session.run_script(in);
+  const int exit_code = session.run_script(in, "script");
   std::fclose(in);
   return {exit_code, contents(out), contents(err)};
 }

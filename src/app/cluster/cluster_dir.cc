@@ -62,7 +62,7 @@ Result<void> ClusterDir::write_config(const ClusterConfig& config) const {
 }
 
 Result<void> ClusterDir::append_node(const NodeConfig& node) const {
-  return read_file(config_path()).and_then([&](const std::string& text) {
+  return read_file(config_path(), kMaxConfigBytes).and_then([&](const std::string& text) {
     return replace_file(config_path(), text + format_node(node));
   });
 }
@@ -71,7 +71,8 @@ Result<void> ClusterDir::append_node(const NodeConfig& node) const {
 // left.
 Result<void> ClusterDir::erase_nodes(const std::vector<NodeId>& nodes) const {
   auto config = load_config(config_path());
-  auto text = config.and_then([this](const ClusterConfig&) { return read_file(config_path()); });
+  auto text = config.and_then(
+      [this](const ClusterConfig&) { return read_file(config_path(), kMaxConfigBytes); });
   if (!text) {
     return tl::unexpected(text.error());
   }

@@ -11,6 +11,7 @@
 #include "app/import/aof_age.h"
 #include "app/import/aof_reader.h"
 #include "base/parse.h"
+#include "base/text_in.h"
 #include "node/backup/format.h"
 #include "wire/resp.h"
 
@@ -19,7 +20,6 @@ namespace {
 
 using Path = std::filesystem::path;
 
-constexpr ByteView kUtf8Mark = "\xef\xbb\xbf";
 constexpr std::size_t kMaxManifestBytes = std::size_t{1} << 20;
 
 // Its name as Redis wrote it. `gzip -r` appends .gz to each file of a directory.
@@ -41,7 +41,7 @@ std::vector<Path> list_files(const Path& directory) {
 // Redis is still writing it, or macOS has added it.
 bool is_scratch_file(const Path& file) {
   const auto name = file.filename().string();
-  return name.starts_with("temp-") || name.starts_with("._");
+  return name.starts_with("temp-") || name.starts_with("._") || name == ".DS_Store";
 }
 
 // The directory may also be Redis' working directory, which has the append-only directory.
@@ -80,22 +80,6 @@ Result<void> check_is_whole(const std::string& path) {
     }
   }
   return {};
-}
-
-// Empty if it is not a known archive or compression format.
-ByteView container_format(ByteView file) {
-  constexpr std::size_t kTarMagicOffset = 257;
-  constexpr std::pair<ByteView, ByteView> kFormats[] = {{"\xfd\x37zXZ", "xz"},
-                                                        {"\x28\xb5\x2f\xfd", "zstd"},
-                                                        {"BZh", "bzip2"},
-                                                        {"\x04\x22\x4d\x18", "lz4"},
-                                                        {"PK\3\4", "zip"}};
-  for (const auto& [magic, name] : kFormats) {
-    if (file.starts_with(magic)) {
-      return name;
-    }
-  }
-  return file.substr(std::min(kTarMagicOffset, file.size())).starts_with("ustar") ? "tar" : "";
 }
 
 bool begins_with_snapshot(ByteView file) {
@@ -154,16 +138,17 @@ Result<std::vector<Part>> open_listed_files(const Path& manifest, ByteView text,
   return check_manifest_is_current(manifest, *names).map([&parts] { return std::move(parts); });
 }
 
+bool begins_with_data(ByteView file) {
+  return begins_with_snapshot(file) || begins_with_command(file) || node::is_backup(file);
+}
+
 Result<std::vector<Part>> open_single_file(const std::string& path, Snapshot file) {
   const auto bytes = file.bytes();
   const bool has_snapshot = begins_with_snapshot(bytes);
-  if (!has_snapshot && !begins_with_command(bytes) && !node::is_backup(bytes)) {
-    const auto format = container_format(bytes);
+  if (!begins_with_data(bytes)) {
     return fail(ErrorCode::kFormat,
-                "{}: this is not an RDB file, an append-only file or a kvorum backup{}", path,
-                bytes.empty()    ? ": it is empty"
-                : format.empty() ? ""
-                                 : fmt::format(": unpack this {} file first", format));
+                "{}: this is not an RDB file, an append-only file or a kvorum backup: {}", path,
+                bytes.empty() ? "it is empty" : "unpack it if it is an archive");
   }
   return check_is_whole(path).map([&] {
     std::vector<Part> parts;
@@ -173,7 +158,10 @@ Result<std::vector<Part>> open_single_file(const std::string& path, Snapshot fil
 }
 
 Result<std::vector<Part>> open_file(const std::string& path, Console& console) {
-  return Snapshot::open(path, console).and_then([&](Snapshot file) {
+  const auto is_expected = [](ByteView head) {
+    return begins_with_data(head) || head.size() <= kMaxManifestBytes;
+  };
+  return Snapshot::open(path, console, is_expected).and_then([&](Snapshot file) {
     const bool is_manifest =
         original_name(path).ends_with(".manifest") || parse_manifest(file.bytes()).has_value();
     return is_manifest ? open_listed_files(path, file.bytes(), console)
@@ -198,10 +186,12 @@ bool may_hold_data(const Path& entry) {
     return is_named_as_data(entry) || std::ranges::any_of(list_files(entry), is_named_as_data);
   }
   Bytes head(kHeadBytes, '\0');
-  std::ifstream(entry, std::ios::binary).read(head.data(), kHeadBytes);
+  head.resize(static_cast<std::size_t>(
+      std::ifstream(entry, std::ios::binary).read(head.data(), kHeadBytes).gcount()));
+  constexpr std::size_t kCutCharacterBytes = 3;
+  const bool is_binary = text_prefix_bytes(head) + kCutCharacterBytes < head.size();
   return !is_scratch_file(entry) &&
-         (is_named_as_data(entry) || begins_with_snapshot(head) || head.starts_with("\x1f\x8b") ||
-          !container_format(head).empty());
+         (is_named_as_data(entry) || begins_with_snapshot(head) || is_binary);
 }
 
 // The entries of the directory, and the snapshots of Redis' working directory if that is above it.
@@ -302,10 +292,15 @@ Result<std::vector<Part>> open_path(const std::string& path, Console& console) {
 
 // Each line has pairs of a name and a value, which are quoted like an inline command.
 Result<std::vector<std::string>> parse_manifest(ByteView text) {
-  text.remove_prefix(text.starts_with(kUtf8Mark) ? kUtf8Mark.size() : 0);
+  const auto checked = text.size() > kMaxManifestBytes
+                           ? fail(ErrorCode::kTooLong, "larger than the limit of 1 MiB")
+                           : text_in(Bytes(text));
+  if (!checked) {
+    return fail(ErrorCode::kCorrupt, "{}", checked.error().detail);
+  }
   std::vector<std::string> names;
   bool has_base = false;
-  std::istringstream lines{std::string(text.substr(0, kMaxManifestBytes))};
+  std::istringstream lines(*checked);
   std::size_t number = 0;
   for (std::string line; std::getline(lines, line);) {
     ++number;

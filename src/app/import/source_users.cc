@@ -7,6 +7,7 @@
 
 #include "app/sync/replica_link.h"
 #include "base/shown_text.h"
+#include "base/text_in.h"
 #include "base/words.h"
 
 namespace kvorum::app::importer {
@@ -15,7 +16,7 @@ namespace {
 constexpr std::size_t kMaxAclFileBytes = std::size_t{8} << 20;
 
 std::vector<ByteView> split_at_blanks(ByteView line) {
-  constexpr ByteView kBlanks = " \t";
+  constexpr ByteView kBlanks = " \t\r";
   std::vector<ByteView> words;
   for (auto begin = line.find_first_not_of(kBlanks); begin != ByteView::npos;) {
     const auto end = line.find_first_of(kBlanks, begin);
@@ -25,23 +26,15 @@ std::vector<ByteView> split_at_blanks(ByteView line) {
   return words;
 }
 
-// A line ends with LF, CR or CRLF.
 ByteView take_acl_line(ByteView& text) {
-  const auto line = text.substr(0, text.find_first_of("\r\n"));
-  text.remove_prefix(line.size());
-  text.remove_prefix(text.starts_with('\r') ? 1 : 0);
-  text.remove_prefix(text.starts_with('\n') ? 1 : 0);
+  const auto line = text.substr(0, text.find('\n'));
+  text.remove_prefix(std::min(line.size() + 1, text.size()));
   return line;
 }
 
 }  // namespace
 
 Result<std::vector<SourceUser>> parse_acl_lines(ByteView text) {
-  constexpr ByteView kByteOrderMark = "\xef\xbb\xbf";
-  if (text.find('\0') != ByteView::npos) {
-    return fail(ErrorCode::kFormat, "it is not UTF-8 text");
-  }
-  text.remove_prefix(text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
   std::vector<SourceUser> users;
   std::set<ByteView> names;
   for (std::size_t number = 1; !text.empty(); ++number) {
@@ -65,17 +58,13 @@ Result<std::vector<SourceUser>> parse_acl_lines(ByteView text) {
 
 Result<std::vector<SourceUser>> read_acl_file(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
-  Bytes text(kMaxAclFileBytes + 1, '\0');
-  file.read(text.data(), std::ssize(text));
+  file.peek();  // fails for a directory
   if (!file.is_open() || file.bad()) {
     return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
   }
-  text.resize(static_cast<std::size_t>(file.gcount()));
-  if (text.size() > kMaxAclFileBytes) {
-    return fail(ErrorCode::kFormat, "{}: an ACL file may have {} bytes", path, kMaxAclFileBytes);
-  }
-  return parse_acl_lines(text).map_error([&path](const Error& error) {
-    return Error{error.code, fmt::format("{}: {}", path, error.detail)};
+  const auto text = read_text(file, kMaxAclFileBytes);
+  return text.and_then(parse_acl_lines).map_error([&path](const Error& error) {
+    return Error{ErrorCode::kFormat, fmt::format("{}: {}", path, error.detail)};
   });
 }
 

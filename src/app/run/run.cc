@@ -9,6 +9,7 @@
 
 #include "app/endpoint.h"
 #include "app/files.h"
+#include "app/memory_guard.h"
 #include "app/run/run_play.h"
 #include "app/run/target_stage.h"
 #include "app/verbs.h"
@@ -34,7 +35,8 @@ Result<void> read_links(const RunFlags& flags, lab::Scenario& scenario) {
 }
 
 Result<lab::Scenario> load(const RunFlags& flags) {
-  const auto text = read_file(flags.scenario);
+  const MemoryGuard guard(flags.scenario);
+  const auto text = read_file(flags.scenario, kMaxScenarioBytes);
   if (!text) {
     return tl::unexpected(text.error());
   }

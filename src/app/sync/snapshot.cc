@@ -17,19 +17,21 @@ namespace kvorum::app::importer {
 namespace {
 
 constexpr int kMaxGzipLayers = 3;  // a download may compress a compressed file again
+constexpr std::size_t kCopiedBlockBytes = std::size_t{2} << 20;
+constexpr ByteView kGzipSignature = "\x1f\x8b";
 
 tl::unexpected<Error> input_error(const std::string& path) {
   return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
 }
 
 // zlib decompresses gzip data, and passes other data on unchanged.
-Result<void> copy_decompressed(int file, TempFile& copy, const std::string& path,
-                               Console& console) {
+Result<void> copy_decompressed(int file, TempFile& copy, const std::string& path, Console& console,
+                               Snapshot::Filter is_expected) {
   const std::unique_ptr<gzFile_s, int (*)(gzFile)> input(::gzdopen(::dup(file), "rb"), ::gzclose);
   if (!input) {
     return input_error(path);
   }
-  Bytes buffer(rdb::Input::kProgressBytes, '\0');
+  Bytes buffer(kCopiedBlockBytes, '\0');
   for (std::uint64_t total = 0;;) {
     const int count = ::gzread(input.get(), buffer.data(), static_cast<unsigned>(buffer.size()));
     int status = Z_OK;
@@ -45,37 +47,40 @@ Result<void> copy_decompressed(int file, TempFile& copy, const std::string& path
                   status == Z_BUF_ERROR ? "truncated" : "damaged");
     }
     const auto bytes = ByteView(buffer).substr(0, static_cast<std::size_t>(count));
-    if (auto written = copy.append(bytes); !written || bytes.empty()) {
+    const bool is_rejected = total == 0 && is_expected != nullptr &&
+                             !bytes.starts_with(kGzipSignature) && !is_expected(bytes);
+    if (auto written = copy.append(bytes); !written || bytes.empty() || is_rejected) {
       return written;
     }
     console.progress("Reading", total += bytes.size(), 0);
   }
 }
 
-Result<Snapshot> map_decompressed(int file, const std::string& path, int layers, Console& console) {
+Result<Snapshot> map_decompressed(int file, const std::string& path, int layers, Console& console,
+                                  Snapshot::Filter is_expected) {
   struct stat status {};
   if (::fstat(file, &status) == 0 && S_ISREG(status.st_mode)) {
     auto mapped = Snapshot::map(file);
-    if (!mapped || !mapped->bytes().starts_with("\x1f\x8b") || layers == 0) {
+    if (!mapped || !mapped->bytes().starts_with(kGzipSignature) || layers == 0) {
       return mapped;
     }
     ::lseek(file, 0, SEEK_SET);
   }
   return TempFile::create().and_then([&](TempFile copy) {
-    return copy_decompressed(file, copy, path, console).and_then([&] {
-      return map_decompressed(copy.descriptor(), path, layers - 1, console);
+    return copy_decompressed(file, copy, path, console, is_expected).and_then([&] {
+      return map_decompressed(copy.descriptor(), path, layers - 1, console, is_expected);
     });
   });
 }
 
 }  // namespace
 
-Result<Snapshot> Snapshot::open(const std::string& path, Console& console) {
+Result<Snapshot> Snapshot::open(const std::string& path, Console& console, Filter is_expected) {
   const int file = path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) {
     return input_error(path);
   }
-  auto snapshot = map_decompressed(file, path, kMaxGzipLayers, console);
+  auto snapshot = map_decompressed(file, path, kMaxGzipLayers, console, is_expected);
   ::close(file);
   return snapshot;
 }

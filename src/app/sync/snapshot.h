@@ -14,7 +14,11 @@ namespace kvorum::app::importer {
 class Snapshot {
  public:
   // "-" is standard input. A pipe, or the content of a gzip file, is copied to a temporary file.
-  static Result<Snapshot> open(const std::string& path, Console& console);
+  // Copying ends early if `is_expected` rejects the first 2 MiB, so the caller must refuse them
+  // too.
+  using Filter = bool (*)(ByteView head);
+  static Result<Snapshot> open(const std::string& path, Console& console,
+                               Filter is_expected = nullptr);
   // The descriptor may be closed afterwards.
   static Result<Snapshot> map(int file);
   Snapshot(Snapshot&& other) noexcept : bytes_(std::exchange(other.bytes_, {})) {}

@@ -30,6 +30,7 @@ enum Cell : std::uint8_t {
   kCells,
 };
 using Cells = std::vector<std::string>;
+constexpr std::size_t kMaxRowCells = 16'384;  // as in spreadsheets
 constexpr std::size_t kNoColumn = 0xffffffff;
 
 struct Columns {
@@ -53,12 +54,15 @@ struct TypedRow {
 };
 
 // Takes a row off `rest`: cells as RFC 4180 has them, so one in quotation marks may hold line ends.
-// Spaces around a cell are dropped, unless `keep_spaces`. Empty: a quotation mark is missing.
-std::optional<TypedRow> take_row(std::string_view& rest, char separator, bool keep_spaces = false) {
+// Spaces around a cell are dropped, unless `keep_spaces`.
+Result<TypedRow> take_row(std::string_view& rest, char separator, bool keep_spaces = false) {
   const std::array<char, 2> ends = {separator, '\n'};
   TypedRow row;
   for (bool more = true; more;) {
     const auto index = row.cells.size();
+    if (index == kMaxRowCells) {
+      return fail(ErrorCode::kSyntax, "the row has more than {} cells", kMaxRowCells);
+    }
     auto& cell = row.cells.emplace_back();
     if (const auto first = rest.find_first_not_of(' ');
         first != std::string_view::npos && rest[first] == '"') {
@@ -69,7 +73,7 @@ std::optional<TypedRow> take_row(std::string_view& rest, char separator, bool ke
     for (bool first = true; rest.starts_with('"'); first = false) {  // two of them stand for one
       const auto end = rest.find('"', 1);
       if (end == std::string_view::npos) {
-        return std::nullopt;
+        return fail(ErrorCode::kSyntax, "a quotation mark is missing");
       }
       cell += first ? "" : "\"";
       cell += rest.substr(1, end - 1);
@@ -311,8 +315,8 @@ class CsvReader {
     rows_.clear();
     auto rest = source_.text;
     std::uint32_t number = 1;
-    for (; rest.starts_with("# "); ++number) {
-      take_line(rest);
+    for (auto ahead = rest; !ahead.empty() && trim(take_line(ahead)).empty(); ++number) {
+      rest = ahead;
     }
     const char separator = separator_of(rest);
     bool begun = false;
@@ -323,7 +327,7 @@ class CsvReader {
       const auto* const begin = rest.data();
       const auto typed = take_row(rest, separator, keep_spaces);
       if (!typed) {
-        return source_.error(line, "a quotation mark is missing");
+        return source_.error(line, "{}", typed.error().detail);
       }
       const auto* cells = &typed->cells;
       number += static_cast<std::uint32_t>(std::count(begin, rest.data(), '\n'));

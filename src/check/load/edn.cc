@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <tuple>
 
 #include "base/parse.h"
@@ -329,7 +330,13 @@ Result<void> read_edn(const Source& source, const std::string& prefix, History& 
 
 namespace {
 
-constexpr std::string_view kLogger = "jepsen.util";
+// Jepsen logs its operations under one of these names, depending on its version.
+constexpr std::string_view kLoggers[] = {"jepsen.util", "jepsen.print"};
+
+bool names_logger(std::string_view text) {
+  return std::ranges::any_of(
+      kLoggers, [text](auto logger) { return text.find(logger) != std::string_view::npos; });
+}
 
 // The event on a line such as "3 :invoke :write 4"; empty: something else stands there.
 std::optional<Form> event_on(std::string_view line, std::uint32_t number) {
@@ -339,7 +346,9 @@ std::optional<Form> event_on(std::string_view line, std::uint32_t number) {
   const Source source{line, ""};
   EdnReader reader(source, number);
   for (auto form = reader.next(); form && *form && event.items.size() < 4; form = reader.next()) {
-    event.items.push_back(std::move(**form));
+    if (!event.items.empty() || !(*form)->is_list()) {  // some forks first print "[ time ]"
+      event.items.push_back(std::move(**form));
+    }
   }
   if (event.items.size() < 3 || event.items[1].kind != Form::Kind::kKeyword) {
     return std::nullopt;
@@ -352,14 +361,13 @@ std::optional<Form> event_on(std::string_view line, std::uint32_t number) {
 
 // What the logger wrote: behind "jepsen.util - ", "jepsen.util: " or "jepsen.util ".
 std::optional<std::string_view> message_on(std::string_view line) {
-  const auto at = line.find(kLogger);
-  if (at == std::string_view::npos) {
-    return std::nullopt;
-  }
-  line.remove_prefix(at + kLogger.size());
-  for (const std::string_view mark : {" - ", ": ", " "}) {
-    if (line.starts_with(mark)) {
-      return line.substr(mark.size());
+  for (const auto logger : kLoggers) {
+    const auto at = line.find(logger);
+    const auto rest = at == std::string_view::npos ? "" : line.substr(at + logger.size());
+    for (const std::string_view mark : {" - ", ": ", " "}) {
+      if (rest.starts_with(mark)) {
+        return rest.substr(mark.size());
+      }
     }
   }
   return std::nullopt;
@@ -369,11 +377,11 @@ std::optional<std::string_view> message_on(std::string_view line) {
 
 bool is_jepsen_log(const Source& source) {
   auto rest = trim(source.text);
-  return rest.find(kLogger) != std::string_view::npos || event_on(take_line(rest), 1);
+  return names_logger(rest) || event_on(take_line(rest), 1);
 }
 
 Result<void> read_jepsen_log(const Source& source, const std::string& prefix, History& history) {
-  const bool whole_lines = source.text.find(kLogger) == std::string_view::npos;  // history.txt
+  const bool whole_lines = !names_logger(source.text);  // history.txt
   JepsenEvents events(source, prefix, history);
   auto rest = source.text;
   for (std::uint32_t number = 1; !rest.empty(); ++number) {

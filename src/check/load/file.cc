@@ -5,9 +5,9 @@
 #include <zlib.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstring>
+#include <memory>
 
 #include "base/text_in.h"
 #include "check/load/parts.h"
@@ -15,144 +15,83 @@
 namespace kvorum::check {
 namespace {
 
-constexpr std::size_t kPiece = std::size_t{1} << 20;
+constexpr unsigned kPiece = 1U << 20;
 
 tl::unexpected<Error> too_large(const std::string& name) {
-  return fail(ErrorCode::kTooLong, "{}: larger than 4 GiB", name);
+  return fail(ErrorCode::kTooLong, "{}: larger than the limit of 4 GiB", name);
 }
 
-// One stream of zlib; ends with its scope.
-class Inflater {
- public:
-  // 16: gzip's header and checksum, nothing else.
-  Inflater() { good_ = inflateInit2(&stream_, 16 + MAX_WBITS) == Z_OK; }
-  ~Inflater() { inflateEnd(&stream_); }
-  Inflater(const Inflater&) = delete;
-  Inflater& operator=(const Inflater&) = delete;
+// EDN begins with '#' too: a set, a tagged collection or a discarded form.
+bool is_comment(std::string_view line) {
+  return line.starts_with("# ") || (line.starts_with('#') && !line.starts_with("#_") &&
+                                    line.find_first_of("{[(") == std::string_view::npos);
+}
 
-  bool good() const { return good_; }
-  z_stream& stream() { return stream_; }
-
- private:
-  z_stream stream_{};
-  bool good_ = false;
-};
-
-bool is_gzip(std::string_view bytes) { return bytes.starts_with("\x1f\x8b"); }
-
-// All members of a gzip file, one after another.
-Result<std::string> unpack(std::string_view packed, const std::string& name) {
-  std::string out;
-  Inflater inflater;
-  auto& stream = inflater.stream();
-  bool member_open = true;
-  const auto give = [&] {
-    stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));
-    stream.avail_in = static_cast<uInt>(std::min<std::size_t>(packed.size(), 1U << 30));
-  };
-  give();
-  while (inflater.good() && member_open) {
-    const auto at = out.size();
-    out.resize(at + std::max(kPiece, at / 2));
-    stream.next_out = reinterpret_cast<Bytef*>(out.data() + at);
-    stream.avail_out = static_cast<uInt>(std::min<std::size_t>(out.size() - at, 1U << 30));
-    const auto room = stream.avail_out;
-    const auto offered = stream.avail_in;
-    const int status = inflate(&stream, Z_NO_FLUSH);
-    out.resize(at + (room - stream.avail_out));
-    packed.remove_prefix(offered - stream.avail_in);
-    give();
-    if (out.size() > kMaxBytes) {
-      return too_large(name);
-    }
-    if (status == Z_STREAM_END) {
-      member_open = is_gzip(packed);
-      if (!member_open && packed.find_first_not_of('\0') != std::string_view::npos) {
-        return fail(ErrorCode::kCorrupt, "{}: unexpected data after the gzip data", name);
-      }
-      inflateReset(&stream);
-    } else if (status == Z_BUF_ERROR ||
-               (status == Z_OK && packed.empty() && room != 0 && stream.avail_out != 0)) {
-      return fail(ErrorCode::kCorrupt, "{}: the gzip data end too early", name);
-    } else if (status != Z_OK) {
-      return fail(ErrorCode::kCorrupt, "{}: the gzip data are damaged", name);
+// The lines stay, so that errors have the right line numbers.
+void blank_leading_comments(std::string& text) {
+  for (std::string_view rest = text; !rest.empty();) {
+    const auto line = trim(take_line(rest));
+    if (is_comment(line)) {
+      std::fill_n(text.begin() + (line.data() - text.data()), line.size(), ' ');
+    } else if (!line.empty()) {
+      return;
     }
   }
-  return out;
 }
 
 Result<PaddedText> pad(std::string bytes, const std::string& name) {
-  for (int times = 0; times < 3 && is_gzip(bytes); ++times) {  // some files were packed twice
-    auto unpacked = unpack(bytes, name);
-    if (!unpacked) {
-      return tl::unexpected(unpacked.error());
-    }
-    bytes = std::move(*unpacked);
-  }
   auto in = text_in(std::move(bytes));
   if (!in) {
     return fail(in.error().code, "{}: {}", name, in.error().detail);
   }
-  if (in->size() > kMaxBytes) {
-    return too_large(name);
-  }
+  blank_leading_comments(*in);
   PaddedText text{std::move(*in), 0};
   text.size = text.bytes.size();
   text.bytes.append(kPadding, ' ');
   return text;
 }
 
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  ~Descriptor() {
-    if (fd_ > STDERR_FILENO) {
-      ::close(fd_);
+// zlib decompresses gzip data, and passes other data on unchanged.
+Result<PaddedText> read_all(gzFile file, std::size_t expected_bytes, const std::string& path) {
+  std::string bytes;
+  bytes.reserve(expected_bytes + kPadding);
+  std::string piece(kPiece, '\0');
+  while (true) {
+    const int count = ::gzread(file, piece.data(), kPiece);
+    int status = Z_OK;
+    ::gzerror(file, &status);
+    if (status == Z_ERRNO) {
+      return fail(ErrorCode::kIo, "{}: {}", path, std::strerror(errno));
+    }
+    if (status != Z_OK) {
+      return fail(ErrorCode::kCorrupt, "{}: the gzip data {}", path,
+                  status == Z_BUF_ERROR ? "end too early" : "are damaged");
+    }
+    const std::string_view read(piece.data(), static_cast<std::size_t>(count));
+    if (bytes.size() + read.size() > kMaxBytes) {
+      return too_large(path);
+    }
+    bytes += read;
+    if (read.empty() || read.find('\0') != std::string_view::npos) {  // pad() refuses the latter
+      return pad(std::move(bytes), path);
     }
   }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-
- private:
-  int fd_;
-};
+}
 
 }  // namespace
 
 Result<PaddedText> read_file(const std::string& path) {
-  const auto wrong = [&path](int code) {
-    return fail(ErrorCode::kIo, "{}: {}", path, std::strerror(code));
-  };
-  const int fd = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) {
-    return wrong(errno);
-  }
-  const Descriptor closes(fd);
+  const int fd = path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const std::unique_ptr<gzFile_s, int (*)(gzFile)> file(::gzdopen(fd, "rb"), ::gzclose);
   struct stat about {};
-  if (::fstat(fd, &about) != 0) {
-    return wrong(errno);
+  if (!file || ::fstat(fd, &about) != 0) {
+    return fail(ErrorCode::kIo, "{}: {}", path, std::strerror(errno));
   }
   if (S_ISDIR(about.st_mode)) {
     return fail(ErrorCode::kIo, "{}: it is a directory", path);
   }
-  std::string bytes;
-  bytes.reserve(static_cast<std::size_t>(std::max<off_t>(about.st_size, 0)) + kPadding + 1);
-  while (true) {
-    const auto at = bytes.size();
-    const auto room = bytes.capacity() - at;  // of a file whose size was told, to its end
-    bytes.resize(at + (room > 0 ? std::min(room, kPiece) : kPiece));
-    const auto got = ::read(fd, bytes.data() + at, bytes.size() - at);
-    bytes.resize(at + static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
-    if (got < 0 && errno != EINTR) {
-      return wrong(errno);
-    }
-    if (got == 0) {
-      return pad(std::move(bytes), path);
-    }
-    if (bytes.size() > kMaxBytes) {
-      return too_large(path);
-    }
-  }
+  const auto size = static_cast<std::size_t>(about.st_size);
+  return size > kMaxBytes ? too_large(path) : read_all(file.get(), size, path);
 }
 
 Result<PaddedText> padded(std::string_view bytes, const std::string& name) {

@@ -1,5 +1,7 @@
 // Where one JSON object ends and the next begins.
-#include <fmt/format.h>
+#include <simdjson.h>
+
+#include <algorithm>
 
 #include "check/load/parts.h"
 
@@ -24,59 +26,14 @@ std::string_view trim(std::string_view text) {
   return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
 }
 
-namespace {
-
-// Length of the value at the front of an array's rest: up to the comma or bracket behind it.
-std::size_t value_length(std::string_view text) {
-  int depth = 0;
-  bool in_string = false;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (in_string) {
-      if (c == '\\') {
-        ++i;
-      } else if (c == '"') {
-        in_string = false;
-      }
-    } else if (c == '"') {
-      in_string = true;
-    } else if (c == '{' || c == '[') {
-      ++depth;
-    } else if (depth > 0 && (c == '}' || c == ']')) {
-      --depth;
-    } else if (depth == 0 && (c == ',' || c == ']')) {
-      return i;
+Result<std::optional<JsonItems::Item>> JsonItems::next() {
+  if (!std::exchange(started_, true) && trim(rest_).starts_with('[')) {
+    if (const auto split = split_array(); !split) {
+      return tl::unexpected(split.error());
     }
   }
-  return text.size();
-}
-
-std::uint32_t newlines(std::string_view text) {
-  std::uint32_t count = 0;
-  for (const char c : text) {
-    count += c == '\n' ? 1 : 0;
-  }
-  return count;
-}
-
-}  // namespace
-
-void JsonItems::skip_blanks() {
-  while (!rest_.empty() && std::string_view(" \t\r\n").find(rest_.front()) != std::string::npos) {
-    line_ += rest_.front() == '\n' ? 1 : 0;
-    rest_.remove_prefix(1);
-  }
-}
-
-Result<std::optional<JsonItems::Item>> JsonItems::next() {
-  if (!started_) {
-    started_ = true;
-    skip_blanks();
-    array_ = rest_.starts_with('[');
-    rest_.remove_prefix(array_ ? 1 : 0);
-  }
-  if (array_) {
-    return next_of_array();
+  if (taken_ < elements_.size()) {
+    return elements_[taken_++];
   }
   while (!rest_.empty()) {
     const auto line = line_++;
@@ -87,33 +44,27 @@ Result<std::optional<JsonItems::Item>> JsonItems::next() {
   return std::nullopt;
 }
 
-Result<std::optional<JsonItems::Item>> JsonItems::next_of_array() {
-  skip_blanks();
-  if (rest_.starts_with(']')) {
-    rest_.remove_prefix(1);
-    skip_blanks();
-    if (!rest_.empty()) {
-      return source_.error(line_, "unexpected data after the array");
+Result<void> JsonItems::split_array() {
+  const auto text = std::exchange(rest_, {});
+  const char* counted = text.data();
+  const auto line_at = [&](const char* at) {
+    return line_ += static_cast<std::uint32_t>(std::count(std::exchange(counted, at), at, '\n'));
+  };
+  simdjson::ondemand::parser parser;
+  try {
+    simdjson::ondemand::document array =
+        parser.iterate(text.data(), text.size(), text.size() + kPadding);
+    for (auto element : array.get_array()) {
+      const auto line = line_at(element.raw_json_token().value().data());
+      elements_.push_back({element.get_object().value().raw_json().value(), line});
     }
-    return std::nullopt;
-  }
-  if (!first_) {
-    if (!rest_.starts_with(',')) {
-      return source_.error(line_, "the array is not closed");
+    if (const char* rest = nullptr; array.current_location().get(rest) == simdjson::SUCCESS) {
+      return source_.error(line_at(rest), "unexpected data after the array");
     }
-    rest_.remove_prefix(1);
-    skip_blanks();
+  } catch (const simdjson::simdjson_error& error) {
+    return source_.error(line_, "not a JSON array of objects: {}", error.what());
   }
-  first_ = false;
-  const auto length = value_length(rest_);
-  const Item item{trim(rest_.substr(0, length)), line_};
-  if (item.text.empty()) {
-    return source_.error(line_, "{}",
-                         rest_.empty() ? "the array is not closed" : "a value is missing");
-  }
-  line_ += newlines(rest_.substr(0, length));
-  rest_.remove_prefix(length);
-  return item;
+  return {};
 }
 
 }  // namespace kvorum::check

@@ -300,7 +300,7 @@ TEST(LoadJepsenJson, ArraysAndLines) {
   EXPECT_THAT(described("[" + a + ',' + b + ",\n" + c + ", " + d + "]\n"), wanted);
   EXPECT_EQ(error_of("[" + a + ",\n" + b + ",\n" + b + "]"),
             "h:3: process 9 completes an operation that it never invoked");
-  EXPECT_THAT(error_of("[" + a + ",\n{\"process\":}]"), HasSubstr("h:2: not JSON"));
+  EXPECT_THAT(error_of("[" + a + ",\n{\"process\":x}]"), HasSubstr("h:2: not JSON"));
 }
 
 // --- CSV -----------------------------------------------------------------------------------------
@@ -380,8 +380,6 @@ TEST(LoadCsv, SpreadsheetsPutOtherSeparatorsAndEmptyCells) {
         "client,op,key,ms,kind,value,,\r\n0,put,colour,0,req,1,,\r\n0,put,colour,4,resp,,,\r\n"
         ",,,,,,,\r\n1,get,colour,5,req,,,\r\n1, get ,colour,7,resp,1,,\r\n";
     std::replace(text.begin(), text.end(), ',', separator);
-    EXPECT_THAT(described(text), wanted);
-    std::erase(text, '\n');
     EXPECT_THAT(described(text), wanted);
   }
 }

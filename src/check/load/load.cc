@@ -28,9 +28,6 @@ Reader reader_of(const Source& source) {
   const auto text = trim(source.text);
   const auto second = trim(text.substr(1));
   const auto is_map_of_edn = [](std::string_view map) { return trim(map).starts_with(':'); };
-  if (text.starts_with("# ")) {  // a comment; in EDN, no space follows '#'
-    return read_csv;
-  }
   switch (text.front()) {
     case '(':
     case '#':

@@ -125,9 +125,33 @@ TEST(LoadLines, AnArrayOfObjectsIsTheSame) {
   const auto history = loaded("[ " + line_with("", "1") + ",\n" + line_with("key", "\"y\"") + "]");
   ASSERT_EQ(history.operations.size(), 2u);
   EXPECT_EQ(history.operations[1].line, 3u);
-  EXPECT_EQ(error_of("[" + line_with("", "1")), "h:2: the array is not closed");
-  EXPECT_EQ(error_of("[" + line_with("", "1") + "] 1"), "h:2: unexpected data after the array");
-  EXPECT_EQ(error_of("[" + line_with("", "1") + ",]"), "h:2: a value is missing");
+  for (const char* end : {"", "] 1", ",]", ", 1]", "}]"}) {
+    EXPECT_THAT(error_of("[" + line_with("", "1") + end), testing::StartsWith("h:")) << end;
+  }
+  EXPECT_EQ(error_of("[" + line_with("", "1") + "] []"), "h:2: unexpected data after the array");
+}
+
+TEST(LoadLines, EveryFormatMayBeginWithComments) {
+  for (const auto& text :
+       {line_with("", "1"), "[" + line_with("", "1") + "]",
+        std::string("#jepsen.history.Op{:type :ok :f :write :value 1}"),
+        std::string("0 :invoke :write 1"), std::string("0;put;x;1;req;1\n0;put;x;2;resp;")}) {
+    const auto history = loaded("# run 7, {fast}\n\n#second\r\n" + text);
+    ASSERT_EQ(history.operations.size(), 1u) << text;
+    EXPECT_EQ(history.operations[0].line, 4u) << text;
+  }
+}
+
+TEST(LoadLines, JepsenLogsMayComeFromEitherLogger) {
+  for (const auto* logger : {"jepsen.util - ", "jepsen.print: ", "jepsen.util: [ 1350999 ] "}) {
+    const auto log = fmt::format(
+        "10:00:00,000\tINFO\t[runner] jepsen.core: Running test\n"
+        "10:00:01,000\tINFO\t[worker 0] {0}3\t:invoke\t:cas\t[1 2]\n"
+        "10:00:02,000\tINFO\t[worker 0] {0}3\t:ok\t:cas\t[1 2]\n",
+        logger);
+    EXPECT_THAT(described(loaded(log)),
+                ElementsAre("client 3 cas register 1 to 2 [event 1, event 2]"));
+  }
 }
 
 TEST(LoadLines, WithoutOperationsThereIsNoHistory) {
@@ -191,11 +215,11 @@ TEST(LoadLines, GarbageIsNoHistory) {
   const auto good = line_with("", "1");
   EXPECT_THAT(error_of(good + "{\"client\":0,"), HasSubstr("h:2: not JSON: "));
   EXPECT_THAT(error_of(good + "{\"client\":0}}"), HasSubstr("h:2: not JSON: "));
-  EXPECT_THAT(error_of(good + line_with("key", "\"\xff\"")), HasSubstr("h:2: not JSON: "));
+  EXPECT_THAT(error_of(good + line_with("key", "\"\xff\"")), HasSubstr("h: not UTF-8 text"));
   EXPECT_THAT(error_of(good + line_with("value", "99999999999999999999999")),
               HasSubstr("h:2: not JSON: "));
   EXPECT_THAT(error_of(good + std::string(5000, '[')), HasSubstr("h:2: not JSON: "));
-  EXPECT_THAT(error_of(std::string("\0\1\2", 3)), HasSubstr("h:1: not a history"));
+  EXPECT_THAT(error_of("\1\2"), HasSubstr("h:1: not a history"));
   EXPECT_THAT(error_of("Dear diary"), HasSubstr("h:1: not a history"));
 }
 
@@ -297,34 +321,6 @@ RC_GTEST_PROP(LoadLines, WhatWeWriteComesBack, ()) {
 
 // --- gzip and files ------------------------------------------------------------------------------
 
-TEST(LoadGzip, IsToldByItsFirstBytes) {
-  const auto text = line_with("", "1") + line_with("key", "\"y\"");
-  EXPECT_EQ(described(loaded(gzip(text))), described(loaded(text)));
-  EXPECT_EQ(loaded(gzip(line_with("", "1")) + gzip(line_with("key", "\"y\""))).operations.size(),
-            2u);
-  EXPECT_EQ(error_of(gzip("")), "h: the file contains no operations");
-  EXPECT_EQ(described(loaded(gzip(gzip(text)))), described(loaded(text)));
-}
-
-TEST(LoadGzip, EveryTruncationIsAnError) {
-  std::string text;
-  for (int i = 0; i < 50; ++i) {
-    text += line_with("key", fmt::format("\"key{}\"", i * i));
-  }
-  const auto packed = gzip(text);
-  ASSERT_EQ(loaded(packed).operations.size(), 50u);
-  for (std::size_t size = 2; size < packed.size(); ++size) {
-    EXPECT_EQ(error_of(packed.substr(0, size)), "h: the gzip data end too early") << size;
-  }
-}
-
-TEST(LoadGzip, DamageIsAnError) {
-  auto packed = gzip(line_with("", "1"));
-  EXPECT_EQ(error_of(packed + "x"), "h: unexpected data after the gzip data");
-  packed[packed.size() - 6] = static_cast<char>(packed[packed.size() - 6] + 1);  // the checksum
-  EXPECT_EQ(error_of(packed), "h: the gzip data are damaged");
-}
-
 class LoadFiles : public testing::Test {
  protected:
   void SetUp() override {
@@ -339,8 +335,37 @@ class LoadFiles : public testing::Test {
     return dir_ / name;
   }
 
+  // The number of operations, or the error without the file's name.
+  std::string outcome(std::string_view bytes) {
+    const auto path = write("h", bytes);
+    const auto history = load({path});
+    return history ? std::to_string(history->operations.size())
+                   : history.error().detail.substr(path.size() + 2);
+  }
+
   std::filesystem::path dir_;
 };
+
+TEST_F(LoadFiles, GzipIsDetectedByItsFirstBytes) {
+  EXPECT_EQ(outcome(gzip(line_with("", "1") + line_with("key", "\"y\""))), "2");
+  EXPECT_EQ(outcome(gzip(line_with("", "1")) + gzip(line_with("key", "\"y\""))), "2");
+  EXPECT_EQ(outcome(gzip("")), "the file contains no operations");
+  EXPECT_THAT(outcome(gzip(gzip(line_with("", "1")))), HasSubstr("unpack it"));
+}
+
+TEST_F(LoadFiles, TruncatedOrDamagedGzipIsAnError) {
+  std::string text;
+  for (int i = 0; i < 50; ++i) {
+    text += line_with("key", fmt::format("\"key{}\"", i * i));
+  }
+  auto packed = gzip(text);
+  ASSERT_EQ(outcome(packed), "50");
+  for (std::size_t size = 2; size < packed.size(); ++size) {
+    EXPECT_EQ(outcome(packed.substr(0, size)), "the gzip data end too early") << size;
+  }
+  ++packed[packed.size() - 6];  // the checksum
+  EXPECT_EQ(outcome(packed), "the gzip data are damaged");
+}
 
 TEST_F(LoadFiles, WhatIsNoFileIsAnError) {
   const auto missing = (dir_ / "none").string();

@@ -30,7 +30,8 @@ struct PaddedText {
   std::string_view view() const { return {bytes.data(), size}; }
 };
 
-// As text_in() has it, unpacked if it is gzipped. "-" is standard input.
+// As text_in() has it, with leading comment lines blanked. A file may be gzipped, and "-" is
+// standard input.
 Result<PaddedText> read_file(const std::string& path);
 Result<PaddedText> padded(std::string_view bytes, const std::string& name);
 
@@ -81,15 +82,14 @@ class JsonItems {
   Result<std::optional<Item>> next();
 
  private:
-  Result<std::optional<Item>> next_of_array();
-  void skip_blanks();
+  Result<void> split_array();
 
   const Source& source_;
-  std::string_view rest_;
+  std::string_view rest_;  // the lines that are still to be taken
   std::uint32_t line_ = 1;
   bool started_ = false;
-  bool array_ = false;
-  bool first_ = true;
+  std::vector<Item> elements_;  // of an array
+  std::size_t taken_ = 0;
 };
 
 }  // namespace kvorum::check

@@ -10,6 +10,9 @@
 namespace kvorum::lab {
 namespace {
 
+constexpr std::size_t kMaxNesting = 64;
+constexpr std::size_t kMaxFields = 100'000;  // Json finds a field by linear search
+
 // Walks the text ahead of the parser, which would let the last of equal fields win and has no place
 // for a number that is too large.
 class Walk : public nlohmann::json_sax<Json> {
@@ -37,6 +40,8 @@ class Walk : public nlohmann::json_sax<Json> {
       Problem problem;
       problem.add(path(), "is repeated");
       error_ = problem.error().value().detail;
+    } else if (nest.fields.size() > kMaxFields) {
+      error_ = fmt::format("an object has more than {} fields", kMaxFields);
     }
     return error_.empty();
   }
@@ -68,8 +73,11 @@ class Walk : public nlohmann::json_sax<Json> {
     return true;
   }
   bool start(bool list) {
+    if (nests_.size() == kMaxNesting) {
+      error_ = fmt::format("lists and objects are nested more than {} deep", kMaxNesting);
+    }
     nests_.push_back({list, 0, {}, {}});
-    return true;
+    return error_.empty();
   }
   bool end() {
     nests_.pop_back();
@@ -129,6 +137,19 @@ std::optional<Duration> read_ms(const Json& json, const std::string& path, Probl
   return from_ms(ms);
 }
 
+// Some programs write the whole number 3 as 3.0.
+void make_whole_numbers(Json& json) {
+  constexpr double kExact = 1e15;
+  if (json.is_structured()) {
+    std::for_each(json.begin(), json.end(), make_whole_numbers);
+  } else if (json.is_number_float()) {
+    const auto number = json.get<double>();
+    if (number == std::trunc(number) && std::abs(number) < kExact) {
+      json = static_cast<std::int64_t>(number);
+    }
+  }
+}
+
 }  // namespace
 
 Result<Json> parse_json(const std::string& text) {
@@ -136,18 +157,9 @@ Result<Json> parse_json(const std::string& text) {
   if (!Json::sax_parse(text, &walk)) {
     return fail(ErrorCode::kConfig, "{}", walk.error());
   }
-  // Some programs write the whole number 3 as 3.0.
-  const auto whole = [](int, Json::parse_event_t event, Json& value) {
-    constexpr double kExact = 1e15;
-    if (event == Json::parse_event_t::value && value.is_number_float()) {
-      const auto number = value.get<double>();
-      if (number == std::trunc(number) && std::abs(number) < kExact) {
-        value = static_cast<std::int64_t>(number);
-      }
-    }
-    return true;
-  };
-  return Json::parse(text, whole, false);
+  auto json = Json::parse(text, nullptr, false);
+  make_whole_numbers(json);
+  return json;
 }
 
 std::string in_quotes(std::string_view word) {

@@ -1,0 +1,50 @@
+#include "app/memory_guard.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+
+#include "app/server/memory_share.h"
+#include "app/verbs.h"
+#include "base/sanitized.h"
+#include "base/shown_text.h"
+
+namespace kvorum::app {
+namespace {
+
+// Formatted in advance, because the handler cannot allocate.
+std::string& out_of_memory_message() {
+  static std::string message;
+  return message;
+}
+
+[[noreturn]] void exit_out_of_memory() {
+  std::fflush(stdout);
+  std::fputs(out_of_memory_message().c_str(), stderr);
+  std::_Exit(kBadInput);
+}
+
+}  // namespace
+
+MemoryGuard::MemoryGuard(const std::string& file) {
+  const auto allowed = allowed_memory();
+  const auto bytes = std::min(allowed == 0 ? UINT64_MAX : allowed, address_space_limit());
+  out_of_memory_message() =
+      fmt::format("kvorum: {}: too large for the {} MiB of memory that this process may use\n",
+                  printable(file), bytes >> 20);
+  previous_handler_ = std::set_new_handler(exit_out_of_memory);
+  ::getrlimit(RLIMIT_DATA, &previous_limit_);
+  if (!kSanitized) {  // a sanitizer maps terabytes
+    const rlimit limit{bytes, previous_limit_.rlim_max};
+    ::setrlimit(RLIMIT_DATA, &limit);
+  }
+}
+
+MemoryGuard::~MemoryGuard() {
+  ::setrlimit(RLIMIT_DATA, &previous_limit_);
+  std::set_new_handler(previous_handler_);
+}
+
+}  // namespace kvorum::app
