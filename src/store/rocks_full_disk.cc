@@ -27,12 +27,12 @@ constexpr ByteView kStoppedMerge = "not enough disk space for a compaction";
 
 }  // namespace
 
-std::optional<std::uint64_t> free_bytes(const struct statvfs& figures, bool root) {
+std::optional<std::uint64_t> free_bytes(const struct statvfs& figures) {
   if (figures.f_blocks == 0) {
     return std::nullopt;
   }
   const std::uint64_t unit = figures.f_frsize != 0 ? figures.f_frsize : figures.f_bsize;
-  return unit * (root ? figures.f_bfree : figures.f_bavail);
+  return unit * figures.f_bavail;
 }
 
 // Knows its size: what a write that failed left behind is written over by the next try.
@@ -120,8 +120,7 @@ IOStatus FullDiskFileSystem::GetFreeSpace(const std::string& path, const IOOptio
     return target()->GetFreeSpace(path, options, bytes, context);
   }
   struct statvfs figures = {};
-  const auto found =
-      ::statvfs(path.c_str(), &figures) == 0 ? free_bytes(figures, ::geteuid() == 0) : std::nullopt;
+  const auto found = ::statvfs(path.c_str(), &figures) == 0 ? free_bytes(figures) : std::nullopt;
   const auto quota = quota_.left(*target());
   *bytes = std::min(found.value_or(UINT64_MAX), quota.value_or(UINT64_MAX));
   return found || quota ? IOStatus::OK() : IOStatus::NotSupported("free space is not known");

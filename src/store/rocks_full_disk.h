@@ -20,8 +20,9 @@
 
 namespace kvorum::store {
 
-// That this process may fill. Empty if the file system does not say: some report no blocks at all.
-std::optional<std::uint64_t> free_bytes(const struct statvfs& figures, bool root);
+// That any user may fill. On btrfs, f_bfree includes space that not even root can fill with data.
+// Empty if the file system does not say: some report no blocks at all.
+std::optional<std::uint64_t> free_bytes(const struct statvfs& figures);
 
 class FullDiskFileSystem final : public rocksdb::FileSystemWrapper {
  public:

@@ -14,21 +14,20 @@
 namespace kvorum::store::testing {
 namespace {
 
-TEST(FreeBytes, AreCountedInFragments) {
+TEST(FreeBytes, AreTheAvailableFragments) {
   struct statvfs figures = {};
   figures.f_bsize = 1 << 20;
   figures.f_frsize = 4096;
   figures.f_blocks = 1000;
   figures.f_bfree = 20;
   figures.f_bavail = 10;
-  EXPECT_EQ(free_bytes(figures, false), 40'960u);
-  EXPECT_EQ(free_bytes(figures, true), 81'920u);
+  EXPECT_EQ(free_bytes(figures), 40'960u);
 }
 
 TEST(FreeBytes, OfAFileSystemWithoutBlocksAreNotKnown) {
   struct statvfs figures = {};
   figures.f_bsize = figures.f_frsize = 4096;
-  EXPECT_EQ(free_bytes(figures, false), std::nullopt);
+  EXPECT_EQ(free_bytes(figures), std::nullopt);
 }
 
 class FullDisk : public ::testing::Test {
