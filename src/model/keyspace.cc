@@ -559,8 +559,13 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
 Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> options) {
   for (const auto option : options) {
     const auto name = option.substr(0, option.find('='));
-    if (name == "n" || name == "conflict" || name == "partitions" || name == "id" ||
-        name == "ordered" || name == "leaderless") {
+    if (name == "partitions") {
+      return fail(ErrorCode::kGeneric,
+                  "'partitions' is fixed when a keyspace is created; restore a backup with kvorum "
+                  "restore --partitions, or into a new keyspace with kvorum import --only-db");
+    }
+    if (name == "n" || name == "conflict" || name == "id" || name == "ordered" ||
+        name == "leaderless") {
       return fail(ErrorCode::kGeneric,
                   "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, "
                   "durability, conditions, replicas, scope, leaders, leaseholders, maxmemory and "

@@ -9,6 +9,7 @@
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/auth/users_change.h"
+#include "node/cluster/keyspace_names.h"
 #include "node/cluster/limit_settings.h"
 #include "node/observer.h"
 #include "node/ordered/partition.h"
@@ -238,6 +239,9 @@ void Replica::drain(Output& out, Now now) {
   statistics_.end_iteration(out);
   stats_.catch_ups.observe(out);
   runtime_.drain(out);
+  for (auto& line : out.log) {
+    add_keyspace_name(cluster_.metadata.keyspaces(), line.text);
+  }
   if (options_.observer != nullptr) {
     options_.observer->on_drain(*this, out);
   }
