@@ -27,7 +27,7 @@ Result<unsigned> read_version(ByteView file) {
   if (!is_known_version(*version)) {
     return fail(
         ErrorCode::kFormat,
-        "RDB version {} is not supported; the newest are {} (Redis 8.8) and {} (Valkey 9.1)",
+        "RDB version {} is not supported; the newest are {} (Redis 8.10) and {} (Valkey 9.1)",
         *version, kNewestRedisVersion, kValkeyVersion);
   }
   return *version;
@@ -72,6 +72,7 @@ class FileReader {
       return tl::unexpected(version.error());
     }
     key_.value.version = *version;
+    key_.value.templates = &templates_;
     in_.take(kSignatureBytes);
     for (auto type = in_.fixed<Opcode>(); in_.ok() && type != Opcode::kEnd;
          type = in_.fixed<Opcode>()) {
@@ -148,6 +149,9 @@ class FileReader {
         return read_preview_library();
       case Opcode::kKeyMetadata:
         return key_.value.version == kValkeyVersion ? skip_slot_migration() : skip_key_metadata();
+      case Opcode::kHashTemplate:
+        return has_hash_templates(key_.value.version) ? read_template()
+                                                      : read_key(static_cast<Encoding>(type));
       case Opcode::kModuleData:
         return read_module_data();
       case Opcode::kProperty: {
@@ -156,6 +160,13 @@ class FileReader {
       }
       default:
         return read_key(static_cast<Encoding>(type));
+    }
+  }
+
+  void read_template() {
+    const auto id = in_.length();
+    if (!templates_.emplace(id, read_field_names(in_)).second) {
+      in_.reject(fmt::format("hash template {} is defined twice", id));
     }
   }
 
@@ -198,7 +209,7 @@ class FileReader {
       return;
     }
     const auto begin = offset();
-    key_.info = read_value(in_, encoding, key_.value.version, {});
+    key_.info = read_value(in_, encoding, key_.value.version, {}, &templates_);
     key_.value.encoding = encoding;
     key_.value.bytes = file_.substr(begin, offset() - begin);
     if (key_.info.kind == Kind::kStream) {
@@ -218,6 +229,7 @@ class FileReader {
   ByteView file_;
   Input in_;
   const FileVisitor& visitor_;
+  HashTemplates templates_;
   Key key_;
   bool has_metadata_ = false;  // for the next key
   std::string failed_key_;     // the part of an error message that names it

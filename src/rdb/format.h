@@ -8,11 +8,15 @@
 namespace kvorum::rdb {
 
 // Redis and Valkey share the versions up to 11. Valkey's own begin at 80.
-inline constexpr unsigned kNewestRedisVersion = 14;
+inline constexpr unsigned kNewestRedisVersion = 15;
 inline constexpr unsigned kValkeyVersion = 80;
 
-constexpr bool is_known_version(unsigned version) {
-  return (version >= 1 && version <= kNewestRedisVersion) || version == kValkeyVersion;
+constexpr bool is_known_version(unsigned version, unsigned newest = kNewestRedisVersion) {
+  return (version >= 1 && version <= newest) || version == kValkeyVersion;
+}
+
+constexpr bool has_hash_templates(unsigned version) {
+  return version >= 15 && version != kValkeyVersion;
 }
 
 // The byte before a key, or at the start of a payload.
@@ -44,11 +48,17 @@ enum class Encoding : std::uint8_t {
   kStreamWithProducers = 26,
   kStreamWithReleased = 27,
   kArray = 28,
+  // Hashes whose field names precede their values, or are those of an Opcode::kHashTemplate.
+  kHashListpackWithNames = 29,
+  kHashListpackOfTemplate = 30,
+  kHashWithNames = 31,
+  kHashOfTemplate = 32,
 };
 
 // The records of a file that are not keys.
 enum class Opcode : std::uint8_t {
   kEnterpriseIdleTime = 107,
+  kHashTemplate = 242,
   kKeyMetadata = 243,  // in Valkey, a slot migration in progress
   kSlotSizes = 244,
   kLibrary = 245,

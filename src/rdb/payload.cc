@@ -21,7 +21,8 @@ struct PayloadBody {
   ByteView bytes;
 };
 
-std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero) {
+std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero,
+                                        unsigned newest_version) {
   constexpr auto kFooterBytes = sizeof(std::uint16_t) + sizeof(std::uint64_t);
   if (payload.size() < kFooterBytes) {
     return std::nullopt;
@@ -31,7 +32,7 @@ std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero) {
   const auto summed = payload.substr(0, payload.size() - sizeof(std::uint64_t));
   const auto sum = footer.fixed<std::uint64_t>();
   const bool has_sum = sum != 0 || zero == ZeroChecksum::kRefuse;
-  if (!is_known_version(version) || (has_sum && sum != payload_checksum(summed))) {
+  if (!is_known_version(version, newest_version) || (has_sum && sum != payload_checksum(summed))) {
     return std::nullopt;
   }
   return PayloadBody{version, payload.substr(0, payload.size() - kFooterBytes)};
@@ -39,8 +40,9 @@ std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero) {
 
 }  // namespace
 
-std::optional<EncodedValue> open_payload(ByteView payload, ZeroChecksum zero) {
-  const auto body = checked_body(payload, zero);
+std::optional<EncodedValue> open_payload(ByteView payload, ZeroChecksum zero,
+                                         unsigned newest_version) {
+  const auto body = checked_body(payload, zero, newest_version);
   if (!body || body->bytes.empty()) {
     return std::nullopt;
   }
@@ -60,7 +62,7 @@ Bytes library_payload(const std::vector<ByteView>& texts) {
 }
 
 Result<std::vector<Bytes>> open_library_payload(ByteView payload, std::size_t max_text_bytes) {
-  const auto body = checked_body(payload, ZeroChecksum::kRefuse);
+  const auto body = checked_body(payload, ZeroChecksum::kRefuse, kNewestRestoredVersion);
   if (!body) {
     return fail(ErrorCode::kGeneric, "payload version or checksum are wrong");
   }

@@ -237,8 +237,39 @@ TEST(Rdb, DeadlinesAndDatabasesApplyToTheKeysThatFollow) {
   EXPECT_EQ(keys_of(file_of(records)), "0/a/2000 3/b/0 ");
   EXPECT_EQ(keys_of(file_of(records, "VALKEY080") + Bytes(kDelimiterBytes, 'f')),
             "0/a/2000 3/b/0 ");
-  EXPECT_THAT(keys_of(file_of(records, "REDIS0015")), HasSubstr("version 15 is not supported"));
+  EXPECT_THAT(keys_of(file_of(records, "REDIS0016")), HasSubstr("version 16 is not supported"));
   EXPECT_THAT(keys_of(file_of(records) + "*1\r\n"), HasSubstr("4 bytes follow"));
+}
+
+TEST(Rdb, HashesTakeTheirFieldNamesFromTemplates) {
+  const auto names = "\2" + string_of("id") + string_of("name");
+  const auto packed_values = listpack(3,
+                                      "\7\1\5\1\x83"
+                                      "ann\4");
+  const auto values = string_of("5") + string_of("ann");
+  const auto packed_names = listpack(2, "\x82id\3\x84name\5");
+  for (const auto& own : {"\1" + names, '\0' + packed_names}) {
+    EXPECT_EQ(decoded(Encoding::kHashWithNames, own + values, 15), "id=5 name=ann ");
+    EXPECT_EQ(decoded(Encoding::kHashListpackWithNames, own + packed_values, 15), "id=5 name=ann ");
+    EXPECT_THAT(decoded(Encoding::kHashWithNames, own + values, 14), HasSubstr("31 is unknown"));
+  }
+  EXPECT_THAT(decoded(Encoding::kHashListpackWithNames, "\1\1\1f" + packed_values, 15),
+              HasSubstr("does not match its template"));
+
+  const auto definition = "\xf2\7" + names;
+  const auto keys = "\x1e\1p" + packed_values + "\x20\1q\7" + values;
+  std::string text;
+  const auto on_item = [&text](const Item& item) {
+    text += fmt::format("{}={} ", item.name, item.value);
+  };
+  const auto on_key = [&](const Key& key) {
+    return read_value(key.value, {}, {.on_item = on_item}).map([](const auto&) {});
+  };
+  EXPECT_TRUE(check_file(file_of(definition + keys, "REDIS0015"), {}, {.on_key = on_key}));
+  EXPECT_EQ(text, "id=5 name=ann id=5 name=ann ");
+  EXPECT_THAT(keys_of(file_of(keys, "REDIS0015")), HasSubstr("template 7 is not defined"));
+  EXPECT_THAT(keys_of(file_of(definition + definition, "REDIS0015")), HasSubstr("defined twice"));
+  EXPECT_THAT(keys_of(file_of("\x21\1k", "REDIS0015")), HasSubstr("record type 33 is unknown"));
 }
 
 TEST(Rdb, ObsoleteEncodingsAreReadOnRequest) {

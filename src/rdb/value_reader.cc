@@ -20,7 +20,8 @@ double parse_score(ByteView text) {
 
 class ValueReader {
  public:
-  ValueReader(Input& input, const Visitor& visitor) : in_(input), visitor_(visitor) {}
+  ValueReader(Input& input, const Visitor& visitor, const HashTemplates* templates)
+      : in_(input), visitor_(visitor), templates_(templates) {}
 
   ValueInfo read(Encoding encoding, unsigned version) && {
     // Redis and Valkey assign the numbers from 22 on independently.
@@ -28,6 +29,7 @@ class ValueReader {
                         (encoding == Encoding::kValkeyHashWithTtls) == (version == kValkeyVersion);
     const bool is_read =
         (is_own && (read_plain(encoding) || read_packed(encoding) || read_other(encoding))) ||
+        (has_hash_templates(version) && read_templated(encoding)) ||
         (in_.accepts_obsolete() && read_obsolete(encoding, version));
     if (!is_read) {
       in_.stop({ErrorCode::kFormat,
@@ -37,7 +39,7 @@ class ValueReader {
   }
 
  private:
-  // These four return false if the encoding is not one of theirs.
+  // These five return false if the encoding is not one of theirs.
   bool read_plain(Encoding encoding) {
     switch (encoding) {
       case Encoding::kList:
@@ -119,6 +121,27 @@ class ValueReader {
     }
   }
 
+  bool read_templated(Encoding encoding) {
+    switch (encoding) {
+      case Encoding::kHashWithNames:
+        return read_values(read_own_names(), nullptr);
+      case Encoding::kHashOfTemplate:
+        return read_values(find_template(in_.length()), nullptr);
+      case Encoding::kHashListpackWithNames: {
+        const auto names = read_own_names();
+        CellReader cells(in_, Layout::kListpack);
+        cells.next();  // the ID that the template had in its server
+        return read_values(names, &cells);
+      }
+      case Encoding::kHashListpackOfTemplate: {
+        CellReader cells(in_, Layout::kListpack);
+        return read_values(find_template(static_cast<std::uint64_t>(cells.next_number())), &cells);
+      }
+      default:
+        return false;
+    }
+  }
+
   bool read_obsolete(Encoding encoding, unsigned version) {
     // In older versions, the numbers of the previews can only be those of a fork's own types.
     constexpr unsigned kPreviewVersion = 12;
@@ -139,6 +162,43 @@ class ValueReader {
       default:
         return false;
     }
+  }
+
+  std::vector<Bytes> read_own_names() {
+    enum Form : std::uint64_t { kPacked, kCounted };
+    const auto form = in_.length();
+    if (form == kCounted) {
+      return read_field_names(in_);
+    }
+    if (form != kPacked) {
+      in_.reject("the field names of a hash are malformed");
+    }
+    std::vector<Bytes> names;
+    for (CellReader cells(in_, Layout::kListpack); cells.has_more();) {
+      names.emplace_back(cells.next().text());
+    }
+    return names;
+  }
+
+  std::span<const Bytes> find_template(std::uint64_t id) {
+    if (templates_ == nullptr || !templates_->contains(id)) {
+      in_.reject(fmt::format("hash template {} is not defined", id));
+      return {};
+    }
+    return templates_->at(id);
+  }
+
+  // Reads one value for each name: a cell, or without `cells` a string.
+  bool read_values(std::span<const Bytes> names, CellReader* cells) {
+    info_.kind = Kind::kHash;
+    for (; !names.empty() && in_.ok(); names = names.subspan(1)) {
+      const auto value = cells != nullptr ? cells->next() : Cell(in_.string(value_));
+      emit({names.front(), value.text()});
+    }
+    if (info_.elements == 0 || (cells != nullptr && cells->has_more())) {
+      in_.reject("a hash does not match its template");
+    }
+    return true;
   }
 
   // A count, and then for each field: its size, the field, the size of its value, the size of the
@@ -254,6 +314,7 @@ class ValueReader {
 
   Input& in_;
   const Visitor& visitor_;
+  const HashTemplates* templates_;
   ValueInfo info_;
   Bytes name_;
   Bytes value_;
@@ -261,14 +322,24 @@ class ValueReader {
 
 }  // namespace
 
-ValueInfo read_value(Input& input, Encoding encoding, unsigned version, const Visitor& visitor) {
-  return ValueReader(input, visitor).read(encoding, version);
+ValueInfo read_value(Input& input, Encoding encoding, unsigned version, const Visitor& visitor,
+                     const HashTemplates* templates) {
+  return ValueReader(input, visitor, templates).read(encoding, version);
+}
+
+std::vector<Bytes> read_field_names(Input& input) {
+  std::vector<Bytes> names;
+  Bytes buffer;
+  for (auto left = input.length(); left > 0 && input.ok(); --left) {
+    names.emplace_back(input.string(buffer));
+  }
+  return names;
 }
 
 Result<ValueInfo> read_value(const EncodedValue& value, const ReadOptions& options,
                              const Visitor& visitor) {
   Input input(value.bytes, options);
-  auto info = read_value(input, value.encoding, value.version, visitor);
+  auto info = read_value(input, value.encoding, value.version, visitor, value.templates);
   if (!input.rest().empty()) {
     input.reject("there are bytes after the value");
   }

@@ -25,6 +25,12 @@ void put_string(Bytes& out, ByteView text) {
   work::in_steps(text, [&out](ByteView piece) { out += piece; });
 }
 
+void put_property(Bytes& out, ByteView name, ByteView value) {
+  put_fixed(out, Opcode::kProperty);
+  put_string(out, name);
+  put_string(out, value);
+}
+
 Encoding plain_encoding(Kind kind) {
   switch (kind) {
     case Kind::kList:

@@ -14,17 +14,23 @@ namespace kvorum::rdb {
 inline constexpr ByteView kFileSignature = "REDIS0010";
 // Names data that an export may lack. Redis logs a property whose name begins with a percent sign.
 inline constexpr ByteView kWarningProperty = "%kvorum-warning";
-// With the name of a keyspace appended, it says that an export omits that keyspace. Its value is
-// empty, so that no release of `kvorum import` takes it for data that it cannot import.
+// With the name of a keyspace appended, it says that an export omits that keyspace, which has
+// keys. Its value is empty, so that no release of `kvorum import` takes it for data that it cannot
+// import.
 inline constexpr ByteView kOmittedProperty = "%kvorum-omitted-keyspace:";
 // The same for a change feed, with its key appended.
 inline constexpr ByteView kOmittedFeedProperty = "%kvorum-omitted-feed:";
+// The same for a detail of keys that the format cannot hold, with a sentence appended.
+inline constexpr ByteView kOmittedDetailProperty = "%kvorum-omitted-detail:";
+inline constexpr ByteView kOmittedFlagsProperty =
+    "%kvorum-omitted-detail:the memcached flags of some keys, which Redis does not have";
 // Followed by DATABASE=COUNT, for an ordered keyspace that has keys. The value is empty, because
 // earlier releases refuse to ignore an unknown field that has one.
 inline constexpr ByteView kKeyCountProperty = "kvorum-keys:";
 
 void put_length(Bytes& out, std::uint64_t length);
 void put_string(Bytes& out, ByteView text);
+void put_property(Bytes& out, ByteView name, ByteView value = {});
 
 // The encoding that put_item() or StreamWriter writes for a kind other than kForeign.
 Encoding plain_encoding(Kind kind);
