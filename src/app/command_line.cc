@@ -3,14 +3,26 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <string>
+#include <vector>
 
 #include "app/help/help.h"
+#include "app/kept_inputs.h"
 #include "app/verbs.h"
 #include "app/version.h"
 #include "base/mutant.h"
 
 namespace kvorum::app {
+namespace {
+
+// Most subcommands take `-h HOST`. The others must not answer it with their help and exit code 0.
+bool is_host_flag(const std::vector<std::string>& arguments) {
+  const auto flag = std::ranges::find(arguments, "-h");
+  return arguments.end() - flag > 1 && std::ranges::count(arguments, "--help") == 0;
+}
+
+}  // namespace
 
 int run_command_line(int argc, char** argv) {
   CLI::App app("kvorum: a replicated key-value store that speaks the Redis protocol", "kvorum");
@@ -56,8 +68,19 @@ int run_command_line(int argc, char** argv) {
     fmt::print("{}", app.help());
     return kBadInput;  // for a script whose subcommand is an empty variable
   }
+  app.parse_complete_callback([&app] {  // it precedes the subcommand's callback
+    if (const auto kept = check_keeps_inputs(app); !kept) {
+      throw CLI::ValidationError(kept.error().detail);
+    }
+  });
   try {
     app.parse(argc, argv);
+  } catch (const CLI::CallForHelp& call) {
+    return is_host_flag({argv + 1, argv + argc})
+               ? report_usage_error(
+                     app, CLI::ValidationError(
+                              "this subcommand takes no host, and -h is short for --help"))
+               : app.exit(call);
   } catch (const CLI::ParseError& error) {
     return error.get_exit_code() == 0 ? app.exit(error) : report_usage_error(app, error);
   }

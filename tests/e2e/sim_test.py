@@ -39,6 +39,17 @@ class Sim(unittest.TestCase):
         done = self.sim("--scenario", os.path.join(self.dir, "seed-3", "shrunk.json"))
         self.assertEqual(done.returncode, 4, done.stdout)
         self.assertEqual(self.kept("shrunk"), KEPT)
+        again = self.sim("--scenario", os.path.join(self.dir, "shrunk", "scenario.json"))
+        self.assertEqual(again.returncode, 4, again.stdout)
+        again = self.sim("--scenario", os.path.join(self.dir, "scenario", "scenario.json"))
+        self.assertIn("would destroy the input", again.stderr)
+
+    def test_a_load_discards_no_other_setting(self):
+        done = self.sim("--seed", 3, "--set", "operations=7", "--set", "load=merge")
+        self.assertIn(" operations=7 ", done.stdout.splitlines()[0])
+        done = self.sim("--seed", 3, "--set", "load=merge", "--set", "load=merge")
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("give only one", done.stderr)
 
     def test_a_trace_is_of_one_seed(self):
         done = self.sim("--seeds", "1..2", "--trace")

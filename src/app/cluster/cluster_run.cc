@@ -15,6 +15,7 @@
 #include "client/client.h"
 #include "client/error_reply.h"
 #include "model/status/decode.h"
+#include "model/status/health_text.h"
 #include "text/progress_line.h"
 
 namespace kvorum::app {
@@ -66,6 +67,15 @@ Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   const auto ready = ask_node(node, {"KV.READY"});
   if (!ready || readiness == Readiness::kAnswers) {
     return ready.map([](const auto&) { return true; });
+  }
+  if (readiness == Readiness::kServesAllKeyspaces) {
+    const auto info = ask_node(node, {"INFO", "health"});
+    if (!info && info.error().detail.starts_with("NOPERM")) {
+      return true;  // this user cannot know more than kServes has shown
+    }
+    return info.map([](const std::string& text) {
+      return status::decode_health(text).value_or(status::Health()).available;
+    });
   }
   return ask_node(node, {"KV.STATUS"}).map([&](const std::string& text) {
     const auto state = status::decode_status(text);

@@ -37,12 +37,13 @@ void stop_all(const std::vector<Member>& members);
 // port. Empty if it is not loading.
 std::string loading_report(const ClusterDir& dir, const NodeConfig& node);
 
-enum class Readiness : std::uint8_t { kAnswers, kServes };
+enum class Readiness : std::uint8_t { kAnswers, kServes, kServesAllKeyspaces };
 
 // Waits until the node answers (a PING), or serves (its links are up, and it answers a read by a
-// majority; a node without a vote need not). The error says why it does not: the process ended, a
-// signal to us (SIGINT, SIGTERM, SIGHUP must be blocked), too long. A node that loads its data has
-// time for as long as it makes progress, which a terminal shows.
+// majority; a node without a vote need not), or reports all data as available. The error says why
+// it does not: the process ended, a signal to us (SIGINT, SIGTERM, SIGHUP must be blocked), too
+// long. A node that loads its data has time for as long as it makes progress, which a terminal
+// shows.
 Result<void> await(const ClusterDir& dir, const Member& member, Readiness readiness,
                    std::chrono::steady_clock::time_point deadline);
 

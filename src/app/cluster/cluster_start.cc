@@ -17,6 +17,7 @@
 #include "app/cluster/cluster_zones.h"
 #include "app/cluster/log_follower.h"
 #include "app/draw.h"
+#include "app/kept_inputs.h"
 #include "app/members/admin.h"
 #include "app/trust.h"
 #include "app/verbs.h"
@@ -156,6 +157,23 @@ Result<void> set_session_policy(const NodeConfig& node) {
   }
 }
 
+Result<void> await_all_keyspaces(const ClusterDir& dir, const ClusterConfig& config,
+                                 const std::vector<Member>& members) {
+  const auto elections = 4 * std::chrono::milliseconds(config.election_timeout_ms);
+  const auto deadline = std::chrono::steady_clock::now() + kStartPatience + elections;
+  Result<void> serving;
+  for (std::size_t i = 0; serving && i < members.size(); ++i) {
+    serving = await(dir, members[i], Readiness::kServesAllKeyspaces, deadline);
+  }
+  return serving;
+}
+
+int report_unavailable_data(const ClusterDir& dir) {
+  return complain(kFailed,
+                  fmt::format("the nodes run, but some data is unavailable; see `{} status{}`",
+                              program_word(), data_flag(dir.shown())));
+}
+
 void print_summary(const ClusterDir& dir, const ClusterConfig& config,
                    const StartOptions& options) {
   const auto first = address_flags(config.nodes[0].host, config.nodes[0].resp_port);
@@ -246,7 +264,9 @@ Result<StartPlan> plan_start(const StartOptions& options, const ClusterDir& dir)
       return StartPlan{config, std::nullopt};
     });
   }
-  const auto links = ClusterLinks::read(options.links, options.links_unit);
+  const auto links = check_keeps_inputs(delays_path(dir), {options.links}).and_then([&] {
+    return ClusterLinks::read(options.links, options.links_unit);
+  });
   if (!links) {
     return tl::unexpected(links.error());
   }
@@ -439,6 +459,9 @@ int cluster_start(const StartOptions& options) {
   }
   auto prepared = options.session ? set_session_policy(members->front().config) : Result<void>();
   prepared = prepared && !exists ? await_zones(dir, *config) : prepared;
+  const auto serving = prepared ? await_all_keyspaces(dir, *config, *members) : prepared;
+  // After a timeout the nodes keep running, because the remedies for lost data need them.
+  prepared = serving || serving.error().code == ErrorCode::kTimeout ? prepared : serving;
   prepared = prepared ? set_delays(dir, *plan) : prepared;
   if (!prepared) {
     stop_all(*members);
@@ -451,8 +474,9 @@ int cluster_start(const StartOptions& options) {
   }
   LogFollower logs(dir, *config);
   print_summary(dir, served, options);
+  const int exit_code = serving ? kOk : report_unavailable_data(dir);
   return options.detach
-             ? kOk
+             ? exit_code
              : stay(dir, *config, std::move(*members), options.verbose ? &logs : nullptr);
 }
 

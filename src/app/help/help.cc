@@ -84,6 +84,13 @@ int report_usage_error(const CLI::App& app, const CLI::Error& error) {
     fmt::print("{}\n", help_text(command));
     std::fflush(stdout);
   }
+  const auto names_a_cluster = [](const std::string& argument) {
+    return argument == "-p" || argument.starts_with("--only-db");
+  };
+  if (command.name == "restore" &&
+      (chosen->count("-h") > 0 || std::ranges::any_of(extras, names_a_cluster))) {
+    line += "; to restore a database into a running cluster, use `kvorum import FILE --only-db N`";
+  }
   std::ranges::replace(line, '\n', ' ');
   return complain(kBadInput, fmt::format("{} (try `{} --help`)", line, command.path));
 }

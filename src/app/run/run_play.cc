@@ -11,6 +11,7 @@
 
 #include "app/endpoint.h"
 #include "app/files.h"
+#include "app/kept_inputs.h"
 #include "app/run/order_log.h"
 #include "app/run/run_compare.h"
 #include "app/run/run_json.h"
@@ -214,7 +215,10 @@ int Runner::conclude() {
 }
 
 Result<void> Runner::prepare_folder(const char* result_file) {
-  if (auto taken = mine_.take(folder_); !taken) {
+  const auto keeps_inputs = [this] {
+    return check_keeps_inputs(folder_, {flags_.scenario, flags_.links});
+  };
+  if (auto taken = mine_.take(folder_).and_then(keeps_inputs); !taken) {
     return taken;
   }
   mine_.clear();

@@ -2,6 +2,7 @@
 // what fails small.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <filesystem>
@@ -15,6 +16,7 @@
 
 #include "app/cli/shell_line.h"
 #include "app/files.h"
+#include "app/kept_inputs.h"
 #include "app/sim/sim_flags.h"
 #include "app/sim/sim_report.h"
 #include "app/verbs.h"
@@ -84,12 +86,15 @@ std::string replay(const sim::Options& options, const SimFlags& flags) {
   return command;
 }
 
-void report_run(const sim::Options& options, const lab::SeedRun& run, const SimFlags& flags) {
+std::filesystem::path report_folder(const sim::Options& options, const SimFlags& flags) {
   const std::filesystem::path scenario(flags.scenario);
+  return std::filesystem::path(flags.out) /
+         (flags.scenario.empty() ? fmt::format("seed-{}", options.seed) : scenario.stem().string());
+}
+
+void report_run(const sim::Options& options, const lab::SeedRun& run, const SimFlags& flags) {
   FailureReport failure;
-  failure.folder =
-      std::filesystem::path(flags.out) /
-      (flags.scenario.empty() ? fmt::format("seed-{}", options.seed) : scenario.stem().string());
+  failure.folder = report_folder(options, flags);
   failure.budget = flags.budget;
   failure.shrink = flags.shrink;
   report_failure(options, run, failure);
@@ -260,6 +265,19 @@ Result<sim::Options> read_scenario(const std::string& path) {
   return options;
 }
 
+// A load or a corner case replaces all options, so it must come before the other settings.
+Result<void> order_settings(SimFlags& flags) {
+  const auto others = std::stable_partition(
+      flags.settings.begin(), flags.settings.end(), [](const std::string& setting) {
+        return setting.starts_with("load=") || setting.starts_with("corner=");
+      });
+  if (others - flags.settings.begin() > (flags.scenario.empty() ? 1 : 0)) {
+    return fail(ErrorCode::kConfig,
+                "--set load=, --set corner= and --scenario each choose all options; give only one");
+  }
+  return {};
+}
+
 }  // namespace
 
 int run_sim(SimFlags& flags) {
@@ -274,6 +292,11 @@ int run_sim(SimFlags& flags) {
                                         : read_scenario(flags.scenario);
   if (!options) {
     return complain(kBadInput, options.error().detail);
+  }
+  if (const auto usable = order_settings(flags).and_then(
+          [&] { return check_keeps_inputs(report_folder(*options, flags), {flags.scenario}); });
+      !usable) {
+    return complain(kBadInput, usable.error().detail);
   }
   for (const auto& setting : flags.settings) {
     if (const auto done = sim::set(*options, setting); !done) {

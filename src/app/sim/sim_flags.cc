@@ -20,7 +20,7 @@ std::string simulator_options_help() {
     text += help_entry(option.name,
                        fmt::format("{} ({} to {})", option.description, option.min, option.max));
   }
-  text += "\n--set load=NAME generates all options anew, for one of these runs:\n";
+  text += "\n--set load=NAME generates the other options anew, for one of these runs:\n";
 #define KVORUM_SIM_RUN(name, description) text += help_entry(#name, description);
 #include "sim/registry.def"
   return text + fmt::format("\n--set corner=NAME replaces them with one of these corner cases: {}",
