@@ -31,8 +31,8 @@ DiskDone read_cursor(CursorJob job) {
   auto& check = done.job.check;
   CHECK(check != nullptr, "every scan is verified");
   if (done.job.as_rdb) {
-    done.exported = kv::export_keys(*cursor, *done.job.as_rdb, done.records, nullptr,
-                                    &check->exported_digest());
+    done.exported =
+        kv::export_keys(*cursor, *done.job.as_rdb, done.records, &check->exported_digest());
   } else {
     done.keys = read_chunk(*cursor, *check, done.job.max_bytes, done.records);
   }

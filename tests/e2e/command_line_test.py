@@ -260,7 +260,8 @@ class WithCluster(InDirectory):
             self.cli("--record", name, input=script, check=False)
             self.cli("--record", name, input="delete y\nget y\n")
             self.assertIn(f"ok ops={operations} ", run("check", name, cwd=self.dir).stdout)
-            self.assertIn("MSET is not recorded", self.cli("--record", name, "mset", "x", 9).stderr)
+            self.assertIn("MSET is not recorded",
+                          self.cli("--record", name, "mset", "x", 9, check=False).stderr)
             self.cli("--record", name, "get", "x")
             self.assertIn("violation", run("check", name, cwd=self.dir, check=False).stdout)
 

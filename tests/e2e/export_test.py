@@ -82,27 +82,28 @@ class Export(ClusterTest):
             self.kvorum.ask("KV.CONTEXT", fields[fields.index("context") + 1],
                             "SET", "k", value, "PXAT", 1 << 45)
 
-        said = run("export", file, *port).stderr
-        self.assertEqual(set(re.findall(r"keyspace '(\w+)' is omitted", said)), {"fast", *options})
-        self.assertIn("Exported 2 keys", said)
-        self.assertIn("no differences", run("import", file, "--verify-only", *port).stdout)
-        self.assertEqual(Redis(self, snapshot=file).ask("GET", "k"), "main")
+        incomplete = file.with_name("export.rdb.incomplete")
+        said = run("export", file, *port, check=False).stderr
+        self.assertEqual(set(re.findall(r"exported: keyspace '(\w+)'", said)), {"fast", *options})
+        self.assertIn(f"use {incomplete}, which has 2 keys", said)
+        self.assertIn("no differences", run("import", incomplete, "--verify-only", *port).stdout)
+        self.assertEqual(Redis(self, snapshot=incomplete).ask("GET", "k"), "main")
 
         def export(*mappings, **more):
             return run("export", file, *port, *(f"--map-db={one}" for one in mappings), **more)
 
         # db1 is empty, so it yields its number.
-        said = export("orders=1", "db2=7", "counts=2", "fast=3", "carts=4").stderr
-        self.assertNotIn("omitted", said)
+        said = export("orders=1", "db2=7", "counts=2", "fast=3", "carts=4", check=False).stderr
+        self.assertNotIn("--map-db", said)
         self.assertIn("'carts' has 1 key with siblings", said)
-        redis = Redis(self, snapshot=file)
+        redis = Redis(self, snapshot=incomplete)
         for number, value in ((0, "main"), (1, "orders"), (2, "counts"), (3, "fast"), (4, "newer"),
                               (7, "db2")):
             redis.ask("SELECT", number)
             self.assertEqual((redis.ask("GET", "k"), redis.ask("PEXPIRETIME", "k")),
                              (value, 1 << 45))
 
-        before = file.read_bytes()
+        before = incomplete.read_bytes()
         for mappings, code, error in ((["orders=2"], 1, "database 2 is in use by 'db2'"),
                                       (["orders=5", "fast=5"], 1, "both mapped to database 5"),
                                       (["orders=5", "orders=6"], 1, "mapped twice"),
@@ -112,7 +113,7 @@ class Export(ClusterTest):
             done = export(*mappings, check=False)
             self.assertEqual(done.returncode, code, mappings)
             self.assertIn(error, done.stderr)
-        self.assertEqual(file.read_bytes(), before)
+        self.assertEqual(incomplete.read_bytes(), before)
 
     def test_export_writes_field_ttls_for_redis_or_valkey(self):
         file = pathlib.Path(self.cluster.dir) / "export.rdb"

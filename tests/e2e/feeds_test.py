@@ -79,19 +79,20 @@ class Backups(ClusterTest):
 
     def test_export_omits_the_feed(self):
         file = os.path.join(self.cluster.dir, "export.rdb")
-        self.assertIn("feed 'changes' is omitted", run("export", file, *self.port).stderr)
-        self.assertEqual(Redis(self, snapshot=file).ask("KEYS", "*"), ["saved"])
+        self.assertIn("feed 'changes'", run("export", file, *self.port, check=False).stderr)
+        self.assertEqual(Redis(self, snapshot=file + ".incomplete").ask("KEYS", "*"), ["saved"])
 
     def test_import_omits_the_feed(self):
-        done = run("import", self.backup, "--only-db=0", "--map-db=0=9", *self.port)
-        self.assertIn("feed 'changes' is omitted", done.stdout + done.stderr)
+        done = run("import", self.backup, "--only-db=0", "--map-db=0=9", *self.port, check=False)
+        self.assertIn("feed 'changes'", done.stderr)
         self.client.ask("SELECT", 9)
         self.assertEqual(self.client.ask("KEYS", "*"), ["saved"])
         self.assertEqual(self.client.ask("KV.FEED", "INFO"), [])
 
     def test_import_with_replace_restarts_the_feed_of_the_destination(self):
         self.client.ask("SET", "replaced", 1)
-        run("import", self.backup, "--only-db=0", "--replace", "--verify", *self.port)
+        self.assertIn("no differences", run("import", self.backup, "--only-db=0", "--replace",
+                                            "--verify", *self.port, check=False).stdout)
         entries = entries_in(self.client.ask("XREAD", "STREAMS", "changes", 0))
         self.assertEqual([(fields["event"], fields["key"]) for _, fields in entries],
                          [("start", ""), ("put", "saved")])

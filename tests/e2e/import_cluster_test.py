@@ -186,7 +186,7 @@ class RedisCluster(ImportTest):
         self.assertNotIn("Compared", self.finish(process, 0, f"{replica.port}, which continues"))
         self.expect_copy_of([replica, *nodes[1:]])
 
-    def test_a_failover_of_the_first_node_removes_the_writes_that_it_lost(self):
+    def test_a_failover_that_loses_writes_stops_the_import(self):
         nodes = self.start_shards()
         replica = self.add_replica(nodes)
         process = self.follow(nodes[0])
@@ -200,9 +200,8 @@ class RedisCluster(ImportTest):
         replica.process.send_signal(signal.SIGCONT)
         replica.ask("CLUSTER", "FAILOVER", "TAKEOVER")
         replica.ask("RPUSH", "{b}1", "after")
-        self.assertNotIn("Compared", self.finish(process, 0, f"{replica.port}, which sent a new"))
-        self.assertEqual(self.kvorum.ask("EXISTS", "{b}lost"), 0)
-        self.expect_copy_of([replica, *nodes[1:]])
+        self.finish(process, 1, f"{replica.port} came back with another history", None)
+        self.assertEqual(self.kvorum.ask("EXISTS", "{b}lost"), 1)
 
     def test_a_cluster_that_lacks_slots_is_refused(self):
         node = Node(self)

@@ -124,7 +124,7 @@ class Backups(DatabaseTest):
                                          ("XCFGSET", "limits", "IDMP-MAXSIZE", 6),
                                          ("XADD", "plain", "*", "f", "v"),
                                          ("XGROUP", "CREATE", "plain", "g", 0)])
-        self.expect(1, "2 streams with XADD IDMP", self.back_up(), "--only-db=events",
+        self.expect(1, "stream limits has XADD IDMP", self.back_up(), "--only-db=events",
                     "--map-db=events=2")
         self.assertEqual(self.keys(2), ["ids", "limits", "plain"])
 
@@ -178,10 +178,11 @@ class IncompleteBackups(DatabaseTest):
         for name in (2, "fast"):
             self.database(name).ask("SET", "k", 1)
         self.cluster.kill(3)
-        wait_for(lambda: run("backup", "-p", self.cluster.port(1), "--out", self.file,
-                             check=False).returncode == 0, "a backup")
-        self.expect(0, "Imported 1 key", self.file, "--only-db=2", "--replace")
-        self.expect(1, "only node 3 had", self.file, "--only-db=fast", "--map-db=fast=0")
+        wait_for(lambda: "is incomplete" in run("backup", "-p", self.cluster.port(1), self.file,
+                                                check=False).stderr, "a backup")
+        file = f"{self.file}.incomplete"
+        self.expect(0, "Imported 1 key", file, "--only-db=2", "--replace")
+        self.expect(1, "only node 3 had", file, "--only-db=fast", "--map-db=fast=0")
         self.assertEqual(self.keys(0), ["k"])
 
 

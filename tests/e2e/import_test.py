@@ -84,6 +84,15 @@ class ImportTest(unittest.TestCase):
 
 
 class Snapshots(ImportTest):
+    def test_hashes_with_templates_arrive_from_a_snapshot_and_from_restore(self):
+        names, values = b"\2\2id\4name", b"\xc0\5\3ann"
+        payload = b"\x1f\1" + names + values + b"\x0f\0" + bytes(8)
+        self.file.write_bytes(rdb_file(b"\xf2\7" + names + b"\x20\1h\7" + values, b"0015")
+                              + encode("RESTORE", "later", 0, payload))
+        self.expect(0, "Replayed 1 write", self.file)
+        for key in ("h", "later"):
+            self.assertEqual(self.kvorum.ask("HMGET", key, "id", "name"), ["5", "ann"])
+
     def test_every_type_arrives_from_a_file_a_pipe_and_a_server(self):
         redis = Redis(self)
         fill(redis.client, redis.has("HEXPIRE"))
@@ -361,6 +370,8 @@ class Following(ImportTest):
         ids = {"before": write("before")}
         process = self.follow(redis, "--verify")
         ids["after"] = write("after")
+        send_all(redis.client, [("COPY", "after", "copy", "DB", 2), ("PEXPIRE", "after", 10**7),
+                                ("COPY", "after", "expiring", "DB", 2)])
         self.assertNotIn("Compared", self.finish(process, 0, "no differences"))
         self.assertEqual(differences(redis.client, self.kvorum), [])
         self.kvorum.ask("SELECT", 0)
@@ -453,6 +464,35 @@ class Following(ImportTest):
         self.assertNotIn("Compared", self.finish(process, 0, "the cutover is complete"))
         self.assertEqual(differences(redis.client, self.kvorum), [])
         self.assertEqual(self.kvorum.ask("FUNCTION", "LIST"), [])
+
+    def test_a_source_that_restarts_without_its_last_writes_stops_the_import(self):
+        for has_snapshot in (False, True):
+            redis = Redis(self)
+            process = self.follow(redis, "--replace")
+            redis.ask("SET", "saved", 1)
+            snapshot = redis.save() if has_snapshot else None
+            redis.ask("SET", "k", "v", "EX", 3600)
+            wait_for(lambda: self.kvorum.ask("EXISTS", "k"), "the key")
+            redis.kill()
+            Redis(self, snapshot=snapshot, port=redis.port)
+            self.assertIn("may now be the only one",
+                          self.finish(process, 1, "came back with another history", None))
+            self.assertEqual(self.kvorum.ask("DBSIZE"), 2)
+            self.assertIn(self.kvorum.ask("TTL", "k"), range(1, 3602))
+
+    def test_a_promoted_replica_with_all_writes_may_send_a_new_snapshot(self):
+        primary = Redis(self, "--repl-ping-replica-period", 3600)
+        replica = Redis(self, "--replicaof", "127.0.0.1", primary.port,
+                        "--repl-backlog-size", "16kb")
+        wait_for(lambda: "link_status:up" in replica.ask("INFO", "replication"), "the replica")
+        process = self.follow(replica)
+        process.send_signal(signal.SIGSTOP)
+        send_all(replica.client, [("REPLICAOF", "NO", "ONE"),
+                                  *(("SET", i, bytes(10_000)) for i in range(50))])
+        process.send_signal(signal.SIGCONT)
+        self.await_line(process, "sent a new snapshot")
+        self.finish(process, 0, "the cutover is complete")
+        self.assertEqual(self.kvorum.ask("DBSIZE"), 50)
 
     def test_an_abort_while_the_source_is_down_leaves_a_copy_with_its_real_ttls(self):
         redis = Redis(self)

@@ -53,8 +53,9 @@ class MergeData(Merging):
 
     def test_redis_loads_the_merged_values(self):
         values = self.write_on_both_sides()
-        self.assertIn("Exported 5 keys", run("export", self.file, *self.port).stderr)
-        redis = Redis(self, snapshot=self.file)
+        self.assertRegex(run("export", self.file, *self.port, check=False).stderr,
+                         r"\Anot exported: the memcached flags.*\n.*which has 5 keys")
+        redis = Redis(self, snapshot=f"{self.file}.incomplete")
         self.expect(redis.client, values)
         self.assertEqual(ask_all(redis.client, "PEXPIRETIME s", "TTL n"), [FAR, -1])
 
@@ -62,8 +63,8 @@ class MergeData(Merging):
         self.cluster.kill(3)
         self.wait_links(2, 1)
         self.assertIn("may lack writes that only node 3 had",
-                      run("export", self.file, *self.port).stderr)
-        self.expect(Redis(self, snapshot=self.file).client, values)
+                      run("export", self.file, *self.port, check=False).stderr)
+        self.expect(Redis(self, snapshot=f"{self.file}.incomplete").client, values)
 
     def test_an_import_names_the_keys_that_cannot_merge_and_copies_the_rest(self):
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "db2")

@@ -19,12 +19,12 @@ DATABASES = (0, 2)
 
 
 class Redis:
-    def __init__(self, test, *flags, snapshot=None, program=PROGRAM):
+    def __init__(self, test, *flags, snapshot=None, program=PROGRAM, port=None):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="kvorum-redis-"))
         test.addCleanup(shutil.rmtree, self.folder)
         if snapshot:
             shutil.copy(snapshot, self.folder / "dump.rdb")
-        self.port = free_base_port(1)
+        self.port = port or free_base_port(1)
         self.url = f"redis://127.0.0.1:{self.port}"
         # With the default appendfsync, a slow disk keeps acknowledged writes out of the file.
         self.process = subprocess.Popen(

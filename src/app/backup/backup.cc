@@ -109,6 +109,18 @@ int report_no_backup(const Error& error) {
   return complain(backup_exit_code(error), "no backup was made: " + error.detail);
 }
 
+int keep_incomplete_backup(const BackupInput& input, OutputFile& file) {
+  const auto name = file.commit_incomplete();
+  if (!name) {
+    return report_no_backup(name.error());
+  }
+  input.print_warnings();
+  return complain(kFailed,
+                  fmt::format("the backup is incomplete; repeat it when those nodes are ready. "
+                              "`kvorum restore` accepts {}, which has {}",
+                              *name, input.summary()));
+}
+
 int take_backup(BackupFlags& flags) {
   if (const auto resolved = resolve_address(flags.address); !resolved) {
     return report_no_backup(resolved.error());
@@ -131,15 +143,14 @@ int take_backup(BackupFlags& flags) {
     }
     return checker.add(frame);
   };
-  const auto taken =
-      file.open(flags.out).and_then([&] { return input.read(download, on_frame); }).and_then([&] {
-        return file.commit();
-      });
-  if (!taken) {
-    return report_no_backup(taken.error());
+  const auto taken = file.open(flags.out).and_then([&] { return input.read(download, on_frame); });
+  if (taken && !input.is_complete()) {
+    return keep_incomplete_backup(input, file);
+  }
+  if (const auto kept = taken.and_then([&] { return file.commit(); }); !kept) {
+    return report_no_backup(kept.error());
   }
   node.report_completion();
-  input.print_warnings();
   fmt::print(stderr, "Backed up {}\n", input.summary());
   return kOk;
 }
@@ -153,7 +164,12 @@ int verify_backup(const std::string& path) {
   if (!verified) {
     return complain(backup_exit_code(verified.error()), verified.error().detail);
   }
-  input.print_warnings();
+  if (!input.is_complete()) {
+    input.print_warnings();
+    return complain(
+        kFailed,
+        "the backup is undamaged but incomplete. `kvorum restore` accepts it: " + input.summary());
+  }
   fmt::print("The backup is intact: {}\n", input.summary());
   return kOk;
 }

@@ -25,6 +25,8 @@ class BackupInput {
 
   // "1,234 keys in 3 keyspaces (5.6 MB), taken at ..."
   std::string summary() const;
+  // Otherwise it may lack acknowledged writes, as its warnings say.
+  bool is_complete() const { return warnings_.empty(); }
   void print_warnings() const;
 
  private:

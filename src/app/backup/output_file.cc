@@ -13,6 +13,7 @@ namespace {
 
 // One long sync at the end would delay the log of a node on the same disk.
 constexpr std::size_t kOutputSyncBytes = std::size_t{8} << 20;
+constexpr const char* kIncompleteSuffix = ".incomplete";
 
 }  // namespace
 
@@ -73,7 +74,21 @@ Result<void> OutputFile::commit() {
   if (partial_.empty()) {
     return {};
   }
-  if (::fsync(file_) != 0 || ::rename(partial_.c_str(), target_.c_str()) != 0) {
+  return rename_to(target_.string()).map([this] {
+    ::unlink((target_.string() + kIncompleteSuffix).c_str());
+  });
+}
+
+Result<std::string> OutputFile::commit_incomplete() {
+  if (partial_.empty()) {
+    return "the output";
+  }
+  const auto name = target_.string() + kIncompleteSuffix;
+  return rename_to(name).map([&name] { return std::string(name); });
+}
+
+Result<void> OutputFile::rename_to(const std::string& name) {
+  if (::fsync(file_) != 0 || ::rename(partial_.c_str(), name.c_str()) != 0) {
     return failure();
   }
   partial_.clear();

@@ -19,9 +19,14 @@ class OutputFile {
   // "-" is standard output. That, a pipe or a device is written directly.
   Result<void> open(const std::string& path);
   Result<void> write(ByteView bytes);
+  // Also deletes an earlier FILE.incomplete.
   Result<void> commit();
+  // Names it FILE.incomplete, so that FILE stays as it is. Returns that name, or "the output" if it
+  // was written directly.
+  Result<std::string> commit_incomplete();
 
  private:
+  Result<void> rename_to(const std::string& name);
   tl::unexpected<Error> failure(ErrorCode code = ErrorCode::kIo) const;
 
   std::string shown_;

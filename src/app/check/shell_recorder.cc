@@ -106,7 +106,7 @@ class FileRecorder final : public ShellRecorder {
 
   Result<wire::Reply> record(std::span<const ByteView> args, const Send& send) override;
   void track_settings(std::span<const ByteView> args) override;
-  bool failed() const override { return file_.fail(); }
+  bool failed() const override { return file_.fail() || lacks_writes_; }
 
  private:
   std::optional<sim::Request> request_of(std::span<const ByteView> args) const;
@@ -117,6 +117,7 @@ class FileRecorder final : public ShellRecorder {
   std::string key_prefix_;  // "DB/" outside database 0
   std::string read_level_;
   std::string write_level_;
+  bool lacks_writes_ = false;
 };
 
 std::optional<sim::Request> FileRecorder::request_of(std::span<const ByteView> args) const {
@@ -162,8 +163,9 @@ Result<wire::Reply> FileRecorder::record(std::span<const ByteView> args, const S
     track_settings(args);
   }
   if ((succeeded || unknown) && !is_repeatable(args)) {
-    complain(kOk, fmt::format("warning: this {} is not recorded, so the history may lack a write",
-                              upper(args[0])));
+    lacks_writes_ = true;
+    complain(kFailed, fmt::format("this {} is not recorded, so the history may lack a write",
+                                  upper(args[0])));
   }
   return reply;
 }

@@ -25,7 +25,7 @@ class ShellRecorder {
   // Follows SELECT, KV.LEVEL and RESET. record() does so itself.
   virtual void track_settings(std::span<const ByteView> args) = 0;
 
-  // Whether an operation could not be written to the file.
+  // Whether an operation could not be written to the file, or was a write that it cannot express.
   virtual bool failed() const = 0;
 };
 

@@ -3,13 +3,13 @@
 
 #include <CLI/CLI.hpp>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "app/address_flags.h"
 #include "app/backup/output_file.h"
 #include "app/sync/key_counts.h"
-#include "app/sync/omitted_feed.h"
 #include "app/sync/replica_link.h"
 #include "app/verbs.h"
 #include "base/parse.h"
@@ -53,28 +53,44 @@ Result<importer::Snapshot> fetch_export(const ExportFlags& flags, importer::Cons
       });
 }
 
-// Returns the number of keys. A file without field TTLs suits both servers as it is.
-Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, OutputFile& file,
-                                   importer::Console& console) {
+struct ExportSummary {
   std::uint64_t keys = 0;
+  std::set<std::string> omissions;
+};
+
+// What a property of the file says is missing from it. Empty for all other properties.
+std::string export_omission(ByteView name, ByteView value) {
+  const auto after = [name](ByteView prefix) { return printable(name.substr(prefix.size())); };
+  if (name.starts_with(rdb::kOmittedProperty)) {
+    return fmt::format("keyspace '{0}'; to include it, add --map-db {0}=NUMBER",
+                       after(rdb::kOmittedProperty));
+  }
+  if (name.starts_with(rdb::kOmittedFeedProperty)) {
+    return fmt::format("feed '{}', with its entries and consumer groups; Redis has no feeds",
+                       after(rdb::kOmittedFeedProperty));
+  }
+  if (name.starts_with(rdb::kOmittedDetailProperty)) {
+    return after(rdb::kOmittedDetailProperty);
+  }
+  return name == rdb::kWarningProperty ? printable(value) : "";
+}
+
+// A file without field TTLs suits both servers as it is.
+Result<ExportSummary> write_export(ByteView export_bytes, bool for_valkey, OutputFile& file,
+                                   importer::Console& console) {
+  ExportSummary summary;
   bool has_field_ttls = false;
   importer::KeyCounts counts;
   const auto note = [&](const rdb::Key& key) {
-    ++keys;
+    ++summary.keys;
     counts.on_key(key.database);
     has_field_ttls = has_field_ttls || key.info.has_field_ttls;
     return Result<void>();
   };
   const auto warn = [&](ByteView name, ByteView text) {
     counts.on_property(name);
-    if (name == rdb::kWarningProperty) {
-      console.print("warning: " + Bytes(text));
-    } else if (const auto warning = importer::omitted_feed_warning(name)) {
-      console.print(*warning);
-    } else if (name.starts_with(rdb::kOmittedProperty)) {
-      console.print(
-          fmt::format("warning: keyspace '{0}' is omitted; to include it, add --map-db {0}=NUMBER",
-                      printable(name.substr(rdb::kOmittedProperty.size()))));
+    if (auto omission = export_omission(name, text); !omission.empty()) {
+      summary.omissions.insert(std::move(omission));
     }
   };
   const auto write = [&file](ByteView bytes) { return file.write(bytes); };
@@ -91,7 +107,34 @@ Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, Outpu
       written = input.ok() ? write(piece) : tl::unexpected(input.error());
     }
   }
-  return written.and_then([&file] { return file.commit(); }).map([&keys] { return keys; });
+  return written.map([&summary] { return std::move(summary); });
+}
+
+int report_no_export(const Error& error) {
+  return complain(error.code == ErrorCode::kConfig ? kBadInput : kFailed,
+                  "nothing was exported: " + error.detail);
+}
+
+int keep_export(const ExportSummary& summary, OutputFile& file, importer::Console& console) {
+  const auto keys = importer::counted(summary.keys, "key");
+  if (summary.omissions.empty()) {
+    if (const auto kept = file.commit(); !kept) {
+      return report_no_export(kept.error());
+    }
+    console.print("Exported " + keys);
+    return kOk;
+  }
+  const auto name = file.commit_incomplete();
+  if (!name) {
+    return report_no_export(name.error());
+  }
+  for (const auto& omission : summary.omissions) {
+    console.print("not exported: " + omission);
+  }
+  return complain(kFailed,
+                  fmt::format("the export is incomplete. If you need nothing that is listed above, "
+                              "use {}, which has {}. `kvorum backup` keeps all kinds of data",
+                              *name, keys));
 }
 
 int run_export(ExportFlags& flags) {
@@ -100,18 +143,13 @@ int run_export(ExportFlags& flags) {
                           .and_then([&] { return resolve_address(flags.address); })
                           .and_then([&] { return file.open(flags.out); });
   importer::Console console;
-  const auto keys =
+  const auto summary =
       opened.and_then([&] { return fetch_export(flags, console); })
           .and_then([&](const importer::Snapshot& snapshot) {
             return write_export(snapshot.bytes(), flags.server == "valkey", file, console);
           });
   console.clear();
-  if (!keys) {
-    return complain(keys.error().code == ErrorCode::kConfig ? kBadInput : kFailed,
-                    "nothing was exported: " + keys.error().detail);
-  }
-  console.print("Exported " + importer::counted(*keys, "key"));
-  return kOk;
+  return summary ? keep_export(*summary, file, console) : report_no_export(summary.error());
 }
 
 }  // namespace

@@ -61,7 +61,7 @@ constexpr HelpPage kHelpPages[] = {
      "kvorum cli -u redis://127.0.0.1:7002/fast --json get cart\n"
      "printf 'put x 1\\nget x\\n' | kvorum cli -p 7001 --record typed.csv && kvorum check "
      "typed.csv",
-     "0 done, 1 a command failed or no node answered, 2 bad input"},
+     "0 done, 1 a command failed or was not recorded, or no node answered, 2 bad input"},
     {"kvorum advise",
      "kvorum advise -p 7001 --reset\n"
      "kvorum advise --data ./kvorum-data --json",
@@ -72,7 +72,8 @@ constexpr HelpPage kHelpPages[] = {
      "0 no violation, 1 a violation, 2 bad input, 3 unknown or incomplete"},
     {"kvorum backup",
      "kvorum backup --data ./kvorum-data --out monday.backup\n"
-     "kvorum backup --verify monday.backup"},
+     "kvorum backup --verify monday.backup",
+     "0 complete, 1 failed or incomplete (kept as FILE.incomplete), 2 bad input"},
     {"kvorum restore",
      "kvorum restore monday.backup --data ./restored --base-port 7006\n"
      "kvorum restore monday.backup --data ./divided --partitions main=12"},
@@ -80,7 +81,8 @@ constexpr HelpPage kHelpPages[] = {
      "kvorum import dump.rdb -p 7001 --replace\n"
      "kvorum import monday.backup -p 7001 --only-db 0 --map-db 0=9\n"
      "kvorum import redis://127.0.0.1:6379 --data ./kvorum-data --replace --verify"},
-    {"kvorum export", "kvorum export dump.rdb -p 7001"},
+    {"kvorum export", "kvorum export dump.rdb -p 7001 --map-db fast=15",
+     "0 complete, 1 failed or incomplete (kept as FILE.incomplete), 2 bad input"},
     {"kvorum demo",
      "kvorum demo\n"
      "kvorum demo read-repair",

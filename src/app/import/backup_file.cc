@@ -100,7 +100,7 @@ class BackupConverter {
     while (converted && cursor.valid() && kv::Machine::is_client_key(cursor.key())) {
       node::put_rdb_tag(kv::decode_row(cursor.value()).value_or(kv::StoredRow()).tag, piece_);
       const kv::ExportLimits one_key{piece_.size() + 1, SIZE_MAX};
-      converted = kv::export_keys(cursor, one_key, piece_, &partial_streams_);
+      converted = kv::export_keys(cursor, one_key, piece_);
       if (converted && piece_.size() >= kBackupPieceBytes) {
         converted = flush();
       }
@@ -118,13 +118,6 @@ class BackupConverter {
     for (const auto& text : layout_.warnings()) {
       node::put_rdb_warning(text, piece_);
     }
-    if (partial_streams_ > 0) {
-      node::put_rdb_warning(fmt::format("keyspace '{}' has {} {} with XADD IDMP message IDs or "
-                                        "XCFGSET limits, which only kvorum restore keeps",
-                                        keyspace_.name, partial_streams_,
-                                        partial_streams_ == 1 ? "stream" : "streams"),
-                            piece_);
-    }
     put_fixed(piece_, rdb::Opcode::kEnd);
     put_fixed(piece_, std::uint64_t{0});  // no checksum
     return flush().and_then([this] { return Snapshot::map(file_.descriptor()); });
@@ -137,7 +130,6 @@ class BackupConverter {
   TempFile file_;
   rdb::ReadOptions options_;
   BackupCursor cursor_;
-  std::size_t partial_streams_ = 0;
   Bytes piece_;  // not yet in the file
 };
 

@@ -9,11 +9,11 @@
 #include "app/import/aux_fields.h"
 #include "app/import/replayer.h"
 #include "app/import/write_filter.h"
-#include "app/sync/omitted_feed.h"
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "node/backup/rdb_layout.h"
+#include "rdb/writer.h"
 
 namespace kvorum::app::importer {
 
@@ -83,8 +83,9 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
             } else if (name == "redis-ver") {
               summary_.has_relative_ttls |=
                   parse_number<int>(value.substr(0, value.find('.'))).value_or(0) < 7;
-            } else if (const auto warning = omitted_feed_warning(name)) {
-              summary_.warnings.insert(*warning);
+            } else if (name.starts_with(rdb::kOmittedFeedProperty)) {
+              summary_.omitted_feeds.insert(
+                  printable(name.substr(rdb::kOmittedFeedProperty.size())));
             }
           },
       .on_rest = [&](ByteView rest) { part.commands_offset = file.size() - rest.size(); }};

@@ -265,6 +265,19 @@ void Follower::check_layout() {
   }
 }
 
+Result<void> Follower::check_history() {
+  for (const auto& stream : streams_) {
+    auto checked = source_.locate(stream.shard).and_then([&stream](const auto& server) {
+      return server && stream.cutover ? importer::check_history(*server, *stream.cutover)
+                                      : Result<void>();
+    });
+    if (!checked) {
+      return checked;
+    }
+  }
+  return {};
+}
+
 void Follower::show_status(bool is_finishing) {
   std::uint64_t lag = 0;
   bool is_connected = true;

@@ -24,6 +24,8 @@ class Follower {
   Result<void> follow();
   // Whether something happened that replaying the streams may not reproduce exactly.
   bool needs_repair() const { return !doubts_.empty(); }
+  // Fails if a shard has lost writes that were applied, which a repair would delete.
+  Result<void> check_history();
   std::uint64_t writes() const;
   // Afterwards: how many more writes the source has executed, other than expiries.
   Result<std::uint64_t> count_late_writes();

@@ -11,6 +11,7 @@
 #include "app/import/backup_file.h"
 #include "app/import/determinism.h"
 #include "app/import/loader.h"
+#include "app/import/lost_settings.h"
 #include "app/import/repair.h"
 #include "app/import/restore_plan.h"
 #include "app/import/source_files.h"
@@ -26,11 +27,19 @@ namespace {
 
 constexpr ByteView kStartOver = "Run the import again with --replace.";
 
+constexpr const char* kPostponementNotice =
+    "Until the import ends, the target's keys do not expire, and their TTLs show thousands of "
+    "years. If it is killed, run it again with --replace.";
+
 // A repetition alone would stop at the same limit.
 ByteView advice_after(const Error& error) {
   const auto is_reply = [&error](ByteView code) {
     return error.detail.find(fmt::format("replied: {} ", code)) != std::string::npos;
   };
+  if (error.code == kOtherHistory) {
+    return "This copy may now be the only one. If the source's present data is right, run the "
+           "import again with --replace, which deletes the copy.";
+  }
   if (is_reply("OOM") || is_reply("DISKFULL") || is_reply("EXECABORT")) {
     return "Make room, and then run the import again with --replace.";
   }
@@ -205,7 +214,10 @@ Result<void> Job::copy() {
     if (dataset.summary().is_aof_base && std::ranges::all_of(parts, &Part::has_snapshot)) {
       console_.print("This is the base of an append-only file. Later writes are not part of it.");
     }
-    const auto loaded = options_.verify_only ? Result<void>() : load(dataset);
+    auto loaded = options_.verify_only ? Result<void>() : load(dataset);
+    if (loaded && backup_keyspace_ && !options_.verify_only) {
+      loaded = report_lost_settings(*backup_keyspace_, dataset, destination());
+    }
     return loaded && verifies ? verify(dataset) : loaded;
   });
 }
@@ -263,9 +275,6 @@ Result<void> Job::check_selection_has_data(const Dataset::Summary& summary) cons
 Result<Dataset> Job::check(std::vector<Part> parts) {
   return Dataset::check(std::move(parts), info_.mapping, console_)
       .and_then([this](Dataset dataset) {
-        for (const auto& warning : dataset.summary().warnings) {
-          console_.print(warning);
-        }
         return info_.check_databases(dataset.summary().scope.databases, !options_.verify_only)
             .and_then([&] { return check_selection_has_data(dataset.summary()); })
             .map([&] { return std::move(dataset); });
@@ -311,8 +320,11 @@ Result<void> Job::load(const Dataset& dataset) {
     return prepared;
   }
   loaded_ = summary.scope;
-  Loader loader(*target_, info_, console_,
-                options_.follow || summary.commands > 0 ? &postponed_ : nullptr);
+  const bool postpones = options_.follow || summary.commands > 0;
+  if (postpones) {
+    console_.print(kPostponementNotice);
+  }
+  Loader loader(*target_, info_, console_, postpones ? &postponed_ : nullptr);
   auto loaded = plan ? plan->load(dataset, loader) : loader.load(dataset);
   const auto& counts = loader.counts();
   if (!loaded) {
@@ -395,7 +407,8 @@ Result<void> Job::follow(Follower& follower) {
   const auto restored = postponed_.restore(*target_, console_);
   state_ = fmt::format("The target has the snapshot and {}{}, and may lack newer ones{}. {}",
                        target_->status() ? "" : "up to ", counted(follower.writes(), "later write"),
-                       restored ? "" : "; its keys do not expire", kStartOver);
+                       restored ? "" : "; its keys do not expire",
+                       followed ? kStartOver : advice_after(followed.error()));
   return followed ? restored : followed;
 }
 
@@ -419,6 +432,12 @@ Result<void> Job::finish_cutover(Follower& follower) {
   }
   state_ = fmt::format("Some keys of the target may differ from the source. {}", kStartOver);
   return fetch().and_then([&](const Dataset& dataset) {
+    if (auto same = follower.check_history(); !same) {
+      state_ =
+          fmt::format("The target has the writes up to the cutover, but some keys may be wrong. {}",
+                      advice_after(same.error()));
+      return same;
+    }
     console_.forget_omissions();
     return create_databases(*target_, info_, dataset.summary().scope.databases, console_)
         .and_then([&] { return repair(dataset, *target_, info_, console_); })

@@ -11,6 +11,7 @@
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "rdb/payload.h"
+#include "rdb/writer.h"
 #include "wire/resp.h"
 
 namespace kvorum::app::importer {
@@ -180,7 +181,8 @@ void Replayer::send(Arguments request, Arguments command) {
 // Writes the value like one of a snapshot, so that it can have any size and its field TTLs are
 // postponed. The translation has already postponed the key's TTL. False if the payload is invalid.
 bool Replayer::restore(Arguments request, Arguments command) {
-  const auto value = request.size() >= 4 ? rdb::open_payload(request[3], rdb::ZeroChecksum::kAccept)
+  const auto value = request.size() >= 4 ? rdb::open_payload(request[3], rdb::ZeroChecksum::kAccept,
+                                                             rdb::kNewestRedisVersion)
                                          : std::nullopt;
   if (!value) {
     return false;
@@ -242,9 +244,16 @@ Result<void> Replayer::copy_to_database(Arguments command, std::uint64_t databas
     }
     to_.postponed.include(database);
     target.select(database);
-    target.send({"RESTORE", command[moves ? 1 : 2], std::to_string(deadline_ms), payload.text,
-                 "REPLACE", "ABSTTL"},
-                report_if_refused(command));
+    target_database_ = database;
+    const auto deadline = std::to_string(deadline_ms);
+    const std::array<ByteView, 6> request{
+        "RESTORE", command[moves ? 1 : 2], deadline, payload.text, "REPLACE", "ABSTTL"};
+    // RESTORE would give the entries that XNACK has released to a consumer without a name.
+    const bool is_stream =
+        payload.text.starts_with(static_cast<char>(rdb::plain_encoding(rdb::Kind::kStream)));
+    if (!is_stream || !restore(request, command)) {
+      target.send(request, report_if_refused(command));
+    }
   });
 }
 

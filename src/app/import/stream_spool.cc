@@ -84,7 +84,7 @@ Result<void> StreamSpool::retry_resume(const std::stop_token& stop) {
     stopped_.wait_for(lock, stop, pause, [] { return false; });
     lock.unlock();
     auto resumed = stop.stop_requested() ? fail(ErrorCode::kIo, "cancelled") : resume(stop);
-    if (resumed || stop.stop_requested()) {
+    if (resumed || stop.stop_requested() || resumed.error().code == kOtherHistory) {
       return resumed;
     }
     const auto& reason = resumed.error().detail;
@@ -110,7 +110,11 @@ Result<void> StreamSpool::resume(const std::stop_token& stop) {
   auto link = server.and_then([](const auto& found) { return ReplicaLink::open(*found); });
   auto snapshot =
       link.and_then([&](ReplicaLink& open) { return open.resume(received_, on_progress); });
-  auto file = snapshot.and_then([](const auto&) { return TempFile::create(); });
+  auto file = snapshot
+                  .and_then([&](const std::optional<Snapshot>& full) {
+                    return full ? check_history(**server, received_) : Result<void>();
+                  })
+                  .and_then([] { return TempFile::create(); });
   if (!file) {
     return tl::unexpected(file.error());
   }

@@ -1,6 +1,6 @@
 // Receives the replication stream on its own thread and keeps it on disk until it is applied. The
 // source would disconnect a replica that does not read while it loads the snapshot. After a broken
-// connection the thread reconnects, as a replica does.
+// connection the thread reconnects. Unlike a replica, it refuses a source that has lost writes.
 #pragma once
 
 #include <atomic>

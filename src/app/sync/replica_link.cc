@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "model/status/decode.h"
+#include "model/status/field_decoder.h"
 #include "rdb/format.h"
 #include "wire/resp.h"
 
@@ -17,6 +18,21 @@ constexpr Duration kSourceConnectTimeout = 10s;
 constexpr Duration kSourceSilenceTimeout = 60s;  // as a Redis replica; the source pings every 10 s
 constexpr Duration kSourcePollInterval = 100ms;
 constexpr std::size_t kMaxSyncLineBytes = 4096;
+
+struct InheritedFields {
+  std::string id = "none";
+  std::int64_t next_offset = 0;
+
+  static void each_field(auto& self, const auto& field) {
+    field("master_replid2", self.id);
+    field("second_repl_offset", self.next_offset);
+  }
+};
+
+Position inherited_position(ByteView info) {
+  const auto fields = status::decode_fields<InheritedFields>(info, ':', '\n');
+  return {fields.id, static_cast<std::uint64_t>(std::max<std::int64_t>(fields.next_offset - 1, 0))};
+}
 
 }  // namespace
 
@@ -35,7 +51,22 @@ Result<ReplicationState> replication_state(const SourceServer& server) {
   const auto has = [&info](ByteView text) { return info->text.find(text) != Bytes::npos; };
   return ReplicationState{{fields.master_replid.value_or(""), *fields.master_repl_offset},
                           has("master_link_status:"),
-                          has("master_link_status:down")};
+                          has("master_link_status:down"),
+                          inherited_position(info->text)};
+}
+
+Result<void> check_history(const SourceServer& server, const Position& received) {
+  return replication_state(server).and_then([&](const ReplicationState& state) -> Result<void> {
+    for (const auto& known : {state.position, state.inherited}) {
+      if ((known.id.empty() || known.id == received.id) && known.offset >= received.offset) {
+        return {};
+      }
+    }
+    return fail(kOtherHistory,
+                "the source {} came back with another history: a restart or failover may have lost "
+                "writes that the import has copied",
+                to_string(server.endpoint));
+  });
 }
 
 Result<ReplicaLink> ReplicaLink::open(const SourceServer& server) {

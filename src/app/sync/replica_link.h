@@ -25,9 +25,16 @@ struct ReplicationState {
   Position position;  // up to which the server has executed writes
   bool is_replica = false;
   bool has_lost_primary = false;
+  Position inherited = {};  // of its former primary, or of the file that it started from
 };
 
 Result<ReplicationState> replication_state(const SourceServer& server);
+
+// The error of a source that lacks writes which it had sent earlier.
+inline constexpr ErrorCode kOtherHistory = ErrorCode::kStale;
+
+// Fails with kOtherHistory unless the server's data includes the stream up to that position.
+Result<void> check_history(const SourceServer& server, const Position& received);
 
 class ReplicaLink {
  public:

@@ -1,6 +1,9 @@
 #include "kv/rdb/export.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <utility>
 
 #include "base/shown_text.h"
 #include "kv/storage/feed_state.h"
@@ -64,15 +67,30 @@ Result<void> return_to_key(store::RowCursor& cursor, ByteView position) {
                                                     : malformed_key(position.substr(kRowKeyHead));
 }
 
+void put_stream_omissions(ByteView key, const Stream& stream, Bytes& out) {
+  if (stream.has_messages() || stream.idempotency_limits() != IdempotencyLimits()) {
+    rdb::put_property(out, rdb::kWarningProperty,
+                      fmt::format("stream {} has XADD IDMP message IDs or XCFGSET limits, which "
+                                  "only kvorum restore keeps",
+                                  shown(key)));
+  }
+  const auto has_released = [&stream](const ConsumerGroup& group) {
+    return stream.pending(group, Consumer{{}, PendingEntry::kReleased}).size() > 0;
+  };
+  if (std::ranges::any_of(stream.groups(), has_released)) {
+    rdb::put_property(out, fmt::format("{}the release by XNACK of entries of stream {}, which "
+                                       "Redis gives to a consumer named \"\"; claim them first",
+                                       rdb::kOmittedDetailProperty, shown(key)));
+  }
+}
+
 Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::uint64_t id,
-                          std::size_t max_bytes, Bytes& out, std::size_t* partial_streams) {
+                          std::size_t max_bytes, Bytes& out) {
   const Bytes position(cursor.key());
   const Bytes record(row.value);
   const auto key = ByteView(position).substr(kRowKeyHead);
   if (row.type == Type::kStream && is_stored_feed(cursor, key)) {
-    put_fixed(out, rdb::Opcode::kProperty);
-    rdb::put_string(out, Bytes(rdb::kOmittedFeedProperty).append(key));
-    rdb::put_string(out, "");
+    rdb::put_property(out, Bytes(rdb::kOmittedFeedProperty).append(key));
     return return_to_key(cursor, position);
   }
   auto chunks = read_chunks(cursor, id, key, max_bytes);
@@ -85,28 +103,28 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
     return malformed_key(key);
   }
   put_rdb_record(out, key, row.type == kPagedString ? Type::kString : row.type, Elements(*large));
-  if (partial_streams != nullptr && row.type == Type::kStream) {
-    const Stream stream(*large);
-    if (stream.has_messages() || stream.idempotency_limits() != IdempotencyLimits()) {
-      ++*partial_streams;
-    }
+  if (row.type == Type::kStream) {
+    put_stream_omissions(key, Stream(*large), out);
   }
   return return_to_key(cursor, position);
 }
 
 Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
-                        std::size_t* partial_streams) {
+                        bool& has_flags) {
   const auto key = cursor.key().substr(std::min(kRowKeyHead, cursor.key().size()));
   const auto row = decode_row(cursor.value());
   if (!row) {
     return malformed_key(key);
+  }
+  if (row->tag != 0 && !std::exchange(has_flags, true)) {
+    rdb::put_property(out, rdb::kOmittedFlagsProperty);
   }
   if (row->deadline) {
     put_fixed(out, rdb::Opcode::kDeadlineMs);
     put_fixed(out, row->deadline->value());
   }
   if (const auto id = Large::id_of(row->type, row->value)) {
-    return export_large(cursor, *row, *id, limits.memory_bytes / 2, out, partial_streams);
+    return export_large(cursor, *row, *id, limits.memory_bytes / 2, out);
   }
   if (row->type == kPagedString || has_stream_layout(row->type)) {
     return malformed_key(key);
@@ -118,11 +136,12 @@ Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, By
 }  // namespace
 
 Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
-                         std::size_t* partial_streams, std::uint64_t* digest) {
+                         std::uint64_t* digest) {
   const ByteView prefix(&kRowType, 1);
   if (cursor.valid() && cursor.key() < prefix) {
     cursor.seek(prefix);
   }
+  bool has_flags = false;
   for (; cursor.valid() && out.size() < limits.piece_bytes; cursor.next()) {
     if (!cursor.key().starts_with(prefix)) {
       continue;
@@ -130,7 +149,7 @@ Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, B
     if (digest != nullptr) {
       *digest += stored_fingerprint(cursor.key(), cursor.value()).value_or(0);
     }
-    if (auto exported = export_key(cursor, limits, out, partial_streams); !exported) {
+    if (auto exported = export_key(cursor, limits, out, has_flags); !exported) {
       return exported;
     }
   }

@@ -16,11 +16,10 @@ struct ExportLimits {
 };
 
 // Appends keys until `out` has the size of a piece. After the last key the cursor is invalid.
-// Errors of the store are left in the cursor. `partial_streams` counts the streams that have
-// message IDs of XADD IDMP or limits of XCFGSET, which their records lack. `digest` grows by
-// what each key adds to Machine::digest(). A warning replaces the change feed, because importing it
-// would write to a feed of that name.
+// Errors of the store are left in the cursor. Properties name what the records lack. One replaces
+// the change feed, because importing it would write to a feed of that name. `digest` grows by what
+// each key adds to Machine::digest().
 Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
-                         std::size_t* partial_streams = nullptr, std::uint64_t* digest = nullptr);
+                         std::uint64_t* digest = nullptr);
 
 }  // namespace kvorum::kv

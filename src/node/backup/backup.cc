@@ -7,6 +7,7 @@
 #include "model/partitions.h"
 #include "node/ordered/partition.h"
 #include "node/version.h"
+#include "rdb/writer.h"
 
 namespace kvorum::node {
 namespace {
@@ -77,7 +78,7 @@ Result<void> Backup::begin_file() {
   if (format_ == Format::kRdb) {
     return RdbLayout::plan(cut_.keyspaces(), requested_, cut_.captured()).map([&](RdbLayout plan) {
       rdb_ = std::move(plan);
-      leaderless_.emplace(copy_deps, rdb_.keyspaces(), conn_);
+      leaderless_.emplace(copy_deps, cut_.keyspaces(), conn_, rdb_.probed());
       piece_ = rdb_.header(deps_.partitions.group0().machine().scripts());
     });
   }
@@ -237,8 +238,14 @@ Result<void> Backup::read_leaderless() {
   }
   return leaderless_->next_page().and_then([this](const std::optional<LeaderlessCopy::Page>& page) {
     if (page && format_ == Format::kRdb) {
-      // Each page repeats the header, because a piece must not be empty.
-      piece_ = rdb_.partition_header(page->partition).value_or(Bytes());
+      // A piece must not be empty, so each page repeats the header, or selects database 0 in vain.
+      const auto select = rdb_.partition_header(page->partition);
+      if (!select) {
+        put_fixed(piece_, rdb::Opcode::kDatabase);
+        rdb::put_length(piece_, 0);
+        return Result<void>();
+      }
+      piece_ = *select;
       return rdb_.put_keys(page->partition, page->merged.records, deps_.cluster.clock.now().wall,
                            piece_);
     }
@@ -253,6 +260,12 @@ void Backup::end_file() {
   for (const auto& text : leaderless_ ? leaderless_->warnings() : std::vector<std::string>()) {
     format_ == Format::kRdb ? put_rdb_warning(text, piece_)
                             : encoder_.add(BackupWarning{text}, piece_);
+    time_.reset();
+  }
+  for (const auto& name : rdb_.probed()) {
+    if (leaderless_ && leaderless_->may_have_keys(name)) {
+      put_omitted_keyspace(name, piece_);
+    }
   }
   for (const auto& text : rdb_.warnings()) {
     put_rdb_warning(text, piece_);

@@ -33,7 +33,8 @@ class Backup {
   Backup(const Deps& deps, ConnId conn, Format format, DatabaseNumbers requested);
 
   ConnId conn() const { return conn_; }
-  // The time in the file's header. Empty until the cut is taken, and for an RDB file.
+  // The time in the file's header. Empty until the cut is taken, for an RDB file, and once the
+  // backup has turned out to be incomplete.
   std::optional<WallMs> time() const { return time_; }
   // Returns nothing while it waits; the connection is then woken. The last piece is empty.
   Result<std::optional<Bytes>> next_piece();

@@ -7,6 +7,7 @@
 
 #include "base/mutant.h"
 #include "model/partitions.h"
+#include "model/provided_level.h"
 #include "node/cluster/forming.h"
 #include "node/version.h"
 
@@ -19,10 +20,26 @@ constexpr Duration kPageBurst = 2ms;
 // `kvorum export` gives up after 60 s of silence.
 constexpr Duration kMaxWaitForBusyLink = 50s;
 
+// The fewest replicas that have a write which was acknowledged under the keyspace's policies.
+std::size_t fewest_acknowledging_replicas(Keyspace keyspace) {
+  const auto transition = std::exchange(keyspace.transition, std::nullopt);
+  const auto replicas_of = [](const Result<Level>& met) -> std::size_t {
+    return met && !met->sloppy ? met->w : 1;  // nodes without a replica count in a sloppy quorum
+  };
+  auto fewest = replicas_of(provided_by_default(keyspace));
+  for (const auto& policy : keyspace.prefixes.all()) {
+    if (!names_one_count(policy.level) || policy.level.w != 0) {
+      fewest = std::min(fewest, replicas_of(provided_leaderless(keyspace, policy.level)));
+    }
+  }
+  return transition ? std::min<std::size_t>(fewest, transition->least_w) : fewest;
+}
+
 }  // namespace
 
-LeaderlessCopy::LeaderlessCopy(const Deps& deps, const KeyspaceTable& keyspaces, ConnId conn)
-    : deps_(deps), conn_(conn) {
+LeaderlessCopy::LeaderlessCopy(const Deps& deps, const KeyspaceTable& keyspaces, ConnId conn,
+                               std::set<std::string> probed)
+    : deps_(deps), conn_(conn), probed_(std::move(probed)) {
   for (const auto& keyspace : keyspaces.keyspaces) {
     if (keyspace.leaderless()) {
       for (const auto id : partitions_of(keyspace)) {
@@ -185,6 +202,9 @@ bool LeaderlessCopy::take_answers(const Keyspace& keyspace, const AskedRange& as
       silent_.insert(node);
       note_missing(keyspace, node, "it could not be reached");
     } else {
+      if (refused == ErrorCode::kTooLong) {
+        with_keys_.insert(keyspace.name);
+      }
       note_missing(keyspace, node, answer && refused ? answer->reply : "its answer was malformed");
     }
   }
@@ -194,8 +214,13 @@ bool LeaderlessCopy::take_answers(const Keyspace& keyspace, const AskedRange& as
 Result<LeaderlessCopy::Page> LeaderlessCopy::merge(const Keyspace& keyspace,
                                                    const PagePlan::Range& range) {
   const auto pages = std::exchange(pages_, {});
+  const bool is_probed = probed_.contains(keyspace.name);
+  if (is_probed && (pages.empty() || may_have_keys(keyspace.name))) {
+    with_keys_.insert(keyspace.name);
+    return Page{range.partition, {}};  // the rest of the range stays unread
+  }
+  const auto replicas = keyspace.replicas(range.partition, deps_.cluster.membership.founders());
   if (pages.empty()) {
-    const auto replicas = keyspace.replicas(range.partition, deps_.cluster.membership.founders());
     // The replicas may have changed since they were asked.
     const auto reason = missing_.find({keyspace.name, replicas.front()});
     return fail(ErrorCode::kNoQuorum,
@@ -204,13 +229,21 @@ Result<LeaderlessCopy::Page> LeaderlessCopy::merge(const Keyspace& keyspace,
                 reason != missing_.end() ? reason->second : "the partition has just moved");
   }
   std::size_t longest = 0;
+  std::size_t complete = 0;
   for (const auto& page : pages) {
     longest = std::max(longest, page.records.size());
+    complete += page.refilling ? 0 : 1;
+  }
+  if (!is_probed && complete + fewest_acknowledging_replicas(keyspace) <= replicas.size()) {
+    without_quorum_.insert(keyspace.name);
   }
   return merge_pages(pages, keyspace.conflict, deps_.cluster.clock.now().wall)
       .map([&](MergedPage merged) {
         plan_.on_page(range, merged.next_hash, longest);
-        return Page{range.partition, std::move(merged)};
+        if (merged.keys > 0) {
+          with_keys_.insert(keyspace.name);
+        }
+        return Page{range.partition, is_probed ? MergedPage() : std::move(merged)};
       });
 }
 
@@ -228,6 +261,9 @@ void LeaderlessCopy::note_missing(const Keyspace& keyspace, NodeId node, ByteVie
 std::vector<std::string> LeaderlessCopy::warnings() const {
   std::vector<std::string> texts;
   for (const auto& [replica, reason] : missing_) {
+    if (!without_quorum_.contains(replica.first) || !may_have_keys(replica.first)) {
+      continue;
+    }
     texts.push_back(fmt::format("keyspace '{}' may lack writes that only node {} had: {}",
                                 replica.first, replica.second.value(), reason));
   }

@@ -29,7 +29,9 @@ class LeaderlessCopy {
     MergedPage merged;
   };
 
-  LeaderlessCopy(const Deps& deps, const KeyspaceTable& keyspaces, ConnId conn);
+  // Of the `probed` keyspaces, it reads only enough for may_have_keys(), and returns empty pages.
+  LeaderlessCopy(const Deps& deps, const KeyspaceTable& keyspaces, ConnId conn,
+                 std::set<std::string> probed = {});
 
   bool is_done() const { return plan_.empty() && asked_.empty(); }
   // Returns nothing while it waits for replicas; the connection is then woken.
@@ -39,7 +41,9 @@ class LeaderlessCopy {
   void drain();
   // A long message from or to the peer is making progress, and its page may be that or behind it.
   void on_transfer(NodeId peer);
-  // One for each keyspace and node whose replicas were not read completely.
+  bool may_have_keys(const std::string& keyspace) const { return with_keys_.contains(keyspace); }
+  // One for each replica that was not read completely, in the keyspaces that have keys and may
+  // therefore lack an acknowledged write.
   std::vector<std::string> warnings() const;
 
  private:
@@ -66,6 +70,7 @@ class LeaderlessCopy {
 
   Deps deps_;
   ConnId conn_;
+  std::set<std::string> probed_;
   // The connection may run other commands between two pieces, so the queries have their own owner.
   ConnId owner_{~conn_.value()};
   PagePlan plan_;
@@ -75,7 +80,9 @@ class LeaderlessCopy {
   Timer pause_{deps_.runtime.timers()};
   std::set<NodeId> silent_;  // not asked again, since each page would wait for them
   std::map<std::pair<std::string, NodeId>, std::string> missing_;
-  std::optional<Instant> waits_since_;  // the client, for its next page
+  std::set<std::string> with_keys_;
+  std::set<std::string> without_quorum_;  // at least W replicas of some page were missing
+  std::optional<Instant> waits_since_;    // the client, for its next page
 
   // Of the oldest range.
   std::optional<Instant> deadline_;  // once the client waits for it

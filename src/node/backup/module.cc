@@ -168,7 +168,7 @@ Result<std::optional<Bytes>> BackupModule::next_piece(ConnId conn) {
 Result<WallMs> BackupModule::take_downloaded(ConnId conn) {
   const auto found = downloaded_.extract(conn);
   if (found.empty()) {
-    return fail(ErrorCode::kGeneric, "this connection has not read a backup to its end");
+    return fail(ErrorCode::kGeneric, "this connection has not read a complete backup");
   }
   if (!deps_.cluster.version.allows(kLastBackupSince)) {
     return fail(ErrorCode::kRefused,

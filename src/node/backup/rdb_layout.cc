@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "base/check.h"
 #include "base/parse.h"
@@ -27,12 +28,6 @@ rdb::Kind rdb_kind_of(dynamo::ValueType type) {
     default:
       return rdb::Kind::kString;
   }
-}
-
-void put_rdb_property(ByteView name, ByteView value, Bytes& out) {
-  put_fixed(out, rdb::Opcode::kProperty);
-  rdb::put_string(out, name);
-  rdb::put_string(out, value);
 }
 
 void put_rdb_key_head(ByteView key, rdb::Kind kind, std::optional<WallMs> deadline, Bytes& out) {
@@ -64,13 +59,10 @@ void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, WallMs now, By
 }
 
 // The row has only live siblings, and at least one.
-void put_newest_sibling(ByteView key, const dynamo::Row& row, bool with_tag, Bytes& out) {
-  const auto& newest = *std::ranges::max_element(row.siblings, [](const auto& a, const auto& b) {
+const dynamo::Sibling& newest_sibling(const dynamo::Row& row) {
+  return *std::ranges::max_element(row.siblings, [](const auto& a, const auto& b) {
     return std::tie(a.stamp, a.dot) < std::tie(b.stamp, b.dot);
   });
-  put_rdb_tag(with_tag ? newest.tag : 0, out);
-  put_rdb_key_head(key, rdb::Kind::kString, newest.deadline, out);
-  rdb::put_string(out, newest.value);
 }
 
 bool is_exported_by_default(const Keyspace& keyspace) {
@@ -137,7 +129,11 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
       continue;
     }
     if (!is_exported_by_default(keyspace)) {
-      layout.omitted_.push_back(keyspace.name);
+      if (keyspace.leaderless()) {
+        layout.probed_.insert(keyspace.name);
+      } else if (may_have_keys(keyspace, captured)) {
+        layout.omitted_.push_back(keyspace.name);
+      }
     } else if (const auto rival = find_number(requested, keyspace.id.value());
                rival == requested.end()) {
       layout.numbers_.emplace(keyspace.name, keyspace.id.value());
@@ -162,10 +158,10 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
 Bytes RdbLayout::header(const kv::Scripts& catalog) const {
   Bytes out(rdb::kFileSignature);
   for (const auto& name : omitted_) {
-    put_rdb_property(Bytes(rdb::kOmittedProperty).append(name), "", out);
+    put_omitted_keyspace(name, out);
   }
   for (const auto& [database, keys] : ordered_keys_) {
-    put_rdb_property(fmt::format("{}{}={}", rdb::kKeyCountProperty, database, keys), "", out);
+    rdb::put_property(out, fmt::format("{}{}={}", rdb::kKeyCountProperty, database, keys));
   }
   for (const auto& [name, library] : catalog.resolve_libraries()) {
     put_fixed(out, rdb::Opcode::kLibrary);
@@ -198,21 +194,31 @@ Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs
   CHECK(keyspace != nullptr, "a partition was read that is not exported");
   dynamo::Row row;
   dynamo::MergeRecord record;
+  const auto put_tag = [&](std::uint32_t tag) {
+    if (with_tags) {
+      put_rdb_tag(tag, out);
+    } else if (tag != 0 && !std::exchange(has_omitted_flags_, true)) {
+      rdb::put_property(out, rdb::kOmittedFlagsProperty);
+    }
+  };
   const bool whole = each_record(records, [&](ByteView key, ByteView value) {
     Reader reader(value);
     if (!decode(reader, row) || row.siblings.empty()) {
       return false;
     }
     if (keyspace->conflict != Conflict::kMerge) {
-      put_newest_sibling(key, row, with_tags, out);
+      const auto& newest = newest_sibling(row);
+      put_tag(newest.tag);
+      put_rdb_key_head(key, rdb::Kind::kString, newest.deadline, out);
+      rdb::put_string(out, newest.value);
       if (row.siblings.size() > 1) {
         ++keys_with_siblings_[keyspace->name];
       }
     } else if (!record.load(row)) {
       return false;
     } else if (record.type() != dynamo::ValueType::kNone) {
-      if (with_tags && rdb_kind_of(record.type()) == rdb::Kind::kString) {
-        put_rdb_tag(record.find({}, now).value_or(dynamo::ElementValue()).tag, out);
+      if (rdb_kind_of(record.type()) == rdb::Kind::kString) {
+        put_tag(record.find({}, now).value_or(dynamo::ElementValue()).tag);
       }
       put_rdb_key(key, record, now, out);
     }
@@ -232,14 +238,18 @@ std::vector<std::string> RdbLayout::warnings() const {
   return texts;
 }
 
+void put_omitted_keyspace(ByteView name, Bytes& out) {
+  rdb::put_property(out, Bytes(rdb::kOmittedProperty).append(name));
+}
+
 void put_rdb_tag(std::uint32_t tag, Bytes& out) {
   if (tag != 0) {
-    put_rdb_property(kRdbTagProperty, std::to_string(tag), out);
+    rdb::put_property(out, kRdbTagProperty, std::to_string(tag));
   }
 }
 
 void put_rdb_warning(ByteView text, Bytes& out) {
-  put_rdb_property(rdb::kWarningProperty, text, out);
+  rdb::put_property(out, rdb::kWarningProperty, text);
 }
 
 }  // namespace kvorum::node

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,9 +30,10 @@ class RdbLayout {
   static Result<RdbLayout> plan(const KeyspaceTable& keyspaces, const DatabaseNumbers& requested,
                                 const std::map<PartitionId, CapturedPartition>& captured);
 
-  // Those in the file.
-  const KeyspaceTable& keyspaces() const { return keyspaces_; }
-  // The signature, the names of the omitted keyspaces, the key counts, and the function libraries.
+  // The leaderless keyspaces that the file omits. Only their replicas know whether they have keys.
+  const std::set<std::string>& probed() const { return probed_; }
+  // The signature, the names of the omitted ordered keyspaces that have keys, the key counts, and
+  // the function libraries.
   Bytes header(const kv::Scripts& catalog) const;
   // The record that precedes a partition's keys. Empty if the partition is not exported.
   std::optional<Bytes> partition_header(PartitionId partition) const;
@@ -44,14 +46,17 @@ class RdbLayout {
  private:
   const Keyspace* keyspace_of(PartitionId partition) const;
 
-  KeyspaceTable keyspaces_;
+  KeyspaceTable keyspaces_;  // those in the file
   DatabaseNumbers numbers_;
   std::vector<std::string> omitted_;
+  std::set<std::string> probed_;
+  bool has_omitted_flags_ = false;
   std::map<std::uint32_t, std::uint64_t> ordered_keys_;      // by database, as counted in memory
   std::map<std::string, std::uint64_t> keys_with_siblings_;  // by keyspace
 };
 
 void put_rdb_warning(ByteView text, Bytes& out);
+void put_omitted_keyspace(ByteView name, Bytes& out);
 
 // The memcached flags of the next key. Exports omit them, because Redis has none.
 inline constexpr ByteView kRdbTagProperty = "%kvorum-tag";

@@ -277,7 +277,7 @@ TEST_F(FeedReaders, AnExportOmitsTheFeed) {
   const auto rows = store.rows(PartitionId(1), record.value().generation);
   Bytes file;
   std::uint64_t digest = 0;
-  ASSERT_TRUE(kv::export_keys(*rows, {SIZE_MAX, SIZE_MAX}, file, nullptr, &digest));
+  ASSERT_TRUE(kv::export_keys(*rows, {SIZE_MAX, SIZE_MAX}, file, &digest));
   EXPECT_THAT(file,
               AllOf(HasSubstr("kept"), HasSubstr("omitted-feed:changes"), Not(HasSubstr("start"))));
   EXPECT_EQ(digest, machine(1).digest());

@@ -6,9 +6,15 @@ cd "$2"
 # Left by jobs that were killed. A job that is still running keeps writing to its file.
 find . -maxdepth 1 -name 'kvorum-*.backup.partial-*' -mmin +60 -delete
 
-# This fails, and so ends the script, unless the new backup passes its check.
 new=kvorum-$(date -u +%Y%m%dT%H%M%SZ).backup
-kvorum backup -h "$1" --out "$new"
+status=0
+kvorum backup -h "$1" --out "$new" || status=$?
+
+# A newer backup, complete or not, supersedes the incomplete ones.
+if [ -e "$new" ] || [ -e "$new.incomplete" ]; then
+  find . -maxdepth 1 -name 'kvorum-*.backup.incomplete' ! -name "$new.incomplete" -delete
+fi
+[ "$status" = 0 ] || exit "$status"
 
 # The new one stays even if a wrong clock has given others later names.
 printf '%s\n' kvorum-*.backup | grep -vxF "$new" | head -n "-$(($3 - 1))" | xargs -r rm -v

@@ -24,6 +24,7 @@ struct BackupFile {
   std::map<PartitionId, std::uint64_t> digests = {};
   KeyspaceTable table = {};
   bool has_warning = false;
+  bool has_notes = false;
   Instant end = {};
 
   HistoryRecord as_read() const;  // with its node and times
