@@ -51,11 +51,12 @@ std::vector<NodeConfig> nodes_of(const std::vector<std::string>& hosts) {
 int init_cluster(const InitFlags& flags) {
   const std::filesystem::path folder(flags.folder);
   const auto config_path = folder / "cluster.toml";
-  std::error_code ignored;
-  if (std::filesystem::exists(config_path, ignored)) {
-    return complain(kBadInput,
-                    fmt::format("{} already exists: a cluster can be initialized only once",
-                                config_path.string()));
+  for (const auto& path : {config_path, folder / "authority.key"}) {
+    if (std::error_code ignored; std::filesystem::exists(path, ignored)) {
+      return complain(
+          kBadInput,
+          fmt::format("{} already exists: a cluster can be initialized only once", path.string()));
+    }
   }
   ClusterConfig config;
   config.cluster = ClusterId(draw());
