@@ -221,12 +221,13 @@ class WithCluster(InDirectory):
         return run("cli", "--data", self.cluster.data, *args, cwd=self.dir, **kwargs)
 
     def test_every_client_takes_every_form_of_address(self):
+        (self.dir / "r.rdb").write_bytes(b"REDIS0010\xff" + bytes(8))
         for address in (("-h", "127.0.0.1", "-p", self.cluster.port(2)), ("-u", self.url + "/0"),
                         ("--data", self.cluster.data)):
             for line, expected in {"members list": "voter", "ready --wait 60s": "ready",
                                    "advise": "Observed", "backup --out b": "Backed up",
-                                   "export d.rdb": "Exported", "cli": "PONG",
-                                   "import d.rdb --verify-only": "",
+                                   "export d.rdb --map-db fast=15": "Exported", "cli": "PONG",
+                                   "import r.rdb --verify-only": "",
                                    "bench --requests 9 --warm-up 0 --json": "{"}.items():
                 done = run(*line.split(), *address, cwd=self.dir, input="ping")
                 self.assertIn(expected, done.stdout + done.stderr)

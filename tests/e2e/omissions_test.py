@@ -215,6 +215,12 @@ class Inputs(unittest.TestCase):
                 self.assertEqual(done.returncode, 2)
         self.assertEqual({path: path.read_bytes() for path in before}, before)
 
+    def test_init_keeps_the_key_of_an_earlier_certificate_authority(self):
+        key = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "authority.key")
+        key.write_text("earlier")
+        done = run("init", "--data", key.parent, "127.0.0.1", check=False)
+        self.assertEqual((done.returncode, key.read_text()), (2, "earlier"))
+
     def test_a_host_is_not_taken_for_a_request_for_help(self):
         for subcommand in ("restore F", "cluster stop", "server", "init", "check F"):
             done = run(*subcommand.split(), "-h", "127.0.0.1", check=False)

@@ -253,8 +253,10 @@ class Contents(RestoreTest):
         self.restore()
         self.assertEqual(self.used(), before)
         self.assertRegex(str(self.client.ask("KV.RECEIPT", "GET", "gaps")[1]), r"tag\W+16")
-        run("export", "-p", self.cluster.port(1), self.file)
-        run("import", self.file, "-p", self.cluster.port(1), "--replace", "--verify")
+        self.assertIn("memcached flags",
+                      run("export", "-p", self.cluster.port(1), self.file, check=False).stderr)
+        run("import", f"{self.file}.incomplete", "-p", self.cluster.port(1),
+            "--replace", "--verify")
         self.assertEqual(self.used(), before)
 
     def test_the_restore_command_keeps_a_string_sparse(self):

@@ -259,10 +259,10 @@ TEST_F(Backups, CountOnlyOnceTheirClientHasStoredTheFile) {
   });
   ASSERT_GT(taken, 0);
   cluster_.run_for(2s);
-  EXPECT_THAT(cluster_.ask(2, "KV.BACKUP DONE"), HasSubstr("has not read a backup"));
+  EXPECT_THAT(cluster_.ask(2, "KV.BACKUP DONE"), HasSubstr("has not read a complete backup"));
   EXPECT_EQ(reported_backup_time(cluster_, 2), 0);
   EXPECT_EQ(confirm(), "OK");
-  EXPECT_THAT(confirm(), HasSubstr("has not read a backup"));
+  EXPECT_THAT(confirm(), HasSubstr("has not read a complete backup"));
 
   cluster_.wipe(2);
   cluster_.start(2);

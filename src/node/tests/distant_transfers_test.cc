@@ -119,7 +119,7 @@ TEST_F(DistantTransfers, LeaderlessPagesHaveEachKeyOnceAndWaitOnceForASilentRepl
   EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys); }), 20);
   intercept(BackupMessage::Type::kReadPage,
             [silent = NodeId(leader(1))](const Query& query) { return query.to == silent; });
-  EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys, 2); }), 20 + 5s / kRoundTrip);
+  EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys, 1); }), 20 + 5s / kRoundTrip);
 }
 
 TEST_F(DistantTransfers, ARepairTakesFewRoundTripsAndSurvivesALoss) {
