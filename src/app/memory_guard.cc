@@ -7,36 +7,41 @@
 #include <cstdlib>
 
 #include "app/server/memory_share.h"
-#include "app/verbs.h"
 #include "base/sanitized.h"
 #include "base/shown_text.h"
 
 namespace kvorum::app {
 namespace {
 
-// Formatted in advance, because the handler cannot allocate.
-std::string& out_of_memory_message() {
-  static std::string message;
-  return message;
+// Prepared in advance, because the handler has no arguments and cannot allocate.
+struct OutOfMemoryExit {
+  std::string message;
+  int code = kBadInput;
+};
+
+OutOfMemoryExit& out_of_memory_exit() {
+  static OutOfMemoryExit exit;
+  return exit;
 }
 
 [[noreturn]] void exit_out_of_memory() {
   std::fflush(stdout);
-  std::fputs(out_of_memory_message().c_str(), stderr);
-  std::_Exit(kBadInput);
+  std::fputs(out_of_memory_exit().message.c_str(), stderr);
+  std::_Exit(out_of_memory_exit().code);
 }
 
 }  // namespace
 
-MemoryGuard::MemoryGuard(const std::string& file) {
+MemoryGuard::MemoryGuard(const std::string& file, const MemoryGuardOptions& options) {
   const auto allowed = allowed_memory();
   const auto bytes = std::min(allowed == 0 ? UINT64_MAX : allowed, address_space_limit());
-  out_of_memory_message() =
+  out_of_memory_exit().code = options.exit_code;
+  out_of_memory_exit().message =
       fmt::format("kvorum: {}: too large for the {} MiB of memory that this process may use\n",
                   printable(file), bytes >> 20);
   previous_handler_ = std::set_new_handler(exit_out_of_memory);
   ::getrlimit(RLIMIT_DATA, &previous_limit_);
-  if (!kSanitized) {  // a sanitizer maps terabytes
+  if (options.sets_limit && !kSanitized) {  // a sanitizer maps terabytes
     const rlimit limit{bytes, previous_limit_.rlim_max};
     ::setrlimit(RLIMIT_DATA, &limit);
   }

@@ -6,14 +6,21 @@
 #include <new>
 #include <string>
 
+#include "app/verbs.h"
+
 namespace kvorum::app {
 
-// While it exists, a failed allocation ends the process with kBadInput and a message that names the
-// file. Allocations fail at the memory limit of the control group, where the kernel would kill the
-// process. Child processes would inherit that limit.
+struct MemoryGuardOptions {
+  int exit_code = kBadInput;
+  // Makes allocations fail at the memory limit of the control group, where the kernel would kill
+  // the process. That also counts the unused stacks of threads, and child processes inherit it.
+  bool sets_limit = true;
+};
+
+// While it exists, a failed allocation ends the process with a message that names the file.
 class MemoryGuard {
  public:
-  explicit MemoryGuard(const std::string& file);
+  explicit MemoryGuard(const std::string& file, const MemoryGuardOptions& options = {});
   ~MemoryGuard();
   MemoryGuard(const MemoryGuard&) = delete;
   MemoryGuard& operator=(const MemoryGuard&) = delete;

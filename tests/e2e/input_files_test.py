@@ -6,6 +6,7 @@ import os
 import pty
 import resource
 import select
+import struct
 import subprocess
 import unittest
 
@@ -95,6 +96,15 @@ class InputFiles(ClusterTest):
                              ("run", '{"teaches":[%s0]}' % ("[0]," * 4_000_000))):
             self.assert_refused(reader, self.write(data), "too large for the 256 MiB of memory",
                                 preexec_fn=limit_memory)
+
+        # An RDB file with one string, which LZF expands to 396 MB.
+        copies = 1_500_000
+        packed = b"\0a" + b"\xe0\xff\0" * copies
+        sizes = struct.pack(">BIBI", 0x80, len(packed), 0x80, 1 + 264 * copies)
+        path = self.write(b"REDIS0010\0\1k\xc3" + sizes + packed + b"\xff" + bytes(8))
+        done = run("import", path, "-p", self.cluster.port(1), check=False, preexec_fn=limit_memory)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn(path + ": too large for the 256 MiB of memory", done.stderr)
 
     def test_the_shell_keeps_utf8_without_a_locale(self):
         for number, locale in enumerate(({}, {"LC_ALL": "C"}, {"LANG": "xx_XX.UTF-8"})):

@@ -11,6 +11,7 @@
 #include "app/address_flags.h"
 #include "app/backup/backup_input.h"
 #include "app/backup/output_file.h"
+#include "app/memory_guard.h"
 #include "app/verbs.h"
 #include "client/client.h"
 #include "client/error_reply.h"
@@ -156,6 +157,7 @@ int take_backup(BackupFlags& flags) {
 }
 
 int verify_backup(const std::string& path) {
+  const MemoryGuard guard(path, {.exit_code = kFailed});
   BackupInput input;
   node::BackupChecker checker;
   const auto verified = open_backup_file(path).and_then([&](const BackupInput::Source& source) {

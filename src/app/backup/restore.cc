@@ -7,6 +7,7 @@
 
 #include "app/backup/backup_input.h"
 #include "app/backup/restore_target.h"
+#include "app/memory_guard.h"
 #include "app/verbs.h"
 
 namespace kvorum::app {
@@ -18,6 +19,7 @@ struct RestoreFlags {
 };
 
 int run_restore(const RestoreFlags& flags) {
+  const MemoryGuard guard(flags.file, {.exit_code = kFailed, .sets_limit = false});
   BackupInput input;
   RestoreTarget target(flags.target, std::bind_front(&BackupInput::report_division, &input));
   const auto restored = open_backup_file(flags.file)

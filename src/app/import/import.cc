@@ -1,10 +1,14 @@
 // kvorum import
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <cstdlib>
+#include <optional>
 
 #include "app/address_flags.h"
 #include "app/import/import_flags.h"
 #include "app/import/job.h"
+#include "app/memory_guard.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
@@ -58,6 +62,10 @@ Result<importer::JobOptions> import_options(const ImportFlags& flags) {
 
 int run_import(ImportFlags& flags) {
   auto options = resolve_address(flags.address).and_then([&] { return import_options(flags); });
+  std::optional<MemoryGuard> guard;
+  if (options && !options->paths.empty()) {
+    guard.emplace(fmt::to_string(fmt::join(options->paths, " ")), MemoryGuardOptions{kFailed});
+  }
   return options ? importer::Job(std::move(*options)).run()
                  : complain(kBadInput, options.error().detail);
 }
