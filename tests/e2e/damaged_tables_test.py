@@ -155,10 +155,11 @@ class DamagedTables(unittest.TestCase):
                     self.assert_stopped_for_corruption(node)
         self.assertGreaterEqual(outcomes[False], 4, "two tables hold keys of the database")
 
-    def check_file(self, subcommand, values):
+    def check_file(self, subcommand, values, *flags):
         def read(node, folder):
             path = folder / "file"
-            if run(subcommand, "-p", node.port, "--out", path, check=False).returncode != 0:
+            done = run(subcommand, "-p", node.port, "--out", path, *flags, check=False)
+            if done.returncode != 0:
                 self.assertFalse(path.exists())
                 return False
             self.assertEqual(path.read_bytes().count(b"value-marker"), values)
@@ -183,7 +184,7 @@ class DamagedTables(unittest.TestCase):
         self.check_file("backup", KEYS + LEADERLESS_KEYS)
 
     def test_an_export_is_whole_or_fails(self):
-        self.check_file("export", KEYS)
+        self.check_file("export", KEYS + LEADERLESS_KEYS, "--map-db=notes=5")
 
     def test_a_joining_node_installs_a_whole_snapshot_or_none(self):
         def read(node, folder):
