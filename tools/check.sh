@@ -44,7 +44,7 @@ test_phases() {
   phase packages "./dev setup check" install_check_packages
   phase build "./dev build" build_tests
   if [ -n "${KVORUM_RELEASED:-}" ]; then
-    say "the rolling-upgrade test starts from ${KVORUM_RELEASED//:/ and from }"
+    say "the rolling-upgrade test starts from ${KVORUM_RELEASED%%:*}"
   fi
   if ! has_failed build; then
     [ $# -gt 0 ] || set -- --label-exclude "$long_labels"

@@ -25,7 +25,7 @@ Deadlines Partition::deadlines_around(HybridTime after) const {
 }
 
 bool Reads::needs_agreement(const Partition& partition, const ReadRequest& request) const {
-  return self_.agrees_on_expiry && !KVORUM_MUTANT(kExpireAlone) &&
+  return !KVORUM_MUTANT(kExpireAlone) &&
          !partition.owners.every_quorum([&](const Owners::Set& set) {
            return !is_majority(needed(request, set), set.size());
          });
@@ -79,7 +79,7 @@ void Reads::plan_next_round(std::uint64_t id, Read& read) {
 bool Reads::light_agrees(const Partition& partition, const Row& row, const TimeRange& other) const {
   Deadlines deadlines(self_.now.wall);
   deadlines.add(row);
-  return deadlines.empty() || !self_.agrees_on_expiry || KVORUM_MUTANT(kExpireAlone) ||
+  return deadlines.empty() || KVORUM_MUTANT(kExpireAlone) ||
          (deadlines.agree_with(other) && deadlines.agree_with(self_.clock.range())) ||
          !is_majority(2, partition.config.replicas.size());
 }

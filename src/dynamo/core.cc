@@ -42,10 +42,6 @@ bool Core::load_row(PartitionId partition, ByteView key, ByteView value, bool on
 }
 bool Core::load_cut(const CutWrite& cut) { return impl_->load_cut(cut); }
 void Core::load_frontier(const StoredFrontier& stored) { impl_->self.frontiers.load(stored); }
-void Core::enable_lifetimes() { impl_->self.has_lifetimes = true; }
-void Core::enable_frontiers() { impl_->self.frontiers.enable(); }
-void Core::enable_version8() { impl_->self.has_version8 = true; }
-void Core::enable_expiry_agreement() { impl_->self.agrees_on_expiry = true; }
 void Core::attend(bool ever) { impl_->attend(ever); }
 void Core::retire(std::vector<NodeId> nodes) { impl_->self.retired = std::move(nodes); }
 void Core::peer(NodeId node, bool up, Incarnation incarnation, Now now) {

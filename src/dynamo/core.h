@@ -325,14 +325,6 @@ class Core {
   bool load_row(PartitionId partition, ByteView key, ByteView value, bool on_disk, bool cold);
   bool load_cut(const CutWrite& cut);  // refilled: and nothing was lost since
   void load_frontier(const StoredFrontier& stored);
-  // Once all nodes understand frontiers (frontier.h), and the disk format allows them.
-  void enable_frontiers();
-  // Once all nodes understand lifetimes (merge/lifetimes.h).
-  void enable_lifetimes();
-  // Once all nodes understand horizons (merge/expiry.h) and tails (unconfirmed.h).
-  void enable_version8();
-  // Once all nodes report their time (deadlines.h).
-  void enable_expiry_agreement();
 
   // A link's handshake: who is there. Or its end.
   void peer(NodeId node, bool up, Incarnation incarnation, Now now);

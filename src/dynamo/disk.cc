@@ -39,7 +39,7 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) const {
     });
   }
   // The cover is stored with the rows, so that it proves after a crash which writes survived.
-  const bool has_cover = self_.frontiers.is_enabled() && partition.mine;
+  const bool has_cover = partition.mine;
   if (partition.write_cut || (has_rows && has_cover)) {
     out.cuts.push_back({config.id, config.generation, partition.stable.cut(),
                         partition.stable.known(), partition.refill.sure_of() == kAnyRead,
@@ -105,7 +105,7 @@ void Disk::drain(Partitions& partitions, Output& out) {
     write_partitions(partitions, out, batch, due);
     work_ = false;
   }
-  if (self_.frontiers.is_enabled() && (!out.cuts.empty() || self_.flushing)) {
+  if (!out.cuts.empty() || self_.flushing) {
     self_.frontiers.take_changed(out.frontiers);
   }
   batch.requests = std::exchange(copies_, {});

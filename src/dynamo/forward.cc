@@ -53,7 +53,7 @@ Bytes encode_write(Incarnation receiver, const WriteRequest& request) {
   if (request.tag != 0) {
     put_fixed(out, request.tag);
   }
-  if (request.r != 0) {  // only with conflict=merge, which older nodes do not have
+  if (request.r != 0) {  // only with conflict=merge
     put_fixed(out, request.r);
   }
   return out;
@@ -165,7 +165,7 @@ void Writes::forward(const Partition& partition, std::unique_ptr<Write> write) {
   message.id = self_.clock.number_write();
   message.command = encode_write(*self_.peers.incarnation(to), write->request);
   message.share = write->request.share;
-  message.wants_sync = write->synced && self_.may_request_sync();
+  message.wants_sync = write->synced;
   write->forwarded = true;
   self_.timers.set_for(message.id);
   writes_.emplace(message.id, std::move(write));

@@ -60,21 +60,6 @@ TEST(Frontiers, SessionsAreServedWhileTheOriginIsDownAndAfterItsRestart) {
   }
 }
 
-TEST(Frontiers, NothingIsSentOrStoredUntilTheyAreEnabled) {
-  auto setup = five_nodes(true);
-  setup.frontiers = false;
-  Cluster cluster(setup);
-  cluster.on_send = [](const Message& message) {
-    EXPECT_LE(message.type, MessageType::kPrintsDone);
-    EXPECT_TRUE(message.frontiers.empty());
-  };
-  auto session = write_to_both(cluster);
-  cluster.crash(1);
-  EXPECT_THAT(session.get(3, "question"), HasSubstr("retry later"));
-  EXPECT_TRUE(cluster.node(4).synced.frontiers.empty());
-  EXPECT_TRUE(cluster.node(4).synced.cuts.at(kSecond).cover.empty());
-}
-
 TEST(Frontiers, TheySurviveAPowerFailureOfAllNodes) {
   for (const bool origin_returns : {true, false}) {
     Cluster cluster(five_nodes(true));

@@ -12,8 +12,6 @@ Frontiers::Frontiers(const Options& options, Clock& clock) : clock_(clock), unco
   own_.floor = options.is_new_incarnation ? 0 : clock.earlier();
 }
 
-void Frontiers::enable() { enabled_ = !KVORUM_MUTANT(kNoFrontiers); }
-
 const Frontier& Frontiers::own() {
   own_.counter = clock_.counter();
   unconfirmed_.list_tails(own_.tails);

@@ -16,10 +16,6 @@ class Frontiers {
  public:
   Frontiers(const Options& options, Clock& clock);
 
-  // Until then, frontiers are neither sent, requested nor stored.
-  void enable();
-  bool is_enabled() const { return enabled_; }
-
   void on_write(const PartitionConfig& config, std::uint64_t counter) {
     own_.add({config.id, config.generation, counter});
   }
@@ -49,7 +45,6 @@ class Frontiers {
   Unconfirmed unconfirmed_;
   boost::container::flat_map<ReplicaId, Known> known_;
   std::uint64_t next_sequence_ = 0;
-  bool enabled_ = false;
 };
 
 // Raises the origin's entry as far as its frontier allows.

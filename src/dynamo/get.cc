@@ -458,7 +458,7 @@ void Reads::ask(Partition& partition, NodeId node, const Asker& asker, ByteView 
 void Reads::send_ask(const Partition& partition, AskBatch batch) {
   Message message = partition.make(MessageType::kRead, batch.to);
   message.id = self_.timers.set();
-  message.time = self_.time_to_send();
+  message.time = self_.clock.range();
   message.prints.reserve(batch.askers.size());
   bool light = false;
   for (const Asker& asker : batch.askers) {

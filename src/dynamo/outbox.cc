@@ -74,7 +74,7 @@ void Outbox::announce_frontier() {
 // A node that learns a counter of ours also gets a frontier that reaches it. Messages with a cover
 // repeat the frontier, in case it was lost.
 void Outbox::attach_frontier() {
-  if (!self_.frontiers.is_enabled()) {
+  if (KVORUM_MUTANT(kNoFrontiers)) {
     return;
   }
   const Frontier& own = self_.frontiers.own();
@@ -96,7 +96,7 @@ void Outbox::send_batch(const Partition& partition, RowsBatch batch) {
   message.place.number = message.hint ? 0 : 1;  // number_rows()
   if (!batch.requests.empty()) {
     message.id = self_.timers.set();
-    message.wants_sync = batch.wants_sync && self_.may_request_sync();
+    message.wants_sync = batch.wants_sync;
     sent_[message.id] = {batch.to, std::move(batch.requests)};
   }
   now_.push_back(std::move(message));

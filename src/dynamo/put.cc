@@ -231,8 +231,8 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
   }
   const WriteRequest& request = write->request;
   const bool needs_others = !has_quorum(partition, request, {&self_.id.node, 1});
-  const bool has_witness = needs_others && !request.sloppy && self_.has_version8 &&
-                           partition.config.phase == MovePhase::kStable;
+  const bool has_witness =
+      needs_others && !request.sloppy && partition.config.phase == MovePhase::kStable;
   const auto previous = has_witness ? self_.frontiers.last_write(partition.config) : 0;
   if (!apply(partition, *write)) {
     return;

@@ -226,7 +226,7 @@ void Rounds::send_step(Partition& partition, Round& round) {
     message.known = partition.stable.stored();
     message.cut = partition.stable.cut();
     message.cover = partition.cover.all();
-    message.time = self_.time_to_send();  // a new replica must know the confirmed deadlines
+    message.time = self_.clock.range();  // a new replica must know the confirmed deadlines
   }
   message.id = self_.timers.new_id();
   if (round.steps.empty()) {
@@ -378,7 +378,7 @@ void Rounds::on_sync(const Message& message) {
   answer.known = partition.stable.stored();
   answer.cut = partition.stable.cut();
   answer.cover = partition.cover.all();
-  answer.time = self_.time_to_send();
+  answer.time = self_.clock.range();
   for (std::size_t i = 0; i < std::min(message.sums.size(), kSums); ++i) {
     const auto& [range, sum] = message.sums[i];
     if (!Table::has(range) || partition.table.sum(range) == sum) {

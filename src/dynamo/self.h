@@ -59,13 +59,6 @@ struct Self {
     return unconfirmed.may_expose() ? unconfirmed.expose(context.of(id)) : 0;
   }
 
-  // Message::wants_sync and frontiers came with the same cluster version.
-  bool may_request_sync() const { return frontiers.is_enabled(); }
-
-  std::optional<TimeRange> time_to_send() const {
-    return agrees_on_expiry ? std::optional(clock.range()) : std::nullopt;
-  }
-
   // Freeing a large table takes seconds, so Core::tick() does it in steps.
   void discard(Table table) {
     if (table.rows() > kReleasedRows) {
@@ -101,11 +94,8 @@ struct Self {
   Row long_row;                   // scratch of all tables, until the end of the iteration
   ClockSource clock_source = ClockSource::kLeader;
   DiskState disk_state = DiskState::kWorking;
-  bool has_version8 = false;      // Core::enable_version8()
-  bool has_lifetimes = false;     // Core::enable_lifetimes()
-  bool agrees_on_expiry = false;  // Core::enable_expiry_agreement()
-  bool flushing = false;          // in this turn
-  bool flushed = false;           // nothing is issued any more
+  bool flushing = false;  // in this turn
+  bool flushed = false;   // nothing is issued any more
 };
 
 }  // namespace kvorum::dynamo

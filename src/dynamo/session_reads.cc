@@ -16,7 +16,7 @@ namespace kvorum::dynamo {
 // Returns whether an answer is outstanding.
 bool Reads::request_frontiers(const Partition& partition, std::uint64_t id, Read& read,
                               bool repeat) {
-  if (!self_.frontiers.is_enabled()) {
+  if (KVORUM_MUTANT(kNoFrontiers)) {
     return false;
   }
   bool waits = false;
@@ -88,7 +88,7 @@ void Reads::on_frontiers_done(const Message& message) {
 // Whether no node is left that could have a frontier which reaches this write.
 bool Reads::has_all_frontiers(const Read& read, const Dot& wanted) const {
   const Frontier* known = self_.frontiers.find(wanted.replica);
-  if (!self_.frontiers.is_enabled() || (known != nullptr && known->counter >= wanted.counter)) {
+  if (KVORUM_MUTANT(kNoFrontiers) || (known != nullptr && known->counter >= wanted.counter)) {
     return true;
   }
   return std::all_of(partitions_.begin(), partitions_.end(), [&](const auto& item) {

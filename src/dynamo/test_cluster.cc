@@ -53,7 +53,6 @@ Cluster::Cluster(const ClusterSetup& setup)
       options_(setup.options),
       partitions_(setup.partitions),
       cold_(setup.cold),
-      frontiers_(setup.frontiers),
       placed_(setup.placed) {
   config_.generation = Generation(1);
   config_.conflict = setup.conflict;
@@ -114,11 +113,6 @@ void Cluster::start(unsigned id) {
   }
   for (const auto& [slot, stored] : disk.frontiers) {
     target.core->load_frontier(stored);
-  }
-  if (frontiers_) {
-    target.core->enable_lifetimes();
-    target.core->enable_frontiers();
-    target.core->enable_version8();
   }
   for (const auto& [name, row] : disk.rows) {
     if (row.first == config_.generation) {

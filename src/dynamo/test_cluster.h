@@ -63,7 +63,6 @@ struct ClusterSetup {
   unsigned nodes = 3;
   std::vector<unsigned> replicas = {1, 2, 3};
   std::map<unsigned, std::vector<unsigned>> placed = {};  // partitions with other replicas
-  bool frontiers = true;
   unsigned partitions = 1;
   Conflict conflict = Conflict::kLww;
   bool fsync = false;
@@ -158,7 +157,6 @@ class Cluster {
   Options options_;
   unsigned partitions_;
   bool cold_;
-  bool frontiers_;
   std::map<unsigned, std::vector<unsigned>> placed_;
   PartitionConfig config_;
   std::map<NodeId, Node> nodes_;

@@ -167,20 +167,14 @@ void ReplyRecorder::integer(std::int64_t value) {
 }
 
 void ReplyRecorder::boolean(bool value) {
-  if (released_types_) {
-    return integer(value ? 1 : 0);
-  }
   make_room(2);
   out_.push_back('#');
   out_.push_back(value ? '\1' : '\0');
 }
 
-void ReplyRecorder::big_number(ByteView digits) { tagged(released_types_ ? '$' : '(', digits); }
+void ReplyRecorder::big_number(ByteView digits) { tagged('(', digits); }
 
 void ReplyRecorder::verbatim(ByteView format, ByteView text) {
-  if (released_types_) {
-    return bulk(text);
-  }
   tagged('=', format);
   make_room(text.size() + kRecordMarginBytes);
   put_bytes(out_, text);

@@ -36,16 +36,12 @@ class ReplyRecorder final : public ReplyWriter {
   void nested_pair() override { out_.push_back('p'); }
   void expect(std::size_t bytes) override;
 
-  // Records booleans, big numbers and verbatim strings as in RESP2, which all releases can replay.
-  void use_released_types() { released_types_ = true; }
-
  private:
   void tagged(char tag, ByteView bytes);
   void make_room(std::size_t bytes);
 
   Bytes& out_;
   std::size_t expected_size_ = 0;  // of `out_`
-  bool released_types_ = false;
 };
 
 inline bool is_nil(ByteView recorded) { return recorded == "_" || recorded == "0"; }

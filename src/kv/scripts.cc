@@ -9,7 +9,7 @@
 #include "kv/glob.h"
 #include "kv/legacy/rules.h"
 #include "rdb/payload.h"
-#include "script/v5/script.h"
+#include "script/legacy/script.h"
 
 namespace kvorum::kv {
 

@@ -20,25 +20,21 @@ void audit_head_fields(auto& batch, auto visit) {
   for (auto& count : batch.counts.unchecked) {
     visit(count);
   }
-  if (batch.format == AuditFormat::kDetailed) {
-    for (auto& count : batch.counts.seen_by_class.values) {
-      visit(count);
-    }
+  for (auto& count : batch.counts.seen_by_class.values) {
+    visit(count);
   }
 }
 
-void audit_request_fields(auto& request, AuditFormat format, auto visit) {
+void audit_request_fields(auto& request, auto visit) {
   auto& level = request.level;
   visit(request.session, request.began, request.ended, request.after_poll, request.began_us,
         request.ended_us, request.is_write, request.is_leaderless, level.kind, level.bound_ms,
         level.bound_versions, level.w, level.r, level.sloppy, request.epoch, request.partition,
         request.position, request.tiebreak, request.quorum, request.replicas, request.key,
         request.keyspace, request.prefix);
-  if (format == AuditFormat::kDetailed) {
-    visit(request.key_name, request.client, request.sample_class, request.has_several_keys,
-          request.lineage, request.is_miss, request.is_synced, request.lifetime_ms,
-          request.is_merged, request.dots);
-  }
+  visit(request.key_name, request.client, request.sample_class, request.has_several_keys,
+        request.lineage, request.is_miss, request.is_synced, request.lifetime_ms, request.is_merged,
+        request.dots);
 }
 
 void audit_change_fields(auto& change, auto visit) {
@@ -111,10 +107,10 @@ std::uint64_t audit_hash(std::uint64_t seed, ByteView key) {
 
 Bytes encode_audit_batch(const AuditBatch& batch) {
   Bytes out;
-  put_fixed(out, batch.format);
+  put_fixed(out, kAuditBatchFormat);
   audit_head_fields(batch, AuditFieldWriter{out});
   for (const auto& request : batch.requests) {
-    append_audit_record(request, batch.format, out);
+    append_audit_record(request, out);
   }
   for (const auto& write : batch.context_writes) {
     append_audit_record(write, out);
@@ -125,9 +121,9 @@ Bytes encode_audit_batch(const AuditBatch& batch) {
   return out;
 }
 
-void append_audit_record(const AuditRequest& request, AuditFormat format, Bytes& out) {
+void append_audit_record(const AuditRequest& request, Bytes& out) {
   out.push_back(kAuditRequestTag);
-  audit_request_fields(request, format, AuditFieldWriter{out});
+  audit_request_fields(request, AuditFieldWriter{out});
 }
 
 void append_audit_record(const AuditContextWrite& write, Bytes& out) {
@@ -142,18 +138,18 @@ void append_audit_record(const AuditChange& change, Bytes& out) {
 
 Result<AuditBatch> decode_audit_batch(ByteView bytes) {
   Reader reader(bytes);
-  AuditBatch batch{.format = reader.fixed<AuditFormat>()};
-  if (reader.ok() && batch.format != AuditFormat::kFirstKey &&
-      batch.format != AuditFormat::kDetailed) {
+  if (const auto format = reader.fixed<std::uint8_t>();
+      reader.ok() && format != kAuditBatchFormat) {
     return fail(ErrorCode::kGeneric,
                 "the audit records have format {}, which this program cannot read",
-                static_cast<int>(batch.format));
+                static_cast<int>(format));
   }
+  AuditBatch batch;
   audit_head_fields(batch, AuditFieldReader{reader});
   while (!reader.rest().empty()) {
     const auto tag = reader.fixed<char>();
     if (tag == kAuditRequestTag) {
-      audit_request_fields(batch.requests.emplace_back(), batch.format, AuditFieldReader{reader});
+      audit_request_fields(batch.requests.emplace_back(), AuditFieldReader{reader});
     } else if (tag == kAuditContextTag) {
       batch.context_writes.push_back({reader.fixed<std::uint64_t>()});
     } else if (tag == kAuditChangeTag) {

@@ -1,9 +1,8 @@
 // What a node records for `kvorum audit` (docs/internals/audit.md).
 //
 //   KV.AUDIT START seed N [prefix]   +OK. Records 1 of N keys that start with the prefix, until the
-//                                    connection closes. Sent again, it starts over.
-//   KV.AUDIT START seed N,N,N [prefix]  The same in the format kDetailed, with one N for each
-//                                    SampleClass. Sent again, it only changes the sample.
+//                                    connection closes. Sent again, it only changes the sample.
+//   KV.AUDIT START seed N,N,N [prefix]  The same, with one N for each SampleClass.
 //   KV.AUDIT READ                    A bulk string: the AuditBatch since the previous READ.
 //
 // Both are polls: START has number 0, and the first READ number 1.
@@ -22,8 +21,8 @@
 
 namespace kvorum {
 
-// The tool chooses the format, so that different releases of the tool and the nodes work together.
-enum class AuditFormat : std::uint8_t { kFirstKey = 1, kDetailed };
+// The first byte of an encoded batch.
+inline constexpr std::uint8_t kAuditBatchFormat = 2;
 
 // Each class has its own sample, so that many weak reads do not displace the requests that can
 // prove a violation.
@@ -141,7 +140,7 @@ struct AuditCounts {
   std::uint64_t dropped = 0;  // requests, for lack of memory
   std::uint64_t dropped_changes = 0;
   std::array<std::uint64_t, kUncheckedReasons> unchecked = {};
-  BySampleClass<std::uint64_t> seen_by_class = {};  // only in the format kDetailed
+  BySampleClass<std::uint64_t> seen_by_class = {};
 
   friend bool operator==(const AuditCounts&, const AuditCounts&) = default;
 };
@@ -153,7 +152,6 @@ struct AuditBatch {
   AuditCounts counts = {};
   std::vector<AuditRequest> requests = {};  // in the order of their ends
   std::vector<AuditChange> changes = {};
-  AuditFormat format = AuditFormat::kFirstKey;
   std::vector<AuditContextWrite> context_writes = {};  // only in the format kDetailed
 
   friend bool operator==(const AuditBatch&, const AuditBatch&) = default;
@@ -164,7 +162,7 @@ std::uint64_t audit_hash(std::uint64_t seed, ByteView key);
 
 Bytes encode_audit_batch(const AuditBatch& batch);
 // An encoded batch may be continued with further records.
-void append_audit_record(const AuditRequest& request, AuditFormat format, Bytes& out);
+void append_audit_record(const AuditRequest& request, Bytes& out);
 void append_audit_record(const AuditContextWrite& write, Bytes& out);
 void append_audit_record(const AuditChange& change, Bytes& out);
 Result<AuditBatch> decode_audit_batch(ByteView bytes);

@@ -31,7 +31,6 @@ TEST(AuditBatches, KeepTheDetailsOnlyInTheDetailedFormat) {
   request.dots = {{20, 21}};
   batch.counts.seen_by_class = {{22, 23, 24}};
   EXPECT_EQ(encode_audit_batch(batch), encode_audit_batch(example()));
-  batch.format = AuditFormat::kDetailed;
   batch.context_writes = {{25}};
   EXPECT_EQ(decode_audit_batch(encode_audit_batch(batch)).value(), batch);
 }

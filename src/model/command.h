@@ -119,11 +119,10 @@ constexpr bool is_transaction(Op op) {
   return op == Op::kExec || op == Op::kExecWatched || op == Op::kExecRead || op == Op::kEffects;
 }
 
-// Cluster versions (node/version.h): the newest one that this program can read, and the first one
-// that runs and snapshots name.
+// Cluster versions (node/version.h). The oldest is that of the last release: no node runs below it.
+inline constexpr std::uint32_t kOldestVersion = 20;
 inline constexpr std::uint32_t kNewestVersion = 20;
-inline constexpr std::uint32_t kFirstNamedVersion = 6;
-inline constexpr std::uint32_t kScriptUsesSince = 8;  // kMarksUse
+inline constexpr std::uint32_t kFirstNamedVersion = 6;  // that stored runs and snapshots name
 // The version of unfinished formats. A node offers it only with --preview.
 inline constexpr std::uint32_t kPreviewVersion = 200;
 constexpr bool is_readable_version(std::uint32_t version) {
@@ -205,8 +204,7 @@ inline void mark_version6(Command& command) {
   }
 }
 
-// Gives a memory limit to the commands that can need more than one value. It takes cluster
-// version 6.
+// Gives a memory limit to the commands that can need more than one value.
 void limit_memory(Command& command, std::size_t bytes);
 
 // Sets kVersion7 on the commands whose behavior depends on it. Call it after limit_memory().

@@ -13,15 +13,8 @@ inline constexpr ByteView kScriptTimeoutMarker = "(script_timeout_ms)";
 // In LOST, STALE and TOKEN: the IDs of the nodes whose writes are missing follow it.
 inline constexpr ByteView kMissingWritesMarker = "writes of node ";
 
-// At the start of ERR: an earlier release does not know a subcommand of KV.MEMBERS or KV.RECOVER.
-inline constexpr ByteView kOldSyntaxMarker = "syntax error";
-
 // At the start of ERR: KV.MEMBERS CANSTOP got an unknown ID, which follows it.
 inline constexpr ByteView kUnknownNodeMarker = "there is no node ";
-
-// In REFUSED: KV.RECOVER CHOOSE names a recovery that a node does not know. "node ID: " precedes
-// it.
-inline constexpr ByteView kNotPreparedMarker = "it was not prepared";
 
 // In REFUSED: KV.MEMBERS REMOVE needs this option.
 inline constexpr ByteView kIgnoreZonesMarker = "IGNOREZONES";

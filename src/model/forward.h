@@ -41,9 +41,8 @@ struct PeerHello {
   NodeAddress address;          // the sender's; empty: of a program that tells none
   Bytes disk_marks;             // of the other nodes (node/members/rollback_guard.h)
   AnnouncedAddress announced;   // the sender's, for clients
-  std::uint64_t key_memory_limit = 0;    // 0: none, or an older program
+  std::uint64_t key_memory_limit = 0;    // 0: none
   std::uint16_t redis_cluster_port = 0;  // as clients reach it; 0: none
-  bool answers_marks = false;            // and reads any frame in parts (wire/peer.h)
 };
 
 }  // namespace kvorum

@@ -15,8 +15,7 @@ namespace kvorum {
 std::optional<Slot> slot_of_pattern(ByteView pattern);
 
 // CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT are kDbSize and kKeys with number = the slot + 1, and
-// number2 = the maximum number of keys. Nodes ignore both fields before this cluster version.
-inline constexpr std::uint32_t kSlotQueriesSince = 17;
+// number2 = the maximum number of keys.
 Command count_keys_in(Slot slot);
 Command list_keys_in(Slot slot, std::int64_t max_keys);
 // The slot of one of these two.

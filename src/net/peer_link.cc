@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/address.h"
+#include "model/command.h"
 
 namespace kvorum::net {
 
@@ -210,6 +211,10 @@ void PeerLink::limit_unsent() {
 }
 
 void PeerLink::on_hello(const PeerHello& hello) {
+  // An empty node of the last release has yet to learn its cluster's version.
+  const bool is_outdated = hello.cluster == options_.cluster &&
+                           (hello.blank ? hello.program : hello.version) < kOldestVersion;
+  outdated_version_ = is_outdated ? std::optional(hello.version) : std::nullopt;
   if (const auto why = meet(options_, *node_, hello, loop_); !why.empty()) {
     return fall(why);
   }
@@ -219,10 +224,7 @@ void PeerLink::on_hello(const PeerHello& hello) {
   state_ = State::kUp;
   plain_next_ = false;
   incarnation_ = hello.incarnation;
-  out_.waiting().reset(hello.answers_marks);
-  reads_parts_ = hello.program >= wire::kPartsSince;
-  reads_row_parts_ = hello.program >= wire::kRowPartsSince;
-  reads_batches_ = hello.program >= wire::kHeartbeatBatchesSince;
+  out_.waiting().reset();
   backoff_ = options_.min_redial;
   timer_.cancel();
   spdlog::info("link to node {} at {} is up", peer_.node.value(),
@@ -235,6 +237,9 @@ void PeerLink::on_hello(const PeerHello& hello) {
 void PeerLink::fall(const std::string& why) {
   const bool was_up = state_ == State::kUp;
   ++attempt_;
+  if (++failures_ <= 2) {
+    loop_.schedule_turn();  // the server may be waiting for was_tried()
+  }
   state_ = State::kWaiting;
   writing_ = false;
   if (!was_up && channel_.is_open() && !plain_next_) {
@@ -285,7 +290,7 @@ bool PeerLink::may_queue() {
 
 // Injected faults act on whole frames.
 bool PeerLink::sends_in_parts(const Bytes& payload) const {
-  return payload.size() > kMaxShortPayloadBytes && is_up() && reads_parts_ && !faults_.active() &&
+  return payload.size() > kMaxShortPayloadBytes && is_up() && !faults_.active() &&
          !out_.waiting().may_pass_whole(payload.size());
 }
 
@@ -328,7 +333,7 @@ void PeerLink::queue_heartbeats() {
 }
 
 void PeerLink::send(PartitionId partition, const raft::Message& message) {
-  if (reads_batches_ && heartbeats_.add(partition, message)) {
+  if (heartbeats_.add(partition, message)) {
     return;
   }
   queue_heartbeats();
@@ -362,8 +367,7 @@ void PeerLink::send(dynamo::Message& message) {
     if (out_.backlog() > options_.peer_record_bytes / (is_awaited ? 1 : 4)) {
       return;
     }
-    if (reads_row_parts_ && sends_in_parts(message.rows.bytes()) &&
-        message.rows.size() <= wire::kMaxDynamoItems) {
+    if (sends_in_parts(message.rows.bytes()) && message.rows.size() <= wire::kMaxDynamoItems) {
       return queue_in_parts(route, payloads_.intern(message.rows.take_bytes()), encode);
     }
   }

@@ -70,6 +70,11 @@ class PeerLink {
   bool is_delivering() const { return out_.waiting().is_delivering(Loop::now().mono); }
   bool is_up() const { return state_ == State::kUp; }
 
+  // Whether the peer has answered a handshake, or has been dialled in every way without an answer.
+  bool was_tried() const { return incarnation_ || failures_ >= (plain_next_ ? 2 : 1); }
+  // The cluster version that the peer last reported, if it cannot run with this program.
+  std::optional<std::uint32_t> outdated_version() const { return outdated_version_; }
+
   // Whose bytes may be believed: the incarnation that the peer at our end of the link named last.
   // Empty: none yet.
   std::optional<Incarnation> incarnation() const { return incarnation_; }
@@ -126,12 +131,11 @@ class PeerLink {
   LinkState reported_;              // to the node
   std::size_t unsent_limit_ = 0;    // of the socket
   LinkFaults faults_;
-  bool plain_next_ = false;   // the peer may speak no TLS yet
-  bool reads_parts_ = false;  // the peer does
-  bool reads_row_parts_ = false;
-  bool reads_batches_ = false;  // of heartbeats
-  bool writing_ = false;        // waiting until the socket takes more
-  bool overfull_ = false;       // told once per link that messages are dropped
+  bool plain_next_ = false;  // the peer may speak no TLS yet
+  bool writing_ = false;     // waiting until the socket takes more
+  bool overfull_ = false;    // told once per link that messages are dropped
+  std::uint64_t failures_ = 0;
+  std::optional<std::uint32_t> outdated_version_;
   std::optional<Incarnation> incarnation_;
 
   Duration backoff_;

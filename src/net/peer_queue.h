@@ -52,7 +52,7 @@ class PeerQueue {
   void clear() {
     now_.clear();
     piece_ = {};
-    waiting_.reset(false);
+    waiting_.reset();
   }
 
  private:

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "front/resp_front.h"
+#include "model/command.h"
 #include "net/prober.h"
 #include "net/server_impl.h"
 
@@ -130,7 +131,6 @@ PeerHello Server::Impl::hello() const {
   hello.incarnation = options_.incarnation;
   hello.wall_ms = Loop::now().wall.value();
   hello.max_value_bytes = options_.requests.bulk_bytes;
-  hello.answers_marks = true;
   node_->greet(hello);
   return hello;
 }
@@ -180,8 +180,31 @@ int Server::Impl::run(node::Node& node, node::Disk& disk) {
   return exit_code_;
 }
 
+// The first write raises the data directory to kOldestVersion, which an older program cannot open.
+// So it waits until no member has turned out to be running an older cluster.
+bool Server::Impl::awaits_members() {
+  for (const auto& link : links_) {
+    if (const auto version = link->outdated_version()) {
+      spdlog::critical(
+          "node {} runs cluster version {}, and this release can join only version {} or later. "
+          "The data directory is unchanged. Either upgrade one release at a time, and start or "
+          "remove missing members so that the version can rise, or stop all nodes and then start "
+          "them with this release",
+          link->node().value(), *version, kOldestVersion);
+      exit_code_ = 1;
+      loop_.io().stop();
+      return true;
+    }
+  }
+  options_.checks_members = !std::ranges::all_of(links_, &PeerLink::was_tried);
+  return options_.checks_members;
+}
+
 // All input of this turn is with the node: collects the effects and sends them on their ways.
 void Server::Impl::turn() {
+  if (options_.checks_members && awaits_members()) {
+    return;
+  }
   std::ranges::for_each(channels_, &IoChannel::begin_turn);
   for (const auto& port : clients_) {
     port->begin_turn();

@@ -84,6 +84,8 @@ struct ServerOptions {
   Duration min_redial = 50ms;  // between attempts to reach a peer: doubles, with jitter,
   Duration max_redial = 1s;    // up to this
   Duration shutdown_patience = 2s;
+  // The data directory is below kOldestVersion, so each peer is dialled before anything is written.
+  bool checks_members = false;
   bool handle_signals = true;  // SIGTERM and SIGINT stop run(); SIGHUP reloads TLS files
 };
 

@@ -39,6 +39,7 @@ class Server::Impl {
 
  private:
   void use_tls();
+  bool awaits_members();
   void turn();
   void flush_clients();
   std::vector<ClientSession*> list_sessions() const;

@@ -74,7 +74,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.script_reads = &eviction_.access;
   options_.kv.script_directory = &ordered_.script_directory;
   admission_.limit_scripts(options_.kv);
-  define_command_limits(cluster_.settings, options_, cluster_.version);
+  define_command_limits(cluster_.settings, options_);
   memory_.add(partitions_);
   memory_.add(scripts_.cache);
   sweep_.set(now.mono);

@@ -15,7 +15,7 @@ Result<std::uint32_t> read_version(const store::Store& store) {
     return tl::unexpected(record.error());
   }
   if (!*record) {
-    return kFirstVersion;
+    return 0;
   }
   Reader reader(**record);
   const auto version = reader.fixed<std::uint32_t>();

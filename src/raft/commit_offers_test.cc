@@ -30,7 +30,6 @@ class Offers : public testing::Test {
     setup.options.leases = true;
     cluster = std::make_unique<test::Cluster>(setup);
     cluster->elect(1);
-    leader().enable_leases();
     cluster->run_for(100ms);
     cluster->on_drain = [this](test::Node& node) {
       for (const auto& message : node.last.send_now) {

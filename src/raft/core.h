@@ -69,7 +69,6 @@ class Raft::Core {
   }
   void set_loading(bool is_loading) { is_loading_ = is_loading; }
   void set_tracing(bool on) { tracing_ = on; }
-  void enable_leases() { lease_.enable(); }
   void allow_offers(bool is_allowed) { offers_.allow(is_allowed); }
   Role role() const { return role_; }
   Term term() const { return term_; }

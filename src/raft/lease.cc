@@ -8,7 +8,7 @@ namespace kvorum::raft {
 
 // Promises are not stored, so a node assumes that it made one just before it started.
 Lease::Lease(const Options& options, Instant now)
-    : is_possible_(options.leases),
+    : is_enabled_(options.leases),
       may_promise_(options.leases && options.election_timeout >= kLeasePromise),
       promised_until_(options.leases && !KVORUM_MUTANT(kVoteAfterRestart) ? now + kLeasePromise
                                                                           : Instant::min()) {}

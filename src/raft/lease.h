@@ -27,7 +27,6 @@ class Lease {
   void promise(const Message& heartbeat, Message& reply, Instant now);
 
   // The leader.
-  void enable() { is_enabled_ = is_possible_; }
   bool is_enabled() const { return is_enabled_; }
   // Instant::min() if the heartbeat's reply promises nothing.
   static Instant start_of_promise(const Message& reply, Instant now);
@@ -40,9 +39,8 @@ class Lease {
   void on_transfer();
 
  private:
-  bool is_possible_;
+  bool is_enabled_;
   bool may_promise_;  // not with a short election timeout, because that would delay a failover
-  bool is_enabled_ = false;
   Instant promised_until_;
   Instant valid_after_ = Instant::min();  // only later heartbeats start a lease
 };

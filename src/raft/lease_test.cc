@@ -17,7 +17,6 @@ class LeasedCluster : public Cluster {
  public:
   explicit LeasedCluster(ClusterSetup setup = {}) : Cluster(with_leases(std::move(setup))) {
     elect(1);
-    raft(1).enable_leases();
     send_heartbeats();
     settle();
   }
@@ -82,7 +81,6 @@ TEST(Lease, IsRenewedOnlyByCountedVoters) {
 
 TEST(Lease, NeedsACommitInTheLeadersTerm) {
   LeasedCluster cluster;
-  cluster.raft(2).enable_leases();
   cluster.raft(1).transfer(NodeId(2), cluster.now());
   cluster.drain(1);
   cluster.on_drain = [&cluster](Node& node) {

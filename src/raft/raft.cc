@@ -63,7 +63,6 @@ bool Raft::propose(EntryType type, SharedBytes payload, NodeId notify, Now now) 
 }
 void Raft::read_barrier(std::uint64_t tag, Now now) { core_->read_barrier(tag, now); }
 void Raft::lease_barrier(std::uint64_t tag, Now now) { core_->lease_barrier(tag, now); }
-void Raft::enable_leases() { core_->enable_leases(); }
 bool Raft::has_lease(Instant now) const { return core_->has_lease(now); }
 bool Raft::has_follower_lease(Instant now) const { return core_->has_follower_lease(now); }
 bool Raft::try_lease_read(Index applied, Instant now) {

@@ -219,8 +219,6 @@ class Raft {
   // The same, but a leader that has a lease answers without a round. With Config::follower_leases,
   // a follower asks for a lease of its own, and then answers by itself if its log is committed.
   void lease_barrier(std::uint64_t tag, Now now);
-  // From now on, this node's heartbeats ask for a lease. All members must understand them.
-  void enable_leases();
   // Whether this node leads and no other can. `now` must have been read after the request arrived.
   bool has_lease(Instant now) const;
   // Whether no entry can be committed before this node has it.
@@ -228,8 +226,8 @@ class Raft {
   // For a read without a barrier: whether it has either lease, and `applied` covers every
   // acknowledged write.
   bool try_lease_read(Index applied, Instant now);
-  // Whether the leader may make commit offers (raft/commit_offers.h). All members must understand
-  // them. It makes none to a follower whose disk or round trip it does not know.
+  // Whether the leader may make commit offers (raft/commit_offers.h). It makes
+  // none to a follower whose disk or round trip it does not know.
   void allow_offers(bool is_allowed);
 
   // While the host loads its state machine, this node votes and accepts entries. It does not stand

@@ -5,9 +5,9 @@
 
 #include "base/fiber.h"
 #include "base/sha1.h"
+#include "script/legacy/script.h"
 #include "script/state.h"
 #include "script/test_reply.h"
-#include "script/v5/script.h"
 
 namespace kvorum::script::crash_test {
 namespace {

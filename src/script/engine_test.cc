@@ -6,9 +6,9 @@
 #include "base/fiber.h"
 #include "base/sha1.h"
 #include "base/work.h"
+#include "script/legacy/script.h"
 #include "script/script.h"
 #include "script/state.h"
-#include "script/v5/script.h"
 
 namespace kvorum::script::engine_test {
 namespace {

@@ -137,21 +137,17 @@ TEST(FeaturesTest, KeysAreEvictedOnlyWithAPolicy) {
   EXPECT_GT(counts["retries of executed writes"], 0U);
 }
 
-// The clients stop writing before the upgrade, and limits need version 17.
-TEST(FeaturesTest, UpgradesStartFromTheChosenVersion) {
-  auto oldest = run_seeds(1, "upgrade_ms=6000 upgrade_from=12 tenants=1");
-  EXPECT_EQ(oldest["upgrades from version 12"], 1U);
-  EXPECT_EQ(oldest["refused at an own limit"], 0U);
-  auto latest = run_seeds(1, "upgrade_ms=6000 upgrade_from=17 tenants=1");
-  EXPECT_EQ(latest["upgrades from version 17"], 1U);
-  EXPECT_GT(latest["refused at an own limit"], 0U);
+// With --preview the version rises even if this program has no newer stable one.
+TEST(FeaturesTest, AnUpgradeStartsFromTheLastReleaseAndIsRolledBackOnce) {
+  auto counts = run_seeds(1, "upgrade_ms=2000 preview=1");
+  EXPECT_EQ(counts["upgrades from the last release"], 1U);
+  EXPECT_EQ(counts["rollbacks"], 1U);
 }
 
 TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
   auto counts = run_seeds(1, "tenants=1 key_limit_kb=64 upgrade_ms=1500 faults_end_ms=6000");
-  for (const auto* name :
-       {"limits before the upgrade", "limits altered", "tenant evictions seen",
-        "refused at the key limit", "key evictions checked", "full queues checked"}) {
+  for (const auto* name : {"limits altered", "tenant evictions seen", "refused at the key limit",
+                           "key evictions checked", "full queues checked"}) {
     EXPECT_GT(counts[name], 0U) << name;
   }
 }
@@ -161,14 +157,6 @@ TEST(FeaturesTest, TheOperatorChoosesBetweenTwoReplicasThatDiffer) {
   auto outcome = run(draw_forwarded_run(96095));
   EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
   EXPECT_EQ(outcome.counts["replicas corrupted"], 1U);
-}
-
-// Two of three nodes are removed before the rolling upgrade begins.
-TEST(FeaturesTest, TheLastMemberAcceptsLimitsBeforeTheUpgrade) {
-  auto outcome = run(draw_tenants_run(91021));
-  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
-  EXPECT_GT(outcome.counts["limits before the upgrade"], 0U);
-  EXPECT_GE(outcome.counts["members removed"], 2U);
 }
 
 TEST(FeaturesTest, ClusterClientsScanFlushAndSubscribeWithOutdatedMaps) {

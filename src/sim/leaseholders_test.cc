@@ -27,9 +27,5 @@ TEST(SimulatedLeaseholders, HaveItThroughMovesAndHealing) {
   EXPECT_GT(leases_checked({"corner=moving-leaseholders", "heal_ms=1000"}), 0U);
 }
 
-TEST(SimulatedLeaseholders, BeginAfterAnUpgrade) {
-  EXPECT_GT(leases_checked({"corner=leaseholders", "upgrade_from=17", "upgrade_ms=2500"}), 0U);
-}
-
 }  // namespace
 }  // namespace kvorum::sim::leaseholders_test

@@ -27,9 +27,5 @@ TEST(SimulatedOffers, CommitEntriesAtDistantFollowers) {
   EXPECT_GT(commits_by_offer({"corner=offers"}), 0U);
 }
 
-TEST(SimulatedOffers, BeginAfterAnUpgrade) {
-  EXPECT_GT(commits_by_offer({"corner=offers", "upgrade_from=17", "upgrade_ms=2500"}), 0U);
-}
-
 }  // namespace
 }  // namespace kvorum::sim::offers_test

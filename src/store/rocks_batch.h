@@ -23,7 +23,7 @@ namespace kvorum::store {
 
 namespace keys = rocks_keys;
 
-// Column families, in the order of their handles. `log` is empty: formats 1 to 3 had entries there.
+// Column families, in the order of their handles. `log` is empty, but every store has it.
 enum Family { kDefault, kLog, kMeta, kData, kFamilies };
 
 // A larger batch's memory is given back, not kept for the next: few are.
@@ -230,12 +230,9 @@ class BatchBuilder {
   void to_rows(const PutRecord& op) {
     batch_.Put(family(kMeta), keys::record_key(op.name), op.value);
   }
-  void to_rows(const RaiseFormat& op) {
-    enables_splitting_ = enables_splitting_ || op.splits_values || pieces_.is_enabled();
-    const auto format = op.stores_digests    ? keys::kDigestFormat
-                        : enables_splitting_ ? keys::kSplitFormat
-                                             : keys::kRaisedFormat;
-    batch_.Put(family(kMeta), keys::kFormatKey, std::to_string(format));
+  void to_rows(const RaiseFormat&) {
+    enables_splitting_ = true;
+    batch_.Put(family(kMeta), keys::kFormatKey, std::to_string(keys::kDigestFormat));
   }
   void to_rows(const DropPartition& op) {
     ingestions_.erase(op.partition);

@@ -13,40 +13,23 @@
 
 namespace kvorum::store::rocks_keys {
 
-// Of everything below; raised when a reader of the old one would misread. 2: leaderless partitions
-// have logs. 3: write-ahead logs may end in zeros. 4: entries stand in write-ahead logs alone.
+// Of everything below; raised when a reader of the old one would misread. A store is created in the
+// format of the first release.
 inline constexpr std::uint32_t kFormat = 4;
-// The same files, with contents of cluster version 6 or later. Only RaiseFormat sets it, and only
-// in the format record, which changes atomically with those contents.
-inline constexpr std::uint32_t kRaisedFormat = 5;
+// Format 5 has the same files, with contents of cluster version 6 or later.
 // Tables may have been ingested, which leaves gaps in the sequence numbers of write-ahead logs.
 // Only PrepareIngest sets it, and only in the format file.
 inline constexpr std::uint32_t kIngestFormat = 6;
-// Long values may be split. Only RaiseFormat sets it, and only in the format record.
+// Long values may be split.
 inline constexpr std::uint32_t kSplitFormat = 7;
-// Partitions store their digests, which a program that ignores them would leave outdated. Set like
-// kSplitFormat.
+// Partitions store their digests, which a program that ignores them would leave outdated. Only
+// RaiseFormat sets it, and only in the format record, which changes atomically with the contents.
 inline constexpr std::uint32_t kDigestFormat = 8;
 // A file beside RocksDB's that names the format, too: read before anything else is, and written
 // before anything of that format.
 inline constexpr ByteView kFormatFile = "FORMAT";
 // The table that is being written for a checkpoint.
 inline constexpr ByteView kCheckpointFile = "CHECKPOINT";
-
-// Column family `log`: entries, in formats 1 to 3; empty since.
-inline constexpr std::size_t kLogKeyBytes = 12;
-inline Bytes log_key(PartitionId partition, Index index) {
-  Bytes key;
-  put_big_endian(key, partition.value());
-  put_big_endian(key, index.value());
-  return key;
-}
-inline PartitionId partition_of_log_key(ByteView key) {
-  return PartitionId(big_endian<std::uint32_t>(key));
-}
-inline Index index_of_log_key(ByteView key) {
-  return Index(big_endian<std::uint64_t>(key.substr(4)));
-}
 
 // Column family `meta`.
 inline constexpr ByteView kFormatKey = "f";

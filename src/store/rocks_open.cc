@@ -33,7 +33,6 @@ constexpr int kCacheShardBits = 2;  // an index that exceeds its shard is read f
 constexpr std::uint32_t kTableFormat = 5;
 constexpr double kFilterBits = 10;  // for each row: one look in a hundred is in vain
 constexpr std::array<const char*, kFamilies> kFamilyNames{"default", "log", "meta", "data"};
-constexpr std::size_t kTakenOver = std::size_t{1} << 20;  // bytes of the old log family in a write
 
 // A table's index has up to one whole key for each block, and is built and read in one piece. So
 // blocks grow with their keys: at the usual 4 kB, the index could be half as large as the table.
@@ -315,7 +314,7 @@ Result<void> RocksStore::check_format() {
     return fresh_ ? Result<void>() : cut_short();
   }
   const auto version = parse_number<std::uint32_t>(**found);
-  if (!version) {
+  if (!version || *version < keys::kFormat) {
     return fail(ErrorCode::kCorrupt, "{}: the format record is malformed", options_.path);
   }
   format_ = *version;
@@ -340,58 +339,24 @@ Result<void> RocksStore::open_database() {
       return failed(status, "reading the sizes of long values");
     }
   }
-  return opened && format_ < keys::kFormat ? upgrade() : opened;
+  return opened && format_ == 0 ? finish_creation() : opened;
 }
 
-// A creation, or an older format. Cut short, it is begun anew at the next start: the format's
-// record comes last, with the end of what was taken over.
-Result<void> RocksStore::upgrade() {
-  if (auto done =
-          write_format_file(keys::kFormat).and_then([this] { return take_over_log_family(); });
-      !done) {
+// Cut short, it is begun anew at the next start, because the format's record comes last.
+Result<void> RocksStore::finish_creation() {
+  if (auto done = write_format_file(keys::kFormat); !done) {
     return done;
   }
   rocksdb::WriteBatch batch;
   batch.PutLogData(encode(mark_));
-  batch.DeleteRange(families_[kLog], {}, Bytes(keys::kLogKeyBytes + 1, '\xff'));
   batch.Put(families_[kMeta], Bytes(keys::kFormatKey), std::to_string(keys::kFormat));
   return write_synced(batch);
 }
 
-Result<void> RocksStore::take_over_log_family() {
-  builder_.begin(extents_, families_, mark_);
-  for (const auto& [partition, log] : index_.logs()) {  // of a time before that was cut short
-    builder_.truncate_entries(partition, Index());
-  }
-  const auto write = [this]() -> Result<void> {
-    builder_.finish();
-    if (builder_.empty()) {
-      return {};
-    }
-    if (auto room = free_space_.admit(builder_.batch().GetDataSize()); !room) {
-      return room;
-    }
-    auto done = commit(false);
-    done = done ? make_room_in_memory(false) : done;
-    builder_.begin(extents_, families_, mark_);
-    return done;
-  };
-  const auto iterator = walk(kLog);
-  for (iterator->SeekToFirst(); iterator->Valid(); iterator->Next()) {
-    builder_.put_entry(keys::partition_of_log_key(view(iterator->key())), view(iterator->value()));
-    if (builder_.batch().GetDataSize() >= kTakenOver) {
-      if (auto done = write(); !done) {
-        return done;
-      }
-    }
-  }
-  return iterator->status().ok() ? write() : failed(iterator->status(), "reading old logs");
-}
-
 // Bases come from `meta`, entries from the write-ahead logs.
 Result<void> RocksStore::load_logs() {
-  if (auto loaded = load_log_bases(); !loaded || format_ < keys::kFormat) {
-    return loaded ? check_log_family() : loaded;
+  if (auto loaded = load_log_bases(); !loaded) {
+    return loaded;
   }
   for (const auto& [partition, extent] : extents_) {
     index_.begin_at(partition, extent.first());
@@ -433,23 +398,6 @@ Result<void> RocksStore::load_log_bases() {
     extents_[keys::partition_of(view(iterator->key()))] = *extent;
   }
   return iterator->status().ok() ? Result<void>() : failed(iterator->status(), "reading log bases");
-}
-
-// Of formats 1 to 3.
-Result<void> RocksStore::check_log_family() {
-  const auto iterator = walk(kLog);
-  for (iterator->SeekToFirst(); iterator->Valid(); iterator->Next()) {
-    const auto partition = keys::partition_of_log_key(view(iterator->key()));
-    const auto index = keys::index_of_log_key(view(iterator->key()));
-    auto& extent = extents_[partition];
-    if (iterator->key().size() != keys::kLogKeyBytes || index != extent.last.next() ||
-        !decode_exactly(view(iterator->value()), index)) {
-      return fail(ErrorCode::kCorrupt, "{}: entry {} of partition {} is missing or damaged",
-                  options_.path, extent.last.next().value(), partition.value());
-    }
-    extent.last = index;
-  }
-  return iterator->status().ok() ? check_gap() : failed(iterator->status(), "reading logs");
 }
 
 // The first replayed record names the seal that had been flushed before it. If that one is missing,

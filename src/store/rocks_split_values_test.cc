@@ -13,7 +13,7 @@ constexpr auto kPiece = SplitValues::kPieceBytes;
 
 class LongValues : public RocksTest {
  protected:
-  void enable() { ASSERT_TRUE(write(*store_, {RaiseFormat{true}}, true)); }
+  void enable() { ASSERT_TRUE(write(*store_, {RaiseFormat{}}, true)); }
   void reopen() {
     store_.reset();
     store_ = open();

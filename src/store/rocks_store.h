@@ -170,15 +170,13 @@ class RocksStore final : public Store {
   Result<void> load_logs();
   Result<void> load_log_bases();
   Result<void> check_gap();
-  Result<void> check_log_family();
   Result<void> check_seal();
   Result<void> check_ingestions();
   Result<void> cut_tails();
   Result<void> keep_copy(const Tail& tail);
   Result<void> open_database();
   Result<void> write_format_file(std::uint32_t format);
-  Result<void> upgrade();
-  Result<void> take_over_log_family();
+  Result<void> finish_creation();
 
   Result<void> open_with(bool read_only);
   void close();

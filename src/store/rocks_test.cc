@@ -59,38 +59,6 @@ std::string format_of(const std::string& path) {
   return version;
 }
 
-// What format 3 was: entries stand in a family of their own. Two logs, 4..8 and 1..2, and a row.
-void make_format_3(const std::string& path, rocksdb::Env* environment) {
-  const auto write = [](rocksdb::DB& db, const Handles& handles) {
-    rocksdb::WriteBatch batch;
-    batch.Put(handles[2], "f", "3");
-    const auto put = [&](PartitionId partition, const Entry& entry) {
-      Bytes value;
-      encode(entry, value);
-      batch.Put(handles[1], rocks_keys::log_key(partition, entry.index), value);
-    };
-    for (std::uint64_t index = 4; index <= 8; ++index) {
-      put(kOne, entry(index, 2, Bytes(index == 6 ? 1'100'000 : 100, 'e')));
-    }
-    put(PartitionId(2), entry(1, 1));
-    put(PartitionId(2), entry(2, 1));
-    batch.Put(handles[2], rocks_keys::partition_key(rocks_keys::kBasePrefix, kOne),
-              rocks_keys::encode_base({Index(3), Term(2), {}}));
-    batch.Put(handles[3], rocks_keys::row_prefix(kOne, kFirst) + "key", "value");
-    rocksdb::WriteOptions synced;
-    synced.sync = true;
-    EXPECT_TRUE(db.Write(synced, &batch).ok());
-  };
-  use_bare(path, kThese, environment, write);
-}
-void expect_format_3_was_taken_over(const Store& store) {
-  EXPECT_EQ(extent(store, kOne), "3/2..8");
-  EXPECT_EQ(show(store.read_log(kOne, Index(4), Index(8), SIZE_MAX)), "4:2 5:2 6:2 7:2 8:2");
-  EXPECT_EQ(extent(store, PartitionId(2)), "0/0..2");
-  EXPECT_EQ(show(store.read_log(PartitionId(2), Index(1), Index(8), SIZE_MAX)), "1:1 2:1");
-  EXPECT_EQ(rows(store, kOne, kFirst), "key=value");
-}
-
 TEST_F(RocksTest, AMissingDatabaseIsAnErrorUnlessItIsToBeMade) {
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kIo);
@@ -123,11 +91,6 @@ TEST_F(RocksTest, OnlyAWriteRaisesTheFormatAndReopeningKeepsIt) {
   for (int i = 0; i < 2; ++i) {
     EXPECT_EQ(open()->log(kOne).value().last, Index(4));
   }
-  EXPECT_EQ(format_of(path_), "5");
-  fs::remove_all(path_);  // format_of() has discarded the write-ahead log
-  append(*open(true), 3);
-  ASSERT_TRUE(write(*open(), {RaiseFormat{true, true}}, true));
-  EXPECT_EQ(open()->log(kOne).value().last, Index(3));
   EXPECT_EQ(format_of(path_), "8");
 }
 
@@ -146,28 +109,6 @@ TEST_F(RocksTest, AFormatFromTheFutureIsKnownByItsMarkWhateverItsFilesLookLike) 
   write_file(path_ + "/FORMAT", "");
   EXPECT_EQ(refusal().code, ErrorCode::kCorrupt);
   EXPECT_EQ(read_file(log), later);
-}
-
-TEST_F(RocksTest, AnOlderFormatIsReadAndIsThisOneFromThenOn) {
-  make_format_3(path_, rocksdb::Env::Default());
-  for (int life = 0; life < 2; ++life) {
-    expect_format_3_was_taken_over(*open());
-  }
-  append(*open(), 1);
-  EXPECT_EQ(extent(*open(), kOne), "3/2..9");
-  EXPECT_EQ(format_of(path_), "4");
-}
-
-TEST_F(RocksTest, AnOlderFormatWithAMissingEntryIsRefused) {
-  make_format_3(path_, rocksdb::Env::Default());
-  use_bare(path_, kThese, rocksdb::Env::Default(), [](rocksdb::DB& db, const Handles& handles) {
-    EXPECT_TRUE(db.Delete({}, handles[1], rocks_keys::log_key(kOne, Index(5))).ok());
-  });
-  for (int life = 0; life < 2; ++life) {
-    const auto error = refusal();
-    EXPECT_EQ(error.code, ErrorCode::kCorrupt);
-    EXPECT_THAT(error.detail, HasSubstr("entry 5 of partition 1 is missing"));
-  }
 }
 
 TEST_F(RocksTest, AnUnknownColumnFamilyIsAFormatFromTheFuture) {
@@ -648,34 +589,6 @@ TEST_F(RocksTest, ACursorReadsACompactedTableWithARangeDeletion) {
     keys += cursor->key();
   }
   EXPECT_EQ(keys, "ac");
-}
-
-TEST_F(FailingDisk, TakingOverAnOlderFormatMayBeCutShort) {
-  store_.reset();
-  Prng prng(7);
-  bool done = false;
-  int cuts = 0;
-  for (std::uint64_t changes = 0; !done; changes += 5) {
-    options_.path = fmt::format("{}/old{}", disk_->disk(), changes);
-    options_.create = false;
-    make_format_3(options_.path, &environment_);
-    std::unique_ptr<rocksdb::FSDirectory> folder;
-    ASSERT_TRUE(disk_->NewDirectory(disk_->disk(), {}, &folder, nullptr).ok());
-    ASSERT_TRUE(folder->Fsync({}, nullptr).ok());
-    SCOPED_TRACE(changes);
-    disk_->cut_power_after(changes);
-    auto store = open_rocks(options_);
-    ASSERT_TRUE(store) << to_string(store.error());
-    expect_format_3_was_taken_over(**store);
-    store->reset();
-    done = disk_->power();
-    cuts += done ? 0 : 1;
-    disk_->restore(cuts % 2 == 1, prng);
-    store = open_rocks(options_);
-    ASSERT_TRUE(store) << to_string(store.error());
-    expect_format_3_was_taken_over(**store);
-  }
-  EXPECT_GT(cuts, 8);
 }
 
 TEST_F(RocksTest, PeekingReadsRecordsAndStartsNoLog) {

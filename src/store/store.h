@@ -69,16 +69,10 @@ struct PutRecord {  // node-wide: identity, boot count
   Bytes name;
   Bytes value;
 };
-// From this write on, releases 0.1.0 and 0.2.0 refuse to open the store.
-struct RaiseFormat {
-  // Later writes store long values in pieces, which needs cluster version 17. The write must be
-  // synced.
-  bool splits_values = false;
-  // Partitions may store their digests, which needs cluster version 18. Only with the above.
-  bool stores_digests = false;
-};
-// Must be in a synced write before each Store::ingest(). No earlier release opens the store after
-// it.
+// From this write on, the store has the newest format, which older programs refuse to open, and
+// stores long values in pieces. The write must be synced.
+struct RaiseFormat {};
+// Must be in a synced write before each Store::ingest().
 struct PrepareIngest {
   PartitionId partition;
 };

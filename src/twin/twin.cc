@@ -8,7 +8,7 @@
 #include "kv/kept_reply.h"
 #include "kv/storage/chunks.h"
 #include "kv/storage/stored_digest.h"
-#include "script/v5/script.h"
+#include "script/legacy/script.h"
 #include "store/mem.h"
 #include "twin/supervisor.h"
 

@@ -12,8 +12,6 @@
 
 namespace kvorum::wire {
 
-inline constexpr std::uint32_t kHeartbeatBatchesSince = 7;  // compared with PeerHello::program
-
 // Collects messages from one node to another, or holds those of a received frame.
 class HeartbeatBatch {
  public:

@@ -196,7 +196,6 @@ Result<Frame> get_hello(const pb::Head& head, ByteView body) {
   out.backup = hello.backup();
   out.key_memory_limit = hello.key_memory_limit();
   out.redis_cluster_port = static_cast<std::uint16_t>(hello.redis_cluster_port());
-  out.answers_marks = hello.answers_marks();
   out.disk_marks = hello.disk_marks();
   out.namesake = Incarnation(hello.namesake());
   out.address = {hello.host(), static_cast<std::uint16_t>(hello.client_port()),
@@ -366,7 +365,7 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   fields.set_announced_http_port(hello.announced.http_port);
   fields.set_key_memory_limit(hello.key_memory_limit);
   fields.set_redis_cluster_port(hello.redis_cluster_port);
-  fields.set_answers_marks(hello.answers_marks);
+  fields.set_answers_marks(true);
   fields.set_format(kPeerFormat);
   fields.set_max_value_bytes(hello.max_value_bytes);
   const auto start = out.size();

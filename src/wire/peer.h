@@ -50,12 +50,10 @@ void encode_hello(const PeerHello& hello, Bytes& out);
 // entry is empty, or a leaderless message without rows.
 inline constexpr std::size_t kPartBytes = std::size_t{256} << 10;
 inline constexpr std::size_t kMaxPayloadBytes = UINT32_MAX;
-inline constexpr std::uint32_t kPartsSince = 6;  // compared with PeerHello::program
-inline constexpr std::uint32_t kRowPartsSince = 17;
 // Appends the frame without `part` itself, which has to follow it.
 void encode_part_head(ByteView part, std::size_t payload_bytes, Bytes& out);
 
-// These two need PeerHello::answers_marks. A wrapper owns a payload that is itself one frame. The
+// A wrapper owns a payload that is itself one frame. The
 // receiver of a mark sends one MarkAnswer back over the same connection.
 void encode_wrapper(Bytes& out);
 void encode_mark(Bytes& out);

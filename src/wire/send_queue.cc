@@ -14,10 +14,9 @@ constexpr Duration kMaxAnswerSilence = 1s;
 
 }  // namespace
 
-void SendQueue::reset(bool answers_marks) {
+void SendQueue::reset() {
   const auto queued = state_.bulk_queued;
   *this = SendQueue();
-  answers_marks_ = answers_marks;
   state_.bulk_queued = state_.bulk_sent = queued;
 }
 
@@ -44,14 +43,13 @@ void SendQueue::hold(Route route, Bytes frame, SharedBytes payload) {
 }
 
 bool SendQueue::may_pass_whole(std::size_t bytes) const {
-  return in_payload_ && answers_marks_ &&
-         bytes <= std::min(kMaxWholePieces * window_.piece_bytes(), 2 * kPartBytes);
+  return in_payload_ && bytes <= std::min(kMaxWholePieces * window_.piece_bytes(), 2 * kPartBytes);
 }
 
 bool SendQueue::needs_parts(const Held& held) const {
   const auto bytes = held.frame.size();
   return held.payload != nullptr ||
-         (answers_marks_ && held.priority > Priority::kShort && bytes > window_.piece_bytes() &&
+         (held.priority > Priority::kShort && bytes > window_.piece_bytes() &&
           !(held.priority == Priority::kLong && may_pass_whole(bytes)));
 }
 
@@ -113,10 +111,10 @@ SendQueue::Piece SendQueue::take_held(Streams::iterator stream, Instant now) {
   }
   frame_number_ += in_payload_ ? 0 : 1;
   // A short remainder is not worth a system call of its own.
-  const auto limit = answers_marks_ ? std::min(window_.piece_bytes(), kPartBytes) : kPartBytes;
+  const auto limit = std::min(window_.piece_bytes(), kPartBytes);
   Piece piece{held.payload,
               held.rest.size() < limit + limit / 4 ? held.rest : held.rest.substr(0, limit)};
-  piece.is_marked = answers_marks_ && held.priority > Priority::kShort;
+  piece.is_marked = held.priority > Priority::kShort;
   held.rest.remove_prefix(piece.part.size());
   if (held.payload != nullptr) {
     in_payload_ = held.rest.empty() ? std::nullopt : std::optional(stream->first);

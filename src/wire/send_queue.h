@@ -31,9 +31,8 @@ class SendQueue {
     bool is_marked = false;  // call on_answer() once it has arrived
   };
 
-  // Drops all frames, for a new connection. Unless its peer answers marks, there is no window, and
-  // only payloads leave in parts.
-  void reset(bool answers_marks);
+  // Drops all frames, for a new connection.
+  void reset();
 
   // `encode` appends one frame to its argument, or returns false. A `payload` is sent in parts
   // before that frame, without a copy.
@@ -115,7 +114,6 @@ class SendQueue {
   std::size_t long_marks_ = 0;       // unanswered ones, up to the last of a long frame
   Instant answered_at_;              // or when the first unanswered mark was sent
   DeliveryWindow window_;
-  bool answers_marks_ = false;
   LinkState state_;
 };
 

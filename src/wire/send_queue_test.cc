@@ -13,8 +13,6 @@ namespace {
 using testing::ElementsAre;
 
 struct SendQueueTest : testing::Test {
-  void SetUp() override { queue.reset(true); }
-
   // The frame's partition is its name.
   void add(Priority priority, std::uint64_t stream, std::uint32_t name, std::size_t bytes = 1) {
     const Forward forward{PartitionId(name), NodeId(1), NodeId(2), share(Bytes(bytes, 'x'))};
@@ -115,21 +113,12 @@ TEST_F(SendQueueTest, OtherTrafficDoesNotStarveBulkData) {
   }
 }
 
-TEST_F(SendQueueTest, AnOlderPeerGetsNeitherMarksNorWrappers) {
-  queue.reset(false);
-  add(Priority::kBulk, 1, 1, 5'000'000);
-  const auto piece = queue.take(now).value();
-  EXPECT_TRUE(piece.part.empty());
-  EXPECT_FALSE(piece.is_marked);
-  EXPECT_FALSE(queue.on_answer(false, now));
-}
-
 TEST_F(SendQueueTest, ANewConnectionHasNoBacklog) {
   add(Priority::kBulk, 1, 1);
   const auto before = queue.state();
   EXPECT_TRUE(before.has_bulk_backlog());
   EXPECT_FALSE(before.has_backlog);
-  queue.reset(true);
+  queue.reset();
   EXPECT_EQ(queue.state().bulk_sent, before.bulk_queued);
 }
 

@@ -4,7 +4,6 @@ import contextlib
 import functools
 import importlib
 import os
-import pathlib
 import re
 import shutil
 import signal
@@ -158,11 +157,6 @@ def needs_redis_7_0(test):
             self.skipTest("compares replies with those of Redis 7.0")
         test(self)
     return guarded
-
-
-def newest_release_without(text):
-    """The newest earlier program whose file lacks these bytes of a later feature, or None."""
-    return next((path for path in RELEASES if text not in pathlib.Path(path).read_bytes()), None)
 
 
 def newer_server(name, variable):

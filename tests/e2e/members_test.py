@@ -173,7 +173,7 @@ class Membership(ClusterTest):
         run("cluster", "restart", 3, "--data", cluster.data, check=False)
         wait_for(lambda: cluster.pid(3) is None, "the removed node to stop by itself")
 
-    def test_removing_a_node_that_never_came_lifts_the_version_block(self):
+    def test_a_cluster_without_one_founder_has_all_features_and_can_remove_it(self):
         cluster = self.cluster
         cluster.stop()
         for node in (1, 2):
@@ -185,7 +185,7 @@ class Membership(ClusterTest):
             self.addCleanup(server.wait)
             self.addCleanup(server.kill)
         wait_for(lambda: cluster.ask(1, "SET", "k", "v") and cluster.ask(2, "GET", "k"), "writes")
-        self.assertEqual(cluster.status(1)["cluster-version"], "1")
+        self.assertEqual(cluster.ask(1, "HSET", "hash", "a", 1), 1)
         run("members", "-p", cluster.port(1), "remove", 3)
         self.assertEqual(cluster.ask(2, "RPUSH", "list", "a"), 1)
 

@@ -6,7 +6,6 @@ import os
 import re
 import signal
 import socket
-import subprocess
 import unittest
 
 from harness import RELEASES, RespError, run, wait_for
@@ -41,9 +40,7 @@ class Bootstrap(PeersTest):
         self.assertEqual(self.ask(1, "KV.MEMBERS", "EMPTY"), pairs[1::2])
 
     @unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
-    def test_nodes_of_an_older_build_bootstrap_with_this_one(self):
-        if b"--peers" not in subprocess.check_output([RELEASES[0], "server", "--help"]):
-            self.skipTest("the older program has no --peers")
+    def test_nodes_of_the_last_release_bootstrap_with_this_one(self):
         self.start(1)
         self.start(2, program=RELEASES[0])
         self.start(3)

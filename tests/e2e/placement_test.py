@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import unittest
 
-from harness import BINARY, RELEASES, newest_release_without, run, wait_for
+from harness import BINARY,  run, wait_for
 from hosts import fields
 from placement_harness import (ClusterClient, PlacedCluster, Workload, add_node, place, placement,
                                settle, stored_keys)
@@ -195,29 +195,6 @@ class Backup(PlacementTest):
             self.assertEqual(len(placement(cluster.ask(1, "INFO", "topology"))), partitions)
             self.assertLess(self.fullest_share(range(1, nodes + 1)), 3 / nodes + 0.1)
             self.assertEqual(self.lost_keys(self.enterContext(cluster.connect(1)).ask), [])
-
-
-@unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
-class OlderProgram(PlacementTest):
-    def test_it_refuses_the_data_and_leaves_it_intact(self):
-        program = newest_release_without(b"--zone")
-        if not program:
-            self.skipTest("the older program supports placement")
-        cluster = self.start(3)
-        version = cluster.status(3)["cluster-version"]
-        cluster.kill(3)
-        config = os.path.join(cluster.dir, "older.toml")
-        with open(os.path.join(cluster.data, "cluster.toml")) as lines, open(config, "w") as older:
-            older.writelines(line for line in lines if "redis_cluster_port" not in line)
-        done = subprocess.run([program, "server", "--node", "3", "--config", config,
-                               "--data", os.path.join(cluster.data, "node3")],
-                              capture_output=True, text=True, timeout=60)
-        self.assertNotEqual(done.returncode, 0)
-        self.assertRegex(done.stderr, r"has format \d+; this program knows|"
-                                      f"the cluster version is {version}, but this")
-        cluster.restart(3)
-        cluster.kill(1)
-        self.assertEqual(self.lost_keys(self.client((2, 3)).read), [])
 
 
 if __name__ == "__main__":

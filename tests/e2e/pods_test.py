@@ -9,7 +9,6 @@ import http.client
 import json
 import re
 import ssl
-import subprocess
 import sys
 import unittest
 
@@ -633,15 +632,13 @@ class Zones(ZonedPodsTest):
 
 
 class Upgrade(ZonedPodsTest):
-    """The kubelet updates the scripts of running pods, so 0.6.0 runs the hook of this chart."""
+    """The kubelet updates the scripts of running pods, so the last release runs this hook."""
 
     def setUp(self):
-        programs = [path for path in RELEASES
-                    if b" 0.6.0" in subprocess.check_output([path, "--version"])]
-        if not programs:
-            self.skipTest("KVORUM_RELEASED names no program of version 0.6.0")
+        if not RELEASES:
+            self.skipTest("KVORUM_RELEASED names no older program")
         super().setUp()
-        self.kubelet.programs["kvorum:old"] = programs[0]
+        self.kubelet.programs["kvorum:old"] = RELEASES[0]
         self.values["image"] = {"tag": "old"}
 
     def test_old_pods_that_are_deleted_together_stop_one_at_a_time(self):
@@ -649,11 +646,6 @@ class Upgrade(ZonedPodsTest):
         before = self.uids(3)
         self.delete(*self.nodes[:3])
         self.wait_for_replacement_in_turn(before)
-
-    def test_an_old_pod_is_removed_although_it_cannot_ignore_zones(self):
-        self.install("abca", scaleDown={"ignoreZones": True})
-        self.scale(3)
-        self.wait_for_cluster(3)
 
     def test_old_and_new_pods_of_a_mixed_cluster_wait_for_one_that_is_down(self):
         def update_from(ordinal):
@@ -673,7 +665,7 @@ class Upgrade(ZonedPodsTest):
             self.take_down(self.nodes[0])
             before = {node.pod.uid}
             self.delete(node)
-            self.wait_for_hook(node, "waiting for kvorum-0; `kvorum members can-stop` has no")
+            self.wait_for_hook(node, f"waiting for {self.nodes[0].name}")
             self.wait_for_writes()
             self.kubelet.unschedulable = set()
             self.wait_for_cluster(3, replaced=before)

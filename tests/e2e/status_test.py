@@ -8,12 +8,10 @@ import re
 import signal
 import unittest
 import urllib.request
-from unittest import mock
 
-from harness import BINARY, Cluster, ClusterTest, RespError, newest_release_without, run, wait_for
+from harness import BINARY, ClusterTest, RespError,  run, wait_for
 
 STALL = os.path.normpath(f"{os.path.abspath(BINARY)}/../../../tests/libdisk_stall.so")
-WITHOUT_HEALTH = newest_release_without(b"majority-lost")
 
 
 class StatusTest(ClusterTest):
@@ -175,21 +173,6 @@ class Moves(StatusTest):
         listing = json.loads(self.command("members", "wait", "--json").stdout)
         self.assertEqual([member["id"] for member in listing["members"]], [1, 2, 3])
         self.wait_until_healthy()
-
-
-@unittest.skipUnless(WITHOUT_HEALTH, "needs KVORUM_RELEASED")
-class EarlierRelease(StatusTest):
-    def setUp(self):
-        with mock.patch("harness.BINARY", WITHOUT_HEALTH):
-            self.cluster = Cluster()
-        self.addCleanup(self.cluster.destroy)
-
-    def test_its_outage_is_explained(self):
-        self.wait_until_healthy()
-        self.cluster.kill(3)
-        self.wait_for_problems("node-down")
-        self.cluster.kill(2)
-        self.assertFalse(self.wait_for_problems("majority-lost")["available"])
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
-"""A rolling change from an older program to this one and back, under load.
+"""A rolling change from the last release to this program and back, under load.
 
-KVORUM_RELEASED lists the older programs, separated by colons. Without it there is nothing to test.
+KVORUM_RELEASED lists the released programs, newest first. Without it there is nothing to test.
 """
 # Test group: check
 
@@ -10,16 +10,12 @@ import subprocess
 import threading
 import unittest
 
-from audit_harness import Audit
 from cluster_test import Writer
 from harness import BINARY, CLUSTER_VERSION, RELEASES, Cluster, RespError, encode, run, wait_for
 from placement_harness import place, place_and_move
 from redis_cluster_harness import PORT_OFFSET, key_per_partition
 
 VERSION = int(CLUSTER_VERSION)
-BACKUP_VERSION, MERGING_VERSION = 6, 7  # the first ones with these features
-
-RESTORES_DENSE_VERSIONS = range(7, 18)
 CREATE_MERGING = ("KV.KEYSPACE", "CREATE", "merged", "leaderless", "conflict=merge")
 
 SCRIPT = """local n = redis.call('INCR', 'runs')
@@ -55,10 +51,7 @@ class ScriptRunner(threading.Thread):
 
 @unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
 class Upgrade(unittest.TestCase):
-    released = None
-
-    def __str__(self):
-        return f"{super().__str__()} from {self.released}"
+    released = RELEASES[0] if RELEASES else None
 
     def cluster_command(self, program, *words):
         done = subprocess.run([program, "cluster", *map(str, words), "--data", self.cluster.data],
@@ -113,24 +106,18 @@ class Upgrade(unittest.TestCase):
                 self.assertNotIn("ALARM", log.read())
 
     def test_there_and_back_and_there_again(self):
-        wait_for(lambda: self.cluster.status(1).get("cluster-version") != "1", "its own version")
-        before = self.cluster.status(1).get("cluster-version", "1")  # 0.1.0 reports none
-        self.runners = [ScriptRunner(self.cluster, node) for node in (1, 2, 3) if before != "1"]
+        before = self.cluster.status(1)["cluster-version"]
+        self.runners = [ScriptRunner(self.cluster, node) for node in (1, 2, 3)]
         for runner in self.runners:
             runner.start()
         for node in (1, 2):
             self.change(node, BINARY)
         self.assertEqual(self.cluster.status(1)["cluster-version"], before)
-        if int(before) < MERGING_VERSION:
-            with self.assertRaisesRegex(RespError, "^REFUSED conflict=merge .*all nodes"):
-                self.cluster.ask(1, *CREATE_MERGING)
-        if before != "1":  # this must not log anything that prevents the rollback
-            with self.cluster.connect(1) as connection:
-                for command in ("WATCH absent", "MULTI", "INCR watched"):
-                    connection.ask(*command.split())
-                self.assertEqual(connection.ask("EXEC"), [1])
-        if int(before) in RESTORES_DENSE_VERSIONS:
-            self.check_restore_stores_zeros()
+        with self.cluster.connect(1) as connection:  # nothing here may prevent the rollback
+            for command in ("WATCH absent", "MULTI", "INCR watched"):
+                connection.ask(*command.split())
+            self.assertEqual(connection.ask("EXEC"), [1])
+        self.check_merging()
         for node in (2, 1):
             self.change(node, self.released)
         for node in (3, 1, 2):
@@ -140,28 +127,15 @@ class Upgrade(unittest.TestCase):
         self.change(1, BINARY)
         self.check()
         self.check_scripts()
-        self.check_merging()
+        self.check_merged_value(3)
         if int(before) < VERSION:
-            if int(before) >= BACKUP_VERSION:
-                self.check_older_program_refuses_backups()
+            self.check_older_program_refuses_backups()
             self.check_older_program_is_locked_out()
         else:
             self.cluster_command(self.released, "restart", 3)
             self.check_merged_value(3)
         with place_and_move(self.cluster) as connection:
             self.check_writes(connection)
-
-    def check_restore_stores_zeros(self):
-        """As the older node does. check_scripts() compares the digests later."""
-        script = "redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]))"
-        with self.cluster.connect(1) as connection:
-            connection.ask("SETBIT", "bitmap", 800_000, 1)
-            connection.send("DUMP", "bitmap")
-            payload = connection.file.read(int(connection.file.readline()[1:]) + 2)[:-2]
-            connection.ask("RESTORE", "direct", 0, payload)
-            connection.ask("EVAL", script, 2, "bitmap", "scripted")
-            for key in ("direct", "scripted"):
-                self.assertGreater(connection.ask("MEMORY", "USAGE", key), 100_000)
 
     def check_merging(self):
         with self.cluster.connect(3) as connection:
@@ -199,40 +173,10 @@ class Upgrade(unittest.TestCase):
 
 
 @unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
-class MixedRecovery(unittest.TestCase):
-    """Node 1 runs this program and has a damaged replica. Node 2 runs an older one."""
-
-    released = None
-
-    def test_the_recovery_changes_nothing_until_all_survivors_can_choose(self):
-        cluster = Cluster(4)
-        self.addCleanup(cluster.destroy)
-        cluster.stop()
-        shutil.rmtree(cluster.data)
-        subprocess.run([self.released, "cluster", "start", "--nodes", "4", "--base-port",
-                        str(cluster.base), "--data", cluster.data, "--detach"],
-                       capture_output=True, timeout=120, check=True)
-        cluster.restart(1)
-        wait_for(lambda: cluster.ask(1, "SET", "k", "v") == "OK", "a write")
-        wait_for(lambda: cluster.ask(2, "GET", "k") == "v", "the write on node 2")
-        cluster.kill(3)
-        cluster.kill(4)
-        cluster.ask(1, "KV.FAULT", "CORRUPT", 1, "k", "SILENT")
-        wait_for(lambda: "integrity:damaged" in cluster.ask(1, "KV.STATUS"), "the alarm")
-        for relay in (1, 2):
-            done = run("recover", "-p", cluster.port(relay), "--yes", check=False)
-            self.assertNotEqual(done.returncode, 0)
-            self.assertRegex(done.stderr, "node 2 runs an earlier release.*nothing was changed")
-        cluster.restart(2)
-        run("recover", "-p", cluster.port(1), "--yes")
-        wait_for(lambda: cluster.ask(1, "GET", "k") == "v", "the repair")
-
-
-@unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
 class MixedForwarding(unittest.TestCase):
     """Node 1 lacks a partition, and runs another program than all replicas of that partition."""
 
-    released = None
+    released = RELEASES[0] if RELEASES else None
 
     def setUp(self):
         self.cluster = cluster = Cluster(4)
@@ -276,37 +220,38 @@ class MixedForwarding(unittest.TestCase):
         self.upgrade(2, 3, 4)
         self.check_forwarding()
 
-    def test_an_audit_names_the_nodes_that_cannot_record(self):
-        if self.cluster.ask(2, "COMMAND", "DOCS", "KV.AUDIT"):
-            self.skipTest("the older program can record")
-        self.upgrade(1)
-        audit = Audit(self, self.cluster)
-        self.check_forwarding()
-        self.assertRegex(audit.finish(3), "(?s)^no violation.*node 2[^\n]*older release")
 
+@unittest.skipUnless(RELEASES[1:], "KVORUM_RELEASED names no older program")
+class SkippedRelease(unittest.TestCase):
+    """One node of a running cluster gets this program, although a release lies between the two."""
 
-def forwards(released):
-    """Whether that program forwards commands, which came with KV.KEYSPACE's option `scope`."""
-    with open(released, "rb") as program:
-        return b"scope=partition" in program.read()
+    def run_older(self, *words):
+        subprocess.run([self.older, "cluster", *map(str, words), "--data", self.cluster.data],
+                       capture_output=True, timeout=120, check=True)
 
+    def check_refusal(self):
+        done = run("server", "--node", 3, "--data", os.path.join(self.cluster.data, "node3"),
+                   "--config", os.path.join(self.cluster.data, "cluster.toml"), check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, r"node [12] runs cluster version \d+.*one release at a time"
+                                      ".*missing members.*stop all nodes")
 
-def recovers_without_a_choice(released):
-    """Whether that program recovers placed partitions, but has no CHOOSE step."""
-    usage = subprocess.run([released, "recover", "--help"], capture_output=True, text=True).stdout
-    return "--empty-lost-partitions" in usage and "--salvage" not in usage
-
-
-def load_tests(loader, default_tests, _):
-    """Each test runs once from each older program."""
-    tests = unittest.TestSuite()
-    for released in RELEASES:
-        for case, applies in ((Upgrade, True), (MixedForwarding, forwards(released)),
-                              (MixedRecovery, recovers_without_a_choice(released))):
-            for test in loader.loadTestsFromTestCase(case) if applies else ():
-                test.released = released
-                tests.addTest(test)
-    return tests if RELEASES else default_tests
+    def test_it_exits_with_advice_and_the_older_program_opens_the_directory_again(self):
+        self.cluster = cluster = Cluster()
+        self.addCleanup(cluster.destroy)
+        for self.older in RELEASES[1:]:
+            with self.subTest(self.older):
+                cluster.stop()
+                shutil.rmtree(cluster.data)
+                self.run_older("start", "--nodes", 3, "--base-port", cluster.base, "--detach")
+                cluster.ask(3, "SET", "k", "v")
+                self.run_older("kill", 3)
+                self.check_refusal()
+                self.run_older("restart", 3)
+                wait_for(lambda: cluster.ask(3, "GET", "k") == "v", "the older program")
+                self.run_older("kill", 3)
+                shutil.rmtree(os.path.join(cluster.data, "node3"))
+                self.check_refusal()
 
 
 if __name__ == "__main__":

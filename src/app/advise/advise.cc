@@ -109,13 +109,8 @@ void print_advice_entries(const std::vector<wire::Reply>& rows, bool all) {
   }
 }
 
-void print_advice(const wire::Reply& advice, bool wants_all) {
-  // A node of release 0.4.0 neither summarizes nor ranks its report.
-  const auto& summary = field_of(advice, "summary");
-  const bool all = wants_all || summary.is_nil();
-  if (!summary.is_nil()) {
-    fmt::print("{}\n", printable(summary.text));
-  }
+void print_advice(const wire::Reply& advice, bool all) {
+  fmt::print("{}\n", printable(field_of(advice, "summary").text));
   const auto& rows = field_of(advice, "rows").elements;
   print_advice_entries(rows, all);
   if (all && !rows.empty()) {
@@ -147,7 +142,7 @@ int run_advise(AdviseFlags& flags) {
   }
   if (reply->is_error()) {
     return complain(kFailed, client::is_unknown_command(*reply)
-                                 ? "this is not the Redis port of kvorum 0.4.0 or later"
+                                 ? "this is not the Redis port of kvorum 0.8.0 or later"
                                  : client::explain_error(*reply));
   }
   if (flags.reset) {

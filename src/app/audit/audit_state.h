@@ -18,7 +18,6 @@ namespace kvorum::app {
 struct AuditedNode {
   std::optional<Error> problem;  // why it is not being recorded
   bool was_recorded = false;
-  bool had_older_release = false;
 };
 
 struct AuditState {

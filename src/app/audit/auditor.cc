@@ -101,14 +101,6 @@ class Auditor {
         notes.push_back(fmt::format("node {} was removed", poller.first.value()));
       }
     }
-    for (const auto& [id, node] : state_.nodes) {
-      if (node.had_older_release) {
-        notes.push_back(fmt::format(
-            "node {} ran an older release, so only the first key of its requests was followed, "
-            "with the sample of weak reads, and its leaderless writes count as not synced",
-            id.value()));
-      }
-    }
     if (!options_.sample && coverage().sample > 1) {
       notes.push_back(fmt::format("the sample followed the traffic, between all keys and 1 in {}",
                                   coverage().sample));

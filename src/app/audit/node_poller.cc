@@ -111,14 +111,13 @@ class NodePoller {
       return reply;
     }
     if (client::is_unknown_command(*reply)) {
-      return fail(ErrorCode::kRefused, "it runs an older release, which has no KV.AUDIT");
+      return fail(ErrorCode::kRefused, "this is not the Redis port of kvorum 0.8.0 or later");
     }
     for (const auto code : {ErrorCode::kNoAuth, ErrorCode::kNoPerm, ErrorCode::kRefused}) {
       if (client::has_error_code(*reply, code)) {
         return fail(code, "{}", client::explain_error(*reply));
       }
     }
-    was_rejected_ = reply->text.starts_with("ERR");
     return fail(ErrorCode::kIo, "{}", reply->text);
   }
 
@@ -158,8 +157,7 @@ class NodePoller {
   Result<void> send_sample() {
     sample_ = wanted_sample();
     const auto seed = std::to_string(state_.seed);
-    const auto sample = is_detailed_ ? fmt::to_string(fmt::join(sample_.values, ","))
-                                     : fmt::to_string(sample_[SampleClass::kWeak]);
+    const auto sample = fmt::to_string(fmt::join(sample_.values, ","));
     std::vector<ByteView> args{"KV.AUDIT", "START", seed, sample};
     if (!state_.prefix.empty()) {
       args.emplace_back(state_.prefix);
@@ -167,19 +165,12 @@ class NodePoller {
     return call(args).map([](const wire::Reply&) {});
   }
 
-  // A node of release 0.7.0 rejects a sample for each class.
   Result<void> start() {
     collector_.emplace(state_.history, state_.now());
-    was_rejected_ = false;
-    auto started = send_sample();
-    if (!started && was_rejected_ && std::exchange(is_detailed_, false)) {
-      started = send_sample();
-    }
-    return started.map([this] {
+    return send_sample().map([this] {
       const std::lock_guard lock(state_.mutex);
       add_gap();
-      auto& node = state_.nodes[node_];
-      node = {std::nullopt, true, node.had_older_release || !is_detailed_};
+      state_.nodes[node_] = {std::nullopt, true};
       recorded_until_ = state_.now();
     });
   }
@@ -198,7 +189,6 @@ class NodePoller {
 
   // Succeeds when it has read everything up to the end of the audit.
   Result<void> record() {
-    is_detailed_ = true;
     auto step = start();
     while (step) {
       std::this_thread::sleep_for(recorded_until_ + kReadInterval - state_.now());
@@ -208,7 +198,7 @@ class NodePoller {
         break;
       }
       if (sample_ != wanted_sample()) {
-        step = is_detailed_ ? send_sample() : start();
+        step = send_sample();
       } else if (state_.now() - members_read_at_ >= kMembersInterval) {
         step = read_members().map([this](const MemberTable& table) { share_members(table); });
       }
@@ -239,9 +229,7 @@ class NodePoller {
   Duration recorded_until_;
   Duration members_read_at_{};
   BySampleClass<std::uint64_t> sample_;
-  bool is_detailed_ = true;    // the format of the current recording
-  bool was_rejected_ = false;  // a command got -ERR
-  bool is_foreign_ = false;    // another node or cluster answered the last attempt to connect
+  bool is_foreign_ = false;  // another node or cluster answered the last attempt to connect
   std::optional<client::Connection> connection_;
   std::optional<check::positions::Collector> collector_;
 };

@@ -50,31 +50,28 @@ class NodeSource {
     if (reply->is_error()) {
       return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()),
                   client::is_unknown_command(*reply)
-                      ? "this is not the Redis port of kvorum 0.3.0 or later"
+                      ? "this is not the Redis port of kvorum 0.8.0 or later"
                       : client::explain_error(*reply));
     }
     started_ = true;
     return std::move(reply->text);
   }
 
-  // Keeps enough requests open to fill the link with the small pieces of a busy node. Before
-  // kTransferWindowsSince, their timeouts would make the node give up on healthy replicas.
-  void on_header(const node::BackupHeader& header) {
-    if (header.cluster_version >= node::kTransferWindowsSince) {
-      const auto round_trip = std::min(time_ping(), time_ping());
-      depth_ = std::max<std::size_t>(
-          raft::TransferWindows::bytes_for(round_trip) / node::Pacer::kSmallChunkBytes, 1);
-    }
+  // Keeps enough requests open to fill the link with the small pieces of a busy node.
+  void on_header() {
+    const auto round_trip = std::min(time_ping(), time_ping());
+    depth_ = std::max<std::size_t>(
+        raft::TransferWindows::bytes_for(round_trip) / node::Pacer::kSmallChunkBytes, 1);
   }
 
-  // Only this process knows that the file is safe. Servers before 0.4.0 report a syntax error.
+  // Only this process knows that the file is safe.
   void report_completion() {
     while (open_ > 0 && client_.receive()) {  // those behind the end of the file
       --open_;
     }
     const std::array<ByteView, 2> request{"KV.BACKUP", "DONE"};
     const auto reply = client_.call(request, client::Repeat::kNever);
-    if (!reply || (reply->is_error() && reply->text != "ERR syntax error")) {
+    if (!reply || reply->is_error()) {
       complain(kOk, "warning: the backup is complete, but the cluster has not recorded its time: " +
                         (reply ? client::explain_error(*reply) : reply.error().detail));
     }
@@ -139,8 +136,8 @@ int take_backup(BackupFlags& flags) {
     });
   };
   const auto on_frame = [&](const node::BackupFrame& frame) {
-    if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
-      node.on_header(*header);
+    if (std::holds_alternative<node::BackupHeader>(frame)) {
+      node.on_header();
     }
     return checker.add(frame);
   };

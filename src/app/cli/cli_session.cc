@@ -157,13 +157,10 @@ Result<wire::Reply> CliSession::carry_out(const Plan& plan) {
   if (!plan.check.empty() && !sender_.in_transaction()) {
     return check_and_write(plan);
   }
-  // Only the table has vector clocks. An older server refuses the argument.
+  // Only the table has vector clocks.
   if (plan.word == Word::kSearch && options_.tables && !options_.json &&
       !sender_.in_transaction()) {
-    auto reply = send({"KV.SEARCH", plan.key, "VECTORS"});
-    if (!reply || !reply->is_error() || !reply->text.starts_with("ERR")) {
-      return reply;
-    }
+    return send({"KV.SEARCH", plan.key, "VECTORS"});
   }
   auto reply = send(plan.command);
   if (reply && !reply->is_error() && plan.word == Word::kShowAll) {

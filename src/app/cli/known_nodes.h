@@ -10,7 +10,7 @@
 
 namespace kvorum::app {
 
-// The shell uses the first of these that its user may run. Releases up to 0.7.0 lack the last.
+// The shell uses the first of these that its user may run.
 inline constexpr ByteView kMemberRequests[][2] = {
     {"KV.MEMBERS", "LIST"}, {"INFO", "health"}, {"KV.MEMBERS", "ADDRESSES"}};
 

@@ -53,7 +53,7 @@ Result<wire::Reply> delete_on_all_replicas(const Plan& plan, WallMs now, const S
   }
   auto survey = survey_of(*search, now);
   auto command = plan.unchecked;
-  if (search->is_error()) {  // an older server, or a user who may not search
+  if (search->is_error()) {  // a user who may not search
     auto exists = send(plan.check);
     if (!exists || exists->is_error()) {
       return exists;

@@ -56,11 +56,9 @@ Result<std::string> ask_node_within(const NodeConfig& node, const std::vector<By
 }
 
 // An ordered keyspace serves `quorum` as linearizable, so the question fits both cores.
-// Before kForwardingSince, a placed keyspace refuses it on this port.
-bool serves_main(const NodeConfig& node, const status::Readiness& reported) {
-  const auto read =
-      ask_node_within(node, {"KV.AT", "quorum", "GET", status::kProbeKey}, kReadinessTimeout);
-  return read || (read.error().detail.starts_with("REFUSED") && reported.serves_reads());
+bool serves_main(const NodeConfig& node) {
+  return ask_node_within(node, {"KV.AT", "quorum", "GET", status::kProbeKey}, kReadinessTimeout)
+      .has_value();
 }
 
 Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
@@ -80,7 +78,7 @@ Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   return ask_node(node, {"KV.STATUS"}).map([&](const std::string& text) {
     const auto state = status::decode_status(text);
     return std::ranges::all_of(state.peers, &status::Peer::is_up) &&
-           (state.node.role == "learner" || serves_main(node, status::decode_readiness(*ready)));
+           (state.node.role == "learner" || serves_main(node));
   });
 }
 

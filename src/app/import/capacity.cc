@@ -9,10 +9,7 @@ namespace kvorum::app::importer {
 namespace {
 
 struct CapacityFields {
-  std::uint64_t maxmemory = 0;
-  std::string maxmemory_policy;
-  std::uint64_t used_memory_logical = 0;
-  std::optional<std::uint64_t> shared_maxmemory;
+  std::uint64_t shared_maxmemory = 0;
   std::string shared_maxmemory_policy;
   std::uint64_t shared_used_memory = 0;
   std::optional<std::uint64_t> key_memory_of_keyspace;
@@ -20,9 +17,6 @@ struct CapacityFields {
   std::uint64_t disk_reserve = 0;
 
   static void each_field(auto& self, const auto& field) {
-    field("maxmemory", self.maxmemory);
-    field("maxmemory_policy", self.maxmemory_policy);
-    field("used_memory_logical", self.used_memory_logical);
     field("shared_maxmemory", self.shared_maxmemory);
     field("shared_maxmemory_policy", self.shared_maxmemory_policy);
     field("shared_used_memory", self.shared_used_memory);
@@ -83,20 +77,10 @@ EvictionPolicy policy_or_default(ByteView name) {
   return parse_eviction_policy(name).value_or(EvictionPolicy());
 }
 
-// `share` is the destination's part of all keys.
-Capacity::Maxmemory parse_maxmemory(ByteView info, const CapacityFields& fields, ByteView keyspace,
-                                    double share) {
+Capacity::Maxmemory parse_maxmemory(ByteView info, const CapacityFields& fields,
+                                    ByteView keyspace) {
   Capacity::Maxmemory result;
-  if (!fields.shared_maxmemory) {
-    const auto used = fields.used_memory_logical;
-    result.limit = fields.maxmemory;
-    result.policy = policy_or_default(fields.maxmemory_policy);
-    result.used_by_destination = static_cast<std::uint64_t>(static_cast<double>(used) * share);
-    result.used_by_others = used - std::min(used, result.used_by_destination);
-    return result;
-  }
-  result.can_be_own = true;
-  result.limit = *fields.shared_maxmemory;
+  result.limit = fields.shared_maxmemory;
   result.policy = policy_or_default(fields.shared_maxmemory_policy);
   for (const auto& record : capacity_records(info, status::kLimitRecord)) {
     if (record.keyspace == keyspace) {
@@ -111,15 +95,12 @@ Capacity::Maxmemory parse_maxmemory(ByteView info, const CapacityFields& fields,
   return result;
 }
 
-bool has_cache_beside(const Capacity& capacity, ByteView info, const CapacityFields& fields) {
+bool has_cache_beside(const Capacity& capacity, ByteView info) {
   const auto evicts = [&capacity](std::uint64_t limit, ByteView policy_name) {
     const auto policy = policy_or_default(policy_name);
     return limit != 0 && policy.order != EvictionPolicy::Order::kNone &&
            (!policy.only_volatile || capacity.has_expiring_keys);
   };
-  if (!fields.shared_maxmemory) {
-    return capacity.keys_of_largest_other > 0 && evicts(fields.maxmemory, fields.maxmemory_policy);
-  }
   return std::ranges::any_of(capacity_records(info, status::kLimitRecord), [&](const auto& record) {
     return record.keyspace != capacity.name && record.used_memory > 0 &&
            evicts(record.maxmemory, record.maxmemory_policy);
@@ -169,22 +150,18 @@ Capacity Capacity::parse(ByteView info, const std::string& keyspace,
   parse_topology(info, capacity);
 
   const auto own_prefix = "db" + std::to_string(number.value_or(UINT64_MAX)) + ':';
-  std::uint64_t other_keys = 0;
   for (auto rest = info; !rest.empty();) {
     const auto line = take_until(rest, '\n');
     for (const auto& record : capacity_records(line, "db")) {
       capacity.has_expiring_keys = capacity.has_expiring_keys || record.expires > 0;
       if (!line.starts_with(own_prefix)) {
-        other_keys += record.keys;
         capacity.keys_of_largest_other = std::max(capacity.keys_of_largest_other, record.keys);
       }
     }
   }
-  capacity.has_other_cache = has_cache_beside(capacity, info, fields);
+  capacity.has_other_cache = has_cache_beside(capacity, info);
   if (capacity.leaderless_replicas == 0) {
-    const auto all_keys = std::max<std::uint64_t>(key_count + other_keys, 1);
-    capacity.maxmemory = parse_maxmemory(
-        info, fields, keyspace, static_cast<double>(key_count) / static_cast<double>(all_keys));
+    capacity.maxmemory = parse_maxmemory(info, fields, keyspace);
   }
   return capacity;
 }

@@ -18,7 +18,6 @@ struct Capacity {
     std::uint64_t limit = 0;  // 0: none
     EvictionPolicy policy;
     bool is_own = false;
-    bool can_be_own = false;  // from release 0.7.0 on
     std::uint64_t used_by_destination = 0;
     std::uint64_t used_by_others = 0;
   };

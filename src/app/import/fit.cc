@@ -28,7 +28,7 @@ std::string limit_above(std::uint64_t bytes) {
 }
 
 bool would_evict(const Footprint& source, const Capacity& capacity) {
-  const auto& [limit, policy, is_own, can_be_own, used, others] = capacity.maxmemory;
+  const auto& [limit, policy, is_own, used, others] = capacity.maxmemory;
   return policy.order != EvictionPolicy::Order::kNone &&
          (!policy.only_volatile || source.has_deadlines ||
           (others > 0 && capacity.has_expiring_keys));
@@ -53,7 +53,7 @@ tl::unexpected<Error> maxmemory_refusal(const Footprint& source, const Capacity&
     if (maxmemory.policy != EvictionPolicy()) {
       remedy += fmt::format(" maxmemory-policy={}", maxmemory.policy.name);
     }
-    remedy = maxmemory.can_be_own ? fmt::format("{} or {}", remedy, shared) : shared;
+    remedy = fmt::format("{} or {}", remedy, shared);
     limit = fmt::format("other databases use {} of the shared maxmemory of {} bytes",
                         with_commas(maxmemory.used_by_others), with_commas(maxmemory.limit));
   }

@@ -105,7 +105,7 @@ void Loader::send(const rdb::Key& key, Arguments request) {
 }
 
 Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteView tag) {
-  const bool may_be_sparse = info_.has_sparse_strings && !info_.merging.contains(key.database);
+  const bool may_be_sparse = !info_.merging.contains(key.database);
   const auto write = [&](const rdb::Item& item) {
     if (item.name.size() > info_.max_value_bytes ||
         (may_be_sparse && kv::is_smaller_in_pieces(item.name, kSparsePageBytes))) {
@@ -202,7 +202,7 @@ Result<void> Loader::write_stream(const rdb::Key& key) {
 // RESTORE has given the entries that XNACK released to a consumer that the source does not have.
 void Loader::release_pending(const rdb::Key& key, const rdb::Group& group) {
   for (const auto& consumer : group.consumers) {
-    if (info_.has_xnack && consumer.name.empty() && consumer.seen_ms == 0) {
+    if (consumer.name.empty() && consumer.seen_ms == 0) {
       for (const auto& pending : consumer.pending) {
         send(key, {"XNACK", key.name, group.name, "FAIL", "IDS", "1", id_text(pending.id)});
       }

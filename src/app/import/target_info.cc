@@ -6,33 +6,30 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "model/command.h"
 #include "model/keyspace.h"
 #include "model/status/decode.h"
 #include "model/status/field_decoder.h"
 #include "node/commands/commands.h"
 #include "node/leaderless/merge_interpreter.h"
-#include "node/version.h"
 
 namespace kvorum::app::importer {
 namespace {
 
-constexpr std::uint32_t kImportSince = 6;
-constexpr std::uint32_t kLongStringsSince = 7;
-constexpr std::uint32_t kXnackSince = 7;
 constexpr std::uint64_t kLongestRedisString = std::uint64_t{512} << 20;
 
-Result<std::uint32_t> read_cluster_version(Target& target) {
+Result<void> check_target(Target& target) {
   const auto reply = target.call({"KV.STATUS"});
   if (!target.status()) {
     return tl::unexpected(target.status().error());
   }
   const std::uint32_t version = reply ? status::decode_status(reply->text).node.cluster_version : 0;
-  if (version < kImportSince) {
-    return fail(ErrorCode::kConfig,
-                "the target must be a running kvorum cluster whose nodes all have version 0.3.0 or "
-                "later");
+  if (version < kOldestVersion) {
+    return fail(
+        ErrorCode::kConfig,
+        "the target must be a running kvorum cluster whose nodes all have version 0.8.0 or later");
   }
-  return version;
+  return {};
 }
 
 struct EvictionRecord {
@@ -50,11 +47,10 @@ EvictedKeys evicted_keys(Target& target, const TargetInfo& info) {
     std::this_thread::sleep_for(kReportDelay);
   }
   EvictedKeys evicted;
-  if (const auto reply = target.call({"INFO", "stats", "limits"})) {
-    evicted.total = status::decode_info(reply->text).evicted_keys.value_or(0);
+  if (const auto reply = target.call({"INFO", "limits"})) {
     for (const auto& record :
          status::decode_records<EvictionRecord>(reply->text, status::kLimitRecord)) {
-      evicted.by_keyspace[record.keyspace] = record.evicted_keys;
+      evicted[record.keyspace] = record.evicted_keys;
     }
   }
   return evicted;
@@ -181,12 +177,6 @@ void TargetInfo::restrict_to(std::uint64_t source_database) {
 Result<void> TargetInfo::check_databases(const std::set<std::uint64_t>& numbers,
                                          bool may_create) const {
   for (const auto number : numbers) {
-    if (!forwards && placed.contains(number)) {
-      return fail(
-          ErrorCode::kConfig,
-          "database {} of the target has replicas=; first upgrade all its nodes to 0.6.0 or later",
-          number);
-    }
     if (databases.contains(number)) {
       continue;
     }
@@ -257,11 +247,11 @@ std::uint64_t count_evictions(Target& target, const TargetInfo& info,
   const auto in_databases = [&](const EvictedKeys& evicted) {
     std::uint64_t sum = 0;
     for (const auto& [number, name] : info.keyspaces) {
-      if (databases.contains(number) && evicted.by_keyspace.contains(name)) {
-        sum += evicted.by_keyspace.at(name);
+      if (databases.contains(number) && evicted.contains(name)) {
+        sum += evicted.at(name);
       }
     }
-    return evicted.by_keyspace.empty() ? evicted.total : sum;
+    return sum;
   };
   const auto before = in_databases(info.evicted_keys);
   return std::max(in_databases(evicted_keys(target, info)), before) - before;
@@ -270,20 +260,14 @@ std::uint64_t count_evictions(Target& target, const TargetInfo& info,
 Result<TargetInfo> inspect_target(Target& target, const Destinations& destinations,
                                   bool any_leaderless) {
   constexpr ByteView kLimit = "proto-max-bulk-len";
-  const auto version = read_cluster_version(target);
-  return version
-      .and_then([&](std::uint32_t) { return list_databases(target, destinations, any_leaderless); })
+  return check_target(target)
+      .and_then([&] { return list_databases(target, destinations, any_leaderless); })
       .and_then([&](TargetInfo info) {
         return target.call({"CONFIG", "GET", kLimit}).map([&](const wire::Reply& reply) {
           info.max_value_bytes =
               parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0);
-          info.max_string_bytes = std::max(info.max_value_bytes,
-                                           *version >= kLongStringsSince ? kLongestRedisString : 0);
+          info.max_string_bytes = std::max(info.max_value_bytes, kLongestRedisString);
           info.evicted_keys = evicted_keys(target, info);
-          info.has_sparse_strings = *version >= kLongStringsSince;
-          info.has_xnack = *version >= kXnackSince;
-          info.has_feeds = *version >= node::kFeedsSince;
-          info.forwards = *version >= node::kForwardingSince;
           return std::move(info);
         });
       });

@@ -24,10 +24,7 @@ struct Scope {
 // Within this time, all nodes learn the size of a partition that they lack.
 inline constexpr Duration kReportDelay = 1200ms;
 
-struct EvictedKeys {
-  std::uint64_t total = 0;
-  std::map<std::string, std::uint64_t> by_keyspace;  // empty before release 0.7.0
-};
+using EvictedKeys = std::map<std::string, std::uint64_t>;  // by keyspace
 
 struct TargetInfo {
   // The numbered or mapped ones that the import can write to.
@@ -40,10 +37,6 @@ struct TargetInfo {
   std::uint64_t max_value_bytes = 0;
   std::uint64_t max_string_bytes = 0;  // that SETRANGE can reach
   EvictedKeys evicted_keys;            // before the import
-  bool has_xnack = false;
-  bool has_feeds = false;  // its cluster version allows them
-  bool has_sparse_strings = false;
-  bool forwards = false;  // otherwise only the Cluster port serves placed databases
 
   // Keeps only the destination of this database of the source.
   void restrict_to(std::uint64_t source_database);

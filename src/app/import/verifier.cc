@@ -118,7 +118,7 @@ Result<void> Verifier::count_keys(const Scope& scope) {
 
 Result<void> Verifier::discount_feeds() {
   for (auto& [database, surplus] : surplus_) {
-    if (surplus > 0 && info_.has_feeds && !info_.merging.contains(database) && !on_difference_) {
+    if (surplus > 0 && !info_.merging.contains(database) && !on_difference_) {
       target_.select(database);
       const auto feeds = target_.call({"KV.FEED", "INFO"});
       if (!feeds) {

@@ -35,7 +35,7 @@ std::uint16_t port_field(const wire::Reply& map, ByteView name) {
 
 Error error_of_reply(const wire::Reply& reply) {
   if (client::is_unknown_command(reply)) {
-    return {ErrorCode::kGeneric, "this is not the Redis port of kvorum 0.3.0 or later"};
+    return {ErrorCode::kGeneric, "this is not the Redis port of kvorum 0.8.0 or later"};
   }
   if (client::has_error_code(reply, ErrorCode::kNoAuth)) {
     return {ErrorCode::kNoAuth, client::explain_error(reply)};
@@ -193,11 +193,10 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
   }
 }
 
-// A removal is also refused while the cluster version is too old, which FORCE does not change.
 Result<void> Admin::remove(NodeId node, bool force, bool ignore_zones) {
   std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
   auto removed = call(args);
-  // Only when it is needed, because earlier releases do not know the option.
+  // Only when it is needed, so that the warning is true.
   if (ignore_zones && !removed &&
       removed.error().detail.find(kIgnoreZonesMarker) != std::string::npos) {
     args.emplace_back("IGNOREZONES");

@@ -46,9 +46,6 @@ StopAnswer ask_can_stop(Admin& admin, const CanStopFlags& flags) {
   if (!reply) {
     const auto code = reply.error().code;
     const auto& detail = reply.error().detail;
-    if (detail.starts_with(kOldSyntaxMarker)) {
-      return {kUndecided, {"the check is not available until all nodes run this version"}};
-    }
     return {detail.starts_with(kUnknownNodeMarker) ? kBadInput : kUndecided,
             {detail},
             code == ErrorCode::kIo || code == ErrorCode::kBusy};

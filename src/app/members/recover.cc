@@ -224,61 +224,6 @@ Result<void> check_consent(const Surveys& surveys, const node::ReplicaChoice& ch
               can_salvage && !flags.salvage ? "keep what is left of them with --salvage, " : "");
 }
 
-// Returns a survivor whose release has no CHOOSE step, or 0. No node is prepared for this CHOOSE,
-// so it changes nothing, and the reply names the first node that refuses it. An earlier release
-// takes it for a survey if it is a peer, and for a syntax error if it is the relay.
-Result<NodeId> find_older_survivor(Admin& admin, const std::vector<NodeId>& survivors) {
-  const auto members = admin.members();
-  if (!members) {
-    return tl::unexpected(members.error());
-  }
-  const auto relay = members->node;
-  const auto id = fmt::format("{:016x}", draw() | 1);
-  for (const auto survivor : survivors) {
-    node::ReplicaChoice probe{{survivor}, {}};
-    if (survivor != relay) {
-      probe.survivors.push_back(relay);
-    }
-    const auto reply = admin.call({"KV.RECOVER", "CHOOSE", id, probe.encode()});
-    const auto says = [&reply](ByteView text) {
-      return !reply && reply.error().detail.find(text) != std::string::npos;
-    };
-    const auto is_refused_by = [&says](NodeId one) {
-      return says(fmt::format("node {}: {}", one.value(), kNotPreparedMarker));
-    };
-    if (says(kOldSyntaxMarker)) {
-      return relay;
-    }
-    if (!is_refused_by(survivor)) {
-      return reply || is_refused_by(relay) ? Result<NodeId>(survivor)
-                                           : tl::unexpected(reply.error());
-    }
-  }
-  return NodeId();
-}
-
-// An earlier release reports no damage, and would not follow the choice.
-Result<void> check_releases(Admin& admin, const node::ReplicaChoice& choice) {
-  const auto older = find_older_survivor(admin, choice.survivors);
-  if (!older) {
-    return fail(ErrorCode::kGeneric, "{}; nothing was changed", older.error().detail);
-  }
-  if (*older && !choice.partitions.empty()) {
-    return fail(ErrorCode::kGeneric,
-                "not all replicas are sound and complete, and node {} runs an earlier release, "
-                "which cannot choose among them. Restart all survivors with this release; nothing "
-                "was changed",
-                older->value());
-  }
-  if (*older) {
-    complain(kOk, fmt::format("note: node {} runs an earlier release, which does not report "
-                              "damaged replicas. To have them checked, restart all survivors "
-                              "with this release first",
-                              older->value()));
-  }
-  return {};
-}
-
 // Returns the surveys once the discarded replicas are deleted on disk.
 Result<Surveys> apply_choice(Admin& admin, const std::string& id,
                              const node::ReplicaChoice& choice) {
@@ -309,9 +254,6 @@ Result<MemberList> run_recovery(Admin& admin, const Surveys& shown, bool salvage
         if (choice.partitions.empty()) {
           return frozen;
         }
-        if (const auto older = find_older_survivor(admin, choice.survivors); !older || *older) {
-          return fail(ErrorCode::kGeneric, "not all survivors can choose among the replicas");
-        }
         return apply_choice(admin, id, choice);
       })
       .and_then([&](const Surveys& frozen) -> Result<Surveys> {
@@ -337,9 +279,6 @@ Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
   }
   const auto plan = node::RecoveryPlan::of(*shown);
   const auto choice = node::ReplicaChoice::of(*shown, flags.salvage);
-  if (auto able = check_releases(admin, choice); !able) {
-    return tl::unexpected(std::move(able.error()));
-  }
   fmt::print("{}", describe_recovery(*shown, choice));
   if (auto agreed = check_consent(*shown, choice, flags); !agreed) {
     return tl::unexpected(std::move(agreed.error()));

@@ -53,6 +53,7 @@
 #include "node/disk.h"
 #include "node/node.h"
 #include "node/resources/memory_plan.h"
+#include "node/version.h"
 #include "store/store.h"
 #include "trace/activity_log.h"
 
@@ -230,6 +231,21 @@ void warn_of_strangers(const store::Store& store, const ClusterConfig& config) {
   }
 }
 
+// A node that has joined knows the other members only from its data directory.
+net::ServerOptions with_member_check(const store::Store& store, net::ServerOptions options) {
+  options.checks_members = node::read_version(store).value_or(0) < kOldestVersion;
+  if (!options.checks_members) {
+    return options;
+  }
+  const auto list = node::read_members(store).value_or(MemberList());
+  for (const auto& member : list.members) {
+    if (std::ranges::count(options.peers, member.id, &net::Peer::node) == 0) {
+      options.peers.push_back({member.id, {member.address.host, member.address.peer_port}});
+    }
+  }
+  return options;
+}
+
 bool has_data_to_load(const ServerFlags& flags, const ClusterConfig& config) {
   return config.store != "mem" && is_data_directory(flags.data);
 }
@@ -288,8 +304,8 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   }
   const auto raised = std::make_shared<RaisedSizes>();
   const auto announced = std::make_shared<AnnouncedAddresses>();
-  auto server =
-      net::Server::create(server_options(flags, config, self, *identity, raised, announced));
+  auto server = net::Server::create(with_member_check(
+      **store, server_options(flags, config, self, *identity, raised, announced)));
   if (!server) {
     return tl::unexpected(std::move(server.error()));
   }

@@ -7,8 +7,6 @@
 
 #include "app/endpoint.h"
 #include "app/members/admin.h"
-#include "app/status/legacy_facts.h"
-#include "model/status/assessment.h"
 #include "model/status/health_text.h"
 #include "model/status/other_views.h"
 
@@ -23,7 +21,9 @@ Result<status::Health> health_at(const client::Endpoint& endpoint, Duration time
   Admin admin(client::Options{{endpoint}, timeout, timeout});
   return admin.call({"INFO", "health"}).and_then([&](const wire::Reply& reply) {
     const auto health = status::decode_health(reply.text);
-    return health ? Result<status::Health>(*health) : query_legacy_facts(admin).map(status::assess);
+    return health
+               ? Result<status::Health>(*health)
+               : fail(ErrorCode::kGeneric, "this is not the Redis port of kvorum 0.8.0 or later");
   });
 }
 

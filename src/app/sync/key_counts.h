@@ -23,7 +23,6 @@ class KeyCounts {
     }
   }
 
-  // Release 0.7.0 and earlier ones send no counts.
   Result<void> check() const {
     for (const auto& [database, expected] : expected_) {
       const auto keys = found_.contains(database) ? found_.at(database) : 0;

@@ -157,16 +157,10 @@ void Collector::add_request(const AuditRequest& record, Duration received, Durat
 void Collector::add_counts(const AuditBatch& batch) {
   const auto& totals = batch.counts;
   auto& traffic = history_->traffic;
-  // A node with the earlier format has one sample, which is that of weak reads.
-  if (batch.format == AuditFormat::kDetailed) {
-    for (const auto which : kSampleClasses) {
-      traffic[which].requests += totals.seen_by_class[which] - counts_.seen_by_class[which];
-    }
-    traffic[SampleClass::kStrong].records += batch.changes.size() + batch.context_writes.size();
-  } else {
-    traffic[SampleClass::kWeak].requests += totals.seen - counts_.seen;
-    traffic[SampleClass::kWeak].records += batch.changes.size();
+  for (const auto which : kSampleClasses) {
+    traffic[which].requests += totals.seen_by_class[which] - counts_.seen_by_class[which];
   }
+  traffic[SampleClass::kStrong].records += batch.changes.size() + batch.context_writes.size();
   auto& coverage = history_->coverage;
   coverage.seen += totals.seen - counts_.seen;
   coverage.dropped += totals.dropped - counts_.dropped;

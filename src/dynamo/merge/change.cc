@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
-#include "dynamo/merge/earlier_rules.h"
 #include "dynamo/merge/element_key.h"
 
 namespace kvorum::dynamo {
@@ -101,12 +100,10 @@ void MergeRecord::Change::remove(ByteView key) {
 
 void MergeRecord::Change::remove_all(bool keeps_own_type) {
   const ValueType kept = keeps_own_type ? record_.type_ : ValueType::kNone;
-  const bool leaves_tombstone = writes_lifetimes();
   record_.rewrite([&](ByteView key, Entries& entries) {
     if (type_in(key) != ValueType::kNone && type_in(key) != kept) {
-      entries = leaves_tombstone && key == kStringKey
-                    ? without(entries, [](const Entry&) { return true; })
-                    : after_reset(entries, writer_.dot, writer_.stamp);
+      entries = key == kStringKey ? without(entries, [](const Entry&) { return true; })
+                                  : after_reset(entries, writer_.dot, writer_.stamp);
     }
   });
   delta_ = nullptr;
@@ -129,11 +126,7 @@ void MergeRecord::Change::remove_hidden() {
 
 void MergeRecord::Change::update_expiry(const ExpiryChange& change) {
   const std::optional<Expiry> before = record_.expiry_;
-  // An entry of the new form proves that the cluster version has risen.
-  const bool is_current =
-      writer_.writes_horizons || (before && (before->is_fallback || before->horizon != kNoHorizon));
-  const auto after =
-      is_current ? expiry_after(before, change) : version7_expiry_after(before, change);
+  const auto after = expiry_after(before, change);
   if (!after) {
     remove(kExpiryKey);
   } else if (change.is_set || after != before) {
@@ -209,10 +202,8 @@ void MergeRecord::Change::apply_steps(const Edit& edit) {
 }
 
 void MergeRecord::Change::apply(const Edit& edit, WallMs now) {
-  const bool has_lifetimes = writes_lifetimes();
-  const bool writes_string =
-      has_lifetimes && edit.type == ValueType::kString && !edit.steps.empty();
-  if (has_lifetimes && !writes_string && record_.is_unchanged_by(edit, now) &&
+  const bool writes_string = edit.type == ValueType::kString && !edit.steps.empty();
+  if (!writes_string && record_.is_unchanged_by(edit, now) &&
       !KVORUM_MUTANT(kRemoveWhenUnchanged)) {
     return;
   }
@@ -229,7 +220,7 @@ void MergeRecord::Change::apply(const Edit& edit, WallMs now) {
   if (record_.has_expired_part(now) && !is_new) {
     remove_ended(key_expiry, now);
   }
-  if (has_lifetimes && edit.clears && !writes_string) {
+  if (edit.clears && !writes_string) {
     delete_string();
   }
   writes_string ? write_string(edit, is_new, key_expiry) : apply_steps(edit);

@@ -31,8 +31,6 @@ class MergeRecord::Change {
   void finish(const Context& retired = {});
 
  private:
-  // An entry of the new form proves that the cluster version has risen.
-  bool writes_lifetimes() const { return writer_.writes_lifetimes || record_.has_lifetimes(); }
   void put(ByteView key, const Entries& before, Entry value);
   void apply_steps(const Edit& edit);
   void update_expiry(const ExpiryChange& change);

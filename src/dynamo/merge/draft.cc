@@ -61,10 +61,8 @@ void MergeRecord::Draft::apply(const Edit& edit) {
     has_elements_ = true;
   } else if (!has_elements_) {
     save(Bytes(kExpiryKey));
-    if (record_.has_lifetimes()) {
-      save(Bytes(kRenewalsKey));
-      save(Bytes(kStringKey));
-    }
+    save(Bytes(kRenewalsKey));
+    save(Bytes(kStringKey));
     for (const Edit::Step& step : edit.steps) {
       save(element_key(edit.type, step.name));
     }

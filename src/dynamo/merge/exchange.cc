@@ -181,7 +181,7 @@ ByteView Records::update_for(const Partition& partition, const Table::Item& item
   update_.clear();
   if (item.large != nullptr && theirs != nullptr &&
       item.large->patch_for(*theirs, partition.stable.cut(), update_,
-                            may_cut && self_.has_version8 ? kPatchBytes : SIZE_MAX)) {
+                            may_cut ? kPatchBytes : SIZE_MAX)) {
     return update_;
   }
   self_.stats.large_records_sent += item.large != nullptr ? 1 : 0;

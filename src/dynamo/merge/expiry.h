@@ -19,7 +19,7 @@ struct Expiry {
   std::optional<WallMs> deadline = std::nullopt;  // empty: the key is persistent
   // The deadline hides only entries with an earlier timestamp. Cluster version 7 has no horizon.
   HybridTime horizon = kNoHorizon;
-  std::int64_t duration_ms = 0;  // of the TTL (earlier_rules.h); 0: none
+  std::int64_t duration_ms = 0;  // of the TTL (legacy/string_expiry.h); 0: none
   bool is_fallback = false;      // no command has set it, so it loses to any that a command has set
   bool has_passed = false;       // a fallback whose writer knew that the deadline had passed
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "dynamo/legacy/test_records.h"
 #include "dynamo/merge/record.h"
 #include "dynamo/merge/test_commands.h"
 
@@ -19,8 +20,7 @@ struct Site {
     ++last.counter;
     const HybridTime stamp =
         std::max(HybridTime::at(WallMs(now)), HybridTime{record.stamp().packed + 1});
-    record.write(test::parse_edit(command).value(), {last, stamp, nullptr, writes_horizons},
-                 WallMs(now), nullptr);
+    record.write(test::parse_edit(command).value(), {last, stamp}, WallMs(now), nullptr);
   }
   std::string at(std::int64_t now) const {
     return record.exists(WallMs(now)) ? test::show(record) : "-";
@@ -28,7 +28,6 @@ struct Site {
 
   Dot last;
   MergeRecord record;
-  bool writes_horizons = true;
 };
 
 class MergeExpiry : public ::testing::Test {
@@ -38,6 +37,13 @@ class MergeExpiry : public ::testing::Test {
     a.record.merge(b.record, {}, losers);
     b.record.merge(a.record, {}, losers);
     EXPECT_EQ(test::row_bytes(a.record), test::row_bytes(b.record));
+  }
+  void load(const std::array<ByteView, 2>& stored) {
+    a.record = test::record_from_hex(stored[0]);
+    b.record = test::record_from_hex(stored[1]);
+    for (Site* site : {&a, &b}) {
+      site->last.counter = site->record.context().of(site->last.replica);
+    }
   }
   void share(const std::string& command) {
     a.run(100, command);
@@ -133,20 +139,14 @@ TEST_F(MergeExpiry, ATimestampAheadOfTheClockDoesNotOutliveAKnownDeadline) {
 }
 
 TEST_F(MergeExpiry, ADeadlineOfVersion7HidesTheWholeKey) {
-  a.writes_horizons = b.writes_horizons = false;
-  share("sadd old");
-  a.run(110, "expire 200");
-  b.run(250, "sadd new");
+  load(test::kVersion7Sets);
   exchange();
   EXPECT_EQ(a.at(150), "{new old}@200");
-  a.run(260, "del");
-  EXPECT_EQ(a.record.bytes(), 0U);
+  EXPECT_EQ(a.at(260), "-");
 }
 
 TEST_F(MergeExpiry, ADeadlineOfVersion7SurvivesALaterRemoval) {
-  a.writes_horizons = false;
-  share("incr 1 expire 200");
-  a.run(120, "incr 20");
+  load(test::kVersion7Counters);
   b.run(110, "del");
   exchange();
   EXPECT_EQ(a.at(130), "20@200");

@@ -20,7 +20,6 @@ using Shown = std::optional<Timeline::Shown>;
 // Whether the healed key may show this at that step.
 using Promise = std::function<bool(const Timeline& timeline, const Shown& shown, int step)>;
 
-const Timeline::Options kEarlierRules{.has_lifetimes = false};
 const Timeline::Options kLargeSkew{.skew_ms = {2'100, -1'900, 0}};
 const std::uint64_t kRandomHistories = test_size(300, 30'000);
 
@@ -82,20 +81,12 @@ bool acts_locally_like_redis(const Timeline& timeline, const Shown&, int) {
   });
 }
 
-// Empty if the promise holds, and garbage collection has made no difference up to the first
-// sensitive step.
+// Empty if the promise holds, and garbage collection has made no difference.
 std::string violation_in(const Steps& steps, const Timeline::Options& options,
                          const Promise& promise) {
   const Timeline timeline(options, steps);
-  const auto sensitive = timeline.first_sensitive_step();
-  if (sensitive) {
-    const Steps prefix(steps.begin(), steps.begin() + (*sensitive - 1));
-    if (std::string found = violation_in(prefix, options, promise); !found.empty()) {
-      return found;
-    }
-  }
   const auto uncollected =
-      !sensitive && std::ranges::count(steps, "gc") > 0
+      std::ranges::count(steps, "gc") > 0
           ? std::optional<Timeline>(std::in_place, options, timeline.uncollected_steps())
           : std::nullopt;
   std::string why = timeline.failure();
@@ -150,30 +141,24 @@ std::string search(const std::string& commands, const Promise& promise,
   return found;
 }
 
-// The search must also find that the earlier rules break the promise.
-void expect_new_promise(const std::string& commands, const Promise& promise) {
-  EXPECT_EQ(search(commands, promise), "");
-  EXPECT_NE(search(commands, promise, kEarlierRules), "");
-}
-
 TEST(LifetimesModel, SetAndDelActAsOnASingleServer) {
-  expect_new_promise("set, setex 2, setex 7, setnx 4, del", is_like_single_server);
+  EXPECT_EQ(search("set, setex 2, setex 7, setnx 4, del", is_like_single_server), "");
 }
 
 TEST(LifetimesModel, SessionsWithOneTtlActAsOnASingleServer) {
-  expect_new_promise("setex 4, expire 4, expire 4, del", is_like_single_server);
+  EXPECT_EQ(search("setex 4, expire 4, expire 4, del", is_like_single_server), "");
 }
 
 TEST(LifetimesModel, NoValueOutlivesASingleServerWhoseExpireOnlyLengthens) {
-  expect_new_promise("set, setex 2, setex 7, expire 2, expire 7, persist, del", revives_nothing);
+  EXPECT_EQ(search("set, setex 2, setex 7, expire 2, expire 7, persist, del", revives_nothing), "");
 }
 
 TEST(LifetimesModel, LimitersCountExactlyTheOpenWindows) {
-  expect_new_promise("hit 3, hit 6, count 4", counts_open_windows);
+  EXPECT_EQ(search("hit 3, hit 6, count 4", counts_open_windows), "");
 }
 
 TEST(LifetimesModel, NoEndedWindowCountsDespiteResets) {
-  expect_new_promise("hit 3, count 6, del", counts_no_ended_window);
+  EXPECT_EQ(search("hit 3, count 6, del", counts_no_ended_window), "");
 }
 
 TEST(LifetimesModel, NoKeyLosesItsTtl) {
@@ -208,13 +193,19 @@ TEST(LifetimesModel, StringsMixWithSketchesAndCollections) {
 }
 
 TEST(LifetimesModel, EntriesOfEarlierReleasesMixWithLifetimes) {
-  EXPECT_EQ(search("upgrade, setex 3, keepttl, del, expire 2, expire 6, incr, hit 4",
-                   acts_locally_like_redis, kEarlierRules),
-            "");
+  for (const auto* stored : {&test::kCounterWithTtl, &test::kConcurrentValues,
+                             &test::kCounterAfterExpiry, &test::kMixedWrites}) {
+    EXPECT_EQ(search("setex 3, keepttl, del, expire 2, expire 6, incr, hit 4",
+                     acts_locally_like_redis, {stored}),
+              "");
+  }
 }
 
-TEST(LifetimesModel, EachIncrementCountsOnceThroughUpgradesAndFolding) {
-  EXPECT_EQ(search("upgrade, incr, incr", counts_open_windows, kEarlierRules), "");
+TEST(LifetimesModel, EachIncrementOfAnEarlierReleaseCountsOnceThroughFolding) {
+  const auto counts_all = [](const Timeline& timeline, const Shown& shown, int) {
+    return shown && shown->value == 4 + std::ssize(timeline.effects());
+  };
+  EXPECT_EQ(search("incr, incr", counts_all, {&test::kCounterOfThree}), "");
 }
 
 }  // namespace

@@ -16,15 +16,11 @@ namespace {
 
 using test::Timeline;
 
-std::string healed(const std::string& history, bool has_lifetimes = true, int later = 0) {
-  const Timeline timeline({.has_lifetimes = has_lifetimes}, test::steps_of(history));
+std::string healed(const std::string& history, const Timeline::Options& options = {},
+                   int later = 0) {
+  const Timeline timeline(options, test::steps_of(history));
   EXPECT_EQ(timeline.failure(), "") << history;
   return test::to_text(timeline.healed(later));
-}
-
-void expect_corrected(const std::string& history, const char* now, const char* earlier) {
-  EXPECT_EQ(healed(history), now) << history;
-  EXPECT_EQ(healed(history, false), earlier) << history;
 }
 
 MergeRecord record_after(const std::string& history) {
@@ -36,10 +32,10 @@ MergeRecord record_after(const std::string& history) {
 }
 
 TEST(MergeLifetimes, TheLastSetOrDelWins) {
-  expect_corrected("a setex 30, sync, b setex 30, a del", "-", "300 until 33");
-  expect_corrected("a setex 30, sync, b setex 30, a del, b expire 30", "-", "300 until 35");
-  expect_corrected("b setex 30, a del", "-", "100 until 31");
-  expect_corrected("a setex 3, sync, b setex 30, -, a del", "-", "300 until 33");
+  EXPECT_EQ(healed("a setex 30, sync, b setex 30, a del"), "-");
+  EXPECT_EQ(healed("a setex 30, sync, b setex 30, a del, b expire 30"), "-");
+  EXPECT_EQ(healed("b setex 30, a del"), "-");
+  EXPECT_EQ(healed("a setex 3, sync, b setex 30, -, a del"), "-");
   EXPECT_EQ(healed("a setex 30, sync, a del, b setex 30"), "400 until 34");
 }
 
@@ -50,24 +46,24 @@ TEST(MergeLifetimes, IncrementsThatADelHasNotSeenSurviveWithTheirTtl) {
 }
 
 TEST(MergeLifetimes, ACommandThatChangesNothingRemovesNothing) {
-  expect_corrected("a setex 4, sync, b expire 9, -, a expire 9", "100 until 12", "-");
-  expect_corrected("a sadd, a expire 3, sync, b expire 9, a expire 9", "1 until 13", "-");
+  EXPECT_EQ(healed("a setex 4, sync, b expire 9, -, a expire 9"), "100 until 12");
+  EXPECT_EQ(healed("a sadd, a expire 3, sync, b expire 9, a expire 9"), "1 until 13");
 }
 
 TEST(MergeLifetimes, AValueKeepsItsOwnDeadline) {
-  expect_corrected("b setex 30, a setex 1, -", "-", "200 until 31");
-  expect_corrected("b set, a setex 5", "200 until 7", "200");
+  EXPECT_EQ(healed("b setex 30, a setex 1, -"), "-");
+  EXPECT_EQ(healed("b set, a setex 5"), "200 until 7");
   EXPECT_EQ(healed("a setex 9, sync, a expire 30, b expire 5"), "100 until 33");
 }
 
 TEST(MergeLifetimes, OnlyATimelyRenewalExtendsAnotherLifetime) {
-  expect_corrected("b setex 30, -, a setex 1, b expire 30", "-", "300 until 34");
+  EXPECT_EQ(healed("b setex 30, -, a setex 1, b expire 30"), "-");
   EXPECT_EQ(healed("a setex 5, sync, a setex 5, b expire 5, -, -, b expire 5, -, -, b expire 5"),
             "300 until 15");
 }
 
 TEST(MergeLifetimes, AnExtensionCoversTheIncrementsOfTheValue) {
-  EXPECT_EQ(healed("b setex 9, a setex 3, b expire 30, sync, a incr", true, 20), "201 until 33");
+  EXPECT_EQ(healed("b setex 9, a setex 3, b expire 30, sync, a incr", {}, 20), "201 until 33");
 }
 
 TEST(MergeLifetimes, KeepTtlStaysInItsLifetime) {
@@ -76,10 +72,10 @@ TEST(MergeLifetimes, KeepTtlStaysInItsLifetime) {
 }
 
 TEST(MergeLifetimes, AnIncrementEndsWithItsWindow) {
-  expect_corrected("b hit 3, b hit 3, -, a hit 3", "1 until 7", "3 until 7");
+  EXPECT_EQ(healed("b hit 3, b hit 3, -, a hit 3"), "1 until 7");
   EXPECT_EQ(healed("b hit 5, b hit 5, a hit 5"), "3 until 8");
-  EXPECT_EQ(healed("b hit 5, b hit 5, a hit 5", true, 3), "1 until 8");
-  EXPECT_EQ(healed("b count 5, a count 9, sync, b incr", true, 2), "2 until 11");
+  EXPECT_EQ(healed("b hit 5, b hit 5, a hit 5", {}, 3), "1 until 8");
+  EXPECT_EQ(healed("b count 5, a count 9, sync, b incr", {}, 2), "2 until 11");
   EXPECT_EQ(healed("a hit 4, sync, b hit 4, b hit 4, a hit 4"), "1 until 9");
 }
 
@@ -96,23 +92,23 @@ TEST(MergeLifetimes, AResetOfAClosedTotalHolds) {
 }
 
 TEST(MergeLifetimes, AKeyOfAnEarlierReleaseKeepsItsRulesUntilItIsReplaced) {
-  const std::string stored = "a count 9, sync, a upgrade, b upgrade, ";
-  EXPECT_EQ(healed(stored + "b incr", false), "2 until 10");
-  EXPECT_EQ(healed(stored + "b expire 9, a incr", false), "2 until 14");
-  EXPECT_EQ(healed("b setex 30, a setex 9, sync, a upgrade, a incr", false), "201 until 31");
-  EXPECT_EQ(healed(stored + "b setex 30, a del", false), "-");
+  const Timeline::Options counter{&test::kCounterWithTtl};
+  EXPECT_EQ(healed("-, -, b incr", counter), "2 until 10");
+  EXPECT_EQ(healed("-, -, b expire 9, a incr", counter), "2 until 14");
+  EXPECT_EQ(healed("-, -, b setex 30, a del", counter), "-");
+  EXPECT_EQ(healed("-, a incr", {&test::kConcurrentValues}), "201 until 31");
 }
 
-// docs/operating/upgrading.md
-TEST(MergeLifetimes, ByTheEarlierRulesANewCounterCanInheritAnUncollectedTtl) {
-  expect_corrected("a setex 3, -, -, sync, a del, b incr", "1", "1 until 9");
-  EXPECT_EQ(healed("a setex 3, -, -, gc, a del, b incr", false), "1");
+TEST(MergeLifetimes, ReplicasOfAnEarlierReleaseHealAsTheyDidThere) {
+  EXPECT_EQ(healed("", {&test::kCounterWithTtl}), "1 until 10");
+  EXPECT_EQ(healed("", {&test::kConcurrentValues}), "200 until 31");
+  EXPECT_EQ(healed("", {&test::kCounterAfterExpiry}), "1 until 9");
+  EXPECT_EQ(healed("", {&test::kCounterOfThree}), "4");
+  EXPECT_EQ(healed("", {&test::kMixedWrites}), "300 until 13");
 }
 
-TEST(MergeLifetimes, AReplicaThatLacksTheVersionWritesLifetimesOnlyWhileTheRecordHasAny) {
-  EXPECT_EQ(healed("b upgrade, b del, sync, a incr, b setex 3", false), "501 until 8");
-  EXPECT_EQ(healed("b upgrade, b del, gc, a incr, b setex 3", false), "501");
-  EXPECT_EQ(healed("b upgrade, -, -, a incr, b setex 3", false), "501");
+TEST(MergeLifetimes, ANewCounterInheritsNoUncollectedTtl) {
+  EXPECT_EQ(healed("a setex 3, -, -, sync, a del, b incr"), "1");
 }
 
 // docs/known-issues.md
@@ -153,7 +149,7 @@ TEST(MergeLifetimes, FoldingKeepsLifetimesApart) {
       [&totals](ValueType, ByteView, const Entries& entries) { totals += entries.size(); });
   EXPECT_EQ(totals, 2U);
   EXPECT_EQ(healed(history), "3 until 45");
-  EXPECT_EQ(healed(history, true, 20), "1 until 45");
+  EXPECT_EQ(healed(history, {}, 20), "1 until 45");
 }
 
 TEST(MergeLifetimes, ARestoredKeyKeepsTheDeadlineOfEachPart) {
@@ -181,7 +177,7 @@ TEST(MergeLifetimes, ASketchOutlastsTheTombstoneOfItsOwnTransaction) {
   const std::vector edits = {test::parse_edit("del").value(), test::parse_edit("unite x").value()};
   const ReplicaId replica{NodeId(1), Incarnation(1)};
   MergeRecord record;
-  record.write(edits, {{replica, 1}, {1}, nullptr, true, true}, WallMs(1), nullptr);
+  record.write(edits, {{replica, 1}, {1}}, WallMs(1), nullptr);
   EXPECT_EQ(test::show(record), "x");
   const Context stable = record.context();
   record.collect({stable, [](const Context::Seen&) { return false; }}, {{replica, 2}, {2}},

@@ -65,8 +65,6 @@ struct Writer {
   Dot dot;
   HybridTime stamp;
   const Context* causes = nullptr;  // in a causal keyspace: what its session has seen
-  bool writes_horizons = true;      // false before cluster version 8 (expiry.h)
-  bool writes_lifetimes = false;    // Core::enable_lifetimes()
 };
 
 // One write, as the new entries of the elements that it changed. Borrows them.

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "dynamo/merge/earlier_rules.h"
+#include "dynamo/legacy/string_expiry.h"
 #include "dynamo/merge/element_key.h"
 #include "dynamo/merge/record.h"
 

@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "dynamo/limits.h"
 #include "dynamo/merge/draft.h"
-#include "dynamo/merge/element_key.h"
 #include "dynamo/merge/test_commands.h"
 
 namespace kvorum::dynamo::test {
@@ -51,36 +50,17 @@ MergeRecord copy_of(const MergeRecord& record) {
   return copy;
 }
 
-struct ExpiryForms {
-  bool has_key_expiry = false;
-  bool has_lifetimes = false;
-
-  friend bool operator==(const ExpiryForms&, const ExpiryForms&) = default;
-};
-
-ExpiryForms expiry_forms_of(const MergeRecord& record) {
-  ExpiryForms forms;
-  const auto examine = [&forms](ByteView key, ByteView bytes) {
-    Entries entries;
-    CHECK(decode(bytes, entries));
-    forms.has_key_expiry = forms.has_key_expiry || key == kExpiryKey;
-    for (const Entry& entry : entries) {
-      forms.has_lifetimes = forms.has_lifetimes || key == kRenewalsKey || entry.lifetime.id != 0;
-    }
-  };
-  Row row;
-  record.to_row(row);
-  CHECK(row.siblings.empty() || ElementMap::each_pair(row.siblings.front().value, examine));
-  return forms;
-}
-
 }  // namespace
 
 Timeline::Timeline(const Options& options, const Steps& steps) : options_(options) {
   for (std::uint32_t at = 0; at < replicas_.size(); ++at) {
     replicas_[at].last = {{NodeId(at + 1), Incarnation(1)}, 0};
     replicas_[at].skew_ms = options.skew_ms[at];
-    replicas_[at].has_lifetimes = options.has_lifetimes;
+    if (options.stored != nullptr) {
+      step_ = options.stored->steps;
+      replicas_[at].record = record_from_hex(options.stored->records[at]);
+      replicas_[at].last.counter = step_;  // above all that it has used
+    }
   }
   for (const std::string& step : steps) {
     ++step_;
@@ -125,8 +105,6 @@ void Timeline::run(const std::string& step) {
   Replica& replica = replicas_.at(name.front() - 'a');
   if (command == ">") {
     send(replica, replicas_.at(argument.front() - 'a'));
-  } else if (command == "upgrade") {
-    replica.has_lifetimes = true;
   } else if (command == "crash") {
     crashed_.push_back(replica.last.replica);
     replica.last.replica.incarnation = Incarnation(crashed_.size() + 1);
@@ -195,14 +173,10 @@ Writer Timeline::next_writer(Replica& replica) const {
   const HybridTime latest = std::max(replica.stamp, replica.record.stamp());
   replica.stamp = std::max(HybridTime::at(clock_of(replica)), HybridTime{latest.packed + 1});
   replica.delta.clear();
-  return {replica.last, replica.stamp, nullptr, true, replica.has_lifetimes};
+  return {replica.last, replica.stamp};
 }
 
 void Timeline::write(Replica& replica, const Edit& edit) {
-  if (has_collected_expiry_ && !first_sensitive_step_ && !replica.has_lifetimes &&
-      !expiry_forms_of(replica.record).has_lifetimes) {
-    first_sensitive_step_ = step_;
-  }
   const WallMs now = clock_of(replica);
   const Bytes before = row_bytes(replica.record);
   std::optional<Shown> drafted;
@@ -271,7 +245,6 @@ void Timeline::collect() {
   const Stability stability{
       stable_, [this](const Context::Seen& seen) { return stable_.of(seen.replica) == kClosed; },
       true};
-  const ExpiryForms before = expiry_forms_of(record);
   if (record.deadline() &&
       *record.deadline() <= time_of_step(step_) + std::ranges::min(options_.skew_ms)) {
     const Writer writer = next_writer(collector);
@@ -280,7 +253,6 @@ void Timeline::collect() {
   } else if (record.find_garbage(stability) == MergeRecord::Garbage::kNow) {
     record.collect(stability, next_writer(collector), &collector.delta);
   }
-  has_collected_expiry_ = has_collected_expiry_ || expiry_forms_of(record) != before;
   check_stored_form(collector);
 }
 

@@ -6,7 +6,6 @@
 //   a COMMAND [TTL]  a write at replica a, b or c
 //   a > b            sends a's last delta if that is enough, or else its record
 //   a crash          a continues as a new incarnation
-//   a upgrade        a learns the cluster version that has lifetimes
 //   sync             all replicas exchange their records
 //   gc               the same, and then a collects garbage
 //   tick             like gc, but a's write only takes a dot and a timestamp
@@ -23,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "dynamo/legacy/test_records.h"
 #include "dynamo/merge/record.h"
 
 namespace kvorum::dynamo::test {
@@ -34,7 +34,7 @@ class Timeline {
   static constexpr int kForever = 1'000'000;
 
   struct Options {
-    bool has_lifetimes = true;  // from the start
+    const StoredHistory* stored = nullptr;  // that the steps continue
     // A step takes 1,000 ms. By default the skew is too small to reorder steps and deadlines.
     std::array<std::int64_t, 3> skew_ms = {100, -100, 0};
   };
@@ -64,16 +64,12 @@ class Timeline {
   const std::string& failure() const { return failure_; }
   // The same history with the same timestamps, but without garbage collection.
   const Steps& uncollected_steps() const { return uncollected_steps_; }
-  // The first step that wrote by the earlier rules after garbage collection had removed the key's
-  // expiry time or its last lifetime. Only from then on may collection make a difference.
-  std::optional<int> first_sensitive_step() const { return first_sensitive_step_; }
 
  private:
   struct Replica {
     Dot last;
     HybridTime stamp;
     std::int64_t skew_ms = 0;
-    bool has_lifetimes = false;
     MergeRecord record;
     Bytes delta;  // of its last write, unless the record has changed since
   };
@@ -97,8 +93,6 @@ class Timeline {
   Context stable_;
   int step_ = 0;
   Steps uncollected_steps_;
-  bool has_collected_expiry_ = false;
-  std::optional<int> first_sensitive_step_;
   std::vector<Effect> effects_;
   std::string failure_;
 };

@@ -1,6 +1,6 @@
 // Scripts in entries of cluster version 5 and below, which every replica runs when it applies them.
 // Their results may never change. Newer ones are evaluated (kv/evaluation/).
-#include "script/v5/script.h"
+#include "script/legacy/script.h"
 
 #include <algorithm>
 #include <array>

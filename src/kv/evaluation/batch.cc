@@ -101,7 +101,6 @@ class BatchEvaluation {
       return result;
     }
     runner_.expire_fields(index_);
-    runner_.set_cluster_version(head.version);
     // Nothing depends on the replayable commands at the end of a batch.
     auto end = commands.size();
     while (is_last && end > 0 && !needs_evaluation(commands[end - 1])) {

@@ -95,7 +95,6 @@ void Runner::begin(Version version) {
 
 Effects Runner::evaluate(const Command& command, const Command& outermost, Version version) {
   begin(version);
-  extends_time_ = !legacy::has_fixed_time_limit(command);
   may_redirect_ = command.has(kMayRedirect);
   const auto digest_before = table_->digest_without_feed();
   const bool tracks = command.op == Op::kExecWatched;
@@ -221,7 +220,7 @@ void Runner::report_known_scripts(const Command& command, Bytes& out) {
 // The order of eviction is replicated, so a use counts only as an effect. None is needed until
 // another script is cached.
 void Runner::note_script_use(ByteView id) {
-  if (cluster_version_ >= kScriptUsesSince && state_.scripts.needs_use_mark(id)) {
+  if (version_ != Version() && state_.scripts.needs_use_mark(id)) {
     encode(Command{.op = Op::kCacheScript, .flags = kMarksUse, .args = {id, ByteView()}},
            script_effects_);
   }
@@ -253,7 +252,7 @@ void Runner::run_recorded(const Command& given, Bytes& out) {
     changes.emplace(*table_);
   }
   run_with_cold_data(command, out);
-  if (extends_time_ && table_->digest() != digest) {
+  if (table_->digest() != digest) {
     supervisor_.on_key_changed();
   }
   const auto reply = ByteView(out).substr(start);

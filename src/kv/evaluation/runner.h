@@ -29,8 +29,6 @@ class Runner {
   void fetch_keys(std::span<const Command> commands);
   // As applying the entry at `index` will.
   void expire_fields(Index index);
-  // Of the run whose commands are evaluated next.
-  void set_cluster_version(std::uint32_t version) { cluster_version_ = version; }
 
   // Cold data was not delivered, so the results are void.
   bool is_aborted() const { return aborted_; }
@@ -69,7 +67,6 @@ class Runner {
   Table* table_;
   std::shared_ptr<Table> flushed_;
   bool aborted_ = false;
-  std::uint32_t cluster_version_ = 0;  // stays 0 for reads, which log nothing
   // Script state that the effects so far will have changed.
   std::map<Bytes, SharedBytes> cached_scripts_;
   std::int64_t script_time_;
@@ -80,7 +77,6 @@ class Runner {
   // Of the current command.
   Version version_;                   // 0: it is a read
   std::size_t max_result_bytes_ = 0;  // of its effects and reply, if it is no read
-  bool extends_time_ = false;         // by changing keys, and by its longest call
   bool may_redirect_ = false;         // it has kMayRedirect, and has touched no key yet
   std::size_t memory_before_ = 0;
   std::uint64_t logical_bytes_before_ = 0;  // with the earlier commands of the batch

@@ -12,7 +12,6 @@
 #include "kv/evaluation/redirect.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
-#include "kv/legacy/version6.h"
 #include "kv/memory_limit.h"
 #include "kv/node_host.h"
 #include "kv/number.h"
@@ -205,9 +204,6 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
     undo = &own_undo.emplace(*runner_.table_);
   }
   ReplyRecorder reply(out);
-  if (legacy::lacks_resp3_script_types(command_)) {
-    reply.use_released_types();
-  }
   declared_keys_ = args.first(keys);
   if (options.script_reads != nullptr && options.script_reads->observes(scripts_.partition)) {
     read_observer_ = options.script_reads;
@@ -314,11 +310,6 @@ void ScriptHost::redirect_by_first_key(const Command& call) {
 }
 
 Result<void> ScriptHost::prepare(Command& command) {
-  if (legacy::lacks_version7_commands(command_) &&
-      (cmd::spec_of(command).since >= 7 || legacy::has_version7_option(command))) {
-    return fail(ErrorCode::kRefused,
-                "this command is not available until all nodes run this version");
-  }
   if (is_write(command.op) && !may_write_) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
   }
@@ -351,12 +342,10 @@ Result<void> ScriptHost::prepare(Command& command) {
   mark_version6(command);
   raise_value_limit(command, command_.value_limit);
   limit_memory(command, runner_.state_.options.command_memory_bytes);
-  if (!legacy::predates_version7(command_)) {
-    mark_version7(command);
-  }
+  mark_version7(command);
   if (cmd::is_call(command.op)) {
     command.flags |= kMayBeLarge;
-    mark_sparse_restore(command, runner_.cluster_version_);
+    mark_sparse_restore(command);
     // The calls of a script share one version, so each needs a seed of its own.
     command.number2 =
         finds_keys(command) ? command_.number2 : static_cast<std::uint32_t>(random_.next());
@@ -368,7 +357,8 @@ Result<void> ScriptHost::prepare(Command& command) {
 }
 
 bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
-  const TimedCall timed(runner_.extends_time_ ? &runner_.supervisor_ : nullptr);
+  // The time limit of a write is extended by its longest call.
+  const TimedCall timed(runner_.version_ != Version() ? &runner_.supervisor_ : nullptr);
   Bytes recorded;
   ReplyRecorder recorder(recorded);
   auto command = translate(args, true);
@@ -414,8 +404,7 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
 
 void ScriptHost::report_call(std::span<const ByteView> args, const Result<Command>& command,
                              ByteView recorded) {
-  if (command && command->op == Op::kFlush && !legacy::lacks_flush_note(command_) &&
-      !runner_.denials_.starts_with(kFlushNote)) {
+  if (command && command->op == Op::kFlush && !runner_.denials_.starts_with(kFlushNote)) {
     runner_.denials_.insert(0, kFlushNote);
   }
   if (const auto* const node = runner_.state_.options.node) {

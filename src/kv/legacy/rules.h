@@ -1,6 +1,6 @@
-// Every rule that only old log entries need. An entry must have the same effect and reply whenever
-// it is applied, so a change of behavior takes a new flag in the command, and a rule here for
-// commands without that flag. Nodes also make such commands until the cluster version is raised.
+// The rules for log entries of releases 0.2.0 to 0.7.0 that a node has yet to replay. An entry must
+// have the same effect and reply whenever it is applied, so a change of behavior takes a new flag
+// in the command, and a rule here for commands without that flag.
 //
 // Each function returns true if the command follows the old rule. Handlers ask these functions, and
 // never test the flags themselves.
@@ -49,27 +49,9 @@ inline bool ignores_script_catalog(const Command& command) { return predates_ver
 // FCALL and the pattern of FUNCTION LIST are case-sensitive.
 inline bool matches_function_case(const Command& command) { return predates_version7(command); }
 
-// Quotes, and the CR of a Windows line ending, are part of a library's name.
-inline bool keeps_library_names_literal(const Command& command) {
-  return predates_version7(command);
-}
-
-// A script's booleans, big numbers and verbatim strings are recorded in their RESP2 form.
-inline bool lacks_resp3_script_types(const Command& command) { return predates_version7(command); }
-
 // Loaded scripts are evicted like those of EVAL, no script or library above 1 MiB is kept, and at
 // most 256 libraries are. Now only the memory that all loaded code takes is limited.
 inline bool has_fixed_code_limits(const Command& command) { return predates_version7(command); }
-
-// The time limit of a script does not restart when it changes a key, because the node that waits
-// for the reply may not understand progress reports.
-inline bool has_fixed_time_limit(const Command& command) { return predates_version7(command); }
-
-// A script cannot call what version 7 added, because older nodes could not apply its effects.
-inline bool lacks_version7_commands(const Command& command) { return predates_version7(command); }
-
-// FLUSHDB in a script is not reported for the audit log: older nodes would log it as a denial.
-inline bool lacks_flush_note(const Command& command) { return predates_version7(command); }
 
 // Effects and reply are limited to 64 MiB, because they cannot span a series of log entries. A
 // command that wraps others is malformed if they take 512 MiB or more.

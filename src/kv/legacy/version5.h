@@ -1,6 +1,6 @@
-// The commands and options that cluster version 5 lacks. Its nodes must not receive them, and the
-// scripts in its log entries cannot call them. These lists are closed: a new command sets `since`
-// in its row instead.
+// For the scripts in log entries of release 0.2.0 (cluster version 5), which every replica runs:
+// the commands and options that they cannot call. These lists are closed: a new command sets
+// `since` in its row instead.
 #pragma once
 
 #include <fmt/format.h>

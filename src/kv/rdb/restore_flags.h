@@ -8,17 +8,13 @@
 
 namespace kvorum::kv {
 
-inline constexpr std::uint32_t kOptionalChecksumSince = 8;  // cluster version
 // The payload may have the checksum 0. Other commands use this bit for other purposes.
 inline constexpr CommandFlag kOptionalChecksum = kIfGreater;
 
-inline constexpr std::uint32_t kRestoresSparseSince = 18;  // cluster version
-
 // Lets a RESTORE make a string sparse if that saves space. Call it only before the command is
 // logged, because replicas must follow the flag.
-inline void mark_sparse_restore(Command& command, std::uint32_t cluster_version) {
-  if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore &&
-      cluster_version >= kRestoresSparseSince) {
+inline void mark_sparse_restore(Command& command) {
+  if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore) {
     command.flags |= kRestoresSparse;
   }
 }

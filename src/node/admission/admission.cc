@@ -180,9 +180,7 @@ void Admission::limit_scripts(kv::Options& options) const {
   };
   options.once_refusal = [this](PartitionId id, ClientId client) {
     const auto* const keyspace = deps_.cluster.metadata.keyspace_of(id);
-    return keyspace != nullptr && deps_.cluster.version.allows(kReplaceableRefusalsSince)
-               ? once_room.script_refusal(*keyspace, id, client)
-               : std::nullopt;
+    return keyspace != nullptr ? once_room.script_refusal(*keyspace, id, client) : std::nullopt;
   };
 }
 

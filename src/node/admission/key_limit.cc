@@ -34,7 +34,8 @@ struct KeyChanges {
       deleted.insert(command.args.begin(), command.args.end());
     } else if (command.op == Op::kFlush) {
       flushes = true;
-    } else if (is_write(command.op) && (!is_script(command) || includes_scripts)) {
+    } else if (is_write(command.op) &&
+               (!is_script(command) || KVORUM_MUTANT(kScriptRefusedInAdvance))) {
       add_write(command);
     }
   }
@@ -59,7 +60,6 @@ struct KeyChanges {
     }
   }
 
-  bool includes_scripts = false;  // by the keys that they declare
   bool flushes = false;
   std::set<ByteView> written = {};
   std::set<ByteView> deleted = {};
@@ -132,9 +132,7 @@ Result<void> KeyLimit::admit(const Keyspace& keyspace, const Command& write) con
       })) {
     return {};
   }
-  // An older program would run a script without checking it.
-  KeyChanges changes{.includes_scripts = !deps_.cluster.version.allows(kKeyspaceLimitsSince) ||
-                                         KVORUM_MUTANT(kScriptRefusedInAdvance)};
+  KeyChanges changes;
   changes.add(write);
   NodeId full;
   std::size_t added = 0;

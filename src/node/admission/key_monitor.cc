@@ -135,8 +135,7 @@ NodeId KeyMonitor::awaited_by(const Keyspace& keyspace) const {
 void KeyMonitor::report() {
   const auto& sent = sender_.last();
   const bool is_due = own_.is_half_full() ? sender_.is_due() : sent.is_half_full();
-  if ((is_due || !own_.has_same_effect(sent)) &&
-      deps_.cluster.version.allows(kKeyspaceLimitsSince)) {
+  if (is_due || !own_.has_same_effect(sent)) {
     sender_.send(own_);
   }
 }
@@ -159,19 +158,7 @@ KeyPressure KeyMonitor::pressure_of(NodeId node) const {
   if (const auto* report = reports_.find(node)) {
     return *report;
   }
-  const auto limit = deps_.cluster.membership.peers().at(node).hello.key_memory_limit;
-  const bool is_full = limit != 0 && !deps_.cluster.version.allows(kKeyspaceLimitsSince) &&
-                       is_older_peer_full(node, limit);
-  return {.limit = limit, .used = is_full ? 2 * limit : 0};  // it has no reserve
-}
-
-// Without a placed keyspace, a peer has about the same keys as this node.
-bool KeyMonitor::is_older_peer_full(NodeId node, std::uint64_t limit) const {
-  if (deps_.cluster.metadata.placed_keyspaces().empty()) {
-    return (own_.limit == 0 || limit < own_.limit) && deps_.memory.key_bytes() >= limit;
-  }
-  const auto* report = deps_.groups.report_of(node);
-  return report != nullptr && report->key_room == 0;
+  return {.limit = deps_.cluster.membership.peers().at(node).hello.key_memory_limit};
 }
 
 }  // namespace kvorum::node

@@ -63,8 +63,6 @@ class KeyMonitor {
   void evict();
   NodeId awaited_by(const Keyspace& keyspace) const;
   void report();
-  // Before kKeyspaceLimitsSince, nodes send no KeyPressure.
-  bool is_older_peer_full(NodeId node, std::uint64_t limit) const;
 
   Deps deps_;
   std::uint64_t empty_ordered_bytes_ = kv::Rows().key_bytes();

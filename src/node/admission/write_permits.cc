@@ -171,9 +171,6 @@ bool WritePermits::is_behind() const {
 }
 
 void WritePermits::tick() {
-  if (!deps_.cluster.version.allows(kWritePermitsSince)) {
-    return;
-  }
   const auto now = deps_.runtime.now().mono;
   large_bytes_ = SIZE_MAX;
   for (const auto node : deps_.cluster.membership.nodes()) {

@@ -119,9 +119,6 @@ std::string missing_evidence(const PrefixCounts& counts, const CoveredKeys& cove
   if (gaps.has_silent_nodes) {
     return "a node did not answer, and its clients may use these keys differently";
   }
-  if (gaps.has_old_nodes) {
-    return "a node runs an older release, which does not recognize tokens and sessions";
-  }
   if (counts.samples < kMinAdviceSamples) {
     return fmt::format("it takes {} sampled reads, and these keys have {}", kMinAdviceSamples,
                        counts.samples);

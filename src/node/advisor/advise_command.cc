@@ -94,19 +94,14 @@ void reply_advice_row(ReplyWriter& reply, const RankedAdvice& row) {
 class AdviseRequest final : public PeerRequest {
  public:
   AdviseRequest(const AdviseCommand::Deps& deps, bool resets)
-      : PeerRequest(deps.cluster.queries),
-        deps_(deps),
-        resets_(resets),
-        format_(deps.cluster.version.allows(kAdviceEvidenceSince)
-                    ? Observations::Format::kWithFills
-                    : Observations::Format::kVersion7) {}
+      : PeerRequest(deps.cluster.queries), deps_(deps), resets_(resets) {}
 
   Result<void> start(Session& session, const Command&) override {
     const auto self = deps_.runtime.self();
     silent_ = deps_.cluster.membership.nodes();
     std::erase(silent_, self);
     for (const auto node : deps_.cluster.membership.connected_nodes()) {
-      queries_.ask(session.id, make_query(self, node, ObservationsRequest{resets_, format_}));
+      queries_.ask(session.id, make_query(self, node, ObservationsRequest{resets_}));
     }
     if (resets_) {
       deps_.sampler.reset();
@@ -118,8 +113,8 @@ class AdviseRequest final : public PeerRequest {
     auto all = deps_.sampler.observations();
     std::vector<NodeId> answered{deps_.runtime.self()};
     for (const auto& [query, answer] : queries_.take(session.id)) {
-      if (auto theirs = answer && !answer->refused ? Observations::decode(answer->reply, format_)
-                                                   : std::nullopt) {
+      if (auto theirs =
+              answer && !answer->refused ? Observations::decode(answer->reply) : std::nullopt) {
         all.merge(std::move(*theirs));
         answered.push_back(query.to);
         std::erase(silent_, query.to);
@@ -176,10 +171,6 @@ class AdviseRequest final : public PeerRequest {
       texts.push_back(fmt::format(
           "Node {} did not answer, so its requests and their warnings are missing.", node.value()));
     }
-    if (all.gaps.has_old_nodes) {
-      texts.emplace_back(
-          "Until all nodes run this version, the warnings of other nodes are incomplete.");
-    }
     if (all.gaps.has_overflowed) {
       texts.emplace_back("The table of prefixes is full. Further ones count as other keys.");
     }
@@ -194,7 +185,6 @@ class AdviseRequest final : public PeerRequest {
 
   const AdviseCommand::Deps& deps_;
   bool resets_;
-  Observations::Format format_;
   std::vector<NodeId> silent_;  // the other members, until their answers are taken
 };
 
@@ -206,10 +196,6 @@ Result<RequestPtr> AdviseCommand::make_request(Args args) const {
   if (const auto form = resets ? check_subcommand(args, kForms) : ByteView(); !form) {
     return tl::unexpected(form.error());
   }
-  if (!deps_.cluster.version.allows(kPoliciesSince)) {
-    return fail(ErrorCode::kRefused,
-                "the advisor is not available until all nodes run this version");
-  }
   return std::make_unique<AdviseRequest>(deps_, resets);
 }
 
@@ -217,9 +203,8 @@ void AdviseCommand::on_message(const Query& query, const ObservationsRequest& re
   if (request.resets) {
     deps_.sampler.reset();
   }
-  const auto format = std::min(request.format, Observations::Format::kWithFills);
   deps_.cluster.queries.reply({deps_.runtime.self(), query.from, query.id, std::nullopt,
-                               deps_.sampler.observations().encode(format)});
+                               deps_.sampler.observations().encode()});
 }
 
 }  // namespace kvorum::node

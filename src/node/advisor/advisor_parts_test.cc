@@ -21,7 +21,6 @@ using testing::IsEmpty;
 using testing::Key;
 
 const PartitionId kMain(1);
-constexpr auto kFormat = Observations::Format::kWithFills;
 
 // A name without digits, and another one for each number.
 std::string letters(std::size_t number) {
@@ -118,12 +117,12 @@ TEST(AdvisorTable, ManyChildrenCollapseIntoTheirParentAlsoAcrossNodes) {
   }
   Observations quiet;
   ++quiet.row(kMain, "user:bob:profile").reads;
-  quiet.merge(Observations::decode(busy.encode(kFormat), kFormat).value());
+  quiet.merge(Observations::decode(busy.encode()).value());
   const auto& rows = quiet.keyspaces().at(kMain);
   ASSERT_THAT(rows, ElementsAre(Key("user:")));
   EXPECT_EQ(rows.begin()->second.reads, 101U);
   EXPECT_EQ(rows.begin()->second.uses.locks, 1U);
-  EXPECT_FALSE(Observations::decode(busy.encode(kFormat).substr(0, 15), kFormat));
+  EXPECT_FALSE(Observations::decode(busy.encode().substr(0, 15)));
 }
 
 TEST(AdvisorTable, ALockThatFindsNoRoomWarnsEveryPrefix) {
@@ -172,7 +171,7 @@ TEST(AdvisorAdvice, TheRiskNamesEachKindOfStaleRead) {
   row.stale_reads = 2501;
   row.missed_reads = 2000;
   row.deleted_reads = 1;
-  const auto sent = Observations::decode(seen.encode(kFormat), kFormat).value();
+  const auto sent = Observations::decode(seen.encode()).value();
   EXPECT_EQ(advice_for(sent, "page:").risk,
             "by 100000 samples, 2% of local reads would have missed a new key, 0.5% returned an "
             "old value, and 0.01% found a deleted key; during a network partition or a burst of "
@@ -199,7 +198,7 @@ TEST(AdvisorAdvice, CannotTellIfRareWritesMayHaveEscapedTheSamples) {
   EXPECT_EQ(advice_for(seen, "a:").level, "bounded:1s");
   Observations busy;
   busy.gaps.last_skipped_write = WallMs(3000);
-  seen.merge(Observations::decode(busy.encode(kFormat), kFormat).value());
+  seen.merge(Observations::decode(busy.encode()).value());
   EXPECT_EQ(advice_for(seen, "a:").level, "");
   EXPECT_THAT(advice_for(seen, "a:").unknown, HasSubstr("only some requests"));
 }
@@ -214,16 +213,6 @@ TEST(AdvisorAdvice, ALargeSamplingErrorIsNoEvidenceOfACache) {
   EXPECT_EQ(advice_for(seen, "a:").level, "bounded:1s");
   row.stores.all = {700, 700, 0};
   EXPECT_THAT(advice_for(seen, "a:").unknown, HasSubstr("only some requests"));
-}
-
-TEST(AdvisorAdvice, CannotTellIfANodeAnswersInAnEarlierFormat) {
-  Observations old;
-  add_fresh_samples(old, "a:1");
-  Observations seen;
-  seen.merge(Observations::decode(old.encode(Observations::Format::kVersion8), kFormat).value());
-  EXPECT_EQ(advice_for(seen, "a:").counts.reads, 100U);
-  EXPECT_EQ(advice_for(seen, "a:").level, "");
-  EXPECT_THAT(advice_for(seen, "a:").unknown, HasSubstr("older release"));
 }
 
 TEST(AdvisorSummary, CoversTheFiveSuggestionsThatSaveMost) {

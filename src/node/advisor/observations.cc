@@ -60,7 +60,7 @@ std::size_t count_child_rows(const Observations::Rows& rows, ByteView prefix) {
   return count;
 }
 
-void each_count_field(auto& counts, auto& field, Observations::Format format) {
+void each_count_field(auto& counts, auto& field) {
   for (const auto member : kSummedCounts) {
     field(counts.*member);
   }
@@ -72,15 +72,11 @@ void each_count_field(auto& counts, auto& field, Observations::Format format) {
       counts.level, [](const Level& level) { return Bytes(kvorum::to_string(level)); },
       [](ByteView text) { return std::optional(parse_level(text).value_or(Level{})); });
   field(counts.is_level_local, counts.last_read, counts.is_merged);
-  if (format >= Observations::Format::kVersion8) {
-    field(counts.uses.queues, counts.unplaced_uses.queues, counts.found_reads, counts.recent_reads);
+  field(counts.uses.queues, counts.unplaced_uses.queues, counts.found_reads, counts.recent_reads);
+  for (const auto member : kFillFormatCounts) {
+    field(counts.*member);
   }
-  if (format == Observations::Format::kWithFills) {
-    for (const auto member : kFillFormatCounts) {
-      field(counts.*member);
-    }
-    field(counts.fills, counts.stores, counts.first_read, counts.loads);
-  }
+  field(counts.fills, counts.stores, counts.first_read, counts.loads);
 }
 
 }  // namespace
@@ -191,7 +187,6 @@ void Observations::merge(Observations&& other) {
   requests += other.requests;
   duration_ms = std::max(duration_ms, other.duration_ms);
   gaps.has_overflowed = gaps.has_overflowed || other.gaps.has_overflowed;
-  gaps.has_old_nodes = gaps.has_old_nodes || other.gaps.has_old_nodes;
   gaps.last_skipped_read = std::max(gaps.last_skipped_read, other.gaps.last_skipped_read);
   gaps.last_skipped_write = std::max(gaps.last_skipped_write, other.gaps.last_skipped_write);
   for (auto& [keyspace, theirs] : other.keyspaces_) {
@@ -208,25 +203,21 @@ void Observations::merge(Observations&& other) {
   }
 }
 
-Bytes Observations::encode(Format format) const {
+Bytes Observations::encode() const {
   Bytes out;
   FieldEncoder field(out);
-  const bool has_fills = format == Format::kWithFills;
-  field(requests, duration_ms,
-        (gaps.has_overflowed ? kRowsOverflowed : 0) | (has_fills ? kRowsHaveFills : 0));
-  if (has_fills) {
-    field(gaps.last_skipped_read, gaps.last_skipped_write);
-  }
+  field(requests, duration_ms, (gaps.has_overflowed ? kRowsOverflowed : 0) | kRowsHaveFills);
+  field(gaps.last_skipped_read, gaps.last_skipped_write);
   for (const auto& [keyspace, rows] : keyspaces_) {
     for (const auto& [prefix, counts] : rows) {
       field(keyspace, prefix);
-      each_count_field(counts, field, format);
+      each_count_field(counts, field);
     }
   }
   return out;
 }
 
-std::optional<Observations> Observations::decode(ByteView bytes, Format format) {
+std::optional<Observations> Observations::decode(ByteView bytes) {
   Reader reader(bytes);
   FieldDecoder field(reader);
   Observations observations;
@@ -234,18 +225,14 @@ std::optional<Observations> Observations::decode(ByteView bytes, Format format) 
   field(observations.requests, observations.duration_ms, flags);
   auto& missing = observations.gaps;
   missing.has_overflowed = (flags & kRowsOverflowed) != 0;
-  missing.has_old_nodes = (flags & kRowsHaveFills) == 0;
-  if (missing.has_old_nodes) {
-    format = std::min(format, Format::kVersion8);
-  } else {
-    field(missing.last_skipped_read, missing.last_skipped_write);
-  }
+  field.require((flags & kRowsHaveFills) != 0);
+  field(missing.last_skipped_read, missing.last_skipped_write);
   while (!reader.rest().empty()) {
     PartitionId keyspace;
     Bytes prefix;
     field(keyspace, prefix);
     field.require(prefix.size() <= KeyPrefix::kMaxBytes);
-    each_count_field(observations.keyspaces_[keyspace][prefix] = PrefixCounts(), field, format);
+    each_count_field(observations.keyspaces_[keyspace][prefix] = PrefixCounts(), field);
   }
   return reader.ok() ? std::optional(std::move(observations)) : std::nullopt;
 }

@@ -120,7 +120,6 @@ class Observations {
   // What the rows may lack.
   struct Gaps {
     bool has_overflowed = false;
-    bool has_old_nodes = false;  // which answered in an earlier format
     bool has_silent_nodes = false;
     // When a node last had too many requests to sample them all.
     WallMs last_skipped_read;
@@ -135,12 +134,8 @@ class Observations {
   void merge(Observations&& other);
 
   const ByKeyspace& keyspaces() const { return keyspaces_; }
-  // kVersion7 lacks queues, found_reads and recent_reads, and kVersion8 what write_pattern.h needs.
-  // The node that asks chooses the format. A program that does not know kWithFills answers with
-  // kVersion8, which decode() recognizes.
-  enum class Format : std::uint8_t { kVersion7, kVersion8, kWithFills };
-  Bytes encode(Format format) const;
-  static std::optional<Observations> decode(ByteView bytes, Format format);
+  Bytes encode() const;
+  static std::optional<Observations> decode(ByteView bytes);
 
   std::uint64_t requests = 0;     // all data commands, sampled or not
   std::uint64_t duration_ms = 0;  // after merge(): the longest
@@ -162,10 +157,10 @@ class Observations {
 struct ObservationsRequest {
   static constexpr PeerOp kOp = PeerOp::kObservations;
   bool resets = false;
-  Observations::Format format = Observations::Format::kVersion7;  // may be newer than this program
 
   static void each_field(auto& self, auto& field) {
-    field.command_header(self.resets, self.format);
+    std::uint8_t format = 2;  // release 0.8.0 answers in the format that it is asked for
+    field.command_header(self.resets, format);
     field.arguments();
   }
 };

@@ -160,12 +160,6 @@ Sampler::Sampler(const Deps& deps)
       keys_(deps.partitions, deps.cluster, deps.leaderless),
       followed_(keys_, observations_) {}
 
-// Nodes before cluster version 18 set the flag only while eviction is on.
-bool Sampler::is_from_no_touch_client(const Command& command) const {
-  return deps_.cluster.version.allows(kStoredDigestsSince) &&
-         !cmd::spec_of(command).has(cmd::kNoTouch);
-}
-
 void Sampler::note_uses(const Session& session, const Command& command) {
   // Without conditions, a merging keyspace serves everything alike at every level.
   const auto* keyspace = deps_.cluster.keyspaces.of(session);

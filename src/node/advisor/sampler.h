@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "model/command.h"
+#include "model/commands/table.h"
 #include "node/advisor/followed_reads.h"
 #include "node/advisor/local_keys.h"
 #include "node/advisor/observations.h"
@@ -40,7 +41,7 @@ class Sampler final : public AdmissionObserver {
   // node can compare it with a replica.
   void on_hosted_command(const Session& lane, const Command& command, Request& request,
                          bool touches) {
-    if (touches || !is_from_no_touch_client(command)) {
+    if (touches || cmd::spec_of(command).has(cmd::kNoTouch)) {
       observe(hosted_, lane, command, request);
     }
   }
@@ -52,8 +53,6 @@ class Sampler final : public AdmissionObserver {
 
  private:
   class Comparison;
-  // For a forwarded command without CallHead::kTouches.
-  bool is_from_no_touch_client(const Command& command) const;
 
   // Writes have their own rate, so that many reads do not hide a few writes.
   struct Rates {

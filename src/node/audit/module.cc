@@ -13,10 +13,9 @@ constexpr std::size_t kMaxAuditPrefixBytes = 4096;
 // An audit that was not read for so long may be replaced by any other.
 constexpr Duration kAuditAbandonedAfter = 60s;
 
-// "N", or "N,N,N" for the detailed format.
+// "N", or "N,N,N" with one number for each class.
 bool parse_sample_rates(ByteView text, AuditSample& sample) {
   const auto commas = std::ranges::count(text, ',');
-  sample.format = commas == 0 ? AuditFormat::kFirstKey : AuditFormat::kDetailed;
   for (auto& one_in : sample.one_in.values) {
     const auto comma = text.find(',');
     one_in = parse_number<std::uint64_t>(text.substr(0, comma)).value_or(0);
@@ -79,8 +78,7 @@ Result<void> AuditModule::start(const Session& session, Args args) {
                 "another audit is running on this node; wait for its end, or use CLIENT KILL ID {}",
                 auditor_->value());
   }
-  if (auditor_ == session.id && sample.is_detailed() && running->sample.is_detailed() &&
-      running->sample.seed == *seed && running->sample.prefix == prefix) {
+  if (auditor_ == session.id && running->sample.seed == *seed && running->sample.prefix == prefix) {
     running->sample.one_in = sample.one_in;
     return {};
   }

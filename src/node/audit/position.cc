@@ -9,14 +9,13 @@ namespace kvorum::node {
 namespace {
 
 std::optional<Unchecked> foresee_leaderless(const Keyspace& keyspace, const Command& command,
-                                            const Request& request, bool follows_all_keys) {
-  if (keyspace.conflict != Conflict::kLww &&
-      (keyspace.conflict != Conflict::kMerge || !follows_all_keys)) {
+                                            const Request& request) {
+  if (keyspace.conflict != Conflict::kLww && keyspace.conflict != Conflict::kMerge) {
     return Unchecked::kConflictRule;
   }
   std::size_t keys = 0;
   each_key(command, [&keys](ByteView) { ++keys; });
-  if (keys == 0 || (keys > 1 && !follows_all_keys)) {
+  if (keys == 0) {
     return Unchecked::kSeveralKeys;
   }
   return request.kind == Request::Kind::kLeaderless ? std::nullopt
@@ -78,12 +77,11 @@ bool reaches_unnamed_keys(const Command& command) {
 }
 
 std::optional<Unchecked> foresee_unchecked(const Keyspace& keyspace, const Command& command,
-                                           const Request& request, bool follows_all_keys) {
+                                           const Request& request) {
   if (keyspace.leaderless()) {
-    return foresee_leaderless(keyspace, command, request, follows_all_keys);
+    return foresee_leaderless(keyspace, command, request);
   }
-  const bool has_parts =
-      follows_all_keys && as_divided(request) != nullptr && command.op != Op::kWatch;
+  const bool has_parts = as_divided(request) != nullptr && command.op != Op::kWatch;
   if (!has_parts && spans_partitions(keyspace, command, request)) {
     return Unchecked::kSeveralPartitions;
   }
@@ -99,14 +97,6 @@ std::optional<Unchecked> fill_position(const Session& session, const Request& re
   }
   record.level = receipt.met;
   record.partition = receipt.partition;
-  if (record.is_leaderless) {
-    const auto found = request.lww_position(session);
-    record.position = found.stamp;
-    record.epoch ^= found.epoch;
-    record.quorum = found.quorum;
-    record.replicas = found.replicas;
-    return found.stamp != 0 ? std::nullopt : std::optional(why_no_stamp(receipt, record.is_write));
-  }
   if (const auto* const divided = as_divided(request)) {
     const auto* const result = divided->result_in(of_key);
     if (result == nullptr || result->path == Path::kNone) {

@@ -17,7 +17,7 @@ bool reaches_unnamed_keys(const Command& command);
 
 // Why a request that has just been routed will have no position, if that is known already.
 std::optional<Unchecked> foresee_unchecked(const Keyspace& keyspace, const Command& command,
-                                           const Request& request, bool follows_all_keys);
+                                           const Request& request);
 
 // Right after the reply of any other request: completes the record, or returns why it cannot.
 // `of_key` is the partition of the record's key.

@@ -118,7 +118,7 @@ class AuditRecorder::Probe final : public ReplyProbe {
         record_(std::move(record)),
         followed_(std::move(followed)),
         bytes_(bytes) {
-    if (request.kind == LeaderlessOperation::kKind && recorder.recording_->sample.is_detailed()) {
+    if (request.kind == LeaderlessOperation::kKind) {
       static_cast<LeaderlessOperation&>(request).follow(followed_);
     }
   }
@@ -204,8 +204,11 @@ void AuditRecorder::on_admitted(const Session& session, const Command& command, 
   bool is_covered = false;
   boost::container::small_vector<ByteView, 4> keys;
   each_key(command, [&](ByteView key) {
-    if (sample.covers(key) && (!std::exchange(is_covered, true) || sample.is_detailed()) &&
-        is_key_sampled(sample, key, which, request)) {
+    if (!sample.covers(key)) {
+      return;
+    }
+    is_covered = true;
+    if (is_key_sampled(sample, key, which, request)) {
       keys.push_back(key);
     }
   });
@@ -220,16 +223,8 @@ void AuditRecorder::on_admitted(const Session& session, const Command& command, 
 
 std::optional<Unchecked> AuditRecorder::foresee(const Keyspace& keyspace, const Command& command,
                                                 const Request& request) const {
-  const auto& version = deps_.cluster.version;
-  // Before lanes had bounds, the parts of a divided command did not keep the session's order.
-  const bool follows_all_keys = recording_->sample.is_detailed() &&
-                                (keyspace.leaderless() || version.allows(kLaneBoundsSince));
-  if (const auto reason = foresee_unchecked(keyspace, command, request, follows_all_keys)) {
+  if (const auto reason = foresee_unchecked(keyspace, command, request)) {
     return reason;
-  }
-  // An older host reports an index even if the wait was ended before it had read.
-  if (request.kind == Request::Kind::kForwardedBlocking && !version.allows(kConfirmedPopsSince)) {
-    return Unchecked::kNoPosition;
   }
   return epoch() ? std::nullopt : std::optional(Unchecked::kRecovery);
 }
@@ -245,7 +240,7 @@ std::optional<Unchecked> AuditRecorder::foresee(const Keyspace& keyspace, const 
     return;
   }
   const bool is_write = request.access == Request::Access::kWrite;
-  if (sample.is_detailed() && is_write && keyspace->conflict == Conflict::kLww &&
+  if (is_write && keyspace->conflict == Conflict::kLww &&
       request.kind == LeaderlessOperation::kKind &&
       static_cast<const LeaderlessOperation&>(request).has_context()) {
     for (const auto key : keys) {
@@ -296,7 +291,7 @@ void AuditRecorder::finish(const Session& session, const Request& request, Audit
       if (session.audit_number == 0) {
         deps_.sessions.at(session.id).audit_number = ++last_session_;
       }
-      record.client = recording_->sample.is_detailed() ? describe_audited_client(session) : "";
+      record.client = describe_audited_client(session);
       one.client = record.client;
     }
     one.ended = record.ended;
@@ -316,7 +311,7 @@ void AuditRecorder::finish(const Session& session, const Request& request, Audit
 
 std::optional<Unchecked> AuditRecorder::locate(const Session& session, const Request& request,
                                                FollowedKey& key, AuditRequest& record) const {
-  if (record.is_leaderless && recording_->sample.is_detailed()) {
+  if (record.is_leaderless) {
     return fill_version(session.receipt, key, record);
   }
   const auto watched = record.partition;
@@ -324,7 +319,7 @@ std::optional<Unchecked> AuditRecorder::locate(const Session& session, const Req
     return reason;
   }
   // A local WATCH has just read all partitions, but its receipt describes the first.
-  if (watched && !request.is_forwarded() && !record.is_leaderless) {
+  if (watched && !request.is_forwarded()) {
     record.partition = watched;
     record.position = deps_.partitions.find(watched)->machine().applied().value();
   }

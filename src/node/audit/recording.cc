@@ -52,7 +52,7 @@ void AuditRecording::end(AuditRequest& request) {
   request.ended_us = elapsed_us();
 }
 
-bool AuditRecording::add(const AuditRequest& request) { return append(request, sample.format); }
+bool AuditRecording::add(const AuditRequest& request) { return append(request); }
 
 void AuditRecording::add(const AuditContextWrite& write) {
   counts.dropped_changes += append(write) ? 0 : 1;
@@ -67,11 +67,8 @@ void AuditRecording::add(AuditChange change) {
 
 Bytes AuditRecording::take_batch() {
   polled_at_ = runtime_.now().mono;
-  auto batch = encode_audit_batch({.node = runtime_.self(),
-                                   .poll = ++polls_,
-                                   .at_us = elapsed_us(),
-                                   .counts = counts,
-                                   .format = sample.format});
+  auto batch = encode_audit_batch(
+      {.node = runtime_.self(), .poll = ++polls_, .at_us = elapsed_us(), .counts = counts});
   const auto held = chunks_.size() * kAuditChunkBytes;
   batch.reserve(batch.size() + held);
   for (const auto& chunk : chunks_) {

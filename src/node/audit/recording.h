@@ -15,9 +15,7 @@ struct AuditSample {
   std::uint64_t seed = 0;
   BySampleClass<std::uint64_t> one_in;
   Bytes prefix;
-  AuditFormat format = AuditFormat::kFirstKey;
 
-  bool is_detailed() const { return format == AuditFormat::kDetailed; }
   bool covers(ByteView key) const { return prefix.empty() || key.starts_with(prefix); }
   // 0 if the key is not sampled.
   std::uint64_t pick(ByteView key, SampleClass which) const {

@@ -90,10 +90,6 @@ Result<void> Authorizer::authorize_hosted(const Session& lane, const Parsed& par
 
 Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
                               Args args) const {
-  if (parsed.spec->group == Group::kScript && !user.may_do_all() &&
-      !deps_.version.allows(kCallersSince)) {
-    return {Denial::Reason::kCommand, parsed.spec->name};
-  }
   if (parsed.handler == Handler::kKvMembers && args.size() == 2) {
     if (const auto* const discovery = access::find_cluster_command(args)) {
       return denial_for(user, *discovery);

@@ -13,7 +13,6 @@
 #include "node/auth/user_store.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/quorum_health.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/commands/rights.h"
@@ -29,7 +28,6 @@ class Authorizer {
     Runtime& runtime;
     const Metadata& metadata;
     const QuorumHealth& health;
-    const VersionGate& version;
     UserStore& users;
     Quotas& quotas;
     DenialLog& denials;

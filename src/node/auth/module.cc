@@ -32,12 +32,11 @@ void reply_readable_keys(const Session& session, const Authorizer& authorizer, A
 }  // namespace
 
 AuthModule::AuthModule(const Deps& deps)
-    : users(deps.runtime, deps.cluster.metadata, deps.meta, deps.cluster.bootstrap,
-            deps.cluster.version),
+    : users(deps.runtime, deps.cluster.metadata, deps.meta, deps.cluster.bootstrap),
       quotas(deps.runtime, deps.sessions),
       logins({deps.runtime, deps.sessions, deps.pipeline, users, quotas, denials}),
-      authorizer({deps.runtime, deps.cluster.metadata, deps.cluster.health, deps.cluster.version,
-                  users, quotas, denials, deps.sessions}),
+      authorizer({deps.runtime, deps.cluster.metadata, deps.cluster.health, users, quotas, denials,
+                  deps.sessions}),
       acl(deps.runtime, users, denials, authorizer) {
   auto& handlers = deps.handlers;
   for (const auto handler : {Handler::kAuth, Handler::kHello}) {
@@ -48,10 +47,9 @@ AuthModule::AuthModule(const Deps& deps)
         });
   }
   handlers.on_request(Handler::kAcl,
-                      [this, &changes = deps.cluster.changes,
-                       &version = deps.cluster.version](Args args) -> RequestPtr {
+                      [this, &changes = deps.cluster.changes](Args args) -> RequestPtr {
                         return is_users_change(Handler::kAcl, args)
-                                   ? std::make_unique<UsersChange>(changes, version, users, args)
+                                   ? std::make_unique<UsersChange>(changes, users, args)
                                    : nullptr;
                       });
   handlers.on_reply(Handler::kKvReadable, [this](Session& session, Args args, ReplyWriter& reply) {

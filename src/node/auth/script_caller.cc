@@ -54,23 +54,13 @@ Bytes encode_rights(const access::User& user, const access::Database& database) 
       put_bytes(out, key.text);
     }
   }
-  return out;
-}
-
-Bytes encode_newer_rights(const access::User& user, std::uint32_t cluster_version) {
-  Bytes out;
-  if (cluster_version < kPubSubSince) {
-    return out;
-  }
   for (const auto& selector : user.selectors) {
     put_varint(out, selector.channels.size());
     for (const auto& channel : selector.channels) {
       put_bytes(out, channel);
     }
   }
-  if (cluster_version >= kCallerNamesSince) {
-    put_bytes(out, user.name);
-  }
+  put_bytes(out, user.name);
   return out;
 }
 

@@ -15,10 +15,8 @@ namespace kvorum::node {
 // nodes of several versions may apply the same entry. A script stays in one database, so
 // the entry has only the commands that the user may run in that one.
 Bytes encode_rights(const access::User& user, const access::Database& database = {});
-// What follows the above: from cluster version 6 on the channels, and from 7 on the user's name.
+// Of malformed bytes: a user who may do nothing. Old log entries lack the channels or the name.
 // Without the name, a script has KeyRules::kOldScript and the error texts of Redis 7.0.
-Bytes encode_newer_rights(const access::User& user, std::uint32_t cluster_version);
-// Of malformed bytes: a user who may do nothing.
 access::User decode_rights(ByteView bytes);
 
 // What a script's user may not do, though the script asked for it.

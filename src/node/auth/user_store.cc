@@ -48,12 +48,10 @@ std::shared_ptr<const access::Users> UserStore::refresh() {
 }
 
 bool UserStore::synchronize() {
-  if (directory_.password_update() && version_.allows(kClusterPasswordSince) &&
-      !meta_.has_proposals()) {
+  if (directory_.password_update() && metadata_.is_formed() && !meta_.has_proposals()) {
     directory_.propose_password_update(meta_.outbox());
   }
-  if (directory_.has_reset() && directory_.is_known() && version_.allows(kUsersSince) &&
-      !meta_.has_proposals()) {
+  if (directory_.has_reset() && directory_.is_known() && !meta_.has_proposals()) {
     directory_.propose_reset(meta_.outbox());
   }
   return directory_.on_checkpoint(meta_.durable_applied());

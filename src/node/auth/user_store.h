@@ -9,7 +9,6 @@
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/metadata_group.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/rights.h"
 #include "node/runtime.h"
 #include "store/store.h"
@@ -18,13 +17,8 @@ namespace kvorum::node {
 
 class UserStore {
  public:
-  UserStore(Runtime& runtime, const Metadata& metadata, MetadataGroup& meta, Bootstrap& bootstrap,
-            const VersionGate& version)
-      : runtime_(runtime),
-        metadata_(metadata),
-        meta_(meta),
-        bootstrap_(bootstrap),
-        version_(version) {}
+  UserStore(Runtime& runtime, const Metadata& metadata, MetadataGroup& meta, Bootstrap& bootstrap)
+      : runtime_(runtime), metadata_(metadata), meta_(meta), bootstrap_(bootstrap) {}
   Result<void> open(const store::Store& store);
 
   // Sessions point into this list.
@@ -51,7 +45,6 @@ class UserStore {
   const Metadata& metadata_;
   MetadataGroup& meta_;
   Bootstrap& bootstrap_;
-  const VersionGate& version_;
   UserDirectory directory_{catalog(), runtime_.self(), runtime_.options().password};
   std::shared_ptr<const access::Users> enforced_;
   bool reset_on_disk_ = false;

@@ -69,9 +69,6 @@ std::optional<Error> UsersChange::cancel(Session& session) {
 }
 
 Result<access::Users> UsersChange::next_users() {
-  if (!version_.allows(kUsersSince)) {
-    return fail(ErrorCode::kRefused, "users are not available until all nodes run this version");
-  }
   if (!deps_.metadata.is_formed()) {
     return tl::unexpected(deps_.health.not_formed());
   }
@@ -95,18 +92,6 @@ Result<access::Users> UsersChange::next_users() {
     user.name = args[0];
     if (const auto applied = access::apply(catalog(), args.subspan(1), user); !applied) {
       return tl::unexpected(applied.error());
-    }
-    if (!quota_text(user.quota).empty() && !version_.allows(kQuotasSince)) {
-      return fail(ErrorCode::kRefused,
-                  "user quotas are not available until all nodes run this version");
-    }
-    if (user.level && !version_.allows(kPoliciesSince)) {
-      return fail(ErrorCode::kRefused,
-                  "user levels are not available until all nodes run this version");
-    }
-    if (user.has_database_rules() && !version_.allows(kDatabaseRulesSince)) {
-      return fail(ErrorCode::kRefused,
-                  "permissions per database are not available until all nodes run this version");
     }
   }
   if (encode(users).size() > access::Users::kMostBytes) {

@@ -10,7 +10,6 @@
 #include "model/meta.h"
 #include "node/auth/user_store.h"
 #include "node/cluster/metadata_change.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/runtime.h"
@@ -21,11 +20,8 @@ namespace kvorum::node {
 
 class UsersChange final : public MetadataChange {
  public:
-  UsersChange(const Deps& deps, const VersionGate& version, const UserStore& users, Args args)
-      : MetadataChange(deps, kUsersRowKey, {}),
-        version_(version),
-        users_(users),
-        words_(pack(args)) {}
+  UsersChange(const Deps& deps, const UserStore& users, Args args)
+      : MetadataChange(deps, kUsersRowKey, {}), users_(users), words_(pack(args)) {}
 
   Result<void> start(Session& session, const Command&) override;
   bool ready(Session& session) override { return is_durable() && MetadataChange::ready(session); }
@@ -38,7 +34,6 @@ class UsersChange final : public MetadataChange {
   // The nodes that have not confirmed the change, as text.
   std::string unconfirmed(const Session& session);
 
-  const VersionGate& version_;
   const UserStore& users_;
   Bytes words_;  // packed
   std::int64_t deleted_ = 0;

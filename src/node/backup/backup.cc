@@ -52,9 +52,7 @@ Result<std::optional<Bytes>> Backup::make_piece() {
       return tl::unexpected(begun.error());
     }
     phase_ = Phase::kOrdered;
-    if (deps_.cluster.version.allows(kTransferWindowsSince)) {
-      open_streams();
-    }
+    open_streams();
   }
   if (!exported_) {
     return tl::unexpected(exported_.error());
@@ -186,11 +184,7 @@ void Backup::read(PartitionId id, CapturedPartition& captured) {
     reading_ = true;
     return;
   }
-  const auto stream = streams_.find(captured.source);
-  auto piece = stream != streams_.end()
-                   ? stream->second.next()
-                   : remote_.next(cut_.id(), captured.source, id,
-                                  {.max_bytes = piece_bytes(), .as_rdb = as_rdb});
+  auto piece = streams_.at(captured.source).next();
   if (!piece) {
     exported_ = tl::unexpected(piece.error());
     deps_.runtime.wake(conn_);

@@ -7,7 +7,6 @@
 #include "node/backup/format.h"
 #include "node/backup/leaderless_copy.h"
 #include "node/backup/rdb_layout.h"
-#include "node/backup/remote_reader.h"
 #include "node/backup/stream_reader.h"
 
 namespace kvorum::node {
@@ -67,7 +66,6 @@ class Backup {
   RdbLayout rdb_;  // once the cut is taken
   Phase phase_ = Phase::kCutting;
   BackupCut cut_;
-  RemoteReader remote_{deps_.runtime, deps_.cluster.queries, conn_};
   std::map<NodeId, StreamReader> streams_;  // by source
   std::optional<WallMs> time_;
   std::optional<LeaderlessCopy> leaderless_;

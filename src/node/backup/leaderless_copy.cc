@@ -117,9 +117,8 @@ bool LeaderlessCopy::ask_next() {
     window = std::max(window, windows.bytes(node));
     peers += node != deps_.runtime.self() ? 1 : 0;
   }
-  const bool has_ranges = deps_.cluster.version.allows(kTransferWindowsSince);
   const bool reads_ahead =
-      window > 0 && !plan_.front().is_large && has_ranges && !KVORUM_MUTANT(kOnePageInFlight);
+      window > 0 && !plan_.front().is_large && !KVORUM_MUTANT(kOnePageInFlight);
   const auto now = deps_.runtime.now().mono;
   if (!asked_.empty()) {
     if (!reads_ahead || asked_.size() >= kMaxAskedRanges ||
@@ -140,7 +139,7 @@ bool LeaderlessCopy::ask_next() {
                 static_cast<std::int64_t>(Pacer::kSmallChunkBytes);
   share_.set(share_.bytes() + peers * bytes);
   const auto range = plan_.take(reads_ahead);
-  const auto last_hash = window == 0 && has_ranges ? plan_.page_limit(range) : range.last_hash;
+  const auto last_hash = window == 0 ? plan_.page_limit(range) : range.last_hash;
   asked_.push_back({range, last_hash, peers * bytes});
   ask_replicas(*keyspace, asked_.back(), asked_.size() > 1);
   return true;

@@ -15,15 +15,13 @@ struct BackupMessage {
     kLogMarker,  // to the leader of an ordered partition
     kReadPage,   // to a leaderless replica; the whole message is a PageRequest (replica_pages.h)
     // For placed partitions (source.h).
-    kCapture,      // to their leader, which also logs the marker
-    kCommitted,    // from it, and then to all nodes: these partitions have committed the marker
-    kCaptured,     // from it; body = a CapturedPartition
-    kReadRecords,  // body = a RecordsRequest; answered with a RecordsPiece
-    kKeep,         // the capture is still needed
-    kRelease,      // either node has given it up
-    // From kTransferWindowsSince on, these replace kReadRecords (stream_sender.h).
-    kStream,  // body = a StreamCredit, for these partitions in this order
-    kPiece,   // from the source; body = a StreamPiece
+    kCapture,    // to their leader, which also logs the marker
+    kCommitted,  // from it, and then to all nodes: these partitions have committed the marker
+    kCaptured,   // from it; body = a CapturedPartition
+    kKeep = 6,   // the capture is still needed
+    kRelease,    // either node has given it up
+    kStream,     // body = a StreamCredit, for these partitions in this order (stream_sender.h)
+    kPiece,      // from the source; body = a StreamPiece
   };
 
   Type type = Type::kLogMarker;

@@ -123,12 +123,6 @@ Result<void> BackupModule::start(ConnId conn, Backup::Format format, DatabaseNum
   if (!deps_.cluster.metadata.is_formed()) {
     return tl::unexpected(deps_.cluster.health.not_formed());
   }
-  if (!deps_.cluster.version.allows(kBackupSince)) {
-    return fail(ErrorCode::kRefused,
-                "a backup needs cluster version {}, which begins once all nodes are up with this "
-                "release",
-                kBackupSince);
-  }
   if (backup_ != nullptr) {
     return fail(ErrorCode::kBusy, "this node is already taking a backup");
   }
@@ -170,10 +164,6 @@ Result<WallMs> BackupModule::take_downloaded(ConnId conn) {
   if (found.empty()) {
     return fail(ErrorCode::kGeneric, "this connection has not read a complete backup");
   }
-  if (!deps_.cluster.version.allows(kLastBackupSince)) {
-    return fail(ErrorCode::kRefused,
-                "the time of a backup is recorded once all nodes run this version");
-  }
   return found.mapped();
 }
 
@@ -199,10 +189,7 @@ bool BackupModule::on_query(const Query& query) {
       on_marker(*message, *marker, query.from);
     }
   } else if (const auto source = sources_.find(message->marker_id); source != sources_.end()) {
-    source->second.on_message(*message, query);
-  } else if (message->type == Type::kReadRecords) {
-    deps_.cluster.queries.reply(
-        {query.to, query.from, query.id, ErrorCode::kRefused, Bytes(BackupSource::kEndedReason)});
+    source->second.on_message(*message);
   } else if (message->type == Type::kKeep || message->type == Type::kStream) {
     deps_.cluster.queries.tell(
         BackupMessage{Type::kRelease, message->partitions, message->marker_id}.to_query(

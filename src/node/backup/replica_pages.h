@@ -30,7 +30,7 @@ struct PageRequest {
     auto type = BackupMessage::Type::kReadPage;
     field.command_header(type, self.first_hash);
     field.arguments([&] {
-      if (field.has_tail(self.last_hash != UINT64_MAX || self.is_ahead)) {  // kTransferWindowsSince
+      if (field.has_tail(self.last_hash != UINT64_MAX || self.is_ahead)) {
         field.fixed(self.last_hash);
         field(self.is_ahead);
       }

@@ -97,7 +97,7 @@ Result<void> Restorer::begin(const BackupHeader& header) {
   }
   store::Batch batch;
   batch.operations.push_back(put_restoring(true));
-  add_version_marker(header.cluster_version, batch);
+  add_version_marker(std::max(header.cluster_version, kOldestVersion), batch);
   return write(batch, members_);
 }
 
@@ -264,10 +264,8 @@ Result<void> Restorer::write_leaderless(const Keyspace& keyspace, const BackupRe
   store::Batch batch;
   batch.operations.emplace_back(
       store::ChangeRows{records.partition, keyspace.generation, std::move(changes)});
-  if (stores_digests()) {
-    digest.generation = keyspace.generation;
-    batch.operations.push_back(put_table_digest(records.partition, digest));
-  }
+  digest.generation = keyspace.generation;
+  batch.operations.push_back(put_table_digest(records.partition, digest));
   return write(batch, replicas);
 }
 
@@ -280,7 +278,7 @@ Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Mac
   }
   machine.mark_restored();
   store::Batch batch;
-  machine.take_dirty(raft::encode(configuration_of(partition.id)), batch, stores_digests());
+  machine.take_dirty(raft::encode(configuration_of(partition.id)), batch, true);
   add_empty_log(partition.id, machine.applied(), machine.applied_term(), batch);
   return write(batch, holders_of(partition.id));
 }
@@ -290,9 +288,7 @@ Result<void> Restorer::write_children(kv::Divider& divider, kv::Machine::Record 
   auto written = divider.finish(on_progress_);
   for (const auto child : divider.children()) {
     record.config = raft::encode(configuration_of(child));
-    if (stores_digests()) {
-      record.digest = divider.digest_of(child, record.log_time);
-    }
+    record.digest = divider.digest_of(child, record.log_time);
     store::Batch batch;
     batch.operations.emplace_back(store::PutPartition{child, kv::Machine::encode(record)});
     add_empty_log(child, record.applied, record.term, batch);

@@ -39,7 +39,6 @@ class Restorer {
 
  private:
   Result<void> begin(const BackupHeader& header);
-  bool stores_digests() const { return header_.cluster_version >= kStoredDigestsSince; }
   void fit_replicas(Keyspace& keyspace);
   void fit_placement(Keyspace& keyspace);
   // Of an ordered partition in the new cluster.

@@ -27,37 +27,20 @@ BackupSource::BackupSource(const Deps& deps, NodeId receiver, const BackupMarker
   }
 }
 
-void BackupSource::on_message(const BackupMessage& message, const Query& query) {
+void BackupSource::on_message(const BackupMessage& message) {
   heard_at_ = deps_.runtime.now().mono;
   has_ended_ = has_ended_ || message.type == BackupMessage::Type::kRelease;
-  if (message.type == BackupMessage::Type::kKeep && piece_ == 0 && !stream_ && capture_.is_done()) {
+  if (message.type == BackupMessage::Type::kKeep && !stream_ && capture_.is_done()) {
     for (const auto& [id, captured] : capture_.captured()) {  // the first ones may be lost
       tell({BackupMessage::Type::kCaptured, {id}, marker_.id, encode_message(captured)});
     }
   }
-  if (const auto request = decode_message<RecordsRequest>(message.body);
-      request && message.type == BackupMessage::Type::kReadRecords && !stream_) {
-    read(*request, query);
-  }
   if (const auto credit = decode_message<StreamCredit>(message.body);
-      credit && message.type == BackupMessage::Type::kStream && piece_ == 0) {
+      credit && message.type == BackupMessage::Type::kStream) {
     if (!stream_) {
       stream_.emplace(deps_.runtime, deps_.queries, receiver_, message);
     }
     stream_->on_credit(*credit);
-  }
-}
-
-void BackupSource::read(const RecordsRequest& request, const Query& query) {
-  if (request.piece == piece_) {
-    query_ = query.id;
-    return answer();
-  }
-  if (request.piece > piece_ && encoded_ &&
-      start_read(query.partitions.front(), request.max_bytes, request.as_rdb)) {
-    query_ = query.id;
-    piece_ = request.piece;
-    encoded_.reset();
   }
 }
 
@@ -92,18 +75,16 @@ void BackupSource::on_cursor(CursorDone done) {
     }
     return;
   }
+  if (!stream_) {
+    return;  // of an earlier capture
+  }
   const RecordsPiece piece{done.job.cursor == nullptr, done.keys, std::move(done.records)};
   captured->second.cursor = std::move(done.job.cursor);
   if (piece.records.size() >= Answer::kMaxRecordBytes) {
     done.exported =
         fail(ErrorCode::kTooLong, "a key is larger than {} bytes", Answer::kMaxRecordBytes);
   }
-  auto result = done.exported.map([&piece] { return encode_message(piece); });
-  if (stream_) {
-    return stream_->on_read(std::move(result), piece.is_last);
-  }
-  encoded_ = std::move(result);
-  answer();
+  stream_->on_read(done.exported.map([&piece] { return encode_message(piece); }), piece.is_last);
 }
 
 bool BackupSource::drain(Output& out) {
@@ -133,15 +114,6 @@ bool BackupSource::drain(Output& out) {
 
 void BackupSource::tell(const BackupMessage& message) const {
   deps_.queries.tell(message.to_query(deps_.runtime.self(), receiver_));
-}
-
-void BackupSource::answer() const {
-  if (encoded_) {
-    const auto& piece = *encoded_;
-    deps_.queries.reply({deps_.runtime.self(), receiver_, query_,
-                         piece ? std::nullopt : std::optional(piece.error().code),
-                         piece ? *piece : piece.error().detail});
-  }
 }
 
 }  // namespace kvorum::node

@@ -11,18 +11,6 @@
 
 namespace kvorum::node {
 
-// Pieces are numbered, so that a request can be repeated if its answer is lost.
-struct RecordsRequest {
-  std::uint64_t piece = 0;
-  std::size_t max_bytes = 0;
-  bool as_rdb = false;
-
-  static void each_field(auto& self, auto& field) {
-    field(self.piece, self.max_bytes, self.as_rdb);
-    field.require(self.max_bytes <= kTransferChunkBytes);
-  }
-};
-
 struct RecordsPiece {
   bool is_last = false;  // of its partition
   std::uint64_t keys = 0;
@@ -52,17 +40,15 @@ class BackupSource {
   BackupSource(const Deps& deps, NodeId receiver, const BackupMarker& marker,
                std::vector<PartitionId> ids);
 
-  void on_message(const BackupMessage& message, const Query& query);
+  void on_message(const BackupMessage& message);
   void on_cursor(CursorDone done);
   // Returns false once it has ended.
   bool drain(Output& out);
 
  private:
   void tell(const BackupMessage& message) const;
-  void read(const RecordsRequest& request, const Query& query);
   // Returns false if the partition has no open cursor.
   bool start_read(PartitionId id, std::size_t max_bytes, bool as_rdb);
-  void answer() const;
 
   Deps deps_;
   NodeId receiver_;
@@ -75,11 +61,6 @@ class BackupSource {
   bool has_told_commit_ = false;
   std::optional<CursorJob> read_;  // to be sent to the disk
   std::optional<StreamSender> stream_;
-
-  // For kReadRecords.
-  std::uint64_t query_ = 0;
-  std::uint64_t piece_ = 0;                         // the last one that was requested
-  std::optional<Result<Bytes>> encoded_ = Bytes();  // that piece, once it is read
 };
 
 }  // namespace kvorum::node

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "kv/commands/stream_wait.h"
-#include "kv/legacy/rules.h"
 #include "model/calls.h"
 
 namespace kvorum::node {
@@ -40,8 +39,7 @@ class StreamReadCommand final : public BlockingCommand {
       const auto key = resolved.args[at];
       auto& text = resolved.args[at + streams_];
       const auto stream = kv::stream_at(machine.table(), key);
-      const bool awaits_first = text == "+" && !kv::legacy::lacks_redis8_options(resolved) &&
-                                (!stream || stream->size() == 0);
+      const bool awaits_first = text == "+" && (!stream || stream->size() == 0);
       const auto id = text == "$" || awaits_first ? kv::last_stream_id(machine.table(), key)
                                                   : kv::parse_stream_id(text);
       if (!id || (!stream && machine.version_of(key) != Version())) {

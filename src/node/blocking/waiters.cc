@@ -105,7 +105,7 @@ bool Waiters::may_extend(const Waiter& waiter) const {
   return waiter.phase == Waiter::Phase::kPopping && waiter.barrier == 0 && !waiter.missed_at &&
          !waiter.source && !waiter.error && !stopping_ && waiter.deferred_bytes == 0 &&
          waiter.seals == outbox.seals() && waiter.open_commands == outbox.open_commands() &&
-         waiter.command->pop_form() && deps_.version.allows(kPopChainsSince);
+         waiter.command->pop_form();
 }
 
 std::size_t Waiters::count_pops(Partition& replica, const Demand& demand,

@@ -16,7 +16,6 @@
 #include "node/blocking/commands.h"
 #include "node/blocking/scheduler.h"
 #include "node/blocking/stream_readers.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
@@ -93,7 +92,6 @@ class Waiters final : public WriteListener {
     Authorizer& authorizer;
     Partitions& partitions;
     const Quarantine& quarantine;
-    const VersionGate& version;
     WaitScheduler& scheduler;
     StreamReaders& readers;
   };

@@ -35,11 +35,6 @@ Result<void> Bootstrap::open(const store::Store& store) {
     return tl::unexpected(formation.error());
   }
   formation_ = *formation;
-  const auto version = read_founders_version(store);
-  if (!version) {
-    return tl::unexpected(version.error());
-  }
-  founders_version_ = *version;
   // Once a list is stored, the file provides only addresses.
   return membership_.list().version == 0 ? check_members(store, runtime_.options().members)
                                          : Result<void>();
@@ -83,38 +78,22 @@ Bytes Bootstrap::new_formation_id() { return fmt::format("{:016x}", runtime_.ran
 
 std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
   std::vector<Bytes> rows;
-  bool all = true;  // whether every founder's program is known
-  auto oldest = runtime_.options().newest_version();
   for (const auto node : membership_.nodes()) {
     const auto peer = membership_.peers().find(node);
     if (node != runtime_.self() && peer == membership_.peers().end()) {
-      all = founders_version_ != 0;
-      oldest = all ? std::min(oldest, founders_version_) : oldest;
       continue;
     }
     const auto incarnation =
         node == runtime_.self() ? runtime_.options().incarnation : peer->second.hello.incarnation;
-    oldest = node == runtime_.self() ? oldest : std::min(oldest, peer->second.hello.program);
     if (!metadata_.registered().contains(node)) {
       rows.insert(rows.end(), {member_row_key(node), encode(incarnation)});
     }
   }
-  // Older programs cannot read such a keyspace, so the version keeps them out from the start.
-  if (runtime_.options().main.conflict == Conflict::kMerge && !is_restored()) {
-    oldest = std::max(
-        oldest, runtime_.options().main.local_conditions ? kLocalConditionsSince : kMergeSince);
-    all = true;
-  }
-  const bool tellers = oldest > kFirstVersion;  // know of formations
-  if (tellers) {
-    rows.insert(rows.end(), {Bytes(kFormationRowKey), new_formation_id()});
-  }
-  if (oldest >= kHealingSince && !is_restored()) {
-    rows.insert(rows.end(), {Bytes(kSettingsRowKey), settings_of_new_cluster()});
-  }
-  if (tellers && all && !is_restored()) {
-    rows.insert(rows.end(), {Bytes(kVersionRowKey), std::to_string(oldest)});
-    if (password && oldest >= kClusterPasswordSince) {
+  rows.insert(rows.end(), {Bytes(kFormationRowKey), new_formation_id()});
+  if (!is_restored()) {
+    rows.insert(rows.end(), {Bytes(kSettingsRowKey), settings_of_new_cluster(),
+                             Bytes(kVersionRowKey), std::to_string(kOldestVersion)});
+    if (password) {
       rows.insert(rows.end(), {Bytes(kPasswordKey), *password});
     }
   }
@@ -233,7 +212,6 @@ void Bootstrap::tick() {
     if (newest) {
       meta_.mutable_raft().skip(newest, runtime_.now());
     }
-    remember_founders_version();
     set_vote(true);
     // The first one does not wait for its time-out: there is no leader whom it could disturb.
     const bool first =
@@ -246,18 +224,6 @@ void Bootstrap::tick() {
     // The others may not have met all nodes yet.
     forming_.set(runtime_.now().mono + runtime_.options().heartbeat);
   }
-}
-
-void Bootstrap::remember_founders_version() {
-  auto oldest = runtime_.options().newest_version();
-  for (const auto node : membership_.nodes()) {
-    if (const auto peer = membership_.peers().find(node); peer != membership_.peers().end()) {
-      oldest = std::min(oldest, peer->second.hello.program);
-    } else if (node != runtime_.self()) {
-      return;  // it was left out
-    }
-  }
-  founders_version_ = oldest;
 }
 
 void Bootstrap::refresh() {
@@ -299,9 +265,6 @@ void Bootstrap::persist(store::Batch& batch) {
     batch.operations.push_back(
         put_identity({runtime_.options().cluster, runtime_.self(), runtime_.options().incarnation,
                       may_vote(), runtime_.options().boot}));
-    if (founders_version_ != 0) {
-      batch.operations.push_back(put_founders_version(founders_version_));
-    }
   }
   if (std::exchange(formation_due_, false)) {
     batch.operations.push_back(put_formation(formation_));

@@ -67,7 +67,6 @@ class Bootstrap {
   Origin origin() const;
   bool has_other_origin(const PeerHello& peer) const;
   bool is_left_out(NodeId node) const;
-  void remember_founders_version();
   void set_vote(bool may_vote);
 
   Runtime& runtime_;
@@ -75,9 +74,6 @@ class Bootstrap {
   const Metadata& metadata_;
   MetadataGroup& meta_;
   Formation formation_;
-  // The newest cluster version that all founders supported when this node met them; 0: unknown. It
-  // is stored with the right to vote, because a restart forgets the handshakes.
-  std::uint32_t founders_version_ = 0;
   bool may_vote_ = runtime_.options().may_vote;
   Timer forming_{runtime_.timers()};  // when the first node stands for election again
   bool identity_due_ = false;         // not on disk yet

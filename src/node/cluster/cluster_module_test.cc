@@ -64,26 +64,52 @@ TEST_F(BootstrapTest, DistrustsNodeThatLostItsDisk) {
 }
 
 TEST_F(VersionGateTest, RisesToOldestProgramOnceAllNodesAreUp) {
-  form(3);
+  constexpr FeatureVersion kNext(kOldestVersion + 1);
+  options.preview = true;
+  form(kOldestVersion);
   meta.become_leader();
-  peer_up(hello(2));
+  peer_up(hello(2, kPreviewVersion));
   cluster.version.raise();
   EXPECT_FALSE(meta.has_proposals());
-  peer_up(hello(3, 5));
+  peer_up(hello(3, kNext.number()));
   cluster.version.raise();
-  EXPECT_FALSE(cluster.version.allows(5));
+  EXPECT_FALSE(cluster.version.allows(kNext));
   commit();
-  EXPECT_EQ(cluster.version.current(), 5U);
+  EXPECT_TRUE(cluster.version.allows(kNext));
+  EXPECT_EQ(cluster.version.current(), kNext.number());
+}
+
+TEST_F(VersionGateTest, OlderDataRisesToTheOldestVersionWhileANodeIsDown) {
+  form(3);
+  EXPECT_EQ(cluster.version.current(), kOldestVersion);
+  meta.become_leader();
+  cluster.version.raise();
+  commit();
+  EXPECT_EQ(meta.machine().get(kVersionRowKey), std::to_string(kOldestVersion));
+}
+
+TEST_F(VersionGateTest, MarksOnlyADirectoryBelowTheOldestVersion) {
+  for (const bool is_marked : {false, true}) {
+    ASSERT_TRUE(cluster.version.open(*storage));
+    store::Batch batch;
+    cluster.version.persist(batch);
+    EXPECT_EQ(batch.operations.empty(), is_marked);
+    ASSERT_TRUE(storage->write({&batch}));
+    EXPECT_EQ(read_version(*storage), kOldestVersion);
+  }
 }
 
 TEST_F(VersionGateTest, DisconnectsAndRejectsOlderPrograms) {
-  peer_up(hello(2, 5));
-  peer_up(hello(3, 4));
-  form(5);
+  constexpr auto kNext = kOldestVersion + 1;
+  options.preview = true;
+  EXPECT_NE(cluster.version.objection(hello(3, kOldestVersion - 1)), "");
+  peer_up(hello(2, kNext));
+  peer_up(hello(3, kOldestVersion));
+  form(kNext);
   cluster.membership.drain(out);
   EXPECT_THAT(out.parted, ElementsAre(NodeId(3)));
-  EXPECT_EQ(cluster.version.objection(hello(2, 5)), "");
-  EXPECT_NE(cluster.version.objection(hello(3, 4)), "");
+  EXPECT_EQ(cluster.version.objection(hello(2, kNext)), "");
+  EXPECT_NE(cluster.version.objection(hello(3, kOldestVersion)), "");
 }
 
 TEST_F(VersionGateTest, StopsNodeAtUnknownVersion) {

@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "base/codec.h"
-#include "base/parse.h"
 #include "kv/machine.h"
 #include "model/meta.h"
 #include "raft/raft.h"
@@ -14,7 +13,6 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kFormationRecord = "formation";
-constexpr ByteView kFoundersVersionRecord = "founders-version";
 constexpr ByteView kRestoringRecord = "restoring";
 
 }  // namespace
@@ -39,16 +37,6 @@ store::Operation put_formation(Formation formation) {
   Bytes record;
   put_fixed(record, formation.value());
   return store::PutRecord{Bytes(kFormationRecord), std::move(record)};
-}
-
-Result<std::uint32_t> read_founders_version(const store::Store& store) {
-  return store.record(kFoundersVersionRecord).map([](const std::optional<Bytes>& record) {
-    return parse_number<std::uint32_t>(record.value_or(Bytes())).value_or(0);
-  });
-}
-
-store::Operation put_founders_version(std::uint32_t version) {
-  return store::PutRecord{Bytes(kFoundersVersionRecord), std::to_string(version)};
 }
 
 store::Operation put_restoring(bool restoring) {

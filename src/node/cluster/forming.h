@@ -17,10 +17,6 @@ namespace kvorum::node {
 Result<Formation> read_formation(const store::Store& store);
 store::Operation put_formation(Formation formation);
 
-// The newest cluster version that all founders supported; 0: unknown.
-Result<std::uint32_t> read_founders_version(const store::Store& store);
-store::Operation put_founders_version(std::uint32_t version);
-
 // Set while a backup is being restored into the store.
 store::Operation put_restoring(bool restoring);
 // kConfig: that did not finish.

@@ -32,14 +32,9 @@ std::string format_healing_limit(Duration limit) {
   return limit % 60s == Duration() ? std::to_string(limit / 60s) + "m" : format_duration(limit);
 }
 
-Settings::Definition healing_setting(const VersionGate& version,
-                                     std::function<void(Duration)> apply) {
-  const auto normalize = [&version](ByteView text) -> Result<Bytes> {
-    const auto limit = parse_healing_limit(text);
-    if (limit && *limit != Duration() && !version.allows(kHealingSince)) {
-      return fail(ErrorCode::kRefused, "this setting is available once all nodes run this version");
-    }
-    return limit.map(format_healing_limit);
+Settings::Definition healing_setting(std::function<void(Duration)> apply) {
+  const auto normalize = [](ByteView text) -> Result<Bytes> {
+    return parse_healing_limit(text).map(format_healing_limit);
   };
   return {kHealingSettingName, Settings::Scope::kCluster, "0", normalize,
           [apply = std::move(apply)](ByteView text) {

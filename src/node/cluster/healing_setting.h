@@ -9,8 +9,7 @@
 
 namespace kvorum::node {
 
-Settings::Definition healing_setting(const VersionGate& version,
-                                     std::function<void(Duration)> apply);
+Settings::Definition healing_setting(std::function<void(Duration)> apply);
 // As CONFIG GET reports it: "0", "90s" or "10m".
 std::string format_healing_limit(Duration limit);
 // The settings that a new cluster stores at bootstrap. They turn healing on, whereas an upgraded

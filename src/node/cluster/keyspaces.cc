@@ -137,42 +137,13 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
     if (keyspace->leaderless() && std::none_of(args.begin() + 3, args.end(), names_count)) {
       keyspace->placement.wanted_n = Keyspace().n;  // a small cluster may grow
     }
-    if (keyspace->causal && !version_.allows(kCausalSince)) {
-      return fail(ErrorCode::kRefused,
-                  "'causal' is not available until all nodes run this version");
-    }
-    if (keyspace->conflict == Conflict::kMerge && !version_.allows(kMergeSince)) {
-      return fail(ErrorCode::kRefused,
-                  "conflict=merge is not available until all nodes run this version");
-    }
-    if (keyspace->partition_scope && !version_.allows(kForwardingSince)) {
-      return fail(ErrorCode::kRefused,
-                  "scope=partition is not available until all nodes run this version");
-    }
-    if (keyspace->local_conditions && !version_.allows(kLocalConditionsSince)) {
-      return fail(ErrorCode::kRefused,
-                  "conditions=local is not available until all nodes run this version");
-    }
-    if (keyspace->maxmemory && !version_.allows(kKeyspaceLimitsSince)) {
-      return fail(ErrorCode::kRefused,
-                  "maxmemory= is not available until all nodes run this version");
-    }
-    if (keyspace->follower_leases && !version_.allows(kFollowerLeasesSince)) {
-      return fail(ErrorCode::kRefused,
-                  "leaseholders=all is not available until all nodes run this version");
-    }
     if (keyspace->level) {
-      if (!version_.allows(kPoliciesSince)) {
-        return fail(ErrorCode::kRefused,
-                    "policies are not available until all nodes run this version");
-      }
       if (auto met = provided_level(*keyspace, *keyspace->level, metadata_.voters().size()); !met) {
         return tl::unexpected(std::move(met.error()));
       }
     }
-    if (auto fits = check_leader_zones(*keyspace, list, version_).and_then([&] {
-          return check_create_(*keyspace);
-        });
+    if (auto fits =
+            check_leader_zones(*keyspace, list).and_then([&] { return check_create_(*keyspace); });
         !fits) {
       return tl::unexpected(std::move(fits.error()));
     }

@@ -10,7 +10,6 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/metadata_change.h"
 #include "node/cluster/quorum_health.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/session/handlers.h"
 #include "node/session/request.h"
@@ -21,12 +20,8 @@ namespace kvorum::node {
 class Keyspaces {
  public:
   Keyspaces(Membership& membership, const Metadata& metadata, const QuorumHealth& health,
-            const VersionGate& version, const MetadataChange::Deps& changes)
-      : membership_(membership),
-        metadata_(metadata),
-        health_(health),
-        version_(version),
-        changes_(changes) {}
+            const MetadataChange::Deps& changes)
+      : membership_(membership), metadata_(metadata), health_(health), changes_(changes) {}
   void bind(Handlers& handlers);
   // The check may refuse a new keyspace.
   using CreateCheck = std::function<Result<void>(const Keyspace&)>;
@@ -65,7 +60,6 @@ class Keyspaces {
   Membership& membership_;
   const Metadata& metadata_;
   const QuorumHealth& health_;
-  const VersionGate& version_;
   const MetadataChange::Deps& changes_;
   Handlers::Factory alter_;
   Handlers::Factory place_;

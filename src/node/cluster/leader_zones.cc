@@ -32,11 +32,7 @@ const char* why_leaders_are_away(const Membership& membership, const std::string
 
 }  // namespace
 
-Result<void> check_leader_zones(const Keyspace& keyspace, const MemberList& list,
-                                const VersionGate& version) {
-  if (!keyspace.leader_zones.empty() && !version.allows(kLeaderZonesSince)) {
-    return fail(ErrorCode::kRefused, "leaders= is not available until all nodes run this version");
-  }
+Result<void> check_leader_zones(const Keyspace& keyspace, const MemberList& list) {
   std::set<std::string> known;
   for (const auto& member : list.members) {
     if (!member.zone.empty() && member.state <= MemberState::kActive) {

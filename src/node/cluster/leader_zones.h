@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "model/keyspace.h"
-#include "node/cluster/version_gate.h"
+#include "node/cluster/membership.h"
 
 namespace kvorum::node {
 
@@ -15,8 +15,7 @@ namespace kvorum::node {
 using LeaderLookup = std::function<NodeId(PartitionId)>;
 
 // Whether CREATE or ALTER may store the keyspace's preference.
-Result<void> check_leader_zones(const Keyspace& keyspace, const MemberList& list,
-                                const VersionGate& version);
+Result<void> check_leader_zones(const Keyspace& keyspace, const MemberList& list);
 
 // The active members of the first preferred zone that has any.
 std::vector<NodeId> home_nodes(const Keyspace& keyspace, const MemberList& list);

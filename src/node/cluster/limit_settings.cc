@@ -63,12 +63,8 @@ Result<Bytes> normalize_client_limit(ByteView text) {
 
 // A number of milliseconds, bytes or entries. `set` gets nothing for `default`.
 template <class Parse, class Set, class Get>
-Settings::Definition numeric_limit(ByteView name, const VersionGate& version, Parse parse, Set set,
-                                   Get get) {
-  const auto normalize = [&version, parse](ByteView text) -> Result<Bytes> {
-    if (!version.allows(kProgressSince)) {  // an older leader would ignore it
-      return fail(ErrorCode::kRefused, "this setting is available once all nodes run this version");
-    }
+Settings::Definition numeric_limit(ByteView name, Parse parse, Set set, Get get) {
+  const auto normalize = [parse](ByteView text) -> Result<Bytes> {
     if (same_word(text, "DEFAULT")) {
       return Bytes(kStartupLimit);
     }
@@ -84,10 +80,10 @@ Settings::Definition numeric_limit(ByteView name, const VersionGate& version, Pa
 
 }  // namespace
 
-void define_command_limits(Settings& settings, Options& options, const VersionGate& version) {
+void define_command_limits(Settings& settings, Options& options) {
   using Number = std::optional<std::uint64_t>;
   settings.define(numeric_limit(
-      "script_timeout_ms", version, parse_time_limit,
+      "script_timeout_ms", parse_time_limit,
       [&options, startup = options.script_timeout](Number ms) {
         options.script_timeout = ms ? time_limit_of(*ms) : startup;
       },
@@ -95,20 +91,20 @@ void define_command_limits(Settings& settings, Options& options, const VersionGa
         return options.script_timeout.value_or(options.default_script_timeout()) / 1ms;
       }));
   settings.define(numeric_limit(
-      "script_total_timeout_ms", version, parse_time_limit,
+      "script_total_timeout_ms", parse_time_limit,
       [&options, startup = options.script_total_timeout](Number ms) {
         options.script_total_timeout = ms ? time_limit_of(*ms) : startup;
       },
       [&options] { return options.script_total_timeout / 1ms; }));
   auto& limits = options.kv;
   settings.define(numeric_limit(
-      "script_memory_bytes", version, std::bind_front(parse_memory_limit, kMinScriptMemoryBytes),
+      "script_memory_bytes", std::bind_front(parse_memory_limit, kMinScriptMemoryBytes),
       [&limits, startup = limits.script_memory_bytes](Number bytes) {
         limits.script_memory_bytes = bytes ? bytes : startup;
       },
       [&limits] { return kv::script_memory_limit(limits); }));
   settings.define(numeric_limit(
-      "command_memory_bytes", version,
+      "command_memory_bytes",
       std::bind_front(parse_memory_limit, kv::kMinCommandValues * limits.max_value_bytes),
       [&options, startup = limits.command_memory_bytes](Number bytes) {
         options.kv.command_memory_bytes = bytes.value_or(startup);
@@ -118,7 +114,7 @@ void define_command_limits(Settings& settings, Options& options, const VersionGa
       },
       [&limits] { return limits.command_memory_bytes; }));
   settings.define(numeric_limit(
-      "stream-node-max-entries", version, parse_trim_batch,
+      "stream-node-max-entries", parse_trim_batch,
       [&limits](Number entries) {
         limits.trim_batch_entries = static_cast<std::int64_t>(entries.value_or(0));
       },

@@ -6,13 +6,12 @@
 
 #include "node/client_memory.h"
 #include "node/cluster/settings.h"
-#include "node/cluster/version_gate.h"
 #include "node/options.h"
 
 namespace kvorum::node {
 
 // Those of scripts, commands and stream trimming. They change `options`.
-void define_command_limits(Settings& settings, Options& options, const VersionGate& version);
+void define_command_limits(Settings& settings, Options& options);
 // maxmemory-clients. A percentage refers to `memory_budget`; if that is 0, it means `default`.
 void define_client_limit(Settings& settings, ClientMemory& memory, std::size_t memory_budget);
 

@@ -22,9 +22,9 @@ ClusterModule::ClusterModule(const Deps& deps)
       queries(deps.runtime.random().next()),
       faults(deps.runtime, membership),
       changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},
-      settings(changes, version),
+      settings(changes),
       value_limit(deps.runtime.options(), settings),
-      keyspaces(membership, metadata, health, version, changes) {
+      keyspaces(membership, metadata, health, changes) {
   define_client_limit(settings, deps.sessions.memory(), deps.runtime.options().memory_budget);
   auto& handlers = deps.handlers;
   keyspaces.bind(handlers);

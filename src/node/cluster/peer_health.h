@@ -22,7 +22,7 @@
 
 namespace kvorum::node {
 
-// What a node reports about its links and replicas, from kPeerHealthSince on.
+// What a node reports about its links and replicas.
 struct HealthReport {
   struct Link {
     NodeId peer;
@@ -37,7 +37,7 @@ struct HealthReport {
 
   std::vector<Link> links;           // to the peers that answer
   std::vector<PartitionId> unready;  // ascending; replicas that would delay or refuse a request
-  bool has_stalled_disk = false;     // from kHealingSince on
+  bool has_stalled_disk = false;
 
   static void each_field(auto& self, auto& field) {
     field(self.links);
@@ -76,7 +76,7 @@ class PeerHealth {
   // For how long answers() has been false.
   Duration silent_for(NodeId node) const;
   // Whether two members answer each other. For two peers, at least one must have reported recently,
-  // and no recent report may deny it. Reports before kPeerHealthSince deny nothing.
+  // and no recent report may deny it.
   bool are_linked(NodeId a, NodeId b) const;
   // The shortest of the last two seconds, so that load does not count as distance. Empty unless
   // the two are linked and have measured it.

@@ -37,6 +37,9 @@ class SettingsChange final : public MetadataChange {
         on_stored_(std::move(on_stored)) {}
 
   Result<void> start(Session& session, const Command&) override {
+    if (!deps_.metadata.is_formed()) {
+      return tl::unexpected(deps_.health.not_formed());
+    }
     StoredSettings stored(deps_.meta.machine());
     auto merged = values_;
     merged.merge(stored.values);
@@ -112,9 +115,6 @@ std::uint64_t Settings::version_in(const kv::Machine& group0) {
 }
 
 Result<RequestPtr> Settings::make_change(Values values, std::function<void()> on_stored) const {
-  if (!can_change()) {
-    return fail(ErrorCode::kRefused, "this setting is available once all nodes run this version");
-  }
   return std::make_unique<SettingsChange>(changes_, std::move(values), std::move(on_stored));
 }
 

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "node/cluster/metadata_change.h"
-#include "node/cluster/version_gate.h"
 
 namespace kvorum::node {
 
@@ -35,8 +34,7 @@ class Settings {
   };
   using Values = std::map<Bytes, Bytes, std::less<>>;
 
-  Settings(const MetadataChange::Deps& changes, const VersionGate& gate)
-      : changes_(changes), gate_(gate) {}
+  Settings(const MetadataChange::Deps& changes) : changes_(changes) {}
 
   void define(Definition definition) { definitions_.push_back(std::move(definition)); }
   const std::vector<Definition>& definitions() const { return definitions_; }
@@ -45,7 +43,6 @@ class Settings {
   ByteView stored_value(const Definition& definition) const;
   Bytes current_value(const Definition& definition) const;
 
-  bool can_change() const { return gate_.allows(kSettingsSince); }
   // Adopts what group 0 has applied. Returns whether that differs.
   bool refresh();
   // The value of their key in group 0.
@@ -58,7 +55,6 @@ class Settings {
 
  private:
   const MetadataChange::Deps& changes_;
-  const VersionGate& gate_;
   std::vector<Definition> definitions_;
   std::uint64_t version_ = 0;
   Values values_;

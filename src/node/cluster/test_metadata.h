@@ -22,7 +22,7 @@ class FakeMetadataGroup final : public MetadataGroup {
     log_.apply(kv::Spec{Op::kSet, {Bytes(key), std::move(value)}});
   }
   void commit_proposals() {
-    outbox_.seal(kFirstVersion);
+    outbox_.seal(kOldestVersion);
     std::vector<ConnId> missed;
     while (!outbox_.empty()) {
       log_.apply(*outbox_.runs().front().bytes);

@@ -16,7 +16,8 @@ namespace kvorum::node {
 
 Result<void> VersionGate::open(const store::Store& store) {
   return read_version(store).and_then([this](std::uint32_t version) -> Result<void> {
-    current_ = version;
+    current_ = std::max(version, kOldestVersion);
+    dirty_ = version < current_;
     if (version > runtime_.options().newest_version()) {
       return fail(ErrorCode::kFormat, "the cluster version is {}, which needs --preview", version);
     }
@@ -54,18 +55,15 @@ std::string VersionGate::objection(const PeerHello& peer) const {
 void VersionGate::raise() {
   if (stored_ < runtime_.options().newest_version() && meta_.raft().role() == raft::Role::kLeader &&
       metadata_.is_formed() && !meta_.has_proposals()) {
-    if (const auto version = possible_without({}); version > stored_) {
-      propose(version, ConnId());
+    if (const auto version = newest_possible(); version > stored_) {
+      propose(version);
     }
   }
 }
 
-std::uint32_t VersionGate::possible_without(const std::vector<NodeId>& nodes) const {
+std::uint32_t VersionGate::newest_possible() const {
   auto oldest = runtime_.options().newest_version();
   for (const auto node : membership_.nodes()) {
-    if (has_node(nodes, node)) {
-      continue;
-    }
     const bool is_self = node == runtime_.self();
     if (!metadata_.registered().contains(node) || (!is_self && !membership_.is_up(node))) {
       return current_;
@@ -75,13 +73,13 @@ std::uint32_t VersionGate::possible_without(const std::vector<NodeId>& nodes) co
   return oldest;
 }
 
-void VersionGate::propose(std::uint32_t version, ConnId owner) {
+void VersionGate::propose(std::uint32_t version) {
   CHECK_GT(version, stored_);
   const auto before = std::to_string(stored_);
   const auto after = std::to_string(version);
   const auto formation = bootstrap_.new_formation_id();
   Command command;
-  if (stored_ > kFirstVersion) {
+  if (stored_ != 0) {
     command.op = Op::kCas;
     command.args = {kVersionRowKey, before, after};
   } else if (bootstrap_.formation()) {
@@ -91,13 +89,13 @@ void VersionGate::propose(std::uint32_t version, ConnId owner) {
     command.op = Op::kMSetNx;
     command.args = {kVersionRowKey, after, kFormationRowKey, formation};
   }
-  meta_.propose(command, owner);
+  meta_.propose(command, ConnId());
 }
 
 void VersionGate::refresh() {
   const auto row = meta_.machine().get(kVersionRowKey);
   const auto version = row ? parse_number<std::uint32_t>(*row) : std::nullopt;
-  stored_ = version.value_or(kFirstVersion);
+  stored_ = version.value_or(0);
   adopt(stored_);
 }
 

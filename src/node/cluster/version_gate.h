@@ -1,4 +1,4 @@
-// The cluster version: the newest format that all nodes can read (cluster/version.h).
+// The cluster version: the newest format that all nodes can read (node/version.h).
 #pragma once
 
 #include <cstdint>
@@ -24,11 +24,12 @@ class VersionGate {
         metadata_(metadata),
         meta_(meta),
         bootstrap_(bootstrap) {}
+  // A directory below kOldestVersion is raised to it with the first write.
   Result<void> open(const store::Store& store);
 
   std::uint32_t current() const { return current_; }
-  // Whether this node may log, send or store what that version introduced.
-  bool allows(std::uint32_t version) const { return version <= current_; }
+  // Whether this node may log, send or store what the feature needs.
+  bool allows(FeatureVersion feature) const { return feature.number() <= current_; }
   // Whether the cluster could have a newer version that this node has not learned yet.
   bool may_be_outdated() const;
   // Why the peer's version rules out a link; empty if it does not.
@@ -36,16 +37,15 @@ class VersionGate {
 
   // The leader of group 0 proposes a newer version once all nodes are up and can read it.
   void raise();
-  // The newest version that the cluster could have now if these nodes were removed.
-  std::uint32_t possible_without(const std::vector<NodeId>& nodes) const;
-  // `owner` is the connection that waits for the result, or none.
-  void propose(std::uint32_t version, ConnId owner);
   // Adopts the version that group 0 has applied.
   void refresh();
   // Adds the version marker to the first batch that needs it.
   void persist(store::Batch& batch);
 
  private:
+  // The newest version that the cluster could have now.
+  std::uint32_t newest_possible() const;
+  void propose(std::uint32_t version);
   // Group 0 has committed this version, though this node may not have applied that entry yet.
   void adopt(std::uint32_t version);
 
@@ -54,9 +54,10 @@ class VersionGate {
   const Metadata& metadata_;
   MetadataGroup& meta_;
   Bootstrap& bootstrap_;
-  std::uint32_t current_ = kFirstVersion;
-  // In group 0. It stays below current_ if a recovery lost the entry that raised it.
-  std::uint32_t stored_ = kFirstVersion;
+  std::uint32_t current_ = kOldestVersion;
+  // In group 0; 0: none. It is below current_ in the data of an older release, and if a recovery
+  // lost the entry that raised it.
+  std::uint32_t stored_ = 0;
   bool dirty_ = false;
 };
 

@@ -6,7 +6,6 @@
 #include "kv/machine.h"
 #include "kv/opcodes.h"
 #include "node/version.h"
-#include "raft/message.h"
 
 namespace kvorum::node {
 namespace {
@@ -14,24 +13,11 @@ namespace {
 std::uint32_t version_of_runs(ByteView runs) {
   std::uint32_t version = 0;
   Reader reader(runs);
-  Command command;
   while (const auto head = decode_run_head(reader)) {
-    Reader body(reader.take(head->bytes));
+    reader.take(head->bytes);
     version = std::max(version, head->version);
-    while (version == 0 && !body.rest().empty() && decode(body, command)) {
-      version = kv::version_needed(command);
-    }
   }
   return version;
-}
-
-std::uint32_t version_of_config(ByteView encoded) {
-  raft::Config config;
-  if (!raft::decode(encoded, config)) {
-    return 0;
-  }
-  return std::max(config.placement != 0 ? kPlacementSince : 0,
-                  config.follower_leases ? kFollowerLeasesSince : 0);
 }
 
 bool are_runs_supported(ByteView runs, bool& needs_evaluation) {
@@ -96,31 +82,21 @@ std::uint32_t version_needed(const store::Batch& batch) {
       for (const auto& entry : append->entries) {
         if (entry.type == EntryType::kCommands) {
           version = std::max(version, version_of_runs(*entry.payload));
-        } else if (entry.type == EntryType::kPart) {
-          version = std::max(version, kSeriesSince);
-        } else if (entry.type == EntryType::kConfig) {
-          version = std::max(version, version_of_config(*entry.payload));
         }
       }
     } else if (const auto* put = std::get_if<store::PutPartition>(&operation)) {
       const auto record = kv::Machine::decode(put->value);
       if (record) {
-        version = std::max({version, record->cluster_version, version_of_config(record->config),
-                            record->digest ? kStoredDigestsSince : 0});
+        version = std::max(version, record->cluster_version);
       }
     }
   }
   return version;
 }
 
-// Release 0.2.0 checks the version record, 0.1.0 only the format number. Both refuse the raised
-// format, so it has to wait for a cluster version that 0.2.0 cannot read either.
 void add_version_marker(std::uint32_t version, store::Batch& batch) {
   batch.operations.push_back(put_version(version));
-  if (version >= kFirstNamedVersion) {
-    batch.operations.emplace_back(
-        store::RaiseFormat{version >= kSplitValuesSince, version >= kStoredDigestsSince});
-  }
+  batch.operations.emplace_back(store::RaiseFormat{});
   batch.sync = true;
 }
 

@@ -10,8 +10,7 @@
 
 namespace kvorum::node {
 
-// The newest cluster version that the batch's log entries, snapshots and checkpoints need. 0: one
-// before kFirstNamedVersion.
+// The newest cluster version that the batch's log entries, snapshots and checkpoints name; 0: none.
 std::uint32_t version_needed(const store::Batch& batch);
 
 // Adds the marker that makes programs older than `version` refuse the data directory.

@@ -38,12 +38,10 @@ TEST(VersionGate, RunsOfReleasedVersionsKeepTheirBytes) {
   EXPECT_EQ(needed_by_entry(make_run(kIncrement.encoded(), 1, 5)), 0U);
 }
 
-TEST(VersionGate, AnEntryNeedsTheVersionOfItsHeadOrOpcodes) {
-  const kv::Spec exec{Op::kExecWatched, {"", "", ""}};
-  const kv::Spec once{Op::kOnce, {exec.encoded(), "1"}};
-  EXPECT_EQ(needed_by_entry(make_run(kIncrement.encoded(), 1, 6)), 6U);
-  EXPECT_EQ(needed_by_entry(make_run(exec.encoded() + kIncrement.encoded(), 2, 0)), 6U);
-  EXPECT_EQ(needed_by_entry(make_run(kIncrement.encoded() + once.encoded(), 2, 0)), 6U);
+TEST(VersionGate, AnEntryNeedsTheVersionOfItsNewestRun) {
+  const auto run = [](std::uint32_t version) { return make_run(kIncrement.encoded(), 1, version); };
+  EXPECT_EQ(needed_by_entry(run(6)), 6U);
+  EXPECT_EQ(needed_by_entry(run(6) + run(kPreviewVersion) + run(7)), kPreviewVersion);
 }
 
 TEST(VersionGate, ASnapshotNeedsTheVersionOfItsEntries) {
@@ -58,16 +56,14 @@ TEST(VersionGate, ASnapshotNeedsTheVersionOfItsEntries) {
   }
 }
 
-TEST(VersionGate, TheMarkerIsSyncedAndRaisesTheFormatFromVersion6) {
-  for (const std::uint32_t version : {5U, 6U}) {
-    store::Batch batch;
-    add_version_marker(version, batch);
-    EXPECT_TRUE(batch.sync);
-    EXPECT_EQ(std::holds_alternative<store::RaiseFormat>(batch.operations.back()), version == 6);
-    const auto disk = store::open_mem();
-    ASSERT_TRUE(disk->write({&batch}));
-    EXPECT_EQ(read_version(*disk), version);
-  }
+TEST(VersionGate, TheMarkerIsSyncedAndRaisesTheFormat) {
+  store::Batch batch;
+  add_version_marker(kOldestVersion, batch);
+  EXPECT_TRUE(batch.sync);
+  EXPECT_TRUE(std::holds_alternative<store::RaiseFormat>(batch.operations.back()));
+  const auto disk = store::open_mem();
+  ASSERT_TRUE(disk->write({&batch}));
+  EXPECT_EQ(read_version(*disk), kOldestVersion);
 }
 
 TEST(VersionGate, OnlyTheUnknownCommandOfARunIsRejected) {

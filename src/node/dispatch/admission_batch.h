@@ -31,7 +31,7 @@ class AdmissionBatch {
     const auto& spec = *first.spec;
     if ((!cmd::is_call(spec.op) || cmd::spec_of(spec.group).is_batched) &&
         spec.decode == Decode::kPlain && spec.subcommand_rank == UINT8_MAX &&
-        !spec.has(cmd::kStrictSubcommands) && version_.allows(kNewestVersion)) {
+        !spec.has(cmd::kStrictSubcommands) && spec.since <= version_.current()) {
       iteration_ = runtime_.iteration();
       conn_ = session.id;
       spec_ = &spec;

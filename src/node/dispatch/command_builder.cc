@@ -4,8 +4,6 @@
 #include <cstdint>
 
 #include "base/ascii.h"
-#include "kv/legacy/version5.h"
-#include "kv/legacy/version6.h"
 #include "kv/rdb/limits.h"
 #include "kv/rdb/restore_flags.h"
 #include "model/calls.h"
@@ -17,19 +15,6 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::uint32_t kVersion7Since = 7;  // cluster version
-
-// Since which version of the cluster its nodes know the command.
-std::uint32_t known_since(const Command& command) {
-  if (kv::legacy::has_version7_option(command)) {
-    return kVersion7Since;
-  }
-  if (kv::legacy::has_version6_option(command)) {
-    return kFirstNamedVersion;
-  }
-  return command.op == Op::kSet && tag_of(command) != 0 ? kTagsSince : cmd::spec_of(command).since;
-}
-
 bool claims_entries(const Command& command) {
   const auto call = static_cast<Call>(command.number);
   return command.op == Op::kCall && (call == Call::xclaim || call == Call::xautoclaim);
@@ -39,8 +24,7 @@ bool claims_entries(const Command& command) {
 
 Result<Parsed> CommandBuilder::parse_checked(Session& session, const NamedArgs& named) {
   const auto& options = runtime_.options().kv;
-  const auto payload_bytes =
-      version_.allows(kEvaluationSince) ? kv::max_payload_bytes(options.command_memory_bytes) : 0;
+  const auto payload_bytes = kv::max_payload_bytes(options.command_memory_bytes);
   auto parsed = parse(named, {.value_bytes = value_limit_.bytes(), .payload_bytes = payload_bytes});
   if (parsed) {
     if (auto checked = check(session, named.args, *parsed); !checked) {
@@ -77,52 +61,40 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
   if (command.op == Op::kFlush) {
     authorizer_.audit(session, Handler::kData, args);
   }
-  if (!version_.allows(kNewestVersion) && !version_.allows(known_since(command))) {
+  if (version_.current() < kNewestVersion && version_.current() < cmd::spec_of(command).since) {
     return fail(ErrorCode::kRefused,
                 "this command is not available until all nodes run this version");
   }
   drop_current_database(
       command, [&](ByteView database) { return keyspaces_.is_selected(session, database); });
-  if (command.op == Op::kCall && version_.allows(kLargeSince)) {
+  if (command.op == Op::kCall) {
     command.flags |= kMayBeLarge;
   }
-  if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore &&
-      version_.allows(kv::kOptionalChecksumSince)) {
+  if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore) {
     command.flags |= kv::kOptionalChecksum;
-    kv::mark_sparse_restore(command, version_.current());
+    kv::mark_sparse_restore(command);
   }
-  if (version_.allows(kEvaluationSince)) {
-    mark_version6(command);
-    limit(command);
-  }
+  mark_version6(command);
+  limit(command);
   return {};
 }
 
 void CommandBuilder::limit(Command& command) const {
-  if (version_.allows(kEvaluationSince)) {
-    limit_memory(command, runtime_.options().kv.command_memory_bytes);
-  }
+  limit_memory(command, runtime_.options().kv.command_memory_bytes);
   if (value_limit_.is_raised()) {
     raise_value_limit(command, value_limit_.bytes());
     limit_memory(command, std::max(runtime_.options().kv.command_memory_bytes,
                                    kv::kMinCommandValues * value_limit_.bytes()));
   }
-  if (version_.allows(kVersion7Since)) {
-    mark_version7(command);
-  }
+  mark_version7(command);
 }
 
 void CommandBuilder::complete(Session& session, Command& command, Request* routed) {
   auto& login = session.login;
-  const bool channels = version_.allows(kPubSubSince);
   if (is_script(command) &&
-      (!login.may_do_all || (channels && !login.user->selectors.front().may_use_all_channels()))) {
-    if (login.rights.empty() || login.rights_version != version_.current() ||
-        login.user->has_database_rules()) {
-      login.rights_version = version_.current();
-      login.rights =
-          encode_rights(*login.user, authorizer_.selection(session.keyspace).database()) +
-          encode_newer_rights(*login.user, login.rights_version);
+      (!login.may_do_all || !login.user->selectors.front().may_use_all_channels())) {
+    if (login.rights.empty() || login.user->has_database_rules()) {
+      login.rights = encode_rights(*login.user, authorizer_.selection(session.keyspace).database());
     }
     command.flags |= kOfUser;
     command.args.push_back(session.login.rights);
@@ -140,8 +112,7 @@ void CommandBuilder::complete(Session& session, Command& command, Request* route
     command.number2 = runtime_.options().kv.trim_batch_entries;
   } else if (!login.may_do_all && claims_entries(command) &&
              !authorizer_.may_read(session, command.args[0])) {
-    // Only the state machine knows whether the key is a feed, and it may have one before this node
-    // has learned of kFeedsSince. Older programs ignore the flag.
+    // Only the state machine knows whether the key is a feed.
     command.flags |= kWriteOnly;
   }
 }

@@ -118,7 +118,7 @@ bool CommandMonitor::on_query(const Query& query) {
 
 void CommandMonitor::request_script_calls() {
   const auto wants = [this](ConnId conn) { return wants_remote_calls(sessions_.at(conn)); };
-  if (std::ranges::none_of(subscribers_, wants) || !cluster_.version.allows(kReplicaQueriesSince)) {
+  if (std::ranges::none_of(subscribers_, wants)) {
     return;
   }
   renew_at_ = runtime_.now().mono + kFeedRenewalInterval;

@@ -14,7 +14,7 @@ struct LevelsTest : ClusterFixture {
     const auto met = levels.resolve(keyspace(name), *parse_level(level), write);
     return met ? to_string(*met) : "refused";
   }
-  Levels levels{runtime, cluster.metadata, cluster.version};
+  Levels levels{runtime, cluster.metadata};
 };
 
 TEST_F(LevelsTest, OrderedKeyspaceStrengthensOrRefusesLevel) {
@@ -23,13 +23,6 @@ TEST_F(LevelsTest, OrderedKeyspaceStrengthensOrRefusesLevel) {
   EXPECT_EQ(resolve("main", "r=1"), "prefix");
   EXPECT_EQ(resolve("main", "bounded:5v"), "linearizable");
   EXPECT_EQ(resolve("main", "w=3", true), "refused");
-}
-
-TEST_F(LevelsTest, SessionLevelWaitsForClusterVersion) {
-  form(kSessionsSince - 1);
-  EXPECT_EQ(resolve("fast", "session"), "refused");
-  form(kSessionsSince);
-  EXPECT_THAT(resolve("fast", "session"), StartsWith("session"));
 }
 
 struct RouterTest : DispatchFixture {
@@ -62,20 +55,6 @@ TEST_F(RouterTest, PlainRouteServesOnlyOrderedKeyspaces) {
   EXPECT_EQ(dispatch.router.route_plain(session, get), nullptr);
   session.keyspace = keyspace("fast").id;
   EXPECT_EQ(dispatch.router.route_plain(session, get), nullptr);
-}
-
-struct OlderClusterTest : DispatchFixture {
-  OlderClusterTest() { first_version = kFeedsSince - 1; }
-};
-
-TEST_F(OlderClusterTest, AHostLogsNoFeedBeforeItHasLearnedTheVersion) {
-  session.keyspace = keyspace("main").id;
-  Terms terms;
-  terms.partition = keyspace("main").first_partition;
-  const Command create{.op = Op::kCreateFeed, .args = {"CREATE", "changes"}};
-  EXPECT_EQ(error_of(dispatch.router.route_here(session, create, terms)), ErrorCode::kRefused);
-  form(kFeedsSince);
-  EXPECT_TRUE(dispatch.router.route_here(session, create, terms));
 }
 
 using CommandBuilderTest = DispatchFixture;

@@ -226,7 +226,7 @@ Result<void> Dispatcher::admit_port_command(Session& session, Args args, Request
   if (session.client.monitors) {
     return data_in_monitor();
   }
-  return parse_slot_query(args, deps_.lanes.cluster.version).and_then([&](Command&& query) {
+  return parse_slot_query(args).and_then([&](Command&& query) {
     deps_.builder.limit(query);
     return deps_.router.route(session, query, Wrappers()).map([&](RequestPtr&& routed) {
       pending.request = std::move(routed);

@@ -35,10 +35,6 @@ std::vector<std::string> feed_names(const Keyspace& keyspace, ByteView name) {
 
 }  // namespace
 
-Error feeds_need_upgrade() {
-  return {ErrorCode::kRefused, "change feeds are not available until all nodes run this version"};
-}
-
 bool FeedCommands::needs_replica(Args args) { return !same_word(args[1], "NAMES"); }
 
 Result<const Keyspace*> FeedCommands::check(const Session& session, Args args) const {
@@ -51,9 +47,6 @@ Result<const Keyspace*> FeedCommands::check(const Session& session, Args args) c
   const auto* const keyspace = keyspaces_.of(session);
   if (keyspace == nullptr) {
     return tl::unexpected(keyspaces_.missing());
-  }
-  if (!version_.allows(kFeedsSince)) {
-    return tl::unexpected(feeds_need_upgrade());
   }
   if (keyspace->leaderless()) {
     return fail(ErrorCode::kRefused,

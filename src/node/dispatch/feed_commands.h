@@ -7,20 +7,16 @@
 #include "model/reply.h"
 #include "node/auth/authorizer.h"
 #include "node/cluster/keyspaces.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/eviction/memory_limit.h"
 #include "node/session/session.h"
 
 namespace kvorum::node {
 
-Error feeds_need_upgrade();
-
 class FeedCommands {
  public:
-  FeedCommands(const VersionGate& version, const Keyspaces& keyspaces, const MemoryLimit& limit,
-               Authorizer& authorizer)
-      : version_(version), keyspaces_(keyspaces), limit_(limit), authorizer_(authorizer) {}
+  FeedCommands(const Keyspaces& keyspaces, const MemoryLimit& limit, Authorizer& authorizer)
+      : keyspaces_(keyspaces), limit_(limit), authorizer_(authorizer) {}
 
   static bool needs_replica(Args args);
   // For a request that needs_replica(). The result borrows from `args`.
@@ -33,7 +29,6 @@ class FeedCommands {
   // Returns MAXBYTES. `args` begins with CREATE.
   Result<std::uint64_t> check_create(const Keyspace& keyspace, Args args) const;
 
-  const VersionGate& version_;
   const Keyspaces& keyspaces_;
   const MemoryLimit& limit_;
   Authorizer& authorizer_;

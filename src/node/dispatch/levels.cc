@@ -75,27 +75,19 @@ Result<Level> Levels::provide(const Keyspace& keyspace, Choice choice, bool writ
     const auto& asked = choice.level != nullptr ? *choice.level
                         : write                 ? kLinearizableLevel
                                                 : runtime_.options().read_level;
-    if (asked.kind == LevelKind::kLease && !version_.allows(kLeasesSince)) {
-      return kLinearizableLevel;
-    }
     return provided_ordered(asked, metadata_.voters_of(keyspace), write);
   }
   if (choice.source == LevelSource::kKeyspace) {
     return provided_by_default(keyspace);
   }
-  auto met = provided_leaderless(keyspace, *choice.level);
-  if (met && met->kind == LevelKind::kSession &&
-      !version_.allows(keyspace.conflict == Conflict::kSiblings ? kCausalSince : kSessionsSince)) {
-    return fail(ErrorCode::kLevel, "'session' is not available until all nodes run this version");
-  }
-  return met;
+  return provided_leaderless(keyspace, *choice.level);
 }
 
 Result<void> Levels::apply(const Session& session, const Keyspace& keyspace,
                            const PrefixPolicy* policy, Choice choice, bool write,
                            Terms& terms) const {
   const bool inherits = choice.source < LevelSource::kKeyspace && names_one_count(*choice.level) &&
-                        keyspace.leaderless() && version_.allows(kInheritedCountsSince);
+                        keyspace.leaderless();
   const auto inherit = [&] {
     const auto sources = level_sources(session, policy, *choice.level);
     return provided_with_inherited_count(keyspace, *choice.level, sources, write)

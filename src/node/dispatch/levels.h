@@ -12,7 +12,6 @@
 #include "model/keyspace.h"
 #include "model/level.h"
 #include "node/cluster/metadata.h"
-#include "node/cluster/version_gate.h"
 #include "node/leaderless/operation.h"
 #include "node/runtime.h"
 #include "node/session/request.h"
@@ -22,8 +21,7 @@ namespace kvorum::node {
 
 class Levels {
  public:
-  Levels(Runtime& runtime, const Metadata& metadata, const VersionGate& version)
-      : runtime_(runtime), metadata_(metadata), version_(version) {}
+  Levels(Runtime& runtime, const Metadata& metadata) : runtime_(runtime), metadata_(metadata) {}
 
   // An error if the keyspace cannot honour `asked`. Without one, the keyspace's default applies.
   Result<Level> resolve(const Keyspace& keyspace, const std::optional<Level>& asked,
@@ -101,7 +99,6 @@ class Levels {
 
   Runtime& runtime_;
   const Metadata& metadata_;
-  const VersionGate& version_;
   std::map<std::pair<LevelKind, bool>, std::uint64_t> refusals_;
 };
 

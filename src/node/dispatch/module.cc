@@ -18,20 +18,19 @@ void bind_quit(Handlers& handlers, Sessions& sessions, Pipeline& pipeline) {
 }  // namespace
 
 DispatchModule::DispatchModule(const Deps& deps)
-    : levels(deps.runtime, deps.cluster.metadata, deps.cluster.version),
+    : levels(deps.runtime, deps.cluster.metadata),
       router({deps.admission, deps.cluster.keyspaces, deps.ordered.quarantine, deps.ordered.reads,
               deps.ordered.writes, deps.scripts, deps.blocking.requests, deps.leaderless.fencing,
               deps.leaderless.operations, deps.query.scatter_reads, levels,
               deps.forwarding.requests, deps.cluster_port}),
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer,
               deps.cluster.value_limit, deps.scripts.sharing),
-      transactions(deps.cluster.version, deps.cluster.keyspaces, router, builder,
+      transactions(deps.cluster.keyspaces, router, builder,
                    {deps.sessions, deps.handlers, deps.auth.authorizer}),
-      once(deps.runtime, deps.cluster.version, builder, transactions),
-      once_refusals({deps.sessions, deps.cluster.version, deps.cluster.keyspaces, deps.auth.users,
-                     router, deps.partitions}),
-      feeds(deps.cluster.version, deps.cluster.keyspaces, deps.eviction.limit,
-            deps.auth.authorizer),
+      once(deps.runtime, builder, transactions),
+      once_refusals(
+          {deps.sessions, deps.cluster.keyspaces, deps.auth.users, router, deps.partitions}),
+      feeds(deps.cluster.keyspaces, deps.eviction.limit, deps.auth.authorizer),
       replica({deps.admission, router, once_refusals, deps.eviction, deps.pubsub.hooks,
                deps.scripts.sharing, deps.sampler}),
       monitor(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),

@@ -10,8 +10,6 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::uint32_t kOnceOwnersSince = 6;  // cluster version
-
 bool publishes(const Command& command) {
   return is_transaction(command.op)
              ? !each_command(command, [](const Command& one) { return !publishes(one); })
@@ -49,10 +47,7 @@ Result<OnceNumbers> parse_once_numbers(Args args) {
   return OnceNumbers{*id, *seq, mark};
 }
 
-void add_once_user(const VersionGate& version, const Session& session, Command& command) {
-  if (!version.allows(kOnceOwnersSince)) {
-    return;
-  }
+void add_once_user(const Session& session, Command& command) {
   if (command.op == Op::kCloseClient) {
     command.number2 = 1;
   }
@@ -63,7 +58,7 @@ void add_once_user(const VersionGate& version, const Session& session, Command& 
 Result<Command> OnceBuilder::build(Session& session, Args args) {
   auto command = parse(session, args);
   if (command) {
-    add_once_user(version_, session, *command);
+    add_once_user(session, *command);
   }
   return command;
 }

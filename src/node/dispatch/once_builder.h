@@ -5,7 +5,6 @@
 #include <cstdint>
 
 #include "model/command.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/transaction_builder.h"
@@ -24,13 +23,12 @@ struct OnceNumbers {
 Result<OnceNumbers> parse_once_numbers(Args args);
 
 // Names the session's user as the owner of the client id, if the cluster version allows that.
-void add_once_user(const VersionGate& version, const Session& session, Command& command);
+void add_once_user(const Session& session, Command& command);
 
 class OnceBuilder {
  public:
-  OnceBuilder(Runtime& runtime, const VersionGate& version, CommandBuilder& builder,
-              TransactionBuilder& transactions)
-      : runtime_(runtime), version_(version), builder_(builder), transactions_(transactions) {}
+  OnceBuilder(Runtime& runtime, CommandBuilder& builder, TransactionBuilder& transactions)
+      : runtime_(runtime), builder_(builder), transactions_(transactions) {}
 
   // The result borrows from this builder until the next call.
   Result<Command> build(Session& session, Args args);
@@ -45,7 +43,6 @@ class OnceBuilder {
   std::int64_t new_client_id();
 
   Runtime& runtime_;
-  const VersionGate& version_;
   CommandBuilder& builder_;
   TransactionBuilder& transactions_;
   Bytes inner_;     // the encoded inner command

@@ -89,7 +89,7 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
 void OnceRefusals::name_known_refusal(Command& command, std::optional<PartitionId> id,
                                       bool is_refusal) {
   const auto* partition = id ? deps_.partitions.find(*id) : nullptr;
-  if (partition == nullptr || !deps_.version.allows(kReplaceableRefusalsSince)) {
+  if (partition == nullptr) {
     return;
   }
   const auto known =
@@ -106,7 +106,7 @@ bool OnceRefusals::may_log(const Session& session, Args once, const Error& error
       error.code == ErrorCode::kOom || is_denial(error) || error.code == ErrorCode::kTooLong ||
       error.code == ErrorCode::kExecAbort || error.code == ErrorCode::kCrossSlot;
   const Parsed outer{Handler::kKvOnce, {}, &cmd::spec_of(Handler::kKvOnce)};
-  return is_verdict && deps_.version.allows(kTransactionsSince) &&
+  return is_verdict &&
          judge(*session.login.user, outer, once, {deps_.keyspaces.table(), session.keyspace})
                  .reason == Denial::Reason::kNone;
 }
@@ -119,7 +119,7 @@ Command OnceRefusals::logged_refusal(const Session& session, const OnceNumbers& 
                   .number = numbers.client,
                   .number2 = numbers.seq,
                   .args = {argument_, numbers.answered_below}};
-  add_once_user(deps_.version, session, command);
+  add_once_user(session, command);
   return command;
 }
 

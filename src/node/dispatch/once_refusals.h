@@ -13,7 +13,6 @@
 #include "model/command.h"
 #include "node/auth/user_store.h"
 #include "node/cluster/keyspaces.h"
-#include "node/cluster/version_gate.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/router.h"
 #include "node/session/sessions.h"
@@ -24,7 +23,6 @@ class OnceRefusals {
  public:
   struct Deps {
     Sessions& sessions;
-    const VersionGate& version;
     const Keyspaces& keyspaces;
     const UserStore& users;
     const Router& router;

@@ -12,8 +12,6 @@
 namespace kvorum::node {
 namespace {
 
-// Below this cluster version, WAIT returns the acknowledgements of the writes at once.
-constexpr std::uint32_t kReplicaWaitsSince = 7;
 constexpr Duration kFirstWaitInterval = 1ms;
 constexpr Duration kMaxWaitInterval = 100ms;
 constexpr std::chrono::milliseconds kLongestReplicaWait = std::chrono::years(10);
@@ -172,8 +170,7 @@ std::int64_t ReplicaWaits::count(const Wait& wait) const {
 }
 
 bool ReplicaWaits::is_over(const Wait& wait) const {
-  return stopping_ || !deps_.cluster.version.allows(kReplicaWaitsSince) ||
-         deps_.runtime.now().mono >= wait.deadline ||
+  return stopping_ || deps_.runtime.now().mono >= wait.deadline ||
          (count(wait) >= wait.terms.replicas && (!wait.terms.local || has_locally(wait)));
 }
 

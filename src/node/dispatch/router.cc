@@ -8,7 +8,6 @@
 
 #include "base/checksum.h"
 #include "kv/evaluation/effects.h"
-#include "kv/legacy/rules.h"
 #include "model/keys.h"
 #include "model/level.h"
 #include "model/meta.h"
@@ -148,7 +147,7 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
   if (keyspace->partitions > 1 &&
       !(session.door == Door::kCluster && KVORUM_MUTANT(kPinnedScript)) &&
       (is_script(command) || is_transaction(command.op) || is_once(command.op)) &&
-      deps_.operations.version.allows(kScriptRedirectsSince) && is_keyless_script(command)) {
+      is_keyless_script(command)) {
     command.flags |= kMayRedirect;
   }
   return make(session, *keyspace, command, terms, route);
@@ -220,8 +219,7 @@ Result<void> Router::keep_inspection_local(const Keyspace& keyspace, const Wrapp
       own.push_back(id);
     }
   }
-  if (!own.empty() &&
-      (asks_for_own_replicas(around) || !deps_.operations.version.allows(kReplicaQueriesSince))) {
+  if (!own.empty() && asks_for_own_replicas(around)) {
     route.destination = Destination::kLocal;
     route.only = std::move(own);
   }
@@ -244,8 +242,7 @@ Result<void> Router::widen(const Session& session, const Keyspace& keyspace, Com
       route.partition = facts.may_forward ? own.front() : route.partition;
       // Only running a script shows which slot a redirect would have to name. Tracking needs no
       // replica here, because it covers only declared keys.
-      facts.may_forward |= (is_script(command) || is_transaction(op)) &&
-                           deps_.operations.version.allows(kForwardingSince);
+      facts.may_forward |= is_script(command) || is_transaction(op);
       route.only = std::move(own);
     });
   }
@@ -342,10 +339,6 @@ Result<RequestPtr> Router::route_in(const Session& session, const Keyspace& keys
 
 Result<RequestPtr> Router::route_here(const Session& session, const Command& command,
                                       Terms terms) const {
-  // A forwarded command's origin can learn of a version first. The log entry must name it too.
-  if (changes_feed(command.op) && !deps_.operations.version.allows(kFeedsSince)) {
-    return tl::unexpected(feeds_need_upgrade());
-  }
   const PartitionId only[] = {terms.partition};
   return make_local(session, *deps_.keyspaces.of(session), command, terms, only);
 }
@@ -433,11 +426,6 @@ Result<RequestPtr> Router::make_forwarded(const Keyspace& keyspace, const Comman
     }
     form = *parsed != nullptr ? Form::kBlocking : form;
   }
-  if (!deps_.operations.version.allows(kForwardingSince)) {
-    return fail(ErrorCode::kRefused,
-                "this node lacks a replica, and cannot forward commands until all nodes run this "
-                "version: use the Cluster port");
-  }
   auto made =
       make_pooled<ForwardedRequest>(pool(), deps_.forwarded, terms, keyspace, command.op, form);
   if (form == Form::kEverywhere && !only.empty()) {
@@ -481,8 +469,7 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
   }
   const auto target = deps_.quarantine.replica(terms.partition);
   auto covered = everywhere ? deps_.quarantine.replicas(keyspace, only) : PartitionScope();
-  if (changes_scripts(command.op) && !kv::legacy::ignores_script_catalog(command) &&
-      (keyspace.is_placed() || (target && covered))) {
+  if (changes_scripts(command.op) && (keyspace.is_placed() || (target && covered))) {
     return make_script_change(session, terms);
   }
   if (!target && may_block(command)) {
@@ -518,9 +505,8 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
     return tl::unexpected(std::move(admitted.error()));
   }
   terms.merges = keyspace.conflict == Conflict::kMerge;
-  auto needed = terms.merges
-                    ? check_merge(command, merge_features(keyspace, deps_.operations.version))
-                    : check_leaderless(command).map([] { return MergeFeatures::kBasic; });
+  auto needed = terms.merges ? check_merge(command, merge_features(keyspace))
+                             : check_leaderless(command).map([] { return MergeFeatures::kBasic; });
   if (!needed) {
     return tl::unexpected(std::move(needed.error()));
   }
@@ -558,12 +544,9 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
            [&](ByteView key) { first = first ? first : keyspace.partition_of(slot_of(key)); });
   terms.partition = first.value_or(keyspace.first_partition);
   if ((!first && !terms.has_blocks) || command.op == Op::kSearch) {
-    auto inspection = ScatterRead::Inspection::kAll;
-    if (!deps_.operations.version.allows(kScatteredDumpsSince)) {
-      inspection = ScatterRead::Inspection::kOwn;
-    } else if (asks_for_own_replicas(around) || session.door == Door::kCluster) {
-      inspection = ScatterRead::Inspection::kOwnIfAny;
-    }
+    const auto inspection = asks_for_own_replicas(around) || session.door == Door::kCluster
+                                ? ScatterRead::Inspection::kOwnIfAny
+                                : ScatterRead::Inspection::kAll;
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms, inspection);
   }
   return make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),

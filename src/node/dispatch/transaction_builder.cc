@@ -22,9 +22,6 @@
 namespace kvorum::node {
 namespace {
 
-// Of a transaction, until it can span a series of log entries.
-constexpr std::size_t kMaxOneEntryTransactionBytes = std::size_t{64} << 20;
-
 // A long buffer gets its greatest size at once, so that it is never copied again. Pages take no
 // memory until they are touched. Returns false if the system has no address space to spare.
 bool reserve_address_space(Bytes& buffer, std::size_t bytes) {
@@ -78,13 +75,10 @@ Result<void> TransactionBuilder::check_available(const Session& session) const {
   if (keyspace == nullptr) {
     return tl::unexpected(keyspaces_.missing());
   }
-  const bool merges = keyspace->leaderless() && keyspace->conflict == Conflict::kMerge;
-  const bool lacks_them = keyspace->leaderless() && !merges;
-  if (lacks_them || !version_.allows(merges ? kLocalConditionsSince : kTransactionsSince)) {
+  if (keyspace->leaderless() && keyspace->conflict != Conflict::kMerge) {
     return fail(ErrorCode::kGeneric,
-                "transactions are not available {}: no command between MULTI and EXEC is executed",
-                lacks_them ? "in a leaderless keyspace (use an ordered one, or conflict=merge)"
-                           : "until all nodes run this version");
+                "transactions are not available in a leaderless keyspace (use an ordered one, or "
+                "conflict=merge): no command between MULTI and EXEC is executed");
   }
   return {};
 }
@@ -141,7 +135,7 @@ Result<void> TransactionBuilder::add_cluster_command(Session& session, Args args
     return available;
   }
   if (request == nullptr) {
-    return parse_slot_query(args, version_).and_then([&](Command&& query) {
+    return parse_slot_query(args).and_then([&](Command&& query) {
       builder_.limit(query);
       return admit(session, query, args);
     });
@@ -154,7 +148,7 @@ Result<void> TransactionBuilder::add_cluster_command(Session& session, Args args
 
 Result<void> TransactionBuilder::admit(Session& session, Command& command, Args args) const {
   if (const auto& keyspace = *keyspaces_.of(session); keyspace.leaderless()) {
-    if (auto served = check_nested_merge(command, merge_features(keyspace, version_)); !served) {
+    if (auto served = check_nested_merge(command, merge_features(keyspace)); !served) {
       return tl::unexpected(std::move(served.error()));
     }
   }
@@ -216,11 +210,10 @@ std::size_t TransactionBuilder::memory_limit() const {
 }
 
 Result<void> TransactionBuilder::check_size(std::size_t bytes) const {
-  const bool may_span = version_.allows(kSeriesSince);
-  if (const auto most = may_span ? kMaxCommandBytes : kMaxOneEntryTransactionBytes; bytes > most) {
-    return fail(ErrorCode::kTooLong, "a transaction is longer than {} bytes", most);
+  if (bytes > kMaxCommandBytes) {
+    return fail(ErrorCode::kTooLong, "a transaction is longer than {} bytes", kMaxCommandBytes);
   }
-  if (const auto limit = memory_limit(); may_span && bytes > limit) {
+  if (const auto limit = memory_limit(); bytes > limit) {
     return tl::unexpected(kv::over_memory_limit(limit));
   }
   return {};
@@ -251,7 +244,7 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
       return fail(ErrorCode::kCrossSlot, "a watched key is in another keyspace");
     }
     put_condition(key, version, executed_.conditions);
-    if (version == Version() && version_.allows(kDeletionTrackingSince)) {
+    if (version == Version()) {
       put_absent_key(key, watched_at, executed_.absent_keys);
     }
   }
@@ -309,7 +302,7 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
         return fail(ErrorCode::kGeneric,
                     "a transaction is limited to one keyspace: use FLUSHDB to empty it");
       }
-      if (parsed.command.op == Op::kLoadScript && version_.allows(kQueuedScriptLoadSince)) {
+      if (parsed.command.op == Op::kLoadScript) {
         builder_.scripts().note_queued_text(session, parsed.command.args[0]);
         auto load = load_only(parsed.command.args[0]);
         builder_.limit(load);

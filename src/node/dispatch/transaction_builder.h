@@ -6,7 +6,6 @@
 #include "model/command.h"
 #include "model/entry.h"
 #include "node/cluster/keyspaces.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/dispatch/command_builder.h"
@@ -28,13 +27,9 @@ void move_into_request(Command& command, std::size_t at, Bytes argument, Request
 
 class TransactionBuilder {
  public:
-  TransactionBuilder(const VersionGate& version, const Keyspaces& keyspaces, const Router& router,
-                     CommandBuilder& builder, const QueuedNodeCommands& node_commands)
-      : version_(version),
-        keyspaces_(keyspaces),
-        router_(router),
-        builder_(builder),
-        node_commands_(node_commands) {}
+  TransactionBuilder(const Keyspaces& keyspaces, const Router& router, CommandBuilder& builder,
+                     const QueuedNodeCommands& node_commands)
+      : keyspaces_(keyspaces), router_(router), builder_(builder), node_commands_(node_commands) {}
 
   // After an error, EXEC does nothing.
   Result<void> add(Session& session, const Invocation& call);
@@ -69,7 +64,6 @@ class TransactionBuilder {
   // Fails if the commands between MULTI and EXEC may not have this size.
   Result<void> check_size(std::size_t bytes) const;
 
-  const VersionGate& version_;
   const Keyspaces& keyspaces_;
   const Router& router_;
   CommandBuilder& builder_;

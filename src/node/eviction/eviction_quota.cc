@@ -29,8 +29,7 @@ EvictionQuota::EvictionQuota(Runtime& runtime, ClusterModule& cluster, const Mem
 
 bool EvictionQuota::follows_coldness() const {
   return pool_.is_distributed() && pool_.by_partition().size() > 1 &&
-         pool_.policy().order != EvictionPolicy::Order::kRandom &&
-         cluster_.version.allows(kKeyspaceLimitsSince) && !KVORUM_MUTANT(kEvictBySize);
+         pool_.policy().order != EvictionPolicy::Order::kRandom && !KVORUM_MUTANT(kEvictBySize);
 }
 
 bool EvictionQuota::is_report_due() const {

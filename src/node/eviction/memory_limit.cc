@@ -71,11 +71,9 @@ struct MemoryLimit::Write {
   std::function<std::optional<std::uint64_t>()> reserve_needed;
 };
 
-MemoryLimit::MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata,
-                         const VersionGate& version)
+MemoryLimit::MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata)
     : deps_(deps),
       metadata_(metadata),
-      version_(version),
       shared_(std::make_shared<MemoryPool>(deps, kSharedPool, PendingWrites())),
       pools_{{kSharedPool, shared_}} {}
 
@@ -345,7 +343,7 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
 
 // Whether transactions, and a worker's commands under KV.ONCE, are checked by their effect.
 bool MemoryLimit::leader_checks_growth(const MemoryPool& pool) const {
-  return pool.id() != kSharedPool && !pool.evicts_any_key() && version_.allows(kGrowthLimitsSince);
+  return pool.id() != kSharedPool && !pool.evicts_any_key();
 }
 
 // The host's ReadIndex round also sees a deletion that a follower has acknowledged before its

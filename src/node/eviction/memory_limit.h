@@ -7,7 +7,6 @@
 #include <optional>
 
 #include "node/cluster/metadata.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/prefixes.h"
 #include "node/eviction/memory_pool.h"
 #include "node/ordered/group_directory.h"
@@ -22,8 +21,7 @@ class MemoryLimit {
  public:
   using Pools = std::map<PoolId, std::shared_ptr<MemoryPool>>;  // held commands share them
 
-  MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata,
-              const VersionGate& version);
+  MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata);
 
   // Takes the other limits from the keyspace table.
   void configure(std::uint64_t shared_bytes, const EvictionPolicy& shared_policy);
@@ -90,7 +88,6 @@ class MemoryLimit {
 
   SizeConfirmation::Deps deps_;
   const Metadata& metadata_;
-  const VersionGate& version_;
   std::shared_ptr<MemoryPool> shared_;
   Pools pools_;  // includes the shared one
   bool is_on_ = false;

@@ -9,7 +9,7 @@ namespace kvorum::node {
 
 EvictionModule::EvictionModule(const Deps& deps)
     : limit({deps.runtime, deps.cluster.queries, deps.partitions, deps.ordered.groups},
-            deps.cluster.metadata, deps.cluster.version),
+            deps.cluster.metadata),
       access(deps.runtime, deps.cluster, limit),
       counter(deps.partitions),
       evictor({deps.runtime, deps.cluster, deps.partitions, limit, access, counter}),

@@ -31,7 +31,6 @@ Result<Bytes> normalize_maint_notifications(ByteView text) {
 
 }  // namespace
 
-// It needs no cluster version: older nodes preserve the stored value, and ignore it.
 Settings::Definition Departure::setting() {
   return {"maint_notifications",
           Settings::Scope::kCluster,

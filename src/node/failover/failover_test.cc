@@ -25,14 +25,6 @@ struct ConfiguredCluster : ClusterFixture {
   }
 };
 
-TEST_F(ConfiguredCluster, SendsNoHeartbeatsToOlderVersions) {
-  const NodeMonitor monitor(runtime, cluster);
-  form(kSentinelSince - 1);
-  EXPECT_FALSE(monitor.is_active());
-  form(kSentinelSince);
-  EXPECT_TRUE(monitor.is_active());
-}
-
 // Node 1, which leads group 0. The test plays nodes 2 and 3.
 struct FailoverTest : ConfiguredCluster {
   void SetUp() override {

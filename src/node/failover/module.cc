@@ -94,9 +94,6 @@ void FailoverModule::drain() {
 // The configured master name stands for `main`, unless another placed keyspace has that name.
 Primary::Holders FailoverModule::holders() const {
   Primary::Holders all;
-  if (!deps_.cluster.version.allows(kForwardingSince)) {
-    return all;
-  }
   for (const auto* keyspace : deps_.cluster.metadata.placed_keyspaces()) {
     const auto& name =
         keyspace->id == KeyspaceId() ? deps_.runtime.options().sentinel_name : keyspace->name;

@@ -46,7 +46,7 @@ class NodeMonitor {
  public:
   NodeMonitor(Runtime& runtime, ClusterModule& cluster);
 
-  bool is_active() const { return enabled_ && cluster_.version.allows(kSentinelSince); }
+  bool is_active() const { return enabled_ && cluster_.metadata.is_formed(); }
   Duration interval() const { return 2 * runtime_.options().heartbeat; }
   Duration down_after() const {
     return kSentinelDownTimeouts * runtime_.options().election_timeout;

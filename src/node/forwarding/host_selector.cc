@@ -29,9 +29,7 @@ NodeId HostSelector::choose_other(PartitionId id, HostNeed need, bool needs_disk
            !(needs_disk_room && has_full_disk(node));
   };
   const auto& ranking = cluster_.peer_health.ranking();
-  // Older nodes do not report that a replica is unready.
-  const bool is_ranked = !ranking.is_uniform() && cluster_.version.allows(kPeerHealthSince) &&
-                         !KVORUM_MUTANT(kLeaderHostsAll);
+  const bool is_ranked = !ranking.is_uniform() && !KVORUM_MUTANT(kLeaderHostsAll);
   const auto leader = groups_.leadership(id).leader;
   const bool has_leader = is_usable(leader);
   if (has_leader && !is_ranked) {

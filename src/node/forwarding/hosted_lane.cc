@@ -115,11 +115,6 @@ bool HostedLane::make_room(std::size_t record_bytes) {
 bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded) {
   const auto& deps = all_.deps_;
   const auto now = deps.runtime.now().mono;
-  if ((head.flags & CallHead::kUnblocks) != 0) {
-    unblock_reply_ = open_calls_ > 0 ? encoded : ByteView();
-    try_unblock();
-    return true;
-  }
   put_back_.clear();  // a further call shows that the last reply was delivered
   put_back_charge_ = {};
   auto& account = *session_.account;
@@ -208,15 +203,6 @@ bool HostedLane::adopt_context(ByteView context) {
   return reader.done() && partition == partition_ && open_calls_ == 0;
 }
 
-// A pop that is in progress may find nothing, so this is repeated until the call ends.
-void HostedLane::try_unblock() {
-  if (NoReply nobody; !unblock_reply_.empty() && kv::replay(unblock_reply_, nobody)) {
-    session_.queue.front().request->unblock(kv::is_recorded_error(unblock_reply_)
-                                                ? std::optional(kv::recorded_error(unblock_reply_))
-                                                : std::nullopt);
-  }
-}
-
 void HostedLane::check_wait() {
   if (!wait_.is_active() || session_.queue.empty() || !peer()) {
     return;
@@ -289,7 +275,6 @@ void HostedLane::on_finished(const Request& request) {
     }
   }
   send(head);
-  unblock_reply_.clear();
   if (--open_calls_ == 0 && returned_) {
     return_calls(std::move(*returned_));
   }
@@ -368,7 +353,6 @@ void HostedLane::on_broken(bool is_abandoned) {
 
 void HostedLane::tick() {
   auto& runtime = all_.deps_.runtime;
-  try_unblock();
   check_wait();
   if (std::exchange(lacks_memory_, false)) {
     runtime.wake(session_.id);

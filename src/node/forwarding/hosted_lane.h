@@ -54,7 +54,6 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   // If not, it hands the call back or cuts the lane.
   bool accepts(const CallHead& head, Command& command);
   bool adopt_context(ByteView context);
-  void try_unblock();
   void check_wait();
   // Hands this call and all later ones back to the origin, once the earlier ones are answered.
   void return_calls(Bytes replacement);
@@ -74,8 +73,7 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   Instant batch_arrived_;
   std::size_t open_calls_ = 0;
   std::optional<Instant> held_since_;  // by maxmemory, or by full outboxes
-  Bytes unblock_reply_;
-  std::vector<Bytes> put_back_;  // for the last call
+  std::vector<Bytes> put_back_;        // for the last call
   Charge put_back_charge_;
   std::optional<Bytes> returned_;
   bool is_refusing_ = false;  // it returns the calls because of a full disk

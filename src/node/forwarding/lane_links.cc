@@ -61,7 +61,7 @@ LaneLinks::LaneLinks(Runtime& runtime, ClusterModule& cluster, ClientMemory& mem
     : runtime_(runtime),
       cluster_(cluster),
       accept_(std::move(accept)),
-      window_budget_{runtime, cluster.version, memory} {
+      window_budget_{runtime, memory} {
   cluster.query_router.add(PeerOp::kLanes, *this);
 }
 

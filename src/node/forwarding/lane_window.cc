@@ -40,8 +40,7 @@ void LaneWindow::retarget(std::size_t released, NodeId peer) {
     target_bytes_ = kLaneWindowGain * std::exchange(period_bytes_, 0);
   }
   period_bytes_ += released;
-  const bool may_grow =
-      budget_->version.allows(kTransferWindowsSince) && !KVORUM_MUTANT(kFixedLaneWindow);
+  const bool may_grow = !KVORUM_MUTANT(kFixedLaneWindow);
   target_bytes_ =
       std::clamp(std::max(target_bytes_, kLaneWindowGain * period_bytes_), kInitialBytes,
                  std::max(may_grow ? windows.bytes(peer) : 0, kInitialBytes));

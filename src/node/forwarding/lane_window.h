@@ -5,7 +5,6 @@
 #include <cstddef>
 
 #include "node/client_memory.h"
-#include "node/cluster/version_gate.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -18,7 +17,6 @@ class LaneWindow {
   // What the windows of a node share. It must outlive them.
   struct Budget {
     Runtime& runtime;
-    const VersionGate& version;
     ClientMemory& memory;
     // Of all windows beyond their initial size: credit cannot be taken back, so it is reserved.
     Charge growth{memory.shared(), MemoryKind::kInput};

@@ -12,13 +12,11 @@ namespace kvorum::node {
 
 // From the origin. The context and the encoded command follow. Only a call to an idle lane has a
 // context: partition, session position (partition, index), nanoseconds already blocked, user, and
-// from kLaneBoundsSince the session's lower bound in the partition.
+// the session's lower bound in the partition.
 struct CallHead {
   enum Flag : std::uint8_t {
-    kTouches = 1,   // eviction and the advisor count it as a use of its keys
-    kUnblocks = 2,  // not a call: in place of a command, the recorded reply for the blocked one
+    kTouches = 1,        // eviction and the advisor count it as a use of its keys
     kHasOtherHosts = 4,  // the host may answer with kRefused
-    // From kConfirmedPopsSince on, which replaces kUnblocks.
     kResumes = 8,        // with kWaits: an earlier host has admitted it
     kWaits = 16,         // a blocking call that pops only with a confirmation
     kConfirms = 32,      // it may pop on arrival. Alone it is no call, and answers a grant

@@ -40,7 +40,7 @@ void RemoteLane::submit(LaneCall& call) {
     blocked_before_ = std::exchange(connection_.blocked_before, {});
     needs_context_ = true;
   }
-  if (call.blocks && deps_.cluster.version.allows(kConfirmedPopsSince)) {
+  if (call.blocks) {
     wait_.emplace(deps_.runtime, connection_, call, blocked_before_);
   }
   open_.size() == 1 ? connect() : request_send();
@@ -68,16 +68,11 @@ void RemoteLane::cancel(LaneCall&) {
 }
 
 void RemoteLane::unblock(Bytes reply) {
-  if (!is_at_host()) {
-    return answer(std::move(reply));
+  const bool was_at_host = is_at_host();
+  answer(std::move(reply));
+  if (was_at_host) {
+    restart();
   }
-  if (wait_) {
-    answer(std::move(reply));
-    return restart();
-  }
-  unblock_reply_ = std::move(reply);
-  needs_unblock_ = true;
-  request_send();
 }
 
 void RemoteLane::tick() {
@@ -114,7 +109,6 @@ void RemoteLane::connect() {
   need_ = need_of(first());
   host_ = deps_.hosts.choose(partition_, need_);
   has_other_hosts_ = host_ != deps_.runtime.self() &&
-                     deps_.cluster.version.allows(kFullHostsSince) &&
                      (!deps_.hosts.has_full_disk(host_) || deps_.hosts.has_disk_room(partition_));
   if (host_ != peer()) {
     host_ ? deps_.links.open(*this, host_) : close();
@@ -142,11 +136,6 @@ void RemoteLane::produce(Bytes& frame, std::size_t room) {
       put_head(*open_[sent_]);
     } else if (wait_ && wait_->take_confirmation()) {
       put_fixed(unsent_head_, CallHead{.flags = CallHead::kConfirms});
-    } else if (std::exchange(needs_unblock_, false)) {
-      put_fixed(unsent_head_,
-                CallHead{.command_bytes = static_cast<std::uint32_t>(unblock_reply_.size()),
-                         .flags = CallHead::kUnblocks});
-      unsent_head_ += unblock_reply_;
     } else {
       return;
     }
@@ -166,7 +155,7 @@ void RemoteLane::put_head(LaneCall& call) {
     put_varint(context, seen_index_.value());
     put_varint(context, static_cast<std::uint64_t>(blocked_before_.count()));
     put_bytes(context, user != nullptr ? ByteView(user->name) : ByteView());
-    if (deps_.cluster.version.allows(kLaneBoundsSince) && !KVORUM_MUTANT(kForgetLowerBound)) {
+    if (!KVORUM_MUTANT(kForgetLowerBound)) {
       put_varint(context, lower_bound_.value());
     }
   }
@@ -244,9 +233,6 @@ void RemoteLane::on_answered(LaneCall& call) {
     is_replaced ? void(call.command = call.body()) : deps_.hosts.avoid(partition_, host_);
     return restart();
   }
-  if (call.result.type == ReplyHead::Type::kRedirect && !unblock_reply_.empty()) {
-    return restart();
-  }
   if (wait_ && wait_->is_outcome_unknown()) {
     return on_broken(false);
   }
@@ -264,8 +250,6 @@ void RemoteLane::on_answered(LaneCall& call) {
   call.is_done = true;
   open_.pop_front();
   --sent_;
-  unblock_reply_.clear();
-  needs_unblock_ = false;
   if (is_draining_ && !is_at_host() && !open_.empty()) {
     connect();
   }
@@ -304,10 +288,7 @@ void RemoteLane::restart() {
   close();
   sent_ = received_bytes_ = 0;
   unsent_command_ = {};
-  needs_unblock_ = awaits_elements_ = false;
-  if (auto reply = std::exchange(unblock_reply_, {}); !reply.empty() && !open_.empty()) {
-    answer(std::move(reply));
-  }
+  awaits_elements_ = false;
   if (wait_) {
     wait_->on_moved();
     cancel(first());  // if it is overdue

@@ -30,7 +30,6 @@ class RemoteLane final : public Lane, private LaneStream {
   void cancel(LaneCall& call) override;
   void finish(const LaneCall& call) override;
   // Ends the wait of the only call with this recorded reply. It must not have LaneCall::may_pop.
-  // Before kConfirmedPopsSince the host does that, unless it has served the call already.
   void unblock(Bytes reply);
   // Looks for a better host.
   void tick() override;
@@ -69,8 +68,6 @@ class RemoteLane final : public Lane, private LaneStream {
   bool awaits_elements_ = false;        // its last call blocks, is sent, and is not finished
 
   std::optional<RemoteWait> wait_;  // for a blocking call, which is the only open one
-  Bytes unblock_reply_;
-  bool needs_unblock_ = false;
   std::size_t received_bytes_ = 0;  // of the next reply, with its head
 };
 

@@ -11,8 +11,6 @@ namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kHeldBytes = std::size_t{64} << 10;  // of memory that a held command keeps
-constexpr std::uint32_t kFrontiersSince = 7;               // cluster version
-constexpr std::uint32_t kReachedTimeSince = 10;
 
 }  // namespace
 
@@ -48,24 +46,9 @@ void Coordinator::tick() {
 void Coordinator::drain(Output& out, store::Batch& batch) {
   const auto now = deps_.clock.now();
   deps_.leaderless.set_clock(clock_source(), deps_.clock.error_to_peers_ms(), now);
-  if (deps_.version.allows(kLifetimesSince)) {
-    deps_.leaderless.enable_lifetimes();
-  }
-  if (deps_.version.allows(kFrontiersSince)) {
-    deps_.leaderless.enable_frontiers();
-  }
-  if (deps_.version.allows(kHorizonsSince)) {
-    deps_.leaderless.enable_version8();
-  }
-  if (deps_.version.allows(kExpiryAgreementSince)) {
-    deps_.leaderless.enable_expiry_agreement();
-  }
-  if (deps_.version.allows(kStoredDigestsSince)) {
-    deps_.leaderless.enable_digests();
-  }
   deps_.leaderless.drain(out, batch, done_, now);
   for (auto& message : out.leaderless) {
-    if (message.type == dynamo::MessageType::kReadDone && deps_.version.allows(kReachedTimeSince)) {
+    if (message.type == dynamo::MessageType::kReadDone) {
       message.reached = deps_.clock.reached_time();
     }
   }

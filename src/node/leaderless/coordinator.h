@@ -16,7 +16,6 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/metadata_group.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/operation.h"
@@ -41,7 +40,6 @@ class Coordinator {
     Pipeline& pipeline;
     MetadataGroup& meta;
     ClusterClock& clock;
-    const VersionGate& version;
     const Keyspaces& keyspaces;
     Leaderless& leaderless;
   };

@@ -123,7 +123,6 @@ Result<void> Journal::open(const store::Store& store, PartitionId partition, Gen
   };
   const auto& expected = *stored;
   log.has_digest = expected.has_value();
-  stores_digests_ = stores_digests_ || log.has_digest;
   const bool is_checked = expected && expected->generation == generation && table != nullptr;
   bool matches = !is_checked || KVORUM_MUTANT(kUncheckedLeaderlessLoad);
   const auto compare = [&](Index visited) {
@@ -146,9 +145,6 @@ bool Journal::has_data(PartitionId partition) const {
 
 void Journal::write_digests(const std::function<const dynamo::Table*(PartitionId)>& table_of,
                             store::Batch& batch) {
-  if (!stores_digests_) {
-    return;
-  }
   std::erase_if(needs_digest_, [&](PartitionId partition) {
     const auto* const table = table_of(partition);
     if (table == nullptr || table->changed() > 0) {

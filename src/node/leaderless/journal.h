@@ -46,8 +46,6 @@ class Journal {
                     const RowVisit& visit, const dynamo::Table* table);
   // Whether the disk may have records or log entries of the partition.
   bool has_data(PartitionId partition) const;
-  void enable_digests() { stores_digests_ = true; }
-  bool stores_digests() const { return stores_digests_; }
   // Must follow the calls of write() and hurry() for a batch. A table with changes that are not in
   // the log has no digest until a later batch.
   void write_digests(const std::function<const dynamo::Table*(PartitionId)>& table_of,
@@ -106,7 +104,6 @@ class Journal {
   std::size_t least_;
   std::size_t batched_bytes_ = 0;
   std::map<PartitionId, Log> logs_;
-  bool stores_digests_ = false;
   std::set<PartitionId> needs_digest_;
   std::set<PartitionId> grown_;  // includes all for which may_hurry() is true
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> put_;

@@ -48,7 +48,9 @@ struct World {
     write_digest(batch);
   }
   void write_digest(store::Batch& batch) {
-    journal->write_digests([this](PartitionId) { return &*table; }, batch);
+    if (stores_digests) {
+      journal->write_digests([this](PartitionId) { return &*table; }, batch);
+    }
     apply(batch);
   }
   void lose_record(ByteView key) {
@@ -74,9 +76,6 @@ struct World {
   void restart() { ASSERT_TRUE(open()); }
   Result<void> open() {
     journal.emplace(least);
-    if (stores_digests) {
-      journal->enable_digests();
-    }
     table.emplace();
     return journal->open(
         *store, kPartition, generation,

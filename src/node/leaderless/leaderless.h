@@ -112,11 +112,6 @@ class Leaderless final : public MemoryUser {
   void note_read(const dynamo::Row& row, bool causal, WallMs now, dynamo::Token& token) {
     core_->note_read(row, causal, now, token);
   }
-  void enable_lifetimes() { core_->enable_lifetimes(); }
-  void enable_frontiers() { core_->enable_frontiers(); }
-  void enable_version8() { core_->enable_version8(); }
-  void enable_digests() { journal_.enable_digests(); }
-  void enable_expiry_agreement() { core_->enable_expiry_agreement(); }
   void step(dynamo::Message message, Now now);
   void tick(Now now) { core_->tick(now); }
   // Effects; whose requests are done is appended to `done`.

@@ -23,7 +23,7 @@ bool Leaderless::is_overrun() const {
 
 // A checkpoint writes records as they are now. Its digest is known only if the log has them too.
 void Leaderless::prepare_hurry() {
-  if (!in_a_hurry_.empty() && journal_.stores_digests() && !writes_rows()) {
+  if (!in_a_hurry_.empty() && !writes_rows()) {
     for (const auto id : in_a_hurry_) {
       core_->write_changes(id);
     }

@@ -42,8 +42,7 @@ Merge action_of_call(const Command& command, const cmd::Behavior& behavior) {
 Need need_of_scores(const kv::ScoreOptions& options) {
   return options.only_new || options.only_old
              ? Need{MergeFeatures::kLocalConditions, kConditionalWrite}
-         : options.is_conditional() ? Need{MergeFeatures::kVersion9, "ZADD with GT or LT"}
-                                    : Need{};
+             : Need{};
 }
 
 // The command has this action.
@@ -53,15 +52,12 @@ Need need_of(const Command& command, Merge action) {
     case Merge::kExpire:
       return (command.flags & (kIfPresent | kIfLess)) != 0
                  ? Need{kLocalConditions, kConditionalWrite}
-             : (command.flags & kWriteConditions) != 0 ? Need{kVersion9, "EXPIRE with NX or GT"}
-                                                       : Need{};
+                 : Need{};
     case Merge::kPut:
     case Merge::kIncrement:
       return need_of_scores(score_options_of(command));
     case Merge::kRestore:
       return restore_replaces(command) ? Need{} : Need{kLocalConditions, "RESTORE without REPLACE"};
-    case Merge::kUnite:
-      return {kVersion9, "PFADD"};
     case Merge::kCondition:
     case Merge::kBoundedIncrement:
       return {kLocalConditions, kConditionalWrite};
@@ -106,17 +102,12 @@ Result<MergeFeatures> check_need(const Need& need, MergeFeatures offered) {
   if (need.features <= offered) {
     return need.features;
   }
-  if (need.features == MergeFeatures::kVersion9) {
-    return fail(ErrorCode::kRefused,
-                "{} is not available with conflict=merge until all nodes run this version",
-                need.what);
-  }
   return needs_agreement(
       need.what, ", or let one replica decide with KV.KEYSPACE ALTER name conditions=local");
 }
 
 Result<MergeFeatures> check_transaction(const Command& transaction, MergeFeatures offered) {
-  auto needed = check_need({MergeFeatures::kVersion9, "a transaction"}, offered);
+  Result<MergeFeatures> needed = MergeFeatures::kBlocks;
   each_command(transaction, [&](const Command& command) {
     needed = needed.and_then([&](MergeFeatures so_far) {
       return check_nested_merge(command, offered).map([so_far](MergeFeatures its) {

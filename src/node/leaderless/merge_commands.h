@@ -12,7 +12,6 @@
 #include "model/command.h"
 #include "model/commands/table.h"
 #include "model/keyspace.h"
-#include "node/cluster/version_gate.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -22,12 +21,10 @@ cmd::Merge merge_action_of(const Command& command);
 inline bool has_action(cmd::Merge merge) { return merge < cmd::Merge::kNone; }
 
 // What a command needs besides conflict=merge, or what a keyspace offers. Each includes the
-// earlier ones.
-enum class MergeFeatures : std::uint8_t { kBasic, kVersion9, kLocalConditions };
-inline MergeFeatures merge_features(const Keyspace& keyspace, const VersionGate& version) {
-  return keyspace.local_conditions               ? MergeFeatures::kLocalConditions
-         : version.allows(kLocalConditionsSince) ? MergeFeatures::kVersion9
-                                                 : MergeFeatures::kBasic;
+// earlier ones. Every such keyspace offers kBlocks, which are transactions.
+enum class MergeFeatures : std::uint8_t { kBasic, kBlocks, kLocalConditions };
+inline MergeFeatures merge_features(const Keyspace& keyspace) {
+  return keyspace.local_conditions ? MergeFeatures::kLocalConditions : MergeFeatures::kBlocks;
 }
 // The counterpart of check_leaderless(). Returns what the command needs.
 Result<MergeFeatures> check_merge(const Command& command, MergeFeatures offered);

@@ -8,11 +8,10 @@ LeaderlessModule::LeaderlessModule(const Deps& deps)
                deps.cluster.clock, deps.cluster.registration, replica}),
       tokens(deps.runtime, deps.cluster.membership, deps.cluster.clock, deps.cluster.keyspaces,
              replica),
-      operations{deps.runtime,           deps.sessions, deps.cluster.clock,
-                 deps.cluster.keyspaces, replica,       tokens,
-                 deps.cluster.version,   deps.scripts,  fencing},
+      operations{deps.runtime, deps.sessions, deps.cluster.clock, deps.cluster.keyspaces,
+                 replica,      tokens,        deps.scripts,       fencing},
       coordinator({deps.runtime, deps.sessions, deps.pipeline, deps.meta, deps.cluster.clock,
-                   deps.cluster.version, deps.cluster.keyspaces, replica}) {
+                   deps.cluster.keyspaces, replica}) {
   auto& handlers = deps.handlers;
   coordinator.bind(handlers);
 }

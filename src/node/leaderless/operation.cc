@@ -55,11 +55,6 @@ ReadRow row_of(const dynamo::Result& result, WallMs now) {
   return {&result.row, result.decided_at ? result.decided_at : now};
 }
 
-// With conflict=lww, a record has at most one version, which may be deleted or expired.
-HybridTime winning_stamp(const dynamo::Row& row) {
-  return row.siblings.empty() ? HybridTime() : row.siblings.front().stamp;
-}
-
 // Whether a change of the policies may change the W of a write.
 bool follows_policies(const Terms& terms) {
   return terms.source >= LevelSource::kPrefix ||
@@ -203,10 +198,9 @@ void LeaderlessOperation::raise_to_current_policies(const Session& session,
       return provided_with_inherited_count(keyspace, *level, sources, true)
           .map([](const InheritedLevel& inherited) { return inherited.met; });
     };
-    const auto met = level == nullptr ? provided_by_default(keyspace)
-                     : names_one_count(*level) && deps_.version.allows(kInheritedCountsSince)
-                         ? inherit()
-                         : provided_leaderless(keyspace, *level);
+    const auto met = level == nullptr          ? provided_by_default(keyspace)
+                     : names_one_count(*level) ? inherit()
+                                               : provided_leaderless(keyspace, *level);
     w = met ? std::max(w, met->w) : w;
     strict = strict || (met && !met->sloppy);
   });
@@ -311,15 +305,6 @@ std::optional<Error> LeaderlessOperation::on_keyspace_dropped(Session&, bool sta
   return started && !waits_for_memory() ? std::nullopt : std::optional(deps_.keyspaces.missing());
 }
 
-LwwPosition LeaderlessOperation::lww_position(const Session& session) const {
-  auto position = position_in(session, terms_.partition, terms_, writes());
-  if (position.replicas == 0 || session.receipt.stand_ins || session.receipt.refilling) {
-    return {};
-  }
-  position.stamp = stamp_.packed;
-  return position;
-}
-
 LwwPosition LeaderlessOperation::position_in(const Session& session, PartitionId partition,
                                              const Terms& terms, bool is_write) const {
   const auto* keyspace = deps_.keyspaces.of(session);
@@ -386,7 +371,6 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   receipt.dot = live.newest == nullptr ? Dot{} : live.newest->dot;
   receipt.tag = live.newest == nullptr ? 0 : live.newest->tag;
   hit = live.count > 0;
-  stamp_ = winning_stamp(*row);
   if (followed_ != nullptr) [[unlikely]] {
     note_version(session, *row, {}, followed_->keys.front());
   }
@@ -470,7 +454,6 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
   receipt.siblings = live.count;
   receipt.dot = receipt.wrote ? result.dot : live.newest == nullptr ? Dot{} : live.newest->dot;
   receipt.tag = writes() || live.newest == nullptr ? 0 : live.newest->tag;
-  stamp_ = winning_stamp(result.row);
   if (followed_ != nullptr) [[unlikely]] {
     note_versions(session, results);
   }

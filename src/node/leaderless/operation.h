@@ -14,7 +14,6 @@
 #include "model/keyspace.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/keyspaces.h"
-#include "node/cluster/version_gate.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/followed_keys.h"
 #include "node/leaderless/key_blocks.h"
@@ -47,7 +46,6 @@ class LeaderlessOperation final : public DataRequest {
     const Keyspaces& keyspaces;
     Leaderless& leaderless;
     const SessionTokens& tokens;
-    const VersionGate& version;
     ScriptCache& scripts;
     const Fencing& fencing;
   };
@@ -82,7 +80,6 @@ class LeaderlessOperation final : public DataRequest {
     }
   }
   std::optional<Error> on_keyspace_dropped(Session&, bool started) override;
-  LwwPosition lww_position(const Session& session) const override;
 
   std::uint64_t id() const { return id_; }
   bool has_context() const { return seen_.has_value(); }
@@ -127,9 +124,8 @@ class LeaderlessOperation final : public DataRequest {
   const Deps& deps_;
   std::uint64_t id_ = 0;                                            // in CoreRequests
   std::uint64_t table_version_ = deps_.leaderless.table().version;  // when its level was chosen
-  HybridTime stamp_;  // of the version that it wrote or read
-  std::uint32_t handshakes_ = deps_.leaderless.handshakes();  // when it arrived
-  bool syncs_ = false;                                        // when it started
+  std::uint32_t handshakes_ = deps_.leaderless.handshakes();        // when it arrived
+  bool syncs_ = false;                                              // when it started
   std::optional<dynamo::Context> seen_;
   std::unique_ptr<KeyLevels> mixed_;
   std::unique_ptr<KeyBlocks> blocks_;

@@ -25,7 +25,7 @@ struct TableDigest {
 };
 Result<std::optional<TableDigest>> read_table_digest(const store::Store& store,
                                                      PartitionId partition);
-// Needs kStoredDigestsSince. Without a value, it withdraws the stored one.
+// Without a value, it withdraws the stored one.
 store::Operation put_table_digest(PartitionId partition, const std::optional<TableDigest>& stored);
 
 Result<std::vector<dynamo::StoredFrontier>> read_frontiers(const store::Store& store);

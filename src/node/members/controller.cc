@@ -45,7 +45,6 @@ void MemberController::tick() {
   }
   const bool leads =
       deps_.meta.raft().role() == raft::Role::kLeader &&
-      deps_.cluster.version.allows(kMembershipSince) &&
       (changing || !stored || needs_home_voter(known) || needs_healing(known.members));
   if (leads || has_new_address() || deps_.observer.has_new_zone()) {
     auto table = known;

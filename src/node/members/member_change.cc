@@ -15,9 +15,6 @@ Result<void> MemberChange::start(Session& session, const Command&) {
   if (auto changed = apply_to(table, view); !changed) {
     return changed;
   }
-  if (!version_.allows(kMembershipSince)) {
-    return raise_version(session, view);
-  }
   check_member_transitions(deps_.metadata.keyspaces().members, table.members);
   const TableUpdate update(deps_.metadata.keyspaces(), table);
   propose(session, update.command(), table.version);
@@ -49,36 +46,7 @@ Result<void> MemberChange::apply_to(KeyspaceTable& table, const ClusterView& vie
   if (const auto* applicant = std::get_if<Applicant>(&action_)) {
     return add_member(table, *applicant, view).map([this](NodeId id) { added_ = id; });
   }
-  if (!version_.allows(kHealingSince)) {
-    return fail(ErrorCode::kRefused,
-                "cancelling a removal needs cluster version {}: start all nodes with this release, "
-                "or replace those that are down",
-                kHealingSince);
-  }
   return cancel_removal(table, std::get<Cancellation>(action_).node, view);
-}
-
-Result<void> MemberChange::raise_version(const Session& session, const ClusterView& view) {
-  const auto* removal = std::get_if<Removal>(&action_);
-  std::vector<NodeId> without;
-  if (removal != nullptr && !has_node(view.up, removal->node)) {
-    without.push_back(removal->node);
-  }
-  const auto possible = version_.possible_without(without);
-  if (possible < kMembershipSince) {
-    return fail(ErrorCode::kRefused,
-                "membership changes need cluster version {}: start all nodes with this release, or "
-                "remove the one that is down",
-                kMembershipSince);
-  }
-  raises_version_ = true;
-  version_.propose(possible, session.id);
-  return {};
-}
-
-void MemberChange::on_applied(Session& session) {
-  std::exchange(raises_version_, false) ? start_again(session)
-                                        : MetadataChange::on_applied(session);
 }
 
 void MemberChange::reply(Session& session) {

@@ -136,8 +136,8 @@ class MembersCommand::ProbeRequest final : public Request {
 Result<RequestPtr> MembersCommand::make_request(Args args) {
   const auto word = args.size() > 1 ? upper(args[1]) : std::string();
   const auto change = [this](MemberChange::Action action) -> RequestPtr {
-    return std::make_unique<MemberChange>(cluster_.changes, cluster_.version, cluster_.peer_health,
-                                          observer_, std::move(action));
+    return std::make_unique<MemberChange>(cluster_.changes, cluster_.peer_health, observer_,
+                                          std::move(action));
   };
   if (word == "ADD" && args.size() >= 5 && args.size() % 2 == 1) {
     return parse_applicant(args.subspan(2)).map(change);

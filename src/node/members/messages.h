@@ -20,7 +20,7 @@ struct MembersMessage {
     kCommit,
     kDiskMark,   // rollback_guard.h; not answered
     kChoose,     // another step of a recovery
-    kCondition,  // answered with a NodeCondition; from kHealingSince on
+    kCondition,  // answered with a NodeCondition
   };
 
   Type type = Type::kReport;

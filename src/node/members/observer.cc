@@ -68,8 +68,7 @@ bool ClusterObserver::has_new_zone() const {
   const auto& list = deps_.cluster.metadata.keyspaces().members;
   const auto* own = list.find(deps_.runtime.self());
   return own != nullptr && own->zone != deps_.runtime.options().zone &&
-         list.version == deps_.cluster.membership.list().version &&
-         deps_.cluster.version.allows(kPlacementSince);
+         list.version == deps_.cluster.membership.list().version;
 }
 
 ClusterView ClusterObserver::view() const {
@@ -77,7 +76,6 @@ ClusterView ClusterObserver::view() const {
   view.self = deps_.runtime.self();
   view.up = deps_.cluster.membership.connected_nodes();
   view.up.push_back(view.self);
-  view.records_lost_writers = deps_.cluster.version.allows(kLostWritersSince);
   view.health = deps_.clocks.health();
   view.voteless = deps_.cluster.health.voteless();
   for (const auto& [node, replica] : deps_.cluster.metadata.replicas()) {

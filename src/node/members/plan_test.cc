@@ -255,7 +255,6 @@ TEST_F(PlanTest, ThePlannedReplicasOfAPartitionNeedALinkedMajority) {
 
 TEST_F(PlanTest, OnlyTheRemovalOfANodeThatIsDownRecordsALostWriter) {
   found("1,2,3,4,5");
-  view.records_lost_writers = true;
   ASSERT_TRUE(remove_member(table, {NodeId(5)}, view));
   finish_move();
   EXPECT_TRUE(fast().placement.lost.empty());

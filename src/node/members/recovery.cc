@@ -215,7 +215,7 @@ Result<void> Recovery::prepare(const MembersMessage& message) {
 
 Result<void> Recovery::check_prepared(const MembersMessage& message) const {
   if (prepared_ != message.recovery) {
-    return fail(ErrorCode::kRefused, "{} for this recovery, or has restarted", kNotPreparedMarker);
+    return fail(ErrorCode::kRefused, "it was not prepared for this recovery, or has restarted");
   }
   return {};
 }

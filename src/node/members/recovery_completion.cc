@@ -103,13 +103,8 @@ void RecoveryCompletion::tick() {
   if (pending.plan.coordinator == deps_.runtime.self()) {
     take_over_new_groups(pending.plan);
   }
-  if (cluster.version.allows(kMembershipSince)) {
-    propose_disks(pending.plan);
-    propose_members(pending);
-  } else if (const auto possible = cluster.version.possible_without(pending.plan.lost);
-             possible >= kMembershipSince) {
-    cluster.version.propose(possible, ConnId());
-  }
+  propose_disks(pending.plan);
+  propose_members(pending);
 }
 
 void RecoveryCompletion::open(PartitionId id) const {

@@ -86,7 +86,7 @@ void RollbackGuard::persist(store::Batch& batch) {
     return persist_fence(batch);
   }
   const auto& membership = deps_.cluster.membership;
-  if (membership.nodes().size() == 1 || !deps_.cluster.version.allows(kDiskMarksSince)) {
+  if (membership.nodes().size() == 1) {
     return;
   }
   if (!has_met_peer_ && !history_.wrote_unchecked && deps_.leaderless.has_continued_counters()) {

@@ -19,8 +19,6 @@
 
 namespace kvorum::node {
 
-inline constexpr std::uint32_t kDiskMarksSince = 7;
-
 class RollbackGuard {
  public:
   struct Deps {

@@ -18,21 +18,19 @@ bool is_well(const ClusterModule& cluster, NodeId node) {
   const auto is_bridge = [&](NodeId peer) {
     return health.answers(peer) && health.are_linked(peer, node);
   };
-  return health.answers(node) || (cluster.version.allows(kHealingSince) &&
-                                  std::ranges::any_of(cluster.membership.nodes(), is_bridge));
+  return health.answers(node) || std::ranges::any_of(cluster.membership.nodes(), is_bridge);
 }
 
 SilenceMonitor::SilenceMonitor(const Runtime& runtime, ClusterModule& cluster)
     : runtime_(runtime), cluster_(cluster) {
-  cluster.settings.define(
-      healing_setting(cluster.version, [this](Duration limit) { clocks_.set_limit(limit); }));
+  cluster.settings.define(healing_setting([this](Duration limit) { clocks_.set_limit(limit); }));
 }
 
 void SilenceMonitor::tick() {
   const auto now = runtime_.now().mono;
   const auto elapsed = now - std::exchange(ticked_at_, now).value_or(now);
   // A node that has stood still knows nothing about that time.
-  if (elapsed > kProbeOverdue || !cluster_.version.allows(kHealingSince)) {
+  if (elapsed > kProbeOverdue) {
     return;
   }
   const auto& list = cluster_.membership.list();

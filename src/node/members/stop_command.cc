@@ -115,10 +115,9 @@ class StopCommand::SurveyRequest final : public PeerRequest {
         return fail(ErrorCode::kGeneric, "{}{}", kUnknownNodeMarker, node.value());
       }
     }
-    is_supported_ = cluster_.version.allows(kHealingSince);
     const MembersMessage message{MembersMessage::Type::kCondition, {}};
     for (const auto node : membership.connected_nodes()) {
-      if (is_supported_ && cluster_.peer_health.answers(node)) {
+      if (cluster_.peer_health.answers(node)) {
         queries_.ask(session.id, message.to_query(cluster_.changes.runtime.self(), node));
       }
     }
@@ -142,10 +141,6 @@ class StopCommand::SurveyRequest final : public PeerRequest {
 
  private:
   status::StopVerdict decide(const std::vector<Queries::Asked>& asked) const {
-    if (!is_supported_) {
-      return {status::StopVerdict::Kind::kUnknown,
-              {"the check is not available until all nodes run this version"}};
-    }
     auto table = cluster_.metadata.keyspaces();
     store_founders(table, cluster_.membership);
     const auto view = command_.observer_.view();
@@ -167,7 +162,6 @@ class StopCommand::SurveyRequest final : public PeerRequest {
   const StopCommand& command_;
   ClusterModule& cluster_;
   StopQuestion question_;
-  bool is_supported_ = false;
 };
 
 Result<RequestPtr> StopCommand::make_request(Args args) const {

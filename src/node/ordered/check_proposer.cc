@@ -26,7 +26,7 @@ void CheckProposer::lead(raft::Raft& raft, bool quarantined, Now now) {
   const auto elapsed = now.mono - proposed_at_;
   const bool due = requested_ ? elapsed >= kMinCheckInterval
                               : elapsed >= kCheckInterval && raft.last_index() != proposed_;
-  if (due && version_.allows(kDigestCheckSince) && disk_.reserve(Entry::kHeadBytes) &&
+  if (due && disk_.reserve(Entry::kHeadBytes) &&
       raft.propose(EntryType::kEmpty, share(Bytes(kCheckPayload)), NodeId(), now)) {
     proposed_ = raft.last_index();
     proposed_at_ = now.mono;

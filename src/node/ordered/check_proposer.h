@@ -2,7 +2,6 @@
 // own replica is suspect.
 #pragma once
 
-#include "node/cluster/version_gate.h"
 #include "node/ordered/leader_choice.h"
 #include "node/resources/disk_budget.h"
 #include "node/runtime.h"
@@ -17,11 +16,10 @@ inline constexpr Duration kCheckInterval = 3s;
 class CheckProposer {
  public:
   CheckProposer(PartitionId partition, const Runtime& runtime, DiskBudget& disk,
-                const VersionGate& version, const SuccessorChoice& choose_successor)
+                const SuccessorChoice& choose_successor)
       : partition_(partition),
         runtime_(runtime),
         disk_(disk),
-        version_(version),
         choose_successor_(choose_successor) {}
 
   // A replica needs a check even if the partition has not changed.
@@ -37,7 +35,6 @@ class CheckProposer {
   PartitionId partition_;
   const Runtime& runtime_;
   DiskBudget& disk_;
-  const VersionGate& version_;
   const SuccessorChoice& choose_successor_;
   Index proposed_;
   Instant proposed_at_ = runtime_.now().mono;

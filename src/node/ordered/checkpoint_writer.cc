@@ -127,20 +127,19 @@ std::size_t CheckpointWriter::bytes() const {
   return bytes;
 }
 
-CheckpointWriter::Added CheckpointWriter::drain(store::Batch& batch, Output& out, bool may_ingest) {
+CheckpointWriter::Added CheckpointWriter::drain(store::Batch& batch, Output& out) {
   if (step_ == Step::kSynced) {
     auto& jobs = through_log_ ? out.disk : out.checkpoints;
     jobs.emplace_back(IngestJob{state_.id, checkpoint_, through_log_});
     step_ = Step::kIngesting;
   }
-  return step_ == Step::kEncoded || is_stuck(runtime_.now().mono) ? write(batch, may_ingest)
-                                                                  : Added::kNothing;
+  return step_ == Step::kEncoded || is_stuck(runtime_.now().mono) ? write(batch) : Added::kNothing;
 }
 
 // A batch that finds no space holds up all later ones, and the budget may be out of date. So a
 // large checkpoint stays out of the batch. It waits for it, because it must not precede its
 // entries.
-CheckpointWriter::Added CheckpointWriter::write(store::Batch& batch, bool may_ingest) {
+CheckpointWriter::Added CheckpointWriter::write(store::Batch& batch) {
   const auto size = bytes();
   if (!disk_.reserve(size)) {
     retry_later();
@@ -149,7 +148,7 @@ CheckpointWriter::Added CheckpointWriter::write(store::Batch& batch, bool may_in
   if (state_.id == kMetaPartition || size < runtime_.options().ingest_bytes) {
     return flush(batch);
   }
-  through_log_ = !may_ingest || disk_.is_low();
+  through_log_ = disk_.is_low();
   if (!through_log_) {
     batch.operations.emplace_back(store::PrepareIngest{state_.id});
     batch.sync = true;

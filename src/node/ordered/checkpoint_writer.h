@@ -16,9 +16,6 @@
 
 namespace kvorum::node {
 
-// The cluster version from which checkpoints may be ingested, which raises the disk format.
-inline constexpr std::uint32_t kIngestSince = 7;
-
 class CheckpointWriter {
  public:
   // What the iteration's batch has received, and must be reported back once it is written.
@@ -39,7 +36,7 @@ class CheckpointWriter {
   bool is_slice_due(Instant now) const { return step_ == Step::kEncoding && timer_.is_due(now); }
   // On a fiber it may be suspended; the state must not change meanwhile.
   void encode_slice(Instant now);
-  Added drain(store::Batch& batch, Output& out, bool may_ingest);
+  Added drain(store::Batch& batch, Output& out);
   // Completes it in this batch, so that it cannot overwrite what follows there. No slice may be
   // suspended.
   Added flush(store::Batch& batch);
@@ -67,7 +64,7 @@ class CheckpointWriter {
 
   void encode(std::int64_t budget_ns);
   std::size_t bytes() const;
-  Added write(store::Batch& batch, bool may_ingest);
+  Added write(store::Batch& batch);
   Added complete(store::Batch& batch, bool with_records);
   void retry_later();
 

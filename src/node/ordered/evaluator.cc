@@ -229,9 +229,8 @@ bool Evaluator::needs_series(ByteView run, bool may_be_plain) const {
   }
   Reader reader(run);
   const auto head = decode_run_head(reader);
-  return head && head->version >= kSeriesSince &&
-         (!may_be_plain || run.size() > kMaxEntryBytes ||
-          holds_transaction(reader.take(head->bytes)));
+  return head && (!may_be_plain || run.size() > kMaxEntryBytes ||
+                  holds_transaction(reader.take(head->bytes)));
 }
 
 void Evaluator::begin_series(SharedBytes payload, WallMs stamp, bool completes_run) {

@@ -94,14 +94,6 @@ Error GroupDirectory::no_leader(PartitionId id) const {
                   id.value(), name_nodes(replicas), cause)};
 }
 
-bool GroupDirectory::follows_all(const Keyspace& keyspace) const {
-  const auto ids = partitions_of(keyspace);
-  return !keyspace.is_placed() || std::all_of(ids.begin(), ids.end(), [this](PartitionId id) {
-    const auto* const replica = partitions_.find(id);
-    return replica != nullptr && replica->follows_log();
-  });
-}
-
 std::vector<const Partition*> GroupDirectory::common_groups() const {
   std::vector<const Partition*> replicas;
   for (const auto& [id, replica] : partitions_) {

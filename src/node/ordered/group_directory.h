@@ -54,8 +54,6 @@ class GroupDirectory {
   bool is_available(PartitionId id) const { return leadership(id).leader != NodeId(); }
   // For a request that found no leader of the partition. It names the nodes to look at.
   Error no_leader(PartitionId id) const;
-  // Whether the placement lets this node apply every write of the keyspace.
-  bool follows_all(const Keyspace& keyspace) const;
   // This node's replicas of the groups that are on all nodes, and whether none is missing.
   std::vector<const Partition*> common_groups() const;
   bool has_common_groups() const;

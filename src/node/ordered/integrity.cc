@@ -20,7 +20,7 @@ Bytes quarantine_record(PartitionId partition) {
 Integrity::Integrity(PartitionId partition, const Deps& deps)
     : partition_(partition),
       deps_(deps),
-      proposer_(partition, deps.runtime, deps.disk, deps.version, deps.choose_successor),
+      proposer_(partition, deps.runtime, deps.disk, deps.choose_successor),
       tally_(deps.runtime.self()),
       scan_(partition),
       source_(partition) {}
@@ -155,8 +155,7 @@ void Integrity::on_message(IntegrityMessage message, Instant now) {
       break;
     case IntegrityMessage::Type::kRequestChunk:
       if (!quarantined_ && !damaged_) {
-        const bool has_window = deps_.version.allows(kTransferWindowsSince);
-        source_.on_request(message, now, has_window ? &deps_.runtime.windows() : nullptr);
+        source_.on_request(message, now, &deps_.runtime.windows());
         request_at_ = source_.needs_checkpoint() ? now : request_at_;
       }
       break;
@@ -326,7 +325,7 @@ bool Integrity::decide(const raft::Raft& raft, const kv::Machine& machine, store
 
 // Covers what the leader cannot see: a restart, lost reports, or a change without a log entry.
 void Integrity::request_check(const raft::Raft& raft, const kv::Machine& machine, Instant now) {
-  if (!raft.leader() || !deps_.version.allows(kDigestCheckSince)) {
+  if (!raft.leader()) {
     return;
   }
   request_at_ = now + kCheckInterval;

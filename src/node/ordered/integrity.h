@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "model/status/node_status.h"
+#include "node/cluster/membership.h"
 #include "node/ordered/background_scan.h"
 #include "node/ordered/check_proposer.h"
 #include "node/ordered/digest_tally.h"
@@ -26,7 +27,6 @@ class Integrity {
     Runtime& runtime;
     DiskBudget& disk;
     const Membership& membership;
-    const VersionGate& version;
     const SuccessorChoice& choose_successor;
   };
 

@@ -102,14 +102,9 @@ void LeaderBalancer::tick() {
   balance(singles, true);
 }
 
-// Older nodes do not report their links, and would move leaders back to distant voters.
 void LeaderBalancer::sample_links() {
-  const bool has_reports = deps_.version.allows(kPeerHealthSince);
-  const auto link = [this, has_reports](NodeId a, NodeId b) -> LinkHistory::Link {
-    if (has_reports) {
-      return {deps_.health.are_linked(a, b), deps_.health.round_trip(a, b)};
-    }
-    return {deps_.membership.reaches(a) && deps_.membership.reaches(b)};
+  const auto link = [this](NodeId a, NodeId b) -> LinkHistory::Link {
+    return {deps_.health.are_linked(a, b), deps_.health.round_trip(a, b)};
   };
   auto stalled = deps_.membership.nodes();
   std::erase_if(stalled, [this](NodeId node) { return !deps_.health.has_stalled_disk(node); });

@@ -9,7 +9,6 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/peer_health.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/leader_choice.h"
 #include "node/ordered/leader_tenure.h"
@@ -31,7 +30,6 @@ class LeaderBalancer {
     const Reconfigurer& reconfigurer;
     const GroupDirectory& groups;
     const PeerHealth& health;
-    const VersionGate& version;
     const DiskQueue& disk;
   };
 

@@ -40,11 +40,6 @@ Result<PartitionScope> Leadership::candidates(const Keyspace& keyspace) const {
   if (!keyspace.is_placed()) {
     return deps_.quarantine.replicas(keyspace);
   }
-  if (!deps_.version.allows(kForwardingSince)) {
-    return fail(ErrorCode::kRefused,
-                "KV.LEAD is not available, because keyspace '{}' has replicas={}", keyspace.name,
-                keyspace.placement.wanted_n);
-  }
   std::vector<PartitionId> voting;
   for (const auto& [id, replica] : deps_.partitions) {
     if (keyspace.has(id) && replica->is_resident() && replica->raft().votes()) {
@@ -111,12 +106,7 @@ void Leadership::on_leader_unreachable(PartitionId id) {
     return;
   }
   const auto leader = replica->raft().leader();
-  if (!deps_.version.allows(kPeerHealthSince)) {
-    if (!deps_.membership.reaches_all()) {
-      return;
-    }
-    deps_.balancer.pin(*replica);  // without reports of the links, the balancer would undo this
-  } else if (!deps_.balancer.is_better_linked(id, leader)) {
+  if (!deps_.balancer.is_better_linked(id, leader)) {
     return;
   }
   deps_.runtime.log(LogLevel::kInfo,

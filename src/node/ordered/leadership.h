@@ -11,7 +11,6 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/peer_request.h"
 #include "node/cluster/queries.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/leader_balancer.h"
 #include "node/ordered/partitions.h"
@@ -33,7 +32,6 @@ class Leadership {
     Partitions& partitions;
     const Quarantine& quarantine;
     LeaderBalancer& balancer;
-    const VersionGate& version;
     const GroupDirectory& groups;
   };
 

@@ -51,15 +51,14 @@ Partition::Partition(PartitionId id, const Deps& deps)
             [this] { wake(); }),
       worker_(deps.runtime, state_, cold_, deps.memory.work()),
       reply_turns_(deps.runtime, worker_, proposer_.outbox()),
-      progress_(id, deps.runtime, deps.membership, deps.version),
+      progress_(id, deps.runtime, deps.membership),
       evaluator_(deps.runtime, state_, group_, worker_, on_timer()),
       events_(id, deps.observers),
       applier_({state_, proposer_, cold_, worker_, evaluator_.long_replies(), deps.listener,
                 deps.runtime, deps.marker_gate, events_}),
       checkpointer_(deps.runtime, deps.disk, deps.memory, state_, on_timer()),
       snapshots_(deps.runtime, state_),
-      integrity_(id,
-                 {deps.runtime, deps.disk, deps.membership, deps.version, deps.choose_successor}),
+      integrity_(id, {deps.runtime, deps.disk, deps.membership, deps.choose_successor}),
       log_(group_, state_, checkpointer_, snapshots_, integrity_) {}
 
 void Partition::abandon_work() {
@@ -227,10 +226,7 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   propose(out, now);
   progress_.drain(worker_, evaluator_, raft(), out);
   read_index_.start_rounds(group_, now);
-  if (deps_.version.allows(kLeasesSince)) {
-    group_.raft().enable_leases();
-  }
-  if (deps_.version.allows(kCommitOffersSince) && id() != kMetaPartition) {
+  if (id() != kMetaPartition) {
     group_.raft().allow_offers(!events_.must_apply_at_leader_first());
   }
   if (lease_index_.has_rounds()) {
@@ -316,7 +312,7 @@ void Partition::checkpoint(Output& out, store::Batch& batch, Now now) {
     if (is_doubted && machine().has_stored_digest() && !checkpointer_.is_writing()) {
       checkpointer_.hurry(now.mono);
     }
-    checkpointer_.store_digests(!is_doubted && deps_.version.allows(kStoredDigestsSince));
+    checkpointer_.store_digests(!is_doubted);
     checkpointer_.begin_if_due(integrity_.may_checkpoint(machine().applied()), now);
   }
   auto* const writer = checkpointer_.writer();
@@ -326,7 +322,7 @@ void Partition::checkpoint(Output& out, store::Batch& batch, Now now) {
   if (!is_locked() && writer->is_slice_due(now.mono)) {
     worker_.start(Worker::Task::kCheckpoint, [writer, now] { writer->encode_slice(now.mono); });
   }
-  log_.add_checkpoint(writer->drain(batch, out, deps_.version.allows(kIngestSince)));
+  log_.add_checkpoint(writer->drain(batch, out));
 }
 
 void Partition::ingested(const IngestDone& done) {

@@ -41,9 +41,9 @@ struct GroupReport {
   std::uint64_t expiring_keys = 0;
   std::int64_t fence = 0;  // kv::CatalogState::revision
   std::int64_t flushed_at = 0;
-  Bytes old_libraries = {};       // of cluster version 5: their names, each after its length
-  std::optional<Ttls> ttls = {};  // from kReplicaQueriesSince
-  std::uint64_t feed_limit = 0;   // Partition::feed_limit(), so 0 before kFeedsSince
+  Bytes old_libraries = {};  // of cluster version 5: their names, each after its length
+  std::optional<Ttls> ttls = {};
+  std::uint64_t feed_limit = 0;  // Partition::feed_limit()
 
   // PlacementReport appends the `ttls` and `feed_limit` of all its groups.
   static void each_field(auto& self, auto& field) {
@@ -63,10 +63,8 @@ struct PlacementReport {
   using FeedLimits = std::map<PartitionId, std::uint64_t>;
 
   std::uint64_t placement = 0;  // the number that the node knows for `main`
-  // Those of the other keyspaces, by first partition. Empty, and so not encoded, before
-  // kForwardingSince.
+  // Those of the other keyspaces, by first partition.
   std::map<PartitionId, std::uint64_t> other_placements;
-  bool can_serve = true;  // before kForwardingSince, that needs the Cluster port
 
   std::uint64_t key_room = UINT64_MAX;  // bytes
   std::uint64_t disk_room = UINT64_MAX;
@@ -75,8 +73,7 @@ struct PlacementReport {
   // Arriving replicas that have not applied their log, and leaving ones with unanswered writes or
   // unrelayed messages.
   std::vector<PartitionId> unready;
-  // The keys that this process has evicted as each partition's leader; empty before
-  // kForwardingSince.
+  // The keys that this process has evicted as each partition's leader.
   std::map<PartitionId, std::uint64_t> evicted;
 
   std::uint64_t placement_of(const Keyspace& keyspace) const;
@@ -86,7 +83,8 @@ struct PlacementReport {
   bool complete_led(const Ttls& ttls, const FeedLimits& feeds);
 
   static void each_field(auto& self, auto& field) {
-    field(self.placement, self.can_serve, self.key_room, self.disk_room, self.led, self.arriving,
+    bool can_serve = true;  // release 0.8.0 reads it
+    field(self.placement, can_serve, self.key_room, self.disk_room, self.led, self.arriving,
           self.unready);
     auto ttls = self.led_ttls();
     auto feeds = self.led_feeds();

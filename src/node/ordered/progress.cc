@@ -26,8 +26,7 @@ void Progress::drain(const Worker& worker, const Evaluator& evaluator, const raf
     last_ = runtime_.now().mono;
   }
   commit_ = raft.commit();
-  if (last_ > before && last_ >= next_report_ && raft.role() == raft::Role::kLeader &&
-      version_.allows(kProgressSince)) {
+  if (last_ > before && last_ >= next_report_ && raft.role() == raft::Role::kLeader) {
     report(out);
   }
 }

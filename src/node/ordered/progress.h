@@ -7,7 +7,6 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "node/cluster/membership.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/evaluator.h"
 #include "node/ordered/worker.h"
 #include "node/output.h"
@@ -18,9 +17,8 @@ namespace kvorum::node {
 
 class Progress {
  public:
-  Progress(PartitionId id, const Runtime& runtime, const Membership& membership,
-           const VersionGate& version)
-      : id_(id), runtime_(runtime), membership_(membership), version_(version) {}
+  Progress(PartitionId id, const Runtime& runtime, const Membership& membership)
+      : id_(id), runtime_(runtime), membership_(membership) {}
 
   // Notes the progress of a long task, and of committing the entries of a long evaluation. A leader
   // reports it to the other nodes.
@@ -38,7 +36,6 @@ class Progress {
   PartitionId id_;
   const Runtime& runtime_;
   const Membership& membership_;
-  const VersionGate& version_;
   Instant last_ = Instant::min();
   Instant next_report_ = Instant::min();
   bool evaluates_long_ = false;  // until its entries are proposed

@@ -430,7 +430,6 @@ void OrderedRead::reply_get(Session& session, const kv::KeyRef& key) {
   if (terms_.with_receipt) {
     reply.array(2);
   }
-  deps_.watches.check(session);
   const auto found = target_.machine().get(key, reply);
   hit = found.version != Version();
   finish(session, Op::kGet, found, target_.machine().applied());
@@ -447,7 +446,6 @@ void OrderedRead::reply(Session& session, const Command& command) {
   }
   const auto keyspace = [&]() -> const Keyspace& { return *deps_.keyspaces.of(session); };
   kv::RowRead found;
-  deps_.watches.check(session);
   if (command.op == Op::kWatch) {
     deps_.watches.watch(session, scope_, command, reply);
   } else if (task_ != nullptr) {

@@ -44,7 +44,7 @@ void Reconfigurer::sample_commits() {
 
 void Reconfigurer::tick() {
   sample_commits();
-  if (!deps_.version.allows(kVoterRecoverySince)) {
+  if (!deps_.metadata.is_formed()) {
     return;
   }
   for (const auto& [id, partition] : deps_.partitions) {

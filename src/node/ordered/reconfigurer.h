@@ -11,7 +11,6 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/peer_health.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/leader_choice.h"
 #include "node/ordered/partitions.h"
@@ -29,7 +28,6 @@ class Reconfigurer {
     Runtime& runtime;
     const Membership& membership;
     const Metadata& metadata;
-    const VersionGate& version;
     Partitions& partitions;
     const GroupDirectory& groups;
     const PeerHealth& health;

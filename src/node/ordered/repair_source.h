@@ -20,7 +20,7 @@ class RepairSource {
   explicit RepairSource(PartitionId partition) : partition_(partition) {}
 
   // A request acknowledges the chunks before the one that it names. With `windows`, later chunks
-  // follow unasked, which a target before kTransferWindowsSince would not keep.
+  // follow unasked.
   void on_request(const IntegrityMessage& request, Instant now,
                   raft::TransferWindows* windows = nullptr);
   bool needs_checkpoint() const;

@@ -31,8 +31,7 @@ void VoterRecovery::request_vote() {
                                : "this node is a voter again");
   }
   auto& meta = deps_.partitions.group0();
-  if (!deps_.version.allows(kVoterRecoverySince) ||
-      !deps_.metadata.registered().contains(deps_.runtime.self()) ||
+  if (!deps_.metadata.registered().contains(deps_.runtime.self()) ||
       deps_.metadata.disk_of(deps_.runtime.self()) == deps_.runtime.options().incarnation ||
       !meta.raft().leader() || deps_.meta.has_proposals()) {
     return;

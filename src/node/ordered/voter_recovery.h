@@ -11,7 +11,6 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/metadata_group.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 
@@ -24,7 +23,6 @@ class VoterRecovery {
     Membership& membership;
     const Metadata& metadata;
     MetadataGroup& meta;
-    const VersionGate& version;
     Partitions& partitions;
   };
 

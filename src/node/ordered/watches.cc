@@ -36,9 +36,6 @@ void remove_repeated(std::vector<Watched>& watched) {
 
 bool Watches::prepare(const Session& session, const PartitionScope& scope, const Command& command,
                       bool& proposed) {
-  if (!version_.allows(kDeletionTrackingSince)) {
-    return true;
-  }
   std::set<PartitionId> untracked;
   for (const auto key : command.args) {
     const auto id = keyspaces_.of(session)->partition_of(slot_of(key));
@@ -104,19 +101,6 @@ void Watches::abort_exec(Session& session, ByteView key, PartitionId partition) 
     watched.push_back({Bytes(key), partition, {}, {}});
   }
   watched.front().version = Watched::kChanged;
-}
-
-void Watches::check(Session& session) {
-  if (session.transaction.watched.empty() || version_.allows(kDeletionTrackingSince)) {
-    return;
-  }
-  for (auto& one : session.transaction.watched) {
-    const auto* partition = partitions_.find(one.partition);
-    if (partition == nullptr ||
-        (!partition->is_locked() && partition->machine().version_of(one.key) != one.version)) {
-      one.version = Watched::kChanged;
-    }
-  }
 }
 
 }  // namespace kvorum::node

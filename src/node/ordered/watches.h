@@ -4,7 +4,6 @@
 #include "model/command.h"
 #include "model/reply.h"
 #include "node/cluster/keyspaces.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/partition_scope.h"
 #include "node/ordered/partitions.h"
 #include "node/session/session.h"
@@ -13,8 +12,7 @@ namespace kvorum::node {
 
 class Watches {
  public:
-  Watches(const VersionGate& version, const Keyspaces& keyspaces, Partitions& partitions)
-      : version_(version), keyspaces_(keyspaces), partitions_(partitions) {}
+  explicit Watches(const Keyspaces& keyspaces) : keyspaces_(keyspaces) {}
 
   // The first WATCH in a partition starts deletion tracking with an empty transaction. Returns true
   // once that is applied. `proposed` is kept by the caller between calls.
@@ -27,14 +25,9 @@ class Watches {
   static Result<void> add(Session& session, std::vector<Watched> found);
   // For a WATCH that has failed. EXEC derives its partition from the key.
   static void abort_exec(Session& session, ByteView key, PartitionId partition);
-  // Marks the keys that have changed. Called whenever the session is about to see data. With
-  // deletion tracking it does nothing, because EXEC then detects every change.
-  void check(Session& session);
 
  private:
-  const VersionGate& version_;
   const Keyspaces& keyspaces_;
-  Partitions& partitions_;
 };
 
 }  // namespace kvorum::node

@@ -17,7 +17,6 @@ std::shared_ptr<ReadTask> WriteReplies::reply_ahead(ConnId conn) {
   while (session != nullptr && !session->queue.empty()) {
     auto* read = session->queue.front().as<OrderedRead>();
     if (read == nullptr && !session->queue.front().is_answered()) {
-      deps_.watches.check(*session);
       break;
     }
     if (read != nullptr && read->task() != nullptr &&
@@ -68,7 +67,6 @@ ReplyWriter& WriteReplies::before_write(ConnId conn) {
   }
   const auto* write = session->queue.front().as<OrderedWrite>();
   CHECK(write != nullptr, "a write is applied for a connection that does not wait for one");
-  deps_.watches.check(*session);
   deps_.authorizer.clear_script_denials();
   if (write->outstanding() > 1) {
     return no_reply_;  // the last partition's reply is everybody's

@@ -5,7 +5,6 @@
 #include "node/auth/authorizer.h"
 #include "node/cluster/metadata.h"
 #include "node/options.h"
-#include "node/ordered/watches.h"
 #include "node/ordered/write_listener.h"
 #include "node/runtime.h"
 #include "node/session/pipeline.h"
@@ -21,7 +20,6 @@ class WriteReplies final : public WriteListener {
     Pipeline& pipeline;
     const Metadata& metadata;
     Authorizer& authorizer;
-    Watches& watches;
   };
 
   explicit WriteReplies(const Deps& deps) : deps_(deps) {}

@@ -45,31 +45,8 @@ Result<void> ReplicasChange::start(Session& session, const Command&) {
 }
 
 Result<void> ReplicasChange::check_supported(const Keyspace& keyspace) const {
-  if (!cluster_.version.allows(kPlacementSince)) {
-    return fail(ErrorCode::kRefused, "replicas= is not available until all nodes run this version");
-  }
   if (keyspace.leaderless()) {
     return fail(ErrorCode::kGeneric, "replicas= is for ordered keyspaces; a leaderless one has n=");
-  }
-  if (cluster_.version.allows(kForwardingSince)) {
-    return {};
-  }
-  if (keyspace.id != KeyspaceId()) {
-    return fail(ErrorCode::kRefused,
-                "only keyspace 'main' can have replicas= until all nodes run this version");
-  }
-  for (const auto node : deps_.membership.nodes()) {
-    const bool lacks_port =
-        node == deps_.runtime.self()
-            ? deps_.runtime.options().redis_cluster_port == 0
-            : deps_.membership.is_up(node) &&
-                  deps_.membership.peers().at(node).hello.redis_cluster_port == 0;
-    if (lacks_port) {
-      return fail(
-          ErrorCode::kRefused,
-          "replicas= needs the Cluster port, and node {} has none: start it with --redis-cluster",
-          node.value());
-    }
   }
   return {};
 }

@@ -75,11 +75,7 @@ PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& p
                                                 : own.other_placements[keyspace->first_partition];
     number = keyspace->placement.number;
   }
-  own.can_serve = deps_.runtime.options().redis_cluster_port != 0 ||
-                  deps_.cluster.version.allows(kForwardingSince);
-  if (deps_.cluster.version.allows(kForwardingSince)) {
-    own.evicted = deps_.evictions.as_leader();
-  }
+  own.evicted = deps_.evictions.as_leader();
   if (const auto limit = deps_.memory.key_limit(); limit != 0) {
     own.key_room = limit - std::min(limit, deps_.memory.key_bytes());
   }
@@ -100,9 +96,7 @@ PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& p
                      machine.table().deadlines().size(),
                      fence.revision,
                      fence.flushed_at};
-      if (deps_.cluster.version.allows(kReplicaQueriesSince)) {
-        own.led[id].ttls = GroupReport::Ttls{machine.expiring(), machine.expiring_hashes()};
-      }
+      own.led[id].ttls = GroupReport::Ttls{machine.expiring(), machine.expiring_hashes()};
       own.led[id].feed_limit = partition->feed_limit();
       for (const auto& [name, library] : machine.scripts().libraries()) {
         put_bytes(own.led[id].old_libraries, name);

@@ -182,9 +182,7 @@ void advance_placement(Keyspace& keyspace, const MemberList& list, const Cluster
   if (!progress.unaware.empty()) {
     return;
   }
-  if (view.records_lost_writers) {
-    record_lost_writers(keyspace.placement, list);
-  }
+  record_lost_writers(keyspace.placement, list);
   const auto before = keyspace.placement;
   if (!keyspace.placement.is_moving()) {
     begin_move(keyspace, list, skipped);

@@ -240,9 +240,6 @@ std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
   if (has_node(view.health.silent, node)) {
     return fmt::format("node {} does not answer, or its disk has stalled", node.value());
   }
-  if (!report->second.can_serve) {
-    return fmt::format("node {} has no Cluster port", node.value());
-  }
   if (group == view.groups.end() || !has_node(view.up, group->second.leader)) {
     return fmt::format("partition {} has no leader", id.value());
   }

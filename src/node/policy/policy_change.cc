@@ -59,9 +59,6 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
   if (!deps_.metadata.is_formed()) {
     return tl::unexpected(deps_.health.not_formed());
   }
-  if (!version_.allows(kPoliciesSince)) {
-    return fail(ErrorCode::kRefused, "policies are not available until all nodes run this version");
-  }
   const auto args = unpack(arguments_);
   const auto& current = deps_.metadata.keyspaces();
   const auto* before = current.find(args[0]);
@@ -101,18 +98,6 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
   if (auto altered = alter_keyspace(keyspace, options); !altered) {
     return tl::unexpected(std::move(altered.error()));
   }
-  if (keyspace.partition_scope && !version_.allows(kForwardingSince)) {
-    return fail(ErrorCode::kRefused,
-                "scope=partition is not available until all nodes run this version");
-  }
-  if (keyspace.local_conditions && !version_.allows(kLocalConditionsSince)) {
-    return fail(ErrorCode::kRefused,
-                "conditions=local is not available until all nodes run this version");
-  }
-  if (keyspace.maxmemory && !version_.allows(kKeyspaceLimitsSince)) {
-    return fail(ErrorCode::kRefused,
-                "maxmemory= is not available until all nodes run this version");
-  }
   if (const auto limit = keyspace.maxmemory.value_or(0); limit != 0 && limit != before.maxmemory) {
     if (const auto least = keyspaces_.usage_of(before).least_maxmemory; limit < least) {
       return fail(ErrorCode::kGeneric,
@@ -121,13 +106,9 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
                   keyspace.name, least);
     }
   }
-  if (keyspace.follower_leases && !version_.allows(kFollowerLeasesSince)) {
-    return fail(ErrorCode::kRefused,
-                "leaseholders=all is not available until all nodes run this version");
-  }
   if (keyspace.leader_zones != before.leader_zones) {
     const auto& list = deps_.metadata.keyspaces().members;
-    if (auto valid = check_leader_zones(keyspace, list, version_); !valid) {
+    if (auto valid = check_leader_zones(keyspace, list); !valid) {
       return tl::unexpected(std::move(valid.error()));
     }
     request_home_replicas(keyspace, list);
@@ -216,8 +197,7 @@ std::vector<Result<Level>> PolicyChange::levels_under(const Keyspace& keyspace,
   const auto* policy = keyspace.prefixes.match(prefix);
   const auto met = [&](const std::optional<Level>& users_level, bool write) {
     const auto level = policy != nullptr ? policy->level : users_level;
-    if (level && keyspace.leaderless() && names_one_count(*level) &&
-        version_.allows(kInheritedCountsSince)) {
+    if (level && keyspace.leaderless() && names_one_count(*level)) {
       const LevelSources sources{.user = users_level ? &*users_level : nullptr};
       return provided_with_inherited_count(keyspace, *level, sources, write)
           .map([](const InheritedLevel& inherited) { return inherited.met; });

@@ -11,7 +11,6 @@
 #include "node/auth/user_store.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/metadata_change.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/session/session.h"
 
@@ -23,10 +22,9 @@ class PolicyChange final : public MetadataChange {
   enum class Action : std::uint8_t { kAlter, kSet, kDelete };
 
   // `args` starts with the keyspace's name.
-  PolicyChange(const Deps& deps, const VersionGate& version, const Keyspaces& keyspaces,
-               const UserStore& users, Action action, Args args)
+  PolicyChange(const Deps& deps, const Keyspaces& keyspaces, const UserStore& users, Action action,
+               Args args)
       : MetadataChange(deps, kKeyspacesRowKey, {}),
-        version_(version),
         keyspaces_(keyspaces),
         users_(users),
         action_(action),
@@ -54,7 +52,6 @@ class PolicyChange final : public MetadataChange {
   bool is_in_transition() const;
   Error unconfirmed() const;
 
-  const VersionGate& version_;
   const Keyspaces& keyspaces_;
   const UserStore& users_;
   Action action_;

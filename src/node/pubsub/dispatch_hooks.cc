@@ -87,8 +87,8 @@ void PubSubHooks::on_parsed(Session& session, Args args, Pending& pending) {
   }
   const auto* const form = pending.upcoming == nullptr ? subscribing_form(args[0]) : nullptr;
   const auto names = args.subspan(1);
-  if (form == nullptr || session.door == Door::kSentinel || !deps_.version.allows(kPubSubSince) ||
-      !may_run_command(session, args) || !std::ranges::all_of(names, [&](ByteView name) {
+  if (form == nullptr || session.door == Door::kSentinel || !may_run_command(session, args) ||
+      !std::ranges::all_of(names, [&](ByteView name) {
         return Subscriptions::is_authorized(session, form->kind, name);
       })) {
     return;
@@ -162,9 +162,6 @@ Result<RequestPtr> PubSubHooks::intercept(Session& session, const Parsed& parsed
   if (!parsed.spec->has(cmd::kPubSub)) {
     return nullptr;
   }
-  if (!deps_.version.allows(kPubSubSince)) {
-    return fail(ErrorCode::kRefused, "pub/sub is available once all nodes run this version");
-  }
   if (parsed.handler != Handler::kData) {
     return nullptr;
   }
@@ -209,8 +206,7 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
                                                      : request.partition;
     const auto previous = std::exchange(session.pubsub.published_in, partition);
     if (previous && (previous != partition || command.has(kMayRedirect)) &&
-        relay.has_subscribers() && session.door != Door::kCluster &&
-        deps_.version.allows(kPubSubSince)) {
+        relay.has_subscribers() && session.door != Door::kCluster) {
       deps_.pipeline.enqueue(
           session, {std::make_unique<PublishBarrier>(relay), deps_.requests.runtime.now().mono},
           {});

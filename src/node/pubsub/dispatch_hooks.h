@@ -1,7 +1,6 @@
 // What pub/sub and tracking add to the dispatch of a command.
 #pragma once
 
-#include "node/cluster/version_gate.h"
 #include "node/pubsub/cluster_subscribers.h"
 #include "node/pubsub/requests.h"
 #include "node/pubsub/tracking.h"
@@ -15,7 +14,6 @@ class PubSubHooks {
   struct Deps {
     const PubSubDeps& requests;
     Pipeline& pipeline;
-    const VersionGate& version;
     const ClusterSubscribers& subscribers;
     Tracking& tracking;
     RemoteTracking& remote_tracking;

@@ -14,19 +14,16 @@ PubSubModule::PubSubModule(const Deps& deps)
       relay(deps.runtime, deps.cluster.membership, subscriptions,
             [this](PartitionId id, Index index) { return logged.has_delivered(id, index); }),
       subscribers(subscriptions, &relay),
-      relayed(deps.runtime, deps.sessions.memory(), deps.partitions, deps.cluster.version,
-              subscriptions, relay),
+      relayed(deps.runtime, deps.sessions.memory(), deps.partitions, subscriptions, relay),
       logged({deps.cluster.metadata, deps.partitions, subscriptions, relay, relayed, deps.slots},
              {deps.sessions.memory(), backlog_limit(deps.runtime.options().memory_budget)}),
-      tracking(deps.sessions, deps.pipeline, deps.partitions, deps.cluster.metadata,
-               deps.ordered.groups, deps.cluster.version),
+      tracking(deps.sessions, deps.pipeline, deps.partitions, deps.cluster.metadata),
       remote_tracking({deps.runtime, deps.sessions.memory(), deps.partitions, deps.cluster.metadata,
-                       deps.cluster.version, deps.ordered.groups, relay, tracking}),
+                       deps.ordered.groups, relay, tracking}),
       changes(deps.partitions, deps.ordered.groups, relay),
       tracking_commands(deps.sessions, deps.cluster.keyspaces, tracking, remote_tracking),
       requests{deps.runtime, deps.sessions, deps.partitions, subscriptions, relay, logged},
-      hooks({requests, deps.pipeline, deps.cluster.version, subscribers, tracking, remote_tracking,
-             tracking_commands}),
+      hooks({requests, deps.pipeline, subscribers, tracking, remote_tracking, tracking_commands}),
       deps_(deps) {
   deps.ordered.partition_deps.observers.push_back(&logged);
   deps.ordered.partition_deps.observers.push_back(&tracking);
@@ -62,9 +59,7 @@ void PubSubModule::on_disconnect(Session& session) {
 
 void PubSubModule::tick() {
   const auto now = deps_.runtime.now().mono;
-  if (deps_.cluster.version.allows(kPubSubSince)) {
-    relay.tick();
-  }
+  relay.tick();
   logged.tick(now);
   relayed.tick();
   moved_channels_.tick();
@@ -98,12 +93,10 @@ void PubSubModule::deliver() {
 }
 
 void PubSubModule::drain(Output& out) {
-  if (deps_.cluster.version.allows(kPubSubSince)) {
-    relay.set_tracking(remote_tracking.update() ? TrackingDemand::kChanges
-                       : tracking.clients() > 0 ? TrackingDemand::kCommits
-                                                : TrackingDemand::kNone);
-    relay.drain(out);
-  }
+  relay.set_tracking(remote_tracking.update() ? TrackingDemand::kChanges
+                     : tracking.clients() > 0 ? TrackingDemand::kCommits
+                                              : TrackingDemand::kNone);
+  relay.drain(out);
 }
 
 bool PubSubModule::is_handed_over() const {

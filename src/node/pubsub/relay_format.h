@@ -36,7 +36,7 @@ struct RelayRecord {
     kBarrier = 4,   // later records wait until `partition` has applied the index `number`
     // From the node that led a placed `partition` in `term` (relayed_logs.h).
     kTermBegin = 5,  // number = the last earlier term that may have had messages; payload =
-                     // RecentChannels, from kRelayHandoverSince
+                     // RecentChannels
     kLogged = 6,     // kind, name, payload
     kTermEnd = 7,
     kProgress = 8,  // the term's messages up to the index `number` have been relayed
@@ -59,7 +59,7 @@ bool decode(Reader& reader, RelayRecord& record);
 enum class TrackingDemand : std::uint8_t {
   kNone = 0,
   kCommits = 1,  // prompt news of the commits in its replicas
-  kChanges = 2,  // and the changed keys of the other partitions, from kRemoteTrackingSince
+  kChanges = 2,  // and the changed keys of the other partitions
 };
 
 // No command of that entry has a later version.

@@ -10,10 +10,9 @@
 namespace kvorum::node {
 
 RelayedLogs::RelayedLogs(const Runtime& runtime, ClientMemory& memory, const Partitions& partitions,
-                         const VersionGate& version, Subscriptions& local, Relay& relay)
+                         Subscriptions& local, Relay& relay)
     : runtime_(runtime),
       partitions_(partitions),
-      version_(version),
       local_(local),
       relay_(relay),
       pending_(memory, backlog_limit(runtime.options().memory_budget)),
@@ -48,7 +47,7 @@ RelayedLogs::Source& RelayedLogs::follow(const Partition& partition) {
     source.led.erase(source.led.begin(), source.led.lower_bound(term));
     source.relays = source.led.contains(term);
     if (source.relays) {
-      const auto recent = version_.allows(kRelayHandoverSince) ? source.recent.encode() : Bytes();
+      const auto recent = source.recent.encode();
       queue({.type = RelayRecord::Type::kTermBegin,
              .payload = recent,
              .number = source.with_messages.value()},
@@ -124,7 +123,7 @@ void RelayedLogs::report_progress(const Partition& partition, Source& source) {
   const auto now = runtime_.now().mono;
   const bool is_due = source.reported < applied || now >= source.repeat_at;
   if (source.relays && is_due && is_between_entries(partition) &&
-      version_.allows(kRelayHandoverSince) && (!local_.empty() || relay_.has_subscribers())) {
+      (!local_.empty() || relay_.has_subscribers())) {
     source.reported = applied;
     source.repeat_at = now + kProgressRepeatInterval;
     queue({.type = RelayRecord::Type::kProgress, .number = applied.value()}, partition.id(),

@@ -9,13 +9,13 @@
 #include <optional>
 #include <set>
 
-#include "node/cluster/version_gate.h"
 #include "node/ordered/partition.h"
 #include "node/ordered/partitions.h"
 #include "node/pubsub/pending_records.h"
 #include "node/pubsub/recent_channels.h"
 #include "node/pubsub/relay.h"
 #include "node/pubsub/subscriptions.h"
+#include "node/runtime.h"
 
 namespace kvorum::node {
 
@@ -28,7 +28,7 @@ class RelayedLogs {
   static constexpr std::size_t kMaxHeldBytes = std::size_t{32} << 20;
 
   RelayedLogs(const Runtime& runtime, ClientMemory& memory, const Partitions& partitions,
-              const VersionGate& version, Subscriptions& local, Relay& relay);
+              Subscriptions& local, Relay& relay);
 
   // Whether the entry that the replica is applying is relayed. All replicas agree on that.
   static bool covers(const Partition& partition) {
@@ -117,7 +117,6 @@ class RelayedLogs {
 
   const Runtime& runtime_;
   const Partitions& partitions_;
-  const VersionGate& version_;
   Subscriptions& local_;
   Relay& relay_;
   std::map<PartitionId, Source> sources_;

@@ -51,7 +51,7 @@ RemoteTracking::RemoteTracking(const Deps& deps)
 
 bool RemoteTracking::update() {
   if (deps_.tracking.forwarding_clients() > 0) {
-    if (!wanted_since_ && deps_.version.allows(kRemoteTrackingSince)) {
+    if (!wanted_since_) {
       wanted_since_ = checked_at_ = deps_.runtime.now().mono;
     }
   } else if (wanted_since_ || !local_.empty()) {

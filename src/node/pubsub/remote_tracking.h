@@ -11,9 +11,10 @@
 #include <span>
 #include <vector>
 
-#include "node/cluster/version_gate.h"
+#include "node/cluster/metadata.h"
 #include "node/pubsub/relay.h"
 #include "node/pubsub/tracking.h"
+#include "node/runtime.h"
 
 namespace kvorum::node {
 
@@ -42,7 +43,6 @@ class RemoteTracking final : public ReplyGate, public KeyObserver {
     ClientMemory& memory;
     const Partitions& partitions;
     const Metadata& metadata;
-    const VersionGate& version;
     const GroupDirectory& groups;
     Relay& relay;
     Tracking& tracking;

@@ -118,12 +118,6 @@ void Tracking::trim() {
   table_charge_.set(table_.memory_bytes());
 }
 
-bool Tracking::sees_all_writes(const Session& session) const {
-  const auto* const keyspace = metadata_.keyspaces().find(session.keyspace);
-  return version_.allows(kRemoteTrackingSince) || keyspace == nullptr ||
-         session.door == Door::kCluster || groups_.follows_all(*keyspace);
-}
-
 void Tracking::tick(LagMonitor& monitor, Instant now) {
   for (auto& [conn, client] : clients_) {
     for (auto write = client.withheld.begin(); write != client.withheld.end();) {
@@ -135,12 +129,6 @@ void Tracking::tick(LagMonitor& monitor, Instant now) {
 }
 
 void Tracking::check_lag(LagMonitor& monitor, Instant now) {
-  for (const auto& [conn, client] : clients_) {
-    if (!client.prefixes.empty() && !sees_all_writes(sessions_.at(conn))) {
-      outdated_clients_.insert(conn);
-      sessions_.connections().cut(conn);
-    }
-  }
   bool lost = std::any_of(monitored_.begin(), monitored_.end(),
                           [this](PartitionId id) { return partitions_.find(id) == nullptr; });
   for (const auto& [id, partition] : partitions_) {

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "node/cluster/metadata.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/group_directory.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
@@ -27,14 +26,8 @@ class Tracking final : public KeyObserver {
   // Changed keys between two calls of flush(). Beyond it everything is invalidated.
   static constexpr std::size_t kMaxPendingBytes = std::size_t{16} << 20;
 
-  Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions, const Metadata& metadata,
-           const GroupDirectory& groups, const VersionGate& version)
-      : sessions_(sessions),
-        pipeline_(pipeline),
-        partitions_(partitions),
-        metadata_(metadata),
-        groups_(groups),
-        version_(version) {}
+  Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions, const Metadata& metadata)
+      : sessions_(sessions), pipeline_(pipeline), partitions_(partitions), metadata_(metadata) {}
 
   // What enable() charges for them.
   static std::size_t prefix_bytes(const std::vector<ByteView>& prefixes);
@@ -63,8 +56,6 @@ class Tracking final : public KeyObserver {
   // Invalidates everything for the clients whose database rules have changed, because they get
   // no invalidations from a database while they may not use it.
   void on_users_changed();
-  // Whether this node learns of every write of the session's keyspace, as BCAST requires.
-  bool sees_all_writes(const Session& session) const;
   void flush();
   bool has_pending() const {
     return pending_bytes_ > 0 || invalidate_all_ || !outdated_clients_.empty();
@@ -135,8 +126,6 @@ class Tracking final : public KeyObserver {
   Pipeline& pipeline_;
   Partitions& partitions_;
   const Metadata& metadata_;
-  const GroupDirectory& groups_;
-  const VersionGate& version_;
   std::map<ConnId, Client> clients_;
   std::size_t forwarding_clients_ = 0;
   TrackingTable table_;

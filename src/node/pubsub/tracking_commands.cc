@@ -196,11 +196,6 @@ Result<void> TrackingCommands::configure(Session& session, Args args) {
   if (!mode.broadcast && !prefixes.empty()) {
     return fail(ErrorCode::kGeneric, "PREFIX option requires BCAST mode to be enabled");
   }
-  if (mode.broadcast && !tracking_.sees_all_writes(session)) {
-    return fail(
-        ErrorCode::kGeneric,
-        "BCAST needs a node that has all partitions of the keyspace; KV.WHERE names the replicas");
-  }
   return check_mode_change(session.pubsub.tracking, mode)
       .and_then([&] { return check_prefixes(session, prefixes); })
       .and_then([&] { return check_keyspace(session); })

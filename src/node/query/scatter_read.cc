@@ -72,8 +72,7 @@ Result<void> ScatterRead::start(Session& session, const Command& command) {
     walk_ = std::make_unique<Walk>(command, local_);
   }
   if ((command.op == Op::kDump || command.op == Op::kDigest) &&
-      (inspection_ == Inspection::kOwn ||
-       (inspection_ == Inspection::kOwnIfAny && !local_.empty()))) {
+      inspection_ == Inspection::kOwnIfAny && !local_.empty()) {
     return {};
   }
   if (command.op != Op::kSearch) {

@@ -46,7 +46,7 @@ class ScatterRead final : public DataRequest {
   };
 
   // The partitions that KV.DUMP and KV.DIGEST cover.
-  enum class Inspection : std::uint8_t { kAll, kOwnIfAny, kOwn };
+  enum class Inspection : std::uint8_t { kAll, kOwnIfAny };
 
   ScatterRead(const Deps& deps, const Terms& terms, Inspection inspection = Inspection::kAll)
       : DataRequest(Kind::kOther, Access::kRead, terms), deps_(deps), inspection_(inspection) {}

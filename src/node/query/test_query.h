@@ -9,7 +9,7 @@ namespace kvorum::node {
 
 struct QueryFixture : ClusterFixture {
   void SetUp() override {
-    form(first_version);
+    form();
     ASSERT_TRUE(ordered.lifecycle.open(kMetaPartition, *storage));
     ASSERT_TRUE(ordered.lifecycle.open_cataloged(*storage));
     ASSERT_TRUE(leaderless.replica.open(*storage, now()));
@@ -18,7 +18,6 @@ struct QueryFixture : ClusterFixture {
     auth.logins.on_connect(session);
   }
 
-  std::uint32_t first_version = kNewestVersion;  // of the cluster
   DiskBudget disk{runtime};
   MemoryBudget memory{runtime};
   Partitions partitions;

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "kv/legacy/rules.h"
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "node/ordered/partition.h"
@@ -14,7 +13,6 @@ namespace {
 
 // Group 0 applies an entry without yielding.
 constexpr std::size_t kMaxCatalogEntryBytes = std::size_t{64} << 20;
-constexpr std::size_t kMaxOldCatalogEntryBytes = 2 * kv::Scripts::kLongest;
 constexpr Duration kOtherDatabasesTimeout = 1s;
 
 // Without trailing blanks and enclosing quotes, unless nothing else is left.
@@ -32,16 +30,13 @@ ByteView plain_library_name(ByteView literal) {
 Result<void> ScriptChange::start(Session& session, const Command& command) {
   op_ = command.op;
   replaces_ = command.has(kIfPresent);
-  literal_names_ = kv::legacy::keeps_library_names_literal(command);
-  has_fixed_limits_ = kv::legacy::has_fixed_code_limits(command);
   if (op_ == Op::kLoadLibrary && command.number != 0) {
     restores_ = static_cast<RestorePolicy>(command.number);
     if (auto submitted = submit_payload(session, command.args[0]); !submitted) {
       return submitted;
     }
   } else if (op_ == Op::kLoadScript || op_ == Op::kLoadLibrary) {
-    const bool is_only_compiled = has_fixed_limits_ && op_ == Op::kLoadScript;  // if it is long
-    if (auto fits = check_text_size(command.args[0].size()); !fits && !is_only_compiled) {
+    if (auto fits = check_entry_size(command.args[0].size()); !fits) {
       return fits;
     }
     jobs_ = {
@@ -77,48 +72,28 @@ Result<void> ScriptChange::start_read_rounds(const Session& session) {
   return {};
 }
 
-Result<void> ScriptChange::check_text_size(std::size_t bytes) const {
-  if (has_fixed_limits_ && bytes > kv::Scripts::kLongest) {
-    return fail(ErrorCode::kTooLong,
-                "a library of more than {} bytes can be loaded once all nodes run this "
-                "version",
-                kv::Scripts::kLongest);
-  }
-  return check_entry_size(bytes);
-}
-
 Result<void> ScriptChange::check_entry_size(std::size_t bytes) const {
-  const auto limit = has_fixed_limits_ ? kMaxOldCatalogEntryBytes : kMaxCatalogEntryBytes;
-  if (bytes > limit) {
-    return fail(ErrorCode::kTooLong, "one command can load at most {} bytes of code", limit);
+  if (bytes > kMaxCatalogEntryBytes) {
+    return fail(ErrorCode::kTooLong, "one command can load at most {} bytes of code",
+                kMaxCatalogEntryBytes);
   }
   return {};
 }
 
-std::size_t ScriptChange::max_restored_bytes() const {
-  return has_fixed_limits_ ? deps_.runtime.options().kv.max_value_bytes : kMaxCatalogEntryBytes;
-}
-
 // Replicas may have different limits, so the entry carries this node's.
 void ScriptChange::propose_addition(const Session& session, Command command) {
-  if (!has_fixed_limits_) {
-    mark_version7(command);
-    command.number2 =
-        static_cast<std::int64_t>(kv::script_memory_limit(deps_.runtime.options().kv));
-  }
+  mark_version7(command);
+  command.number2 = static_cast<std::int64_t>(kv::script_memory_limit(deps_.runtime.options().kv));
   deps_.meta.propose(command, session.id);
 }
 
 Result<void> ScriptChange::submit_payload(const Session& session, ByteView payload) {
-  auto texts = rdb::open_library_payload(payload, max_restored_bytes());
+  auto texts = rdb::open_library_payload(payload, kMaxCatalogEntryBytes);
   if (!texts) {
     return tl::unexpected(texts.error());
   }
-  if (has_fixed_limits_ && texts->size() > kv::Scripts::kMostLibraries) {
-    return fail(ErrorCode::kGeneric, "at most {} libraries fit", kv::Scripts::kMostLibraries);
-  }
   for (auto& text : *texts) {
-    if (auto fits = check_text_size(text.size()); !fits) {
+    if (auto fits = check_entry_size(text.size()); !fits) {
       return fits;
     }
     jobs_.push_back(scripts_.checker.submit({session.id, std::move(text), true}));
@@ -187,11 +162,8 @@ Result<void> ScriptChange::propose_change(const Session& session) {
   }
   if (jobs_.empty()) {
     propose_removal(session);
-  } else if (const auto& job = *jobs_.front();
-             has_fixed_limits_ && job.text.size() > kv::Scripts::kLongest) {  // never cached
-    recorder_.bulk(job.id);
-    phase_ = Phase::kDone;
   } else {
+    const auto& job = *jobs_.front();
     propose_addition(session, {.op = Op::kCatalogScript, .args = {job.id, job.text}});
   }
   return {};
@@ -200,7 +172,7 @@ Result<void> ScriptChange::propose_change(const Session& session) {
 // A library that an earlier release stored keeps its literal name, so that its text can replace it.
 script::Library ScriptChange::library_of(const ScriptChecker::Job& job) const {
   auto library = **job.result;
-  if (!literal_names_ && !scripts_.directory.catalog().libraries().contains(library.name) &&
+  if (!scripts_.directory.catalog().libraries().contains(library.name) &&
       !old_libraries().contains(library.name)) {
     library.name = Bytes(plain_library_name(library.name));
   }
@@ -221,7 +193,7 @@ Result<void> ScriptChange::propose_restore(const Session& session) {
     if (old.contains(content.name)) {
       retired.insert(content.name);
     }
-    if (!check_entry_size(args.back().size()) || bytes > max_restored_bytes()) {
+    if (!check_entry_size(args.back().size()) || bytes > kMaxCatalogEntryBytes) {
       return fail(ErrorCode::kTooLong);
     }
   }

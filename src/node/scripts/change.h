@@ -1,4 +1,4 @@
-// SCRIPT LOAD and FLUSH, and FUNCTION LOAD, RESTORE, DELETE and FLUSH, from cluster version 6 on.
+// SCRIPT LOAD and FLUSH, and FUNCTION LOAD, RESTORE, DELETE and FLUSH.
 // The request checks its text, changes the catalog, and fences all ordered partitions
 // (kv/script_catalog.h).
 #pragma once
@@ -46,10 +46,7 @@ class ScriptChange final : public MetadataChange {
 
   Result<void> start_read_rounds(const Session& session);
   bool is_checked();
-  // Fails if a script or library of that size, or its log entry, is too long.
-  Result<void> check_text_size(std::size_t bytes) const;
   Result<void> check_entry_size(std::size_t bytes) const;
-  std::size_t max_restored_bytes() const;
   void propose_addition(const Session& session, Command command);
   Result<void> propose_change(const Session& session);
   Result<void> propose_library(const Session& session);
@@ -74,9 +71,7 @@ class ScriptChange final : public MetadataChange {
   Phase phase_ = Phase::kChecking;
   Op op_ = Op::kNoop;
   bool replaces_ = false;
-  bool literal_names_ = false;
-  bool has_fixed_limits_ = false;  // kv::legacy::has_fixed_code_limits()
-  std::optional<Bytes> deleted_;   // the argument of FUNCTION DELETE
+  std::optional<Bytes> deleted_;  // the argument of FUNCTION DELETE
   std::optional<RestorePolicy> restores_;
   std::vector<std::shared_ptr<const ScriptChecker::Job>> jobs_;
   std::map<PartitionId, std::uint64_t> read_rounds_;

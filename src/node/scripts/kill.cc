@@ -20,9 +20,6 @@
 namespace kvorum::node {
 namespace {
 
-// The cluster version. Older nodes ignore the partitions of the query, and stop all scripts.
-constexpr std::uint32_t kLimitedKillsSince = 17;
-
 std::vector<PartitionId> permitted_partitions(const PermittedDatabases& permitted,
                                               const KeyspaceTable& table) {
   std::vector<PartitionId> ids;
@@ -138,16 +135,10 @@ Result<void> ScriptKill::start(Session& session, const Command& command) {
     }
   }
   killed_ = kill_scripts(deps_.partitions, only);
-  if (!only.empty() && !deps_.version.allows(kLimitedKillsSince)) {
-    return killed_ ? Result<void>()
-                   : fail(ErrorCode::kRefused,
-                          "until all nodes run this version, a user without alldbs must send KILL "
-                          "to the node that runs the script; KV.WHERE names the leader");
-  }
   const auto request = encoded(command);
   const auto self = deps_.runtime.self();
   for (const auto node : deps_.membership.nodes()) {
-    if (node != self && deps_.membership.is_up(node) && deps_.version.allows(kEvaluationSince)) {
+    if (node != self && deps_.membership.is_up(node)) {
       queries_.ask(session.id, Query{self, node, 0, KeyspaceId(), only, request});
     }
   }

@@ -7,8 +7,8 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/peer_request.h"
-#include "node/cluster/version_gate.h"
 #include "node/ordered/partitions.h"
+#include "node/runtime.h"
 #include "node/scripts/running.h"
 
 namespace kvorum::node {
@@ -26,7 +26,6 @@ class ScriptKill final : public PeerRequest {
     Runtime& runtime;
     Sessions& sessions;
     const Membership& membership;
-    const VersionGate& version;
     Queries& queries;
     const Partitions& partitions;
     const RunningScripts& running;

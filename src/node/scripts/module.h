@@ -18,7 +18,7 @@ struct ScriptsModule {
         changes{cluster.changes,          partitions, ordered.quarantine,
                 ordered.script_directory, checker,    ordered.groups},
         running(runtime, cluster, partitions),
-        kills{runtime,    sessions, cluster.membership, cluster.version, cluster.queries,
+        kills{runtime,    sessions, cluster.membership, cluster.queries,
               partitions, running,  cluster.metadata} {
     cluster.query_router.add<RunningScriptNotice>(running);
   }

@@ -23,9 +23,6 @@ void RunningScripts::tick() {
   remote_.erase_if([this](const auto& item) {
     return remote_.find(item.first) == nullptr || !cluster_.membership.is_up(item.second.from);
   });
-  if (!cluster_.version.allows(kReplicaQueriesSince)) {
-    return;
-  }
   partitions_.ready().each([this](Partition& partition) {
     const auto time = partition.worker().killable_script_time();
     if (time && partition.raft().role() == raft::Role::kLeader) {

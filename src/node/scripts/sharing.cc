@@ -7,7 +7,6 @@
 #include "base/ascii.h"
 #include "base/mutant.h"
 #include "base/sha1.h"
-#include "kv/legacy/rules.h"
 #include "node/ordered/partition.h"
 #include "node/scripts/no_cluster.h"
 #include "node/scripts/sources.h"
@@ -115,8 +114,7 @@ void ScriptSharing::prepare_redirected(const Session& session, Command& script,
 
 bool ScriptSharing::may_need_text(const Command& script, PartitionId target,
                                   bool trusts_target) const {
-  if (kv::legacy::ignores_script_catalog(script) ||
-      directory_.catalog().find(script.args[0]) != nullptr) {
+  if (directory_.catalog().find(script.args[0]) != nullptr) {
     return false;
   }
   const auto* const replica = partitions_.find(target);

@@ -54,7 +54,7 @@ class HostedOutlet : public LaneOutlet {
   virtual void on_script_denials(ByteView denials) = 0;
   // The encoded commands that undo a blocking pop, should its client turn out to be gone.
   virtual void on_popped(std::vector<Bytes> put_back) = 0;
-  // For the lane's blocking command. Null before kConfirmedPopsSince.
+  // For the lane's blocking command. Null if it has none.
   virtual WaitOrigin* wait_origin() = 0;
   // As Connections::cut().
   virtual void cut() = 0;

@@ -9,7 +9,6 @@
 
 #include "model/command.h"
 #include "model/level.h"
-#include "model/lww_position.h"
 #include "model/placement.h"
 #include "model/receipt.h"
 #include "model/reply.h"
@@ -107,8 +106,6 @@ class Request {
   virtual bool unblock(const std::optional<Error>&) { return false; }
   // What is known of the receipt before the reply.
   virtual Receipt receipt() const { return {}; }
-  // Of a leaderless request, right after its reply.
-  virtual LwwPosition lww_position(const Session&) const { return {}; }
 
   // Whether it is ready as soon as it is first in its queue.
   bool is_immediate() const {

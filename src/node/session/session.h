@@ -35,14 +35,13 @@ struct Session {
   struct Login {
     const access::User* user = nullptr;  // null until it has logged in
     bool may_do_all = false;
-    std::uint32_t rights_version = 0;  // the cluster version that `rights` was encoded for
-    Bytes rights;                      // the user's permissions, encoded for the first script
-    Usage* usage = nullptr;            // of the user
-    Usage* host_usage = nullptr;       // of the address, if that has limits
-    bool limited = false;              // each command counts against a quota
-    bool crowded = false;              // not logged in because `default` has too many connections
-    bool has_proved = false;           // has sent the user's password
-    Bytes unverified_password;         // hash; accepted before the node knew the cluster's users
+    Bytes rights;                 // the user's permissions, encoded for the first script
+    Usage* usage = nullptr;       // of the user
+    Usage* host_usage = nullptr;  // of the address, if that has limits
+    bool limited = false;         // each command counts against a quota
+    bool crowded = false;         // not logged in because `default` has too many connections
+    bool has_proved = false;      // has sent the user's password
+    Bytes unverified_password;    // hash; accepted before the node knew the cluster's users
   };
   // Maintained by leaderless/.
   struct LeaderlessState {

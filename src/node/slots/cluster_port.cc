@@ -176,8 +176,7 @@ bool ClusterPort::has_replicas(const std::vector<PartitionId>& ids) const {
 
 // On this port, watches and invalidations need a local replica.
 bool ClusterPort::may_forward(const Session& session, Op op, PartitionId id) const {
-  return op != Op::kWatch && !session.pubsub.tracking.on && slots_.history().covers(id) &&
-         deps_.cluster.version.allows(kForwardingSince);
+  return op != Op::kWatch && !session.pubsub.tracking.on && slots_.history().covers(id);
 }
 
 RequestPtr ClusterPort::make_empty_result(Op op, bool with_receipt) const {

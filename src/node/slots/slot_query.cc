@@ -8,7 +8,7 @@
 
 namespace kvorum::node {
 
-Result<Command> parse_slot_query(Args args, const VersionGate& version) {
+Result<Command> parse_slot_query(Args args) {
   constexpr SubcommandForm kQueryForms[] = {{"COUNTKEYSINSLOT", 3, 3}, {"GETKEYSINSLOT", 4, 4}};
   const auto name = check_subcommand(args, kQueryForms);
   if (!name) {
@@ -22,10 +22,6 @@ Result<Command> parse_slot_query(Args args, const VersionGate& version) {
   }
   if (*number < 0 || *number >= std::int64_t{kSlotCount} || *max_keys < 0) {
     return fail(ErrorCode::kGeneric, "Invalid slot{}", lists ? " or number of keys" : "");
-  }
-  if (!version.allows(kSlotQueriesSince)) {
-    return fail(ErrorCode::kRefused,
-                "this command is not available until all nodes run this version");
   }
   const Slot slot(static_cast<Slot::rep>(*number));
   return lists ? list_keys_in(slot, *max_keys) : count_keys_in(slot);

@@ -3,11 +3,10 @@
 
 #include "base/error.h"
 #include "model/command.h"
-#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
 
-Result<Command> parse_slot_query(Args args, const VersionGate& version);
+Result<Command> parse_slot_query(Args args);
 
 }  // namespace kvorum::node

@@ -108,16 +108,13 @@ bool StalenessMeter::drain() {
   if (!std::exchange(has_drained_, true)) {
     tracker_.await_all();  // the partitions that were on the disk
   }
-  if (is_enabled()) {
-    cluster_.peer_health.refresh();
-  }
+  cluster_.peer_health.refresh();
   send_reports();
   return true;
 }
 
 void StalenessMeter::refresh_layout() {
-  if (!is_enabled() ||
-      !layout_.refresh(cluster_.metadata.keyspaces(), cluster_.membership, groups_)) {
+  if (!layout_.refresh(cluster_.metadata.keyspaces(), cluster_.membership, groups_)) {
     return;
   }
   tracker_.configure(layout_);
@@ -152,13 +149,9 @@ void StalenessMeter::send_reports() {
   }
 }
 
-std::optional<HealthReport> StalenessMeter::own_health() const {
-  if (!cluster_.version.allows(kPeerHealthSince)) {
-    return std::nullopt;
-  }
+HealthReport StalenessMeter::own_health() const {
   HealthReport health{cluster_.peer_health.own_links(), {}};
-  health.has_stalled_disk = cluster_.version.allows(kHealingSince) &&
-                            cluster_.peer_health.has_stalled_disk(runtime_.self());
+  health.has_stalled_disk = cluster_.peer_health.has_stalled_disk(runtime_.self());
   for (const auto& [partition, placed] : layout_.partitions()) {
     const bool lags = !placed.leaderless && !observed_.contains(partition) &&
                       tracker_.is_behind({partition, NodeId()});
@@ -176,7 +169,7 @@ void StalenessMeter::send(NodeId to, std::vector<WriteMark> marks,
     for (const auto& mark : marks) {
       tracker_.on_mark(mark, {self, positions_.replica()}, runtime_.now().mono);
     }
-  } else if (is_enabled() && cluster_.membership.is_up(to)) {
+  } else if (cluster_.membership.is_up(to)) {
     const StalenessProbe probe{runtime_.client_id(), positions_.replica(), uptime(),
                                peers_[to].last,      std::move(marks),     std::move(report)};
     cluster_.queries.tell(make_query(self, to, probe));

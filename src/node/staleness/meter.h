@@ -72,11 +72,10 @@ class StalenessMeter {
     PeerClock clock;
   };
 
-  bool is_enabled() const { return cluster_.version.allows(kStalenessSince); }
   Duration uptime() const { return runtime_.now().mono - runtime_.started(); }
   void refresh_layout();
   void send_reports();
-  std::optional<HealthReport> own_health() const;
+  HealthReport own_health() const;
   // Also takes marks for this node.
   void send(NodeId to, std::vector<WriteMark> marks, std::optional<NodeReport> report);
   StalenessReading reading_of(const ReplicaLayout::Series& series) const;

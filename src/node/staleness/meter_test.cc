@@ -32,8 +32,8 @@ struct FakePositions final : WritePositions {
 
 // The meter of node 1. The test plays node 2, whose clock started a week earlier.
 struct StalenessMeterTest : ClusterFixture {
-  void start(std::uint32_t version = kNewestVersion) {
-    form(version);
+  void start() {
+    form();
     peer_up(hello(2));
     meter.drain();
     elapse(1s);
@@ -227,20 +227,6 @@ TEST_F(StalenessMeterTest, SamplesOnlyFreshWritesAndAtALimitedRate) {
   EXPECT_EQ(sent().size(), 1U);
 }
 
-TEST_F(StalenessMeterTest, SendsNothingWhileAnOlderNodeMayBeAMember) {
-  positions.written[kMain] = 3;
-  start(kStalenessSince - 1);
-  ++positions.written[kMain];
-  meter.observe(kMain);
-  run_for(1s);
-  EXPECT_THAT(sent(), IsEmpty());
-  EXPECT_THAT(meter.records(), IsEmpty());
-  meta.set(kVersionRowKey, std::to_string(kStalenessSince));
-  commit();
-  run_for(1s);
-  EXPECT_EQ(sent().size(), 1U);
-}
-
 TEST(StalenessProbe, SurvivesEncodingAndRejectsTruncatedBytes) {
   const StalenessProbe probe{ClientId(1),
                              Incarnation(2),
@@ -259,18 +245,6 @@ TEST(StalenessProbe, SurvivesEncodingAndRejectsTruncatedBytes) {
     const auto part = decode_message<StalenessProbe>(ByteView(bytes).substr(0, size));
     EXPECT_TRUE(!part || (!part->report && part->marks == probe.marks)) << size;
   }
-}
-
-TEST_F(StalenessMeterTest, ReportsItsHealthOnlyOnceAllNodesCanReadIt) {
-  start(kPeerHealthSince - 1);
-  EXPECT_FALSE(sent().back().report.value().health);
-  meta.set(kVersionRowKey, std::to_string(kPeerHealthSince));
-  commit();
-  for (int interval = 0; interval < 3; ++interval) {
-    receive({});
-    run_for(kProbeInterval);
-  }
-  EXPECT_EQ(sent().back().report.value().health, (HealthReport{{{NodeId(2), 100ms}}, {}}));
 }
 
 TEST(VisibilityWindow, KeepsOnlyTheNewestSamples) {

@@ -100,8 +100,7 @@ status::HealthFacts ClusterHealth::collect() const {
   }
   facts.healing = describe_healing(table, view);
   facts.notes = deps_.notes();
-  facts.is_healing_off =
-      cluster.version.allows(kHealingSince) && view.health.replace_after == Duration();
+  facts.is_healing_off = view.health.replace_after == Duration();
   facts.allows_faults = deps_.runtime.options().faults;
   return facts;
 }
@@ -132,7 +131,7 @@ status::NodeFacts ClusterHealth::node_facts(const ClusterMember& member,
     return node;
   }
   // A node that has only just connected has not reported its links yet.
-  const bool knows_links = cluster.version.allows(kHealingSince) && report != nullptr;
+  const bool knows_links = report != nullptr;
   for (const auto peer : cluster.membership.nodes()) {
     if (knows_links ? health.are_linked(node.id, peer) : health.answers(peer)) {
       node.peers.push_back(peer);

@@ -56,12 +56,6 @@ Result<ConfigCommand::Changes> ConfigCommand::parse(Args pairs) const {
   return changes;
 }
 
-bool ConfigCommand::is_stored(const Settings::Values& values) const {
-  return std::ranges::all_of(values, [this](const auto& item) {
-    return settings_.stored_value(*settings_.find(item.first)) == item.second;
-  });
-}
-
 Result<RequestPtr> ConfigCommand::make_request(Args args) const {
   if (!same_word(args[1], "SET") || args.size() % 2 != 0) {
     return nullptr;
@@ -70,8 +64,7 @@ Result<RequestPtr> ConfigCommand::make_request(Args args) const {
   if (!changes) {
     return tl::unexpected(changes.error());
   }
-  // Released programs accept the defaults at any cluster version.
-  if (changes->cluster.empty() || (!settings_.can_change() && is_stored(changes->cluster))) {
+  if (changes->cluster.empty()) {
     return nullptr;
   }
   return settings_.make_change(std::move(changes->cluster), [node = std::move(changes->node)] {

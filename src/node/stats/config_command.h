@@ -26,7 +26,6 @@ class ConfigCommand {
 
   // Checks all pairs of name and value.
   Result<Changes> parse(Args pairs) const;
-  bool is_stored(const Settings::Values& values) const;
 
   const Settings& settings_;
 };

@@ -369,7 +369,6 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     std::size_t keys = 0;
     std::size_t expiring_hashes = 0;
-    std::size_t without_deadlines = 0;  // expiring keys in reports of older cluster versions
     Expiring expiring;
     for (const auto id : partitions_of(keyspace)) {
       if (sample.cluster_client != nullptr &&
@@ -383,7 +382,6 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
         keys += reported->keys;
         expiring.add(ttls.keys);
         expiring_hashes += ttls.hashes;
-        without_deadlines += reported->ttls ? 0 : reported->expiring_keys;
       } else if (partition != nullptr) {
         keys += partition->machine().size();
         expiring.add(partition->machine().expiring());
@@ -395,7 +393,7 @@ void Info::add_keyspaces(const Sample& sample, status::Section& out) const {
     }
     if (keys > 0) {
       status::Fields fields{{"keys", keys},
-                            {"expires", expiring.rows() + without_deadlines},
+                            {"expires", expiring.rows()},
                             {"avg_ttl", expiring.mean_ms(deps_.clock.now().wall)}};
       // Some parsers written for Redis 7.2 reject a fourth field, so it appears only when needed.
       if (expiring_hashes > 0) {

@@ -65,8 +65,8 @@ std::vector<Level> levels_of_users(const StatsModule::Deps& deps, const Keyspace
 
 StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
-                 deps.cluster.version, deps.auth.users, deps.partitions, deps.leaderless.fencing,
-                 deps.leaderless.replica, deps.dispatch.levels, deps.staleness, deps.ordered.groups,
+                 deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.leaderless.replica,
+                 deps.dispatch.levels, deps.staleness, deps.ordered.groups,
                  deps.cluster.peer_health}),
       catch_ups({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions,
                  deps.leaderless.replica}),
@@ -140,8 +140,7 @@ void StatsModule::bind(const Deps& deps) {
     reply.report({std::move(report)});
   });
   handlers.on_request(Handler::kInfo, [deps](Args args) -> RequestPtr {
-    if (deps.ordered.groups.all().empty() || !Info::includes_keyspaces(args.subspan(1)) ||
-        !deps.cluster.version.allows(kReplicaQueriesSince)) {
+    if (deps.ordered.groups.all().empty() || !Info::includes_keyspaces(args.subspan(1))) {
       return nullptr;
     }
     return std::make_unique<InfoRequest>(deps.runtime, deps.cluster, deps.ordered.groups,

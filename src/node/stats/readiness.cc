@@ -142,8 +142,7 @@ bool Readiness::may_be_running(NodeId voter) const {
   return std::ranges::any_of(deps_.membership.connected_nodes(), [&](NodeId peer) {
     const auto* report = deps_.staleness.report_of(peer);
     if (report == nullptr) {
-      return deps_.version.allows(kStalenessSince) && deps_.peers.answers(peer) &&
-             (peer == leader || leader == deps_.runtime.self());
+      return deps_.peers.answers(peer) && (peer == leader || leader == deps_.runtime.self());
     }
     const auto links = status::decode_summary(report->summary).links;
     return std::ranges::any_of(

@@ -8,7 +8,6 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/peer_health.h"
-#include "node/cluster/version_gate.h"
 #include "node/dispatch/levels.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
@@ -26,7 +25,6 @@ class Readiness {
     DiskBudget& disk;
     Membership& membership;
     const Metadata& metadata;
-    const VersionGate& version;
     UserStore& users;
     Partitions& partitions;
     const Fencing& fencing;

@@ -39,7 +39,7 @@ TEST(DiskSyncTime, IsMeasuredOncePerGroupCommitAndOnlyWithASync) {
   Disk disk(*memory, [&clock] { return clock += 3ms; });
   const auto write = [&disk](bool sync) {
     store::Batch batch;
-    batch.operations.push_back(put_version(kFirstVersion));
+    batch.operations.push_back(put_version(kOldestVersion));
     batch.sync = sync;
     std::vector<DiskDone> done;
     disk.run({WriteJob{1, batch}, WriteJob{2, batch}}, done);

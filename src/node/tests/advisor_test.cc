@@ -468,33 +468,5 @@ TEST_F(AdvisorWithoutReplica, FindsALeaderlessReadModifyWriteAtEveryNode) {
   EXPECT_THAT(row_in(cluster->ask(origin, "KV.ADVISE"), "cart:"), objects("cycles (6 times)"));
 }
 
-TEST(AdvisorBeforeVersion8, AsksOtherNodesInTheEarlierFormat) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 7;
-  for (const std::uint32_t id : {1U, 2U, 3U}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  cluster.run_for(3s);
-  TestClient(cluster, 2, "main").packet({"INCR a:1", "INCR b:1"});
-  EXPECT_THAT(cluster.ask(1, "KV.ADVISE"),
-              AllOf(HasSubstr(R"("silent_nodes" [])"), HasSubstr(R"("prefix" "b:")"),
-                    HasSubstr("Until all nodes run this version")));
-}
-
-TEST(AdvisorBeforeVersion7, IsRefused) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 6;
-  for (const std::uint32_t id : {1U, 2U, 3U}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  EXPECT_THAT(cluster.ask(1, "KV.ADVISE"), StartsWith("-REFUSED"));
-}
-
 }  // namespace
 }  // namespace kvorum::node::advisor_test

@@ -36,39 +36,10 @@ TEST(Calls, HaveKeysOfOnePartition) {
               ElementsAre(crossed, crossed, crossed, crossed, crossed, "1", "[\"{t}a\" [\"1\"]]"));
 }
 
-TEST(Calls, WaitForTheClustersVersionAndForAnOrderedKeyspace) {
+TEST(Calls, NeedAnOrderedKeyspace) {
   TestCluster cluster(3);
   EXPECT_THAT(TestClient(cluster, 1, "fast").packet({"HSET h a 1", "HGET h a"}),
               ElementsAre(StartsWith("-REFUSED"), StartsWith("-REFUSED")));
-  TestCluster old(3);
-  old.old_programs = {3};
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    old.crash(id);
-    old.start(id);
-  }
-  old.wait_leader();
-  EXPECT_THAT(TestClient(old, 1, "main").packet({"HSET h a 1", "HGET h a", "EXISTS h"}),
-              ElementsAre("-REFUSED this command is not available until all nodes run this version",
-                          "nil", "0"));
-}
-
-TEST(Calls, AdditionsOfVersion7WaitForIt) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 6;
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  cluster.run_for(2s);
-  TestClient client(cluster, 1, "main");
-  for (const std::string line : {"DELEX k", "SET k v IFNE w", "SCRIPT SHOW x",
-                                 "EVAL return(redis.call('MSETEX',1,'k','v')) 0",
-                                 "EVAL return(redis.call('SET','k','v','IFNE','w')) 0"}) {
-    EXPECT_THAT(client.ask(line), testing::HasSubstr("not available until all nodes")) << line;
-  }
-  EXPECT_EQ(client.ask("EXISTS k"), "0");
 }
 
 TEST(Calls, ReplicasStoreTheResultOfAFloatIncrex) {

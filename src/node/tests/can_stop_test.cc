@@ -74,11 +74,6 @@ TEST_F(CanStopTest, TheLevelOfAUserCounts) {
   EXPECT_TRUE(allows("2"));
 }
 
-TEST_F(CanStopTest, AnOlderClusterHasNoAnswer) {
-  start(3, {}, kHealingSince - 1);
-  EXPECT_THAT(can_stop("2"), HasSubstr("\"unknown\""));
-}
-
 TEST_F(CanStopTest, BadArgumentsAreErrors) {
   start(3);
   for (const auto* args : {"IGNOREFULLDISKS", "0", "1 x", "1000", "1 4"}) {

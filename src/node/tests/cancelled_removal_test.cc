@@ -11,9 +11,8 @@ using testing::StartsWith;
 
 class CancelledRemovalTest : public PlacementFixture {
  protected:
-  void start_placed(const std::function<void(Options&)>& tune = {},
-                    std::uint32_t version = kNewestVersion) {
-    start(4, tune, version);
+  void start_placed(const std::function<void(Options&)>& tune = {}) {
+    start(4, tune);
     place();
     write();
   }
@@ -88,18 +87,6 @@ TEST_F(CancelledRemovalTest, TheLeavingNodeTakesThePlaceOfADeadOne) {
   EXPECT_FALSE(member(4).forced);
   remove(3);
   expect_settled_on("1,2,4");
-}
-
-TEST_F(CancelledRemovalTest, ADeadNodeIsReplacedEvenAtAnOlderClusterVersion) {
-  start_placed({}, kHealingSince - 1);
-  remove_4_and_lose_3();
-  EXPECT_THAT(members("CANCEL 4"), StartsWith("-REFUSED cancelling a removal needs cluster"));
-  join(5);
-  EXPECT_THAT(members("ADD h6 1 2"), StartsWith("-BUSY"));
-  EXPECT_THAT(members("REMOVE 3 FORCE"), HasSubstr("wait until node 5 has joined"));
-  ASSERT_TRUE(cluster->run_until([this] { return member(5).state == MemberState::kActive; }, 30s));
-  remove(3);
-  expect_settled_on("1,2,5");
 }
 
 TEST_F(CancelledRemovalTest, ANodeWithAStalledDiskIsRemovedByForce) {

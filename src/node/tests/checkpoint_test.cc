@@ -196,26 +196,5 @@ TEST(CheckpointTimers, MoveApartAfterAllReplicasHaveReachedTheSizeLimit) {
   EXPECT_EQ(stored(), 1);
 }
 
-TEST(CheckpointsBeforeVersion7, GoThroughTheLog) {
-  TestCluster cluster(3, 1, [](Options& options) {
-    options.checkpoint_interval = 200ms;
-    options.ingest_bytes = 1;
-  });
-  cluster.old_programs = {3};
-  cluster.old_version = 6;
-  for (const std::uint32_t id : {1U, 2U, 3U}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  auto& node = cluster.node(1);
-  node.ingests_held = true;
-  ASSERT_EQ(cluster.ask(1, "SET k v"), "OK");
-  cluster.run_for(1s);
-  EXPECT_TRUE(node.ingests.empty());
-  EXPECT_EQ(kv::Machine::decode(*node.store->partition_record(kData).value())->applied,
-            node.node->machine(kData)->applied());
-}
-
 }  // namespace
 }  // namespace kvorum::node::checkpoint_test

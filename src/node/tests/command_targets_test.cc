@@ -68,7 +68,7 @@ TEST(CommandTargets, OnlyKnownCommandsWithPowerNeedNoDatabase) {
 // The users u0 and u1 have the databases 0 and 1.
 class LimitedUsers : public PlacementFixture {
  protected:
-  void start_users(std::uint32_t count, std::uint32_t version = kNewestVersion) {
+  void start_users(std::uint32_t count) {
     const auto tune = [](Options& options) {
       options.main.partitions = 1;
       options.sentinel_port = 26379;
@@ -76,7 +76,7 @@ class LimitedUsers : public PlacementFixture {
       options.work_slice = std::chrono::microseconds(20);
       options.script_timeout = 2s;
     };
-    start(count, tune, version);
+    start(count, tune);
     admin("ACL SETUSER u0 on nopass ~* &* +@all db=0");
     admin("ACL SETUSER u1 on nopass ~* &* +@all db=1");
   }
@@ -155,14 +155,6 @@ TEST_F(LimitedUsers, ASelectorWidensOnlyItsOwnKill) {
   const auto script = start_endless();
   EXPECT_THAT(log_in("u1", "1").packet({"SCRIPT KILL", "FUNCTION KILL"}),
               ElementsAre(StartsWith("-NOTBUSY"), "OK"));
-  expect_killed(script);
-}
-
-TEST_F(LimitedUsers, ScriptKillsAreNotSentToOlderNodes) {
-  start_users(3, 16);
-  const auto script = start_endless();
-  EXPECT_THAT(log_in("u1", "1", leader(1) % 3 + 1).ask("SCRIPT KILL"), StartsWith("-REFUSED"));
-  EXPECT_EQ(log_in("u0", "0", leader(1)).ask("SCRIPT KILL"), "OK");
   expect_killed(script);
 }
 

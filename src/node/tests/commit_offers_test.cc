@@ -16,25 +16,15 @@ class CommitOffersTest : public testing::Test {
  protected:
   static constexpr Duration kTrip = 80ms;
 
-  void start(bool has_old_program = false) {
-    start_on_a_lan(has_old_program);
+  void start() {
+    start_on_a_lan();
     set_round_trips(kTrip);
     cluster->run_for(3s);  // the nodes measure the distances
     ASSERT_EQ(cluster->leader(), 1U);
     ASSERT_EQ(cluster->ask(2, "SET k 0"), "OK");
   }
-  void start_on_a_lan(bool has_old_program = false) {
+  void start_on_a_lan() {
     cluster.emplace(3, 1);
-    if (has_old_program) {
-      cluster->old_programs = {3};
-      cluster->old_version = kCommitOffersSince - 1;
-      for (const auto id : {1U, 2U, 3U}) {
-        cluster->crash(id);
-      }
-      for (const auto id : {1U, 2U, 3U}) {
-        cluster->start(id);
-      }
-    }
     cluster->wait_leader();
     cluster->run_for(2s);
     ASSERT_EQ(cluster->ask(1, "KV.LEAD"), "OK");
@@ -73,11 +63,6 @@ TEST_F(CommitOffersTest, BeginSoonAfterALinkHasBecomeLong) {
   set_round_trips(kTrip);
   cluster->run_for(200ms);
   EXPECT_EQ(round_trips("SET k 1"), 1);
-}
-
-TEST_F(CommitOffersTest, NeedTheirVersionOnEveryNode) {
-  start(true);
-  EXPECT_EQ(round_trips("SET k 1"), 2);
 }
 
 TEST_F(CommitOffersTest, TheLeadersReadsSeeAWriteBeforeItLearnsOfTheCommit) {

@@ -186,16 +186,6 @@ TEST_F(Credentials, AnotherUsersOnceIdIsRefused) {
   EXPECT_EQ(ask(3, {"KV.ONCE CLOSE 7"}), "1");
 }
 
-TEST_F(Credentials, NothingNewIsLoggedWhileAnOlderNodeRuns) {
-  cluster_.old_programs = {3};
-  cluster_.old_version = 5;
-  start(all_, "secret");
-  EXPECT_FALSE(cluster_.node(1).node->machine(PartitionId(0))->get("requirepass"));
-  EXPECT_EQ(ask(1, {"AUTH secret", "ACL SETUSER bob on >pw ~* +@all", "KV.ONCE OPEN 7",
-                    "AUTH bob pw", "KV.ONCE 7 1 INCR n"}),
-            "1");
-}
-
 TEST_F(Credentials, PasswordsAreNeverRecorded) {
   start(all_);
   ASSERT_EQ(ask(1, {"CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 1000"}), "OK");

@@ -222,38 +222,4 @@ TEST_F(DatabaseRules, AChangeReachesBlockedClientsAndTransactions) {
   EXPECT_EQ(TestClient(cluster, 1, "shop").ask("LLEN jobs"), "1");
 }
 
-TEST(DatabaseRulesVersion, RulesAndPayloadsWithoutChecksumWaitForTheUpgrade) {
-  TestCluster cluster(3);
-  const auto restart = [&cluster](std::uint32_t id) {
-    cluster.crash(id);
-    cluster.start(id);
-  };
-  const auto restore = [&cluster] {
-    const auto conn = cluster.connect(1);
-    cluster.send(1, conn,
-                 {"RESTORE", "k", "0", std::string("\0\1v\x09", 4) + std::string(9, '\0')});
-    cluster.run_until([&] { return !cluster.replies(1, conn).empty(); });
-    return cluster.replies(1, conn).at(0);
-  };
-  cluster.old_programs = {3};
-  cluster.old_version = 7;
-  for (const std::uint32_t id : {1U, 2U, 3U}) {
-    restart(id);
-  }
-  cluster.wait_leader();
-  cluster.run_for(2s);
-  for (const std::string rule : {"db=1", "resetdbs", "(db=1 +get)"}) {
-    EXPECT_THAT(cluster.ask(1, "ACL SETUSER u " + rule), StartsWith("-REFUSED")) << rule;
-  }
-  EXPECT_EQ(cluster.ask(1, "ACL SETUSER u db=1 alldbs"), "OK");
-  EXPECT_THAT(cluster.ask(1, "ACL LIST"), Not(HasSubstr("db")));
-  EXPECT_THAT(restore(), HasSubstr("checksum are wrong"));
-  cluster.old_programs = {};
-  restart(3);
-  cluster.run_for(3s);
-  EXPECT_EQ(cluster.ask(1, "ACL SETUSER u db=1"), "OK");
-  EXPECT_EQ(restore(), "OK");
-  EXPECT_EQ(cluster.ask(3, "GET k"), "\"v\"");
-}
-
 }  // namespace kvorum::node::database_rules_test

@@ -17,9 +17,8 @@ constexpr std::size_t kValues = 24;
 class DistantTransfers : public ForwardingFixture {
  protected:
   void SetUp() override {}
-  void start_filled(std::uint32_t version = kNewestVersion) {
-    start(
-        4, [](Options& options) { options.faults = true; }, version);
+  void start_filled() {
+    start(4, [](Options& options) { options.faults = true; });
     place();
     origin = outsider(1);
     auto writer = plain(leader(1));
@@ -147,20 +146,6 @@ TEST_F(DistantTransfers, LaneWindowsGrowInBothDirectionsWithinClientMemory) {
   connections(origin).memory().set_limit(8 * kValueBytes);
   EXPECT_GE(time_reads(), 16);
   expect_nothing_held();
-}
-
-TEST_F(DistantTransfers, AnOlderClusterGetsNoNewMessages) {
-  start_filled(kTransferWindowsSince - 1);
-  move_away(origin);
-  EXPECT_GE(time_reads(),
-            static_cast<std::int64_t>(kValues * kValueBytes / LaneWindow::kInitialBytes));
-  cluster->intercept = [](const Query& query) {
-    const auto message = BackupMessage::of(query).value_or(BackupMessage());
-    EXPECT_LT(message.type, BackupMessage::Type::kStream);
-    EXPECT_TRUE(message.type != BackupMessage::Type::kReadPage || message.body.empty());
-    return false;
-  };
-  expect_backup_of(kValues);
 }
 
 }  // namespace

@@ -81,14 +81,6 @@ TEST_F(FeedCommand, IsRefusedInTransactionsScriptsAndLeaderlessKeyspaces) {
   EXPECT_EQ(run("DBSIZE"), "0");
 }
 
-TEST_F(FeedCommand, NeedsAllNodesUpgraded) {
-  start_single(3, {}, kFeedsSince - 1);
-  EXPECT_THAT(run("KV.FEED CREATE changes"), HasSubstr("until all nodes run this version"));
-  cluster->old_programs.clear();
-  restart_all();
-  expect_ok("KV.FEED CREATE changes");
-}
-
 TEST_F(FeedCommand, EachDatabaseHasItsOwnFeed) {
   start_single();
   TestClient second(*cluster, 2, "1");

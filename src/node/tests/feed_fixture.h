@@ -57,15 +57,14 @@ inline void replay_feed(const std::string& reply, std::map<std::string, std::str
 class FeedFixture : public PlacementFixture {
  protected:
   // With one partition.
-  void start_single(std::uint32_t count = 3, const std::function<void(Options&)>& tune = {},
-                    std::uint32_t version = kNewestVersion) {
+  void start_single(std::uint32_t count = 3, const std::function<void(Options&)>& tune = {}) {
     const auto tune_single = [tune](Options& options) {
       options.main.partitions = 1;
       if (tune) {
         tune(options);
       }
     };
-    start(count, tune_single, version);
+    start(count, tune_single);
   }
   std::string run(const std::string& line) { return cluster->ask(any(), line); }
   void expect_ok(const std::string& line) { EXPECT_EQ(run(line), "OK") << line; }

@@ -63,12 +63,11 @@ void lose_founder_after_handshakes(TestCluster& cluster) {
 }
 
 TEST(Forming, AnOlderFounderThatFailsAfterTheHandshakesCanReturn) {
-  TestCluster cluster(3);
+  TestCluster cluster(3, 1, [](Options& options) { options.preview = true; });
   cluster.old_programs = {1};
-  cluster.old_version = kNewestVersion - 1;
   lose_founder_after_handshakes(cluster);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.ask(2, "SET k v") == "OK"; }));
-  EXPECT_EQ(cluster.hello(NodeId(2)).version, cluster.old_version);
+  EXPECT_EQ(cluster.hello(NodeId(2)).version, kOldestVersion);
   cluster.start(1);
   EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(1, "GET k") == "\"v\""; }));
 }

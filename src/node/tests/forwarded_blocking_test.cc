@@ -13,9 +13,8 @@ constexpr const char* kJob = R"(["b" "x"])";
 
 class ForwardedBlockingTest : public ForwardingFixture {
  protected:
-  void SetUp() override { start_at(kNewestVersion); }
-  void start_at(std::uint32_t version) {
-    start(6, {}, version);
+  void SetUp() override {
+    start(6);
     place();
     origin = outsider(1);
     host = leader(1);
@@ -331,32 +330,6 @@ TEST_F(ForwardedBlockingTest, AnElementThatWasNotSentIsPutBackUnlessItWasMoved) 
   cluster->crash(origin);
   cluster->run_for(500ms);
   EXPECT_THAT(lengths(), ElementsAre("1", "0", "1"));
-}
-
-class UnconfirmedPopsTest : public ForwardedBlockingTest {
- protected:
-  void SetUp() override { start_at(kConfirmedPopsSince - 1); }
-};
-
-TEST_F(UnconfirmedPopsTest, TheHostPopsAndUnblocksByItself) {
-  const auto unblocked = blocked_in(origin, "BLPOP b 0");
-  const auto served = blocked_in(origin, "BLPOP b 0");
-  EXPECT_EQ(unblock(unblocked), "1");
-  EXPECT_EQ(await(unblocked), "nil");
-  freeze_origin();
-  cluster->ask(host, "RPUSH b x");
-  cluster->run_for(100ms);
-  EXPECT_EQ(cluster->ask(host, "LLEN b"), "0");
-  freeze_origin(false);
-  EXPECT_EQ(await(served), kJob);
-}
-
-TEST_F(UnconfirmedPopsTest, ACallIsNeverSentAgain) {
-  const auto pop = blocked_in(origin, "BLPOP b 0");
-  const auto reader = blocked_in(origin, "XREAD BLOCK 0 STREAMS {b}s $");
-  cluster->crash(host);
-  EXPECT_THAT(await(pop), StartsWith("-UNKNOWN"));
-  EXPECT_THAT(await(reader), StartsWith("-TIMEOUT"));
 }
 
 }  // namespace

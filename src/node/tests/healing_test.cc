@@ -45,15 +45,6 @@ TEST_F(HealingTest, NewClusterHealsAfterTenMinutes) {
   EXPECT_THAT(limit(), HasSubstr("\"0\""));
 }
 
-TEST_F(HealingTest, UpgradedClusterKeepsHealingOff) {
-  start(3, {}, kHealingSince - 1);
-  EXPECT_THAT(set_limit("10m"), HasSubstr("once all nodes run this version"));
-  cluster->old_programs.clear();
-  restart_all();
-  EXPECT_THAT(limit(), HasSubstr("\"0\""));
-  EXPECT_EQ(set_limit("10m"), "OK");
-}
-
 TEST_F(HealingTest, DeadNodeIsReplacedWithoutEverAddingAVoter) {
   start_healing(6);
   cluster->crash(2);

@@ -368,25 +368,6 @@ TEST_F(Repair, ReloadsUsersAndKeyspacesThatCameFromDamagedMetadata) {
   EXPECT_EQ(ask(follower_, "ACL SETUSER eve"), "OK");
 }
 
-TEST_F(Repair, ChecksBeginWhenTheClusterVersionRises) {
-  cluster_.emplace(3, 1, [](Options& options) { options.faults = true; });
-  cluster_->old_programs = {3};
-  cluster_->old_version = kDigestCheckSince - 1;
-  for (const std::uint32_t node : {1U, 2U, 3U}) {
-    restart(node);
-  }
-  cluster_->wait_leader();
-  cluster_->run_for(1s);
-  ASSERT_EQ(ask(1, "MSET a good b good"), "OK");
-  corrupt(1);
-  EXPECT_FALSE(await_log(1, kAlarmPrefix));
-  EXPECT_EQ(field(2, "verified"), "0");
-  cluster_->old_programs.clear();
-  restart(3);
-  ASSERT_TRUE(await_log(1, "replica is repaired"));
-  expect_healthy();
-}
-
 TEST_F(Repair, CommandsRejectBadArguments) {
   start([](Options& options) { options.faults = options.self == NodeId(1); });
   EXPECT_THAT(ask(2, "KV.FAULT CORRUPT 1 a"), HasSubstr("--faults"));

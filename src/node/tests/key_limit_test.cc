@@ -20,14 +20,11 @@ auto is_refused(const std::string& keyspace, std::uint32_t node) {
 
 struct KeyMemory : PlacementFixture {
   // Only the node `small` has a limit that matters.
-  void begin(std::uint32_t count, std::uint32_t version = kNewestVersion) {
-    start(
-        count,
-        [this](Options& options) {
-          options.main.partitions = partitions;
-          options.key_memory_limit = options.self.value() == small ? kLimit : 100 * kLimit;
-        },
-        version);
+  void begin(std::uint32_t count) {
+    start(count, [this](Options& options) {
+      options.main.partitions = partitions;
+      options.key_memory_limit = options.self.value() == small ? kLimit : 100 * kLimit;
+    });
   }
   void shrink(std::uint32_t node) {
     small = node;
@@ -264,18 +261,6 @@ TEST_F(KeyMemory, NamesTheDeadNodeForWhichExpiredKeysWait) {
   }
   EXPECT_EQ(limiter.last(), "OK");
   EXPECT_EQ(field("key_memory_awaited_node"), 0U);
-}
-
-TEST_F(KeyMemory, ProtectsASmallNodeDuringAnUpgrade) {
-  begin(3, kKeyspaceLimitsSince - 1);
-  cluster->intercept = [](const Query& query) {
-    EXPECT_NE(Reader(query.command).fixed<PeerOp>(), PeerOp::kKeyPressure);
-    return false;
-  };
-  TestClient full(*cluster, 2, "db1");
-  EXPECT_THAT(fill(full), is_refused("db1", 1));
-  EXPECT_THAT(full.packet({"EVAL return(1) 0", "EVAL return(1) 1 new"}),
-              Each(is_refused("db1", 1)));
 }
 
 TEST_F(KeyMemory, RefusesAKeyspaceWhosePartitionsDoNotFit) {

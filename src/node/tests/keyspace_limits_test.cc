@@ -16,12 +16,12 @@ using testing::StartsWith;
 class KeyspaceLimits : public PlacementFixture {
  protected:
   // Database n has the partition n + 1.
-  void start_with(std::uint32_t count, std::uint32_t version = kNewestVersion) {
+  void start_with(std::uint32_t count) {
     const auto tune = [](Options& options) {
       options.main.partitions = 1;
       options.databases = 3;
     };
-    start(count, tune, version);
+    start(count, tune);
   }
   std::string admin(const std::string& line) { return cluster->ask(any(), line); }
   void alter(const std::string& options) {
@@ -56,12 +56,6 @@ TEST_F(KeyspaceLimits, InvalidOptionsChangeNothing) {
   }
   EXPECT_THAT(admin("KV.KEYSPACE CREATE k leaderless maxmemory=1mb"), HasSubstr("only ordered"));
   EXPECT_EQ(encode(table()), before);
-}
-
-TEST_F(KeyspaceLimits, AnOlderClusterRefusesThem) {
-  start_with(3, kKeyspaceLimitsSince - 1);
-  EXPECT_THAT(admin("KV.KEYSPACE ALTER db1 maxmemory=0"), HasSubstr("until all nodes"));
-  EXPECT_THAT(admin("KV.KEYSPACE CREATE k maxmemory=1mb"), HasSubstr("until all nodes"));
 }
 
 TEST_F(KeyspaceLimits, ACacheEvictsOnlyItsOwnKeysAndReportsThem) {
@@ -207,14 +201,6 @@ TEST_F(KeyspaceLimits, ATransactionThatAddsNothingRunsAboveTheCeiling) {
     EXPECT_EQ(one.ask("EXISTS k001"), "1");
     EXPECT_EQ(one.ask("EXISTS k098 k099"), "0");
   }
-}
-
-TEST_F(KeyspaceLimits, ANodeDecidesOnATransactionIfAnOlderLeaderWouldNot) {
-  start_with(3, kGrowthLimitsSince - 1);
-  fill(in("db1"), 5);
-  alter("db1 maxmemory=5000");
-  EXPECT_THAT(in("db1").packet({"MULTI", set(0), "EXEC"}),
-              ElementsAre("OK", StartsWith("-OOM"), StartsWith("-EXECABORT")));
 }
 
 TEST_F(KeyspaceLimits, SimultaneousTransactionsOfSeveralNodesStopAtTheCeiling) {

@@ -269,26 +269,5 @@ TEST(LongTransaction, TakesEffectOnceWithKvOnce) {
   }
 }
 
-class LargeWritesBeforeVersion7 : public LargeWrites {
- protected:
-  void SetUp() override {
-    cluster_.old_programs = {3};
-    cluster_.old_version = 6;
-    for (std::uint32_t id = 1; id <= 3; ++id) {
-      cluster_.crash(id);
-      cluster_.start(id);
-    }
-    settle();
-  }
-};
-
-INSTANTIATE_TEST_SUITE_P(ScriptOrTransaction, LargeWritesBeforeVersion7, testing::Bool());
-
-TEST_P(LargeWritesBeforeVersion7, TakeOneEntry) {
-  send();
-  EXPECT_THAT(last_reply(), HasSubstr("done"));
-  EXPECT_LT(machine(origin_).applied(), before_ + 3);
-}
-
 }  // namespace
 }  // namespace kvorum::node::large_writes_test

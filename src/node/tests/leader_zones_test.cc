@@ -11,16 +11,12 @@ using testing::Not;
 class LeaderZones : public PlacementFixture {
  protected:
   // Nodes get the zones z1, z2, ... in turn.
-  void start_in_zones(std::uint32_t count, std::uint32_t zones,
-                      std::uint32_t version = kNewestVersion) {
-    start(
-        count,
-        [this, zones](Options& options) {
-          options.zone = fmt::format("{}{}", zone_prefix, (options.self.value() - 1) % zones + 1);
-          options.main.partitions = partitions;
-          options.databases = 1;
-        },
-        version);
+  void start_in_zones(std::uint32_t count, std::uint32_t zones) {
+    start(count, [this, zones](Options& options) {
+      options.zone = fmt::format("{}{}", zone_prefix, (options.self.value() - 1) % zones + 1);
+      options.main.partitions = partitions;
+      options.databases = 1;
+    });
     settle();
   }
   std::string admin(const std::string& line) { return cluster->ask(any(), line); }
@@ -88,16 +84,6 @@ TEST_F(LeaderZones, InvalidPreferencesAreRefused) {
   EXPECT_THAT(admin("KV.KEYSPACE DESCRIBE k"), HasSubstr("\"z2,z1\""));
   EXPECT_EQ(admin("KV.KEYSPACE ALTER k leaders=any"), "OK");
   EXPECT_THAT(admin("KV.KEYSPACE DESCRIBE k"), Not(HasSubstr("leaders")));
-}
-
-TEST_F(LeaderZones, AnOlderClusterRefusesThemAndStillRepairsALink) {
-  start_in_zones(3, 3, kLeaderZonesSince - 1);
-  EXPECT_THAT(prefer("z1"), HasSubstr("until all nodes run this version"));
-  ASSERT_EQ(admin("KV.LEAD"), "OK");
-  ASSERT_TRUE(gets_all(1));
-  break_link(1, 2);
-  EXPECT_TRUE(gets_all(3));
-  expect_rest();
 }
 
 TEST_F(LeaderZones, LeadersSpreadWithinTheirZone) {

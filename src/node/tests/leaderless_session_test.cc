@@ -252,30 +252,5 @@ TEST(CausalKeyspace, ACrashThatLosesNothingEndsNoSession) {
   expect_served(5);
 }
 
-void restart_with_an_old_program(TestCluster& cluster) {
-  cluster.old_programs = {2};
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-}
-
-TEST(CausalKeyspace, WaitsUntilAllNodesKnowOfIt) {
-  TestCluster cluster(3);
-  restart_with_an_old_program(cluster);
-  EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE talk level=causal"),
-              AllOf(StartsWith("-REFUSED"), HasSubstr("until all nodes run this version")));
-}
-
-TEST(LeaderlessSession, WaitsUntilAllNodesKnowOfIt) {
-  TestCluster cluster(3);
-  restart_with_an_old_program(cluster);
-  Client client(cluster, 1);
-  cluster.run_for(5s);
-  EXPECT_THAT(client.ask("KV.AT session GET k"),
-              AllOf(StartsWith("-LEVEL"), HasSubstr("until all nodes run this version")));
-}
-
 }  // namespace
 }  // namespace kvorum::node::leaderless_session_test

@@ -18,9 +18,8 @@ constexpr const char* kLeaseRead = "KV.AT lease GET k";
 
 class Leaseholders : public PlacementFixture {
  protected:
-  void start_nodes(std::uint32_t count = 3, std::uint32_t version = kNewestVersion) {
-    start(
-        count, [](Options& options) { options.main.partitions = 1; }, version);
+  void start_nodes(std::uint32_t count = 3) {
+    start(count, [](Options& options) { options.main.partitions = 1; });
   }
   std::string alter(const std::string& value) {
     auto reply = cluster->ask(any(), "KV.KEYSPACE ALTER main leaseholders=" + value);
@@ -45,14 +44,6 @@ TEST_F(Leaseholders, AreAnOptionOfOrderedKeyspaces) {
   EXPECT_THAT(cluster->ask(1, "INFO health"), HasSubstr("leaseholders=all"));
   ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE ALTER k leaseholders=leader"), "OK");
   EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE DESCRIBE k"), Not(HasSubstr("leaseholders")));
-}
-
-TEST_F(Leaseholders, NeedTheVersionOnEveryNode) {
-  start_nodes(3, kKeyspaceLimitsSince);
-  EXPECT_THAT(alter("all"), HasSubstr("not available until all nodes"));
-  EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE CREATE k leaseholders=all"),
-              HasSubstr("not available until all nodes"));
-  EXPECT_EQ(alter("leader"), "OK");
 }
 
 TEST_F(Leaseholders, FollowTheOption) {

@@ -223,24 +223,5 @@ TEST_F(LocalConditions, AKeyspaceTakesAnyUnusedNumber) {
               HasSubstr("needs conflict=merge"));
 }
 
-TEST(LocalConditionsVersion, NeedsAllNodesToRunThisProgram) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 8;
-  for (std::uint32_t node = 1; node <= 3; ++node) {
-    cluster.crash(node);
-    cluster.start(node);
-  }
-  cluster.wait_leader();
-  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE m leaderless conflict=merge"), "OK");
-  TestClient client(cluster, 1, "m");
-  for (const auto* line :
-       {"KV.KEYSPACE CREATE n leaderless conflict=merge conditions=local",
-        "KV.KEYSPACE ALTER m conditions=local", "ZADD z GT 1 m", "PFADD h a", "EXPIRE k 1 NX"}) {
-    EXPECT_THAT(client.ask(line), HasSubstr("all nodes run this version")) << line;
-  }
-  EXPECT_THAT(client.packet({"MULTI", "INCR n"}).back(), HasSubstr("all nodes run this version"));
-}
-
 }  // namespace
 }  // namespace kvorum::node::local_conditions_test

@@ -254,19 +254,6 @@ TEST(MergeRestart, PatchesInTheLogApplyToRecordsThatWouldBeCold) {
   EXPECT_EQ(TestClient(cluster, 1, "m").ask("SCARD s"), "300");
 }
 
-TEST(MergeVersion, NeedsAllNodesToRunThisProgram) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 6;
-  for (std::uint32_t node = 1; node <= 3; ++node) {
-    cluster.crash(node);
-    cluster.start(node);
-  }
-  cluster.wait_leader();
-  EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE m leaderless conflict=merge"),
-              AllOf(StartsWith("-REFUSED"), HasSubstr("all nodes run this version")));
-}
-
 TEST(MergeVersion, MainMayMergeFromTheStart) {
   TestCluster cluster(3, 1, [](Options& options) {
     options.main = parse_keyspace("main", {"leaderless", "conflict=merge"}, 3).value();

@@ -119,7 +119,7 @@ Observations observations() {
   Observations result;
   result.requests = 100;
   result.duration_ms = 101;
-  result.gaps = {true, false, false, WallMs(102), WallMs(103)};
+  result.gaps = {true, false, WallMs(102), WallMs(103)};
   result.row(PartitionId(1), "a:1") = {1,
                                        2,
                                        3,
@@ -163,7 +163,7 @@ std::vector<Golden> requests() {
       {ReportRequest{}, "7b00000000"},
       {ScriptCallsRequest{}, "7d00000000"},
       {ScriptCallNotice{"get", "1.5 [0 lua]"}, "7d00000002036765740b312e35205b30206c75615d"},
-      {ObservationsRequest{true, Observations::Format::kWithFills}, "7500020400"},
+      {ObservationsRequest{true}, "7500020400"},
       {KeysReadReport{PartitionId(2), {0x0102030405060708, UINT64_MAX}},
        "6e00040001100807060504030201ffffffffffffffff"},
       {PermitMessage{PermitMessage::Type::kRequest, 77, 5000000}, "82009a0180ade20400"},
@@ -206,7 +206,6 @@ std::vector<Golden> backup_messages() {
        "6c00100b0104626f6479"},
       {PageRequest{{}, 0x8000000000000001}, "6c0002fdffffffffffffffff010100"},
       {PageRequest{{}, 1, 0x0203, true}, "6c0002020109030200000000000001"},
-      {RecordsRequest{3, 4096, true}, "03802001"},
       {RecordsPiece{true, 300, "records"}, "01ac027265636f726473"},
       {StreamCredit{3, 70000, 4096, false, true}, "03f0a20480200001"},
       {StreamPiece{3, std::nullopt, "data"}, "030000000064617461"},
@@ -276,20 +275,11 @@ TEST(PeerFormats, MessagesKeepTheirReleasedBytes) {
 }
 
 TEST(PeerFormats, ObservationsKeepTheirReleasedBytes) {
-  using enum Observations::Format;
-  const std::map<Observations::Format, ByteView> released = {
-      {kVersion7,
-       "6465010102613a010203040508090a0b0e0f1023242a252b262c272d282e110671756f72756d013000"},
-      {kVersion8,
-       "6465010102613a010203040508090a0b0e0f1023242a252b262c272d282e110671756f72756d013000292f0c0"
-       "d"},
-      {kWithFills,
-       "64650366670102613a010203040508090a0b0e0f1023242a252b262c272d282e110671756f72756d013000292f0"
-       "c0d060712131415161718191a1b22011c1d1e1f2021"}};
-  for (const auto& [format, hex] : released) {
-    EXPECT_EQ(to_hex(observations().encode(format)), hex);
-    EXPECT_EQ(to_hex(Observations::decode(from_hex(hex), format).value().encode(format)), hex);
-  }
+  constexpr ByteView kHex =
+      "64650366670102613a010203040508090a0b0e0f1023242a252b262c272d282e110671756f72756d013000292f0"
+      "c0d060712131415161718191a1b22011c1d1e1f2021";
+  EXPECT_EQ(to_hex(observations().encode()), kHex);
+  EXPECT_EQ(to_hex(Observations::decode(from_hex(kHex)).value().encode()), kHex);
 }
 
 TEST(PeerFormats, ANodeConditionKeepsItsReleasedBytes) {

@@ -18,8 +18,7 @@ using testing::StartsWith;
 // `main` has one partition, and `origin` no replica of it.
 class PlacedReportsTest : public ForwardingFixture {
  protected:
-  void SetUp() override { start_placed(kNewestVersion); }
-  void start_placed(std::uint32_t version) {
+  void SetUp() override {
     const auto tune = [](Options& options) {
       options.main.partitions = 1;
       options.sentinel_port = 26379;
@@ -27,7 +26,7 @@ class PlacedReportsTest : public ForwardingFixture {
       options.work_slice = std::chrono::microseconds(20);
       options.script_timeout = 1s;
     };
-    start(6, tune, version);
+    start(6, tune);
     place();
     origin = outsider(1);
   }
@@ -93,28 +92,6 @@ TEST_F(PlacedReportsTest, TheReplicationOffsetRisesWithForwardedWrites) {
     one.ask("INCR n");
   }
   EXPECT_GE(offset(), before + 20);
-}
-
-TEST_F(PlacedReportsTest, AnOlderClusterSendsNoNewMessages) {
-  start_placed(kReplicaQueriesSince - 1);
-  int new_messages = 0;
-  cluster->intercept = [&new_messages](const Query& query) {
-    const auto op = Reader(query.command).fixed<PeerOp>();
-    const auto report = decode_message<PlacementReport>(query.command);
-    const auto has_ttls = [](const auto& entry) { return entry.second.ttls.has_value(); };
-    if (op == PeerOp::kReportWanted || op == PeerOp::kRunningScript || op == PeerOp::kMonitor ||
-        (report && std::ranges::any_of(report->led, has_ttls))) {
-      ++new_messages;
-    }
-    return false;
-  };
-  ASSERT_EQ(plain(origin).ask("MONITOR"), "OK");
-  plain(origin).packet({"SET e v EX 1000", "INFO"});
-  start_endless(origin, {"EVAL", "while true do end", "0"});
-  cluster->run_for(3s);
-  EXPECT_THAT(plain(origin).ask("INFO keyspace"), HasSubstr("db0:keys=1,expires=1,"));
-  EXPECT_EQ(new_messages, 0);
-  cluster->intercept = nullptr;
 }
 
 TEST_F(PlacedReportsTest, CountsAreThoseOfThePartition) {

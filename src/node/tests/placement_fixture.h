@@ -20,8 +20,7 @@ class PlacementFixture : public testing::Test {
   static constexpr std::uint32_t kPartitions = 4;
   static constexpr int kKeys = 40;
 
-  void start(std::uint32_t count, const std::function<void(Options&)>& tune = {},
-             std::uint32_t version = kNewestVersion) {
+  void start(std::uint32_t count, const std::function<void(Options&)>& tune = {}) {
     cluster = std::make_unique<TestCluster>(count, 1, [=](Options& options) {
       options.main.partitions = kPartitions;
       options.databases = 2;
@@ -36,11 +35,6 @@ class PlacementFixture : public testing::Test {
     });
     for (std::uint32_t id = 1; id <= count; ++id) {
       nodes.insert(id);
-    }
-    if (version != kNewestVersion) {
-      cluster->old_programs = nodes;
-      cluster->old_version = version;
-      restart_all();
     }
     cluster->wait_leader();
     cluster->run_for(2s);

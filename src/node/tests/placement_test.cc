@@ -232,18 +232,6 @@ TEST_F(PlacedKeyspaceTest, RefusesBadChanges) {
   EXPECT_EQ(table(), before);
 }
 
-TEST_F(PlacedKeyspaceTest, Version11DoesNotForward) {
-  start(4, {}, kPlacementSince);
-  place();
-  EXPECT_EQ(cluster->ask(leader(1), "SET b 1"), "OK");
-  for (const auto* line :
-       {"GET b", "LPUSH b 1", "FLUSHALL", "KV.KEYSPACE ALTER db1 replicas=3",
-        "KV.KEYSPACE ALTER main scope=partition", "KV.KEYSPACE CREATE x scope=partition"}) {
-    EXPECT_THAT(cluster->ask(outsider(1), line), HasSubstr("until all nodes run this version"))
-        << line;
-  }
-}
-
 TEST_F(PlacedKeyspaceTest, PreviewVersionNeedsTheFlagOnEveryNode) {
   bool on_all = false;
   start(3, [&on_all](Options& options) { options.preview = on_all || options.self != NodeId(3); });

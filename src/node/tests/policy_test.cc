@@ -328,41 +328,5 @@ TEST_F(Policies, OnlyAStrengtheningWaitsForANodeThatIsDown) {
   EXPECT_EQ(level_and_source(returned, "GET b"), "bounded:5000ms prefix");
 }
 
-TEST(PolicyVersion, CountsAreInheritedOnceAllNodesAreUpgraded) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 7;
-  for (const std::uint32_t id : {1U, 2U, 3U}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  cluster.run_for(2s);
-  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE ALTER fast level=quorum"), "OK");
-  TestClient client(cluster, 1);
-  EXPECT_EQ(level_and_source(client, "KV.AT r=3 SET k 1"), "w=1,r=3 request");
-  cluster.old_programs = {};
-  cluster.crash(3);
-  cluster.start(3);
-  cluster.run_for(3s);
-  EXPECT_EQ(level_and_source(client, "KV.AT r=3 SET k 1"), "w=2,r=3 request");
-}
-
-TEST(PolicyVersion, PoliciesWaitForTheUpgradeOfAllNodes) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 6;
-  for (const std::uint32_t id : {1U, 2U, 3U}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  cluster.run_for(2s);
-  for (const auto* command : {"KV.POLICY SET main a prefix", "KV.KEYSPACE ALTER fast w=2",
-                              "KV.KEYSPACE CREATE k level=prefix", "ACL SETUSER u level=prefix"}) {
-    EXPECT_THAT(cluster.ask(1, command), StartsWith("-REFUSED")) << command;
-  }
-}
-
 }  // namespace
 }  // namespace kvorum::node

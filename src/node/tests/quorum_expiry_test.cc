@@ -198,25 +198,6 @@ TEST_P(QuorumExpiry, RestartedReplicasAnswerForOtherDeadlinesAtOnce) {
   EXPECT_LT(cluster.now().mono - before, 100ms);
 }
 
-TEST_P(QuorumExpiry, AnOlderProgramKeepsTheEarlierRule) {
-  TestCluster mixed(3);
-  mixed.old_programs = {3};
-  mixed.old_version = kForwardingSince;
-  for (std::uint32_t node = 1; node <= 3; ++node) {
-    mixed.crash(node);
-    mixed.start(node);
-  }
-  mixed.wait_leader();
-  mixed.run_for(1s);
-  ASSERT_EQ(mixed.ask(1, "KV.KEYSPACE CREATE q level=quorum conflict=" + GetParam()), "OK");
-  TestClient client(mixed, 1, "q");
-  ASSERT_EQ(client.ask("SET k 7 PX 1000"), "OK");
-  EXPECT_EQ(client.ask("GET k"), "\"7\"");
-  mixed.run_for(1100ms);
-  EXPECT_EQ(client.ask("GET k"), "nil");
-  EXPECT_LT(mixed.hello(NodeId(1)).version, kExpiryAgreementSince);
-}
-
 INSTANTIATE_TEST_SUITE_P(, QuorumExpiry, testing::Values("lww", "siblings", "merge"),
                          [](const auto& test) { return test.param; });
 

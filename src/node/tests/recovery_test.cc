@@ -201,9 +201,8 @@ TEST_F(HalfDone, TheSurvivorHasANewDiskAndNoVoteYet) {
 }
 
 TEST_F(HalfDone, ADatabaseHasEntriesOfAVersionThatGroupZeroLacks) {
-  cluster_ = TestCluster(3);
+  cluster_ = TestCluster(3, 1, [](Options& options) { options.preview = true; });
   cluster_.old_programs = {1, 2, 3};
-  cluster_.old_version = kNewestVersion - 1;
   for (const std::uint32_t id : {1, 2, 3}) {
     cluster_.crash(id);
     cluster_.start(id);
@@ -221,10 +220,10 @@ TEST_F(HalfDone, ADatabaseHasEntriesOfAVersionThatGroupZeroLacks) {
   cluster_.run_for(200ms);
   ASSERT_EQ(cluster_.ask(leader_, "SET k v"), "OK");
   cluster_.run_for(100ms);
-  ASSERT_EQ(version(), std::to_string(kNewestVersion - 1));
-  ASSERT_EQ(cluster_.hello(NodeId(survivor_)).version, kNewestVersion);
+  ASSERT_EQ(version(), std::to_string(kOldestVersion));
+  ASSERT_EQ(cluster_.hello(NodeId(survivor_)).version, kPreviewVersion);
   recover();
-  EXPECT_EQ(version(), std::to_string(kNewestVersion));
+  EXPECT_EQ(version(), std::to_string(kPreviewVersion));
 }
 
 TEST(RecoveredList, KeepsRemovedNodesThatThePlacementsStillName) {

@@ -8,8 +8,8 @@ namespace {
 
 class RelayHandoverTest : public ForwardingFixture {
  protected:
-  void start_at(std::uint32_t version) {
-    start(6, {}, version);
+  void start_nodes() {
+    start(6);
     place();
     origin = outsider(1);
   }
@@ -41,24 +41,22 @@ class RelayHandoverTest : public ForwardingFixture {
 };
 
 TEST_F(RelayHandoverTest, CleanStopsLoseNoMessage) {
-  for (const auto version : {kRelayHandoverSince - 1, kNewestVersion}) {
-    start_at(version);
-    const auto news = subscribe("news");
-    for (int number = 1; number <= 3; ++number) {
-      publish("news", number);
-      const auto at = leader(1);
-      cluster->node(at).node->begin_shutdown(cluster->now());
-      ASSERT_TRUE(cluster->run_until([&] { return cluster->node(at).node->idle(); }));
-      cluster->crash(at);
-      cluster->run_for(3s);
-      cluster->start(at);
-      cluster->run_for(1s);
-    }
-    publish("news", 4);
-    cluster->run_for(500ms);
-    EXPECT_FALSE(is_closed(news)) << version;
-    EXPECT_EQ(received(news), "1234") << version;
+  start_nodes();
+  const auto news = subscribe("news");
+  for (int number = 1; number <= 3; ++number) {
+    publish("news", number);
+    const auto at = leader(1);
+    cluster->node(at).node->begin_shutdown(cluster->now());
+    ASSERT_TRUE(cluster->run_until([&] { return cluster->node(at).node->idle(); }));
+    cluster->crash(at);
+    cluster->run_for(3s);
+    cluster->start(at);
+    cluster->run_for(1s);
   }
+  publish("news", 4);
+  cluster->run_for(500ms);
+  EXPECT_FALSE(is_closed(news));
+  EXPECT_EQ(received(news), "1234");
 }
 
 TEST_F(RelayHandoverTest, ALeadershipTransferLosesNoMessage) {
@@ -119,20 +117,6 @@ TEST_F(RelayHandoverTest, ALostMessageDisconnectsOnlyItsSubscribers) {
   EXPECT_TRUE(is_closed(pattern));
   EXPECT_FALSE(is_closed(chat));
   EXPECT_EQ(received(chat), "13");
-}
-
-TEST_F(RelayHandoverTest, InAnOlderClusterACrashAfterAnyMessageDisconnectsAll) {
-  for (const bool publishes : {false, true}) {
-    start_at(kRelayHandoverSince - 1);
-    const auto news = subscribe("news");
-    const auto chat = subscribe("chat");
-    if (publishes) {
-      publish("news", 1);
-    }
-    crash_leader();
-    EXPECT_EQ(is_closed(news), publishes);
-    EXPECT_EQ(is_closed(chat), publishes);
-  }
 }
 
 TEST_F(RelayHandoverTest, AReplicaStaysUntilItHasRelayedTheMessagesOfItsTerm) {

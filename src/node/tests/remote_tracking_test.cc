@@ -231,14 +231,5 @@ TEST_F(RemoteTrackingTest, NoChangesAreSentWhileNobodyTracks) {
   cluster->intercept = nullptr;
 }
 
-TEST_F(RemoteTrackingTest, AnOlderClusterInvalidatesEachForwardedRead) {
-  start(6, {}, kRemoteTrackingSince - 1);
-  place();
-  origin = outsider(1);
-  EXPECT_THAT(plain(origin).ask("CLIENT TRACKING ON BCAST"), HasSubstr("BCAST needs"));
-  auto one = tracking();
-  EXPECT_THAT(run(one, {"GET b"}), ElementsAre("nil", kInvalidatesB));
-}
-
 }  // namespace
 }  // namespace kvorum::node::remote_tracking_test

@@ -77,7 +77,8 @@ TEST(RightsInEntries, KeepTheKeyRulesAndErrorsOfTheirVersion) {
   user.name = "bob";
   const auto error = [&user](std::uint32_t version, const std::vector<ByteView>& line) {
     std::vector<Refused> refused;
-    const auto rights = encode_rights(user) + encode_newer_rights(user, version);
+    auto rights = encode_rights(user);
+    rights.resize(rights.size() - (version < 7 ? 1 + user.name.size() : 0));  // it had no name
     const auto command = script_commands(rights, 100, refused)(line);
     return command ? "" : to_string(command.error());
   };
@@ -204,26 +205,6 @@ TEST_F(ScriptsOfUsers, RunLibrariesOfOthersWithTheirOwnRights) {
   EXPECT_THAT(bob.packet({"FCALL f 0 in", "FCALL_RO f 0 in"}), ElementsAre("nil", "nil"));
   EXPECT_THAT(bob.packet({"FCALL f 0 out", "FCALL_RO f 0 out"}),
               ElementsAre(HasSubstr(kNoKey), HasSubstr(kNoKey)));
-}
-
-TEST(ScriptsOfUsersBefore, WaitUntilAllNodesKnowOfTheirRights) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = kCallersSince - 1;
-  for (const std::uint32_t id : {1, 2, 3}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  TestClient admin((cluster.wait_leader(), cluster), 1, "main");
-  ASSERT_TRUE(
-      cluster.run_until([&] { return admin.ask("ACL SETUSER bob on >pw +@all ~in*") == "OK"; }));
-  TestClient bob(cluster, 2, "main");
-  EXPECT_EQ(bob.ask("AUTH bob pw"), "OK");
-  for (const std::string line : {"EVAL 1 0", "FCALL_RO f 0", "SCRIPT EXISTS x"}) {
-    EXPECT_THAT(bob.ask(line), StartsWith("-NOPERM")) << line;
-    EXPECT_THAT(admin.ask("ACL DRYRUN bob " + line), HasSubstr("has no permissions"));
-  }
-  EXPECT_EQ(admin.ask("SCRIPT EXISTS x"), "[0]");
 }
 
 }  // namespace

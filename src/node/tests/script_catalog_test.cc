@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "base/sha1.h"
+#include "kv/test_log.h"
 #include "model/meta.h"
 #include "node/tests/test_client.h"
 
@@ -24,9 +25,7 @@ std::string library(int result, const std::string& name = "lib",
 
 class SharedScripts : public testing::Test {
  protected:
-  void start(std::uint32_t version = kNewestVersion) {
-    cluster_.old_programs = {3};
-    cluster_.old_version = version;
+  void start() {
     for (const std::uint32_t id : {1, 2, 3}) {
       cluster_.crash(id);
       cluster_.start(id);
@@ -35,7 +34,7 @@ class SharedScripts : public testing::Test {
     for (const std::uint32_t id : {1, 2, 3}) {
       ASSERT_TRUE(cluster_.run_until([&] {
         return status_word(cluster_.ask(id, "KV.STATUS"), "cluster-version") ==
-               std::to_string(version);
+               std::to_string(kNewestVersion);
       }));
     }
   }
@@ -94,11 +93,6 @@ class CachedScripts : public SharedScripts {
 TEST_F(CachedScripts, OneThatEvalshaUsesIsNotEvicted) {
   start();
   EXPECT_TRUE(stays_cached("EVALSHA " + id_ + " 0"));
-}
-
-TEST_F(CachedScripts, UsesDoNotCountWhileAnOlderNodeWouldIgnoreThem) {
-  start(kScriptUsesSince - 1);
-  EXPECT_FALSE(stays_cached("EVALSHA " + id_ + " 0"));
 }
 
 TEST_F(SharedScripts, LoadsReachAllKeyspacesAndSurviveRestarts) {
@@ -209,14 +203,26 @@ TEST_F(SharedScripts, AnUnavailableDatabaseRefusesFunctionChangesButNotScriptLoa
 }
 
 TEST_F(SharedScripts, OldLibrariesKeepPriorityUntilReplacedOrDeleted) {
-  start(5);
-  create("other");
-  ask(1, "main", "FUNCTION LOAD", library(1));
-  ask(1, "other", "FUNCTION LOAD", library(2));
-  ask(1, "other", "FUNCTION LOAD", library(3, "second", "g"));
-  ask(1, "other", "FUNCTION LOAD", library(4, "third", "h"));
-  EXPECT_EQ(ask(1, "main", "FCALL g 0"), kNotFound);
   start();
+  create("other");
+  // Release 0.2.0 logged a library in each partition of one keyspace.
+  auto load = [this, client = 0U](bool in_main, const std::string& text) mutable {
+    const auto run = share(kv::run_of(ClientId(++client), 1, {{Op::kLoadLibrary, {text}}}));
+    for (PartitionId id(in_main ? 1 : 2); id.value() < (in_main ? 2 : 100); id = id.next()) {
+      for (const std::uint32_t at : {1, 2, 3}) {
+        auto& node = *cluster_.node(at).node;
+        if (node.group(id) != nullptr && node.group(id)->role() == raft::Role::kLeader) {
+          node.step(Forward{id, NodeId(), NodeId(at), run}, cluster_.now());
+        }
+      }
+    }
+    cluster_.run_for(1s);
+  };
+  cluster_.run_for(3s);
+  load(true, library(1));
+  load(false, library(2));
+  load(false, library(3, "second", "g"));
+  load(false, library(4, "third", "h"));
   EXPECT_EQ(ask(2, "main", "FCALL f 0"), "1");
   EXPECT_EQ(ask(2, "other", "FCALL f 0"), "2");
   EXPECT_EQ(ask(2, "main", "FCALL g 0"), "3");
@@ -233,10 +239,6 @@ TEST_F(SharedScripts, OldLibrariesKeepPriorityUntilReplacedOrDeleted) {
 
 TEST_F(SharedScripts, LargeScriptsAndLibrariesCanBeCalled) {
   const auto padding = "\n--" + std::string(3 << 20, 'x');
-  start(6);
-  EXPECT_THAT(ask(1, "main", "SCRIPT LOAD", "return 0" + padding), StartsWith("\""));
-  EXPECT_EQ(ask(1, "main", "SCRIPT EXISTS " + sha1_hex("return 0" + padding)), "[0]");
-  EXPECT_THAT(ask(1, "main", "FUNCTION LOAD", library(7) + padding), HasSubstr("once all nodes"));
   start();
   for (int i = 0; i < 3; ++i) {  // more than the cache of EVAL holds
     const auto text = fmt::format("return {}{}", i, padding);

@@ -24,9 +24,7 @@ constexpr const char* kEndlessWriter =
 
 class ScriptLimits : public testing::Test {
  protected:
-  void start(std::uint32_t version = kNewestVersion) {
-    cluster_.old_programs = {3};
-    cluster_.old_version = version;
+  void start() {
     for (const std::uint32_t id : {1, 2, 3}) {
       cluster_.crash(id);
       cluster_.start(id);
@@ -34,7 +32,7 @@ class ScriptLimits : public testing::Test {
     for (const std::uint32_t id : {1, 2, 3}) {
       ASSERT_TRUE(cluster_.run_until([&] {
         return status_word(cluster_.ask(id, "KV.STATUS"), "cluster-version") ==
-               std::to_string(version);
+               std::to_string(kNewestVersion);
       }));
     }
     cluster_.wait_leader();
@@ -179,14 +177,6 @@ TEST_F(ScriptLimits, AnExplicitTimeoutIsAHardLimit) {
   EXPECT_THAT(eval("while true do end"), HasSubstr("more than 5000 ms (script_timeout_ms)"));
   ASSERT_EQ(ask("CONFIG SET script_timeout_ms default"), "OK");
   EXPECT_EQ(ask("CONFIG GET script_timeout_ms"), R"(["script_timeout_ms" "1600"])");
-  EXPECT_EQ(eval(kLongWriter), "\"done\"");
-}
-
-TEST_F(ScriptLimits, AMixedClusterKeepsTheReleasedLimits) {
-  start(6);
-  EXPECT_THAT(eval(kLongWriter), HasSubstr("more than 1600 ms (script_timeout_ms)"));
-  EXPECT_THAT(ask("CONFIG SET script_timeout_ms 9000"), HasSubstr("once all nodes"));
-  start();
   EXPECT_EQ(eval(kLongWriter), "\"done\"");
 }
 

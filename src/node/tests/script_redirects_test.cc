@@ -228,25 +228,5 @@ TEST_F(KeylessScript, BringsItsTextToThePartition) {
   EXPECT_NE(machine->scripts().find(sha1_hex(kCall)), nullptr);
 }
 
-class KeylessScriptInAnUpgrade : public KeylessScript {
-  void SetUp() override {}
-};
-
-TEST_F(KeylessScriptInAnUpgrade, IsRedirectedOnceAllNodesSupportIt) {
-  cluster.old_programs = {3};
-  cluster.old_version = kScriptRedirectsSince - 1;
-  for (std::uint32_t id = 1; id <= 3; ++id) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  await_version(cluster.old_version);
-  EXPECT_THAT(at(1).ask(eval("INCR a")), StartsWith("-CROSSSLOT"));
-  cluster.crash(3);
-  cluster.old_programs.clear();
-  cluster.start(3);
-  await_version(kNewestVersion);
-  EXPECT_EQ(at(1).ask(eval("INCR a")), "1");
-}
-
 }  // namespace
 }  // namespace kvorum::node::script_redirects_test

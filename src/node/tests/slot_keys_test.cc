@@ -130,11 +130,6 @@ TEST_F(PlacedSlotKeys, ScriptsAndQueriesReachEveryPartition) {
   }
 }
 
-TEST_F(PlacedSlotKeys, QueriesWaitForTheUpgrade) {
-  start(3, {}, kSlotQueriesSince - 1);
-  EXPECT_THAT(ask(count_in("a")), HasSubstr("until all nodes run this version"));
-}
-
 TEST_F(SlotKeys, ScriptsAndTransactionsListTheKeysOfAHashTag) {
   start({1, 1, 1, 2});
   const auto with_c = fmt::format("EVAL {} 1 c ", kCall);

@@ -64,19 +64,9 @@ class StoredDigests : public testing::Test {
     options.faults = true;
   }
 
-  void start(std::uint32_t version) {
-    if (version != kNewestVersion) {
-      cluster_.old_programs = {3};
-      cluster_.old_version = version;
-      for (const std::uint32_t id : {1U, 2U, 3U}) {
-        cluster_.crash(id);
-        cluster_.start(id);
-      }
-    }
+  void start() {
     cluster_.wait_leader();
     cluster_.run_for(2s);
-    ASSERT_EQ(status_word(cluster_.ask(1, "KV.STATUS"), "cluster-version"),
-              std::to_string(version));
     ASSERT_EQ(cluster_.ask(1, "KV.LEAD"), "OK");
     ASSERT_EQ(cluster_.ask(1, "MSET a 1 b 2 c 3"), "OK");
     cluster_.run_for(5s);
@@ -103,17 +93,8 @@ class StoredDigests : public testing::Test {
   TestCluster cluster_{3, 1, tune};
 };
 
-TEST_F(StoredDigests, BeginWithTheClusterVersionEvenInAnIdlePartition) {
-  start(kStoredDigestsSince - 1);
-  EXPECT_FALSE(record().digest);
-  cluster_.crash(3);
-  cluster_.old_programs.clear();
-  cluster_.start(3);
-  EXPECT_TRUE(cluster_.run_until([&] { return record().digest.has_value(); }));
-}
-
 TEST_F(StoredDigests, ADamagedReplicaStoresNoneSoThatItCanRestart) {
-  start(kNewestVersion);
+  start();
   ASSERT_TRUE(record().digest);
   cluster_.crash(2);
   cluster_.crash(3);
@@ -121,17 +102,15 @@ TEST_F(StoredDigests, ADamagedReplicaStoresNoneSoThatItCanRestart) {
   EXPECT_TRUE(cluster_.run_until([&] { return !record().digest; }, 60s));
 }
 
-struct AtEachVersion : StoredDigests, testing::WithParamInterface<std::uint32_t> {
-  void SetUp() override { start(GetParam()); }
+struct MissingRecords : StoredDigests {
+  void SetUp() override { start(); }
   void expect_stop() {
     EXPECT_TRUE(cluster_.run_until([&] { return cluster_.node(1).node == nullptr; }));
     EXPECT_THAT(cluster_.node(1).out.fatal, HasSubstr("do not match the digest of partition 1"));
   }
 };
-INSTANTIATE_TEST_SUITE_P(StoredDigests, AtEachVersion,
-                         testing::Values(kStoredDigestsSince - 1, kNewestVersion));
 
-TEST_P(AtEachVersion, ASenderWithAMissingRecordStopsBeforeItsSnapshotIsInstalled) {
+TEST_F(MissingRecords, ASenderWithAMissingRecordStopsBeforeItsSnapshotIsInstalled) {
   cluster_.isolate(2);
   for (int i = 0; i < 5; ++i) {
     ASSERT_EQ(cluster_.ask(1, "SET b later"), "OK");
@@ -145,7 +124,7 @@ TEST_P(AtEachVersion, ASenderWithAMissingRecordStopsBeforeItsSnapshotIsInstalled
   EXPECT_THAT(cluster_.node(2).notes, Not(HasSubstr("partition 1: installed a snapshot")));
 }
 
-TEST_P(AtEachVersion, AStartFailsIfItsScanSkipsARecord) {
+TEST_F(MissingRecords, AStartFailsIfItsScanSkipsARecord) {
   cluster_.crash(1);
   const kv::Options options;
   const auto load = [&options](const store::Store& from) {
@@ -153,13 +132,20 @@ TEST_P(AtEachVersion, AStartFailsIfItsScanSkipsARecord) {
     raft::Restored restored;
     return load_checkpoint(from, options, SIZE_MAX, state, restored);
   };
-  const auto skipped = load(SkippingStore(store()));
-  ASSERT_FALSE(skipped);
-  EXPECT_EQ(skipped.error().code, ErrorCode::kCorrupt);
-  EXPECT_TRUE(load(store()));
+  auto undigested = record();  // as releases before 0.8.0 stored it
+  undigested.digest.reset();
+  for (const auto& stored : {record(), undigested}) {
+    store::Batch batch;
+    batch.operations.emplace_back(store::PutPartition{kData, kv::Machine::encode(stored)});
+    ASSERT_TRUE(store().write({&batch}));
+    const auto skipped = load(SkippingStore(store()));
+    ASSERT_FALSE(skipped);
+    EXPECT_EQ(skipped.error().code, ErrorCode::kCorrupt);
+    EXPECT_TRUE(load(store()));
+  }
 }
 
-TEST_P(AtEachVersion, ABackupWithAMissingRecordStopsTheNode) {
+TEST_F(MissingRecords, ABackupWithAMissingRecordStopsTheNode) {
   lose_last_record(kData, record().generation);
   cluster_.node(1).may_stop = true;
   const auto conn = cluster_.connect(1);

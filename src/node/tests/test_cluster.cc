@@ -77,8 +77,8 @@ PeerHello TestCluster::hello(NodeId id) const {
   hello.wall_ms = now(node).wall.value();
   node.node->greet(hello);
   if (old_programs.contains(id.value())) {
-    hello.program = old_version;
-    hello.version = std::min(hello.version, old_version);
+    hello.program = kOldestVersion;
+    hello.version = std::min(hello.version, kOldestVersion);
   }
   return hello;
 }

@@ -87,8 +87,7 @@ class TestCluster {
   // reply").
   std::string ask(std::uint32_t id, const std::string& line);
 
-  std::set<std::uint32_t> old_programs;  // these greet as programs of that version do
-  std::uint32_t old_version = 1;
+  std::set<std::uint32_t> old_programs;           // these greet as the last release does
   std::set<std::pair<NodeId, PartitionId>> deaf;  // these replicas receive no Raft messages
   // By sender and receiver. A message arrives in the first iteration after its delay.
   std::map<std::pair<NodeId, NodeId>, Duration> delays;

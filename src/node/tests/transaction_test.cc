@@ -111,28 +111,6 @@ TEST(Transaction, WatchedKeysMustBeAsTheyWere) {
               ElementsAre("OK", "OK", "OK", kQ, "nil"));
 }
 
-TEST(Transaction, NoticesARowThatCameAndWentIfItWasSeen) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = kDeletionTrackingSince - 1;
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.run_for(2s);
-  cluster.wait_leader();
-  TestClient client(cluster, 2, "main"), other(cluster, 3, "main");
-  for (const std::string look : {"GET k", "GETDEL k"}) {
-    EXPECT_EQ(client.ask("WATCH k"), "OK");
-    EXPECT_EQ(other.ask("SET k 1"), "OK");
-    EXPECT_EQ(client.ask(look), "\"1\"");
-    other.ask("DEL k");
-    EXPECT_THAT(client.packet({"MULTI", "SET k 2", "EXEC", "GET k"}),
-                ElementsAre("OK", kQ, "nil", "nil"));
-  }
-  EXPECT_FALSE(cluster.node(2).node->machine(PartitionId(1))->tracks_deletions());
-}
-
 TEST(Transaction, AbortsIfAnAbsentKeyWasCreatedAndRemoved) {
   TestCluster cluster(3);
   cluster.wait_leader();
@@ -258,21 +236,6 @@ TEST(Transaction, OfALeaderlessKeyspaceDoesNothingWhateverEndsIt) {
   // Behind a setting that waits for a write, it is understood later.
   EXPECT_THAT(client.packet({"SET k 5", "SELECT fast", "MULTI", "SET k 6", "EXEC", "WATCH k"}),
               ElementsAre("OK", "OK", "OK", refused, aborted, StartsWith("-REFUSED")));
-}
-
-TEST(Transaction, WaitsForTheClustersVersion) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  TestClient client(cluster, 1, "main");
-  EXPECT_THAT(
-      client.packet({"MULTI", "SET k 1", "EXEC", "GET k"}),
-      ElementsAre("OK", StartsWith("-ERR transactions are not available until all nodes run this "),
-                  StartsWith("-EXECABORT"), "nil"));
 }
 
 }  // namespace

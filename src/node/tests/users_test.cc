@@ -169,16 +169,6 @@ TEST(UsersOfNodes, AreToldOfNodesThatHaveNotHeard) {
   EXPECT_EQ(admin.ask("ACL USERS"), "[\"bob\" \"default\"]");
 }
 
-TEST(UsersOfNodes, WaitUntilAllNodesKnowThem) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  for (const std::uint32_t id : {1, 2, 3}) {
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  EXPECT_THAT(Caller(cluster, 1).ask("ACL SETUSER bob on"), StartsWith("-REFUSED"));
-}
-
 TEST(Guesses, MakeTheNextOnesWait) {
   Guesses guesses;
   const Instant start(100s);

@@ -13,14 +13,19 @@ namespace {
 
 using ::testing::HasSubstr;
 
+const std::string kOldest = std::to_string(kOldestVersion);
+const std::string kPreview = std::to_string(kPreviewVersion);
 const std::string kNewest = std::to_string(kNewestVersion);
 
 std::string version_of(TestCluster& cluster, std::uint32_t at) {
   return status_word(cluster.ask(at, "KV.STATUS"), "cluster-version");
 }
 
+// The version can then rise, even if this program has no stable one above the last release's.
+void offer_preview(Options& options) { options.preview = true; }
+
 TEST(Version, IsTheOldestNodes) {
-  TestCluster cluster(3);
+  TestCluster cluster(3, 1, offer_preview);
   cluster.old_programs = {3};
   for (const std::uint32_t id : {1u, 2u, 3u}) {
     cluster.crash(id);
@@ -28,45 +33,13 @@ TEST(Version, IsTheOldestNodes) {
   }
   cluster.wait_leader();
   cluster.run_for(2s);
-  EXPECT_EQ(version_of(cluster, 1), "1");
+  EXPECT_EQ(version_of(cluster, 1), kOldest);
   cluster.crash(3);
   cluster.run_for(2s);
-  EXPECT_EQ(version_of(cluster, 1), "1") << "a node that is down may come back as it was";
+  EXPECT_EQ(version_of(cluster, 1), kOldest) << "a node that is down may come back as it was";
   cluster.old_programs.clear();
   cluster.start(3);
-  EXPECT_TRUE(cluster.run_until([&] { return version_of(cluster, 3) == kNewest; }));
-}
-
-// The expected texts are those of 0.2.0, whose nodes apply the same entries.
-TEST(Version, ScriptsOfVersion5StoreWhatThatVersionStored) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 5;
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == "5"; }));
-  ASSERT_EQ(cluster.ask(1, "ZADD z 0.1 a"), "1");
-  const auto stored = [&cluster](const std::string& call, const std::string& part) {
-    cluster.ask(1, fmt::format("EVAL redis.call('set','out',redis.pcall(unpack(ARGV)){}) 0 {}",
-                               part, call));
-    return cluster.ask(2, "GETDEL out");
-  };
-  EXPECT_EQ(stored("KV.GET z", "[2][2]"), "\"0.10000000000000001\"");
-  EXPECT_THAT(stored("SUBSCRIBE a", ".err"), HasSubstr("Unknown Redis command"));
-  EXPECT_THAT(stored("MULTI", ".err"), HasSubstr("not allowed from script"));
-  EXPECT_THAT(stored("GEORADIUS z 1 1 1 km STORE to", ".err"), HasSubstr("GEORADIUS only reads"));
-  EXPECT_THAT(stored("GEORADIUS z 1 1 1 yd STORE to", ".err"), HasSubstr("unsupported unit"));
-  EXPECT_THAT(stored("SET k v IFEQ a", ".err"), HasSubstr("syntax error"));
-  EXPECT_THAT(stored("SET k v IFNE a EX 0", ".err"), HasSubstr("syntax error"));
-  EXPECT_THAT(stored("SCRIPT show a", ".err"), HasSubstr("unknown subcommand 'show'"));
-
-  cluster.crash(3);
-  cluster.old_programs.clear();
-  cluster.start(3);
-  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
-  EXPECT_THAT(cluster.ask(1, "KV.GET z"), HasSubstr("\"0.1\""));
+  EXPECT_TRUE(cluster.run_until([&] { return version_of(cluster, 3) == kPreview; }));
 }
 
 void restart_first_two(TestCluster& cluster) {
@@ -76,42 +49,9 @@ void restart_first_two(TestCluster& cluster) {
   }
 }
 
-TEST(Version, ANodeThatHasMissedTheRaiseWaitsInsteadOfRefusing) {
-  TestCluster cluster(3);
-  cluster.old_programs = {1, 2};
-  restart_first_two(cluster);
-  cluster.wait_leader();
-  cluster.run_for(2s);
-  TestClient transaction(cluster, 3, "0");
-  TestClient command(cluster, 3, "0");
-  TestClient change(cluster, 3, "0");
-  ASSERT_THAT(command.ask("RPUSH b 1"), HasSubstr("until all nodes run this version"));
-  ASSERT_EQ(transaction.ask("MULTI"), "OK");
-
-  cluster.deaf = {{NodeId(3), kMetaPartition}, {NodeId(3), PartitionId(1)}};
-  cluster.old_programs.clear();
-  restart_first_two(cluster);
-  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
-  ASSERT_EQ(version_of(cluster, 3), "1");
-  const auto replies = [&] { return transaction.count() + command.count() + change.count(); };
-  const auto before = replies();
-  transaction.send("INCR a");
-  transaction.send("EXEC");
-  command.send("RPUSH b 1");
-  change.send("KV.KEYSPACE CREATE merged leaderless conflict=merge");
-  cluster.run_for(20ms);
-  EXPECT_EQ(replies(), before);
-  cluster.deaf.clear();
-  ASSERT_TRUE(cluster.run_until([&] { return replies() == before + 4; }));
-  EXPECT_EQ(transaction.last(), "[1]");
-  EXPECT_EQ(command.last(), "1");
-  EXPECT_EQ(change.last(), "OK");
-}
-
 TEST(Version, AHeldCommandCountsOnceInMonitorAndInAQuota) {
-  TestCluster cluster(3);
+  TestCluster cluster(3, 1, offer_preview);
   cluster.old_programs = {1, 2};
-  cluster.old_version = kNewestVersion - 1;
   restart_first_two(cluster);
   cluster.wait_leader();
   cluster.run_for(2s);
@@ -123,7 +63,7 @@ TEST(Version, AHeldCommandCountsOnceInMonitorAndInAQuota) {
   cluster.deaf = {{NodeId(3), kMetaPartition}, {NodeId(3), PartitionId(1)}};
   cluster.old_programs.clear();
   restart_first_two(cluster);
-  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
+  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kPreview; }));
   ASSERT_EQ(monitor.ask("MONITOR"), "OK");
   const auto replies = bob.count();
   const auto lines = monitor.count();
@@ -165,7 +105,7 @@ TEST(Version, ADiskOfALaterOneIsRefused) {
 
 // Group 0 may lag behind the partition that receives the first entry of a new version.
 TEST(Version, IsStoredWithTheFirstEntryThatNeedsIt) {
-  TestCluster cluster(3);
+  TestCluster cluster(3, 1, offer_preview);
   cluster.old_programs = {1, 2, 3};
   for (const std::uint32_t id : {1u, 2u, 3u}) {
     cluster.crash(id);
@@ -173,13 +113,13 @@ TEST(Version, IsStoredWithTheFirstEntryThatNeedsIt) {
   }
   auto& leader = cluster.node(cluster.wait_leader());
   ASSERT_EQ(cluster.ask(1, "SET k 1"), "OK");
-  ASSERT_EQ(read_version(*leader.store), kFirstVersion);
+  ASSERT_EQ(read_version(*leader.store), kOldestVersion);
   const auto last = leader.store->log(PartitionId(1))->last;
   Bytes run;
-  encode(RunHead{ClientId(9), 1, 0, 0, kNewestVersion}, run);
+  encode(RunHead{ClientId(9), 1, 0, 0, kPreviewVersion}, run);
   leader.node->step(Forward{PartitionId(1), NodeId(), leader.id, share(run)}, cluster.now());
   ASSERT_TRUE(cluster.run_until([&] { return leader.store->log(PartitionId(1))->last > last; }));
-  EXPECT_EQ(read_version(*leader.store), kNewestVersion);
+  EXPECT_EQ(read_version(*leader.store), kPreviewVersion);
 }
 
 TEST(Version, IsNamedByTheEntriesOfOrdinaryWrites) {

@@ -79,24 +79,5 @@ TEST(Voters, ItsFirstDiskMayComeBackLater) {
   EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(3, "GET k") == "\"w\""; }));
 }
 
-TEST(Voters, NothingChangesBeforeAllNodesCanReadIt) {
-  TestCluster cluster(3);
-  cluster.old_programs = {2};
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    cluster.wipe(id);
-  }
-  for (const std::uint32_t id : {1u, 2u, 3u}) {
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  ASSERT_EQ(cluster.ask(3, "SET k v"), "OK");
-  cluster.run_for(3s);
-  cluster.wipe(3);
-  cluster.start(3);
-  cluster.run_for(30s);
-  EXPECT_THAT(cluster.ask(3, "KV.STATUS"), HasSubstr("role:learner"));
-  EXPECT_EQ(cluster.node(1).node->group(kMetaPartition)->config().voters.size(), 3u);
-}
-
 }  // namespace
 }  // namespace kvorum::node

@@ -88,18 +88,5 @@ TEST_F(WaitTest, RefusesBadArguments) {
                   "-ERR value is not an integer or out of range"));
 }
 
-TEST(WaitBeforeVersion7, ReturnsTheAcknowledgementsAtOnce) {
-  TestCluster cluster(3);
-  cluster.old_programs = {3};
-  cluster.old_version = 6;
-  for (const std::uint32_t id : {1U, 2U, 3U}) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
-  cluster.wait_leader();
-  EXPECT_THAT(TestClient(cluster, 1, "main").packet({"SET k v", "WAIT 2 0"}),
-              ElementsAre("OK", "1"));
-}
-
 }  // namespace
 }  // namespace kvorum::node::wait_test

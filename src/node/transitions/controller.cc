@@ -51,8 +51,7 @@ void TransitionController::on_confirmation(NodeId from, const TransitionMessage&
 // A new leader must first apply the earlier registrations and fences.
 bool TransitionController::is_leader() {
   const auto& group = meta_.raft();
-  return group.role() == raft::Role::kLeader && meta_.machine().applied_term() == group.term() &&
-         cluster_.version.allows(kPoliciesSince);
+  return group.role() == raft::Role::kLeader && meta_.machine().applied_term() == group.term();
 }
 
 // Followers would otherwise learn of a transition's start and end with the next heartbeat. A slower

@@ -8,8 +8,8 @@
 #include "base/check.h"
 #include "base/sha1.h"
 #include "script/fuzz/generator.h"
+#include "script/legacy/script.h"
 #include "script/test_reply.h"
-#include "script/v5/script.h"
 
 namespace kvorum::script::fuzz {
 namespace {

@@ -3,7 +3,7 @@
 #include <cstring>
 
 #include "base/check.h"
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
 #include "script/lib/lua.h"
 
 namespace kvorum::script {

@@ -3,7 +3,7 @@
 #include <bit>
 #include <stdexcept>
 
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
 #include "script/lib/lua.h"
 
 namespace kvorum::script {

@@ -3,7 +3,7 @@
 #include <cstdlib>
 
 #include "base/ascii.h"
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
 #include "script/lib/lua.h"
 
 namespace kvorum::script {

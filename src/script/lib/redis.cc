@@ -4,7 +4,7 @@
 #include "base/ascii.h"
 #include "base/double_text.h"
 #include "base/sha1.h"
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
 #include "script/lib/lua.h"
 #include "script/lib/sandbox.h"
 

@@ -1,7 +1,7 @@
 #include "script/lib/sandbox.h"
 
 #include "base/ascii.h"
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
 
 namespace kvorum::script {
 namespace {

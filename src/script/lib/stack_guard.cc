@@ -1,7 +1,7 @@
 #include "script/lib/stack_guard.h"
 
 #include "base/check.h"
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
 #include "script/lib/lua.h"
 
 namespace kvorum::script {

@@ -3,9 +3,9 @@
 #include <bit>
 #include <cctype>
 
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
+#include "script/legacy/script.h"
 #include "script/lib/lua.h"
-#include "script/v5/script.h"
 
 namespace kvorum::script {
 namespace {

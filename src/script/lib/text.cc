@@ -1,9 +1,9 @@
 // string.find, match, gmatch and gsub.
 #include <cctype>
 
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
+#include "script/legacy/script.h"
 #include "script/lib/pattern.h"
-#include "script/v5/script.h"
 
 namespace kvorum::script {
 namespace {

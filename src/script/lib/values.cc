@@ -6,8 +6,8 @@
 #include <limits>
 
 #include "base/double_text.h"
-#include "script/lib/legacy_rules.h"
-#include "script/v5/script.h"
+#include "script/legacy/rules.h"
+#include "script/legacy/script.h"
 
 namespace kvorum::script {
 namespace {

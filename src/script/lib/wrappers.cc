@@ -3,9 +3,9 @@
 #include <cstring>
 
 #include "base/work.h"
-#include "script/lib/legacy_rules.h"
+#include "script/legacy/rules.h"
+#include "script/legacy/steps.h"
 #include "script/lib/lua.h"
-#include "script/v5/steps.h"
 
 namespace kvorum::script {
 

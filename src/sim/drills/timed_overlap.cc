@@ -9,7 +9,6 @@
 
 #include "base/parse.h"
 #include "node/ordered/overlap.h"
-#include "node/version.h"
 
 namespace kvorum::sim {
 namespace {
@@ -29,9 +28,8 @@ class TimedOverlap {
     return *cluster_.servers().at(leader_)->node().group(partition_);
   }
   Duration distance(NodeId node) const { return round_trip(cluster_.options(), leader_, node); }
-  Duration floor(NodeId node, bool is_read) const {
-    const bool counts = node != leader_ && (is_read || has_offers_);
-    return distance(node) + (counts ? to_rest_of_majority_ : to_majority_);
+  Duration floor(NodeId node) const {
+    return distance(node) + (node != leader_ ? to_rest_of_majority_ : to_majority_);
   }
   void pause() {
     caller_.run_for((distance(follower_) + to_majority_) / kBatchesInFlight +
@@ -46,7 +44,6 @@ class TimedOverlap {
   std::string keyspace_;
   PartitionId partition_;
   NodeId leader_;
-  bool has_offers_;
   NodeId follower_;
   Duration to_majority_{};
   Duration to_rest_of_majority_{};  // if the follower is part of it
@@ -60,8 +57,7 @@ TimedOverlap::TimedOverlap(Caller& caller, std::string keyspace, NodeId leader)
       cluster_(caller.cluster()),
       keyspace_(std::move(keyspace)),
       partition_(cluster_.partition_of(keyspace_, "")),
-      leader_(leader),
-      has_offers_(cluster_.servers().at(leader)->hello().version >= node::kCommitOffersSince) {
+      leader_(leader) {
   auto voters = group().config().voters;
   std::ranges::stable_sort(voters, {}, [this](NodeId node) { return distance(node); });
   follower_ = voters.back();
@@ -70,7 +66,7 @@ TimedOverlap::TimedOverlap(Caller& caller, std::string keyspace, NodeId leader)
 }
 
 void TimedOverlap::request(NodeId node, const char* command, bool is_timed) {
-  const auto trips = floor(node, std::string_view(command) == "GET");
+  const auto trips = floor(node);
   const auto limit = trips + trips / kBatchesInFlight + kOverlapLocalWork;
   const auto done = [=, this, start = cluster_.now(),
                      least = acknowledged_](const wire::Reply& reply) {

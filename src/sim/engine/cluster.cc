@@ -114,7 +114,6 @@ void Cluster::learn_members(const Server& server) {
     table_written_ = written;
     table_ = decode_keyspaces(group0.get(kKeyspacesRowKey).value_or(Bytes())).value_or(table_);
     learn_partitions(table_);
-    has_had_sole_member_ = has_had_sole_member_ || table_.members.members.size() == 1;
   }
 }
 

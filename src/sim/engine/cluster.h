@@ -96,7 +96,6 @@ class Cluster final : private Hosts, private ServerHost {
   // The newest list that any node has applied.
   const MemberList& members() const { return table_.members; }
   const KeyspaceTable& table() const { return table_; }
-  bool has_had_sole_member() const { return has_had_sole_member_; }
   const std::vector<PartitionId>& partitions() const { return partitions_; }  // ordered ones
   // By that table. Null unless the partition's keyspace is placed.
   const Placement* placement(PartitionId id) const;
@@ -190,7 +189,6 @@ class Cluster final : private Hosts, private ServerHost {
   std::map<std::uint64_t, Route> routes_;
   KeyspaceTable table_;
   Version table_written_;
-  bool has_had_sole_member_ = founders_of(options_) == 1;
   std::vector<PartitionId> partitions_;
   Failure failure_ = Failure::kNone;
   std::string kind_;

@@ -59,11 +59,6 @@ inline bool has_features(const Options& options) {
          options.policy_ms > 0;
 }
 
-// Whether the run begins at a cluster version that lacks a feature (node/version.h).
-inline bool begins_before(const Options& options, std::uint32_t version) {
-  return options.upgrade_ms > 0 && options.upgrade_from < version;
-}
-
 // Whether all clients of `main` use the Cluster port once it is placed.
 inline bool redirects_clients(const Options& options) {
   return options.placed != 0 && options.forwarding == 0;

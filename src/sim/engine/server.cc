@@ -9,7 +9,6 @@
 #include "model/meta.h"
 #include "node/cluster/membership.h"
 #include "node/leaderless/stored_records.h"
-#include "node/version.h"
 #include "sim/engine/chance.h"
 #include "sim/engine/cluster.h"
 
@@ -110,7 +109,8 @@ Server::Server(NodeId id, const Options& options, EventQueue& events, Trace& tra
       host_(host),
       chances_(options.seed, id),
       store_(std::make_unique<SimStore>()),
-      in_service_(id.value() <= founders_of(options)) {
+      in_service_(id.value() <= founders_of(options)),
+      runs_last_release_(events.now() < Instant(1ms * options.upgrade_ms)) {
   auto clocks = chance_of(options.seed, "clock", id.value());
   const auto spread = [&clocks](std::int64_t limit) {
     return static_cast<std::int64_t>(clocks.below(2 * static_cast<std::uint64_t>(limit) + 1)) -
@@ -305,8 +305,8 @@ PeerHello Server::hello() const {
   hello.incarnation = incarnation_;
   hello.wall_ms = clock_.now(events_.now()).wall.value();
   node_->greet(hello);
-  if (events_.now() < Instant(1ms * options_.upgrade_ms)) {
-    hello.program = std::max(hello.version, static_cast<std::uint32_t>(options_.upgrade_from));
+  if (runs_last_release_) {
+    hello.program = std::max(hello.version, kOldestVersion);
   }
   return hello;
 }

@@ -109,6 +109,8 @@ class Server final : private node::Connections {
   KeyspaceTable table() const;
   Placement placement(PartitionId id) const;
   PeerHello hello() const;
+  // Its handshakes then offer only kOldestVersion.
+  void run_last_release(bool is_on) { runs_last_release_ = is_on; }
   // Shows it the handshake of the peer. False: it objects.
   bool meet(const Server& peer);
 
@@ -217,6 +219,7 @@ class Server final : private node::Connections {
   Incarnation shelved_incarnation_;
   bool lists_alone_ = false;
   bool in_service_;
+  bool runs_last_release_;
   bool removed_ = false;
   MemberList joined_;  // what it was admitted with, and starts from with an empty disk
   std::unique_ptr<SimDisk> disk_;

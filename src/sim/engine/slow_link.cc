@@ -31,7 +31,7 @@ bool SlowLink::send(wire::Route route, const Bytes& frames) {
 }
 
 void SlowLink::reset() {
-  queue_.reset(true);
+  queue_.reset();
   buffered_.clear();
   buffered_bytes_ = 0;
   advance();

@@ -60,11 +60,9 @@ read_members() {
 
 pod_host() { echo "$STATEFUL_SET-$1.${KVORUM_HOST#*.}"; }
 
-# The value is an annotation, because a terminating pod gets no new variables. Version 0.6.0 lacks
-# the flag.
+# The value is an annotation, because a terminating pod gets no new variables.
 may_ignore_zones() {
-  api "$workload" && echo "$reply" | grep -q '"kvorum/ignore-zones":"true"' &&
-    kvorum members remove --help | grep -q -e --ignore-zones
+  api "$workload" && echo "$reply" | grep -q '"kvorum/ignore-zones":"true"'
 }
 
 # The cluster refuses a removal that would cost the majority, also with --force.
@@ -280,9 +278,9 @@ ask_cluster() {
     $(ids_of "$own_ordinal$ahead") 2>&1)
 }
 
-# One or two nodes never keep a majority, so they do not wait. The cluster has no answer while this
-# pod or another one runs version 0.6.0, or if the hook cannot log in. The node then stops only if
-# no other one is missing, which every group of three or more voters tolerates.
+# One or two nodes never keep a majority, so they do not wait. The cluster has no answer if the
+# hook cannot log in. The node then stops only if no other one is missing, which every group of
+# three or more voters tolerates.
 is_dispensable() {
   if [ -z "$own_turn" ] && api "$namespace_path/pods/$POD_NAME"; then
     own_turn=$(deletion_time)

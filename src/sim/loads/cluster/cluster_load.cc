@@ -115,7 +115,7 @@ ClusterLoad::Kind ClusterLoad::any_kind(Client& client, const std::string& list,
   const auto kind = random.chance(1, 30) ? kRare.at(random.below(kRare.size()))
                                          : kCommon.at(random.below(kCommon.size()));
   if (kind == Kind::kScript && !client.is_ordinary && options_.scan_clients > 0 &&
-      options_.upgrade_ms == 0 && random.chance(1, 4)) {
+      random.chance(1, 4)) {
     return Kind::kKeylessScript;
   }
   const bool is_impossible = (kind == Kind::kOnce && client.once_id.empty()) ||

@@ -9,7 +9,6 @@
 #include "base/parse.h"
 #include "dynamo/core.h"
 #include "model/meta.h"
-#include "node/version.h"
 #include "sim/engine/errors.h"
 
 namespace kvorum::sim {
@@ -64,10 +63,7 @@ void ExpiryLoad::write_key() {
     is_running_ = false;
     return;
   }
-  const bool has_version = std::ranges::all_of(cluster_.servers(), [](const auto& item) {
-    return !item.second->running() || item.second->hello().version >= node::kExpiryAgreementSince;
-  });
-  if (!has_version || offsets_ms_.empty()) {
+  if (offsets_ms_.empty()) {
     return pause();
   }
   distant_ =

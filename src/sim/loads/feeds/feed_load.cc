@@ -44,7 +44,7 @@ void FeedLoad::prepare() {
   for (auto& feed : feeds_) {
     add_client(Role::kCreator, feed);
   }
-  if (!feeds_.empty() && options_.upgrade_ms == 0) {
+  if (!feeds_.empty()) {
     caller_.run_until(5s, [this] { return all_feeds_exist(); });
   }
 }
@@ -192,7 +192,7 @@ void FeedLoad::create(Client& client) {
     args.emplace_back("PARTITION");
   }
   caller_.call({node, kWatchedKeyspace}, args, [this, &client](const wire::Reply& reply) {
-    on_create_reply(reply);
+    create_error_ = reply.text;
     request(client, {{"XLEN", client.feed.name}}, [this, &client](const wire::Reply& length) {
       client.feed.exists = length.integer > 0 && is_undisturbed(client);
       if (!created_at_ && all_feeds_exist()) {
@@ -201,19 +201,6 @@ void FeedLoad::create(Client& client) {
       pause(client);
     });
   });
-}
-
-// A simulated node is an older release only to its peers, so a sole member upgrades at once.
-void FeedLoad::on_create_reply(const wire::Reply& reply) {
-  create_error_ = reply.text;
-  if (cluster_.now() >= Instant(1ms * options_.upgrade_ms) || cluster_.has_had_sole_member()) {
-    return;
-  }
-  if (!reply.is_error()) {
-    cluster_.fail(Failure::kSafety, "a feed needs all nodes to support it",
-                  "KV.FEED CREATE succeeded before the upgrade");
-  }
-  counts_["feeds refused before the upgrade"] += has_code(reply, ErrorCode::kRefused) ? 1 : 0;
 }
 
 void FeedLoad::write(Client& client) {

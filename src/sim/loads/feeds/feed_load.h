@@ -76,7 +76,6 @@ class FeedLoad final : public Load {
   }
 
   void create(Client& client);
-  void on_create_reply(const wire::Reply& reply);
   void write(Client& client);
   Commands write_commands(Client& client);
   void flush();

@@ -1,6 +1,5 @@
 // Generates the options of runs with change feeds.
 #include "sim/loads/feeds/feed_load.h"
-#include "sim/loads/upgrade/rolling_upgrade.h"
 
 namespace kvorum::sim {
 namespace {
@@ -61,7 +60,6 @@ Options draw_feeds_run(std::uint64_t seed) {
   options.backup_ms = draw.maybe(15, {1'500});
   options.lose_majority_ms = draw.maybe(20, {2'000, 4'000});
   options.upgrade_ms = draw.maybe(20, {1'000, 2'000});
-  draw_release(options);
   return options;
 }
 

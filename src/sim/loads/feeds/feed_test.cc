@@ -70,9 +70,8 @@ TEST(FeedLoadTest, SlowReadersRecoverFromGaps) {
   }
 }
 
-TEST(FeedLoadTest, EachPartitionGetsItsFeedAfterAnUpgrade) {
-  auto counts = run_seed("nodes=3 clients=0 feeds=4 upgrade_ms=2000 upgrade_from=17");
-  EXPECT_GT(counts["feeds refused before the upgrade"], 0U);
+TEST(FeedLoadTest, FeedsStayWholeThroughAnUpgrade) {
+  auto counts = run_seed("nodes=3 clients=0 feeds=4 upgrade_ms=2000 ");
   EXPECT_EQ(counts["feed copies compared"], 4U);
 }
 

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "model/meta.h"
-#include "node/version.h"
 #include "sim/loads/healing/healing_histories.h"
 #include "sim/loads/healing/healing_runner.h"
 
@@ -40,8 +39,7 @@ void adapt_to_healing(Options& options) {
 }  // namespace
 
 void Healing::prepare() {
-  if (options_.heal_ms > 0 && options_.heal_history == 0 &&
-      !begins_before(options_, node::kHealingSince)) {
+  if (options_.heal_ms > 0 && options_.heal_history == 0) {
     turn_on();
   }
 }

@@ -67,7 +67,7 @@ void ProgressClients::connect_waiters(const std::string& idle_keyspace) {
   const auto table = cluster_.table();  // the original may change while the simulation runs
   const auto* idle = table.find(ByteView(idle_keyspace));
   if (idle != nullptr && check_.begin(Kind::kWrite, NodeId(), *idle, "").majority() <= 2 &&
-      cluster_.options().upgrade_ms == 0 && cluster_.options().leaseholders_ms == 0) {
+      cluster_.options().leaseholders_ms == 0) {
     keyspace_with_offers_ = idle_keyspace;
   }
   for (const auto node : cluster_.nodes_in_service()) {

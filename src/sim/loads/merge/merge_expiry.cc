@@ -28,7 +28,7 @@ class ExpiryChecker {
     }
     const bool may_be_string =
         key_.type == dynamo::ValueType::kString || key_.type == dynamo::ValueType::kNone;
-    if (expires_ || !left->deadline || (key_.has_lifetimes && may_be_string)) {
+    if (expires_ || !left->deadline || may_be_string) {
       return nullptr;
     }
     const auto persists = [](const MergeWrite&, const ShownExpiry& state) {

@@ -115,7 +115,7 @@ std::string MergeHistory::describe(const WriteSet& set) const {
 
 std::vector<MergeHistory::Effects> MergeHistory::effects() const {
   std::vector<Effects> all(writes.size());
-  const bool keeps_expired = has_lifetimes && expires();
+  const bool keeps_expired = expires();
   for (std::size_t r = 0; r < writes.size(); ++r) {
     const auto& remover = writes[r];
     for (std::size_t i = 0; remover.ended != Ended::kFailed && i < writes.size(); ++i) {
@@ -128,7 +128,7 @@ std::vector<MergeHistory::Effects> MergeHistory::effects() const {
           resets(remover, write) ||
           (type == dynamo::ValueType::kNone && remover.element.first != write.element.first);
       // A tombstone also hides the earlier values that its write has not seen.
-      const bool may_hide = has_lifetimes && write.action == MergeWrite::Action::kSet &&
+      const bool may_hide = write.action == MergeWrite::Action::kSet &&
                             remover.action != MergeWrite::Action::kSet &&
                             (!remover.is_binding() || !write.seen.covers(remover.dot));
       if (remover.expires || (i != r && may_reset && (may_have_seen || may_hide))) {

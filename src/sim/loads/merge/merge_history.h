@@ -128,9 +128,6 @@ class MergeHistory {
   dynamo::Context forgotten;  // what garbage collection has removed from a replica's context
   std::set<Dot> entry_dots;   // of all entries that a replica has had
   std::map<Dot, HybridTime> value_stamps;  // of those entries that are values
-  // Whether it has changed on a node whose cluster version has lifetimes, or does not.
-  bool has_lifetimes = false;
-  bool has_earlier_rules = false;
 
  private:
   struct Effects {

@@ -122,9 +122,6 @@ class LifetimeChecker {
 }  // namespace
 
 std::optional<Violation> check_lifetimes(const MergeHistory& key) {
-  if (key.has_earlier_rules) {
-    return std::nullopt;
-  }
   for (const MergeWrite& write : key.writes) {
     if (write.changed_nothing && key.entry_dots.contains(write.dot)) {
       return Violation{"a command that changes nothing removes nothing",

@@ -8,7 +8,6 @@
 
 #include "base/codec.h"
 #include "model/meta.h"
-#include "node/version.h"
 #include "sim/invariants/versions.h"
 
 namespace kvorum::sim {
@@ -55,7 +54,7 @@ std::map<std::size_t, dynamo::EndTime> ends_shown_by(const dynamo::MergeRecord& 
 ShownExpiry expiry_shown_by(const dynamo::MergeRecord& record, const MergeHistory& key) {
   ShownExpiry shown{
       record.type() != dynamo::ValueType::kNone, record.deadline(), record.stamp(), {}};
-  if (key.type == dynamo::ValueType::kString && !key.has_earlier_rules) {
+  if (key.type == dynamo::ValueType::kString) {
     shown.ends = ends_shown_by(record, key);
   }
   if (record.stamp() != HybridTime::at(record.stamp().wall())) {
@@ -104,7 +103,6 @@ void MergeReplicas::begin_process(const Server& server, bool same_disk) {
   process.disk = server.incarnation();
   process.replica = server.node().replica();
   process.deltas_held = 0;
-  process.has_lifetimes = server.hello().version >= node::kLifetimesSince;
   process.tables.clear();
   if (!same_disk) {
     given_up_.erase(server.id());
@@ -133,7 +131,6 @@ void MergeReplicas::on_iteration(const Server& server) {
     note_metadata(server);
   }
   inspect(server);
-  process.has_lifetimes = process.has_lifetimes || server.hello().version >= node::kLifetimesSince;
 }
 
 void MergeReplicas::note_metadata(const Server& server) {
@@ -261,7 +258,6 @@ void MergeReplicas::inspect_key(NodeId node, std::size_t index, const dynamo::Ta
   if (std::exchange(copy.print, item.print) == item.print && (copy.shown || item.cold)) {
     return;
   }
-  (process.has_lifetimes ? key.has_lifetimes : key.has_earlier_rules) = true;
   const auto before =
       std::exchange(copy.context, item.print == 0 ? dynamo::Context() : table.context_of(item));
   for (const auto& [replica, counter] : before.seen()) {

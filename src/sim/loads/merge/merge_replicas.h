@@ -48,7 +48,6 @@ class MergeReplicas {
     Incarnation replica;
     Index metadata;
     std::uint64_t deltas_held = 0;
-    bool has_lifetimes = false;  // before this iteration
     // The digest and the number of cold records, at the last inspection.
     std::map<PartitionId, std::pair<std::uint64_t, std::size_t>> tables;
     std::map<std::size_t, Copy> copies;

@@ -8,11 +8,9 @@
 
 #include "base/parse.h"
 #include "base/words.h"
-#include "node/version.h"
 #include "sim/engine/errors.h"
 #include "sim/invariants/regular.h"
 #include "sim/loads/cache/cache_load.h"
-#include "sim/loads/upgrade/rolling_upgrade.h"
 
 namespace kvorum::sim {
 namespace {
@@ -41,9 +39,6 @@ void adapt_to_tenants(Options& options) {
   }
   options.forwarding = options.placed != 0 ? 1 : options.forwarding;
   options.lose_majority_ms = 0;
-  if (begins_before(options, node::kKeyspaceLimitsSince)) {
-    options.eviction = 0;  // until the upgrade, the shared policy would apply to all tenants
-  }
   if (options.key_limit_kb > 0) {
     options.key_limit_kb = std::max(options.key_limit_kb, kMinKeyLimitKb);
     options.clients = 0;  // they do not expect its errors
@@ -71,7 +66,7 @@ void TenantLoad::prepare() {
                               tenant.name == kCacheTenant ? "partitions=2" : "partitions=1"};
     wire::Reply reply;
     if (!caller_.run_until(60s, [&] {
-          reply = caller_.await({NodeId(1)}, lacks_limits() ? create : with_limit(create, tenant));
+          reply = caller_.await({NodeId(1)}, with_limit(create, tenant));
           return cluster_.table().find(ByteView(name)) != nullptr;
         })) {
       cluster_.fail(Failure::kLiveness, "not converged", "CREATE was answered -" + reply.text);
@@ -93,10 +88,6 @@ void TenantLoad::start() {
     }
   }
   tenants_.empty() ? void() : alter_limit();
-}
-
-bool TenantLoad::lacks_limits() const {
-  return begins_before(options_, node::kKeyspaceLimitsSince);
 }
 
 bool TenantLoad::has_read_all(const Client& client) { return client.next_final_key >= kTenantKeys; }
@@ -128,16 +119,11 @@ void TenantLoad::alter_limit() {
   const auto& tenant = tenants_[random_.below(tenants_.size())];
   const auto args = with_limit({"KV.KEYSPACE", "ALTER", tenant.name}, tenant);
   caller_.call({caller_.any_node(random_)}, args, [this, args](const wire::Reply& reply) {
-    // A simulated node is an older release only to its peers, so a sole member upgrades at once.
-    const bool is_early = lacks_limits() && cluster_.now() < Instant(1ms * options_.upgrade_ms) &&
-                          !cluster_.has_had_sole_member() && args.back() != "maxmemory=shared";
-    if (reply.is_error() ? !is_unavailable(reply) : is_early) {
-      cluster_.fail(Failure::kSafety, "limits can be set once all nodes support them",
+    if (reply.is_error() && !is_unavailable(reply)) {
+      cluster_.fail(Failure::kSafety, "limits can be altered",
                     fmt::format("{} was answered {}", fmt::join(args, " "), reply.text));
     }
     counts_["limits altered"] += reply.is_error() ? 0 : 1;
-    counts_["limits before the upgrade"] +=
-        is_early && has_code(reply, ErrorCode::kRefused) ? 1 : 0;
     cluster_.events().after(draw_exponential(random_, kAlterPause), [this] { alter_limit(); });
   });
 }
@@ -305,7 +291,6 @@ Options draw_tenants_run(std::uint64_t seed) {
   options.backup_ms = draw.maybe(15, {1'500});
   options.request_timeout_ms = draw.of({700, 1'000});  // the clients wait for one second
   options.slice_us = draw.of({10, 2000});
-  draw_release(options);
   return options;
 }
 

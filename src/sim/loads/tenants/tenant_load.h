@@ -51,7 +51,6 @@ class TenantLoad final : public Load {
   };
 
   Caller::Args with_limit(Caller::Args command, const Tenant& tenant);
-  bool lacks_limits() const;  // until the upgrade
   void alter_limit();
   static bool has_read_all(const Client& client);
   void act(Client& client);

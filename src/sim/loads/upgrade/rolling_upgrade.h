@@ -1,14 +1,14 @@
-// Until `upgrade_ms`, the nodes' handshakes offer only the cluster version `upgrade_from`. This
-// then restarts the nodes in turn, after which all of them must reach the newest version.
+// Until `upgrade_ms`, the nodes' handshakes offer only kOldestVersion. This then upgrades the first
+// node, rolls it back, and upgrades all nodes in turn, after which they must reach the newest
+// version.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
-
-void draw_release(Options& options);  // sets `upgrade_from`
 
 class RollingUpgrade final : public Load {
  public:
@@ -21,7 +21,9 @@ class RollingUpgrade final : public Load {
   void on_recovered() override { is_paused_ = false; }
 
  private:
-  void restart(NodeId node);
+  enum class Step : std::uint8_t { kTrial, kRollback, kUpgrade };
+
+  void restart(NodeId node, Step step);
 
   bool is_pending_ = false;
   bool is_paused_ = false;

@@ -1,6 +1,6 @@
 // What tests/e2e/redis_test.py, which compares scripts with those of Redis, cannot see: the bounds,
 // and that a run depends on nothing else.
-#include "script/v5/script.h"
+#include "script/legacy/script.h"
 
 #include <gmock/gmock.h>
 

@@ -1,5 +1,5 @@
-// The rules of earlier releases. They apply to the entries that those wrote, and to all writes
-// until the cluster version has risen.
+// For the strings and counters that releases 0.4.0 to 0.6.0 stored in keyspaces with
+// conflict=merge. Their entries have no lifetime (merge/lifetimes.h).
 #pragma once
 
 #include <optional>
@@ -7,10 +7,6 @@
 #include "dynamo/merge/expiry.h"
 
 namespace kvorum::dynamo {
-
-// Before cluster version 8: expiry_after() without horizons.
-std::optional<Expiry> version7_expiry_after(const std::optional<Expiry>& before,
-                                            const ExpiryChange& change);
 
 // Before lifetimes, a string had the expiry time of its key, like a collection. This is the
 // deadline of such a string after one of its entries has survived that time.

@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "base/sha1.h"
-#include "script/v5/script.h"
+#include "script/legacy/script.h"
 
 namespace kvorum::script::v5::safety_test {
 namespace {

@@ -2,7 +2,7 @@
 // following elements from the wrong table. That decided replies, step counts and whether a script
 // failed, so it stays. Two outcomes are corrected: using another value as a table, which crashed,
 // and a map or set of the wrong length, which hung the client.
-#include "script/v5/reply.h"
+#include "script/legacy/reply.h"
 
 #include "script/lib/values.h"
 

@@ -1,17 +1,8 @@
-#include "dynamo/merge/earlier_rules.h"
+#include "dynamo/legacy/string_expiry.h"
 
 #include <algorithm>
 
 namespace kvorum::dynamo {
-
-// Every deadline hides the whole key, and a key without elements loses its deadline.
-std::optional<Expiry> version7_expiry_after(const std::optional<Expiry>& before,
-                                            const ExpiryChange& change) {
-  if (change.is_set) {
-    return Expiry{change.deadline};
-  }
-  return change.effect == ExpiryChange::Effect::kUpdates ? before : std::nullopt;
-}
 
 // A counter gets the duration again from its last increment. A value has no deadline.
 std::optional<WallMs> surviving_string_deadline(const Entries& string, const Expiry& expiry) {

@@ -1,5 +1,5 @@
 // The step costs of Lua's own library functions.
-#include "script/v5/steps.h"
+#include "script/legacy/steps.h"
 
 #include <bit>
 #include <cmath>

@@ -11,10 +11,10 @@
 
 #include "base/check.h"
 #include "base/fiber.h"
+#include "script/legacy/reply.h"
+#include "script/legacy/script.h"
+#include "script/legacy/steps.h"
 #include "script/lib/sandbox.h"
-#include "script/v5/reply.h"
-#include "script/v5/script.h"
-#include "script/v5/steps.h"
 
 namespace kvorum::script::v5 {
 namespace {
