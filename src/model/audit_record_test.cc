@@ -19,7 +19,7 @@ TEST(AuditBatches, KeepEveryField) {
   EXPECT_EQ(decode_audit_batch(encode_audit_batch(example())).value(), example());
 }
 
-TEST(AuditBatches, KeepTheDetailsOnlyInTheDetailedFormat) {
+TEST(AuditBatches, KeepTheDetails) {
   auto batch = example();
   auto& request = batch.requests[0];
   request.key_name = "user:1";
@@ -30,7 +30,6 @@ TEST(AuditBatches, KeepTheDetailsOnlyInTheDetailedFormat) {
   request.lifetime_ms = 19;
   request.dots = {{20, 21}};
   batch.counts.seen_by_class = {{22, 23, 24}};
-  EXPECT_EQ(encode_audit_batch(batch), encode_audit_batch(example()));
   batch.context_writes = {{25}};
   EXPECT_EQ(decode_audit_batch(encode_audit_batch(batch)).value(), batch);
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "raft/follower_lease.h"
+#include "raft/lease.h"
 #include "raft/leaseholders.h"
 #include "raft/test_cluster.h"
 #include "raft/transfer_windows.h"
@@ -19,11 +20,13 @@ class Grants : public testing::Test {
   Grants() { form({1, 2, 3}); }
 
   // Node 1 leads, every node has committed entry 1, and the leader waits for nobody.
-  void form(const std::vector<unsigned>& voters, const std::vector<unsigned>& learners = {}) {
+  void form(const std::vector<unsigned>& voters, const std::vector<unsigned>& learners = {},
+            Duration election_timeout = Options().election_timeout) {
     test::ClusterSetup setup{
         .voters = voters, .learners = learners, .offers = true, .follower_leases = true};
     setup.options.windows = &windows;
     setup.options.leases = true;
+    setup.options.election_timeout = election_timeout;
     cluster = std::make_unique<test::Cluster>(setup);
     cluster->elect(1);
     cluster->run_for(2s);
@@ -187,6 +190,8 @@ TEST_F(Grants, DelayAnOfferToAnotherFollower) {
 }
 
 TEST_F(Grants, DoNotDelayAnOfferToTheLeaseholderItself) {
+  // The leader gets no lease of its own, because a read from that would pause all offers.
+  form({1, 2, 3}, {}, kLeasePromise - 1ms);
   windows.set_round_trip(NodeId(3), 70ms);
   acquire(3);
   propose(1, 3);

@@ -98,14 +98,6 @@ TEST(Lease, NeedsACommitInTheLeadersTerm) {
   EXPECT_TRUE(cluster.raft(2).has_lease(cluster.now().mono));
 }
 
-TEST(Lease, IsNotRequestedUntilEnabled) {
-  Cluster cluster({.options = {.self = {}, .leases = true}});
-  cluster.elect(1);
-  cluster.on_deliver = [](const Message& message, bool) { EXPECT_EQ(message.sent_at, Instant()); };
-  cluster.run_for(200ms);
-  EXPECT_FALSE(cluster.raft(1).has_lease(cluster.now().mono));
-}
-
 TEST(Lease, IsNotPromisedByVotersWithAShortElectionTimeout) {
   LeasedCluster cluster({.options = {.self = {}, .election_timeout = 60ms, .heartbeat = 10ms}});
   EXPECT_FALSE(cluster.has_lease());

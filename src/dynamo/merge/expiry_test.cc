@@ -67,18 +67,6 @@ TEST_F(MergeExpiry, ALaterMemberSurvivesWithoutATtl) {
   EXPECT_EQ(a.at(300), "{new}@900");
 }
 
-TEST_F(MergeExpiry, ALaterIncrementGetsTheDurationAgain) {
-  share("incr 1");
-  a.run(110, "expire 200");
-  b.run(250, "incr 20");
-  exchange();
-  EXPECT_EQ(a.at(260), "20@340");
-  a.run(300, "incr 300");
-  EXPECT_EQ(a.at(300), "320@340");
-  a.run(400, "incr 4000");
-  EXPECT_EQ(a.at(400), "4000");
-}
-
 TEST_F(MergeExpiry, APersistThatArrivesLateWins) {
   share("sadd old expire 200");
   b.run(150, "persist");

@@ -67,7 +67,7 @@ TEST(MergeRecord, ResolvesConcurrentOperations) {
       {"sadd a", "sadd b", "del", "{b}"},
       {"hset f 1 hset g 1", "hset f 2", "del", "[f=2]"},
       {"sadd a sadd b", "srem a", "srem b", "-"},
-      {"set old", "set new", "del", "new"},
+      {"set old", "set new", "del", "-", "new"},
       // The new base, and the increments that it had not seen.
       {"incr 5", "incr 1", "set 100", "101"},
       {"incr 5", "set 100", "incr 1", "101"},
