@@ -50,7 +50,7 @@ void expect_each_kind_recorded(TestCluster& cluster, std::uint32_t at, Door door
       {{"SET b 1", "GET b", "PING", "SET b 2", "GET b", "GET b"}, "wrwrr"},
       {{"HSET {b}h f 1", "HSET {b}h g 1", "HGET {b}h f", "HGET {b}h g"}, "wwrr"},
       {{"SETNX b 3", "DEL {b}none", "LPUSH b wrongtype"}, "www"},
-      {{"MSET b 1 {b}2 2", "MGET b {b}2"}, "wr"},
+      {{"MSET b 1 {b}2 2", "MGET b {b}2"}, "wwrr"},
       {{"EVAL return(redis.call('incr',KEYS[1])) 1 b", "EVAL return(1) 1 b",
         "EVAL_RO return(1) 1 b"},
        "wwr"},
@@ -74,7 +74,7 @@ void expect_each_kind_recorded(TestCluster& cluster, std::uint32_t at, Door door
     for (const auto& request : batch.requests) {
       EXPECT_EQ(request.partition, PartitionId(1));
       EXPECT_GE(request.position, last.position);
-      if (request.is_write && last.is_write) {
+      if (request.is_write && last.is_write && request.began != last.began) {
         EXPECT_GT(std::pair(request.position, request.tiebreak),
                   std::pair(last.position, last.tiebreak));
       }
@@ -103,11 +103,11 @@ TEST_F(AuditRecords, EachKindOfRequestAtAFollower) {
   expect_each_kind_recorded(cluster, follower, Door::kLogin);
 }
 
-TEST_F(AuditRecords, HaveThePositionAndTheEffectiveLevelButNoKeyOrValue) {
+TEST_F(AuditRecords, HaveThePositionAndTheEffectiveLevelButNoValue) {
   admin("KV.POLICY SET main cache: prefix");
   cluster.run_for(1s);
   Auditor auditor(cluster, leader);
-  const auto replies = client().packet({"KV.RECEIPT SET cache:secret secret", "GET cache:secret",
+  const auto replies = client().packet({"KV.RECEIPT SET cache:key secret", "GET cache:key",
                                         fmt::format("GET {}", status::kProbeKey)});
   const auto batch = auditor.read();
   ASSERT_EQ(outline(batch), "wr");
@@ -117,7 +117,7 @@ TEST_F(AuditRecords, HaveThePositionAndTheEffectiveLevelButNoKeyOrValue) {
   EXPECT_THAT(replies[0], HasSubstr(fmt::format("\"index\" {} ", batch.requests[0].position)));
   const auto& read = batch.requests[1];
   EXPECT_EQ(read.level.kind, LevelKind::kPrefix);
-  EXPECT_EQ(read.key, hash_of("cache:secret"));
+  EXPECT_EQ(read.key, hash_of("cache:key"));
   EXPECT_EQ(read.keyspace + "/" + read.prefix, "main/cache:");
 }
 
@@ -249,8 +249,10 @@ TEST_F(AuditRecords, OfLeaderlessKeyspaces) {
   client("lww").packet({"KV.AT all SET k v", "KV.AT quorum GET k", "GET k", "GET no", "MGET k no"});
   client("merged").ask("INCR n");
   const auto batch = auditor.read();
-  ASSERT_EQ(outline(batch), "wrr conflict_rule=1 several_keys=1 miss=1");
-  EXPECT_THAT(batch.requests, Each(Field(&AuditRequest::position, batch.requests[0].position)));
+  ASSERT_EQ(outline(batch), "wrrrrrw conflict_rule=1");
+  EXPECT_EQ(batch.requests[1].position, batch.requests[0].position);
+  EXPECT_EQ(batch.requests[2].position, batch.requests[0].position);
+  EXPECT_TRUE(batch.requests[3].is_miss);
   EXPECT_EQ(batch.requests[0].quorum, 3);
   EXPECT_EQ(batch.requests[1].quorum, 2);
 }
