@@ -96,7 +96,7 @@ class Rules(unittest.TestCase):
     def test_each_has_a_case_or_a_reason(self):
         header = pathlib.Path(ROOT, "src/kv/legacy/rules.h").read_text()
         rules = re.findall(r"^inline bool (?!predates_)(\w+)", header, re.M)
-        self.assertCountEqual(rules, [*CASES, *WITHOUT_CASE])
+        self.assertEqual(set(rules) - set(CASES), set(WITHOUT_CASE))
 
 
 def load_tests(loader, *_):

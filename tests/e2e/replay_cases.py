@@ -8,10 +8,11 @@ else after this program has run the commands itself, or the case would prove not
 import shlex
 import struct
 
-from harness import RespError
+from harness import Connection, RespError
 
 # Release 0.2.0 logged the script, not its effects, so this stores a reply at each replay.
 STORE = "redis.call('SET', KEYS[1], cmsgpack.pack(redis.pcall(unpack(ARGV))))"
+ELSEWHERE = "on another connection: "
 CALL = "redis.call(unpack(ARGV))"
 PLACES = "GEOADD places " + " ".join(f"{x} {y} p{x}{y}" for x in range(-2, 3) for y in range(-2, 3))
 
@@ -47,23 +48,24 @@ CASES = {
         "SELECT 2", "WATCH absent", "FLUSHDB", "MULTI", "SET flushed ran", "EXEC",
         "GET flushed"]),
     "rewrites_unchanged_bits": ("0.3.0", [
-        "SETBIT bit 0 1", "WATCH bit", "SETBIT bit 0 1", "MULTI", "SET rewritten ran", "EXEC",
-        "GET rewritten"]),
-    "keeps_strings_dense": ("0.3.0", ["SETRANGE sparse 100000000 x", "STRLEN sparse"]),
+        "SETBIT bit 0 1", "WATCH bit", ELSEWHERE + "SETBIT bit 0 1", "MULTI", "SET rewritten ran",
+        "EXEC", "GET rewritten"]),
+    "keeps_strings_dense": ("0.3.0", ["SETRANGE sparse 300000 x", "MEMORY USAGE sparse"]),
     "keeps_sketches_dense": ("0.2.0", ["PFADD sketch a", "STRLEN sketch"]),
     "keeps_strings_flat": ("0.2.0", [
         "SETRANGE flat 300000 x", "APPEND flat y", "MEMORY USAGE flat"]),
-    "restores_strings_dense": ("0.7.0", [
+    "restores_strings_dense": ("0.2.0", [
         "SETBIT bitmap 800000 1",
         ["EVAL", "redis.call('RESTORE', 'zeros', 0, redis.call('DUMP', 'bitmap'))", 0],
         "MEMORY USAGE zeros"]),
-    "runs_on_every_replica": ("0.2.0", evaluated("engine", "type(string.dump)")),
-    "ignores_script_catalog": ("0.2.0", [
+    "the frozen engine": ("0.2.0", evaluated("engine", "type(string.dump)")),
+    "libraries of one keyspace": ("0.2.0", [
         ["FUNCTION", "LOAD", "#!lua name=own\nredis.register_function('own', function() "
                              "return redis.call('INCR', 'calls') end)"],
         "SELECT 2", "FCALL own 0", "GET calls"]),
     "has_fixed_code_limits": ("0.3.0", [
-        *(["FUNCTION", "LOAD", library(number)] for number in range(257)), "FCALL f256 0"]),
+        *(["FUNCTION", "LOAD", library(number)] for number in range(257)),
+        "FUNCTION LIST LIBRARYNAME l25?"]),
     "lacks_rdb_payloads": ("0.2.0", stored_reply("payload", "DUMP dumped", "SET dumped value")),
     # An empty stream of Redis 6, whose last ID and whose group are at 5-0.
     "leaves_entries_read_unknown": ("0.3.0", [
@@ -107,12 +109,14 @@ CASES = {
 
 # These select how a value is stored. MEMORY USAGE shows that, but not with the same number in every
 # release, so only the digest can compare the replay with the release.
-REPRESENTATIONS = {"keeps_strings_flat", "restores_strings_dense"}
+REPRESENTATIONS = {"keeps_strings_flat", "keeps_strings_dense",  "restores_strings_dense"}
 
-# No small sample can show these, so the unit tests of src/kv have to.
+# No small sample can show these.
 WITHOUT_CASE = {
     "keeps_collections_packed": "every release that had collections set its flag",
     "restores_strings_of_any_size": "it needs a max_value_bytes that was lowered later",
+    "runs_on_every_replica": "it only keeps the leader from evaluating what the frozen engine runs",
+    "ignores_script_catalog": "it only spares a wait, and changes a reply that KV.ONCE stores",
     "fits_one_entry": "it needs an entry of 512 MiB",
     "estimates_reply_size": "it needs a command at the memory limit",
     "omits_memory_setting": "it needs a command at the memory limit",
@@ -130,7 +134,11 @@ def send(connection, command):
 
 def run_case(connection, rule):
     for command in ["SELECT 0", *CASES[rule][1][:-1]]:
-        send(connection, command)
+        if str(command).startswith(ELSEWHERE):
+            with Connection(connection.sock.getpeername()[1]) as other:
+                send(other, command.removeprefix(ELSEWHERE))
+        else:
+            send(connection, command)
 
 
 def read_case(connection, rule):

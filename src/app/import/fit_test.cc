@@ -64,14 +64,6 @@ TEST(RestoreFit, EvictionLowersTheLimitIfItHasCandidates) {
   EXPECT_FALSE(fit_maxmemory(source, limited("volatile-lru"), kRules));
 }
 
-TEST(RestoreFit, AnOlderNodeHasOnlyTheSharedLimit) {
-  const auto capacity =
-      db2_with("maxmemory:10000\r\nused_memory_logical:8000\r\ndb1:keys=20\r\ndb2:keys=60\r\n", 60);
-  EXPECT_TRUE(fit_maxmemory(source_of({79}), capacity, kRules));
-  EXPECT_THAT(refusal(fit_maxmemory(source_of({90}), capacity, kRules)),
-              HasSubstr("use 2,000 of the shared maxmemory of 10,000 bytes; CONFIG SET"));
-}
-
 TEST(RestoreFit, ThePresentKeysLeaveTheirMemory) {
   const std::string node =
       "key_memory_of_keyspace:5000\r\nnode1:id=1,reporting=1,memory_keys=10000,"

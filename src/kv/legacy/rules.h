@@ -40,7 +40,7 @@ inline bool rewrites_unchanged_bits(const Command& command) { return predates_ve
 // Scripts.
 
 // Every replica runs the command when it applies the entry; scripts use the frozen engine
-// (kv/commands/script.cc). Now the leader evaluates it, and logs its effects.
+// (kv/legacy/script.cc). Now the leader evaluates it, and logs its effects.
 inline bool runs_on_every_replica(const Command& command) { return predates_version6(command); }
 
 // Scripts and libraries are looked up only in the partition, not in the catalog of group 0.

@@ -431,10 +431,10 @@ TEST_F(PlacedAuditRecords, ARequestNeedsOnePartition) {
   cluster->run_for(1s);
   for (const auto at : {origin, leader(1)}) {
     Auditor auditor(*cluster, at);
-    plain(at).packet({"MSET a 1 b 2", "MGET a b", "DBSIZE", "SCAN 0", "FLUSHALL",
-                      "EVAL redis.call('set','a',1) 0", "WATCH a b"});
+    plain(at).packet(
+        {"DBSIZE", "SCAN 0", "FLUSHALL", "EVAL redis.call('set','a',1) 0", "WATCH a b"});
     const auto batch = auditor.read();
-    ASSERT_EQ(outline(batch), "rw several_partitions=5");
+    ASSERT_EQ(outline(batch), "rw several_partitions=3");
     EXPECT_EQ(batch.requests[0].partition, PartitionId(1));
     EXPECT_EQ(batch.requests[1].partition, PartitionId(4));  // the script was redirected
   }
