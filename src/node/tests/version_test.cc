@@ -124,6 +124,7 @@ TEST(Version, IsStoredWithTheFirstEntryThatNeedsIt) {
 
 TEST(Version, IsNamedByTheEntriesOfOrdinaryWrites) {
   TestCluster cluster(1);
+  cluster.wait_leader();
   ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
   ASSERT_EQ(cluster.ask(1, "SET k 1"), "OK");
   const auto index = cluster.node(1).node->machine(PartitionId(1))->version_of("k").index();
