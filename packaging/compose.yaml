@@ -2,6 +2,7 @@
 #
 #     ./dev package
 #     docker build -t kvorum:0.8.0 -f packaging/Containerfile .
+#     export KVORUM_PASSWORD=$(openssl rand -hex 24)
 #     docker compose -f packaging/compose.yaml up --wait
 name: kvorum
 
@@ -21,9 +22,10 @@ x-node: &node
 x-environment: &environment
   KVORUM_PEERS: node1,node2,node3
   KVORUM_REDIS_CLUSTER_PORT: "12001"
-  # Optional: KVORUM_PASSWORD=... docker compose up
-  KVORUM_REQUIREPASS: ${KVORUM_PASSWORD:-}
+  # For no password, set it to nothing, and KVORUM_PROTECTED_MODE to false.
+  KVORUM_REQUIREPASS: ${KVORUM_PASSWORD?choose a password}
   KVORUM_PASSWORD: ${KVORUM_PASSWORD:-}
+  KVORUM_PROTECTED_MODE: ${KVORUM_PROTECTED_MODE:-}
 
 # Each node announces its published ports, for Sentinel and Redis Cluster clients on the host.
 services:

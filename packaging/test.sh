@@ -52,6 +52,7 @@ until_says OK 7001 set greeting hello
 
 : other users cannot read the data
 test "$(stat -c %a /var/lib/kvorum)" = 750
+test -z "$(find /etc/kvorum/cluster.toml /etc/default/kvorum /var/lib/kvorum -perm /o=rwx)"
 
 : a demonstration needs nothing but the package
 kvorum demo sequential
@@ -85,6 +86,7 @@ test -S /run/kvorum/kvorum.sock
 
 : the node waits for an address that comes late
 echo 'KVORUM_OPTIONS="--bind-http 10.9.9.9"' >>/etc/default/kvorum
+echo KVORUM_PROTECTED_MODE=false >>/etc/default/kvorum
 systemctl restart kvorum
 until [ "$(systemctl show --value -p NRestarts kvorum)" -gt 6 ]; do
   if systemctl is-failed kvorum; then exit 1; fi

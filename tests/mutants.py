@@ -86,7 +86,7 @@ def runs_for(name, corner, seeds):
         words = [*AUDITED[name].split(), "audit=2"]
         settings = tuple(arg for word in words for arg in ("--set", word))
         return [(corner, settings, seed) for seed in range(1, min(seeds, CORNER_SEEDS) + 1)]
-    if corner in ("merge", "liveness", "slots"):
+    if corner in ("merge", "liveness", "slots", "passwords"):
         return [(corner, ("--set", "load=" + corner), seed) for seed in range(1, seeds + 1)]
     default = [("default seeds", (), seed) for seed in range(1, seeds + 1)]
     if corner == "scenario":

@@ -17,6 +17,11 @@ const User* Users::log_in(ByteView name, ByteView password) const {
 }
 
 const User* Users::log_in_hashed(ByteView name, ByteView hash) const {
+  const auto* user = find_by_password(name, hash);
+  return user != nullptr && user->on ? user : nullptr;
+}
+
+const User* Users::find_by_password(ByteView name, ByteView hash) const {
   const auto* user = find(name);
   bool fits = user != nullptr && user->without_password;
   if (user != nullptr) {
@@ -24,7 +29,7 @@ const User* Users::log_in_hashed(ByteView name, ByteView hash) const {
       fits = same_secret(known, hash) || fits;
     }
   }
-  return fits && user->on ? user : nullptr;
+  return fits ? user : nullptr;
 }
 
 Users first_users(const Catalog& catalog, ByteView password) {

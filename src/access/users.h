@@ -23,6 +23,8 @@ struct Users {
   // Null: no such user, another password, or one that is off. It takes as long for all of these.
   const User* log_in(ByteView name, ByteView password) const;
   const User* log_in_hashed(ByteView name, ByteView hash) const;
+  // The same, but also a user that is off.
+  const User* find_by_password(ByteView name, ByteView hash) const;
 };
 
 // The user `default` alone, who may do everything. `password`: as hash_password() gives it; empty:

@@ -129,12 +129,36 @@ void read_main(Section& top, std::size_t nodes, ClusterConfig& config) {
   text("conditions", words.conditions);
   text("durability", words.durability);
   config.level = words.level.value_or(config.level);
-  auto main = describe_main(without_implied_quorums(words, nodes), nodes);
+  words = without_implied_quorums(words, nodes);
+  auto main = describe_main(words, nodes);
   if (!main) {
     return top.complain({"level", "n", "w", "r", "conflict", "conditions", "durability"},
                         main.error().detail);
   }
   config.main = std::move(*main);
+  words.durability = words.durability ? std::optional(durability_word(config.main)) : std::nullopt;
+  const auto note = [&config](const char* key, const auto& value) {
+    if (value) {
+      config.bootstrap_settings[key] = fmt::to_string(*value);
+    }
+  };
+  note("partitions", words.partitions);
+  note("n", words.n);
+  note("w", words.w);
+  note("r", words.r);
+  note("level", words.level);
+  note("conflict", words.conflict);
+  note("conditions", words.conditions);
+  note("durability", words.durability);
+}
+
+void read_databases(Section& top, ClusterConfig& config) {
+  std::optional<std::uint32_t> databases;
+  top.number("databases", 1, kMostDatabases, databases);
+  if (databases) {
+    config.databases = *databases;
+    config.bootstrap_settings["databases"] = std::to_string(*databases);
+  }
 }
 
 // A password, or '#' and its hash as ACL LIST tells it. An error does not repeat it.
@@ -209,7 +233,7 @@ void read_settings(Section& top, ClusterConfig& config) {
     top.complain({"cluster"}, "cluster must be 1 to 16 hex digits, not all zero");
   }
   config.cluster = ClusterId(id.value_or(0));
-  top.number("databases", 1, kMostDatabases, config.databases);
+  read_databases(top, config);
   top.milliseconds("election_timeout_ms", 10, config.election_timeout_ms);
   top.milliseconds("heartbeat_ms", 1, config.heartbeat_ms);
   top.milliseconds("request_timeout_ms", 1, config.request_timeout_ms);
@@ -226,6 +250,7 @@ void read_settings(Section& top, ClusterConfig& config) {
   top.choice("store", is_store, "rocks, mem", config.store);
   top.texts("http_origins", config.http_origins);
   read_password(top, config);
+  top.flag("protected_mode", config.protected_mode);
   read_tls(top, config);
   read_peer_secret(top, config);
   read_address_limits(top, config);
@@ -418,9 +443,7 @@ std::string format_config(const ClusterConfig& config) {
       config.cluster.value(), config.election_timeout_ms, config.heartbeat_ms,
       config.request_timeout_ms, config.max_value_bytes, config.reserve_bytes, config.store,
       config.level, config.log_level, config.main.partitions);
-  if (config.databases > 1) {
-    out += fmt::format("databases = {}\n", config.databases);
-  }
+  out += fmt::format("databases = {}\n", config.databases);
   const auto add_if_set = [&out](const char* key, const auto& number) {
     if (number) {
       out += fmt::format("{} = {}\n", key, *number);

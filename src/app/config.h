@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -52,7 +53,9 @@ struct ClusterConfig {
   // With cluster = "auto": the id above is random, and that of the data directory replaces it.
   bool cluster_is_automatic = false;
   Keyspace main = main_keyspace();
-  std::uint32_t databases = 1;  // keyspaces like `main`, it included
+  std::uint32_t databases = kMostDatabases;  // keyspaces like `main`, it included
+  // The keys of these two that the file or the environment names, with their values.
+  std::map<std::string, std::string> bootstrap_settings;
   std::int64_t election_timeout_ms = 300;
   std::int64_t heartbeat_ms = 50;
   std::int64_t request_timeout_ms = 5000;
@@ -73,9 +76,8 @@ struct ClusterConfig {
   std::string store = "rocks";  // or mem
   // Of a request on a connection that names none. One of counts makes `main` leaderless.
   std::string level = "linearizable";
-  // Of the user `default`, until the cluster's users are changed: as access::hash_password() gives
-  // it. Empty: none.
-  std::string password;
+  std::string password;        // `requirepass`, as access::hash_password() gives it; empty: none
+  bool protected_mode = true;  // each node's own choice, so format_config() leaves it out
   // PEM files; load_config() resolves their paths. `tls` has the certificate (empty: no TLS), and
   // also the key and the CA unless the next two name other files.
   std::string tls;
@@ -93,6 +95,9 @@ struct ClusterConfig {
   std::vector<NodeConfig> nodes;          // ascending ids
 
   const NodeConfig* find(NodeId id) const;
+  bool requires_client_certificates() const {
+    return !tls.empty() && clients_prove && tls_required;
+  }
 };
 
 inline constexpr std::uint32_t kMaxPartitions = 1024;

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
+#include <regex>
 
 #include "base/text_in.h"
 
@@ -35,11 +36,46 @@ Result<void> replace_with_mode(const std::filesystem::path& path, const std::str
                  : fail(ErrorCode::kIo, "{}: {}", path.string(), std::strerror(why));
 }
 
+// Some file systems have no permissions, and a file may belong to another user.
+void remove_permissions_of_others(const std::filesystem::path& path) {
+  std::error_code ignored;
+  std::filesystem::permissions(path, std::filesystem::perms::others_all,
+                               std::filesystem::perm_options::remove, ignored);
+}
+
 }  // namespace
+
+void close_to_others(const std::filesystem::path& path) {
+  if (std::error_code ignored; std::filesystem::is_regular_file(path, ignored)) {
+    remove_permissions_of_others(path);
+  }
+}
+
+void close_own_files(const std::filesystem::path& directory, const char* names) {
+  const std::regex own(names);
+  bool has_others = false;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error)) {
+    if (std::error_code ignored;
+        !at->is_symlink(ignored) && std::regex_match(at->path().filename().string(), own)) {
+      remove_permissions_of_others(at->path());
+    } else {
+      has_others = true;
+    }
+  }
+  has_others = has_others || error;
+  const auto sticky =
+      std::filesystem::status(directory, error).permissions() & std::filesystem::perms::sticky_bit;
+  if (!has_others && sticky == std::filesystem::perms::none) {  // unlike /tmp
+    remove_permissions_of_others(directory);
+  }
+}
 
 Result<void> write_file(const std::filesystem::path& path, const std::string& text) {
   std::error_code ignored;
   std::filesystem::create_directories(path.parent_path(), ignored);
+  close_to_others(path);
   std::ofstream file(path, std::ios::binary);
   if (!(file << text) || !file.flush()) {
     return fail(ErrorCode::kIo, "cannot write {}", path.string());

@@ -1,4 +1,6 @@
 // kvorum: one program, several verbs.
+#include <sys/stat.h>
+
 #include "app/command_line.h"
 #include "app/large_blocks.h"
 
@@ -12,6 +14,7 @@ const char* malloc_conf =
     "oversize_threshold:1048576";   // above, blocks are large (app/large_blocks.h)
 
 int main(int argc, char** argv) {
+  ::umask(::umask(0) | S_IRWXO);  // nearly every file that it writes has keys, values or secrets
   kvorum::app::prepare_large_blocks();
   return kvorum::app::run_command_line(argc, argv);
 }

@@ -45,7 +45,8 @@ std::optional<std::vector<NodeId>> decode_nodes(ByteView value);
 
 // Row "users": access::Users; none until they are changed for the first time.
 inline constexpr ByteView kUsersRowKey = "users";
-inline constexpr ByteView kPasswordKey = "requirepass";  // node/auth/cluster_password.h
+inline constexpr ByteView kPasswordKey = "requirepass";          // node/auth/cluster_password.h
+inline constexpr ByteView kPeerPasswordsKey = "peer-passwords";  // node/auth/peer_passwords.h
 
 // Row "formation": the random number that tells this cluster from others of its name, in hex.
 inline constexpr ByteView kFormationRowKey = "formation";

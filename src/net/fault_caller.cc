@@ -18,9 +18,9 @@ using AnswerKind = node::FaultAnswer::Kind;
 // One command on its connection: connects, sends, and waits for the answer.
 class Call : public std::enable_shared_from_this<Call> {
  public:
-  Call(Loop& loop, std::shared_ptr<const Tls> tls, std::uint64_t id, Bytes frame,
-       FaultCaller::Done done)
-      : tls_(std::move(tls)),
+  Call(Loop& loop, std::shared_ptr<const PeerCredentials> credentials, std::uint64_t id,
+       Bytes frame, FaultCaller::Done done)
+      : credentials_(std::move(credentials)),
         id_(id),
         frame_(std::move(frame)),
         done_(std::move(done)),
@@ -52,7 +52,7 @@ class Call : public std::enable_shared_from_this<Call> {
     });
     auto& socket = channel_.socket();
     set_peer_options(socket);
-    channel_.greet(tls_ == nullptr ? nullptr : tls_->to_peer(socket.native_handle()),
+    channel_.greet(credentials_->connect(0, socket.native_handle()),
                    [self = shared_from_this()](const ErrorOf& failed) {
                      failed ? self->finish(AnswerKind::kUnreached, self->channel_.why(failed))
                             : self->send();
@@ -104,7 +104,7 @@ class Call : public std::enable_shared_from_this<Call> {
     done({id_, kind, std::move(why)});
   }
 
-  std::shared_ptr<const Tls> tls_;
+  std::shared_ptr<const PeerCredentials> credentials_;
   std::uint64_t id_;
   Bytes frame_;
   FaultCaller::Done done_;  // null: answered
@@ -134,7 +134,7 @@ void FaultCaller::call(const node::FaultCall& call, const Address& to, Done done
     --open_;
     done(answer);
   };
-  std::make_shared<Call>(loop_, tls_, call.id, std::move(bytes), std::move(counted))
+  std::make_shared<Call>(loop_, credentials_, call.id, std::move(bytes), std::move(counted))
       ->start(loop_, to, options_.handshake_timeout);
 }
 

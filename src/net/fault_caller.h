@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "net/loop.h"
+#include "net/peer_credentials.h"
 #include "net/server.h"
 #include "node/cluster/faults.h"
 
@@ -19,8 +20,10 @@ class FaultCaller {
 
   FaultCaller(Loop& loop, const ServerOptions& options) : loop_(loop), options_(options) {}
 
-  // For connections from now on; null: none.
-  void set_tls(std::shared_ptr<const Tls> tls) { tls_ = std::move(tls); }
+  // For connections from now on.
+  void set_credentials(std::shared_ptr<const PeerCredentials> credentials) {
+    credentials_ = std::move(credentials);
+  }
   // `done` is called once, later, from the loop.
   void call(const node::FaultCall& call, const Address& to, Done done);
 
@@ -29,7 +32,7 @@ class FaultCaller {
 
   Loop& loop_;
   const ServerOptions& options_;
-  std::shared_ptr<const Tls> tls_;
+  std::shared_ptr<const PeerCredentials> credentials_;
   std::size_t open_ = 0;
 };
 

@@ -13,6 +13,10 @@
 namespace kvorum::net {
 
 std::string meet(const ServerOptions& ours, node::Node& node, const PeerHello& theirs, Loop& loop) {
+  if (theirs.cluster != ours.cluster || theirs.max_value_bytes != ours.requests.bulk_bytes) {
+    node.meet_stranger(theirs);
+    loop.schedule_turn();
+  }
   if (theirs.cluster != ours.cluster) {
     return fmt::format("the peer belongs to another cluster, {:016x}", theirs.cluster.value());
   }
@@ -129,14 +133,23 @@ void PeerLink::prove() {
     }
   });
   set_peer_options(channel_.socket());
-  const bool secure = tls_ != nullptr && !plain_next_;
-  plain_next_ = secure && !options_.tls.required;
-  channel_.greet(secure ? tls_->to_peer(channel_.socket().native_handle()) : nullptr,
+  method_ = std::min(method_, credentials_->methods() - 1);
+  has_outdated_password_ = credentials_->is_outdated(method_);
+  channel_.greet(credentials_->connect(method_, channel_.socket().native_handle()),
                  [this, attempt = attempt_](const ErrorOf& failed) {
                    if (attempt == attempt_) {
-                     failed ? fall(channel_.why(failed)) : greet();
+                     failed ? try_next_method(credentials_->explain(channel_.why(failed)))
+                            : greet();
                    }
                  });
+}
+
+// A peer that does not accept a method closes the connection before its handshake.
+void PeerLink::try_next_method(const std::string& why) {
+  if (method_ == 0) {
+    first_failure_ = why;
+  }
+  ++method_ < credentials_->methods() ? dial() : fall(first_failure_);
 }
 
 void PeerLink::greet() {
@@ -155,12 +168,16 @@ void PeerLink::greet() {
 }
 
 void PeerLink::read() {
-  channel_.async_read_some(asio::buffer(buffer_),
-                           [this, attempt = attempt_](const ErrorOf& failed, std::size_t count) {
-                             if (attempt == attempt_) {
-                               failed ? fall(channel_.why(failed)) : on_read(count);
-                             }
-                           });
+  channel_.async_read_some(
+      asio::buffer(buffer_), [this, attempt = attempt_](const ErrorOf& failed, std::size_t count) {
+        if (attempt != attempt_) {
+          return;
+        }
+        if (!failed) {
+          return on_read(count);
+        }
+        is_up() ? fall(channel_.why(failed)) : try_next_method(channel_.why(failed));
+      });
 }
 
 void PeerLink::on_read(std::size_t count) {
@@ -171,7 +188,7 @@ void PeerLink::on_read(std::size_t count) {
   const auto frame = parser_.next();
   parser_.keep();
   if (!frame) {
-    return fall(frame.error().detail);
+    return try_next_method(frame.error().detail);
   }
   if (!*frame) {
     return read();
@@ -211,6 +228,9 @@ void PeerLink::limit_unsent() {
 }
 
 void PeerLink::on_hello(const PeerHello& hello) {
+  if (has_outdated_password_) {
+    return fall("the peer has an outdated requirepass: give it the cluster's current password");
+  }
   // An empty node of the last release has yet to learn its cluster's version.
   const bool is_outdated = hello.cluster == options_.cluster &&
                            (hello.blank ? hello.program : hello.version) < kOldestVersion;
@@ -222,7 +242,6 @@ void PeerLink::on_hello(const PeerHello& hello) {
     return fall(fmt::format("node {} answered at that address", hello.node.value()));
   }
   state_ = State::kUp;
-  plain_next_ = false;
   incarnation_ = hello.incarnation;
   out_.waiting().reset();
   backoff_ = options_.min_redial;
@@ -237,12 +256,13 @@ void PeerLink::on_hello(const PeerHello& hello) {
 void PeerLink::fall(const std::string& why) {
   const bool was_up = state_ == State::kUp;
   ++attempt_;
-  if (++failures_ <= 2) {
+  if (!std::exchange(has_failed_, true)) {
     loop_.schedule_turn();  // the server may be waiting for was_tried()
   }
   state_ = State::kWaiting;
   writing_ = false;
-  if (!was_up && channel_.is_open() && !plain_next_) {
+  method_ = 0;
+  if (!was_up && channel_.is_open()) {
     dialer_.rotate_addresses();
   }
   channel_.close();

@@ -20,6 +20,7 @@
 #include "net/log_limit.h"
 #include "net/loop.h"
 #include "net/moving.h"
+#include "net/peer_credentials.h"
 #include "net/peer_queue.h"
 #include "net/server.h"
 #include "net/shared_payloads.h"
@@ -42,8 +43,10 @@ class PeerLink {
 
   // `self` makes the hello to send.
   void start(node::Node& node, std::function<PeerHello()> self);
-  // For connections from now on; null: none.
-  void set_tls(std::shared_ptr<const Tls> tls) { tls_ = std::move(tls); }
+  // For connections from now on.
+  void set_credentials(std::shared_ptr<const PeerCredentials> credentials) {
+    credentials_ = std::move(credentials);
+  }
   // The peer was heard of: if the link waits for its next attempt, that is now.
   void nudge();
   // The node objects to the peer from now on.
@@ -71,7 +74,7 @@ class PeerLink {
   bool is_up() const { return state_ == State::kUp; }
 
   // Whether the peer has answered a handshake, or has been dialled in every way without an answer.
-  bool was_tried() const { return incarnation_ || failures_ >= (plain_next_ ? 2 : 1); }
+  bool was_tried() const { return incarnation_ || has_failed_; }
   // The cluster version that the peer last reported, if it cannot run with this program.
   std::optional<std::uint32_t> outdated_version() const { return outdated_version_; }
 
@@ -91,6 +94,7 @@ class PeerLink {
   void on_answers(ByteView answers);
   void limit_unsent();
   void on_hello(const PeerHello& hello);
+  void try_next_method(const std::string& why);
   void fall(const std::string& why);
   void redial_later();
   // `encode` appends a frame; false: it is too long.
@@ -114,7 +118,7 @@ class PeerLink {
   std::vector<Address> addresses_;
   std::size_t next_address_ = 0;
   bool retired_ = false;
-  std::shared_ptr<const Tls> tls_;
+  std::shared_ptr<const PeerCredentials> credentials_;
   node::Node* node_ = nullptr;
   std::function<PeerHello()> self_;
 
@@ -131,10 +135,12 @@ class PeerLink {
   LinkState reported_;              // to the node
   std::size_t unsent_limit_ = 0;    // of the socket
   LinkFaults faults_;
-  bool plain_next_ = false;  // the peer may speak no TLS yet
-  bool writing_ = false;     // waiting until the socket takes more
-  bool overfull_ = false;    // told once per link that messages are dropped
-  std::uint64_t failures_ = 0;
+  std::size_t method_ = 0;              // of authentication, in this attempt
+  bool has_outdated_password_ = false;  // that method
+  std::string first_failure_;           // of the methods that were tried before it
+  bool writing_ = false;                // waiting until the socket takes more
+  bool overfull_ = false;               // told once per link that messages are dropped
+  bool has_failed_ = false;
   std::optional<std::uint32_t> outdated_version_;
   std::optional<Incarnation> incarnation_;
 

@@ -44,12 +44,11 @@ void PeerSession::start() {
       self->refuse("the handshake timed out");
     }
   });
-  if (port_.tls() == nullptr || port_.options().tls.required) {
-    return greet(port_.tls());
-  }
   channel_.socket().async_wait(Socket::wait_read, [self = shared_from_this()](const ErrorOf&) {
     if (self->channel_.is_open()) {
-      self->greet(self->speaks_tls() ? self->port_.tls() : nullptr);
+      const auto& credentials = self->port_.credentials();
+      self->greet(credentials.accepts_tls() &&
+                  (!credentials.accepts_plain_text() || self->speaks_tls()));
     }
   });
 }
@@ -62,11 +61,14 @@ bool PeerSession::speaks_tls() {
 }
 
 // Nothing is read of a frame from who has not proved to belong to the cluster.
-void PeerSession::greet(const Tls* tls) {
-  channel_.greet(tls == nullptr ? nullptr : tls->for_peer(channel_.socket().native_handle()),
+void PeerSession::greet(bool with_tls) {
+  const int socket = channel_.socket().native_handle();
+  channel_.greet(with_tls ? port_.credentials().accept(socket) : nullptr,
                  [self = shared_from_this()](const ErrorOf& failed) {
-                   if (self->channel_.is_open()) {
-                     failed ? self->refuse(self->channel_.why(failed)) : self->read();
+                   if (self->channel_.is_open() && failed) {
+                     self->refuse(self->port_.credentials().explain(self->channel_.why(failed)));
+                   } else if (self->channel_.is_open()) {
+                     self->read();
                    }
                  });
 }

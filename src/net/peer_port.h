@@ -17,6 +17,7 @@
 #include "net/log_limit.h"
 #include "net/loop.h"
 #include "net/moving.h"
+#include "net/peer_credentials.h"
 #include "net/server.h"
 #include "node/node.h"
 #include "wire/peer.h"
@@ -37,7 +38,7 @@ class PeerSession : public std::enable_shared_from_this<PeerSession> {
  private:
   static constexpr std::size_t kReadBytes = std::size_t{64} << 10;
 
-  void greet(const Tls* tls);
+  void greet(bool with_tls);
   bool speaks_tls();
   void read();
   void on_read(ByteView bytes);
@@ -76,11 +77,13 @@ class PeerPort {
   void start(node::Node& node, std::function<PeerHello()> self,
              std::function<PeerLink*(NodeId)> link);
 
-  // For connections from now on; null: none.
-  void set_tls(std::shared_ptr<const Tls> tls) { tls_ = std::move(tls); }
+  // For connections from now on.
+  void set_credentials(std::shared_ptr<const PeerCredentials> credentials) {
+    credentials_ = std::move(credentials);
+  }
 
   // For sessions.
-  const Tls* tls() const { return tls_.get(); }
+  const PeerCredentials& credentials() const { return *credentials_; }
   Loop& loop() { return loop_; }
   const ServerOptions& options() const { return options_; }
   node::Node& node() { return *node_; }
@@ -102,7 +105,7 @@ class PeerPort {
   const ServerOptions& options_;
   const DescriptorLimit& descriptors_;
   Listener listener_;
-  std::shared_ptr<const Tls> tls_;
+  std::shared_ptr<const PeerCredentials> credentials_;
   node::Node* node_ = nullptr;
   std::function<PeerHello()> self_;
   std::function<PeerLink*(NodeId)> link_;

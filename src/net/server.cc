@@ -83,11 +83,20 @@ void Server::Impl::use_tls() {
   for (const auto& port : clients_) {
     port->set_tls(tls != nullptr && tls->has_clients() ? tls : nullptr);
   }
-  for (const auto& link : links_) {
-    link->set_tls(tls);
+  if (node_ != nullptr) {
+    use_peer_credentials();
   }
-  peers_.set_tls(tls);
-  fault_caller_.set_tls(tls);
+}
+
+void Server::Impl::use_peer_credentials() {
+  credentials_ = std::make_shared<const PeerCredentials>(tls_.current(), options_.tls.required,
+                                                         options_.cluster, node_->peer_passwords(),
+                                                         node_->outdated_password());
+  for (const auto& link : links_) {
+    link->set_credentials(credentials_);
+  }
+  peers_.set_credentials(credentials_);
+  fault_caller_.set_credentials(credentials_);
 }
 
 Result<void> Server::Impl::open() {
@@ -137,6 +146,7 @@ PeerHello Server::Impl::hello() const {
 
 int Server::Impl::run(node::Node& node, node::Disk& disk) {
   node_ = &node;
+  use_peer_credentials();
   // Completions that nobody will hear of any more stay in the loop, which outlives the threads.
   const auto deliver = [this](std::vector<node::DiskDone> done) {
     asio::post(loop_.io(), [this, done = std::move(done)]() mutable {
@@ -224,6 +234,9 @@ void Server::Impl::turn() {
   disk_->push(out_.disk);
   fetcher_->push(out_.fetches);
   ingester_->push(out_.checkpoints);
+  if (out_.peer_passwords_changed) {
+    use_peer_credentials();
+  }
   apply_faults();
   for (const auto& target : out_.probes) {
     probe(loop_, {target.host, target.port}, nullptr, options_.handshake_timeout,
@@ -291,7 +304,7 @@ void Server::Impl::apply_peers(const std::vector<node::PeerRoute>& routes) {
     auto& added = *links_.emplace_back(
         std::make_unique<PeerLink>(loop_, options_, Peer{route.node, {}}, payloads_));
     added.set_addresses(std::move(addresses));
-    added.set_tls(tls_.current());
+    added.set_credentials(credentials_);
     added.start(*node_, [this] { return hello(); });
   }
 }

@@ -39,6 +39,7 @@ class Server::Impl {
 
  private:
   void use_tls();
+  void use_peer_credentials();
   bool awaits_members();
   void turn();
   void flush_clients();
@@ -66,6 +67,7 @@ class Server::Impl {
   std::vector<std::unique_ptr<PeerLink>> retired_;  // handlers may still refer to them
   FaultCaller fault_caller_;
   TlsLoader tls_;
+  std::shared_ptr<const PeerCredentials> credentials_;  // from run() on
   asio::signal_set signals_;
   Timer timer_;
   Timer patience_;

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <climits>
 #include <cstring>
+#include <filesystem>
 
 #include "base/check.h"
 #include "net/certificate_check.h"
@@ -74,6 +75,16 @@ const char* cause_of(int reason, long verification) {
   return verification == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN
              ? " (the other side's certificate is from another CA)"
              : "";
+}
+
+Result<void> check_file_sizes(std::initializer_list<std::string> files) {
+  for (const auto& file : files) {
+    if (std::error_code unknown;
+        std::filesystem::file_size(file, unknown) > kMaxTlsFileBytes && !unknown) {
+      return tl::unexpected(tls_file_too_large(file));
+    }
+  }
+  return {};
 }
 
 // Why a connection failed.
@@ -280,6 +291,9 @@ void TlsStream::end() {
 Result<std::unique_ptr<TlsClient>> TlsClient::load(const std::string& authority,
                                                    const std::string& certificate,
                                                    const std::string& key) {
+  if (const auto fit = check_file_sizes({authority, certificate, key}); !fit) {
+    return tl::unexpected(fit.error());
+  }
   auto client = std::make_unique<TlsClient>();
   client->context_.reset(SSL_CTX_new(TLS_client_method()));
   auto* const raw = client->context_.get();
@@ -363,6 +377,9 @@ Result<Tls::Context> Tls::make_context(const TlsOptions& options) {
 
 Result<std::unique_ptr<Tls>> Tls::load(const TlsOptions& options) {
   constexpr int kProves = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+  if (const auto fit = check_file_sizes({options.file, options.key_file, options.ca_file}); !fit) {
+    return tl::unexpected(fit.error());
+  }
   auto tls = std::make_unique<Tls>();
   if (!options.file.empty()) {
     auto clients = make_context(options);
@@ -385,6 +402,15 @@ Result<std::unique_ptr<Tls>> Tls::load(const TlsOptions& options) {
   }
   SSL_CTX_set_verify(tls->peers_.get(), kProves,
                      options.key_file.empty() ? check_peer : check_peer_and_names);
+  return tls;
+}
+
+std::unique_ptr<Tls> Tls::for_shared_keys() {
+  auto tls = std::make_unique<Tls>();
+  tls->peers_ = make_context();
+  use_shared_keys(tls->peers_.get());
+  // It trusts no CA, so a peer that shows a certificate instead of the key is refused.
+  SSL_CTX_set_verify(tls->peers_.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   return tls;
 }
 

@@ -31,6 +31,11 @@ struct TlsOptions {
   bool is_on() const { return !file.empty() || !peer_secret.empty(); }
 };
 
+inline constexpr std::size_t kMaxTlsFileBytes = std::size_t{4} << 20;  // of each of these files
+inline Error tls_file_too_large(const std::string& file) {
+  return {ErrorCode::kConfig, file + ": the file exceeds the limit of 4 MiB"};
+}
+
 // What a TLS connection begins with (RFC 8446, 5.1).
 inline constexpr char kTlsHandshake = 22;
 
@@ -58,6 +63,7 @@ class TlsStream {
   // Tells the other side that nothing more comes.
   void end();
   const std::string& why() const { return why_; }
+  SSL* handle() { return ssl_.get(); }
   void set_bytes_per_key(std::uint64_t bytes) { bytes_per_key_ = bytes; }
 
  private:
@@ -108,6 +114,8 @@ class TlsClient {
 class Tls {
  public:
   static Result<std::unique_ptr<Tls>> load(const TlsOptions& options);
+  // Only for peers, whose connections each get their keys (peer_secret.h).
+  static std::unique_ptr<Tls> for_shared_keys();
 
   bool has_clients() const { return clients_ != nullptr; }
   // See check_certificate(). Empty without a certificate.

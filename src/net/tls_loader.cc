@@ -65,7 +65,8 @@ TlsLoader::Hashes TlsLoader::hash_files() const {
   for (const auto* path :
        {&options_.file, &options_.key_file, &options_.ca_file, &options_.peer_secret}) {
     std::ostringstream content;
-    if (std::error_code ignored; std::filesystem::is_regular_file(*path, ignored)) {
+    if (std::error_code irregular;
+        std::filesystem::file_size(*path, irregular) <= kMaxTlsFileBytes) {
       std::ifstream file(*path, std::ios::binary);
       content << file.rdbuf();
     }

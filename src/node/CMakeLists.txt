@@ -6,7 +6,8 @@ kvorum_library(node
 kvorum_cold_batch(kvorum_node
   audit/ backup/ failover/ members/ placement/ planning/ policy/ staleness/ transitions/
   "advisor/(advice|advise_command|module|observations|summary|write_pattern)"
-  "auth/(acl_command|password_reset|user_store|users_change)" "commands/[a-z_]*_reply"
+  "auth/(acl_command|password_reset|peer_passwords|user_store|users_change)"
+  "commands/[a-z_]*_reply"
   "cluster/(bootstrap|faults|forming|identity|registration|[a-z_]*_change)"
   "ordered/(leader_choice|reconfigurer|repair_command|voter_recovery)" slots/cluster_command
   "stats/(cluster_health|info|node_settings|saves|status|topology|[a-z_]*_command)")

@@ -78,6 +78,14 @@ class Node {
   virtual std::string objection(const PeerHello& peer) const = 0;
   // Every handshake, before objection(): it may bring a newer member list, or a new address.
   virtual void meet(const PeerHello&) {}
+  // Instead, if the cluster id or max_value_bytes rules out a link.
+  virtual void meet_stranger(const PeerHello&) {}
+  // The hashes of the passwords whose keys authenticate new links, unless TLS or a secret is
+  // required. An empty one allows plain text.
+  virtual std::vector<Bytes> peer_passwords() const { return {Bytes()}; }
+  // The hash of the last `requirepass`, if that is outdated. A node that lost its disk may still
+  // have it, and must learn that its cluster exists: it gets the handshake, but no link.
+  virtual Bytes outdated_password() const { return {}; }
   // `failure` is empty if the connection was opened.
   virtual void probed(ConnId, const std::string& /*failure*/, Now) {}
   virtual void peer_up(const PeerHello& peer, Now now) = 0;

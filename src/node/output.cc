@@ -15,6 +15,7 @@ void Output::clear() {
   greet_again = false;
   parted.clear();
   peers.reset();
+  peer_passwords_changed = false;
   probes.clear();
   removed = false;
   fault_rules.reset();

@@ -73,6 +73,7 @@ struct Output {
   bool greet_again = false;  // replica() is another one: peers must shake hands with this node anew
   std::vector<NodeId> parted;                   // there is an objection to them now: both links end
   std::optional<std::vector<PeerRoute>> peers;  // all other nodes from now on
+  bool peer_passwords_changed = false;          // Node::peer_passwords()
   std::vector<Probe> probes;
   bool removed = false;  // from the cluster: shut down as on SIGTERM
   std::vector<LogLine> log;

@@ -52,7 +52,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       backup_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, cluster_, ordered_,
                leaderless_}),
-      members_({runtime_, handlers_, partitions_, ordered_, cluster_, leaderless_}),
+      members_({runtime_, handlers_, partitions_, ordered_, cluster_, auth_.peers, leaderless_}),
       transitions_({runtime_, partitions_, cluster_, leaderless_.replica}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
@@ -114,11 +114,13 @@ Result<void> Replica::restore(const store::Store& store) {
       })
       .and_then([&] {
         refresh_metadata();
-        return ordered_.lifecycle.open_stored(store);
+        return auth_.peers.open(store);
       })
+      .and_then([&] { return cluster_.bootstrap_settings.open(store); })
+      .and_then([&] { return ordered_.lifecycle.open_stored(store); })
       .and_then([&] {
-        for (const auto warning : auth_.users.security_warnings()) {
-          runtime_.log(LogLevel::kWarn, std::string(warning));
+        for (const auto& warning : auth_.warnings()) {
+          runtime_.log(LogLevel::kWarn, warning);
         }
         return ordered_.lifecycle.open_cataloged(store);
       });
@@ -136,7 +138,7 @@ void Replica::tick(Now now) {
   if (cluster_.registration.is_due() &&
       cluster_.registration.begin_attempt(leaderless_.fencing.is_registered())) {
     leaderless_.fencing.register_replica();
-    cluster_.registration.propose(auth_.users.directory().password_update());
+    cluster_.registration.propose(std::bind_front(&PeerAccess::add_first_keys, &auth_.peers));
   }
   cluster_.version.raise();
   leaderless_.fencing.tick();
@@ -230,6 +232,7 @@ void Replica::drain(Output& out, Now now) {
   cluster_.queries.drain(out);
   pubsub_.drain(out);
   cluster_.membership.drain(out);
+  auth_.peers.drain(out);
   admission_.permits.drain();
   // Sleep.
   if (!pace_sample_.is_pending() && runtime_.pacer().needs_samples(now.mono)) {
@@ -251,6 +254,7 @@ void Replica::persist(store::Batch& batch) {
   ordered_.lifecycle.persist(batch);
   cluster_.bootstrap.persist(batch);
   cluster_.membership.persist(batch);
+  cluster_.bootstrap_settings.persist(batch);
   auth_.users.persist(batch);
   cluster_.version.persist(batch);
   members_.rollback.persist(batch);
@@ -332,6 +336,8 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
     query_.server.retry_held();
     wake_users_changes(sessions_, runtime_);
   }
+  auth_.peers.synchronize();
+  cluster_.bootstrap_settings.synchronize();
   query_.server.retry_locked();
   pubsub_.deliver();
   transitions_.drain();
@@ -365,6 +371,7 @@ void Replica::refresh_metadata() {
   pubsub_.tracking.on_users_changed();
   cluster_.bootstrap.refresh();
   cluster_.version.refresh();
+  auth_.peers.refresh();
   failover_.on_metadata();
   leaderless_.fencing.refresh();
   transitions_.on_metadata();

@@ -32,6 +32,8 @@ class FeatureVersion {
   std::uint32_t number_;
 };
 
+inline constexpr FeatureVersion kPeerPasswordsSince{21};
+
 // What this disk knows of its cluster's version; 0: nothing. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);
 store::Operation put_version(std::uint32_t version);

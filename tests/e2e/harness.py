@@ -22,7 +22,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.append(os.path.join(ROOT, "tools"))
 importlib.import_module("test_output").observe()
 
-CLUSTER_VERSION = "20"  # the newest one that the program supports
+CLUSTER_VERSION = "21"  # the newest one that the program supports
 BINARY = os.environ.get("KVORUM_BIN", "build/release/src/app/kvorum")
 # The programs of earlier releases, newest first.
 RELEASES = [path for path in os.environ.get("KVORUM_RELEASED", "").split(":") if path]

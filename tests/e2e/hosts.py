@@ -16,6 +16,7 @@ def enter_private_network():
     """Restarts this program in user and network namespaces of its own, which need no privileges.
     Returns False if the system does not allow that."""
     if os.environ.get(INSIDE):
+        os.environ["KVORUM_PROTECTED_MODE"] = "false"  # secure_hosts_test.py keeps it on
         ip("link", "set", "lo", "up")
         ip("link", "add", "bridge0", "type", "bridge")
         ip("address", "add", f"{NETWORK}.254/24", "dev", "bridge0")
@@ -42,6 +43,7 @@ class Host:
         self.address = f"{NETWORK}.{number}"
         self.dir = tempfile.mkdtemp(prefix="kvorum-host-")
         self.data = os.path.join(self.dir, "data")
+        self.program = BINARY
         self.server = None
         self.arguments = ()
         self.holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"],
@@ -55,7 +57,7 @@ class Host:
         ip("link", "set", "eth0", "up", prefix=self.prefix)
 
     def command(self, *args):
-        return [*self.prefix, os.path.abspath(BINARY), *map(str, args)]
+        return [*self.prefix, os.path.abspath(self.program), *map(str, args)]
 
     def run(self, *args, **options):
         return subprocess.run(self.command(*args), capture_output=True, text=True, timeout=120,

@@ -67,6 +67,7 @@ class Installation(HostsTest):
         line, = manual_commands(self.PAGE, "Installing on three machines")
         sample = re.search(r"^ +cluster = .*?sentinel_port = \d+\n", page(self.PAGE), re.M | re.S)
         settings, first = textwrap.dedent(sample[0]).split("[[node]]")
+        settings = re.sub("requirepass.*", "", settings)
         config = settings + "".join(
             "[[node]]" + first.replace("id = 1", f"id = {host.number}")
                               .replace("10.0.0.1", host.address) for host in hosts)

@@ -23,14 +23,15 @@ clusterDomain: cluster.local
 # Keys of cluster.toml, such as {max_value_bytes: 48MB, log_level: debug}.
 settings: {}
 
-# The password of the user `default`: in plain text, or in a secret of your own.
+# The password of the user `default`: in plain text, or in a secret of your own. It is required,
+# unless tls.mutual is set, or settings.protected_mode is false.
 auth:
   password: ""
   existingSecret: ""
   existingSecretKey: password
 
 # A secret of at least 32 characters with which the nodes authenticate each other. Without it, they
-# use their TLS certificate.
+# use their TLS certificate, or else the password.
 peerSecret:
   existingSecret: ""
   existingSecretKey: peer-secret

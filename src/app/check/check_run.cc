@@ -12,6 +12,7 @@
 #include "app/check/check.h"
 #include "app/check/run_logs.h"
 #include "app/cli/shell_line.h"
+#include "app/files.h"
 #include "app/memory_guard.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
@@ -65,6 +66,7 @@ void print(const std::string& text) { std::fwrite(text.data(), 1, text.size(), s
 void print_lines(const std::string& text) { print(printable(text, "\n")); }
 
 bool write_page(const std::string& path, const std::string& bytes) {
+  close_to_others(path);
   auto* file = std::fopen(path.c_str(), "wb");
   if (file == nullptr) {
     return false;

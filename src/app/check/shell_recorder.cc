@@ -13,6 +13,7 @@
 #include <optional>
 
 #include "app/cli/cli_words.h"
+#include "app/files.h"
 #include "app/verbs.h"
 #include "base/ascii.h"
 #include "base/parse.h"
@@ -102,7 +103,9 @@ void conclude_typed(sim::Request& request, const Result<wire::Reply>& reply) {
 class FileRecorder final : public ShellRecorder {
  public:
   explicit FileRecorder(const std::string& path)
-      : path_(path), file_(path, std::ios::app | std::ios::binary) {}
+      : path_(path), file_(path, std::ios::app | std::ios::binary) {
+    close_to_others(path);
+  }
 
   Result<wire::Reply> record(std::span<const ByteView> args, const Send& send) override;
   void track_settings(std::span<const ByteView> args) override;

@@ -89,8 +89,8 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
       ->check(CLI::Range(1u, 65535u));
   start
       ->add_option("--databases", options.databases,
-                   "Number of ordered databases for SELECT (default: one, and number 1 is the "
-                   "leaderless keyspace `fast`)")
+                   "Number of ordered databases for SELECT (default 16). The leaderless keyspace "
+                   "`fast` gets the next number")
       ->check(CLI::Range(1u, kMostDatabases));
   start->add_flag("--detach", options.detach,
                   "Return once the cluster serves requests, instead of running until Ctrl-C");

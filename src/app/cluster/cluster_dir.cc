@@ -9,6 +9,7 @@
 #include <csignal>
 #include <cstring>
 #include <fstream>
+#include <regex>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -67,8 +68,8 @@ Result<void> ClusterDir::append_node(const NodeConfig& node) const {
   });
 }
 
-// The rest of the file stays as it was written, unless `main` has more replicas than nodes are
-// left.
+// The rest of the file stays as it was written, except for replica counts above the number of
+// nodes.
 Result<void> ClusterDir::erase_nodes(const std::vector<NodeId>& nodes) const {
   auto config = load_config(config_path());
   auto text = config.and_then(
@@ -80,6 +81,9 @@ Result<void> ClusterDir::erase_nodes(const std::vector<NodeId>& nodes) const {
     erase_node_table(*text, node);
   }
   std::erase_if(config->nodes, [&](const NodeConfig& one) { return has_node(nodes, one.id); });
+  for (auto count = config->nodes.size() + 1; count <= Keyspace::kMaxReplicas; ++count) {
+    *text = std::regex_replace(*text, std::regex(fmt::format(R"(\n[nwr] *= *{}\b.*)", count)), "");
+  }
   if (const auto edited = parse_config(*text, config_path());
       edited && edited->nodes.size() == config->nodes.size()) {
     return replace_file(config_path(), *text);
@@ -120,6 +124,7 @@ Result<void> ClusterDir::lock(bool create) {
   if (error) {
     return fail(ErrorCode::kIo, "{}: {}", shown_, error.message());
   }
+  close_own_files(root_, R"(node\d+(\.(log|pid|trace))?|cluster\.toml|formed|lock)");
   return take_lock(false);
 }
 

@@ -362,7 +362,9 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
   const auto same = differs("--nodes", options.nodes, config.nodes.size());
   const auto same_port = differs("--base-port", options.base_port,
                                  config.nodes[0].resp_port + 1 - config.nodes[0].id.value());
-  const auto same_databases = differs("--databases", options.databases, config.databases);
+  const auto same_databases =  // 0.8.0 wrote no key for one database
+      differs("--databases", options.databases,
+              config.bootstrap_settings.contains("databases") ? config.databases : 1);
   const auto same_store = differs("--store", options.store, config.store);
   const auto same_budget = differs("--memory-budget", options.memory_budget_bytes,
                                    config.memory_budget_bytes.value_or(0));

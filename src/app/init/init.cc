@@ -62,7 +62,6 @@ int init_cluster(const InitFlags& flags) {
   config.cluster = ClusterId(draw());
   config.nodes = nodes_of(flags.hosts);
   config.tls = "nodes.pem";
-  config.databases = kMostDatabases;
   std::string told;
   auto password = choose_password(told);
   if (!password) {
@@ -84,6 +83,8 @@ int init_cluster(const InitFlags& flags) {
       return complain(kFailed, written.error().detail);
     }
   }
+  std::filesystem::permissions(folder / "authority.pem", std::filesystem::perms::others_read,
+                               std::filesystem::perm_options::add, ignored);  // it is public
   if (!told.empty()) {
     fmt::print("Password of the user default, which is not stored anywhere: {}\n", told);
   }

@@ -46,6 +46,7 @@ Result<ClusterConfig> configure(const lab::Scenario& scenario) {
   while (!config.cluster) {
     config.cluster = ClusterId(std::uint64_t{random()} << 32 | random());
   }
+  config.databases = 1;  // as in the simulator
   config.level = formation->level;
   config.main = std::move(formation->main);
   config.election_timeout_ms = in_ms(formation->election_timeout);

@@ -26,13 +26,17 @@ constexpr const char* kRemovalMark = "removed";  // holds the name of the subdir
 // Collects the files, and gets its final name when it has all of them.
 constexpr const char* kUnfinishedAside = "removed-node.partial";
 
+constexpr const char* kSupersededMark = "superseded";  // holds the reason
+// The names of everything that a node or its store puts into the directory.
+constexpr const char* kDataFileNames =
+    R"(CURRENT|FORMAT|IDENTITY|LOCK|LOG(\.old\.\d+)?|ROOM|QUOTA|CHECKPOINT|(MANIFEST|OPTIONS)-\d+|)"
+    R"((OPTIONS-)?\d{6,}\.(log|sst|blob|dbtmp|torn)|cluster\.toml|removed(-node.*)?|superseded|)"
+    R"(lost\+found)";
+
 Result<void> create_data_directory(const std::string& path) {
   std::error_code error;
-  if (std::filesystem::create_directories(path, error)) {
-    std::error_code unsupported;  // by some file systems
-    std::filesystem::permissions(path, std::filesystem::perms::others_all,
-                                 std::filesystem::perm_options::remove, unsupported);
-  }
+  std::filesystem::create_directories(path, error);
+  close_own_files(path, kDataFileNames);
   return error ? fail(ErrorCode::kIo, "{}: {}", path, error.message()) : Result<void>();
 }
 
@@ -185,6 +189,21 @@ Result<void> finish_setting_aside(const std::string& path) {
     unless_in_use(path, [&] { moved = move_files_aside(root, name); });
     return moved;
   });
+}
+
+void mark_superseded(const std::string& path, const std::string& reason) {
+  if (const auto marked = replace_file(std::filesystem::path(path) / kSupersededMark, reason);
+      !marked) {
+    spdlog::error("{}", marked.error().detail);
+  }
+}
+
+Result<void> check_not_superseded(const std::string& path) {
+  const auto mark = std::filesystem::path(path) / kSupersededMark;
+  const auto reason = read_file(mark);
+  return reason ? fail(ErrorCode::kIdentity, "{}. To serve this directory anyway, delete {}",
+                       *reason, mark.string())
+                : Result<void>();
 }
 
 bool holds_removal_mark(const std::string& path) {

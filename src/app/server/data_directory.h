@@ -46,6 +46,10 @@ Result<DirectoryState> inspect_directory(const std::string& path);
 Result<std::string> set_aside(const std::string& path, NodeId node);
 // Completes a set_aside() that was interrupted, if any.
 Result<void> finish_setting_aside(const std::string& path);
+// A node that has bootstrapped alone beside its real cluster must not serve again by itself.
+void mark_superseded(const std::string& path, const std::string& reason);
+Result<void> check_not_superseded(const std::string& path);
+
 bool holds_removal_mark(const std::string& path);
 void clear_removal_mark(const std::string& path);
 

@@ -3,7 +3,6 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/host_name.hpp>
 #include <cerrno>
 #include <chrono>
@@ -12,6 +11,7 @@
 #include "app/cluster/process.h"
 #include "app/discovery_ports.h"
 #include "app/server/date_field.h"
+#include "app/server/peer_list.h"
 #include "app/version.h"
 #include "base/address.h"
 #include "front/http_front.h"
@@ -65,20 +65,14 @@ net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
 
 }  // namespace
 
-bool is_loopback(const std::string& bind) {
-  boost::system::error_code failed;
-  const auto address = boost::asio::ip::make_address(bind, failed);
-  return bind == "localhost" || (!failed && address.is_loopback());
-}
-
 std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeConfig& node,
                                       const Bind& bind, const WebAccess& web,
                                       const wire::RequestLimits& requests) {
   std::vector<net::FrontPort> fronts;
   // A client's certificate is as good as an address of this machine.
-  const bool proved = !config.tls.empty() && config.clients_prove && config.tls_required;
-  const auto without_login =
-      proved || is_loopback(bind.clients) ? node::Door::kLocal : node::Door::kNetwork;
+  const auto without_login = config.requires_client_certificates() || is_loopback(bind.clients)
+                                 ? node::Door::kLocal
+                                 : node::Door::kNetwork;
   if (node.http_port != 0) {
     fronts.push_back(http_port(config, node, bind.http, web));
   }

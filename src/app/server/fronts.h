@@ -28,9 +28,6 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
                                       const Bind& bind, const WebAccess& web,
                                       const wire::RequestLimits& requests);
 
-// Whether nothing but this machine reaches who listens there.
-bool is_loopback(const std::string& bind);
-
 // Plain HTTP with only the probe routes, for checkers that have no client certificate.
 net::FrontPort probe_front(NodeId self, const net::Address& address);
 net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLimits& requests);

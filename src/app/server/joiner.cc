@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "access/users.h"
 #include "app/endpoint.h"
 #include "app/files.h"
 #include "app/server/data_directory.h"
@@ -16,8 +17,11 @@
 #include "app/trust.h"
 #include "base/address.h"
 #include "base/shown_text.h"
+#include "client/login.h"
 #include "net/listener.h"
 #include "net/prober.h"
+#include "node/auth/peer_passwords.h"
+#include "node/auth/protected_mode.h"
 #include "node/cluster/forming.h"
 #include "node/cluster/identity.h"
 #include "node/cluster/membership.h"
@@ -71,6 +75,14 @@ std::string shared_config(ClusterConfig config, const NodeConfig& self) {
   config.tls_ca.clear();
   config.nodes = {self};
   return format_config(config);
+}
+
+Result<void> Admission::save(store::Store& store) const {
+  store::Batch batch;
+  batch.sync = true;
+  batch.operations.push_back(node::put_members(members));
+  batch.operations.push_back(node::put_admission_passwords(peer_passwords));
+  return store.write({&batch});
 }
 
 Joiner::Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind,
@@ -253,7 +265,40 @@ Result<void> Joiner::check_reachable(const NodeConfig& self, const std::string& 
                         join_host_port(self.host, self.peer_port));
 }
 
-Result<MemberList> Joiner::request_admission(NodeConfig& self) {
+// A cluster of 0.8.0 does not know the subcommand, and accepts plain text.
+Result<std::vector<Bytes>> Joiner::fetch_peer_passwords() {
+  const auto reply = with_retries(flags_.retries, [this] {
+    return admin_.call({"KV.MEMBERS", "PASSWORDS"});
+  });
+  std::vector<Bytes> passwords;
+  if (reply) {
+    std::ranges::transform(reply->elements, std::back_inserter(passwords), &wire::Reply::text);
+    return passwords;
+  }
+  passwords = login_passwords();
+  if (reply.error().code == ErrorCode::kGeneric) {
+    passwords.emplace_back();
+  } else if (reply.error().code != ErrorCode::kNoPerm) {
+    return tl::unexpected(reply.error());
+  }
+  return passwords;
+}
+
+// A cluster without a password accepts every login of `default`.
+Result<void> Joiner::check_protected(const ClusterConfig& config, const BindAddresses& bind) {
+  const auto needs = password_needs(config, bind);
+  if (!needs.any() || !config.password.empty()) {
+    return {};
+  }
+  const auto login = client::find_login().value_or(std::nullopt);
+  return fetch_peer_passwords().and_then([&](const std::vector<Bytes>& passwords) {
+    const bool counts = login && (!std::ranges::all_of(passwords, &Bytes::empty) ||
+                                  (!needs.peers && login->user != access::kDefaultUser));
+    return counts ? Result<void>() : tl::unexpected(node::unprotected(needs));
+  });
+}
+
+Result<Admission> Joiner::request_admission(NodeConfig& self) {
   std::vector<std::string> args{"KV.MEMBERS",
                                 "ADD",
                                 self.host,
@@ -275,34 +320,38 @@ Result<MemberList> Joiner::request_admission(NodeConfig& self) {
         spdlog::info("joining the cluster as node {}, at {}", self.id.value(),
                      join_host_port(self.host, self.resp_port));
         return std::move(*list);
+      })
+      .and_then([this](const MemberList& list) {  // as a member's, they stay valid
+        return fetch_peer_passwords().map([&](const auto& passwords) {
+          return Admission{list, passwords};
+        });
       });
 }
 
 Result<void> Joiner::check_can_join(const ClusterConfig& config, const NodeConfig& self,
-                                    const std::string& bind_peers) {
+                                    const BindAddresses& bind) {
   return check_settings(config)
+      .and_then([&] { return check_protected(config, bind); })
       .and_then([&] { return check_members_reachable(config); })
-      .and_then([&] { return check_reachable(self, bind_peers); });
+      .and_then([&] { return check_reachable(self, bind.peers); });
 }
 
-Result<MemberList> Joiner::admit(const ClusterConfig& config, NodeConfig& self,
-                                 const std::string& bind_peers) {
-  return check_can_join(config, self, bind_peers).and_then([&] { return request_admission(self); });
+Result<Admission> Joiner::admit(const ClusterConfig& config, NodeConfig& self,
+                                const BindAddresses& bind) {
+  return check_can_join(config, self, bind).and_then([&] { return request_admission(self); });
 }
 
 // The identity is written last, so an interrupted join is repeated, and gets the same id.
 Result<void> Joiner::join(store::Store& store, bool on_disk, NodeConfig& self) {
-  return request_admission(self).and_then([&](const MemberList& list) {
-    store::Batch batch;
-    batch.operations.push_back(node::put_members(list));
+  return request_admission(self).and_then([&](const Admission& admission) {
     return (fetched_ && on_disk ? replace_file(settings_path(), shared_config(*fetched_, self))
                                 : Result<void>())
-        .and_then([&] { return store.write({&batch}); });
+        .and_then([&] { return admission.save(store); });
   });
 }
 
 Result<std::unique_ptr<store::Store>> Joiner::open(const ClusterConfig& config, NodeConfig& self,
-                                                   const std::string& bind_peers) {
+                                                   const BindAddresses& bind) {
   const bool on_disk = config.store != "mem";
   std::error_code ignored;
   const bool existed = std::filesystem::exists(data_, ignored) || ignored;
@@ -316,7 +365,7 @@ Result<std::unique_ptr<store::Store>> Joiner::open(const ClusterConfig& config, 
       self.id = self.id ? self.id : known->node;
       return check_same_cluster(**store, config);
     }
-    return check_can_join(config, self, bind_peers).and_then([&] {
+    return check_can_join(config, self, bind).and_then([&] {
       if (!used) {
         store = on_disk ? open_data_directory(data_, config) : store::open_mem();
       }

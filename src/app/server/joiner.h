@@ -9,6 +9,7 @@
 
 #include "app/config.h"
 #include "app/members/admin.h"
+#include "app/server/protection.h"
 #include "store/store.h"
 
 namespace kvorum::app {
@@ -23,6 +24,14 @@ struct JoinFlags {
 // The cluster.toml that `self` gives a node that joins through it.
 std::string shared_config(ClusterConfig config, const NodeConfig& self);
 
+// What the cluster gives a node that it admits.
+struct Admission {
+  MemberList members;
+  std::vector<Bytes> peer_passwords;
+
+  Result<void> save(store::Store& store) const;
+};
+
 class Joiner {
  public:
   // `node` is 0 if the cluster is to choose it, and `bind` empty if it is not given.
@@ -34,10 +43,9 @@ class Joiner {
   Result<NodeConfig> describe_self(const ClusterConfig& config) const;
   // Opens the data directory as that of a member, and gives `self` its id.
   Result<std::unique_ptr<store::Store>> open(const ClusterConfig& config, NodeConfig& self,
-                                             const std::string& bind_peers);
-  // Only asks the cluster for a place, and gives `self` its id. The caller stores the list.
-  Result<MemberList> admit(const ClusterConfig& config, NodeConfig& self,
-                           const std::string& bind_peers);
+                                             const BindAddresses& bind);
+  // Only asks the cluster for a place, and gives `self` its id. The caller saves the result.
+  Result<Admission> admit(const ClusterConfig& config, NodeConfig& self, const BindAddresses& bind);
 
  private:
   Result<ClusterConfig> fetch_settings();
@@ -48,8 +56,10 @@ class Joiner {
   Result<void> check_members_reachable(const ClusterConfig& config);
   Result<void> check_reachable(const NodeConfig& self, const std::string& bind_peers);
   Result<void> check_can_join(const ClusterConfig& config, const NodeConfig& self,
-                              const std::string& bind_peers);
-  Result<MemberList> request_admission(NodeConfig& self);
+                              const BindAddresses& bind);
+  Result<std::vector<Bytes>> fetch_peer_passwords();
+  Result<void> check_protected(const ClusterConfig& config, const BindAddresses& bind);
+  Result<Admission> request_admission(NodeConfig& self);
   Result<void> join(store::Store& store, bool on_disk, NodeConfig& self);
   std::string settings_path() const { return data_ + "/cluster.toml"; }
 

@@ -176,6 +176,11 @@ std::string listening_host(const std::string& host) {
   return local && local->is_loopback() ? "0.0.0.0" : host;
 }
 
+bool is_loopback(const std::string& bind) {
+  const auto local = is_loopback_host(bind) ? std::nullopt : first_local_address(bind);
+  return local ? local->is_loopback() : is_loopback_host(bind);
+}
+
 std::string default_bind(const std::string& host) {
   const auto local = first_local_address(host);
   return local && listening_host(host) == host ? local->to_string() : "0.0.0.0";

@@ -41,6 +41,8 @@ Result<std::optional<client::Endpoint>> find_own_address(const PeerList& peers,
 // `host`, or all addresses if it is this machine's name and resolves to a loopback address here, as
 // with Debian's /etc/hosts. Other machines resolve that name to another address.
 std::string listening_host(const std::string& host);
+// Whether only this machine can reach a port that listens there.
+bool is_loopback(const std::string& bind);
 // `host` if other machines can reach this one there, and otherwise all addresses.
 std::string default_bind(const std::string& host);
 

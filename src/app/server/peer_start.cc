@@ -21,6 +21,7 @@
 #include "app/verbs.h"
 #include "base/address.h"
 #include "base/shown_text.h"
+#include "node/auth/protected_mode.h"
 #include "node/cluster/identity.h"
 #include "node/cluster/membership.h"
 
@@ -135,7 +136,7 @@ class PeerStarter {
   Result<NodeConfig> describe_node(NodeId id, const client::Endpoint& address,
                                    std::uint16_t known_peer_port = 0) const;
   Result<std::vector<NodeConfig>> listed_nodes() const;
-  std::string bind_for(const std::string& host) const;
+  BindAddresses bind_for(const std::string& host) const;
   Result<PeerStart> finish(const std::string& settings, const NodeConfig& self,
                            bool bootstraps) const;
 
@@ -194,8 +195,10 @@ Result<std::vector<NodeConfig>> PeerStarter::listed_nodes() const {
   return nodes;
 }
 
-std::string PeerStarter::bind_for(const std::string& host) const {
-  return options_.bind.empty() ? default_bind(host) : listening_host(options_.bind);
+BindAddresses PeerStarter::bind_for(const std::string& host) const {
+  const auto bind = options_.bind.empty() ? default_bind(host) : listening_host(options_.bind);
+  return {bind, options_.bind_http.empty() ? bind : listening_host(options_.bind_http),
+          options_.bind_peers.empty() ? bind : listening_host(options_.bind_peers)};
 }
 
 Result<PeerStart> PeerStarter::finish(const std::string& settings, const NodeConfig& self,
@@ -203,13 +206,12 @@ Result<PeerStart> PeerStarter::finish(const std::string& settings, const NodeCon
   return read_settings(settings, bootstraps).map([&](ClusterConfig config) {
     std::erase_if(config.nodes, [&](const NodeConfig& node) { return node.id == self.id; });
     config.nodes.insert(std::ranges::lower_bound(config.nodes, self.id, {}, &NodeConfig::id), self);
-    return PeerStart{std::move(config), self.id, bind_for(self.host), peers_, bootstraps};
+    return PeerStart{std::move(config), self.id, bind_for(self.host).clients, peers_, bootstraps};
   });
 }
 
 Result<PeerStart> PeerStarter::run() {
   config_.cluster = kUnknownCluster;
-  config_.databases = kMostDatabases;
   // Only the number of nodes matters here.
   for (std::uint32_t id = 1; id <= peers_.size(); ++id) {
     config_.nodes.push_back({NodeId(id), std::to_string(id), 1, 2});
@@ -346,6 +348,15 @@ Result<void> PeerStarter::find_self() {
     return tl::unexpected(self.error());
   }
   self_ = *self;
+  const auto bind = bind_for(self_.host);
+  // An unlisted node learns its address when it joins, and is checked then.
+  if (const auto needs = password_needs(config_, bind);
+      needs.any() && config_.password.empty() && (*own || !options_.bind.empty())) {
+    if (login_passwords().empty()) {
+      return tl::unexpected(node::unprotected(needs));
+    }
+    obstacle_ = "cannot bootstrap one: " + node::unprotected(needs).detail;
+  }
   const auto settings = bootstrap_settings(config_);
   description_ = {.process = draw(),
                   .address = *own ? to_string(**own) : "",
@@ -358,11 +369,9 @@ Result<void> PeerStarter::find_self() {
                   .has_password = !config_.password.empty(),
                   .obstacle = obstacle_,
                   .settings = settings};
-  const auto bind = bind_for(self_.host);
-  const auto bind_http = options_.bind_http.empty() ? bind : listening_host(options_.bind_http);
   server_ = nullptr;
-  return WaitingServer::open({net::Address{bind, self_.resp_port},
-                              {{bind_http, self_.http_port}, {bind_http, options_.probe_port}},
+  return WaitingServer::open({net::Address{bind.clients, self_.resp_port},
+                              {{bind.http, self_.http_port}, {bind.http, options_.probe_port}},
                               tls_options(config_),
                               config_.password,
                               description_.encode(),
@@ -379,19 +388,18 @@ Result<PeerStart> PeerStarter::join(const PeerReport& target) {
     const bool binds_one = !options_.bind.empty() && !is_wildcard_host(options_.bind);
     self.host = binds_one ? options_.bind : local_address_towards(target.peer).value_or("");
   }
-  const auto bind_peers =
-      options_.bind_peers.empty() ? bind_for(self.host) : listening_host(options_.bind_peers);
+  const auto bind = bind_for(self.host);
   Joiner joiner({.target = to_string(target.peer), .retries = false}, NodeId(), options_.data,
-                bind_peers, options_.environment);
+                bind.peers, options_.environment);
   return read_settings(lasting_settings(cluster, cluster.nodes))
-      .and_then([&](const ClusterConfig& config) { return joiner.admit(config, self, bind_peers); })
-      .and_then([&](const MemberList& list) {
+      .and_then([&](const ClusterConfig& config) { return joiner.admit(config, self, bind); })
+      .and_then([&](const Admission& admission) {
         const auto settings = lasting_settings(cluster, {self});
-        const auto lasts = check_no_recovery(target, list);
+        const auto lasts = check_no_recovery(target, admission.members);
         return lasts.and_then([&] { return finish(settings, self, false); })
             .map([&](PeerStart start) {
               start.settings = settings;
-              start.admission = list;
+              start.admission = admission;
               return start;
             });
       });
@@ -447,10 +455,7 @@ Result<std::unique_ptr<store::Store>> PeerStart::open(const std::string& data,
     saved = replace_file(saved_settings_path(data), settings);
   }
   if (store && saved && admission) {
-    store::Batch batch;
-    batch.sync = true;
-    batch.operations.push_back(node::put_members(*admission));
-    saved = (*store)->write({&batch}).map([&] { clear_removal_mark(data); });
+    saved = admission->save(**store).map([&] { clear_removal_mark(data); });
   }
   return saved ? std::move(store) : tl::unexpected(std::move(saved.error()));
 }

@@ -39,9 +39,9 @@ struct PeerStart {
   std::string bind;
   PeerList peers;
   bool bootstraps = false;
-  // Of a node that had no data: what to save as cluster.toml, and the list that admitted it.
+  // Of a node that had no data: what to save as cluster.toml, and its admission.
   std::string settings = {};
-  std::optional<MemberList> admission = {};
+  std::optional<Admission> admission = {};
 
   // Opens the data directory and saves these. The identity, which makes it a member's, comes later.
   Result<std::unique_ptr<store::Store>> open(const std::string& data,

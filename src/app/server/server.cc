@@ -37,6 +37,7 @@
 #include "app/server/peer_list.h"
 #include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
+#include "app/server/protection.h"
 #include "app/server/queued_log.h"
 #include "app/server/reserved_ports.h"
 #include "app/server/server_flags.h"
@@ -140,7 +141,17 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   if (!config.main.leaderless()) {
     options.read_level = *parse_level(config.level);  // the configuration was checked
   }
+  options.bootstrap_settings = config.bootstrap_settings;
+  options.cluster_is_automatic = config.cluster_is_automatic;
   options.password = config.password;
+  options.login_passwords = login_passwords();
+  options.password_needs = password_needs(config, flags.bind_addresses());
+  options.on_network = serves_network(config, flags.bind_addresses());
+  options.peers_on_network = !is_loopback(flags.bind_peers);
+  options.peers_use_passwords = !requires_peer_tls(config);
+  if (config.store != "mem") {
+    options.on_superseded = std::bind_front(mark_superseded, flags.data);
+  }
   options.address_limits = config.address_limits;
   options.version = kVersion;
   options.resp_port = self.resp_port;
@@ -290,7 +301,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     return tl::unexpected(std::move(reserved.error()));
   }
   auto reporter = report_loading(flags, config, self);
-  auto store = joiner != nullptr       ? joiner->open(config, self, flags.bind_peers)
+  auto store = joiner != nullptr       ? joiner->open(config, self, flags.bind_addresses())
                : flags.peer_start      ? flags.peer_start->open(flags.data, config)
                : config.store == "mem" ? store::open_mem()
                                        : open_data_directory(flags.data, config);
@@ -318,7 +329,6 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
 
   options.init = flags.init && joiner == nullptr;
   options.shared_config = shared_config(shared, self);
-  options.peers_on_network = !is_loopback(flags.bind_peers);
   for (const auto node : flags.without) {
     options.without.emplace_back(node);
   }
@@ -327,10 +337,6 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   options.clock = [] { return net::Loop::now().mono; };
   options.durable = config.store != "mem";
   options.bind = flags.bind;
-  options.on_network = !is_loopback(flags.bind) || !is_loopback(flags.bind_http);
-  const bool authenticates_peers =
-      config.tls_required && (!config.tls.empty() || !config.peer_secret.empty());
-  options.open_peer_port = options.peers_on_network && !authenticates_peers;
   const auto trace = TraceFile::open(flags.trace, self.id, config.main);
   if (!trace) {
     return tl::unexpected(trace.error());
@@ -532,6 +538,9 @@ void prepare_process() {
 
 int start_server(const ServerFlags& flags) {
   prepare_process();
+  if (const auto current = check_not_superseded(flags.data); !current) {
+    return complain(kFailed, current.error().detail);
+  }
   if (const auto usable = use_server_credentials(flags.environment, flags.config); !usable) {
     return report(usable.error());
   }

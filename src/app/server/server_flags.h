@@ -45,6 +45,8 @@ struct ServerFlags {
   PeerFlags peers;
   std::optional<PeerStart> peer_start;  // what --peers has led to
   Environment environment{process_variables()};
+
+  BindAddresses bind_addresses() const { return {bind, bind_http, bind_peers}; }
 };
 
 void add_server_flags(CLI::App* server, ServerFlags& flags);

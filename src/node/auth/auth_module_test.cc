@@ -70,6 +70,24 @@ TEST_F(LoginsTest, RepeatedFailuresDelayNextAttempt) {
   EXPECT_THAT(runtime.take_woken(), ElementsAre(session.id));
 }
 
+TEST_F(LoginsTest, RightPasswordOfDisabledUserIsNoGuess) {
+  set_users("2\nann off >secret\ndefault on >admin\n");
+  for (int i = 0; i < 20; ++i) {
+    EXPECT_EQ(error_of(log_in()), ErrorCode::kWrongPass);
+  }
+  EXPECT_EQ(auth.logins.schedule(session, "ann"), now().mono);
+}
+
+TEST_F(LoginsTest, ChangeOfUserEndsOnlyItsDelay) {
+  for (int i = 0; i < 20; ++i) {
+    EXPECT_FALSE(log_in("new"));
+    EXPECT_FALSE(auth.logins.log_in(session, "default", "wrong", "AUTH"));
+  }
+  set_users("2\nann on >new\ndefault on >admin ~* +@all\n");
+  EXPECT_EQ(auth.logins.schedule(session, "ann"), now().mono);
+  EXPECT_GT(auth.logins.schedule(session, "default"), now().mono);
+}
+
 TEST_F(LoginsTest, DeletingUserClosesOnlyItsSessions) {
   ASSERT_TRUE(log_in());
   ASSERT_TRUE(auth.logins.log_in(open_session(), "default", "admin", "AUTH"));

@@ -129,6 +129,7 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
       handler == Handler::kKvRepair || handler == Handler::kSync || handler == Handler::kMonitor ||
       ((handler == Handler::kKvMembers || handler == Handler::kKvRecover) && args.size() > 2 &&
        !same_word(args[1], "CANSTOP")) ||
+      (handler == Handler::kKvMembers && args.size() == 2 && same_word(args[1], "PASSWORDS")) ||
       (handler == Handler::kKvPolicy && args.size() > 3) ||
       ((handler == Handler::kKvBackup || handler == Handler::kKvAudit) &&
        same_word(args[1], "START")) ||

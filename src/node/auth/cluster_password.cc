@@ -5,63 +5,59 @@
 #include "base/codec.h"
 
 namespace kvorum::node {
+namespace {
 
-std::optional<ClusterPassword> ClusterPassword::decode(ByteView value) {
-  ClusterPassword password;
-  if (value.empty()) {
-    return password;
-  }
-  Reader reader(value);
-  password.hash_ = reader.bytes();
-  while (reader.ok() && !reader.rest().empty()) {
-    auto& file = password.files_[NodeId(reader.fixed<NodeId::rep>())];
-    file.hash = reader.bytes();
-    file.ignored = reader.fixed<std::uint8_t>() != 0;
-  }
-  return reader.done() ? std::optional(password) : std::nullopt;
+constexpr ByteView kPasswordSettingRecord = "requirepass";
+
+bool has_password(const access::User& user, ByteView hash) {
+  return std::ranges::count(user.passwords, hash) > 0;
 }
 
-Bytes ClusterPassword::encode() const {
+}  // namespace
+
+// In the data of 0.8.0 and earlier, each node's setting follows the hash.
+std::optional<Bytes> decode_cluster_password(ByteView value) {
+  Reader reader(value);
+  const Bytes hash(value.empty() ? ByteView() : reader.bytes());
+  return reader.ok() ? std::optional(hash) : std::nullopt;
+}
+
+Bytes encode_cluster_password(ByteView hash) {
   Bytes value;
-  put_bytes(value, hash_);
-  for (const auto& [node, file] : files_) {
-    put_fixed(value, node.value());
-    put_bytes(value, file.hash);
-    put_fixed(value, static_cast<std::uint8_t>(file.ignored));
-  }
+  put_bytes(value, hash);
   return value;
 }
 
-ClusterPassword ClusterPassword::with(const PasswordSetting& setting) const {
-  auto next = *this;
-  const auto reported = files_.find(setting.node);
-  if (setting.hash == (reported == files_.end() ? Bytes() : reported->second.hash)) {
-    return next;
-  }
-  if (setting.hash.empty()) {
-    next.files_.erase(setting.node);
-  } else {
-    next.files_[setting.node] = {setting.hash,
-                                 setting.joining && !hash_.empty() && setting.hash != hash_};
-  }
-  if (next.files_.empty()) {
-    next.hash_ = setting.joining ? hash_ : Bytes();
-    return next;
-  }
-  // Prefer the present password, then one that is in use somewhere.
-  const auto rank = [this](const File& file) {
-    return std::pair(file.hash != hash_, file.ignored);
-  };
-  next.hash_ =
-      std::min_element(next.files_.begin(), next.files_.end(), [&](const auto& a, const auto& b) {
-        return rank(a.second) < rank(b.second);
-      })->second.hash;
-  return next;
+store::Operation put_password_setting(ByteView hash) {
+  return store::PutRecord{Bytes(kPasswordSettingRecord), encode_cluster_password(hash)};
 }
 
-Bytes ClusterPassword::required_at(const PasswordSetting& setting) const {
-  return setting.hash.empty() || with(setting).files_.at(setting.node).ignored ? hash_
-                                                                               : setting.hash;
+// Removing the setting is no edit, so a later value replaces the one before the removal.
+Result<void> PasswordSetting::open(const store::Store& store) {
+  return store.record(kPasswordSettingRecord).map([this](const std::optional<Bytes>& stored) {
+    previous_ = stored ? decode_cluster_password(*stored) : std::nullopt;
+    is_pending_ = !previous_ || (!hash_.empty() && hash_ != *previous_);
+  });
+}
+
+bool PasswordSetting::is_in_force(const access::User& user) const {
+  return has_password(user, hash_);
+}
+
+bool PasswordSetting::replaces(const access::User& user, ByteView recorded) const {
+  if (!is_pending_ || hash_.empty() || user.passwords == std::vector{hash_} ||
+      (proposed_over_ && *proposed_over_ != user.passwords)) {
+    return false;
+  }
+  const bool was_current = previous_ && (*previous_ == recorded || has_password(user, *previous_));
+  return user.without_password || (was_current && hash_ != recorded);
+}
+
+access::Users PasswordSetting::applied_to(access::Users users) const {
+  auto& user = users.all.at(Bytes(access::kDefaultUser));
+  user.without_password = false;
+  user.passwords = {hash_};
+  return users;
 }
 
 }  // namespace kvorum::node

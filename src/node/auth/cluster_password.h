@@ -1,58 +1,47 @@
-// `requirepass` as cluster state: a key of group 0 in which each node reports the setting of its
-// configuration file. It applies until the first ACL change.
+// `requirepass`: the cluster's record of it, and what a node's setting does to the cluster.
+// Passwords are hashes throughout, and an empty one means none.
 #pragma once
 
-#include <cstdint>
-#include <map>
 #include <optional>
+#include <string>
 
+#include "access/users.h"
 #include "base/bytes.h"
-#include "base/ids.h"
-#include "model/meta.h"
+#include "base/error.h"
+#include "store/store.h"
 
 namespace kvorum::node {
 
-// A node's `requirepass`. Passwords are hashes throughout; empty means none.
-struct PasswordSetting {
-  NodeId node;
-  Bytes hash;
-  bool joining = false;  // the node started without the cluster's state
-};
+// The value of kPasswordKey: the last configured password that took effect. It is also the password
+// of `default` while no users are stored. An absent key is an empty value. Nothing: it is damaged.
+std::optional<Bytes> decode_cluster_password(ByteView value);
+Bytes encode_cluster_password(ByteView hash);
 
-class ClusterPassword {
+// The setting with which a data directory was last used.
+store::Operation put_password_setting(ByteView hash);
+
+// A setting is pending from a start with a new value until the cluster has applied or declined it.
+class PasswordSetting {
  public:
-  // An absent key is an empty value. Returns nothing if the value is malformed.
-  static std::optional<ClusterPassword> decode(ByteView value);
-  Bytes encode() const;
+  explicit PasswordSetting(Bytes hash) : hash_(std::move(hash)) {}
+  Result<void> open(const store::Store& store);
 
-  // The state after a node has reported its setting. The cluster keeps its password while any file
-  // has it, and a joining node never removes it.
-  ClusterPassword with(const PasswordSetting& setting) const;
+  const Bytes& hash() const { return hash_; }
+  bool is_pending() const { return is_pending_; }
+  bool is_in_force(const access::User& user) const;
+  // Whether it must replace the passwords of `default`. `recorded` is the cluster's record.
+  bool replaces(const access::User& user, ByteView recorded) const;
+  access::Users applied_to(access::Users users) const;
 
-  // The password that the node asks of its clients. An edited file takes effect on its own node at
-  // once, so that a rolling restart can change the password. A node uses the cluster's password if
-  // its file has none, or already had a different one when it joined.
-  Bytes required_at(const PasswordSetting& setting) const;
-
-  // For a cluster of other nodes, which have reported nothing yet.
-  ClusterPassword without_nodes() const {
-    auto kept = *this;
-    kept.files_.clear();
-    return kept;
-  }
-
-  friend bool operator==(const ClusterPassword&, const ClusterPassword&) = default;
+  // Any later change of the user ends the replacement, so that it is not undone.
+  void on_proposed(const access::User& user) { proposed_over_ = user.passwords; }
+  void settle() { is_pending_ = false; }
 
  private:
-  struct File {
-    Bytes hash;
-    bool ignored = false;
-
-    friend bool operator==(const File&, const File&) = default;
-  };
-
   Bytes hash_;
-  std::map<NodeId, File> files_;  // only those with a password
+  std::optional<Bytes> previous_;  // nothing: the directory is empty, or of 0.8.0 or earlier
+  bool is_pending_ = false;
+  std::optional<std::vector<Bytes>> proposed_over_;
 };
 
 }  // namespace kvorum::node

@@ -11,7 +11,7 @@ namespace kvorum::node {
 
 // Without the port: it is another one each time.
 std::string Guesses::key_of(ByteView user, ByteView address) {
-  return fmt::format("{} {}", host_of(address), user.substr(0, kShownWord));
+  return fmt::format("{} {}", user.substr(0, kShownWord), host_of(address));
 }
 
 Duration Guesses::wait(ByteView user, ByteView address, Instant now) const {
@@ -35,6 +35,12 @@ void Guesses::failed(ByteView user, ByteView address, Instant now) {
   auto& count = counts_[key_of(user, address)];
   count.failures = now - count.last > kForgotten ? 1 : count.failures + 1;
   count.last = now;
+}
+
+// No user's name has a space.
+void Guesses::forget(ByteView user) {
+  const std::string name(user.substr(0, kShownWord));
+  counts_.erase(counts_.lower_bound(name + ' '), counts_.lower_bound(name + '!'));
 }
 
 }  // namespace kvorum::node

@@ -17,6 +17,7 @@ class Guesses {
   // How long the next login as this user from there has to wait.
   Duration wait(ByteView user, ByteView address, Instant now) const;
   void failed(ByteView user, ByteView address, Instant now);
+  void forget(ByteView user);
 
  private:
   static constexpr std::size_t kMostKept = 10'000;

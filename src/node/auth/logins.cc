@@ -41,7 +41,9 @@ void Logins::reset(Session& session) {
 Result<void> Logins::log_in(Session& session, ByteView name, ByteView password, ByteView command) {
   const auto* user = deps_.users.current().log_in(name, password);
   if (user == nullptr) {
-    guesses_.failed(name, session.address, deps_.runtime.now().mono);
+    if (deps_.users.current().find_by_password(name, access::hash_password(password)) == nullptr) {
+      guesses_.failed(name, session.address, deps_.runtime.now().mono);
+    }
     if (!deps_.users.directory().is_known()) {
       return tl::unexpected(users_unknown());
     }
@@ -85,6 +87,11 @@ void Logins::refresh() {
   const auto previous = deps_.users.refresh();
   if (previous == nullptr) {
     return;
+  }
+  for (const auto& [name, user] : deps_.users.current().all) {
+    if (const auto* old = previous->find(name); old == nullptr || to_text(*old) != to_text(user)) {
+      guesses_.forget(name);
+    }
   }
   std::vector<ConnId> revoked;
   for (const auto& [id, session] : deps_.sessions) {

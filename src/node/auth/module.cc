@@ -33,6 +33,7 @@ void reply_readable_keys(const Session& session, const Authorizer& authorizer, A
 
 AuthModule::AuthModule(const Deps& deps)
     : users(deps.runtime, deps.cluster.metadata, deps.meta, deps.cluster.bootstrap),
+      peers(deps.runtime, deps.cluster, deps.meta, users),
       quotas(deps.runtime, deps.sessions),
       logins({deps.runtime, deps.sessions, deps.pipeline, users, quotas, denials}),
       authorizer({deps.runtime, deps.cluster.metadata, deps.cluster.health, users, quotas, denials,
@@ -56,6 +57,12 @@ AuthModule::AuthModule(const Deps& deps)
     reply_readable_keys(session, authorizer, args, reply);
   });
   handlers.on_reply(Handler::kAcl, std::bind_front(&AclCommand::run, &acl));
+}
+
+std::vector<std::string> AuthModule::warnings() const {
+  auto all = users.warnings();
+  std::ranges::move(peers.warnings(), std::back_inserter(all));
+  return all;
 }
 
 }  // namespace kvorum::node

@@ -5,6 +5,7 @@
 #include "node/auth/authorizer.h"
 #include "node/auth/denial_log.h"
 #include "node/auth/logins.h"
+#include "node/auth/peer_access.h"
 #include "node/auth/quotas.h"
 #include "node/auth/user_store.h"
 #include "node/cluster/metadata_group.h"
@@ -29,7 +30,11 @@ struct AuthModule {
   explicit AuthModule(const Deps& deps);
   AuthModule(const AuthModule&) = delete;  // its parts refer to one another
 
+  // For the log at the start, and for KV.STATUS.
+  std::vector<std::string> warnings() const;
+
   UserStore users;
+  PeerAccess peers;
   Quotas quotas;
   DenialLog denials;
   Logins logins;

@@ -7,6 +7,7 @@
 #include "model/keyspace.h"
 #include "model/meta.h"
 #include "node/auth/password_reset.h"
+#include "node/cluster/metadata_group.h"
 
 namespace kvorum::node {
 namespace {
@@ -26,18 +27,17 @@ access::Users locked_out_users(const access::Catalog& catalog) {
 
 }  // namespace
 
-UserDirectory::UserDirectory(const access::Catalog& catalog, NodeId self, Bytes password)
-    : catalog_(catalog), setting_{self, std::move(password)} {}
+UserDirectory::UserDirectory(const access::Catalog& catalog, Bytes password, bool needs_password)
+    : catalog_(catalog), setting_(std::move(password)), needs_password_(needs_password) {}
 
 Result<void> UserDirectory::restore(const store::Store& store, const kv::Machine& meta,
                                     bool joined) {
-  auto reset = read_password_reset(store);
+  auto reset = setting_.open(store).and_then([&] { return read_password_reset(store); });
   if (!reset) {
     return tl::unexpected(reset.error());
   }
   reset_ = std::move(*reset);
   known_ = joined;
-  setting_.joining = !joined;
   read_applied(meta);
   durable_version_ = applied_->version;
   const auto extent = store.log(kMetaPartition);
@@ -129,7 +129,6 @@ void UserDirectory::read_applied(const kv::Machine& meta) {
   users_written_ = meta.version_of(kUsersRowKey);
   password_written_ = meta.version_of(kPasswordKey);
   password_record_ = meta.get(kPasswordKey).value_or(Bytes());
-  password_update_.reset();
   if (const auto stored = meta.get(kUsersRowKey)) {
     auto users = access::decode_users(catalog_, *stored);
     applied_ = std::make_shared<const access::Users>(users ? std::move(*users)
@@ -137,42 +136,34 @@ void UserDirectory::read_applied(const kv::Machine& meta) {
     return;
   }
   applied_ = std::make_shared<const access::Users>(users_for(password_record_));
-  const auto password = ClusterPassword::decode(password_record_);
-  if (!password) {
-    return;
-  }
-  auto next = password->with(setting_);
-  const auto table = decode_keyspaces(meta.get(kKeyspacesRowKey).value_or(Bytes()));
-  for (const auto node : table ? table->members.removed : std::vector<NodeId>()) {
-    next = next.with({node, {}, true});  // its file must not keep an old password in force
-  }
-  if (next != *password) {
-    password_update_ = next.encode();
-  }
 }
 
 access::Users UserDirectory::users_for(ByteView password_record) const {
-  const auto password = ClusterPassword::decode(password_record);
-  return password ? access::first_users(catalog_, password->required_at(setting_))
-                  : locked_out_users(catalog_);
+  const auto password = decode_cluster_password(password_record);
+  return password ? access::first_users(catalog_, *password) : locked_out_users(catalog_);
+}
+
+bool UserDirectory::setting_replaces(const access::Users& users) const {
+  return setting_.replaces(*users.find(access::kDefaultUser), recorded_password());
+}
+
+access::Users UserDirectory::with_local_change(access::Users users) const {
+  if (has_reset()) {
+    return with_password_reset(catalog_, std::move(users), reset_);
+  }
+  return setting_replaces(users) ? setting_.applied_to(std::move(users)) : users;
 }
 
 void UserDirectory::enforce() {
-  enforced_ = unresolved_ ? std::make_shared<const access::Users>(
-                                access::intersect(*applied_, unresolved_->allowed))
-                          : applied_;
-  if (has_reset()) {
-    enforced_ =
-        std::make_shared<const access::Users>(with_password_reset(catalog_, *enforced_, reset_));
+  auto users = with_local_change(unresolved_ ? access::intersect(*applied_, unresolved_->allowed)
+                                             : *applied_);
+  auto& user = users.all.at(Bytes(access::kDefaultUser));
+  default_user_ = user;
+  if (user.passwords.empty()) {  // an unresolved change may have left none in common
+    default_user_.passwords = applied_->find(access::kDefaultUser)->passwords;
   }
-}
-
-bool UserDirectory::overrides_file() const {
-  if (applied_->version != 0) {
-    return false;
-  }
-  const auto password = ClusterPassword::decode(password_record_);
-  return password && password->required_at(setting_) != setting_.hash;
+  user.on = user.on && !(needs_password_ && user.without_password);
+  enforced_ = std::make_shared<const access::Users>(std::move(users));
 }
 
 bool UserDirectory::on_checkpoint(Index durable) {
@@ -181,31 +172,34 @@ bool UserDirectory::on_checkpoint(Index durable) {
 }
 
 void UserDirectory::propose_reset(Outbox& outbox) {
-  if (outbox.done() == 0) {
-    // Once this no-op is applied, so are the changes that the node missed while it was down.
-    return outbox.push(Command(), ConnId());
-  }
   rules_before_reset_ = default_rules(*applied_);
-  auto users = with_password_reset(catalog_, *applied_, reset_);
-  ++users.version;
-  const auto before = encode(*applied_);
-  const auto after = encode(users);
-  Command command;
-  command.op = Op::kCas;
-  command.flags = applied_->version == 0 ? kExpectAbsent : 0;
-  command.args = {kUsersRowKey, before, after};
-  outbox.push(command, ConnId());
+  propose_users(with_local_change(*applied_), outbox);
 }
 
-void UserDirectory::propose_password_update(Outbox& outbox) const {
-  if (!known_ || !password_update_) {
-    return;
+// The record follows the users, so that an interrupted edit is repeated.
+bool UserDirectory::advance_setting(Outbox& outbox) {
+  const auto& user = *applied_->find(access::kDefaultUser);
+  if (setting_replaces(*applied_)) {
+    setting_.on_proposed(user);
+    propose_users(with_local_change(*applied_), outbox);
+    return false;
   }
-  Command command;
-  command.op = Op::kCas;
-  command.flags = password_record_.empty() ? kExpectAbsent : 0;
-  command.args = {kPasswordKey, password_record_, *password_update_};
-  outbox.push(command, ConnId());
+  if (setting_.is_in_force(user) && recorded_password() != setting_.hash()) {
+    const auto record = encode_cluster_password(setting_.hash());
+    outbox.push(compare_and_set(kPasswordKey, password_record_, record), ConnId());
+    return false;
+  }
+  if (durable_version_ != applied_->version) {
+    return false;
+  }
+  setting_.settle();
+  return true;
+}
+
+void UserDirectory::propose_users(access::Users users, Outbox& outbox) const {
+  ++users.version;
+  const auto before = applied_->version == 0 ? Bytes() : encode(*applied_);
+  outbox.push(compare_and_set(kUsersRowKey, before, encode(users)), ConnId());
 }
 
 }  // namespace kvorum::node

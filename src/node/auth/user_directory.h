@@ -21,7 +21,8 @@ inline Error users_unknown() {
 class UserDirectory {
  public:
   // `password`: the hash of this node's `requirepass`, or empty.
-  UserDirectory(const access::Catalog& catalog, NodeId self, Bytes password);
+  // `needs_password`: protected mode turns `default` off while it has none.
+  UserDirectory(const access::Catalog& catalog, Bytes password, bool needs_password);
 
   // Call once at start. `meta` is group 0 as loaded from `store`. User changes later in the log may
   // or may not be committed, so they restrict enforced() until their outcome is known.
@@ -37,16 +38,22 @@ class UserDirectory {
   const access::Users& applied() const { return *applied_; }
   // If false, the cluster may have users or a password that this node has not received.
   bool is_known() const { return known_; }
-  bool overrides_file() const;
+  // As this node's reset or setting makes it, and before protected mode turns it off.
+  const access::User& default_user() const { return default_user_; }
+  // Whether this node enforces a password that group 0 does not have yet.
+  bool has_local_change() const { return has_reset() || setting_replaces(*applied_); }
 
   // Group 0 has a synced checkpoint at this index. Returns true if durable_version() rose.
   bool on_checkpoint(Index durable);
   // A restart cannot bring back a user list older than this version.
   std::uint64_t durable_version() const { return durable_version_; }
 
-  // The value of kPasswordKey that includes this node's setting; nothing if no update is needed.
-  const std::optional<Bytes>& password_update() const { return password_update_; }
-  void propose_password_update(Outbox& outbox) const;
+  Bytes recorded_password() const {
+    return decode_cluster_password(password_record_).value_or(Bytes());
+  }
+  const PasswordSetting& setting() const { return setting_; }
+  // Proposes the next step of a pending setting. Returns true if none is left.
+  bool advance_setting(Outbox& outbox);
 
   // Whether a password reset (password_reset.h) is enforced here, and not in group 0 yet.
   bool has_reset() const { return !reset_.empty(); }
@@ -64,20 +71,24 @@ class UserDirectory {
   void restrict_by(const Entry& entry, ByteView key, ByteView value);
   access::Users users_for(ByteView password_record) const;
   bool is_reset_done() const;
+  bool setting_replaces(const access::Users& users) const;
+  access::Users with_local_change(access::Users users) const;
+  void propose_users(access::Users users, Outbox& outbox) const;
   void enforce();
 
   const access::Catalog& catalog_;
   PasswordSetting setting_;
+  bool needs_password_;
   Bytes reset_;
   std::optional<std::string> rules_before_reset_;  // of the user default, once a reset is proposed
   bool known_ = false;
   Version users_written_;
   Version password_written_;
   Bytes password_record_;
-  std::optional<Bytes> password_update_;
   std::shared_ptr<const access::Users> applied_;
   std::optional<Unresolved> unresolved_;
   std::shared_ptr<const access::Users> enforced_;
+  access::User default_user_;
   std::uint64_t durable_version_ = 0;
 };
 

@@ -41,7 +41,7 @@ class UserDirectoryTest : public testing::Test {
 
   kv::Machine meta_{kMetaPartition, {}};
   kv::TestLog log_{meta_};
-  UserDirectory directory_{catalog(), NodeId(1), {}};
+  UserDirectory directory_{catalog(), {}, false};
 };
 
 TEST_F(UserDirectoryTest, AChangeInTheLogRestrictsUntilItCommits) {
@@ -78,8 +78,8 @@ TEST_F(UserDirectoryTest, ADamagedPasswordRecordAdmitsNobody) {
 }
 
 TEST_F(UserDirectoryTest, APasswordInAnUnappliedBootstrapEntryIsRequired) {
-  const auto password = ClusterPassword().with({NodeId(2), access::hash_password("new")});
-  restore({Op::kMSetNx, {"other", "1", Bytes(kPasswordKey), password.encode()}}, Term(3));
+  const auto password = encode_cluster_password(access::hash_password("new"));
+  restore({Op::kMSetNx, {"other", "1", Bytes(kPasswordKey), password}}, Term(3));
   EXPECT_EQ(accepted(), "new;");
 }
 

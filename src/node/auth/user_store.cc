@@ -10,8 +10,8 @@
 #include "model/keyspace.h"
 #include "model/meta.h"
 #include "node/auth/password_reset.h"
+#include "node/auth/protected_mode.h"
 #include "node/options.h"
-#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -19,12 +19,12 @@ namespace {
 constexpr ByteView kOpenToNetwork =
     "anyone who can reach this node over the network can read and change all data: set a password "
     "(ACL SETUSER default >PASSWORD)";
-constexpr ByteView kOpenPeerPort =
-    "the peer port accepts unauthenticated connections from the network, which bypass all "
-    "passwords: set peer_secret or tls, without tls_required = false";
-constexpr ByteView kFileOverridden =
-    "requirepass in this node's configuration is missing or differs from the cluster's: clients "
-    "need the cluster's password";
+constexpr ByteView kClosedByProtectedMode =
+    "the user 'default' has no password, so protected mode turns it off on this node: set a "
+    "password (ACL SETUSER default >PASSWORD), or KVORUM_PROTECTED_MODE=false";
+constexpr ByteView kSettingNotInForce =
+    "requirepass in this node's configuration is not the cluster's password, which was changed "
+    "elsewhere and stays: put that one in the configuration";
 
 }  // namespace
 
@@ -36,28 +36,51 @@ Result<void> UserStore::open(const store::Store& store) {
 }
 
 std::shared_ptr<const access::Users> UserStore::refresh() {
-  const bool overrode_file = directory_.overrides_file();
+  const bool ignored = ignores_setting();
   if (!directory_.refresh(meta_.machine(), has_joined())) {
     return nullptr;
   }
   meta_.request_checkpoint();
-  if (directory_.overrides_file() && !overrode_file) {
-    runtime_.log(LogLevel::kWarn, std::string(kFileOverridden));
+  if (ignores_setting() && !ignored) {
+    runtime_.log(LogLevel::kWarn, std::string(kSettingNotInForce));
   }
   return std::exchange(enforced_, directory_.enforced());
 }
 
 bool UserStore::synchronize() {
-  if (directory_.password_update() && metadata_.is_formed() && !meta_.has_proposals()) {
-    directory_.propose_password_update(meta_.outbox());
-  }
-  if (directory_.has_reset() && directory_.is_known() && !meta_.has_proposals()) {
-    directory_.propose_reset(meta_.outbox());
+  if (directory_.has_reset()) {
+    if (directory_.is_known() && meta_.catch_up() && !meta_.has_proposals()) {
+      directory_.propose_reset(meta_.outbox());
+    }
+  } else if (directory_.setting().is_pending()) {
+    synchronize_setting();
   }
   return directory_.on_checkpoint(meta_.durable_applied());
 }
 
+// A restored node proposes nothing before the first entry of its cluster.
+void UserStore::synchronize_setting() {
+  const bool is_set = !directory_.setting().hash().empty();
+  if (is_set && !(directory_.is_known() && bootstrap_.is_done() && meta_.catch_up() &&
+                  !meta_.has_proposals())) {
+    return;
+  }
+  setting_due_ = directory_.advance_setting(meta_.outbox());
+  if (setting_due_ && ignores_setting()) {
+    runtime_.log(LogLevel::kWarn, std::string(kSettingNotInForce));
+  }
+}
+
+bool UserStore::ignores_setting() const {
+  const auto& setting = directory_.setting();
+  return directory_.is_known() && !setting.is_pending() && !setting.hash().empty() &&
+         !setting.is_in_force(directory_.default_user());
+}
+
 void UserStore::persist(store::Batch& batch) {
+  if (std::exchange(setting_due_, false)) {
+    batch.operations.push_back(put_password_setting(directory_.setting().hash()));
+  }
   if (reset_on_disk_ && !directory_.has_reset() &&
       directory_.durable_version() == directory_.applied().version) {
     reset_on_disk_ = false;
@@ -68,20 +91,20 @@ void UserStore::persist(store::Batch& batch) {
 }
 
 bool UserStore::is_open_to_network() const {
-  const auto* user = enforced_->find(access::kDefaultUser);
-  return runtime_.options().on_network && user->on && user->without_password;
+  return runtime_.options().on_network && is_open(*enforced_->find(access::kDefaultUser));
 }
 
-std::vector<ByteView> UserStore::security_warnings() const {
-  std::vector<ByteView> warnings;
+std::vector<std::string> UserStore::warnings() const {
+  std::vector<std::string> warnings;
   if (is_open_to_network()) {
-    warnings.push_back(kOpenToNetwork);
+    warnings.emplace_back(kOpenToNetwork);
   }
-  if (runtime_.options().open_peer_port) {
-    warnings.push_back(kOpenPeerPort);
+  if (runtime_.options().password_needs.clients && directory_.is_known() &&
+      is_open(directory_.default_user())) {
+    warnings.emplace_back(kClosedByProtectedMode);
   }
-  if (directory_.overrides_file()) {
-    warnings.push_back(kFileOverridden);
+  if (ignores_setting()) {
+    warnings.emplace_back(kSettingNotInForce);
   }
   return warnings;
 }

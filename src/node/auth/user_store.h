@@ -28,26 +28,30 @@ class UserStore {
   // live until all sessions point into the new one.
   std::shared_ptr<const access::Users> refresh();
   void invalidate() { directory_.invalidate(); }
-  // Reports this node's `requirepass` to group 0. Returns whether a user change became durable.
+  // Proposes a password reset or a new `requirepass`. Returns whether a user change became durable.
   bool synchronize();
-  // Deletes a password reset that group 0 has applied.
+  // Records that group 0 has dealt with them.
   void persist(store::Batch& batch);
 
   bool is_open_to_network() const;
-  std::vector<ByteView> security_warnings() const;
+  std::vector<std::string> warnings() const;
 
  private:
   // Whether group 0, as applied here, has reached this data directory's admission to the cluster.
   // Until a replacement directory is registered, any write of its own marks that point.
   bool has_joined() const;
+  void synchronize_setting();
+  bool ignores_setting() const;
 
   Runtime& runtime_;
   const Metadata& metadata_;
   MetadataGroup& meta_;
   Bootstrap& bootstrap_;
-  UserDirectory directory_{catalog(), runtime_.self(), runtime_.options().password};
+  UserDirectory directory_{catalog(), runtime_.options().password,
+                           runtime_.options().password_needs.clients};
   std::shared_ptr<const access::Users> enforced_;
   bool reset_on_disk_ = false;
+  bool setting_due_ = false;  // settled, and not on disk yet
 };
 
 }  // namespace kvorum::node

@@ -7,6 +7,7 @@
 #include "access/rules.h"
 #include "base/ascii.h"
 #include "model/level.h"
+#include "node/auth/protected_mode.h"
 #include "node/commands/rights.h"
 #include "node/version.h"
 
@@ -93,6 +94,13 @@ Result<access::Users> UsersChange::next_users() {
     if (const auto applied = access::apply(catalog(), args.subspan(1), user); !applied) {
       return tl::unexpected(applied.error());
     }
+  }
+  if (args[0] == access::kDefaultUser &&
+      !protects(*users.find(args[0]), deps_.runtime.options().password_needs)) {
+    return fail(ErrorCode::kRefused,
+                "other machines can reach this node, so the user 'default' must keep a password, "
+                "which also protects the peer port; to allow none, start all nodes with "
+                "KVORUM_PROTECTED_MODE=false");
   }
   if (encode(users).size() > access::Users::kMostBytes) {
     return fail(ErrorCode::kTooLong,

@@ -94,7 +94,7 @@ Result<void> BackupChecker::end_partition() {
     return {};
   }
   if (partition_.id == kMetaPartition &&
-      !ClusterPassword::decode(machine->get(kPasswordKey).value_or(Bytes()))) {
+      !decode_cluster_password(machine->get(kPasswordKey).value_or(Bytes()))) {
     return fail(ErrorCode::kCorrupt, "the backup's password record is damaged");
   }
   return on_partition_ ? on_partition_(partition_, *machine) : Result<void>();

@@ -273,11 +273,14 @@ Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Mac
   if (divider_) {
     return write_children(*divider_, partition.record);
   }
+  store::Batch batch;
   if (partition.id == kMetaPartition) {
     rewrite_metadata(machine);
+    // So the new configuration's `requirepass` counts as an edit of the current one, and applies.
+    batch.operations.push_back(put_password_setting(
+        decode_cluster_password(machine.get(kPasswordKey).value_or(Bytes())).value_or(Bytes())));
   }
   machine.mark_restored();
-  store::Batch batch;
   machine.take_dirty(raft::encode(configuration_of(partition.id)), batch, true);
   add_empty_log(partition.id, machine.applied(), machine.applied_term(), batch);
   return write(batch, holders_of(partition.id));
@@ -299,21 +302,15 @@ Result<void> Restorer::write_children(kv::Divider& divider, kv::Machine::Record 
 
 void Restorer::rewrite_metadata(kv::Machine& group0) const {
   std::vector<Bytes> obsolete;
-  group0.each([&obsolete](ByteView key, ByteView) {
-    if (std::ranges::count(kRestoredKeys, key) == 0) {
+  const bool has_users = group0.get(kUsersRowKey).has_value();
+  group0.each([&](ByteView key, ByteView) {
+    if (std::ranges::count(kRestoredKeys, key) == 0 && (key != kPasswordKey || has_users)) {
       obsolete.emplace_back(key);
     }
   });
   const auto keyspaces = encode(header_.keyspaces);
   const auto origin = encode(Origin{plan_.origin_id(header_.id), group0.applied().next()});
-  Command set{.op = Op::kMSet, .args = {kKeyspacesRowKey, keyspaces, kOriginRowKey, origin}};
-  const auto stored_password = group0.get(kPasswordKey);
-  const auto old_password = ClusterPassword::decode(stored_password.value_or(Bytes()));
-  CHECK(old_password.has_value(), "BackupChecker has validated it");
-  const auto password = old_password->without_nodes().encode();
-  if (stored_password) {
-    set.args.insert(set.args.end(), {kPasswordKey, password});
-  }
+  const Command set{.op = Op::kMSet, .args = {kKeyspacesRowKey, keyspaces, kOriginRowKey, origin}};
   apply_next(group0, {{.op = Op::kDel, .args = {obsolete.begin(), obsolete.end()}}, set});
 }
 

@@ -76,7 +76,7 @@ std::vector<NodeId> Bootstrap::missing_nodes() const {
 
 Bytes Bootstrap::new_formation_id() { return fmt::format("{:016x}", runtime_.random().next() | 1); }
 
-std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
+std::vector<Bytes> Bootstrap::founders() {
   std::vector<Bytes> rows;
   for (const auto node : membership_.nodes()) {
     const auto peer = membership_.peers().find(node);
@@ -93,9 +93,6 @@ std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
   if (!is_restored()) {
     rows.insert(rows.end(), {Bytes(kSettingsRowKey), settings_of_new_cluster(),
                              Bytes(kVersionRowKey), std::to_string(kOldestVersion)});
-    if (password) {
-      rows.insert(rows.end(), {Bytes(kPasswordKey), *password});
-    }
   }
   return rows;
 }
@@ -134,9 +131,32 @@ void Bootstrap::meet(const PeerHello& peer) {
         "--peers, add this machine again with --join, a new data directory and another node id",
         peer.node.value()));
   }
+  check_superseded(peer);
   if (objection(peer).empty()) {
     membership_.on_address(peer.node, peer.address);
   }
+}
+
+// A generated id is lost with the disk, so it differs from that of the real cluster.
+void Bootstrap::check_superseded(const PeerHello& peer) {
+  const auto& options = runtime_.options();
+  const bool is_alone =
+      membership_.nodes().size() == 1 && !membership_.list().has_changed() && !is_restored();
+  if (!is_alone || !formation_ || !peer.formation || peer.formation == formation_ ||
+      (peer.cluster != options.cluster && !options.cluster_is_automatic) ||
+      peer.node == options.self || !has_node(peer.members, options.self)) {
+    return;
+  }
+  const auto reason = fmt::format(
+      "this node has bootstrapped an empty cluster alone, but node {} knows it as a member of "
+      "another one. Its files stay. To rejoin, start it with an empty data directory{}",
+      peer.node.value(),
+      peer.cluster == options.cluster ? ""
+                                      : fmt::format(" and --join {}", peer.address.client_text()));
+  if (options.on_superseded && !runtime_.has_failed()) {
+    options.on_superseded(reason);
+  }
+  runtime_.stop(reason);
 }
 
 void Bootstrap::renew(Formation formation) {

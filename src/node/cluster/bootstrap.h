@@ -40,11 +40,13 @@ class Bootstrap {
   std::vector<NodeId> missing_nodes() const;
   Bytes new_formation_id();
   // The keys and values that name the founding nodes in the first entry.
-  std::vector<Bytes> founders(const std::optional<Bytes>& password);
+  std::vector<Bytes> founders();
 
   void fill_handshake(PeerHello& hello) const;
   // Adopts the member list of a peer of this cluster, and its address.
   void meet(const PeerHello& peer);
+  // Stops a node that has bootstrapped alone, if the peer shows that it is a member elsewhere.
+  void check_superseded(const PeerHello& peer);
   // For a recovery: from now on, nodes with the old bootstrap id are another cluster's.
   void renew(Formation formation);
   // Why the peer belongs to another cluster; empty if it does not.

@@ -10,6 +10,15 @@
 
 namespace kvorum::node {
 
+// Replaces the value of a key. An empty `before` expects the key to be absent.
+inline Command compare_and_set(ByteView key, ByteView before, ByteView after) {
+  Command command;
+  command.op = Op::kCas;
+  command.flags = before.empty() ? kExpectAbsent : 0;
+  command.args = {key, before, after};
+  return command;
+}
+
 class MetadataGroup {
  public:
   virtual ~MetadataGroup() = default;
@@ -27,6 +36,14 @@ class MetadataGroup {
   void propose(const Command& command, ConnId owner) { outbox().push(command, owner); }
   // Whether proposals of this node are not applied yet.
   bool has_proposals() { return !outbox().empty(); }
+  // Whether everything is applied that was committed before this node started. Proposes a no-op to
+  // find out.
+  bool catch_up() {
+    if (outbox().done() == 0 && !has_proposals()) {
+      propose(Command(), ConnId());
+    }
+    return outbox().done() != 0;
+  }
   // Tells this group and all others whether a node's votes and acknowledgements count.
   virtual void set_trust(const raft::Trust& trust) = 0;
 };

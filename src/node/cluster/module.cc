@@ -19,6 +19,7 @@ ClusterModule::ClusterModule(const Deps& deps)
       health(deps.runtime, membership, metadata, deps.meta, bootstrap, peer_health),
       version(deps.runtime, membership, metadata, deps.meta, bootstrap),
       registration(deps.runtime, membership, metadata, deps.meta, bootstrap),
+      bootstrap_settings(deps.runtime, metadata, deps.meta),
       queries(deps.runtime.random().next()),
       faults(deps.runtime, membership),
       changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/cluster/bootstrap.h"
+#include "node/cluster/bootstrap_settings.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/faults.h"
 #include "node/cluster/keyspaces.h"
@@ -42,6 +43,7 @@ struct ClusterModule {
   QuorumHealth health;
   VersionGate version;
   Registration registration;
+  BootstrapSettings bootstrap_settings;
   Queries queries;
   QueryRouter query_router;
   Faults faults;

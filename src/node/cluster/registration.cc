@@ -34,7 +34,7 @@ KeyspaceTable Registration::first_keyspaces() const {
   return table;
 }
 
-void Registration::propose(const std::optional<Bytes>& password) {
+void Registration::propose(const std::function<void(std::vector<Bytes>&)>& add_keys) {
   Command command;
   if (!is_registered() && bootstrap_.is_done()) {  // who forms the cluster is in its first entry
     const auto key = member_row_key(runtime_.self());
@@ -44,7 +44,8 @@ void Registration::propose(const std::optional<Bytes>& password) {
     meta_.propose(command, ConnId());
   }
   if (forms()) {
-    auto rows = bootstrap_.founders(password);
+    auto rows = bootstrap_.founders();
+    add_keys(rows);
     if (!metadata_.is_formed()) {  // else they came from a backup
       rows.insert(rows.end(), {Bytes(kKeyspacesRowKey), encode(first_keyspaces())});
     }

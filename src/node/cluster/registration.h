@@ -3,7 +3,8 @@
 #pragma once
 
 #include <algorithm>
-#include <optional>
+#include <functional>
+#include <vector>
 
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/membership.h"
@@ -30,8 +31,8 @@ class Registration {
   // Schedules the next attempt, and returns whether to propose now. Attempts go on until the
   // node's leaderless replica is registered too.
   bool begin_attempt(bool replica_registered);
-  // `password` is the first value of kPasswordKey, if this node forms the cluster.
-  void propose(const std::optional<Bytes>& password);
+  // `add_keys` appends further keys and values, if this node forms the cluster.
+  void propose(const std::function<void(std::vector<Bytes>&)>& add_keys);
   void retry_now() { retry_.set(std::min(retry_.at(), runtime_.now().mono)); }
 
  private:

@@ -23,8 +23,10 @@ MembersModule::MembersModule(const Deps& deps)
     return args.size() > 1 && same_word(args[1], "CANSTOP") ? stop.make_request(args.subspan(2))
                                                             : command.make_request(args);
   });
-  handlers.on_reply(Handler::kKvMembers, [this](Session&, Args args, ReplyWriter& reply) {
-    command.reply(args, reply);
+  handlers.on_reply(Handler::kKvMembers, [this, &peers = deps.peer_access](Session&, Args args,
+                                                                           ReplyWriter& reply) {
+    args.size() == 2 && same_word(args[1], "PASSWORDS") ? peers.reply(reply)
+                                                        : command.reply(args, reply);
   });
   handlers.on_request(Handler::kKvRecover, std::bind_front(&Recovery::make_request, &recovery));
 }

@@ -1,6 +1,7 @@
 // Builds the parts of members/.
 #pragma once
 
+#include "node/auth/peer_access.h"
 #include "node/cluster/module.h"
 #include "node/leaderless/module.h"
 #include "node/members/controller.h"
@@ -23,6 +24,7 @@ struct MembersModule {
     Partitions& partitions;
     OrderedModule& ordered;
     ClusterModule& cluster;
+    const PeerAccess& peer_access;
     LeaderlessModule& leaderless;
   };
 

@@ -422,7 +422,7 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
       {"open_to_network", deps_.users.is_open_to_network()},
       {"read_usec", deps_.statistics.reads().histogram()},
       {"write_usec", deps_.statistics.writes().histogram()},
-      {"peer_port_unauthenticated", deps_.runtime.options().open_peer_port},
+      {"peer_port_unauthenticated", deps_.peer_access.is_open_to_network()},
       {"failed_logins", deps_.logins.failures()},
       {"voter_expected", is_meant_to_vote()},
       {"disk_lost", deps_.voter_recovery.is_voteless()},

@@ -5,6 +5,7 @@
 #include "model/status/info.h"
 #include "node/admission/key_monitor.h"
 #include "node/auth/logins.h"
+#include "node/auth/peer_access.h"
 #include "node/auth/quotas.h"
 #include "node/auth/user_store.h"
 #include "node/cluster/clock.h"
@@ -44,6 +45,7 @@ class Info {
     const Metadata& metadata;
     ClusterClock& clock;
     UserStore& users;
+    const PeerAccess& peer_access;
     Quotas& quotas;
     Logins& logins;
     Partitions& partitions;

@@ -52,7 +52,7 @@ TEST(DiskSyncTime, IsMeasuredOncePerGroupCommitAndOnlyWithASync) {
 
 struct StatsModuleTest : DispatchFixture {
   Statistics statistics{runtime, sessions};
-  MembersModule members{{runtime, handlers, partitions, ordered, cluster, leaderless}};
+  MembersModule members{{runtime, handlers, partitions, ordered, cluster, auth.peers, leaderless}};
   StalenessModule staleness{
       {runtime, partitions, cluster, ordered.groups, leaderless.replica, leaderless.fencing, disk}};
   StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,

@@ -163,9 +163,7 @@ std::vector<std::string> Status::configuration_notes() const {
           keyspace.name));
     }
   }
-  for (const auto warning : deps_.users.security_warnings()) {
-    notes.emplace_back(warning);
-  }
+  std::ranges::move(deps_.auth.warnings(), std::back_inserter(notes));
   return notes;
 }
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "model/status/node_status.h"
-#include "node/auth/user_store.h"
+#include "node/auth/module.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
@@ -37,7 +37,7 @@ class Status {
     ClusterClock& clock;
     const ClusterHealth& health;
     const VersionGate& version;
-    UserStore& users;
+    const AuthModule& auth;
     Partitions& partitions;
     const VoterRecovery& voter_recovery;
     Leaderless& leaderless;

@@ -42,12 +42,36 @@ class Credentials : public testing::Test {
     }
   }
 
+  // A new cluster that other machines can reach.
+  void bootstrap_on_network(const std::string& password) {
+    for (const auto id : all_) {
+      cluster_.wipe(id);
+    }
+    on_network_ = true;
+    start(all_, password);
+  }
+  // Which of these passwords the node's peer port accepts. "-" is plain text.
+  std::string peer_port(std::uint32_t id) {
+    const auto hashes = cluster_.node(id).node->peer_passwords();
+    std::string accepted;
+    for (const std::string word : {"-", "a", "b", "c"}) {
+      const auto hash = word == "-" ? Bytes() : access::hash_password(word);
+      accepted += std::ranges::count(hashes, hash) > 0 ? word : "";
+    }
+    return accepted;
+  }
+
   const std::vector<std::uint32_t> all_ = {1, 2, 3};
   std::string hash_;
-  bool open_peer_port_ = false;
+  std::vector<Bytes> login_passwords_;
+  bool on_network_ = false;
+  bool protected_mode_ = true;
   TestCluster cluster_{3, 1, [this](Options& options) {
                          options.password = hash_;
-                         options.open_peer_port = open_peer_port_;
+                         options.login_passwords = login_passwords_;
+                         options.on_network = options.peers_on_network = on_network_;
+                         const bool needs = on_network_ && protected_mode_;
+                         options.password_needs = {needs, needs};
                        }};
 };
 
@@ -103,6 +127,7 @@ TEST_F(Credentials, AnEmptyNodeWithoutRequirepassNeverServesAnonymousClients) {
   ASSERT_EQ(ask(1, {"AUTH secret", "SET k private"}), "OK");
   cluster_.wipe(3);
   hash_.clear();
+  login_passwords_ = {access::hash_password("secret")};
   cluster_.start(3);
   const auto refused = testing::AnyOf(StartsWith("-LOADING"), StartsWith("-NOAUTH"));
   const auto probe = [&] {
@@ -114,7 +139,6 @@ TEST_F(Credentials, AnEmptyNodeWithoutRequirepassNeverServesAnonymousClients) {
   };
   ASSERT_TRUE(cluster_.run_until(probe));
   EXPECT_EQ(ask(3, {"AUTH secret", "GET k"}), "\"private\"");
-  EXPECT_THAT(cluster_.node(3).notes, HasSubstr("requirepass"));
   crash_all();
   start({3});
   EXPECT_THAT(ask(3, {"PING"}), StartsWith("-NOAUTH"));
@@ -126,6 +150,7 @@ TEST_F(Credentials, AnEmptyNodeCallsNoPasswordWrongAndChangesNoSetting) {
   ASSERT_EQ(ask(1, {"ACL SETUSER shop on >pw +@all", "ACL SETUSER default >admin"}), "OK");
   cluster_.wipe(3);
   cluster_.isolate(3);
+  login_passwords_ = {access::hash_password("admin")};
   cluster_.start(3);
   for (const auto* line :
        {"AUTH shop pw", "HELLO 3 AUTH shop pw", "CONFIG SET slowlog-log-slower-than 5"}) {
@@ -140,6 +165,7 @@ TEST_F(Credentials, AnEmptyNodeCallsNoPasswordWrongAndChangesNoSetting) {
 
 TEST_F(Credentials, ALoginAtAnEmptyNodeIsCheckedAgainOnceItHasTheUsers) {
   start(all_, "secret");
+  login_passwords_ = {hash_};
   for (const std::string file : {"", "stale", "secret"}) {
     cluster_.wipe(3);
     cluster_.isolate(3);
@@ -152,19 +178,119 @@ TEST_F(Credentials, ALoginAtAnEmptyNodeIsCheckedAgainOnceItHasTheUsers) {
   }
 }
 
-TEST_F(Credentials, RollingRestartsChangeAndRemoveRequirepass) {
+TEST_F(Credentials, AnEditOfRequirepassAppliesToAllNodesAndItsRemovalOpensNothing) {
   start(all_, "old");
-  for (const auto id : all_) {
-    start({id}, "new");
-    EXPECT_THAT(ask(id, {"AUTH old"}), StartsWith("-WRONGPASS"));
-    EXPECT_EQ(ask(id, {"AUTH new", "GET k"}), "nil");
-  }
-  start({1, 2});
-  EXPECT_THAT(ask(1, {"GET k"}), StartsWith("-NOAUTH"));
+  ASSERT_EQ(ask(1, {"AUTH old", "ACL SETUSER default >second -keys", "ACL SETUSER bob on >pw"}),
+            "OK");
+  start({1}, "new");
+  start({2}, "old");
   start({3});
   for (const auto id : all_) {
-    EXPECT_EQ(ask(id, {"GET k"}), "nil");
+    EXPECT_THAT(ask(id, {"GET k"}), StartsWith("-NOAUTH"));
+    EXPECT_THAT(ask(id, {"AUTH old"}), StartsWith("-WRONGPASS"));
+    EXPECT_THAT(ask(id, {"AUTH second"}), StartsWith("-WRONGPASS"));
+    EXPECT_THAT(ask(id, {"AUTH new", "KEYS *"}), StartsWith("-NOPERM"));
+    EXPECT_EQ(ask(id, {"AUTH bob pw"}), "OK");
   }
+  EXPECT_THAT(ask(2, {"AUTH new", "KV.STATUS"}), HasSubstr("note: requirepass"));
+  EXPECT_THAT(ask(1, {"AUTH new", "KV.STATUS"}), Not(HasSubstr("note:")));
+}
+
+TEST_F(Credentials, AnEditOfAStaleSettingOnlyWarns) {
+  start(all_, "a");
+  start({1}, "b");
+  start({2}, "c");
+  EXPECT_THAT(ask(2, {"AUTH c"}), StartsWith("-WRONGPASS"));
+  EXPECT_THAT(cluster_.node(2).notes, HasSubstr("is not the cluster's password"));
+  ASSERT_EQ(ask(1, {"AUTH b", "ACL SETUSER default resetpass >later"}), "OK");
+  start({3}, "b");  // an edit that the cluster has had
+  start({1}, "b");
+  EXPECT_EQ(ask(3, {"AUTH later"}), "OK");
+}
+
+TEST_F(Credentials, AnEmptyNodeGivesAPasswordOnlyToAClusterWithoutOne) {
+  start(all_);
+  ASSERT_EQ(ask(1, {"ACL SETUSER bob on"}), "OK");
+  cluster_.wipe(3);
+  start({3}, "a");
+  EXPECT_THAT(ask(1, {"GET k"}), StartsWith("-NOAUTH"));
+  ASSERT_EQ(ask(1, {"AUTH a", "ACL SETUSER default >b"}), "OK");
+  cluster_.run_for(15s);  // until node 3 votes again
+  cluster_.wipe(2);
+  start({2}, "b");
+  EXPECT_EQ(ask(2, {"AUTH a", "GET k"}), "nil");
+}
+
+TEST_F(Credentials, ThePeerPortKeepsPreviousPasswordsWhileAMemberIsDown) {
+  bootstrap_on_network("a");
+  EXPECT_EQ(peer_port(1), "a");
+  cluster_.crash(3);
+  ask(1, {"AUTH a", "ACL SETUSER default resetpass >b"});
+  ask(2, {"AUTH b", "ACL SETUSER default resetpass >c"});
+  start({1, 2}, "a");
+  EXPECT_EQ(peer_port(1), "abc");
+  EXPECT_THAT(ask(1, {"AUTH c", "KV.STATUS"}), HasSubstr("waiting for node 3"));
+  start({3}, "a");
+  for (const auto id : all_) {
+    crash_all();
+    cluster_.start(id);
+    EXPECT_EQ(peer_port(id), "c");
+  }
+}
+
+TEST_F(Credentials, RemovingTheMissingMemberEndsThePreviousPassword) {
+  bootstrap_on_network("a");
+  cluster_.crash(3);
+  ask(1, {"AUTH a", "ACL SETUSER default resetpass >b"});
+  ASSERT_EQ(ask(1, {"AUTH b", "KV.MEMBERS REMOVE 3 FORCE"}), "OK");
+  EXPECT_TRUE(cluster_.run_until([&] { return peer_port(1) == "b" && peer_port(2) == "b"; }));
+}
+
+TEST_F(Credentials, AnEmptyNodeWithAnotherPasswordGetsNothing) {
+  bootstrap_on_network("a");
+  cluster_.wipe(3);
+  start({3}, "b");
+  EXPECT_FALSE(cluster_.node(3).node->machine(PartitionId(0))->get("keyspaces"));
+  EXPECT_THAT(ask(3, {"AUTH b", "KV.MEMBERS PASSWORDS"}), StartsWith("-LOADING"));
+  start({3}, "a");
+  cluster_.heal();
+  cluster_.run_for(3s);
+  EXPECT_EQ(ask(3, {"AUTH a", "GET k"}), "nil");
+}
+
+TEST_F(Credentials, AProtectedNodeStaysClosedIfAnotherOneRemovesThePassword) {
+  bootstrap_on_network("a");
+  for (const std::string rules : {"nopass", "off resetpass", "reset"}) {
+    EXPECT_THAT(ask(1, {"AUTH a", "ACL SETUSER default " + rules}), HasSubstr("PROTECTED_MODE"));
+  }
+  protected_mode_ = false;
+  start({1}, "a");
+  ASSERT_EQ(ask(1, {"AUTH a", "ACL SETUSER default nopass"}), "OK");
+  cluster_.run_for(3s);
+  EXPECT_EQ(ask(1, {"GET k"}), "nil");
+  EXPECT_THAT(ask(2, {"GET k"}), StartsWith("-NOAUTH"));
+  EXPECT_THAT(ask(2, {"AUTH default any"}), StartsWith("-WRONGPASS"));
+  EXPECT_EQ(peer_port(1), "-a");
+  EXPECT_EQ(peer_port(2), "a");
+}
+
+TEST_F(Credentials, ThePeerPortClosesOnceAllNodesAreUpgraded) {
+  for (const auto id : all_) {
+    cluster_.wipe(id);
+  }
+  cluster_.old_programs = {1, 2, 3};
+  cluster_.old_version = kOldestVersion;
+  start(all_);
+  on_network_ = true;
+  cluster_.crash(3);
+  cluster_.old_programs.clear();
+  start({1, 2}, "a");
+  EXPECT_EQ(peer_port(1), "-a");
+  EXPECT_FALSE(cluster_.node(1).node->machine(PartitionId(0))->get("peer-passwords"));
+  EXPECT_THAT(ask(1, {"AUTH a", "INFO"}), HasSubstr("peer_port_unauthenticated:1"));
+  start({3}, "a");
+  EXPECT_EQ(peer_port(1), "a");
+  EXPECT_THAT(ask(1, {"AUTH a", "INFO"}), HasSubstr("peer_port_unauthenticated:0"));
 }
 
 TEST_F(Credentials, TheFirstUserChangeKeepsTheClusterPassword) {
@@ -208,7 +334,8 @@ TEST_F(Credentials, PasswordsAreNeverRecorded) {
 
 TEST_F(Credentials, AnUnauthenticatedPeerPortIsReported) {
   start({1, 2});
-  open_peer_port_ = true;
+  on_network_ = true;
+  protected_mode_ = false;
   start({3});
   EXPECT_THAT(cluster_.node(3).notes, HasSubstr("the peer port"));
   EXPECT_THAT(ask(3, {"KV.STATUS"}), HasSubstr("note: the peer port"));

@@ -1,5 +1,6 @@
 #include "node/tests/test_cluster.h"
 
+#include <algorithm>
 #include <sstream>
 
 #include "base/check.h"
@@ -87,6 +88,12 @@ void TestCluster::link(NodeId a, NodeId b) {
   const auto one = hello(a);
   const auto other = hello(b);
   auto& node = nodes_.at(a);
+  const auto passwords = node.node->peer_passwords();
+  if (std::ranges::find_first_of(passwords, nodes_.at(b).node->peer_passwords()) ==
+      passwords.end()) {
+    cut_.insert({a, b});  // until heal() tries again
+    return;
+  }
   node.node->meet(other);
   nodes_.at(b).node->meet(one);
   if (node.node->objection(other).empty() && nodes_.at(b).node->objection(one).empty()) {

@@ -64,6 +64,13 @@ inline bool redirects_clients(const Options& options) {
   return options.placed != 0 && options.forwarding == 0;
 }
 
+// With password_ms: the hashes among which the operator chooses. An empty node gets them all.
+inline constexpr std::uint64_t kSimulatedPasswords = 6;
+inline std::string simulated_password(std::uint64_t number) {
+  constexpr std::size_t kHashDigits = 64;
+  return std::string(kHashDigits, static_cast<char>('a' + number));
+}
+
 // Whether a node may run commands in lanes that outlive their client's connection.
 inline bool hosts_lanes(const Options& options) {
   return options.placed != 0 || options.scope_clients > 0;

@@ -70,6 +70,13 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.unwritten_bytes = static_cast<std::size_t>(from.unwritten_kb) << 10;
   options.ingest_bytes = 200;   // so that checkpoints take both paths
   options.kv.chunk_bytes = 50;  // so that short collections have many chunks
+  if (from.password_ms > 0) {
+    options.password = simulated_password(seed % kSimulatedPasswords);
+    options.password_needs.peers = true;
+    for (std::uint64_t number = 0; number < kSimulatedPasswords; ++number) {
+      options.login_passwords.push_back(simulated_password(number));
+    }
+  }
   return options;
 }
 
@@ -312,6 +319,10 @@ PeerHello Server::hello() const {
 }
 
 bool Server::meet(const Server& peer) {
+  const auto passwords = node_->peer_passwords();
+  if (std::ranges::find_first_of(passwords, peer.node().peer_passwords()) == passwords.end()) {
+    return false;
+  }
   const auto greeting = peer.hello();
   const auto known = hello().list.version;
   node_->meet(greeting);
@@ -483,7 +494,9 @@ void Server::feed(Input& input, Now now) {
     // A read waits for the new subscriptions of its host, which a liveness run must not time.
     const auto id = opened->conn.value();
     const bool is_apart = options_.liveness != 0 && id >= kFirstPubSubConn && id < kFirstResultConn;
-    node_->connect(opened->conn, is_apart ? "subscriber" : "client", opened->door, now);
+    const bool skips_login = options_.password_ms > 0 && opened->door == node::Door::kLogin;
+    node_->connect(opened->conn, is_apart ? "subscriber" : "client",
+                   skips_login ? node::Door::kLocal : opened->door, now);
   } else if (const auto* room = std::get_if<Room>(&input)) {
     if (conns_.contains(room->conn)) {
       conns_.at(room->conn)->awaits_room = false;

@@ -2,6 +2,12 @@
 {{- if and .Values.auth.password .Values.auth.existingSecret }}
 {{- fail "set auth.password or auth.existingSecret, not both" }}
 {{- end }}
+{{- $settings := .Values.settings | default dict }}
+{{- $isOff := "^(?i)(false|no|off|0)$" }}
+{{- $hasCertificates := and .Values.tls.mutual (not (regexMatch $isOff (toString $settings.tls_required))) }}
+{{- if not (or (include "kvorum.passwordSecret" .) $hasCertificates (regexMatch $isOff (toString $settings.protected_mode))) }}
+{{- fail "set auth.existingSecret or auth.password; for a cluster that anyone in the network may use, set settings.protected_mode=false" }}
+{{- end }}
 {{- if and .Values.tls.issuerRef .Values.tls.existingSecret }}
 {{- fail "set tls.issuerRef or tls.existingSecret, not both" }}
 {{- end }}

@@ -22,6 +22,7 @@ Options restored_options(const Options& original) {
   options.forwarding = original.forwarding;
   options.preview = original.preview;
   options.zones = original.zones;
+  options.password_ms = original.password_ms;
   options.partitions = original.partitions;
   options.max_value_kb = original.max_value_kb;
   options.memory_budget = random.chance(1, 3) ? 1 : 0;
