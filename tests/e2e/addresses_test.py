@@ -104,7 +104,7 @@ class Ipv6(AddressTest):
     def test_a_wildcard_serves_both_families(self):
         self.configure(["127.0.0.1"])
         for wildcard in ("0.0.0.0", "[::]"):
-            self.start(1, "--bind", wildcard)
+            self.start(1, "--bind", wildcard, KVORUM_PROTECTED_MODE="false")
             self.wait_for_writes()
             self.assertIn(" addr=127.0.0.1:", self.ask(1, "CLIENT", "INFO"))
             self.assertIn(" addr=[::1]:", self.ask_at("::1", self.port(1), "CLIENT", "INFO"))

@@ -49,7 +49,7 @@ class Chart(unittest.TestCase):
         for name, values in CONFIGURATIONS.items():
             with self.subTest(name):
                 self.plane.run("helm", "lint", "--strict", CHART, "-f", "-",
-                               stdin=json.dumps(values))
+                               stdin=json.dumps({"auth": {"password": "a"}} | values))
                 Release(self.plane).apply(values)
 
     def test_the_longest_release_name_fits(self):
@@ -99,6 +99,7 @@ class Chart(unittest.TestCase):
                 ({"replica": 5}, "replica"), ({"replicas": 65}, "replicas"),
                 ({"backup": {"keep": 0}}, "keep"), ({"tls": {"mutual": True}}, "tls.mutual needs"),
                 ({"auth": {"password": "a", "existingSecret": "b"}}, "not both"),
+                ({"auth": {}}, "set auth.existingSecret or auth.password"),
                 ({"tls": {"issuerRef": {"name": "a"}, "existingSecret": "b"}}, "not both"),
                 ({"tls": {"issuerRef": {"kind": "Issuer"}}}, "needs a name"),
                 ({"spread": {"minDomains": 3}}, "minDomains needs"),
@@ -117,7 +118,7 @@ class Chart(unittest.TestCase):
         self.plane.run("helm", "package", CHART, "--destination", self.plane.dir)
         self.plane.run("helm", "-n", release.namespace, "install", "kvorum",
                        self.plane.dir / f"kvorum-{version}.tgz", "-f", "-",
-                       stdin=json.dumps({"monitoring": MONITORING}))
+                       stdin=json.dumps({"monitoring": MONITORING, "auth": {"password": "a"}}))
         groups = release.get("prometheusrule/kvorum")["spec"]["groups"]
         self.assertEqual([rule["alert"] for group in groups for rule in group["rules"]],
                          re.findall(r"- alert: (\w+)",

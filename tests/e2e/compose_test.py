@@ -24,6 +24,7 @@ from hosts import Host, enter_private_network, fields
 from numbered_writes import NumberedWrites
 
 ENTRY_POINT = "/opt/bin/container-entrypoint.sh"
+OPEN = {"KVORUM_PROTECTED_MODE": "false"}
 _host_numbers = itertools.count(1)
 name_server = functools.cache(NameServer)
 
@@ -113,6 +114,8 @@ def ask(port, *args, password=None):
 
 class Compose(unittest.TestCase):
     def specs(self, **variables):
+        if "KVORUM_PASSWORD" not in variables:
+            variables |= {"KVORUM_PASSWORD": "", **OPEN}
         return json.loads(subprocess.check_output(
             ["docker-compose", "-f", PACKAGING / "compose.yaml", "config", "--format", "json"],
             env={"PATH": os.environ["PATH"], **variables}))["services"]
@@ -128,13 +131,20 @@ class Compose(unittest.TestCase):
         for service in services:
             service.wait_until_healthy()
 
+    def test_it_asks_for_a_password(self):
+        done = subprocess.run(["docker-compose", "-f", PACKAGING / "compose.yaml", "config"],
+                              env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("choose a password", done.stderr)
+
     def test_each_node_has_a_memory_limit(self):
         for variables, limit in (({}, 1 << 30), ({"KVORUM_MEMORY_LIMIT": "4g"}, 4 << 30)):
             self.assertEqual([int(spec["mem_limit"]) for spec in self.specs(**variables).values()],
                              [limit] * 3)
 
     def test_the_manual_builds_the_image_that_compose_and_the_chart_use(self):
-        chart = subprocess.check_output(["helm", "template", PACKAGING / "helm/kvorum"], text=True)
+        chart = subprocess.check_output(
+            ["helm", "template", PACKAGING / "helm/kvorum", "--set", "auth.password=a"], text=True)
         images = set(re.findall(r'image: "(.*)"', chart))
         images.update(spec["image"] for spec in self.specs().values())
         for path in ("../docs/operating/containers.md", "Containerfile", "compose.yaml"):
@@ -176,6 +186,7 @@ class Compose(unittest.TestCase):
         self.assertEqual(login(port, "SET", "k", "v"), "OK")
         with Connection(int(port)) as stranger:
             self.assertRaisesRegex(RespError, "^NOAUTH", stranger.ask, "GET", "k")
+        self.assertIn("peer_port_unauthenticated:0", login(port, "INFO"))
         index = int(port) - 7001
         services[index].container.signal(signal.SIGTERM)
         self.assertEqual(services[index].container.process.wait(60), 0)
@@ -190,6 +201,7 @@ class Image(unittest.TestCase):
                    "/var/lib/kvorum", "--init", "--bind", "0.0.0.0"]
 
     def service(self, name, cluster=None, **spec):
+        spec["environment"] = OPEN | spec.get("environment", {})
         service = Service(self, name, {"volumes": [{"target": "/var/lib/kvorum"}],
                                        "healthcheck": {"test": ["CMD", "kvorum", "ready"]}, **spec})
         service.mounts.append((service.dir / "cluster.toml", "/etc/kvorum/cluster.toml", True))

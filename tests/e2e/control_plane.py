@@ -149,6 +149,9 @@ class Release:
         return json.loads(self.kubectl("get", *args, "-o", "json").stdout)
 
     def helm(self, action, values, *args, **options):
+        """A release whose values have no `auth` is open to the network."""
+        if "auth" not in values:
+            values = values | {"settings": {"protected_mode": False, **values.get("settings", {})}}
         return self.plane.run("helm", "-n", self.namespace, action, self.name, CHART, "-f", "-",
                               *args, stdin=json.dumps(values), **options)
 
