@@ -19,7 +19,9 @@ namespace {
 // Most subcommands take `-h HOST`. The others must not answer it with their help and exit code 0.
 bool is_host_flag(const std::vector<std::string>& arguments) {
   const auto flag = std::ranges::find(arguments, "-h");
-  return arguments.end() - flag > 1 && std::ranges::count(arguments, "--help") == 0;
+  const auto subcommand_at = arguments.front() == "cluster" ? 1 : 0;  // `-h` may precede it
+  return flag - arguments.begin() > subcommand_at && arguments.end() - flag > 1 &&
+         std::ranges::count(arguments, "--help") == 0;
 }
 
 }  // namespace

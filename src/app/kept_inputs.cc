@@ -1,10 +1,9 @@
 #include "app/kept_inputs.h"
 
-#include <unistd.h>
-
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 
 #include "base/bytes.h"
 
@@ -14,6 +13,16 @@ namespace {
 // As CLI11 names them. The options whose values are directories check their contents themselves.
 constexpr std::array<ByteView, 5> kOutputOptions = {"FILE", "--out", "--html", "--json",
                                                     "--record"};
+
+constexpr std::array kInputVariables = {"KVORUM_PASSWORD_FILE",
+                                        "KVORUM_CACERT",
+                                        "KVORUM_CERT",
+                                        "KVORUM_KEY",
+                                        "KVORUM_CONFIG",
+                                        "KVORUM_TLS",
+                                        "KVORUM_TLS_CERTIFICATE",
+                                        "KVORUM_TLS_KEY",
+                                        "KVORUM_TLS_CA"};
 
 void collect_files(const CLI::App& command, std::vector<std::string>& inputs,
                    std::vector<std::string>& outputs) {
@@ -55,9 +64,9 @@ Result<void> check_keeps_inputs(const CLI::App& program) {
   std::vector<std::string> inputs{"/dev/stdin"};
   std::vector<std::string> outputs;
   collect_files(program, inputs, outputs);
-  for (auto* const* variable = environ; *variable != nullptr; ++variable) {
-    if (const ByteView text = *variable; text.starts_with("KVORUM_")) {
-      inputs.emplace_back(text.substr(text.find('=') + 1));
+  for (const auto* name : kInputVariables) {
+    if (const char* const path = std::getenv(name)) {
+      inputs.emplace_back(path);
     }
   }
   Result<void> kept;

@@ -52,7 +52,7 @@ struct AuditDot {
   friend bool operator==(const AuditDot&, const AuditDot&) = default;
 };
 
-// A request that has a position in one partition. With kDetailed, each sampled key has a record.
+// A request that has a position in one partition. Each sampled key has a record.
 struct AuditRequest {
   std::uint64_t session = 0;  // unique within one recording of one node
   // From one counter of that recording: A ended before B began if A.ended < B.began.
@@ -80,7 +80,7 @@ struct AuditRequest {
   std::string keyspace = {};  // its name
   std::string prefix = {};    // of that key, as the advisor chooses it; may be empty
 
-  // The rest is only in the format kDetailed.
+  // Files of 0.7.0 and earlier may lack the rest.
   static constexpr std::size_t kMaxNameBytes = 128;
   std::string key_name = {};  // these two are cut off at kMaxNameBytes
   std::string client = {};
@@ -152,7 +152,7 @@ struct AuditBatch {
   AuditCounts counts = {};
   std::vector<AuditRequest> requests = {};  // in the order of their ends
   std::vector<AuditChange> changes = {};
-  std::vector<AuditContextWrite> context_writes = {};  // only in the format kDetailed
+  std::vector<AuditContextWrite> context_writes = {};
 
   friend bool operator==(const AuditBatch&, const AuditBatch&) = default;
 };

@@ -9,20 +9,21 @@ namespace kvorum::net {
 
 PeerCredentials::PeerCredentials(std::shared_ptr<const Tls> configured, bool required,
                                  ClusterId cluster, std::vector<Bytes> passwords,
-                                 const Bytes& outdated_password)
+                                 const std::vector<Bytes>& outdated)
     : configured_(std::move(configured)), cluster_(cluster) {
   if (configured_ != nullptr && required) {
     return;
   }
   accepted_ = passwords_ = std::move(passwords);
-  has_outdated_ = !outdated_password.empty();
-  if (has_outdated_) {
-    passwords_.push_back(outdated_password);
-  }
-  accepts_plain_text_ = std::ranges::any_of(passwords_, &Bytes::empty);
-  if (passwords_.empty() || !std::ranges::all_of(passwords_, &Bytes::empty)) {
+  passwords_.insert(passwords_.end(), outdated.begin(), outdated.end());
+  accepts_plain_text_ = std::ranges::any_of(accepted_, &Bytes::empty);
+  if (!accepts_plain_text_ || passwords_.size() > 1) {
     password_tls_ = Tls::for_shared_keys();
   }
+}
+
+bool PeerCredentials::is_outdated(std::size_t method) const {
+  return method >= accepted_.size() + (configured_ != nullptr ? 1 : 0);
 }
 
 std::size_t PeerCredentials::methods() const {
@@ -51,7 +52,7 @@ std::unique_ptr<TlsStream> PeerCredentials::accept(int socket) const {
 }
 
 std::string PeerCredentials::explain(const std::string& failure) const {
-  return configured_ != nullptr || password_tls_ == nullptr
+  return configured_ != nullptr
              ? failure
              : failure +
                    "; an empty node needs the cluster's current password in requirepass, and all "

@@ -18,11 +18,11 @@ class PeerCredentials {
   // `configured` may be null. If it is `required`, the passwords are not used. They are
   // those of node::Node.
   PeerCredentials(std::shared_ptr<const Tls> configured, bool required, ClusterId cluster,
-                  std::vector<Bytes> passwords, const Bytes& outdated_password);
+                  std::vector<Bytes> passwords, const std::vector<Bytes>& outdated);
 
   // At least one. A node tries them in order.
   std::size_t methods() const;
-  bool is_outdated(std::size_t method) const { return has_outdated_ && method + 1 == methods(); }
+  bool is_outdated(std::size_t method) const;
   // Null: plain text.
   std::unique_ptr<TlsStream> connect(std::size_t method, int socket) const;
 
@@ -37,8 +37,7 @@ class PeerCredentials {
   std::shared_ptr<const Tls> configured_;
   ClusterId cluster_;
   std::vector<Bytes> accepted_;
-  std::vector<Bytes> passwords_;  // to offer
-  bool has_outdated_ = false;     // as the last of them
+  std::vector<Bytes> passwords_;  // to offer: those, and then the outdated ones
   bool accepts_plain_text_ = false;
   std::unique_ptr<Tls> password_tls_;  // null if no password is in use
 };

@@ -88,6 +88,13 @@ void PeerLink::part() {
   }
 }
 
+void PeerLink::end_plain_text() {
+  if (state_ >= State::kGreeting && channel_.tls() == nullptr) {
+    fall("the peer port now needs the password");
+    nudge();
+  }
+}
+
 void PeerLink::set_faults(const std::vector<node::FaultRule>& rules) {
   const bool was_cut = faults_.cut();
   const auto kbit = faults_.throttle().kbit();
@@ -229,7 +236,7 @@ void PeerLink::limit_unsent() {
 
 void PeerLink::on_hello(const PeerHello& hello) {
   if (has_outdated_password_) {
-    return fall("the peer has an outdated requirepass: give it the cluster's current password");
+    return fall("the peer lacks the cluster's current password: give it that as requirepass");
   }
   // An empty node of the last release has yet to learn its cluster's version.
   const bool is_outdated = hello.cluster == options_.cluster &&

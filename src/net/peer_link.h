@@ -51,6 +51,8 @@ class PeerLink {
   void nudge();
   // The node objects to the peer from now on.
   void part();
+  // Dials again at once if the link has no authentication.
+  void end_plain_text();
   // The peer has left the cluster: the link is never dialled again.
   void retire();
 

@@ -62,6 +62,7 @@ bool PeerSession::speaks_tls() {
 
 // Nothing is read of a frame from who has not proved to belong to the cluster.
 void PeerSession::greet(bool with_tls) {
+  is_plain_text_ = !with_tls;
   const int socket = channel_.socket().native_handle();
   channel_.greet(with_tls ? port_.credentials().accept(socket) : nullptr,
                  [self = shared_from_this()](const ErrorOf& failed) {
@@ -106,7 +107,8 @@ void PeerSession::on_read(ByteView bytes) {
     const auto before = parser_.buffered() + parser_.part_bytes();
     auto frame = parser_.next();
     if (!frame) {
-      return refuse(frame.error().detail);
+      return refuse(node_ ? frame.error().detail
+                          : port_.credentials().explain(frame.error().detail));
     }
     if (!*frame) {
       break;
@@ -322,6 +324,15 @@ void PeerPort::close(NodeId node) {
   const auto all = sessions_;
   for (const auto& session : all) {
     if (session->node() == node) {
+      session->close();
+    }
+  }
+}
+
+void PeerPort::close_plain_text() {
+  const auto all = sessions_;
+  for (const auto& session : all) {
+    if (session->is_plain_text()) {
       session->close();
     }
   }

@@ -33,6 +33,7 @@ class PeerSession : public std::enable_shared_from_this<PeerSession> {
   PeerSession(PeerPort& port, Socket socket);
   void start();
   void close();
+  bool is_plain_text() const { return is_plain_text_; }
   NodeId node() const { return node_; }  // 0 before its hello
 
  private:
@@ -62,6 +63,7 @@ class PeerSession : public std::enable_shared_from_this<PeerSession> {
   std::string address_;
   NodeId node_;
   Incarnation incarnation_;
+  bool is_plain_text_ = false;
   wire::FrameParser parser_{wire::kMaxHelloBytes};
   Moving moving_;  // of the frame that the parser has a part of
   std::array<char, kReadBytes> buffer_;
@@ -93,6 +95,7 @@ class PeerPort {
   void replace_older(const PeerSession& session);
   void close_all();  // they dial and greet anew
   void close(NodeId node);
+  void close_plain_text();
   void close_cut();  // what comes from peers whose link is cut
   void forget(const PeerSession& session);
 

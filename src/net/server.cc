@@ -91,7 +91,7 @@ void Server::Impl::use_tls() {
 void Server::Impl::use_peer_credentials() {
   credentials_ = std::make_shared<const PeerCredentials>(tls_.current(), options_.tls.required,
                                                          options_.cluster, node_->peer_passwords(),
-                                                         node_->outdated_password());
+                                                         node_->outdated_passwords());
   for (const auto& link : links_) {
     link->set_credentials(credentials_);
   }
@@ -236,6 +236,10 @@ void Server::Impl::turn() {
   ingester_->push(out_.checkpoints);
   if (out_.peer_passwords_changed) {
     use_peer_credentials();
+    if (!credentials_->accepts_plain_text()) {
+      std::ranges::for_each(links_, &PeerLink::end_plain_text);
+      peers_.close_plain_text();
+    }
   }
   apply_faults();
   for (const auto& target : out_.probes) {

@@ -83,9 +83,9 @@ class Node {
   // The hashes of the passwords whose keys authenticate new links, unless TLS or a secret is
   // required. An empty one allows plain text.
   virtual std::vector<Bytes> peer_passwords() const { return {Bytes()}; }
-  // The hash of the last `requirepass`, if that is outdated. A node that lost its disk may still
-  // have it, and must learn that its cluster exists: it gets the handshake, but no link.
-  virtual Bytes outdated_password() const { return {}; }
+  // Those that a member may still have after it has lost its disk. It must learn that its cluster
+  // exists, so it gets the handshake, but no link.
+  virtual std::vector<Bytes> outdated_passwords() const { return {}; }
   // `failure` is empty if the connection was opened.
   virtual void probed(ConnId, const std::string& /*failure*/, Now) {}
   virtual void peer_up(const PeerHello& peer, Now now) = 0;

@@ -79,7 +79,7 @@ class Replica final : public Node {
   std::string objection(const PeerHello& peer) const override;
   void meet(const PeerHello& peer) override;
   void meet_stranger(const PeerHello& peer) override { cluster_.bootstrap.check_superseded(peer); }
-  Bytes outdated_password() const override { return auth_.peers.outdated_password(); }
+  std::vector<Bytes> outdated_passwords() const override { return auth_.peers.outdated(); }
   std::vector<Bytes> peer_passwords() const override { return auth_.peers.passwords(); }
   void probed(ConnId conn, const std::string& failure, Now now) override;
   void peer_up(const PeerHello& peer, Now now) override;

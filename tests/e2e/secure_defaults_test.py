@@ -26,7 +26,7 @@ class DefaultsTest(ServersTest):
 
     def ask_as(self, password, node, *args):
         with self.connect(node) as connection:
-            connection.ask("AUTH", password)
+            connection.ask("AUTH", "default", password)
             return connection.ask(*args)
 
 
@@ -91,11 +91,11 @@ class ProtectedMode(DefaultsTest):
 
 
 class LoneBootstrap(DefaultsTest):
-    def grow_and_lose_the_first_disk(self, cluster, password):
+    def grow_and_lose_the_first_disk(self, cluster, password, setting='requirepass = "first"'):
         def join(node):
             self.launch(node, "--join", f"127.0.0.1:{self.port(1)}", "--port", str(self.port(node)),
                         "--data", self.path(f"node{node}"), KVORUM_PASSWORD="first")
-        self.configure(ONE_NODE, 'requirepass = "first"\ndatabases = 1')
+        self.configure(ONE_NODE, setting + "\ndatabases = 1")
         self.write("cluster.toml", self.read("cluster.toml").replace("a55", cluster))
         self.start(1)
         wait_for(lambda: self.ask_as("first", 1, "SET", "k", "real"), "a write")
@@ -130,7 +130,9 @@ class LoneBootstrap(DefaultsTest):
 
     def test_it_stops_with_a_generated_id_and_an_outdated_password(self):
         self.grow_and_lose_the_first_disk("auto", "second")
-        self.wait_for_log(2, "link to node 3")
+
+    def test_it_stops_if_the_cluster_got_its_password_by_acl(self):
+        self.grow_and_lose_the_first_disk("a55", "second", setting="")
 
 
 class BootstrapSettings(DefaultsTest):

@@ -181,6 +181,7 @@ class Lifetime(SecureTest):
         for host in hosts:
             wait_for(lambda host=host: "peer_port_unauthenticated:0" in ask(host, "first", "INFO"),
                      "the peer port to close")
+        wait_for(lambda: any("now needs the password" in host.log() for host in hosts), "new links")
 
     def change_the_password_without_the_last_node(self, hosts):
         one, two, three = hosts

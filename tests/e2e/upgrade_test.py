@@ -253,6 +253,19 @@ class SkippedRelease(unittest.TestCase):
                 shutil.rmtree(os.path.join(cluster.data, "node3"))
                 self.check_refusal()
 
+    def test_a_joiner_is_refused_before_it_becomes_a_member(self):
+        self.cluster = cluster = Cluster()
+        self.addCleanup(cluster.destroy)
+        cluster.stop()
+        shutil.rmtree(cluster.data)
+        self.older = RELEASES[1]
+        self.run_older("start", "--nodes", 3, "--base-port", cluster.base, "--detach")
+        done = run("server", "--join", f"127.0.0.1:{cluster.port(1)}", "--port", cluster.port(4),
+                   "--data", os.path.join(cluster.dir, "joiner"), check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("Upgrade the cluster first", done.stderr)
+        self.assertNotIn(str(cluster.port(4)), str(cluster.ask(1, "KV.MEMBERS")))
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

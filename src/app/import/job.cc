@@ -217,6 +217,10 @@ Result<void> Job::copy() {
     auto loaded = options_.verify_only ? Result<void>() : load(dataset);
     if (loaded && backup_keyspace_ && !options_.verify_only) {
       loaded = report_lost_settings(*backup_keyspace_, dataset, destination());
+    } else if (!backup_keyspace_) {
+      for (const auto& feed : dataset.summary().omitted_feeds) {
+        console_.print(fmt::format("The export has omitted the feed '{}'.", feed));
+      }
     }
     return loaded && verifies ? verify(dataset) : loaded;
   });

@@ -83,6 +83,7 @@ int init_cluster(const InitFlags& flags) {
       return complain(kFailed, written.error().detail);
     }
   }
+  std::error_code ignored;
   std::filesystem::permissions(folder / "authority.pem", std::filesystem::perms::others_read,
                                std::filesystem::perm_options::add, ignored);  // it is public
   if (!told.empty()) {

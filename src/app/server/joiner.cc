@@ -18,6 +18,7 @@
 #include "base/address.h"
 #include "base/shown_text.h"
 #include "client/login.h"
+#include "model/status/decode.h"
 #include "net/listener.h"
 #include "net/prober.h"
 #include "node/auth/peer_passwords.h"
@@ -266,7 +267,7 @@ Result<void> Joiner::check_reachable(const NodeConfig& self, const std::string& 
 }
 
 // A cluster of 0.8.0 does not know the subcommand, and accepts plain text.
-Result<std::vector<Bytes>> Joiner::fetch_peer_passwords() {
+Result<std::vector<Bytes>> Joiner::fetch_peer_passwords(const ClusterConfig& config) {
   const auto reply = with_retries(flags_.retries, [this] {
     return admin_.call({"KV.MEMBERS", "PASSWORDS"});
   });
@@ -275,10 +276,13 @@ Result<std::vector<Bytes>> Joiner::fetch_peer_passwords() {
     std::ranges::transform(reply->elements, std::back_inserter(passwords), &wire::Reply::text);
     return passwords;
   }
+  const auto login = client::find_login().value_or(std::nullopt);
+  const bool needs_none = requires_peer_tls(config) || !config.password.empty() || !login ||
+                          login->user == access::kDefaultUser;
   passwords = login_passwords();
   if (reply.error().code == ErrorCode::kGeneric) {
     passwords.emplace_back();
-  } else if (reply.error().code != ErrorCode::kNoPerm) {
+  } else if (reply.error().code != ErrorCode::kNoPerm || !needs_none) {
     return tl::unexpected(reply.error());
   }
   return passwords;
@@ -287,18 +291,30 @@ Result<std::vector<Bytes>> Joiner::fetch_peer_passwords() {
 // A cluster without a password accepts every login of `default`.
 Result<void> Joiner::check_protected(const ClusterConfig& config, const BindAddresses& bind) {
   const auto needs = password_needs(config, bind);
-  if (!needs.any() || !config.password.empty()) {
-    return {};
-  }
   const auto login = client::find_login().value_or(std::nullopt);
-  return fetch_peer_passwords().and_then([&](const std::vector<Bytes>& passwords) {
-    const bool counts = login && (!std::ranges::all_of(passwords, &Bytes::empty) ||
-                                  (!needs.peers && login->user != access::kDefaultUser));
-    return counts ? Result<void>() : tl::unexpected(node::unprotected(needs));
+  return fetch_peer_passwords(config).and_then([&](const std::vector<Bytes>& passwords) {
+    const bool login_counts = login && (!std::ranges::all_of(passwords, &Bytes::empty) ||
+                                        (!needs.peers && login->user != access::kDefaultUser));
+    return !needs.any() || !config.password.empty() || login_counts
+               ? Result<void>()
+               : tl::unexpected(node::unprotected(needs));
   });
 }
 
-Result<Admission> Joiner::request_admission(NodeConfig& self) {
+// Before the admission, because a member that cannot start would keep the version from rising.
+Result<void> Joiner::check_version() {
+  const auto reply = admin_.call({"KV.STATUS"});
+  const auto version = reply ? status::decode_status(reply->text).node.cluster_version : 0;
+  if (version != 0 && version < kOldestVersion) {
+    return fail(ErrorCode::kRefused,
+                "{} runs cluster version {}, and this release can join only version {} or later. "
+                "Upgrade the cluster first, or join with its release",
+                flags_.target, version, kOldestVersion);
+  }
+  return {};
+}
+
+Result<Admission> Joiner::request_admission(const ClusterConfig& config, NodeConfig& self) {
   std::vector<std::string> args{"KV.MEMBERS",
                                 "ADD",
                                 self.host,
@@ -321,8 +337,8 @@ Result<Admission> Joiner::request_admission(NodeConfig& self) {
                      join_host_port(self.host, self.resp_port));
         return std::move(*list);
       })
-      .and_then([this](const MemberList& list) {  // as a member's, they stay valid
-        return fetch_peer_passwords().map([&](const auto& passwords) {
+      .and_then([&](const MemberList& list) {  // as a member's, they stay valid
+        return fetch_peer_passwords(config).map([&](const auto& passwords) {
           return Admission{list, passwords};
         });
       });
@@ -331,6 +347,7 @@ Result<Admission> Joiner::request_admission(NodeConfig& self) {
 Result<void> Joiner::check_can_join(const ClusterConfig& config, const NodeConfig& self,
                                     const BindAddresses& bind) {
   return check_settings(config)
+      .and_then([&] { return check_version(); })
       .and_then([&] { return check_protected(config, bind); })
       .and_then([&] { return check_members_reachable(config); })
       .and_then([&] { return check_reachable(self, bind.peers); });
@@ -338,12 +355,15 @@ Result<void> Joiner::check_can_join(const ClusterConfig& config, const NodeConfi
 
 Result<Admission> Joiner::admit(const ClusterConfig& config, NodeConfig& self,
                                 const BindAddresses& bind) {
-  return check_can_join(config, self, bind).and_then([&] { return request_admission(self); });
+  return check_can_join(config, self, bind).and_then([&] {
+    return request_admission(config, self);
+  });
 }
 
 // The identity is written last, so an interrupted join is repeated, and gets the same id.
-Result<void> Joiner::join(store::Store& store, bool on_disk, NodeConfig& self) {
-  return request_admission(self).and_then([&](const Admission& admission) {
+Result<void> Joiner::join(store::Store& store, const ClusterConfig& config, NodeConfig& self) {
+  const bool on_disk = config.store != "mem";
+  return request_admission(config, self).and_then([&](const Admission& admission) {
     return (fetched_ && on_disk ? replace_file(settings_path(), shared_config(*fetched_, self))
                                 : Result<void>())
         .and_then([&] { return admission.save(store); });
@@ -369,7 +389,7 @@ Result<std::unique_ptr<store::Store>> Joiner::open(const ClusterConfig& config, 
       if (!used) {
         store = on_disk ? open_data_directory(data_, config) : store::open_mem();
       }
-      return store.and_then([&](const auto& opened) { return join(*opened, on_disk, self); });
+      return store.and_then([&](const auto& opened) { return join(*opened, config, self); });
     });
   });
   if (admitted) {

@@ -57,10 +57,11 @@ class Joiner {
   Result<void> check_reachable(const NodeConfig& self, const std::string& bind_peers);
   Result<void> check_can_join(const ClusterConfig& config, const NodeConfig& self,
                               const BindAddresses& bind);
-  Result<std::vector<Bytes>> fetch_peer_passwords();
+  Result<std::vector<Bytes>> fetch_peer_passwords(const ClusterConfig& config);
+  Result<void> check_version();
   Result<void> check_protected(const ClusterConfig& config, const BindAddresses& bind);
-  Result<Admission> request_admission(NodeConfig& self);
-  Result<void> join(store::Store& store, bool on_disk, NodeConfig& self);
+  Result<Admission> request_admission(const ClusterConfig& config, NodeConfig& self);
+  Result<void> join(store::Store& store, const ClusterConfig& config, NodeConfig& self);
   std::string settings_path() const { return data_ + "/cluster.toml"; }
 
   JoinFlags flags_;

@@ -5,9 +5,12 @@
 #include <zlib.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
 #include <memory>
+#include <optional>
 
 #include "base/text_in.h"
 #include "check/load/parts.h"
@@ -16,6 +19,7 @@ namespace kvorum::check {
 namespace {
 
 constexpr unsigned kPiece = 1U << 20;
+constexpr unsigned kInflatedBytes = 1U << 16;  // at a time
 
 tl::unexpected<Error> too_large(const std::string& name) {
   return fail(ErrorCode::kTooLong, "{}: larger than the limit of 4 GiB", name);
@@ -51,38 +55,73 @@ Result<PaddedText> pad(std::string bytes, const std::string& name) {
   return text;
 }
 
-// zlib decompresses gzip data, and passes other data on unchanged.
-Result<PaddedText> read_all(gzFile file, std::size_t expected_bytes, const std::string& path) {
-  std::string bytes;
-  bytes.reserve(expected_bytes + kPadding);
-  std::string piece(kPiece, '\0');
-  while (true) {
-    const int count = ::gzread(file, piece.data(), kPiece);
-    int status = Z_OK;
-    ::gzerror(file, &status);
-    if (status == Z_ERRNO) {
-      return fail(ErrorCode::kIo, "{}: {}", path, std::strerror(errno));
+// Appends what a piece of a gzip file holds, and returns zlib's status. gzread() would not do: it
+// silently drops whatever follows the last intact member.
+int inflate_piece(z_stream& stream, std::string_view piece, int status, std::string& bytes) {
+  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(piece.data()));
+  stream.avail_in = static_cast<uInt>(piece.size());
+  while (bytes.size() <= kMaxBytes) {
+    if (status == Z_STREAM_END) {  // another member may follow, or the padding of a tape archive
+      if (piece.find_first_not_of('\0', piece.size() - stream.avail_in) == std::string_view::npos) {
+        break;
+      }
+      inflateReset(&stream);
     }
-    if (status != Z_OK) {
-      return fail(ErrorCode::kCorrupt, "{}: the gzip data {}", path,
-                  status == Z_BUF_ERROR ? "end too early" : "are damaged");
-    }
-    const std::string_view read(piece.data(), static_cast<std::size_t>(count));
-    if (bytes.size() + read.size() > kMaxBytes) {
-      return too_large(path);
-    }
-    bytes += read;
-    if (read.empty() || read.find('\0') != std::string_view::npos) {  // pad() refuses the latter
-      return pad(std::move(bytes), path);
+    std::array<char, kInflatedBytes> out;
+    stream.next_out = reinterpret_cast<Bytef*>(out.data());
+    stream.avail_out = out.size();
+    status = inflate(&stream, Z_NO_FLUSH);
+    const std::string_view text(out.data(), out.size() - stream.avail_out);
+    bytes += text;
+    if ((status != Z_OK && status != Z_STREAM_END) || text.find('\0') != std::string_view::npos) {
+      break;
     }
   }
+  return status == Z_BUF_ERROR ? Z_OK : status;  // it needs the next piece
+}
+
+Result<PaddedText> read_all(std::FILE* file, std::size_t expected_bytes, const std::string& path) {
+  z_stream stream{};
+  int status = inflateInit2(&stream, 16 + MAX_WBITS);  // 16: with gzip's header and checksum
+  const std::unique_ptr<z_stream, int (*)(z_stream*)> end(&stream, inflateEnd);
+  std::string bytes;
+  bytes.reserve(expected_bytes + kPadding);
+  std::string buffer(kPiece, '\0');
+  std::optional<bool> is_gzip;
+  while (const auto count = std::fread(buffer.data(), 1, kPiece, file)) {
+    const std::string_view piece(buffer.data(), count);
+    const auto before = bytes.size();
+    is_gzip = is_gzip.value_or(piece.starts_with("\x1f\x8b"));
+    if (*is_gzip) {
+      status = inflate_piece(stream, piece, status, bytes);
+    } else {
+      bytes += piece;
+    }
+    if (status != Z_OK && status != Z_STREAM_END) {
+      return fail(ErrorCode::kCorrupt, "{}: the gzip data are damaged", path);
+    }
+    if (bytes.size() > kMaxBytes) {
+      return too_large(path);
+    }
+    if (bytes.find('\0', before) != std::string::npos) {
+      return pad(std::move(bytes), path);  // which refuses it
+    }
+  }
+  if (std::ferror(file) != 0) {
+    return fail(ErrorCode::kIo, "{}: {}", path, std::strerror(errno));
+  }
+  if (is_gzip.value_or(false) && status != Z_STREAM_END) {
+    return fail(ErrorCode::kCorrupt, "{}: the gzip data end too early", path);
+  }
+  return pad(std::move(bytes), path);
 }
 
 }  // namespace
 
 Result<PaddedText> read_file(const std::string& path) {
   const int fd = path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  const std::unique_ptr<gzFile_s, int (*)(gzFile)> file(::gzdopen(fd, "rb"), ::gzclose);
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(fd < 0 ? nullptr : ::fdopen(fd, "rb"),
+                                                             std::fclose);
   struct stat about {};
   if (!file || ::fstat(fd, &about) != 0) {
     return fail(ErrorCode::kIo, "{}: {}", path, std::strerror(errno));

@@ -353,6 +353,13 @@ TEST_F(LoadFiles, GzipIsDetectedByItsFirstBytes) {
   EXPECT_THAT(outcome(gzip(gzip(line_with("", "1")))), HasSubstr("unpack it"));
 }
 
+TEST_F(LoadFiles, OnlyPaddingMayFollowGzipData) {
+  const auto packed = gzip(line_with("", "1"));
+  EXPECT_EQ(outcome(packed + std::string(512, '\0')), "1");
+  EXPECT_EQ(outcome(packed + line_with("key", "\"y\"")), "the gzip data are damaged");
+  EXPECT_EQ(outcome(packed + "x"), "the gzip data end too early");
+}
+
 TEST_F(LoadFiles, TruncatedOrDamagedGzipIsAnError) {
   std::string text;
   for (int i = 0; i < 50; ++i) {

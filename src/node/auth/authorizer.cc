@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "access/users.h"
@@ -93,6 +94,13 @@ Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, con
   if (parsed.handler == Handler::kKvMembers && args.size() == 2) {
     if (const auto* const discovery = access::find_cluster_command(args)) {
       return denial_for(user, *discovery);
+    }
+    if (same_word(args[1], "PASSWORDS")) {  // it reveals hashes
+      static constexpr std::array<ByteView, 2> kList = {"ACL", "LIST"};
+      if (auto denial = judge(user, *parse(kList, {}), kList, selection(keyspace));
+          denial.reason != Denial::Reason::kNone) {
+        return denial;
+      }
     }
   }
   return judge(user, parsed, args, selection(keyspace));

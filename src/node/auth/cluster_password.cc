@@ -50,7 +50,7 @@ bool PasswordSetting::replaces(const access::User& user, ByteView recorded) cons
     return false;
   }
   const bool was_current = previous_ && (*previous_ == recorded || has_password(user, *previous_));
-  return user.without_password || (was_current && hash_ != recorded);
+  return user.passwords.empty() || (was_current && hash_ != recorded);
 }
 
 access::Users PasswordSetting::applied_to(access::Users users) const {

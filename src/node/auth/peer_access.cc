@@ -53,7 +53,7 @@ std::vector<std::string> PeerAccess::warnings() const {
         "the peer port accepts unauthenticated connections from the network, which bypass all "
         "permissions: give the user 'default' a password, or set tls or peer_secret"};
   }
-  if (value_.empty() && passwords_.size() > 1) {
+  if (value_.empty() && !users_.directory().default_user().passwords.empty()) {
     return {
         "the peer port accepts connections without the password until all nodes run this "
         "release"};
@@ -103,17 +103,23 @@ void PeerAccess::refresh() {
     meta_.request_checkpoint();
   }
   proposal_ = next_value();
+  has_pending_setting_ = users_.directory().setting().is_pending();
   auto passwords = record_ ? cluster_passwords() : own_passwords();
   std::set<Bytes> seen;
   std::erase_if(passwords, [&seen](const Bytes& one) { return !seen.insert(one).second; });
-  const auto recorded = users_.directory().recorded_password();
-  const auto outdated = seen.contains(recorded) ? Bytes() : recorded;
-  changed_ = std::exchange(outdated_password_, outdated) != outdated || changed_;
+  std::vector<Bytes> outdated{users_.directory().recorded_password(), Bytes()};
+  std::erase_if(outdated, [&](const Bytes& one) {
+    return !seen.insert(one).second || (one.empty() && runtime_.options().password_needs.peers);
+  });
+  changed_ = std::exchange(outdated_, outdated) != outdated || changed_;
   changed_ = std::exchange(passwords_, passwords) != passwords || changed_;
 }
 
 // A node confirms only a record that its next start would find.
 void PeerAccess::synchronize() {
+  if (has_pending_setting_ && !users_.directory().setting().is_pending()) {
+    refresh();
+  }
   if (!proposal_ || meta_.has_proposals() || meta_.durable_applied() < record_index_) {
     return;
   }
@@ -147,6 +153,11 @@ std::vector<Bytes> PeerAccess::cluster_passwords() const {
     append_passwords(passwords, record_->previous);
   }
   append_passwords(passwords, users_.directory().default_user().passwords);
+  // An older copy of a disk cannot tell yet whether its edited setting is the current password.
+  if (const auto& setting = users_.directory().setting();
+      setting.is_pending() && !setting.hash().empty()) {
+    passwords.push_back(setting.hash());
+  }
   if (refuses_plain_text()) {
     std::erase(passwords, Bytes());
   }

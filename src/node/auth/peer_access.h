@@ -26,7 +26,7 @@ class PeerAccess {
 
   // In the order in which to try them.
   const std::vector<Bytes>& passwords() const { return passwords_; }
-  const Bytes& outdated_password() const { return outdated_password_; }
+  const std::vector<Bytes>& outdated() const { return outdated_; }
   // Whether other machines can connect as peers without authentication.
   bool is_open_to_network() const;
   std::vector<std::string> warnings() const;
@@ -59,7 +59,8 @@ class PeerAccess {
   Index record_index_;                   // at which this node adopted it
   std::optional<Bytes> proposal_;
   std::vector<Bytes> passwords_;
-  Bytes outdated_password_;
+  std::vector<Bytes> outdated_;
+  bool has_pending_setting_ = false;  // at the last refresh()
   bool changed_ = false;
 };
 

@@ -22,7 +22,7 @@ struct OnceNumbers {
 // `args` begins with KV.ONCE, and has at least three elements.
 Result<OnceNumbers> parse_once_numbers(Args args);
 
-// Names the session's user as the owner of the client id, if the cluster version allows that.
+// Names the session's user as the owner of the client id.
 void add_once_user(const Session& session, Command& command);
 
 class OnceBuilder {

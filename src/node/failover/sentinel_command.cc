@@ -196,7 +196,7 @@ Error SentinelCommand::no_primary() const {
   return {ErrorCode::kNoQuorum,
           monitor_.is_active()
               ? "this node cannot reach a majority and the primary; ask another node"
-              : "there is no primary until all nodes have joined the cluster "};
+              : "there is no primary until all nodes have joined the cluster"};
 }
 
 SentinelCommand::Fields SentinelCommand::instance(NodeId node, std::string name, std::string host,

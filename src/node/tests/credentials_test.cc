@@ -274,12 +274,28 @@ TEST_F(Credentials, AProtectedNodeStaysClosedIfAnotherOneRemovesThePassword) {
   EXPECT_EQ(peer_port(2), "a");
 }
 
+TEST_F(Credentials, OnlyWhoMayListUsersGetsThePeerPasswords) {
+  bootstrap_on_network("a");
+  ASSERT_EQ(ask(1, {"AUTH a", "ACL SETUSER bob on >pw +kv.members"}), "OK");
+  EXPECT_THAT(ask(1, {"AUTH bob pw", "KV.MEMBERS PASSWORDS"}), StartsWith("-NOPERM"));
+  ASSERT_EQ(ask(1, {"AUTH a", "ACL SETUSER bob +acl|list"}), "OK");
+  EXPECT_THAT(ask(1, {"AUTH bob pw", "KV.MEMBERS PASSWORDS"}), HasSubstr(hash_));
+}
+
+TEST_F(Credentials, RequirepassGivesADisabledUserAPasswordForThePeerPort) {
+  start(all_, "a");
+  ask(1, {"AUTH a", "ACL SETUSER default reset"});
+  on_network_ = true;
+  start(all_, "b");
+  EXPECT_EQ(peer_port(2), "b");
+  EXPECT_THAT(ask(2, {"AUTH b"}), StartsWith("-WRONGPASS"));
+}
+
 TEST_F(Credentials, ThePeerPortClosesOnceAllNodesAreUpgraded) {
   for (const auto id : all_) {
     cluster_.wipe(id);
   }
   cluster_.old_programs = {1, 2, 3};
-  cluster_.old_version = kOldestVersion;
   start(all_);
   on_network_ = true;
   cluster_.crash(3);
