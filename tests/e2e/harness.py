@@ -202,6 +202,9 @@ class Cluster:
         self.start(*extra)
 
     def start(self, *extra):
+        """A new cluster has only `main` and `fast`, unless the test asks for more databases."""
+        if "--databases" not in extra and not os.path.exists(f"{self.data}/cluster.toml"):
+            extra = (*extra, "--databases", 1)
         run("cluster", "start", "--nodes", self.nodes, "--base-port", self.base,
             "--data", self.data, "--detach", *extra)
 

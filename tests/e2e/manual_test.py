@@ -73,7 +73,8 @@ class GuidesWithTheirOwnCluster(unittest.TestCase):
 
     def test_migrating(self):
         reader = self.reader(free_base_port(), {})
-        code, output = reader.run_line(reader.localized("kvorum cluster start --detach"))
+        code, output = reader.run_line(
+            reader.localized("kvorum cluster start --databases 1 --detach"))
         self.assertEqual(code, 0, output)
         self.assertEqual(reader.follow("developing/migrating.md"), 8)
 

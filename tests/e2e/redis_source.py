@@ -47,7 +47,7 @@ class Redis:
         return self.has("HEXPIRE") and "valkey_version" not in self.ask("INFO", "server")
 
     def save(self):
-        self.ask("SAVE")
+        wait_for(lambda: self.ask("SAVE"), "a snapshot")  # one for a replica may be in progress
         return self.folder / "dump.rdb"
 
 

@@ -135,7 +135,7 @@ TEST_F(PeerPlanTest, DifferencesAreNamed) {
   other.has_password = true;
   EXPECT_THAT(reason(), HasSubstr("it has requirepass"));
   other.settings[0] = "databases = 4";
-  EXPECT_EQ(reason(), "peer b:7001: it has databases = 4, and this node databases = 1");
+  EXPECT_EQ(reason(), "peer b:7001: it has databases = 4, and this node databases = 16");
   other.obstacle = "has --no-bootstrap";
   EXPECT_EQ(reason(), "peer b:7001: it has --no-bootstrap");
   other.peers = "b:7001,c:7001";

@@ -58,6 +58,7 @@ Options draw_passwords_run(std::uint64_t seed) {
   Draw draw(chance_of(seed, "passwords run"));
   constexpr std::array kRuns = {draw_merge_run, draw_forwarded_run};
   auto options = kRuns.at(seed % kRuns.size())(seed);
+  options.cluster_clients = options.scan_clients = 0;
   options.password_ms = draw.of({300, 1'500});
   return options;
 }
