@@ -45,4 +45,4 @@ def is_expected(test: str, reason: str, all_tests: set[str]) -> bool:
         return not (ROOT / "build" / "servers" / "packages.txt").exists()
     if mentions(ONLY_ON_DEBIAN_12):
         return not is_debian_12()
-    return mentions(MACHINE_LIMITS + RUNS_ELSEWHERE) 
+    return mentions(MACHINE_LIMITS + RUNS_ELSEWHERE)
