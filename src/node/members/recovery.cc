@@ -155,8 +155,7 @@ void Recovery::answer(const Query& query, const Result<void>& done) {
 bool Recovery::is_partial(const Partition& partition) const {
   const auto& group = partition.raft();
   if (group.config().placement != 0 || deps_.ordered.groups.placement_number(partition.id()) != 0) {
-    return !group.votes() ||
-           (partition.residence() == Residence::kArriving && group.config().placement == 0);
+    return !group.votes() || (partition.is_incomplete() && group.config().placement == 0);
   }
   return !group.votes() && (!group.last_index() || partition.is_catching_up() ||
                             deps_.cluster.membership.own_state() == MemberState::kJoining);

@@ -22,12 +22,16 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
   auto earlier = tombstones_.of(id);
   // A restored group never had `config`, so its empty replicas must not elect one another. During
   // the first placement, a new group may still need its leaving voters for its first election.
-  if (keyspace != nullptr && keyspace->placement.complete != 0 && !earlier.last_index &&
-      deps_.groups.residence(id, deps_.runtime.self()) != Residence::kResident) {
+  const bool is_moving = keyspace != nullptr && keyspace->placement.complete != 0 &&
+                         deps_.groups.residence(id, deps_.runtime.self()) != Residence::kResident;
+  if (is_moving && !earlier.last_index) {
     earlier.last_index = Index(1);
   }
   if (auto opened = partition->open(store, config, deps_.runtime.now(), earlier); !opened) {
     return opened;
+  }
+  if (is_moving && !partition->raft().votes()) {  // only a vote shows that its copy was finished
+    partition->set_residence(Residence::kArriving);
   }
   if (deleted_.contains(id)) {  // the log has seen this process's sequence numbers before
     partition->outbox() = Outbox(ClientId(deps_.runtime.random().next() | 1));

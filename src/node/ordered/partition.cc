@@ -86,6 +86,13 @@ Result<void> Partition::open(const store::Store& store, const raft::Config& fall
       });
 }
 
+void Partition::set_residence(Residence residence) {
+  if (residence == Residence::kArriving || residence == Residence::kResident) {
+    is_incomplete_ = residence == Residence::kArriving;
+  }
+  residence_ = residence;
+}
+
 void Partition::discard_keys() {
   if (loader_) {
     deps_.memory.discard(loader_->take());

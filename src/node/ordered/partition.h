@@ -80,10 +80,12 @@ class Partition {
 
   PartitionId id() const { return state_.id; }
   Residence residence() const { return residence_; }
-  void set_residence(Residence residence) { residence_ = residence; }
+  void set_residence(Residence residence);
   bool is_resident() const { return residence_ == Residence::kResident; }
-  // Whether it is neither being copied here nor waiting to be deleted.
-  bool follows_log() const { return is_resident() || residence_ == Residence::kLeaving; }
+  // Whether it is being copied here, or is leaving before its copy was finished.
+  bool is_incomplete() const { return is_incomplete_; }
+  // Whether it is neither incomplete nor waiting to be deleted.
+  bool follows_log() const { return !is_incomplete_ && residence_ != Residence::kNone; }
   // Whether new requests may use it.
   bool serves() const { return residence_ != Residence::kNone && !integrity_.quarantined(); }
   const raft::Config& applied_config() const { return state_.config; }
@@ -264,6 +266,7 @@ class Partition {
   bool paused_ = false;  // at a marker, as of the last drain()
   bool woken_ = false;
   Residence residence_ = Residence::kResident;
+  bool is_incomplete_ = false;
   bool resumes_ = false;   // is drained in the next iteration, whenever that comes
   bool has_more_ = false;  // the last drain() stopped at its limit of work
 };

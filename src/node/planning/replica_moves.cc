@@ -39,14 +39,28 @@ bool is_move_complete(const Keyspace& keyspace, PartitionId id, const ClusterVie
          std::ranges::all_of(nodes_except(placement.others[i], placement.replicas[i]), is_drained);
 }
 
-// Nodes that were arriving and still are wanted go on arriving.
-void retarget(Placement& placement, std::size_t i, const std::vector<NodeId>& wanted) {
+// A wanted node arrives unless its replica is known to be complete. A leaving one may be the rest
+// of a cancelled move, so only its vote shows that. Returns false, and changes nothing, if no
+// earlier holder would remain.
+bool retarget(Keyspace& keyspace, PartitionId id, const std::vector<NodeId>& wanted,
+              const ClusterView& view) {
+  auto& placement = keyspace.placement;
+  const auto i = keyspace.ordinal(id);
+  const auto group = view.groups.find(id);
+  const auto is_complete = [&](NodeId node) {
+    const auto residence = placement.residence(i, node);
+    const bool votes = group != view.groups.end() && has_node(group->second.config.voters, node);
+    return residence == Residence::kResident ||
+           (residence == Residence::kLeaving && (votes || KVORUM_MUTANT(kIncompleteResident)));
+  };
   auto earlier = placement.holders(i);
-  std::erase_if(earlier, [&](NodeId node) {
-    return placement.residence(i, node) == Residence::kArriving && has_node(wanted, node);
-  });
+  std::erase_if(earlier, [&](NodeId node) { return has_node(wanted, node) && !is_complete(node); });
+  if (earlier.empty()) {
+    return false;
+  }
   placement.others[i] = std::move(earlier);
   placement.replicas[i] = wanted;
+  return true;
 }
 
 void end_replica_moves(Keyspace& keyspace, const ClusterView& view) {
@@ -96,8 +110,9 @@ void begin_replacements(KeyspaceTable& table, const ClusterView& view) {
         auto wanted = placement.replicas[keyspace->ordinal(id)];
         std::ranges::replace(wanted, next.from, next.to);
         std::ranges::sort(wanted);
-        retarget(placement, keyspace->ordinal(id), wanted);
-        placement.number = number + 1;
+        if (retarget(*keyspace, id, wanted, view)) {
+          placement.number = number + 1;
+        }
       }
     }
   }
@@ -124,8 +139,7 @@ void begin_replica_moves(const std::vector<Keyspace*>& placed, const ReplicaPlan
         };
         const auto added = nodes_except(wanted, placement.replicas[i]);
         if (is_due && wanted != placement.replicas[i] && nodes_except(added, absent) == added &&
-            std::ranges::all_of(receivers, can_receive)) {
-          retarget(placement, i, wanted);
+            std::ranges::all_of(receivers, can_receive) && retarget(*keyspace, id, wanted, view)) {
           placement.number += changed.insert(keyspace->id).second ? 1 : 0;
           receiving.insert(receivers.begin(), receivers.end());
         }

@@ -114,7 +114,7 @@ void LoggedMessages::on_state_replaced(PartitionId partition) {
   const auto* replica = partitions_.find(partition);
   const bool was_relayed = relayed_.forget(partition);
   if (partition != kMetaPartition && !was_relayed && replica != nullptr &&
-      replica->residence() != Residence::kArriving && replica->machine().applied()) {
+      !replica->is_incomplete() && replica->machine().applied()) {
     loss_reason_ = "a snapshot replaced log entries that may have held messages";
   }
 }
@@ -125,7 +125,7 @@ void LoggedMessages::add(PartitionId partition, const Publication& message) {
     return relayed_.add(*replica, message);
   }
   if (replica == nullptr || !replica->follows_log()) {
-    return;  // an arriving replica applies old entries
+    return;  // an incomplete replica applies old entries
   }
   const auto index = replica->machine().applied();
   relay_.on_logged(message, partition, index);

@@ -29,7 +29,7 @@ RelayedLogs::Source& RelayedLogs::follow(const Partition& partition) {
   if (is_first && covers(partition)) {  // nothing is known of the entries that it had applied
     source = {term, term, RecentChannels({term, partition.machine().applied()})};
   }
-  source.is_covered = source.is_covered || covers(partition) || is_arriving(partition);
+  source.is_covered = source.is_covered || covers(partition) || partition.is_incomplete();
   if (partition.raft().role() == raft::Role::kLeader) {
     const bool is_new = source.led.insert(partition.raft().term()).second;
     if (is_new &&

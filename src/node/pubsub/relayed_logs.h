@@ -36,7 +36,7 @@ class RelayedLogs {
   }
   // Before each drain of a partition.
   void observe(const Partition& partition) {
-    if (partition.raft().config().placement != 0 || is_arriving(partition)) {
+    if (partition.raft().config().placement != 0 || partition.is_incomplete()) {
       follow(partition);
     }
   }
@@ -98,9 +98,6 @@ class RelayedLogs {
     std::vector<Publication> channels = {};
   };
 
-  static bool is_arriving(const Partition& partition) {
-    return partition.residence() == Residence::kArriving;
-  }
   Source& follow(const Partition& partition);
   void report_progress(const Partition& partition, Source& source);
   void queue(RelayRecord record, PartitionId id, Term term);

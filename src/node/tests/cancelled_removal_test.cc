@@ -79,6 +79,28 @@ TEST_F(CancelledRemovalTest, ACopyThatIsNotCompleteIsAbandoned) {
   EXPECT_EQ(placement("main").replicas, before);
 }
 
+TEST_F(CancelledRemovalTest, ARepeatedRemovalDoesNotMakeAnIncompleteReplicaResident) {
+  start_placed();
+  const PartitionId id(1);  // it has the key b
+  const NodeId spare(outsider(1));
+  const auto asked = leader(1);
+  const auto victim = std::to_string(holders(1)[holders(1).front() == asked ? 1 : 0]);
+  const auto await_residence = [&](Residence residence) {
+    return cluster->run_until([&] { return placement("main").residence(0, spare) == residence; });
+  };
+  cluster->deaf = {{spare, id}};
+  ASSERT_EQ(cluster->ask(asked, "KV.MEMBERS REMOVE " + victim), "OK");
+  ASSERT_TRUE(await_residence(Residence::kArriving));
+  ASSERT_THAT(TestClient(*cluster, asked, "0")
+                  .packet({"KV.MEMBERS CANCEL " + victim, "KV.MEMBERS REMOVE " + victim}),
+              testing::ElementsAre("OK", "OK"));
+  cluster->run_for(3s);
+  EXPECT_EQ(placement("main").residence(0, spare), Residence::kArriving);
+  EXPECT_EQ(cluster->ask(spare.value(), "KV.AT sequential GET b"), "\"1\"");
+  cluster->deaf.clear();
+  EXPECT_TRUE(await_residence(Residence::kResident));
+}
+
 TEST_F(CancelledRemovalTest, TheLeavingNodeTakesThePlaceOfADeadOne) {
   start_placed();
   remove_4_and_lose_3();

@@ -67,6 +67,42 @@ void PlacementProbes::on_iteration(const Server& server) {
   for (auto& probe : open_) {
     probe.has_held = probe.has_held && (probe.node != server.id() || probe.condition(server));
   }
+  // A recovery places partitions on whatever has survived.
+  if (options_.placed != 0 && options_.lose_majority_ms == 0 && server.running()) {
+    follow_copies(server);
+  }
+}
+
+void PlacementProbes::follow_copies(const Server& server) {
+  const auto votes_at = [](const Server& at, PartitionId id, NodeId node) {
+    const auto* const group = at.running() ? at.node().group(id) : nullptr;
+    return group != nullptr && group->role() == raft::Role::kLeader &&
+           has_node(group->config().voters, node);
+  };
+  std::erase_if(incomplete_,
+                [&](const auto& copy) { return votes_at(server, copy.first, copy.second); });
+  for (const auto& keyspace : server.table().keyspaces) {
+    const auto& placement = keyspace.placement;
+    if (!keyspace.is_placed() || placement.number <= numbers_[keyspace.first_partition]) {
+      continue;
+    }
+    numbers_[keyspace.first_partition] = placement.number;
+    for (const auto id : partitions_of(keyspace)) {
+      const auto i = keyspace.ordinal(id);
+      for (const auto node : placement.holders(i, Residence::kResident)) {
+        if (incomplete_.contains({id, node})) {
+          cluster_.fail(Failure::kSafety, "a resident replica is complete",
+                        fmt::format("node {} has had no vote in partition {} since its copy began",
+                                    node.value(), id.value()));
+        }
+      }
+      for (const auto node : placement.holders(i, Residence::kArriving)) {
+        if (cluster_.running(node) && cluster_.servers().at(node)->node().group(id) == nullptr) {
+          incomplete_.emplace(id, node);
+        }
+      }
+    }
+  }
 }
 
 void PlacementProbes::check() {

@@ -1,10 +1,14 @@
 // Compares what nodes answer with the placement that they have applied. A node that lacks a vote is
 // not ready, and one that knows of three replicas refuses w=3. The writes that succeed expire.
 // No node may say that nodes can stop without which a partition has no majority running.
+// A replica that was arriving becomes resident only after it has had a vote.
 #pragma once
 
 #include <functional>
 #include <list>
+#include <map>
+#include <set>
+#include <utility>
 
 #include "sim/engine/load.h"
 #include "sim/loads/cluster/cluster_load.h"
@@ -34,9 +38,12 @@ class PlacementProbes final : public Load {
   void probe_readiness(const Server& server);
   void probe_level();
   void probe_stop();
+  void follow_copies(const Server& server);
 
   Prng stop_random_ = chance_of(options_.seed, "stop probes");
   std::list<Probe> open_;
+  std::map<PartitionId, std::uint64_t> numbers_;  // the newest placement, by first partition
+  std::set<std::pair<PartitionId, NodeId>> incomplete_;
 };
 
 }  // namespace kvorum::sim

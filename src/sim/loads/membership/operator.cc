@@ -210,6 +210,9 @@ void Operator::interrupt(NodeId leaving) {
   if (!destroys || random_.chance(1, 3)) {
     steps_.push_back({Step::Kind::kCancel, leaving});
   }
+  if (!destroys && random_.chance(1, 2)) {
+    steps_.push_back({Step::Kind::kRemove, leaving});
+  }
   if (destroys) {
     const auto active = list.in_state(MemberState::kActive);
     const auto victim = active[random_.below(active.size())];

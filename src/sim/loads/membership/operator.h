@@ -5,6 +5,7 @@
 // moves. With `forwarding`, it does so for every ordered keyspace.
 //
 // It interrupts some removals: it cancels them, or destroys and replaces another member, or both.
+// It repeats some of those that it has cancelled.
 #pragma once
 
 #include <cstdint>
