@@ -123,19 +123,20 @@ class Commands(unittest.TestCase):
         client.mset_nonatomic({f"key{number}": 1 for number in range(200)})
         keys = sorted(key.encode() for key in self.cluster.ask(1, "KEYS", "*"))
         self.assertEqual(len(keys), 200)
-        self.assertEqual(sorted(client.scan_iter(count=7)), keys)
-        self.assertEqual(sorted(client.keys(target_nodes=client.PRIMARIES)), keys)
+        self.assertEqual(sorted(set(client.scan_iter(count=7))), keys)
+        self.assertEqual(sorted(set(client.keys(target_nodes=client.PRIMARIES))), keys)
+        self.assertEqual(sorted(client.keys()), keys)
         self.assertEqual(client.dbsize(target_nodes=client.PRIMARIES), 200)
         for node in NODES:
             self.assertEqual(self.owners[slot_of(self.connect(node).ask("RANDOMKEY"))], node)
 
     @with_stable_leaders
-    def test_each_master_flushes_its_own_slots(self, client):
+    def test_any_master_flushes_all_slots(self, client):
         for command in ("FLUSHDB", "FLUSHALL"):
             client.mset_nonatomic(dict.fromkeys(KEYS, 1))
             self.connect(1).ask(command)
-            self.assertCountEqual(self.cluster.ask(1, "KEYS", "*"),
-                                  self.owned_by(2) + self.owned_by(3))
+            self.assertEqual(self.cluster.ask(1, "DBSIZE"), 0)
+            client.mset_nonatomic(dict.fromkeys(KEYS, 1))
             client.execute_command(command, target_nodes=client.PRIMARIES)
             self.assertEqual(self.cluster.ask(1, "DBSIZE"), 0)
 

@@ -76,8 +76,8 @@ void ClusterPort::on_connect(Session& session) {
   if (session.door != Door::kCluster) {
     return;
   }
-  session.port_filter = std::make_unique<ClusterReplies>(slots_, deps_.sessions.connections(),
-                                                         SlotView(slots_, last_scan_));
+  session.port_filter =
+      std::make_unique<ClusterReplies>(slots_, deps_.sessions.connections(), SlotView(slots_));
   session.has_filters = true;
   session.charges.fixed.add(sizeof(ClusterReplies));
   if (is_closed_ && slots_.lacks_leaders()) {
@@ -127,9 +127,8 @@ Result<void> ClusterPort::check_owner(const Session& session, Slot slot) const {
 }
 
 bool ClusterPort::is_sent_to_every_master(Op op) {
-  return (op == Op::kScan && !KVORUM_MUTANT(kUnscopedScan)) ||
-         (op == Op::kDbSize && !KVORUM_MUTANT(kDoubledCount)) || op == Op::kKeys ||
-         op == Op::kRandomKey || op == Op::kFlush;
+  return op == Op::kScan || (op == Op::kDbSize && !KVORUM_MUTANT(kDoubledCount)) ||
+         op == Op::kKeys || op == Op::kRandomKey || op == Op::kFlush;
 }
 
 Result<std::vector<PartitionId>> ClusterPort::own_partitions(const Session& session,

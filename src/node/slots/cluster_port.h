@@ -52,7 +52,6 @@ class ClusterPort {
 
   Deps deps_;
   SlotMap slots_;
-  std::optional<SlotHistory::Revision> last_scan_;  // see SlotView
   bool is_enabled_;
   std::optional<Instant> no_leader_since_;
   bool is_closed_ = false;

@@ -1,6 +1,7 @@
 #include "node/slots/slot_view.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/mutant.h"
@@ -24,35 +25,28 @@ Result<std::vector<PartitionId>> SlotView::partitions_for(Command& command) {
     return advance_scan(command);
   }
   // Only once, because most clients reload the map on another connection.
-  if ((command.op == Op::kKeys || command.op == Op::kDbSize) &&
+  if (command.op == Op::kDbSize &&
       history.has_lost_any(std::exchange(counted_, history.revision())) &&
       !KVORUM_MUTANT(kSilentCount)) {
     return fail(ErrorCode::kClusterDown,
                 "slots have moved to another node; reload the slot map and ask every master again");
   }
+  const auto all = partitions_of(*slots_.keyspace());
   const bool is_flush = command.op == Op::kFlush;
-  const auto since = KVORUM_MUTANT(kPartialFlush) ? history.revision() : loaded_;
-  std::vector<PartitionId> ids;
-  for (const auto id : partitions_of(*slots_.keyspace())) {
-    if (is_flush ? history.has_owned(id, since) : history.covers(id)) {
-      ids.push_back(id);
-    }
-  }
-  if (is_flush && ids.empty()) {
+  if (is_flush && std::none_of(all.begin(), all.end(),
+                               [&](PartitionId id) { return history.has_owned(id, loaded_); })) {
     return fail(ErrorCode::kReadOnly);
   }
+  // The client's map can be older than this connection, and even than this process.
+  const bool covers_all = is_flush ? !KVORUM_MUTANT(kPartialFlush) : command.op == Op::kKeys;
+  std::vector<PartitionId> ids;
+  std::copy_if(all.begin(), all.end(), std::back_inserter(ids),
+               [&](PartitionId id) { return covers_all || history.covers(id); });
   return ids;
 }
 
-std::vector<PartitionId> SlotView::advance_scan(Command& scan) {
+std::vector<PartitionId> SlotView::advance_scan(Command& scan) const {
   const auto& main = *slots_.keyspace();
-  const auto& history = slots_.history();
-  if (scan.number == 0) {
-    last_scan_ = scan_ = loaded_;
-  }
-  const auto since = KVORUM_MUTANT(kPartialScan)
-                         ? history.revision()
-                         : std::min(scan_.value_or(loaded_), last_scan_.value_or(loaded_));
   const auto first_cursor = [&main](PartitionId id) {
     return std::int64_t{first_slot(main, id)} << kCursorSlotShift;
   };
@@ -62,7 +56,8 @@ std::vector<PartitionId> SlotView::advance_scan(Command& scan) {
   }
   const auto tag = slot_filter_of(scan);
   for (auto id = at; main.has(id); id = id.next()) {
-    if (history.has_covered(id, since) && (!tag || main.partition_of(*tag) == id)) {
+    if ((!tag || main.partition_of(*tag) == id) &&
+        (!KVORUM_MUTANT(kPartialScan) || slots_.history().covers(id))) {
       scan.number = first_cursor(id);
       return {id};
     }

@@ -2,7 +2,6 @@
 // (docs/internals/cluster-port.md, Outdated maps).
 #pragma once
 
-#include <optional>
 #include <vector>
 
 #include "model/command.h"
@@ -14,9 +13,7 @@ class SlotView {
  public:
   using Revision = SlotHistory::Revision;
 
-  // `last_scan` is shared by the node's connections, because a pool may continue a scan on any.
-  SlotView(const SlotMap& slots, std::optional<Revision>& last_scan)
-      : slots_(slots), last_scan_(last_scan), loaded_(slots.history().revision()) {}
+  explicit SlotView(const SlotMap& slots) : slots_(slots), loaded_(slots.history().revision()) {}
 
   void on_map_loaded() { loaded_ = counted_ = slots_.history().revision(); }
   // For a command that clients send to every master. SCAN gets at most one partition, and its
@@ -24,13 +21,11 @@ class SlotView {
   Result<std::vector<PartitionId>> partitions_for(Command& command);
 
  private:
-  std::vector<PartitionId> advance_scan(Command& scan);
+  std::vector<PartitionId> advance_scan(Command& scan) const;
 
   const SlotMap& slots_;
-  std::optional<Revision>& last_scan_;
-  Revision loaded_;               // when it connected, or last read the map
-  Revision counted_ = loaded_;    // the same, or its last KEYS or DBSIZE
-  std::optional<Revision> scan_;  // `loaded_` at the start of its last scan
+  Revision loaded_;             // when it connected, or last read the map
+  Revision counted_ = loaded_;  // the same, or its last DBSIZE
 };
 
 }  // namespace kvorum::node

@@ -218,23 +218,23 @@ TEST_F(ClusterPortTest, AnotherNodeStandsInForALeaderWithoutThePort) {
   EXPECT_EQ(client(2).ask("SET a 1"), "OK");
 }
 
-TEST_F(ClusterPortTest, KeyspaceWideCommandsCoverOwnedPartitions) {
+TEST_F(ClusterPortTest, CountsCoverOwnedPartitionsAndListingsAll) {
   start({2, 1, 2, 1});
   set_one_key_each();
   ASSERT_EQ(TestClient(*cluster, 1, "1").ask("SET c 1"), "OK");
-  EXPECT_EQ(scan(1), "ca");
-  EXPECT_EQ(scan(2), "bd");
-  EXPECT_EQ(scan(3), "bd");
+  for (const auto at : {1U, 2U, 3U}) {
+    EXPECT_EQ(scan(at), "bcda");
+  }
   EXPECT_THAT(client(1).ask("INFO keyspace"),
               AllOf(HasSubstr("db0:keys=2"), Not(HasSubstr("db1"))));
   EXPECT_EQ(client(1).ask("EVAL return(redis.call('GET','c')) 0"), "\"1\"");
   const std::vector<std::string> all{"DBSIZE", "KEYS *", "RANDOMKEY", "FLUSHALL"};
-  EXPECT_THAT(
-      client(3).packet(all),
-      ElementsAre("2", R"(["b" "d"])", testing::AnyOf("\"b\"", "\"d\""), StartsWith("-READONLY")));
+  const auto* const keys = R"(["b" "c" "d" "a"])";
+  EXPECT_THAT(client(3).packet(all),
+              ElementsAre("2", keys, testing::AnyOf("\"b\"", "\"d\""), StartsWith("-READONLY")));
   EXPECT_THAT(client(1).packet(all),
-              ElementsAre("2", R"(["c" "a"])", testing::AnyOf("\"a\"", "\"c\""), "OK"));
-  EXPECT_EQ(cluster->ask(3, "KEYS *"), R"(["b" "d"])");
+              ElementsAre("2", keys, testing::AnyOf("\"a\"", "\"c\""), "OK"));
+  EXPECT_EQ(cluster->ask(3, "KEYS *"), "[]");
   EXPECT_EQ(TestClient(*cluster, 1, "1").ask("DBSIZE"), "1");
 }
 

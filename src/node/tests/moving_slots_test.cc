@@ -108,57 +108,44 @@ TEST_F(MovingSlotsTest, AnEpochRisesWhenAStandInGainsSlots) {
 }
 
 TEST_F(MovingSlotsTest, AReplicaAnswersForItsMaster) {
-  EXPECT_EQ(scan(client(3)), "bca");
+  EXPECT_EQ(scan(client(3)), "bcda");
   EXPECT_THAT(client(3).packet({"DBSIZE", "INFO keyspace", "FLUSHALL"}),
               ElementsAre("3", HasSubstr("db0:keys=3"), StartsWith("-READONLY")));
 }
 
-TEST_F(MovingSlotsTest, AFlushCoversLostSlotsUntilTheMapIsReloaded) {
-  auto one = client(1);
+TEST_F(MovingSlotsTest, AFormerMasterFlushesUntilTheMapIsReloaded) {
   auto two = client(2);
-  move(2, 1, 3);
   move(3, 2, 3);
   EXPECT_THAT(two.packet({"CLUSTER INFO", "FLUSHALL"}).back(), "OK");
-  EXPECT_EQ(cluster->ask(1, "KEYS *"), R"(["b" "c" "a"])");
-  EXPECT_EQ(one.ask("FLUSHALL"), "OK");
   EXPECT_EQ(cluster->ask(1, "DBSIZE"), "0");
   fill(*cluster);
-  one.ask("CLUSTER SLOTS");
   two.ask("CLUSTER NODES");
-  EXPECT_EQ(one.ask("FLUSHALL"), "OK");
   EXPECT_THAT(two.ask("FLUSHALL"), StartsWith("-READONLY"));
-  EXPECT_EQ(cluster->ask(1, "KEYS *"), R"(["c" "d"])");
+  EXPECT_EQ(cluster->ask(1, "DBSIZE"), "4");
 }
 
-TEST_F(MovingSlotsTest, AScanKeepsTheSlotsOfItsStart) {
-  auto idle = client(1);
+TEST_F(MovingSlotsTest, ANewConnectionWithAnOldMapMissesNoKey) {
   auto one = client(1);
   Scan begun;
   begun.step(one);
-  move(4, 1, 2);
-  one.ask("CLUSTER SHARDS");
+  move(4, 1, 3);
   auto pooled = client(1);
-  EXPECT_EQ(Scan(begun).finish(pooled), "bca");
-  EXPECT_EQ(begun.finish(one), "bca");
-  EXPECT_EQ(scan(one), "bc");
-  EXPECT_EQ(scan(idle), "bca");
-  EXPECT_EQ(scan(client(1)), "bc");
-  Scan outdated;
-  outdated.step(idle);
-  EXPECT_EQ(outdated.finish(one), "bca");
+  pooled.ask("CLUSTER SHARDS");
+  EXPECT_EQ(begun.finish(pooled), "bcda");
+  EXPECT_EQ(scan(client(1)), "bcda");
+  EXPECT_EQ(client(1).ask("KEYS *"), R"(["b" "c" "d" "a"])");
+  EXPECT_EQ(client(1).ask("FLUSHDB"), "OK");
+  EXPECT_EQ(cluster->ask(1, "DBSIZE"), "0");
 }
 
 TEST_F(MovingSlotsTest, ACountFailsOnceAfterALoss) {
   auto counts = client(1);
-  auto lists = client(1);
   auto reloads = client(1);
   auto regains = client(1);
   auto gains = client(2);
   move(4, 1, 2);
   const auto error = StartsWith("-CLUSTERDOWN slots have moved");
   EXPECT_THAT(counts.packet({"DBSIZE", "DBSIZE"}), ElementsAre(error, "2"));
-  EXPECT_EQ(scan(counts), "bca");
-  EXPECT_THAT(lists.packet({"KEYS *", "KEYS *"}), ElementsAre(error, R"(["b" "c"])"));
   reloads.ask("CLUSTER SLOTS");
   EXPECT_EQ(reloads.ask("DBSIZE"), "2");
   EXPECT_EQ(gains.ask("DBSIZE"), "2");
@@ -207,10 +194,8 @@ TEST_F(PlacedSlotsTest, AReplicaForwardsWhatItLacks) {
   int forwarding = 0;
   for (const auto at : nodes) {
     if (const auto master = listed_master(at); master != at) {
-      const auto keys = scan(client(master));
-      ASSERT_NE(keys, "");
-      EXPECT_EQ(scan(client(at)), keys);
-      const auto key = keys.substr(0, 1);
+      EXPECT_EQ(scan(client(at)), "bcda");
+      const auto key = client(master).ask("RANDOMKEY").substr(1, 1);
       const std::vector<std::string> reads{"DBSIZE", "KEYS *",        "READONLY", "GET " + key,
                                            "MULTI",  "STRLEN " + key, "EXEC"};
       EXPECT_EQ(client(at).packet(reads), client(master).packet(reads));

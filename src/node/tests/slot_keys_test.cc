@@ -148,7 +148,7 @@ TEST_F(SlotKeys, ScriptsAndTransactionsListTheKeysOfAHashTag) {
     EXPECT_THAT(one.packet({"MULTI", "KEYS {c}*", "GET d", "EXEC"}).back(),
                 StartsWith("-CROSSSLOT"));
   }
-  EXPECT_EQ(client(2).ask("KEYS {c}*"), "[]");
+  EXPECT_EQ(client(2).ask("KEYS {c}*"), client(1).ask("KEYS {c}*"));
 }
 
 TEST_F(SlotKeys, AScanWithAHashTagSkipsOtherSlots) {
@@ -159,7 +159,7 @@ TEST_F(SlotKeys, AScanWithAHashTagSkipsOtherSlots) {
   }
   fill(one, "c", 25);
   for (auto [scanner, expected] :
-       {std::pair(one, 25), {client(2), 0}, {TestClient(*cluster, 3, "main"), 25}}) {
+       {std::pair(one, 25), {client(2), 25}, {TestClient(*cluster, 3, "main"), 25}}) {
     std::string cursor = "0";
     std::int64_t found = 0;
     int pages = 0;

@@ -143,7 +143,15 @@ std::string ClusterLoad::compare_masters(NodeId node) {
   }
   KeyCensus parts;
   for (const auto master : masters) {
-    parts.add(caller_, {master});
+    // Each master counts its own keys, and lists all of them.
+    KeyCensus own;
+    own.add(caller_, {master});
+    if (master != *masters.begin() &&
+        (own.listed != parts.listed || own.scanned != parts.scanned)) {
+      return fmt::format("node {} reports {}, unlike another master", master.value(), own.text());
+    }
+    own.size += parts.size;
+    parts = std::move(own);
   }
   if (is_placed()) {
     return parts.counts(stored)

@@ -101,9 +101,13 @@ void ScanLoad::on_map(Client& client, const wire::Reply& reply) {
 }
 
 void ScanLoad::write_keys(Client& client) {
+  constexpr std::array kNames = {"SCAN", "SCAN", "KEYS", "DBSIZE", "FLUSHDB", "FLUSHALL"};
+  const bool flushes = flushes_ && client.master == client.node;
+  client.command = kNames.at(client.random.below(kNames.size() - (flushes ? 0 : 2)));
+  const auto& tags = client.command == "DBSIZE" ? client.tags : tags_;
   client.uncovered.clear();
-  client.open_calls = client.tags.size();
-  for (const auto& tag : client.tags) {
+  client.open_calls = tags.size();
+  for (const auto& tag : tags) {
     const auto key = fmt::format("{}scanned{}", tag, next_key_++);
     const auto on_written = [this, &client, key](const wire::Reply& reply) {
       if (!reply.is_error()) {
@@ -118,11 +122,8 @@ void ScanLoad::write_keys(Client& client) {
 }
 
 void ScanLoad::send_command(Client& client) {
-  constexpr std::array kNames = {"SCAN", "SCAN", "KEYS", "DBSIZE", "FLUSHDB", "FLUSHALL"};
-  const bool flushes = flushes_ && client.master == client.node;
-  client.command = kNames.at(client.random.below(kNames.size() - (flushes ? 0 : 2)));
   client.is_outdated = std::ranges::any_of(
-      client.uncovered, [&](const std::string& key) { return leader_of(key) != client.master; });
+      client.tags, [&](const std::string& tag) { return leader_of(tag) != client.master; });
   send(client, client.command == "SCAN"   ? Caller::Args{"SCAN", "0", "COUNT", "1"}
                : client.command == "KEYS" ? Caller::Args{"KEYS", "*"}
                                           : Caller::Args{client.command});
@@ -167,8 +168,8 @@ void ScanLoad::require_at_most(const Client& client, std::int64_t existing) {
   }
   const auto allowed = std::make_shared<std::int64_t>(existing);
   for (const auto& key : client.uncovered) {
-    const auto why = fmt::format("{} at node {} missed {}, which its map gave to node {}",
-                                 client.command, client.node.value(), key, client.master.value());
+    const auto why =
+        fmt::format("{} at node {} missed {}", client.command, client.node.value(), key);
     caller_.call({leader_of(key)}, {"EXISTS", key}, [this, allowed, why](const wire::Reply& reply) {
       counts_["flushed keys checked"] += reply.is_error() ? 0 : 1;
       *allowed -= reply.integer;

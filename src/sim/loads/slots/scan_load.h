@@ -1,8 +1,9 @@
 // Clients of the Cluster port that scan, count and flush with outdated slot maps. Each stays with
 // one node, be it a master or a replica, and seldom reloads its map unless it gets an error.
 //
-// A command that succeeds covers all slots that the map gave to the node's shard. Keys are written
-// only once, so one that exists after a command and was acknowledged before it existed throughout.
+// A count that succeeds covers the slots that the map gave to the node's shard, and any other
+// command all slots. Keys are written only once, so one that exists after a command and was
+// acknowledged before it existed throughout.
 #pragma once
 
 #include <cstdint>
