@@ -156,6 +156,10 @@ const char* to_string(LevelSource source) {
   return kNames.at(static_cast<std::size_t>(source));
 }
 
+// The index is padded, so that a token with a digit too many or too few is refused, and no read
+// waits for an index that never comes.
+constexpr std::size_t kTokenIndexDigits = 16;
+
 Result<SessionToken> parse_token(ByteView text) {
   std::array<std::uint64_t, 3> parts{};
   if (!text.starts_with("kv1-")) {
@@ -167,7 +171,9 @@ Result<SessionToken> parse_token(ByteView text) {
     const auto value = dash == ByteView::npos
                            ? std::nullopt
                            : parse_number<std::uint64_t>(text.substr(0, dash), 16);
-    if (!value || (i == 1 && *value > 0xffffffff)) {
+    const bool has_wrong_width =
+        i == 2 && text.starts_with('0') && text.size() != kTokenIndexDigits && text.size() > 1;
+    if (!value || (i == 1 && *value > 0xffffffff) || has_wrong_width) {
       return fail(ErrorCode::kToken, "invalid session token");
     }
     parts[i] = *value;
@@ -178,7 +184,7 @@ Result<SessionToken> parse_token(ByteView text) {
 }
 
 std::string to_string(const SessionToken& token) {
-  return fmt::format(FMT_COMPILE("kv1-{:016x}-{:x}-{:x}"), token.cluster.value(),
+  return fmt::format(FMT_COMPILE("kv1-{:016x}-{:x}-{:016x}"), token.cluster.value(),
                      token.partition.value(), token.index.value());
 }
 

@@ -197,6 +197,10 @@ TEST(SessionToken, RoundTripsAndRefusesNonsense) {
        {"", "kv1-", "kv1-1-2", "kv1-1-2-3-4", "kv1-1-2-x", "kv2-1-2-3", "kv1-1-1ffffffff-3"}) {
     EXPECT_FALSE(parse_token(text)) << text;
   }
+  const auto whole = to_string(token);
+  EXPECT_FALSE(parse_token(whole + "7"));
+  EXPECT_FALSE(parse_token(whole.substr(0, whole.size() - 1)));
+  EXPECT_TRUE(parse_token("kv1-1-2-4d")) << "as 0.8.0 writes it";
 }
 
 TEST(Keyspaces, TheTableRoundTripsAndSlotsSpreadOverThePartitions) {
