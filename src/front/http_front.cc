@@ -101,7 +101,10 @@ bool HttpFront::waits() const {
 Front::Status HttpFront::next() {
   if (!pending_.empty() && pending_.back().sent < pending_.back().commands.size()) {
     auto& last = pending_.back();
-    words_ = std::move(last.commands[last.sent++]);
+    auto& command = last.commands[last.sent++];
+    // The last one, which may hold a body, stays in words_.
+    const bool is_kept = last.may_repeat && last.sent < last.commands.size();
+    words_ = is_kept ? Words(command) : std::move(command);
     args_.assign(words_.begin(), words_.end());
     for (const auto arg : args_) {  // the body has moved here, and the node charges its copy
       const auto moved = std::min(arg.size(), last.request_bytes);
@@ -235,6 +238,7 @@ void HttpFront::prepare(Pending& pending) {
     keyspace_ = "main";
   }
   pending.selects = pending.exchange->uses_keyspace() && ask.keyspace != keyspace_;
+  pending.may_repeat = pending.exchange->uses_keyspace() && !pending.selects;
   if (pending.selects) {
     before.push_back({"SELECT", ask.keyspace});
   }
@@ -266,6 +270,15 @@ void HttpFront::step(Pending& pending, Step step) {
   pending.request_bytes += pending.response.body.size();
   request_bytes_ += pending.response.body.size();
   flush();
+}
+
+// The connection's keyspace was dropped, and another one may have its name now.
+void HttpFront::select_again(Pending& pending) {
+  pending.repeated = std::move(pending.commands);
+  pending.repeated.back() = words_;
+  pending.preparing = pending.selects = true;
+  pending.logs_in = false;
+  step(pending, std::vector<Words>{{"SELECT", pending.exchange->ask().keyspace}});
 }
 
 // A list, however long, takes no more memory than this and one reply until it is told.
@@ -324,6 +337,14 @@ void HttpFront::take(ReplyTree::Taken reply) {
     return on_host_checked(pending, answers.back().error);
   }
   if (!pending.preparing) {
+    const auto lacks_keyspace = [](const ReplyTree::Taken& answer) {
+      return answer.error && answer.error->code == ErrorCode::kNoKeyspace;
+    };
+    // Requests that were pipelined behind it must not overtake it.
+    if (std::exchange(pending.may_repeat, false) && std::ranges::all_of(answers, lacks_keyspace) &&
+        pending_.size() == 1 && early_.stage == EarlyLogin::Stage::kNone) {
+      return select_again(pending);
+    }
     return step(pending, pending.exchange->answered(std::move(answers)));
   }
   pending.preparing = false;
@@ -341,7 +362,8 @@ void HttpFront::take(ReplyTree::Taken reply) {
       return step(pending, error_response(*answer.error));
     }
   }
-  step(pending, pending.exchange->begin());
+  step(pending, pending.repeated.empty() ? pending.exchange->begin()
+                                         : Step(std::exchange(pending.repeated, {})));
 }
 
 // Returns false if the exchange needs the whole value.

@@ -99,6 +99,9 @@ class HttpFront final : public Front {
     bool is_sliced = false;       // its response is written while the value arrives
     std::vector<Words> commands;  // of the step under way
     std::size_t sent = 0;         // of them
+    // Its first step relies on the SELECT of an earlier request, so it may have to be repeated.
+    bool may_repeat = false;
+    std::vector<Words> repeated;  // that step, while the keyspace is selected again
     std::vector<ReplyTree::Taken> answers;
     std::size_t held = 0;   // bytes: what an exchange with steps keeps, and replies of this step
     HttpResponse response;  // once done
@@ -123,6 +126,7 @@ class HttpFront final : public Front {
   void on_host_checked(Pending& pending, const std::optional<Error>& error);
   void prepare(Pending& pending);
   void step(Pending& pending, Step step);
+  void select_again(Pending& pending);
   void take(const Receipt& receipt, const Marks& marks);
   void take_report(StatusReply&& reply);
   void take(ReplyTree::Taken reply);

@@ -616,12 +616,11 @@ TEST_F(Http, ResponsesThatWaitAreBounded) {
 TEST_F(Http, AKeyspaceThatWasDroppedIsChosenAgain) {
   ask("PUT /v1/kv/k?keyspace=fast", "", "1");
   rows_.failure = Error{ErrorCode::kNoKeyspace, {}};
-  EXPECT_THAT(ask("PUT /v1/kv/k?keyspace=fast", "", "2"), StartsWith("HTTP/1.1 404"));
+  EXPECT_THAT(ask("PUT /v1/kv/k?keyspace=fast", "", "2"), StartsWith("HTTP/1.1 204"));
   EXPECT_THAT(ask("PUT /v1/kv/k?keyspace=fast", "", "3"), StartsWith("HTTP/1.1 204"));
-  EXPECT_THAT(node_.asked(),
-              ElementsAre(ElementsAre("SELECT", "fast"), ElementsAre("KV.RECEIPT", "SET", "k", "1"),
-                          ElementsAre("KV.RECEIPT", "SET", "k", "2"), ElementsAre("SELECT", "fast"),
-                          ElementsAre("KV.RECEIPT", "SET", "k", "3")));
+  const auto select = ElementsAre("SELECT", "fast");
+  const auto set = [](const char* value) { return ElementsAre("KV.RECEIPT", "SET", "k", value); };
+  EXPECT_THAT(node_.asked(), ElementsAre(select, set("1"), set("2"), select, set("2"), set("3")));
 }
 
 TEST_F(Http, APrefixReadTakesNothingFromTheSessionsPosition) {
