@@ -76,6 +76,9 @@ class ForwardedRequest final : public DataRequest {
     return form_ == Form::kBlocking && !calls_.empty() && !calls_.front().is_done &&
            !calls_.front().may_pop && !is_unblocked_;
   }
+  bool is_listening() const override {
+    return is_blocked() && (calls_.front().writes || calls_.front().is_resolved);
+  }
   // With kMoved, the connection is closed in place of the reply.
   bool unblock(const std::optional<Error>& error) override;
 

@@ -32,9 +32,10 @@ struct LaneCall {
   Lane* lane = nullptr;
   bool writes = false;
   bool blocks = false;
-  bool may_pop = false;    // a confirmation is outstanding (remote_wait.h)
-  bool is_oldest = false;  // its request is the first of the connection
-  bool is_direct = false;  // a local lane writes its long reply to the client
+  bool may_pop = false;      // a confirmation is outstanding (remote_wait.h)
+  bool is_resolved = false;  // a host has fixed the IDs after which a blocking read waits
+  bool is_oldest = false;    // its request is the first of the connection
+  bool is_direct = false;    // a local lane writes its long reply to the client
   bool is_done = false;
   bool is_unwanted = false;  // the rest of its reply is discarded
   ReplyHead result;

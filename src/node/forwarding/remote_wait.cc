@@ -35,6 +35,7 @@ bool RemoteWait::adopt_command(ByteView resolved) {
     return false;
   }
   call_.command = resolved;
+  call_.is_resolved = true;
   return true;
 }
 

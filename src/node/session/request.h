@@ -102,6 +102,8 @@ class Request {
   virtual std::size_t held_bytes() const { return 0; }
   // Whether it waits for another client's write, or for the end of a pause.
   virtual bool is_blocked() const { return false; }
+  // Whether clients are told that it is blocked. It then misses no later write.
+  virtual bool is_listening() const { return is_blocked(); }
   // Ends that wait with the error, or else as a timeout. Returns whether there was one.
   virtual bool unblock(const std::optional<Error>&) { return false; }
   // What is known of the receipt before the reply.

@@ -38,7 +38,7 @@ std::string client_flags(const Session& session) {
   flags += session.client.monitors ? "O" : "";
   flags += session.pubsub.is_subscribed() ? "P" : "";
   flags += session.transaction.is_open() ? "x" : "";
-  flags += is_blocked(session) ? "b" : "";
+  flags += is_listening(session) ? "b" : "";
   flags += tracking.on ? "t" : "";
   flags += tracking.broken_redirect ? "R" : "";
   flags += tracking.broadcast ? "B" : "";

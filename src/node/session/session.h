@@ -169,6 +169,9 @@ struct Session {
   std::uint64_t audit_number = 0;  // assigned by audit/; back to 0 when a new session begins
 };
 
+inline bool is_listening(const Session& session) {
+  return !session.queue.empty() && session.queue.front().request->is_listening();
+}
 inline bool is_blocked(const Session& session) {
   return !session.queue.empty() && session.queue.front().request->is_blocked();
 }

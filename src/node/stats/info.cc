@@ -166,7 +166,7 @@ void Info::add_server(const Sample& sample, status::Section& out) const {
 
 void Info::add_clients(const Sample& sample, status::Section& out) const {
   const auto blocked = std::count_if(deps_.sessions.begin(), deps_.sessions.end(),
-                                     [](const auto& entry) { return is_blocked(*entry.second); });
+                                     [](const auto& entry) { return is_listening(*entry.second); });
   out.fields = {
       {"connected_clients", sample.clients.connected},
       {"maxclients", sample.clients.limit},

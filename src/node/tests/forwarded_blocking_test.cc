@@ -50,6 +50,17 @@ class ForwardedBlockingTest : public ForwardingFixture {
   std::uint32_t follower = 0;
 };
 
+TEST_F(ForwardedBlockingTest, AReaderThatCountsAsBlockedGetsTheNextEntry) {
+  delay(origin, host, 200ms);
+  auto reader = plain(origin);
+  reader.send("XREAD BLOCK 0 STREAMS {b}s $");
+  EXPECT_THAT(cluster->ask(origin, "INFO clients"), HasSubstr("blocked_clients:0"));
+  cluster->run_for(500ms);
+  EXPECT_THAT(cluster->ask(origin, "INFO clients"), HasSubstr("blocked_clients:1"));
+  ASSERT_EQ(cluster->ask(host, "XADD {b}s 1 field value"), "\"1-0\"");
+  EXPECT_THAT(await(reader), HasSubstr("value"));
+}
+
 TEST_F(ForwardedBlockingTest, AllCommandsGoOnWaitingWhenTheHostCrashes) {
   ASSERT_EQ(cluster->ask(host, "XGROUP CREATE {b}g g 0 MKSTREAM"), "OK");
   const std::vector waiting = {blocked_in(origin, "KV.RECEIPT BLPOP b 0"),
