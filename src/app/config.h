@@ -58,7 +58,7 @@ struct ClusterConfig {
   std::map<std::string, std::string> bootstrap_settings;
   std::int64_t election_timeout_ms = 300;
   std::int64_t heartbeat_ms = 50;
-  std::int64_t request_timeout_ms = 5000;
+  std::int64_t request_timeout_ms = 4000;
   std::optional<std::int64_t> script_timeout_ms;
   std::optional<std::int64_t> script_total_timeout_ms;
   std::optional<std::uint64_t> script_memory_bytes;

@@ -1,6 +1,7 @@
 // What a node is told at start, and the small types that node.h and its parts share.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -78,9 +79,10 @@ struct Options {
   std::vector<NodeId> without;  // but these have greeted
   Duration election_timeout = 300ms;
   Duration heartbeat = 50ms;
-  Duration request_timeout = 5s;
+  Duration request_timeout = 4s;  // below the 5 s after which redis-py 8 sends a command again
   // A hard limit. Without it, see node/ordered/script_timer.h.
   std::optional<Duration> script_timeout;
+  Duration min_default_script_timeout = 4s;
   Duration script_total_timeout = 60s;
   Duration work_slice{Fiber::kSliceNs};  // estimated work after which a partition yields
   Duration checkpoint_interval = 15s;    // between writes of changed rows to disk
@@ -159,7 +161,11 @@ struct Options {
     return preview || KVORUM_MUTANT(kPreviewWithoutFlag) ? kPreviewVersion : kNewestVersion;
   }
   // A script that changes nothing ends in time for its client to hear why.
-  Duration default_script_timeout() const { return request_timeout / 5 * 4; }
+  Duration default_script_timeout() const {
+    return std::max(min_default_script_timeout, unreported_script_time());
+  }
+  // A script that may run longer needs progress reports, or its request would time out.
+  Duration unreported_script_time() const { return request_timeout / 5 * 4; }
   // Between two reports of progress. Shorter work is not reported.
   Duration progress_interval() const { return request_timeout / 10; }
 };

@@ -181,7 +181,7 @@ bool Worker::is_long() const {
   }
   const bool may_run_scripts = !is_held_back_ && (task_ == Task::kEvaluate || task_ == Task::kRead);
   return !may_run_scripts || command_.timer.limit(options, runtime_.now().mono) >=
-                                 options.default_script_timeout() + interval;
+                                 options.unreported_script_time() + interval;
 }
 
 std::optional<Duration> Worker::killable_script_time() const {

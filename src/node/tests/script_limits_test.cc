@@ -73,6 +73,7 @@ class ScriptLimits : public testing::Test {
   TestCluster cluster_{3, 1, [](Options& options) {
                          options.work_slice = std::chrono::microseconds(2);
                          options.request_timeout = kRequestTimeout;
+                         options.min_default_script_timeout = 0s;
                          options.script_total_timeout = kTotalTimeout;
                          options.kv.max_value_bytes = std::size_t{256} << 10;
                          options.kv.command_memory_bytes = std::size_t{2} << 20;
@@ -144,6 +145,28 @@ TEST_F(ScriptLimits, ALoopThatChangesNothingEndsAtTheDefaultLimit) {
   EXPECT_THAT(eval("for j = 1, 1e6 do end redis.call('SET', 'k', 1) while true do end"),
               HasSubstr("1600 ms without changing a key"));
   EXPECT_EQ(ask("DBSIZE"), "0");
+}
+
+TEST(DefaultTimeouts, AScriptEndsAtItsOwnLimitAndAWriteBeforeClientsRetry) {
+  constexpr Duration kClientTimeout = 5s;  // of redis-py 8
+  TestCluster cluster(3, 1, [](Options& options) {
+    options.work_slice = std::chrono::microseconds(2);
+    options.request_timeout = Options().request_timeout;
+  });
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  const auto leader = cluster.wait_leader();
+  const auto follower = leader % 3 + 1;
+  const auto ask = [&](const Line& line) {
+    const auto conn = cluster.connect(follower);
+    cluster.send(follower, conn, line);
+    cluster.run_for(kClientTimeout - 500ms);
+    return cluster.replies(follower, conn);
+  };
+  EXPECT_THAT(ask({"EVAL", "while true do end", "0"}),
+              testing::ElementsAre(HasSubstr("more than 4000 ms (script_timeout_ms)")));
+  cluster.deaf = {{NodeId(follower), PartitionId(1)}};
+  EXPECT_THAT(ask({"INCR", "n"}), testing::ElementsAre(StartsWith("-UNKNOWN")));
 }
 
 TEST_F(ScriptLimits, OneLongCallBeforeTheFirstChangeDoesNotCount) {

@@ -47,6 +47,7 @@ void TestCluster::start(std::uint32_t id, bool init) {
   options.init = init;
   options.members = founders_;
   options.seed = prng_.next();
+  options.request_timeout = 5s;  // the tests time their faults by it
   if (tune_) {
     tune_(options);
   }
