@@ -74,18 +74,24 @@ Writer Model::next_writer(std::size_t at) {
   return {replica.last, {(steps + 1) * kModelStampStep + own}};
 }
 
-void Model::commit(std::size_t at, MergeRecord changed, Write write, const std::string& name) {
-  trace_ += fmt::format(", {}: {} (#{})", at, name, writes_.size());
+Model::Write& Model::begin_write(const Writer& writer) {
+  const auto write = std::make_shared<Write>();
+  write->writer = writer;
+  writes_.push_back(write);
+  return *write;
+}
+
+void Model::commit(std::size_t at, MergeRecord changed, Write& write, const std::string& name) {
+  const std::size_t number = writes_.size() - 1;
+  trace_ += fmt::format(", {}: {} (#{})", at, name, number);
   WriteSet seen = replicas_[at].now.seen;
   write.hash = checksum(fmt::format("{} {} {}", name, write.writer.stamp.packed, hash_of(seen)));
-  if (!writes_.empty() && writes_.back()->is_first_half) {
-    seen.set(writes_.size() - 1);
+  if (number > 0 && writes_[number - 1]->is_first_half) {
+    seen.set(number - 1);
   }
-  seen.set(writes_.size());
-  const auto added = std::make_shared<Write>(std::move(write));
-  writes_.push_back(added);
+  seen.set(number);
   store(at, std::move(changed), seen);
-  added->after = replicas_[at].now;
+  write.after = replicas_[at].now;
 }
 
 bool Model::write(std::size_t at, const std::string& command) {
@@ -94,22 +100,21 @@ bool Model::write(std::size_t at, const std::string& command) {
   }
   const auto split = command.find(';');
   std::vector<Edit> edits = {parse_edit(command.substr(0, split)).value()};
-  Write write;
-  write.writer = next_writer(at);
+  const Writer next = next_writer(at);
   Replica writer = replicas_[at];
   if (split != std::string::npos) {
-    Write first = write;
+    Write& first = begin_write(next);
     first.is_first_half = true;
     interpret(edits.front(), writer, first);
-    writer.now.seen.set(writes_.size());
+    writer.now.seen.set(writes_.size() - 1);
     first.after = writer.now;
-    writes_.push_back(std::make_shared<Write>(std::move(first)));
     edits.push_back(parse_edit(command.substr(split + 1)).value());
   }
+  Write& write = begin_write(next);
   interpret(edits.back(), writer, write);
   MergeRecord changed = copy(at);
   changed.write(edits, write.writer, writer.clock, &write.delta);
-  commit(at, std::move(changed), std::move(write), command);
+  commit(at, std::move(changed), write, command);
   return true;
 }
 
@@ -220,11 +225,10 @@ bool Model::collect(std::size_t at) {
   if (record(at).find_garbage(stability) != MergeRecord::Garbage::kNow) {
     return false;
   }
-  Write write;
-  write.writer = next_writer(at);
+  Write& write = begin_write(next_writer(at));
   MergeRecord changed = copy(at);
   changed.collect(stability, write.writer, &write.delta);
-  commit(at, std::move(changed), std::move(write), "collect");
+  commit(at, std::move(changed), write, "collect");
   return true;
 }
 

@@ -10,7 +10,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -50,16 +52,38 @@ class Model {
   using FactSet = std::bitset<2 * kMaxWrites>;
 
   struct Fact {
-    ValueType type = ValueType::kNone;  // kNone: an expiry time, or none
+    ValueType type = ValueType::kNone;  // kNone: a collection's expiry time, or none
     Edit::Step step;
     Expiry expiry;
     Entry::Rule rule = {};
+    Lifetime lifetime = {};     // of a string
+    std::size_t run_start = 0;  // of a string's increment: the first of those that end with it
+  };
+  // What SET, EXPIRE or PERSIST has decided for the lifetimes that it saw.
+  struct Renewal {
+    EndTime end;
+    std::int64_t duration_ms = 0;
+    std::map<std::uint64_t, std::optional<std::int64_t>> gaps_ms;  // by lifetime
+  };
+  // The winning value of a string, one that is united with it, or an increment.
+  struct Part {
+    std::size_t write = 0;
+    EndTime end;
+    std::optional<std::size_t> renewed_by = {};  // a write
+    std::uint64_t renewed_lifetime = 0;
+  };
+  // All that is stated and not retracted. The last two are sets of the writes that stated them.
+  struct Knowledge {
+    FactSet facts;
+    WriteSet tombstones;
+    WriteSet renewals;
   };
   struct View {
     FactSet visible;  // of elements
     ValueType type = ValueType::kNone;
     std::optional<Expiry> winner;
     bool has_lapsed = false;
+    std::optional<WallMs> key_deadline;  // by `winner`, which applies only to collections
     std::optional<WallMs> deadline;
   };
   struct State {
@@ -70,8 +94,10 @@ class Model {
     Writer writer;
     std::uint64_t hash = 0;
     std::array<Fact, 2> facts;  // of its step, and of its expiry time
-    FactSet states;
-    FactSet retracts;
+    HybridTime tombstone;       // hides the earlier values of a string
+    Renewal renewal;
+    Knowledge states;
+    Knowledge retracts;
     State after;
     Bytes delta;
     bool is_first_half = false;  // of a block: it travels only with the next write
@@ -84,20 +110,37 @@ class Model {
   };
 
   const Fact& fact(std::size_t number) const { return writes_[number / 2]->facts[number % 2]; }
+  HybridTime stamp_of(std::size_t write) const { return writes_[write]->writer.stamp; }
   // test_oracle.cc
-  FactSet facts_of(const WriteSet& seen) const;
+  Knowledge knowledge_of(const WriteSet& seen) const;
   FactSet select(const FactSet& facts, const std::function<bool(const Fact&)>& predicate) const;
   ValueType type_of(const FactSet& facts) const;
   HybridTime written_at(const FactSet& facts, std::size_t write) const;
   std::optional<Expiry> winner_of(const FactSet& facts) const;
-  View view_of(const FactSet& facts) const;
+  View view_of(const Knowledge& known) const;
   std::string base_of(const std::vector<std::size_t>& puts) const;
   std::string expected(const WriteSet& seen) const;
+  // `write` is the last of writes_, and `known` becomes what its replica knows after it.
   void interpret(const Edit& edit, const Replica& replica, Write& write) const;
+  void interpret_expiry(const Edit& edit, const View& view, bool starts_anew, bool had_collection,
+                        WallMs now, Write& write, Knowledge& known) const;
+  // test_oracle_strings.cc
+  bool is_value(std::size_t write) const;
+  bool is_deleted(const Knowledge& known, std::size_t write) const;
+  std::size_t last_of_run(const Knowledge& known, std::size_t write) const;
+  Part part_of(const Knowledge& known, std::size_t write) const;
+  void extend_value(const Knowledge& known, std::vector<Part>& parts) const;
+  std::vector<Part> parts_of(const Knowledge& known) const;
+  void leave_tombstone(HybridTime stamp, Write& write, Knowledge& known) const;
+  void remove_ended(EndTime now, Write& write, Knowledge& known) const;
+  void delete_string(Write& write, Knowledge& known) const;
+  void join_lifetime(const Knowledge& known, Write& write) const;
+  void renew(EndTime end, WallMs now, Write& write, Knowledge& known) const;
 
   MergeRecord copy(std::size_t at) const;
   Writer next_writer(std::size_t at);
-  void commit(std::size_t at, MergeRecord record, Write write, const std::string& name);
+  Write& begin_write(const Writer& writer);
+  void commit(std::size_t at, MergeRecord record, Write& write, const std::string& name);
   bool store(std::size_t at, MergeRecord record, const WriteSet& seen);
   void check(bool holds, const std::string& what);
   bool stabilize(Context& limit);

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "dynamo/merge/lifetimes.h"
 #include "dynamo/merge/test_commands.h"
 #include "dynamo/merge/test_model.h"
 
@@ -16,12 +17,14 @@ namespace {
 
 HybridTime just_after(HybridTime stamp) { return {stamp.packed + 1}; }
 
-// The TTL that the writer of a key with a deadline leaves behind, if its command sets none.
+bool is_collection(ValueType type) {
+  return type != ValueType::kNone && type != ValueType::kString;
+}
+
+// The TTL that the writer of a collection with a deadline leaves behind, if its command sets none.
 Expiry inherited_expiry(Expiry expiry, bool has_lapsed, std::optional<WallMs> deadline,
                         WallMs now) {
-  if (has_lapsed && deadline) {
-    expiry = {deadline, HybridTime::at(*deadline), expiry.duration_ms, true};
-  } else if (has_lapsed) {
+  if (has_lapsed) {
     expiry.duration_ms = 0;
   }
   if (deadline ? *deadline <= now : has_lapsed) {
@@ -32,16 +35,17 @@ Expiry inherited_expiry(Expiry expiry, bool has_lapsed, std::optional<WallMs> de
 
 }  // namespace
 
-Model::FactSet Model::facts_of(const WriteSet& seen) const {
-  FactSet stated;
-  FactSet retracted;
+// A write retracts only what it has seen, which has a lower number.
+Model::Knowledge Model::knowledge_of(const WriteSet& seen) const {
+  Knowledge known;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
-    if (seen[i]) {
-      stated |= writes_[i]->states;
-      retracted |= writes_[i]->retracts;
+    if (const Write& write = *writes_[i]; seen[i]) {
+      known.facts = (known.facts & ~write.retracts.facts) | write.states.facts;
+      known.tombstones = (known.tombstones & ~write.retracts.tombstones) | write.states.tombstones;
+      known.renewals = (known.renewals & ~write.retracts.renewals) | write.states.renewals;
     }
   }
-  return stated & ~retracted;
+  return known;
 }
 
 Model::FactSet Model::select(const FactSet& facts,
@@ -92,35 +96,34 @@ std::optional<Expiry> Model::winner_of(const FactSet& facts) const {
   return winner;
 }
 
-Model::View Model::view_of(const FactSet& facts) const {
+Model::View Model::view_of(const Knowledge& known) const {
   View view;
-  view.winner = winner_of(facts);
+  view.winner = winner_of(known.facts);
   const Expiry expiry = view.winner.value_or(Expiry());
+  FactSet strings;
   FactSet later;
-  std::optional<WallMs> renewed;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
-    view.visible[2 * i] = facts[2 * i];
-    later[2 * i] = facts[2 * i] && written_at(facts, i) >= expiry.horizon;
-    if (later[2 * i] && fact(2 * i).type == ValueType::kString && expiry.duration_ms > 0 &&
-        fact(2 * i).step.action == Edit::Step::Action::kAdd) {
-      renewed = std::max(renewed, std::optional(written_at(facts, i).wall() + expiry.duration_ms));
-    }
+    view.visible[2 * i] = known.facts[2 * i] && !is_deleted(known, i);
+    strings[2 * i] = view.visible[2 * i] && fact(2 * i).type == ValueType::kString;
+    later[2 * i] =
+        view.visible[2 * i] && !strings[2 * i] && written_at(known.facts, i) >= expiry.horizon;
   }
   view.has_lapsed = later.any();
-  view.visible = view.has_lapsed ? later : view.visible;
+  view.visible = view.has_lapsed ? later | strings : view.visible;
   view.type = type_of(view.visible);
   if (view.type != ValueType::kNone && !view.has_lapsed) {
-    view.deadline = expiry.deadline;
-  } else if (view.type == ValueType::kString) {
-    view.deadline = renewed;
+    view.key_deadline = expiry.deadline;
   }
+  view.deadline = view.type == ValueType::kString
+                      ? std::ranges::max(parts_of(known), {}, &Part::end).end.deadline()
+                      : view.key_deadline;
   return view;
 }
 
 // The last writer's value, combined with the others of its rule.
 std::string Model::base_of(const std::vector<std::size_t>& puts) const {
-  const auto stamp_of = [this](std::size_t write) { return writes_[write]->writer.stamp; };
-  const Fact& last = fact(2 * std::ranges::max(puts, {}, stamp_of));
+  const auto stamp = [this](std::size_t write) { return stamp_of(write); };
+  const Fact& last = fact(2 * std::ranges::max(puts, {}, stamp));
   std::multiset<std::string> texts;
   std::set<double> scores;
   for (const std::size_t write : puts) {
@@ -137,7 +140,7 @@ std::string Model::base_of(const std::vector<std::size_t>& puts) const {
 }
 
 std::string Model::expected(const WriteSet& seen) const {
-  const View view = view_of(facts_of(seen));
+  const View view = view_of(knowledge_of(seen));
   std::map<std::string, ShownElement> elements;
   std::map<std::string, std::vector<std::size_t>> puts;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
@@ -158,32 +161,76 @@ std::string Model::expected(const WriteSet& seen) const {
 
 void Model::interpret(const Edit& edit, const Replica& replica, Write& write) const {
   CHECK(edit.steps.size() <= 1);
-  const FactSet before = facts_of(replica.now.seen);
+  const Knowledge before = knowledge_of(replica.now.seen);
   const View view = view_of(before);
-  const bool starts_anew = edit.clears || (!edit.steps.empty() && edit.type != view.type) ||
-                           (view.deadline && *view.deadline <= replica.clock);
-  FactSet elements =
-      select(view.visible, [&](const Fact& one) { return one.type == view.type && !starts_anew; });
-  const std::size_t own = 2 * writes_.size();
-  for (const Edit::Step& step : edit.steps) {
-    if (step.action != Edit::Step::Action::kAdd) {
-      elements = select(elements, [&](const Fact& one) { return one.step.name != step.name; });
-    }
-    write.facts[0] = {edit.type, step, {}, edit.rule};
-    write.states[own] = step.action != Edit::Step::Action::kRemove;
+  const bool exists =
+      view.type != ValueType::kNone && (!view.deadline || *view.deadline > replica.clock);
+  const bool adds = !edit.steps.empty() && edit.steps[0].action != Edit::Step::Action::kRemove;
+  if (!exists && !adds && !edit.clears) {
+    return;  // it changes nothing, so it removes nothing
   }
+  const bool starts_anew =
+      edit.clears || (!edit.steps.empty() && edit.type != view.type) || !exists;
+  const bool writes_string = edit.type == ValueType::kString;
+  const std::size_t number = writes_.size() - 1;
 
-  const bool exists = elements.any() || write.states.any();
+  Knowledge known = before;
+  const bool keeps_string = view.type == ValueType::kString && !starts_anew;
+  remove_ended(keeps_string ? EndTime::at(replica.clock) : EndTime(), write, known);
+  known.facts = select(known.facts, [](const Fact& one) { return !is_collection(one.type); }) |
+                select(view.visible, [&](const Fact& one) {
+                  return is_collection(one.type) && one.type == view.type && !starts_anew;
+                });
+  if (edit.clears && !writes_string) {
+    delete_string(write, known);
+  }
+  for (const Edit::Step& step : edit.steps) {
+    write.facts[0] = {edit.type, step, {}, edit.rule, {lifetime_id(write.writer.dot)}, number};
+    if (writes_string && starts_anew) {
+      known.renewals.reset();
+    } else if (writes_string) {
+      join_lifetime(known, write);
+    }
+    if (step.action != Edit::Step::Action::kAdd) {
+      known.facts = select(known.facts, [&](const Fact& one) {
+        return one.type != edit.type || one.step.name != step.name;
+      });
+      if (writes_string && edit.rule != Entry::Rule::kUnion) {
+        known.tombstones.reset();
+      }
+    }
+    known.facts[2 * number] = adds;
+  }
+  if (edit.expiry != Edit::Expiry::kKeep) {
+    renew(edit.expiry == Edit::Expiry::kSet ? EndTime::at(edit.deadline) : EndTime(), replica.clock,
+          write, known);
+  }
+  const bool had_collection =
+      select(before.facts, [](const Fact& one) { return is_collection(one.type); }).any();
+  interpret_expiry(edit, view, starts_anew, had_collection, replica.clock, write, known);
+
+  const auto difference = [](const Knowledge& a, const Knowledge& b) {
+    return Knowledge{a.facts & ~b.facts, a.tombstones & ~b.tombstones, a.renewals & ~b.renewals};
+  };
+  write.states = difference(known, before);
+  write.retracts = difference(before, known);
+}
+
+void Model::interpret_expiry(const Edit& edit, const View& view, bool starts_anew,
+                             bool had_collection, WallMs now, Write& write,
+                             Knowledge& known) const {
+  const bool exists =
+      select(known.facts, [](const Fact& one) { return is_collection(one.type); }).any();
   const bool sets = exists && edit.expiry != Edit::Expiry::kKeep;
   const HybridTime after_write = just_after(write.writer.stamp);
   std::optional<Expiry> expiry = view.winner;
   if (sets && edit.expiry == Edit::Expiry::kSet) {
     expiry = {edit.deadline, std::max(HybridTime::at(edit.deadline), after_write),
-              std::max<std::int64_t>(edit.deadline - replica.clock, 0)};
+              std::max<std::int64_t>(edit.deadline - now, 0)};
   } else if (sets) {
     expiry = Expiry();
-  } else if (expiry && expiry->deadline && (exists || view.type != ValueType::kNone)) {
-    expiry = inherited_expiry(*expiry, view.has_lapsed, view.deadline, replica.clock);
+  } else if (expiry && expiry->deadline && (exists || had_collection)) {
+    expiry = inherited_expiry(*expiry, view.has_lapsed, view.key_deadline, now);
     if (expiry->has_passed && expiry->horizon > write.writer.stamp) {  // its own block has set it
       expiry->horizon = HybridTime::at(*expiry->deadline);
     }
@@ -193,19 +240,17 @@ void Model::interpret(const Edit& edit, const Replica& replica, Write& write) co
       expiry->duration_ms = 0;
     } else if (starts_anew) {
       expiry = Expiry{.is_fallback = true};
-    } else if (view.deadline) {
+    } else if (view.key_deadline) {
       expiry->horizon = std::max(expiry->horizon, after_write);
     }
-  } else if (expiry && !expiry->is_fallback &&
-             (exists ? starts_anew : view.type != ValueType::kNone)) {
+  } else if (expiry && !expiry->is_fallback && (exists ? starts_anew : had_collection)) {
     expiry.reset();
   }
-  const bool replaces = sets || expiry != view.winner;
-  write.states[own + 1] = replaces && expiry;
-  write.facts[1].expiry = expiry.value_or(Expiry());
-  const FactSet times =
-      select(before, [&](const Fact& one) { return one.type == ValueType::kNone && !replaces; });
-  write.retracts = before & ~(elements | times);
+  if (sets || expiry != view.winner) {
+    known.facts = select(known.facts, [](const Fact& one) { return one.type != ValueType::kNone; });
+    known.facts[2 * writes_.size() - 1] = expiry.has_value();
+    write.facts[1].expiry = expiry.value_or(Expiry());
+  }
 }
 
 }  // namespace kvorum::dynamo::test
