@@ -239,8 +239,9 @@ void MergeRecord::Change::apply(const Edit& edit, WallMs now) {
                         : is_new ? Effect::kCreates
                                  : Effect::kUpdates;
     const bool is_set = edit.expiry != Edit::Expiry::kKeep && !is_empty;
-    update_expiry(
-        {effect, is_set, is_set ? asked : key_expiry.deadline, has_lapsed, writer_.stamp, now});
+    // Another replica may have collected an unused deadline, and then written before it.
+    const auto seen = used_key_expiry ? key_expiry.deadline : std::nullopt;
+    update_expiry({effect, is_set, is_set ? asked : seen, has_lapsed, writer_.stamp, now});
   }
 }
 

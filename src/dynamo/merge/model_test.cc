@@ -139,6 +139,11 @@ TEST(MergeModel, CollectingOffsetsIsInvisible) {
   explore({{{"sadd a", "sadd b", "expire 200"}}}, {{{"srem a", "collect"}, {"srem b", "sadd c"}}});
 }
 
+TEST(MergeModel, TheDeadlineOfACollectionThatAStringReplacedHidesNoNewMember) {
+  explore({{{"sadd a expire 200", "set 1 expire 50"}}},
+          {{{"collect", "sadd b"}, {"at 250", "sadd c"}}});
+}
+
 TEST(MergeModel, FoldingIsInvisible) {
   const Scripts setup = {{{}, {"incr 1", "crash", "incr 10", "crash"}}};
   explore(setup, {{{"collect", "collect"}, {"del"}, {"incr 100"}}});

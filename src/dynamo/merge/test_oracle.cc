@@ -230,7 +230,8 @@ void Model::interpret_expiry(const Edit& edit, const View& view, bool starts_ane
   } else if (sets) {
     expiry = Expiry();
   } else if (expiry && expiry->deadline && (exists || had_collection)) {
-    expiry = inherited_expiry(*expiry, view.has_lapsed, view.key_deadline, now);
+    expiry = inherited_expiry(*expiry, view.has_lapsed,
+                              had_collection ? view.key_deadline : std::nullopt, now);
     if (expiry->has_passed && expiry->horizon > write.writer.stamp) {  // its own block has set it
       expiry->horizon = HybridTime::at(*expiry->deadline);
     }
