@@ -98,6 +98,7 @@ TEST_F(LeaderZones, ALostHomeCostsNoAvailabilityAndIsReported) {
   start_in_zones(3, 3);
   ASSERT_EQ(prefer("z3,z2"), "OK");
   ASSERT_TRUE(gets_all(3));
+  expect_rest(1s);  // a balancer that has not seen node 3 lead would blame the leader before it
   cluster->crash(3);
   cluster->run_for(1500ms);
   increment_to(1);
