@@ -16,10 +16,10 @@ namespace {
 
 using Counts = std::map<std::string, std::uint64_t>;
 
-// The sums over the first seeds, which must all pass.
-Counts run_seeds(std::uint64_t seeds, ByteView settings) {
+// The sums over the first seeds, which must all pass. It stops early once `until` is counted.
+Counts run_seeds(std::uint64_t seeds, ByteView settings, const std::string& until = "") {
   Counts counts;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds && !counts.contains(until); ++seed) {
     Options options;
     options.seed = seed;
     options.nodes = 3;
@@ -154,9 +154,12 @@ TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
 
 // A recovery leaves two replicas, and one of them is then corrupted.
 TEST(FeaturesTest, TheOperatorChoosesBetweenTwoReplicasThatDiffer) {
-  auto outcome = run(draw_forwarded_run(96095));
-  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
-  EXPECT_EQ(outcome.counts["replicas corrupted"], 1U);
+  const std::string choice = "choices between two replicas";
+  auto counts = run_seeds(20,
+                          "placed=2 nodes=5 member_ms=60000 partitions=1 corrupt_ms=3000 "
+                          "lose_majority_ms=2000 faults_end_ms=8000",
+                          choice);
+  EXPECT_EQ(counts[choice], 1U);
 }
 
 TEST(FeaturesTest, ClusterClientsScanFlushAndSubscribeWithOutdatedMaps) {

@@ -54,6 +54,7 @@ void Corruption::keep_replica(NodeId node) {
   const Caller::Args args{"KV.REPAIR", "KEEP", fmt::to_string(partition_.value())};
   caller_.call({node}, args, [this, node](const wire::Reply& reply) {
     const bool is_tied = cluster_.watch().config(partition_).voters.size() == 2;
+    has_broken_tie_ = has_broken_tie_ || (is_tied && !reply.is_error());
     if (!reply.is_error() && !is_tied && !lost_second_replica()) {
       cluster_.fail(Failure::kLiveness, "a majority repairs a replica by itself",
                     fmt::format("node {} accepts KV.REPAIR KEEP {}, although only the replica of "
@@ -75,6 +76,9 @@ bool Corruption::lost_second_replica() const {
 void Corruption::report(Outcome& outcome) {
   if (has_struck_) {
     ++outcome.counts["replicas corrupted"];
+  }
+  if (has_struck_ && has_broken_tie_) {
+    ++outcome.counts["choices between two replicas"];
   }
 }
 

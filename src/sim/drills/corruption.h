@@ -28,6 +28,7 @@ class Corruption final : public Load {
   PartitionId partition_;
   NodeId victim_;
   bool has_struck_ = false;
+  bool has_broken_tie_ = false;
 };
 
 }  // namespace kvorum::sim

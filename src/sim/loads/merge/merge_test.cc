@@ -21,15 +21,15 @@ Dot dot(std::uint32_t node, std::uint64_t counter) {
 }
 
 // Node 1 increments twice. Node 2 deletes the key after it has seen the first increment.
-MergeHistory reset_counter() {
+MergeHistory reset_counter(const ElementId& counter = kCounter) {
   MergeHistory key;
-  key.type = kCounter.first;
+  key.type = counter.first;
   for (const auto& [action, own] :
        {std::pair(Action::kAdd, dot(1, 1)), std::pair(Action::kAdd, dot(1, 2)),
         std::pair(Action::kDelete, dot(2, 1))}) {
     MergeWrite write;
     write.action = action;
-    write.element = kCounter;
+    write.element = counter;
     write.ended = Ended::kOk;
     write.dot = own;
     write.seen.add(dot(1, 1));
@@ -83,8 +83,8 @@ TEST(MergeHistoryTest, OutcomesAndLevelsChangeWhatIsAllowed) {
 }
 
 TEST(MergeHistoryTest, AnIncrementThatSurvivesADeleteKeepsItsExpiryTime) {
-  const auto broken_with = [](std::optional<WallMs> merged) {
-    auto key = reset_counter();
+  const auto broken_with = [](const ElementId& counter, std::optional<WallMs> merged) {
+    auto key = reset_counter(counter);
     const auto observe = [&key](const dynamo::Context& context, WriteSet shown,
                                 std::optional<WallMs> deadline) {
       auto& observation = key.observations.emplace_back();
@@ -92,16 +92,23 @@ TEST(MergeHistoryTest, AnIncrementThatSurvivesADeleteKeepsItsExpiryTime) {
       observation.shown = shown;
       observation.context = context;
       observation.expiry = {shown.any(), deadline, {}, {}};
+      if (key.type == dynamo::ValueType::kString && shown[1]) {
+        observation.expiry->ends[1] = dynamo::EndTime::at(deadline);
+      }
     };
     auto all = key.writes[1].seen;
     all.merge(key.writes[2].seen);
+    observe(key.writes[0].seen, 0b01, WallMs(5));
     observe(key.writes[1].seen, 0b11, WallMs(5));
     observe(key.writes[2].seen, 0b00, std::nullopt);
     observe(all, 0b10, merged);
     return std::string(key.check().value_or(Violation{"", ""}).invariant);
   };
-  EXPECT_EQ(broken_with(WallMs(5)), "");
-  EXPECT_EQ(broken_with(std::nullopt), "a write keeps the expiry time that it saw");
+  const ElementId field{dynamo::ValueType::kHash, "f"};
+  EXPECT_EQ(broken_with(field, WallMs(5)), "");
+  EXPECT_EQ(broken_with(field, std::nullopt), "a write keeps the expiry time that it saw");
+  EXPECT_EQ(broken_with(kCounter, WallMs(5)), "");
+  EXPECT_EQ(broken_with(kCounter, std::nullopt), "an increment ends with its lifetime");
 }
 
 // The sums over the first seeds, which must all pass. It stops early once `until` is counted.
@@ -145,11 +152,23 @@ TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
 }
 
 // A node is destroyed and removed by force, and an acknowledged write is lost.
+// About one seed in eight gets there.
 TEST(MergeLoadTest, ASessionMayLoseTheWritesOfARemovedNode) {
-  auto outcome = run(draw_merge_run(92160));
-  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
-  EXPECT_GT(outcome.counts["merge writes lost"], 0U);
-  EXPECT_GT(outcome.counts["members removed"], 0U);
+  bool is_reached = false;
+  for (std::uint64_t seed = 1; seed <= 60 && !is_reached; ++seed) {
+    auto options = draw_merge_run(seed);
+    for (const auto word :
+         split_words("member_ms=300 delay_mean_us=20000 merge_clients=10 merge_round_ms=20 "
+                     "merge_operations=3000 faults_end_ms=3000 crash_ms=0 disk_lost_ms=0 "
+                     "lose_majority_ms=0 replace_ms=0 backup_ms=0")) {
+      ASSERT_TRUE(set(options, word)) << word;
+    }
+    auto outcome = run(options);
+    ASSERT_EQ(outcome.failure, Failure::kNone) << "seed " << seed << ": " << outcome.why;
+    is_reached = outcome.counts["merge writes lost"] > 0 && outcome.counts["members removed"] > 0 &&
+                 outcome.counts["members destroyed"] > 0;
+  }
+  EXPECT_TRUE(is_reached);
 }
 
 TEST(ExpiryLoadTest, ReachesExpiriesBehindSlowLinksAndBeforeRestarts) {
