@@ -14,6 +14,7 @@
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/commands/stream_wait.h"
+#include "kv/legacy/rules.h"
 #include "kv/opcodes.h"
 #include "kv/storage/stream.h"
 #include "model/keys.h"
@@ -102,18 +103,33 @@ void start_feed(Table& table, Feed feed, StreamId after, Version version, WallMs
   FeedAppender(table, version, now).add("start", {}, version);
 }
 
+// Whether the request repeats the feed's definition with a higher MAXBYTES.
+bool raises_limit(const FeedRequest& request, FeedDefinition current) {
+  const auto limit = std::exchange(current.max_bytes, request.definition.max_bytes);
+  return request.has_max_bytes && limit < current.max_bytes && current == request.definition;
+}
+
 Result<void> create_feed(const Command& command, Table& table, Version version, WallMs now) {
   const auto key = command.args[1];
   auto request = parse_feed_request(key_args(command), static_cast<std::uint64_t>(command.number));
   if (!request || key.size() >= Row::kMaxKeyBytes) {
     return fail(ErrorCode::kGeneric, "malformed command");
   }
+  if (table.is_feed(key) && !legacy::has_first_feed_rules(command) &&
+      raises_limit(*request, table.feed()->definition)) {
+    auto feed = *table.feed();
+    feed.definition = std::move(request->definition);
+    table.set_feed(std::make_shared<const Feed>(std::move(feed)));
+    return {};
+  }
   if (table.feed() != nullptr) {
     return fail(ErrorCode::kGeneric, "there is already a feed for these keys: '{}'",
                 printable(table.feed()->key));
   }
   if (table.find(key) != nullptr) {
-    return fail(ErrorCode::kBusyKey);
+    return fail(ErrorCode::kBusyKey,
+                "the key exists, as it does after KV.FEED DROP or MKSTREAM; delete it, then create "
+                "the feed, and then its consumer groups");
   }
   start_feed(table, {Bytes(key), std::move(request->definition)}, kMinStreamId, version, now);
   return {};

@@ -151,6 +151,8 @@ enum CommandFlag : std::int32_t {
   // the leader evaluates it, and undoes it if it adds too much. Applying an entry ignores it.
   kLimitsGrowth = 1 << 4,
   kUsesReserve = 1 << 5,  // with kLimitsGrowth: up to the ceiling
+  // XGROUP, XREADGROUP, XCLAIM, XAUTOCLAIM and kCreateFeed, from cluster version 21 on.
+  kFeedRules21 = 1 << 5,
   kIfLess = 1 << 5,
   kNegated = 1 << 5,  // kSet with kIfEqual: the value must differ
   kPersistTtl = 1 << 6,

@@ -59,6 +59,7 @@ Result<FeedRequest> parse_feed_request(std::span<const ByteView> args,
       definition.events = *events;
     } else if (has_value && same_word(args[i], "MAXBYTES")) {
       definition.max_bytes = parse_size(args[++i], {.redis_units = true}).value_or(0);
+      request.has_max_bytes = true;
     } else {
       return fail(ErrorCode::kSyntax);
     }

@@ -43,6 +43,7 @@ struct FeedDefinition {
 struct FeedRequest {
   FeedDefinition definition;
   bool is_per_partition = false;  // PARTITION
+  bool has_max_bytes = false;
 };
 
 // Parses the arguments of Op::kCreateFeed. The node logs the resulting max_bytes as

@@ -32,6 +32,7 @@ class FeatureVersion {
   std::uint32_t number_;
 };
 
+inline constexpr FeatureVersion kFeedRulesSince{21};
 inline constexpr FeatureVersion kPeerPasswordsSince{21};
 
 // What this disk knows of its cluster's version; 0: nothing. kFormat: newer than this program.

@@ -260,6 +260,9 @@ void reply_id(ReplyWriter& reply, StreamId id) {
 void reply_entry(ReplyWriter& reply, const StreamEntry& entry, std::size_t extra) {
   reply.array(2 + extra);
   reply_id(reply, entry.id);
+  if (entry.fields.empty()) {
+    return reply.nil_array();
+  }
   Reader fields(entry.fields);
   reply.array(fields.varint());
   while (!fields.rest().empty()) {
@@ -275,14 +278,9 @@ void reply_entries(ReplyWriter& reply, const Stream& stream, Span positions) {
 void reply_entries(ReplyWriter& reply, const Stream& stream, const std::vector<StreamId>& ids) {
   reply.array(ids.size());
   for (const auto id : ids) {
-    if (const auto entry = stream.find(id)) {
-      work::charge_bytes(entry->fields.size());
-      reply_entry(reply, *entry);
-    } else {
-      reply.array(2);
-      reply_id(reply, id);
-      reply.nil_array();
-    }
+    const auto entry = stream.find(id).value_or(StreamEntry{id, {}});
+    work::charge_bytes(entry.fields.size());
+    reply_entry(reply, entry);
   }
 }
 

@@ -130,7 +130,7 @@ inline void reply_count(ReplyWriter& reply, std::uint64_t count) {
   reply.integer(static_cast<std::int64_t>(count));
 }
 void reply_id(ReplyWriter& reply, StreamId id);
-// The caller adds `extra` more elements.
+// The caller adds `extra` more elements. Empty `fields` stand for a deleted entry.
 void reply_entry(ReplyWriter& reply, const StreamEntry& entry, std::size_t extra = 0);
 void reply_entries(ReplyWriter& reply, const Stream& stream, Span positions);
 // A deleted entry has nil in place of its fields.

@@ -121,10 +121,12 @@ bool reserve_claimed(const CallStep& step, const FoundGroup& found, const ClaimO
   const auto scanned =
       first_n(stream.pending(found.group, options.range), kAttemptsPerClaim * options.count);
   ReplySize size(step);
+  const bool drops_deleted = !claims_trimmed(step.table, step.arg(0), step.command);
   std::size_t listed = 0;
   for (auto at = scanned.first; at < scanned.end && listed < options.count; ++at) {
     const auto pending = stream.pending_at(found.group, at);
-    if (elapsed_ms(step, pending.delivered_ms) >= options.min_idle_ms || !stream.find(pending.id)) {
+    if (elapsed_ms(step, pending.delivered_ms) >= options.min_idle_ms ||
+        (drops_deleted && !stream.find(pending.id))) {
       ++listed;
       if (!size.add(stream, pending.id)) {
         return false;
@@ -169,9 +171,9 @@ class Claimer {
     stream_.save(group_);
     for (const auto id : options_.ids) {
       const auto pending = stream_.find_pending(group_, id);
-      if (!stream_.find(id)) {
+      if (is_dropped(id)) {
         stream_.erase_pending(group_, id);
-      } else if (pending ? is_idle(*pending) : options_.force) {
+      } else if (pending ? is_idle(*pending) : options_.force && stream_.find(id)) {
         claim(pending.value_or(PendingEntry{id}));
       }
     }
@@ -185,7 +187,7 @@ class Claimer {
     for (auto attempts = std::min(kAttemptsPerClaim * options_.count, rest.size());
          attempts > 0 && claimed_.size() + deleted.size() < options_.count; --attempts) {
       const auto pending = stream_.pending_at(group_, rest.first++);
-      if (!stream_.find(pending.id)) {
+      if (is_dropped(pending.id)) {
         deleted.push_back(pending.id);
       } else if (is_idle(pending)) {
         claim(pending);
@@ -203,6 +205,10 @@ class Claimer {
   }
 
  private:
+  bool is_dropped(StreamId id) const {
+    return !claims_trimmed(step_.table, step_.arg(0), step_.command) && !stream_.find(id);
+  }
+
   bool is_idle(const PendingEntry& pending) const {
     return elapsed_ms(step_, pending.delivered_ms) >= options_.min_idle_ms;
   }

@@ -187,6 +187,15 @@ Stream append_entry(const CallStep& step, const StreamEntry& entry,
   return static_cast<const Stream&>(stream);
 }
 
+// A reader continues with "(" before its last ID, or with the ID that follows it.
+bool has_range_gap(const CallStep& step, ByteView start, IdRange range) {
+  const auto lacks = [&](StreamId id) {
+    return has_feed_gap(step.table, step.arg(0), {id, start}, FeedReader::kUnconfirmed, range.last);
+  };
+  return step.table.is_feed(step.arg(0)) && range.first <= range.last &&
+         lacks(range.first.previous()) && (start.starts_with('(') || lacks(range.first));
+}
+
 void reply_range(const CallStep& step, bool reversed) {
   const auto range = parse_range(step.arg(reversed ? 2 : 1), step.arg(reversed ? 1 : 2));
   if (refused(step, range)) {
@@ -206,6 +215,10 @@ void reply_range(const CallStep& step, bool reversed) {
     return stream ? step.reply.nil_array() : step.reply.array(0);
   }
   auto positions = stream->entries(*range);
+  const bool reaches_start = !reversed || *count > positions.size();
+  if (reaches_start && has_range_gap(step, step.arg(reversed ? 2 : 1), *range)) {
+    return refuse(step, ErrorCode::kGap);
+  }
   positions = reversed ? Span{positions.end - std::min(*count, positions.size()), positions.end}
                        : first_n(positions, *count);
   if (!ReplySize(step).add(*stream, positions)) {

@@ -30,6 +30,15 @@ Result<GroupOptions> parse_group_options(const CallStep& step) {
   return options;
 }
 
+// In a change feed, 0 stands for the oldest entry that remains now, so that only a later trim is a
+// gap.
+StreamId group_position(const CallStep& step, StreamId id) {
+  const bool resolves = id == kMinStreamId && step.table.is_feed(step.arg(1)) &&
+                        !legacy::has_first_feed_rules(step.command);
+  const auto feed = resolves ? stream_at(step.table, step.arg(1)) : std::nullopt;
+  return feed && feed->header().entries_added > feed->size() ? feed->first_id().previous() : id;
+}
+
 void create_group(const CallStep& step, const std::optional<Stream>& stream,
                   const GroupOptions& options) {
   const auto id =
@@ -43,7 +52,7 @@ void create_group(const CallStep& step, const std::optional<Stream>& stream,
   if (is_at_group_limit(step, step.arg(1))) {
     return step.reply.error(group_limit_error());
   }
-  ConsumerGroup group{step.arg(2), 0, *id, options.entries_read};
+  ConsumerGroup group{step.arg(2), 0, group_position(step, *id), options.entries_read};
   Change(step, step.arg(1), Change::kGroups).save(group);
   notify(step, {kStreamEvents, "xgroup-create", step.arg(1)});
   step.reply.status("OK");
@@ -64,7 +73,7 @@ void set_group_id(const CallStep& step, const Stream& stream, ConsumerGroup grou
   if (refused(step, id)) {
     return;
   }
-  group.last_delivered = *id;
+  group.last_delivered = group_position(step, *id);
   group.entries_read = options.entries_read;
   Change(step, step.arg(1), Change::kGroups).save(group);
   notify(step, {kStreamEvents, "xgroup-setid", step.arg(1)});

@@ -45,6 +45,19 @@ Result<StreamId> parse_read_id(const CallStep& step, const StreamRead& read, std
   return text == "$" || text == ">" ? kMaxStreamId : parse_id(text);
 }
 
+// A group's position is part of the data, so it survives a recovery or a restore.
+bool has_group_gap(const CallStep& step, const Stream& feed, StreamId position) {
+  const bool is_trimmed = feed.header().entries_added > feed.size();
+  if (position == kMinStreamId) {
+    return is_trimmed;
+  }
+  if (legacy::has_first_feed_rules(step.command)) {
+    return position <= feed.header().last_id && !feed.find(position);
+  }
+  // The ID just before an untrimmed feed is from before a flush.
+  return position < (is_trimmed ? feed.first_id().previous() : feed.first_id());
+}
+
 Result<void> check_feed_read(const CallStep& step, const StreamRead& read, const Source& source,
                              ByteView id) {
   const auto& feed = source.stream;
@@ -54,11 +67,9 @@ Result<void> check_feed_read(const CallStep& step, const StreamRead& read, const
   if (!group) {
     const auto reader =
         step.command.has(kConfirmed) ? FeedReader::kConfirmed : FeedReader::kUnconfirmed;
-    has_gap = id != "+" && has_feed_gap(step.table, source.key, source.after, reader);
-  } else if (wants_new && group->last_delivered == kMinStreamId) {
-    has_gap = feed.header().entries_added > feed.size() && !KVORUM_MUTANT(kSilentTrim);
+    has_gap = id != "+" && has_feed_gap(step.table, source.key, {source.after, id}, reader);
   } else if (wants_new) {
-    has_gap = has_feed_gap(step.table, source.key, group->last_delivered, FeedReader::kGroup);
+    has_gap = has_group_gap(step, feed, group->last_delivered) && !KVORUM_MUTANT(kSilentTrim);
   }
   if (has_gap) {
     return fail(ErrorCode::kGap);
@@ -96,9 +107,11 @@ std::optional<std::vector<Source>> find_sources(const CallStep& step, const Stre
 }
 
 // The pending entries that CLAIM takes, those that have been idle longest first. Deleted entries
-// are passed over.
+// are passed over, except in a change feed.
 std::vector<PendingEntry> find_claimable(const CallStep& step, const StreamRead& read,
-                                         const Stream& stream, const ConsumerGroup& group) {
+                                         const Source& source, const ConsumerGroup& group) {
+  const auto& stream = source.stream;
+  const bool claims_all = claims_trimmed(step.table, source.key, step.command);
   const auto is_older = [](const PendingEntry& a, const PendingEntry& b) {
     return std::tie(a.delivered_ms, a.id) < std::tie(b.delivered_ms, b.id);
   };
@@ -106,7 +119,7 @@ std::vector<PendingEntry> find_claimable(const CallStep& step, const StreamRead&
   const auto* const cold = step.scripts.missing;
   const auto cold_before = cold != nullptr ? cold->size() : 0;
   const auto may_exist = [&](StreamId id) {
-    return stream.find(id) || (cold != nullptr && cold->size() > cold_before);
+    return claims_all || stream.find(id) || (cold != nullptr && cold->size() > cold_before);
   };
   std::vector<PendingEntry> oldest;  // a heap with the newest on top
   stream.each_pending(group, [&](const PendingEntry& pending) {
@@ -175,7 +188,7 @@ bool select_claimed(const CallStep& step, const StreamRead& read, std::vector<So
     if (!group || source.after != kMaxStreamId || !seen.try_emplace(source.key, true).second) {
       continue;
     }
-    source.claimed = find_claimable(step, read, source.stream, *group);
+    source.claimed = find_claimable(step, read, source, *group);
     for (const auto& pending : source.claimed) {
       if (!size.add(source.stream, pending.id)) {
         return false;
@@ -196,7 +209,7 @@ void reply_with_claimed(const CallStep& step, const Source& source) {
   };
   step.reply.array(source.claimed.size() + source.entries.size());
   for (const auto& pending : source.claimed) {
-    reply_one(source.stream.find(pending.id).value_or(StreamEntry()),
+    reply_one(source.stream.find(pending.id).value_or(StreamEntry{pending.id, {}}),
               elapsed_ms(step, pending.delivered_ms), pending.deliveries);
   }
   source.stream.each(source.entries, [&](const StreamEntry& entry) { reply_one(entry, 0, 0); });

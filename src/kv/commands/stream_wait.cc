@@ -41,6 +41,19 @@ Result<std::int64_t> parse_claim_idle_ms(ByteView text, bool grouped) {
   return *ms;
 }
 
+// 0-0 if there is no such entry.
+StreamId newest_id_up_to(const Stream& stream, StreamId id) {
+  auto newest = stream.header().newest_id;
+  if (id < newest) {
+    const auto older = stream.entries({kMinStreamId, id});
+    newest = kMinStreamId;
+    if (older.size() > 0) {
+      stream.each({older.end - 1, older.end}, [&](const StreamEntry& entry) { newest = entry.id; });
+    }
+  }
+  return newest;
+}
+
 }  // namespace
 
 std::optional<StreamId> parse_stream_id(ByteView text, std::uint64_t default_seq) {
@@ -124,17 +137,26 @@ bool has_entries_after(const Table& table, ByteView key, StreamId id) {
   return stream && stream->header().newest_id > id;
 }
 
-bool has_feed_gap(const Table& table, ByteView key, StreamId position, FeedReader reader) {
+bool has_feed_gap(const Table& table, ByteView key, FeedPosition position, FeedReader reader,
+                  StreamId end) {
   const auto feed = table.is_feed(key) ? stream_at(table, key) : std::nullopt;
-  if (!feed || position == kMinStreamId || position == kMaxStreamId || KVORUM_MUTANT(kSilentTrim)) {
+  const auto id = position.id;
+  if (!feed || id == kMinStreamId || id == kMaxStreamId || KVORUM_MUTANT(kSilentTrim)) {
     return false;
   }
-  const auto last = feed->header().last_id;
-  if (position > last) {
-    return reader == FeedReader::kConfirmed;
+  if (id > feed->header().last_id) {
+    return reader == FeedReader::kConfirmed && !position.is_time;
   }
-  const bool is_outdated = reader != FeedReader::kGroup && feed_epoch(position) != feed_epoch(last);
-  return is_outdated || !feed->find(position);
+  const auto seen = newest_id_up_to(*feed, id);
+  // An ID between two entries was lost with the data that a restore has replaced.
+  if (seen == kMinStreamId || (seen != id && !position.is_time)) {
+    return true;
+  }
+  return feed_epoch(seen) != feed_epoch(newest_id_up_to(*feed, std::max(id, end)));
+}
+
+bool claims_trimmed(const Table& table, ByteView key, const Command& command) {
+  return table.is_feed(key) && !legacy::has_first_feed_rules(command);
 }
 
 GroupState group_state(const Table& table, ByteView key, ByteView group) {

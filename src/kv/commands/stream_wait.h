@@ -45,11 +45,23 @@ bool has_entries_after(const Table& table, ByteView key, StreamId id);
 enum class FeedReader : std::uint8_t {
   kUnconfirmed,  // its replica may lag, so a position above the last ID is no gap
   kConfirmed,    // by ReadIndex
-  kGroup,        // its position is part of the data, so it survives a recovery or a restore
 };
-// Whether the key is a change feed that cannot continue after `position`, because it lacks that
-// entry or has begun a new epoch since.
-bool has_feed_gap(const Table& table, ByteView key, StreamId position, FeedReader reader);
+// A reader's place in a change feed: the ID of an entry that it has seen, or a time.
+struct FeedPosition {
+  // `text` is how the client wrote `id`. A time has no sequence number.
+  FeedPosition(StreamId at, ByteView text) : id(at), is_time(text.find('-') == ByteView::npos) {}
+
+  StreamId id;
+  bool is_time;
+};
+// Whether the key is a change feed that may lack changes between `position` and `end`, because it
+// no longer reaches back to the position or has begun a new epoch since.
+bool has_feed_gap(const Table& table, ByteView key, FeedPosition position, FeedReader reader,
+                  StreamId end = kMaxStreamId);
+
+// Whether the command claims a pending entry that was trimmed, and returns it without fields. In a
+// change feed, that is how a consumer learns of the loss.
+bool claims_trimmed(const Table& table, ByteView key, const Command& command);
 
 enum class GroupState : std::uint8_t { kGone, kCaughtUp, kHasUndelivered };
 // kGone also if the key is not a stream.

@@ -1,4 +1,4 @@
-// The rules for log entries of releases 0.2.0 to 0.7.0 that a node has yet to replay. An entry must
+// The rules for log entries of releases 0.2.0 to 0.8.0 that a node has yet to replay. An entry must
 // have the same effect and reply whenever it is applied, so a change of behavior takes a new flag
 // in the command, and a rule here for commands without that flag.
 //
@@ -36,6 +36,12 @@ inline bool flushes_absent_keys(const Command& command) { return predates_versio
 
 // SETBIT and BITFIELD count as a change of the key even if they leave it as it was.
 inline bool rewrites_unchanged_bits(const Command& command) { return predates_version7(command); }
+
+// Change feeds.
+
+// A group whose position is not the ID of an entry gets -GAP, and so does one that is set to 0
+// after a trim. Claims skip or drop the pending entries that were trimmed. MAXBYTES is fixed.
+inline bool has_first_feed_rules(const Command& command) { return !command.has(kFeedRules21); }
 
 // Scripts.
 

@@ -45,7 +45,9 @@ class StreamReadCommand final : public BlockingCommand {
       if (!id || (!stream && machine.version_of(key) != Version())) {
         return false;
       }
-      demand_.sources.push_back({Bytes(key), WaitSource::Kind::kStream, kv::format_stream_id(*id)});
+      const bool is_time = text == std::to_string(id->ms);  // see kv::FeedPosition
+      demand_.sources.push_back({Bytes(key), WaitSource::Kind::kStream,
+                                 is_time ? Bytes(text) : kv::format_stream_id(*id)});
       text = demand_.sources.back().detail;
     }
     encoded_ = encoded(resolved);
@@ -58,10 +60,10 @@ class StreamReadCommand final : public BlockingCommand {
 
 constexpr std::int64_t kNoDelivery = INT64_MAX;
 
-// The earliest delivery time among the group's pending entries that were not trimmed. It is 0 if
+// The earliest delivery time among the group's pending entries that can be claimed. It is 0 if
 // they are cold, or too many to look at without yielding.
 std::int64_t oldest_delivery_ms(Partition& partition, ByteView key, const kv::Stream& stream,
-                                const kv::ConsumerGroup& group) {
+                                const kv::ConsumerGroup& group, const Command& read) {
   constexpr std::size_t kMaxInspected = 1000;
   const auto count = std::to_string(kMaxInspected);
   const auto listing = make_call(Call::xpending, {key, group.name, "-", "+", count});
@@ -71,7 +73,9 @@ std::int64_t oldest_delivery_ms(Partition& partition, ByteView key, const kv::St
   }
   auto oldest = kNoDelivery;
   if (stream.size() > 0) {
-    const auto first = stream.first_id();
+    const auto first = kv::claims_trimmed(partition.machine().table(), key, read)
+                           ? kv::kMinStreamId
+                           : stream.first_id();
     stream.each_pending(group, [&](const kv::PendingEntry& pending) {
       oldest = pending.id >= first ? std::min(oldest, pending.delivered_ms) : oldest;
     });
@@ -106,8 +110,9 @@ class GroupReadCommand final : public BlockingCommand {
       }
       seen_ms_ = std::min(seen_ms_, consumer->seen_ms);
       if (claim_idle_ms_) {
-        oldest_delivery_ms_ = std::min(oldest_delivery_ms_,
-                                       oldest_delivery_ms(partition, source.key, *stream, *group));
+        oldest_delivery_ms_ =
+            std::min(oldest_delivery_ms_,
+                     oldest_delivery_ms(partition, source.key, *stream, *group, command()));
       }
       if (stream->header().newest_id > group->last_delivered) {
         readiness = Readiness::kAvailable;
@@ -171,9 +176,9 @@ std::size_t stream_supply(Partition& partition, const WaitSource& source, std::s
   const auto& table = partition.machine().table();
   if (source.kind == WaitSource::Kind::kStream) {
     const auto seen = kv::parse_stream_id(source.detail);
-    const bool has_reply =
-        seen && (kv::has_entries_after(table, source.key, *seen) ||
-                 kv::has_feed_gap(table, source.key, *seen, kv::FeedReader::kConfirmed));
+    const bool has_reply = seen && (kv::has_entries_after(table, source.key, *seen) ||
+                                    kv::has_feed_gap(table, source.key, {*seen, source.detail},
+                                                     kv::FeedReader::kConfirmed));
     return has_reply ? limit : 0;
   }
   if (kv::group_state(table, source.key, source.detail) == kv::GroupState::kCaughtUp) {

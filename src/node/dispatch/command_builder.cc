@@ -20,6 +20,12 @@ bool claims_entries(const Command& command) {
   return command.op == Op::kCall && (call == Call::xclaim || call == Call::xautoclaim);
 }
 
+bool depends_on_feed_rules(const Command& command) {
+  const auto call = static_cast<Call>(command.number);
+  return claims_entries(command) ||
+         (command.op == Op::kCall && (call == Call::xgroup || call == Call::xreadgroup));
+}
+
 }  // namespace
 
 Result<Parsed> CommandBuilder::parse_checked(Session& session, const NamedArgs& named) {
@@ -69,6 +75,9 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
       command, [&](ByteView database) { return keyspaces_.is_selected(session, database); });
   if (command.op == Op::kCall) {
     command.flags |= kMayBeLarge;
+    if (depends_on_feed_rules(command) && version_.allows(kFeedRulesSince)) {
+      command.flags |= kFeedRules21;
+    }
   }
   if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore) {
     command.flags |= kv::kOptionalChecksum;

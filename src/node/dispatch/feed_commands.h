@@ -7,6 +7,7 @@
 #include "model/reply.h"
 #include "node/auth/authorizer.h"
 #include "node/cluster/keyspaces.h"
+#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/eviction/memory_limit.h"
 #include "node/session/session.h"
@@ -15,8 +16,9 @@ namespace kvorum::node {
 
 class FeedCommands {
  public:
-  FeedCommands(const Keyspaces& keyspaces, const MemoryLimit& limit, Authorizer& authorizer)
-      : keyspaces_(keyspaces), limit_(limit), authorizer_(authorizer) {}
+  FeedCommands(const Keyspaces& keyspaces, const MemoryLimit& limit, Authorizer& authorizer,
+               const VersionGate& version)
+      : keyspaces_(keyspaces), limit_(limit), authorizer_(authorizer), version_(version) {}
 
   static bool needs_replica(Args args);
   // For a request that needs_replica(). The result borrows from `args`.
@@ -32,6 +34,7 @@ class FeedCommands {
   const Keyspaces& keyspaces_;
   const MemoryLimit& limit_;
   Authorizer& authorizer_;
+  const VersionGate& version_;
 };
 
 }  // namespace kvorum::node

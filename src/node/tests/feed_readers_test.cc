@@ -1,6 +1,7 @@
 // What the readers of a change feed see through failures, gaps, backups and repairs.
 #include <gmock/gmock.h>
 
+#include "kv/commands/stream_wait.h"
 #include "kv/rdb/export.h"
 #include "node/tests/feed_fixture.h"
 
@@ -12,6 +13,10 @@ using testing::HasSubstr;
 using testing::Not;
 using testing::SizeIs;
 using testing::StartsWith;
+
+std::string time_of(const std::string& id, std::int64_t later_ms) {
+  return std::to_string(std::stoll(id) + later_ms);
+}
 
 class FeedReaders : public FeedFixture {
  protected:
@@ -153,6 +158,90 @@ TEST_F(FeedReaders, TrimmingGivesReadersAndGroupsAGap) {
               ElementsAre("put next"));
 }
 
+TEST_F(FeedReaders, RangesReportATrim) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes MAXBYTES 1kb");
+  const auto old = last_id();
+  fill("k", 100, "v");
+  for (const auto& range :
+       {"XRANGE changes (" + old + " +", "XRANGE changes " + old + " + COUNT 1",
+        "XREVRANGE changes + " + old, "XRANGE changes " + time_of(old, -1) + " +"}) {
+    EXPECT_THAT(run(range), StartsWith("-GAP")) << range;
+  }
+  const auto id = last_id();
+  const auto next = kv::format_stream_id(kv::parse_stream_id(id).value().next());
+  expect_ok("SET next v");
+  for (const auto& range : {"XRANGE changes (" + id + " +", "XRANGE changes " + next + " +",
+                            "XREVRANGE changes + " + old + " COUNT 1"}) {
+    EXPECT_THAT(feed_events(run(range)), ElementsAre("put next")) << range;
+  }
+  const auto first = feed_entries(run("XRANGE changes 0 + COUNT 1")).at(0).id;
+  EXPECT_THAT(feed_entries(run("XRANGE changes " + first + " " + first)), SizeIs(1));
+}
+
+TEST_F(FeedReaders, ATimeIsAPosition) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes");
+  const auto since = time_of(last_id(), 50);
+  cluster->run_for(100ms);
+  const auto reader = blocked_in(follower(), wait_after(since));
+  expect_ok("XGROUP CREATE changes g " + since);
+  expect_ok("SET next v");
+  for (const auto& reply :
+       {await(reader), run(read_after(since)), run("XRANGE changes " + since + " +"),
+        run("XREADGROUP GROUP g one STREAMS changes >")}) {
+    EXPECT_THAT(feed_events(reply), ElementsAre("put next")) << reply;
+  }
+  expect_ok("FLUSHDB");
+  EXPECT_THAT(run(read_after(since)), StartsWith("-GAP"));
+}
+
+TEST_F(FeedReaders, AGroupAtZeroBeginsWithTheOldestEntry) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes MAXBYTES 1kb");
+  fill("k", 100, "v");
+  expect_ok("XGROUP CREATE changes g 0");
+  expect_ok("XGROUP CREATE changes overtaken 0");
+  EXPECT_EQ(feed_events(run("XREADGROUP GROUP g one NOACK STREAMS changes >")), events());
+  fill("k", 100, "v");
+  const std::string read = "XREADGROUP GROUP overtaken one NOACK STREAMS changes >";
+  EXPECT_THAT(run(read), StartsWith("-GAP"));
+  expect_ok("XGROUP SETID changes overtaken 0");
+  EXPECT_EQ(feed_events(run(read)), events());
+}
+
+TEST_F(FeedReaders, ClaimsReturnTrimmedEntriesWithoutFields) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes MAXBYTES 1kb");
+  expect_ok("XGROUP CREATE changes g 0");
+  const auto id = feed_entries(run("XREADGROUP GROUP g one STREAMS changes >")).at(0).id;
+  fill("k", 100, "v");
+  expect_ok("XGROUP SETID changes g $");
+  for (const auto& claim :
+       std::vector<std::string>{"XCLAIM changes g two 0 " + id, "XAUTOCLAIM changes g one 0 0",
+                                "XREADGROUP GROUP g one BLOCK 0 CLAIM 500 STREAMS changes >",
+                                "XREADGROUP GROUP g one STREAMS changes 0"}) {
+    EXPECT_THAT(run(claim), testing::HasSubstr(fmt::format("[\"{}\" nil", id))) << claim;
+  }
+  EXPECT_EQ(run("XACK changes g " + id), "1");
+  EXPECT_EQ(run("XCLAIM changes g two 0 " + id + " FORCE"), "[]");
+  expect_equal_replicas();
+}
+
+TEST_F(FeedReaders, RaisingTheLimitKeepsEntriesAndGroups) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes MAXBYTES 1kb");
+  expect_ok("XGROUP CREATE changes g $");
+  expect_ok("KV.FEED CREATE changes MAXBYTES 1mb");
+  for (const std::string other : {"", " MAXBYTES 1kb", " MAXBYTES 2mb VALUES"}) {
+    EXPECT_THAT(run("KV.FEED CREATE changes" + other), testing::HasSubstr("already a feed"));
+  }
+  fill("k", 100, "v");
+  restart_all();
+  EXPECT_THAT(run("KV.FEED INFO"), testing::HasSubstr("1048576"));
+  EXPECT_THAT(feed_entries(run("XREADGROUP GROUP g one STREAMS changes >")), SizeIs(100));
+}
+
 TEST_F(FeedReaders, AFlushGivesBlockedReadersAGapOnEveryNode) {
   start_single(4);
   place();
@@ -231,6 +320,9 @@ TEST_F(FeedReaders, ARecoveryGivesAGapAlthoughThePositionSurvives) {
   cluster->deaf.clear();
   ASSERT_EQ(run("EXISTS lost"), "0");
   EXPECT_THAT(run(read_after(id)), StartsWith("-GAP"));
+  EXPECT_THAT(run("XRANGE changes (" + id + " +"), StartsWith("-GAP"));
+  EXPECT_THAT(run(read_after(time_of(id, 1))), StartsWith("-GAP"));
+  EXPECT_THAT(feed_events(run("XRANGE changes " + id + " " + id)), ElementsAre("put kept"));
   EXPECT_THAT(feed_events(run("XREADGROUP GROUP g one STREAMS changes >")),
               ElementsAre("put kept", "start"));
 }

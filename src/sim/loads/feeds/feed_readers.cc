@@ -166,9 +166,10 @@ void FeedLoad::on_gap(Client& client) {
   if (options_.feed_kb == 0 && !has_flushed_ && epoch_ == 0) {
     require(kGapHasCause, client.feed, "a reader got -GAP at " + position);
   }
-  request(client, {{"XRANGE", client.feed.name, position, position}},
+  request(client, {{"XREVRANGE", client.feed.name, position, "-", "COUNT", "1"}},
           [this, &client, position](const wire::Reply& reply) {
-            if (!reply.elements.empty() && client.load_epoch == epoch_) {
+            const auto older = feed_entries_in_range(reply);
+            if (!older.empty() && older[0].id == position && client.load_epoch == epoch_) {
               require(kGapHasCause, client.feed, position + " still exists after -GAP");
             }
             pause(client);
