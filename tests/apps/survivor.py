@@ -16,17 +16,24 @@ def perform(number):
         log.write(f"{number}\n")
 
 
-def connect():
+def connect(**settings):
     if ROUTE == "sentinel":
-        return redis.Sentinel(NODES).master_for("mymaster")
+        return redis.Sentinel(NODES, **settings).master_for("mymaster")
     if ROUTE == "cluster":
-        return redis.RedisCluster(startup_nodes=[redis.cluster.ClusterNode(*n) for n in NODES])
-    return redis.Redis(*NODES[0])
+        nodes = [redis.cluster.ClusterNode(*node) for node in NODES]
+        return redis.RedisCluster(startup_nodes=nodes, **settings)
+    return redis.Redis(*NODES[0], **settings)
 
 
-def redis_py():
-    client = connect()
+def redis_py(**settings):
+    client = connect(**settings)
     return lambda number: client.rpush(NAME, number), None
+
+
+def redis_py_as_8():
+    backoff = redis.backoff.ExponentialWithJitterBackoff(base=0.01, cap=1)
+    return redis_py(socket_timeout=5, socket_connect_timeout=5,
+                    retry=redis.retry.Retry(backoff, 10))
 
 
 def celery():
@@ -58,7 +65,8 @@ def produce(submit):
 
 
 if __name__ == "__main__":
-    submit, work = {"redis-py": redis_py, "celery": celery, "rq": rq}[sys.argv[1]]()
+    libraries = {"redis-py": redis_py, "redis-py-as-8": redis_py_as_8, "celery": celery, "rq": rq}
+    submit, work = libraries[sys.argv[1]]()
     if sys.argv[-1] == "work":
         work()
     else:

@@ -177,6 +177,7 @@ def libraries() -> list[Library]:
         Library("ioredis 5.11", [*script, "ioredis", "ioredis"]),
         Library("node-redis 6.4", [*script, "node-redis", "redis6"]),
         Library("node-redis 5.12", [*script, "node-redis", "redis"]),
+        Library("redis-py 7.4, timeouts and retries of 8.0", [*newer, "redis-py-as-8"]),
         Library("redis-py 7.4", [*newer, "redis-py"]),
         Library("redis-py 4.3", [*debian, "redis-py"]),
         Library("BullMQ 6.9, ioredis 6.2", [*script, "bullmq", "ioredis6"], has_jobs=True),
