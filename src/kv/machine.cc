@@ -470,7 +470,9 @@ Index Machine::applied() const { return locked_ ? locked_->applied : state_->app
 Term Machine::applied_term() const { return locked_ ? locked_->term : state_->term; }
 WallMs Machine::log_time() const { return locked_ ? locked_->log_time : state_->log_time; }
 std::size_t Machine::size() const { return locked_ ? locked_->size : state_->table.size(); }
-std::optional<WallMs> Machine::next_deadline() const { return state_->table.next_deadline(); }
+std::optional<WallMs> Machine::next_deadline() const {
+  return locked_ ? locked_->next_deadline : state_->table.next_deadline();
+}
 const Expiring& Machine::expiring() const {
   return locked_ ? locked_->expiring : state_->table.expiring();
 }

@@ -131,9 +131,11 @@ class Machine {
     std::uint64_t digest = 0;
     Expiring expiring = {};
     std::size_t expiring_hashes = 0;
+    std::optional<WallMs> next_deadline = std::nullopt;
   };
   Summary summary() const {
-    return {applied(), applied_term(), log_time(), size(), digest(), expiring(), expiring_hashes()};
+    return {applied(), applied_term(), log_time(),        size(),
+            digest(),  expiring(),     expiring_hashes(), next_deadline()};
   }
   void lock(const Summary& before) { locked_ = before; }
   void unlock() { locked_.reset(); }
@@ -200,6 +202,8 @@ class Machine {
   std::optional<WallMs> next_deadline()
       const;  // of the key or field that expires first: the leader then proposes an empty entry
   std::size_t count_due(WallMs now, std::size_t limit) const;  // keys that expire by then
+  // Whether the read could see a key or field that expires by then.
+  bool reads_due(const Command& read, WallMs now) const;
   const Expiring& expiring() const;
   std::size_t expiring_hashes() const;
   std::uint64_t changes() const;  // applied commands that changed keys, since it was made

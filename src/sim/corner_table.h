@@ -381,6 +381,8 @@ inline constexpr Corner kCommonCorners[] = {
     // Keys expire on some nodes before they do on the others, whose wall clocks are a little
     // behind.
     {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 offset_ms=50 faults_end_ms=20000"},
+    // The entry that expires an ordered key takes long to commit.
+    {"slow-expiry", "nodes=3 operations=0 strong_expiries=12 disk_min_us=60000 faults_end_ms=0"},
     // The cluster's time goes back behind a deadline that a quorum has confirmed.
     {"restarted-expiry", "expiry_keys=3 expiry_restarts=1 faults_end_ms=20000"},
     // Strings are set, renewed and expire on both sides of long network partitions.

@@ -268,6 +268,7 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   }
   checkpoint(out, batch, now);
   raft_timer_.set(effects_.wake_at);
+  has_deadlines_ = machine().next_deadline().has_value();
   has_more_ = loader_ ? loader_->has_work()
                       : !is_locked() && (state_.machine->free_some() || applier_.has_work() ||
                                          cold_.has_arrived());

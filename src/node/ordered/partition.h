@@ -100,6 +100,8 @@ class Partition {
   // Long work is suspended in the middle of a command: the keys may not be read.
   bool is_locked() const { return machine().is_locked(); }
   const LogClock& clock() const { return group_.clock(); }
+  // Whether any key or field has a TTL, as of the last drain().
+  bool has_deadlines() const { return has_deadlines_; }
   Now log_now(Now now) { return group_.log_now(now); }
   const RaftGroup& group() const { return group_; }
   bool is_evaluating() const { return evaluator_.is_evaluating(); }
@@ -265,6 +267,7 @@ class Partition {
   std::map<IdleAction, std::function<void()>> idle_actions_;
   bool paused_ = false;  // at a marker, as of the last drain()
   bool woken_ = false;
+  bool has_deadlines_ = false;
   Residence residence_ = Residence::kResident;
   bool is_incomplete_ = false;
   bool resumes_ = false;   // is drained in the next iteration, whenever that comes

@@ -51,6 +51,15 @@ void RaftGroup::advance_clock(Now now) {
   }
 }
 
+WallMs RaftGroup::latest_time(Instant now) const {
+  const auto leader = core_->leader();
+  if (!leader || leader == runtime_.self()) {
+    return clock_.at(now);
+  }
+  // The leader's readings are rounded down to milliseconds.
+  return clock_.at(now + runtime_.windows().round_trip(leader) + 1ms);
+}
+
 Duration RaftGroup::distance() const {
   Duration longest{};
   for (const auto voter : core_->config().voters) {

@@ -32,6 +32,8 @@ class RaftGroup {
   // The time to pass to Raft: its wall clock is log time, with which a leader stamps entries.
   Now log_now(Now now);
   void advance_clock(Now now);
+  // The latest that the leader's log clock can read now. A follower's copy lags behind it.
+  WallMs latest_time(Instant now) const;
   // The longest round trip to a voter, without load.
   Duration distance() const;
 

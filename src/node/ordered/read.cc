@@ -69,7 +69,8 @@ bool OrderedRead::reply_at_once(Session& session, const Command& command) {
   const bool waits = !session.queue.empty() || names_many(command) || !waits_for_nothing(session) ||
                      (needs_fiber(target_, command) && !is_short_range(target_, command)) ||
                      (may_have_long_strings(target_) && returns_long_string(target_, command)) ||
-                     !fetch_values(session, command) || !has_memory(session, command);
+                     !fetch_values(session, command) || !has_memory(session, command) ||
+                     (target_.has_deadlines() && sees_expired(command));
   if (waits && !(KVORUM_MUTANT(kOverrunOrder) && kind == kKind && !target_.is_locked())) {
     return false;
   }
@@ -183,7 +184,7 @@ bool OrderedRead::ready(Session& session) {
   if (session.saw_newer_in && session.saw_newer_in != partition) {
     restart_rounds(session);
   }
-  if (!is_new_enough()) {
+  if (!is_new_enough() || !await_expiry(session)) {
     return leave_queue();
   }
   if (short_at_ && short_at_ != target_.machine().applied()) {

@@ -4,6 +4,9 @@
 // The commit of a write that was sent after the read arrived confirms the leader. Without such a
 // write, a linearizable read needs a ReadIndex round.
 //
+// Keys expire only when an entry is applied. A read that would see one whose deadline has passed
+// waits for that entry (read_expiry.cc). A read next to a write has the write's timestamp instead.
+//
 // A read at `lease` follows the same rules, but a lease can replace the round.
 //
 // Pipelined linearizable reads of several partitions start their rounds together. Such a round does
@@ -115,6 +118,14 @@ class OrderedRead : public DataRequest {
         scope_(std::move(scope)) {}
   const PartitionScope& scope() const { return scope_; }
   bool is_new_enough() const;
+  // Whether it can see no expired key or field. If not, the session is woken later.
+  bool await_expiry(const Session& session) {
+    if (everywhere() || target_.has_deadlines()) {
+      return await_due_keys(session);
+    }
+    expiry_ = Expiry::kDone;
+    return true;
+  }
   // Restarts the timeout if long work in one of its partitions has progressed.
   bool extend_timeout(Session& session) const;
   // If one of its partitions is locked, the session is woken once it no longer is.
@@ -132,7 +143,14 @@ class OrderedRead : public DataRequest {
     bool streaming = false;  // a part of the reply is written
   };
 
+  enum class Expiry : std::uint8_t { kUnchecked, kAwaited, kDone };
+
   bool everywhere() const { return !partition; }
+  // Keys whose deadlines are up to this log time must be gone. Empty if the level allows any.
+  std::optional<WallMs> expiry_horizon(const Partition& one) const;
+  bool sees_expired(const Command& command) const;
+  bool await_due_keys(const Session& session);
+  bool await_due_keys_in(Partition& one, WallMs horizon, ConnId conn);
   // Null if none of its replicas is.
   const Partition* quarantined() const;
   // The target, if all of its partitions know their leaders.
@@ -175,10 +193,13 @@ class OrderedRead : public DataRequest {
   PartitionScope scope_;
   bool behind_write_ = false;
   bool prefetched_ = false;
-  std::uint64_t barrier_ = 0;            // the ReadIndex round that it waits for
-  std::vector<std::uint64_t> barriers_;  // one for each partition, if it reads all
-  Index at_least_;                       // the applied index that it waits for
-  Index started_at_;                     // the applied index when it began to wait
+  Expiry expiry_ = Expiry::kUnchecked;
+  std::uint32_t expired_partitions_ = 0;  // of its scope, which have nothing more to expire
+  WallMs horizon_;                        // in the next one, while it waits there
+  std::uint64_t barrier_ = 0;             // the ReadIndex round that it waits for
+  std::vector<std::uint64_t> barriers_;   // one for each partition, if it reads all
+  Index at_least_;                        // the applied index that it waits for
+  Index started_at_;                      // the applied index when it began to wait
   Index short_at_;  // the applied index at which its range was too short for a task
   SavedKey key_;
   std::unique_ptr<Scan> walk_;

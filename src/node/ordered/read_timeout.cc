@@ -50,6 +50,9 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
   if (target_.is_locked() && target_.raft().leader()) {
     return Error{ErrorCode::kTimeout, "the database is busy with a long command"};
   }
+  if (is_new_enough() && expiry_ == Expiry::kAwaited) {
+    return Error{ErrorCode::kTimeout, "the deletion of an expired key was not committed in time"};
+  }
   if (is_new_enough() && deps_.sessions.memory().is_half_full()) {
     const auto bytes = reply_bytes(command());
     if (bytes > 0 && !session.account->has_room(bytes)) {
